@@ -5,6 +5,7 @@ package kernel_test
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"syscall"
 	"testing"
 	"time"
@@ -132,5 +133,31 @@ destination UDP 192.0.2.100:53 192.0.2.22:53 DR weight 1
 	bring(t, l.kernel, want)
 	if got, err := conn.Try("after"); err != nil {
 		t.Errorf("after that it says %q, %v", got, err)
+	}
+}
+
+// TestNobodyIsRefusedWhileAServiceComesBack has a client connect after each operation.
+func TestNobodyIsRefusedWhileAServiceComesBack(t *testing.T) {
+	l := newLab(t)
+	for _, s := range l.servers {
+		s.ServeEcho("[::]:7")
+	}
+	want := l.serve(guarded, echoes)
+	if err := rawIPVS(t, l.director).Flush(); err != nil {
+		t.Fatal(err)
+	}
+	for _, address := range echoAddresses {
+		key := netstate.Key{Addr: netip.MustParseAddrPort(address).Addr()}
+		have, err := l.kernel.Observe(t.Context(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, op := range have.Diff(want.Of(key)) {
+			apply(t, l.kernel, op)
+			if _, err := l.client.ConnectFrom(0, "tcp", address, gap); errors.Is(err, syscall.ECONNREFUSED) {
+				t.Errorf("after %s: %v", op, err)
+			}
+		}
+		l.client.Connect("tcp", address).Echo("after")
 	}
 }

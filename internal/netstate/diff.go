@@ -144,6 +144,8 @@ type step struct {
 //     ruleset was flushed) lets them through before it drops the rest, and one
 //     that leaves while its VIP stays stops dropping first, so that a service
 //     that works has no gap.
+//   - The guard closes a service that somebody else deleted before it comes back, and
+//     opens it again when its destinations are in: see Pauses.
 //
 // Whoever applies them has a Progress for each key, which tells what to leave out
 // when one fails. Then, whatever fails, a VIP is never there without its guard, the
@@ -160,6 +162,7 @@ func Diff(have, want State) []Op { return diff(have, want, nil) }
 func diff(have, want State, moves []step) []Op {
 	steps := moves
 	steps = appendChanges(steps, have.Guard, want.Guard, compareGuard, guardPhase(have, want))
+	steps = appendPauses(steps, have, want)
 	steps = appendChanges(steps, have.Addresses, want.Addresses, compareAddresses, addressPhase)
 	steps = appendChanges(steps, have.Services, want.Services, compareServices,
 		func(verb Verb, _ ServiceKey) phase { return pick(verb == Del, serviceOut, serviceIn) })
@@ -206,6 +209,30 @@ func appendChanges[K entry, V comparable](
 		if _, keep := want[k]; !keep {
 			steps = append(steps, step{phaseOf(Del, k), Change[K, V]{Del, k, have[k]}})
 		}
+	}
+	return steps
+}
+
+// Pauses says whether Diff takes an entry out of the guard only until its missing service is
+// whole again. The kernel takes a service and its destinations one by one, and in between it
+// refuses clients (ip_vs_leave of ip_vs_core.c). What the guard drops, they send again.
+func Pauses(have, want State, k GuardKey) bool {
+	_, open := have.Guard[k]
+	_, stays := want.Guard[k]
+	return open && stays && k.isService() && !k.Marked && !k.qualifies() && !have.Serves(k) && want.Serves(k)
+}
+
+// appendPauses adds the closing and the opening of each entry that Pauses.
+func appendPauses(steps []step, have, want State) []step {
+	var paused []GuardKey
+	for k := range want.Guard {
+		if Pauses(have, want, k) {
+			paused = append(paused, k)
+		}
+	}
+	slices.SortFunc(paused, compareGuard)
+	for _, k := range paused {
+		steps = append(steps, step{guardCloses, GuardChange{Verb: Del, Entry: k}}, step{guardOpens, GuardChange{Verb: Add, Entry: k}})
 	}
 	return steps
 }

@@ -141,6 +141,26 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 			want:    web,
 			wantOps: []string{"add guard TCP 192.0.2.1:80", "add guard 192.0.2.1"},
 		},
+		"a service that somebody deleted is closed until it is whole": {
+			have: webGuard + webVIP + refused,
+			want: web + refused,
+			wantOps: []string{
+				"del guard TCP 192.0.2.1:80",
+				"add service TCP 192.0.2.1:80",
+				"add destination TCP 192.0.2.1:80 10.0.0.7:80",
+				"add guard TCP 192.0.2.1:80",
+			},
+		},
+		"so is a marked one, which keeps its mark": {
+			have: webGuard + "guard marked TCP 192.0.2.1:80\n" + webVIP,
+			want: markedWeb,
+			wantOps: []string{
+				"del guard TCP 192.0.2.1:80",
+				"add service marked TCP 192.0.2.1:80",
+				"add destination marked TCP 192.0.2.1:80 10.0.0.7:80",
+				"add guard TCP 192.0.2.1:80",
+			},
+		},
 		"a guard that is not wanted any more stops dropping first": {
 			have:    web,
 			want:    webVIP + webTable,

@@ -148,9 +148,13 @@ func (w *Worker) planOne(j *job, have netstate.Observation, err error) {
 func (j *job) compare(want netstate.State) {
 	var ops []netstate.Op
 	for _, op := range j.have.Diff(want) {
-		if j.permits(op, j.have.State) {
+		guard, isGuard := op.(netstate.GuardChange)
+		switch {
+		case j.permits(op, j.have.State):
 			ops = append(ops, op)
-		} else {
+		case isGuard && netstate.Pauses(j.have.State, want, guard.Entry):
+			// Without the API server that entry alone proves that the service may come back.
+		default:
 			j.unconfirmed = ErrUnconfirmed
 		}
 	}
