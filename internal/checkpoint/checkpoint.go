@@ -4,7 +4,6 @@
 package checkpoint
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -48,7 +47,15 @@ type Checkpoint struct {
 
 	// EachKey has the keys to save in place of Keys, one after the other: thousands of them at
 	// once take as much memory as the plans that they are made of. Load leaves it nil.
-	EachKey iter.Seq[Key] `json:"-"`
+	EachKey iter.Seq[Source] `json:"-"`
+}
+
+// Source is a key that is made only if its text is not known.
+type Source struct {
+	Key netstate.Key
+	// Serial is another number whenever Make returns something else; 0 if that is not known.
+	Serial uint64
+	Make   func() Key
 }
 
 // Election is how a pool's directors decide who serves.
@@ -218,101 +225,6 @@ type file struct {
 // Path returns the file of a pool's checkpoint in a folder.
 func Path(dir, pool string) string { return filepath.Join(dir, pool+".json") }
 
-// Save replaces the checkpoint at path. After a crash at any moment the old one
-// or the new one is there, never a part of one. Only one process may save to a
-// path at a time; see Acquire.
-func Save(path string, c Checkpoint) error {
-	if err := save(path, c); err != nil {
-		return fmt.Errorf("saving checkpoint %s: %w", path, err)
-	}
-	return nil
-}
-
-func save(path string, c Checkpoint) error {
-	if err := c.validate(); err != nil {
-		return err
-	}
-	// The name is always the same, so that crashes leave at most one file.
-	part := path + ".part"
-	if err := write(part, func(w io.Writer) error { return encode(w, c) }); err != nil {
-		return err
-	}
-	return os.Rename(part, path)
-}
-
-// encode writes a checkpoint as JSON, key by key: with thousands of them the whole text
-// would take as much memory as they do. A key that Load would refuse is an error, so that the
-// text never replaces a file of use.
-func encode(w io.Writer, c Checkpoint) error {
-	keys := c.EachKey
-	if keys == nil {
-		keys = slices.Values(c.Keys)
-	}
-	before, after := file{Version: Version, Checkpoint: c}, behindKeys{Groups: c.Groups, Peers: c.Peers}
-	before.Keys, before.Groups, before.Peers = nil, nil, nil
-	begin, err := json.Marshal(before)
-	if err != nil {
-		return err
-	}
-	end, err := json.Marshal(after)
-	if err != nil {
-		return err
-	}
-	text := bytes.TrimSuffix(begin, []byte("}"))
-	seen := distinct{}
-	for key := range keys {
-		if err := seen.add(&key); err != nil {
-			return err
-		}
-		encoded, err := json.Marshal(&key)
-		if err != nil {
-			return err
-		}
-		text = append(text, ',')
-		if len(seen) == 1 {
-			text = append(text, `"keys":[`...)
-		}
-		if _, err := w.Write(append(text, encoded...)); err != nil {
-			return err
-		}
-		text = text[:0]
-	}
-	if len(seen) > 0 {
-		text = append(text, ']')
-	}
-	if end = end[1:]; len(end) > 1 {
-		text = append(text, ',')
-	}
-	_, err = w.Write(append(append(text, end...), '\n'))
-	return err
-}
-
-// behindKeys is what follows the keys in the file.
-type behindKeys struct {
-	Groups []Group `json:"groups,omitempty"`
-	Peers  []Peer  `json:"peers,omitempty"`
-}
-
-// write writes a file that only its owner reads, and brings it to the disk.
-func write(path string, fill func(io.Writer) error) error {
-	// One that was left behind keeps its own permissions.
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	buffered := bufio.NewWriter(f)
-	if err = fill(buffered); err == nil {
-		err = buffered.Flush()
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	return errors.Join(err, f.Close())
-}
-
 // Load reads the checkpoint at path. The error wraps os.ErrNotExist if there is
 // none, ErrVersion or ErrCorrupt if it is not usable; in each case the director
 // starts without.
@@ -328,15 +240,27 @@ func Load(path string) (Checkpoint, error) {
 	return c, nil
 }
 
-func decode(data []byte) (Checkpoint, error) {
+// checkVersion refuses a file of another version.
+func checkVersion(data []byte) error {
+	// A director begins its file with the version. Looking for it elsewhere reads all of the file twice more.
+	if bytes.HasPrefix(data, fmt.Appendf(nil, `{"version":%d,`, Version)) {
+		return nil
+	}
 	var head struct {
 		Version int `json:"version"`
 	}
 	if err := json.Unmarshal(data, &head); err != nil {
-		return Checkpoint{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if head.Version != Version {
-		return Checkpoint{}, fmt.Errorf("%w: it has %d, this program reads %d", ErrVersion, head.Version, Version)
+		return fmt.Errorf("%w: it has %d, this program reads %d", ErrVersion, head.Version, Version)
+	}
+	return nil
+}
+
+func decode(data []byte) (Checkpoint, error) {
+	if err := checkVersion(data); err != nil {
+		return Checkpoint{}, err
 	}
 	var f file
 	decoder := json.NewDecoder(bytes.NewReader(data))
@@ -354,7 +278,10 @@ func decode(data []byte) (Checkpoint, error) {
 	}
 	seen := distinct{}
 	for i := range f.Keys {
-		if err := seen.add(&f.Keys[i]); err != nil {
+		if err := f.Keys[i].validate(); err != nil {
+			return Checkpoint{}, fmt.Errorf("%w: key %s: %w", ErrCorrupt, f.Keys[i].Key, err)
+		}
+		if err := seen.add(f.Keys[i].Key); err != nil {
 			return Checkpoint{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 	}
@@ -367,19 +294,16 @@ func decode(data []byte) (Checkpoint, error) {
 // distinct are the keys of a checkpoint, each of which is there once.
 type distinct map[netstate.Key]struct{}
 
-// add refuses a key that no director writes, and what whoever reads it relies on not to meet.
-func (d distinct) add(key *Key) error {
-	if err := key.validate(); err != nil {
-		return fmt.Errorf("key %s: %w", key.Key, err)
+// add refuses a key that is there already.
+func (d distinct) add(key netstate.Key) error {
+	if _, twice := d[key]; twice {
+		return fmt.Errorf("key %s is there twice", key)
 	}
-	if _, twice := d[key.Key]; twice {
-		return fmt.Errorf("key %s is there twice", key.Key)
-	}
-	d[key.Key] = struct{}{}
+	d[key] = struct{}{}
 	return nil
 }
 
-// validate does the same for all but the keys.
+// validate refuses what no director writes, in all but the keys.
 func (c Checkpoint) validate() error {
 	groups := map[int]bool{}
 	for _, group := range c.Groups {

@@ -368,7 +368,7 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("decode() let through: %v", err)
 		}
 		var encoded bytes.Buffer
-		if err := encode(&encoded, c); err != nil {
+		if err := new(encoder).encode(&encoded, c); err != nil {
 			t.Fatalf("what was read cannot be written: %v", err)
 		}
 		again, err := decode(encoded.Bytes())

@@ -7,7 +7,7 @@ import (
 
 // Writer keeps a checkpoint file up to date with something that changes.
 type Writer struct {
-	path     string
+	file     saver
 	snapshot func() Checkpoint
 	every    time.Duration
 	onError  func(error)
@@ -34,7 +34,7 @@ const restAfter = 9
 // time, which doubles up to half a minute as long as none succeeds. Close must be called.
 func NewWriter(path string, every time.Duration, snapshot func() Checkpoint, onError func(error)) *Writer {
 	w := &Writer{
-		path: path, snapshot: snapshot, every: every, onError: onError,
+		file: saver{path: path}, snapshot: snapshot, every: every, onError: onError,
 		dirty: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
 	w.closed.Go(w.run)
@@ -84,7 +84,7 @@ func (w *Writer) run() {
 // save writes once. The mark of a change is gone before the snapshot is taken,
 // so that a change while it is taken leads to another write.
 func (w *Writer) save() {
-	w.last = Save(w.path, w.snapshot())
+	w.last = w.file.save(w.snapshot())
 	if w.last != nil {
 		w.onError(w.last)
 		w.Changed()
@@ -95,7 +95,7 @@ func (w *Writer) save() {
 func (w *Writer) flush() {
 	select {
 	case <-w.dirty:
-		w.last = Save(w.path, w.snapshot())
+		w.last = w.file.save(w.snapshot())
 	default:
 	}
 }

@@ -111,6 +111,22 @@ func RemoveCheckpoints(dir string) error {
 	return nil
 }
 
+// withoutPlans returns what is still needed of a checkpoint once the API has told all plans: of
+// its keys, which take as much memory as plans do, the links alone.
+func withoutPlans(c *checkpoint.Checkpoint) *checkpoint.Checkpoint {
+	if c == nil {
+		return nil
+	}
+	rest := *c
+	rest.Keys = nil
+	for _, key := range c.Keys {
+		if len(key.Links) > 0 {
+			rest.Keys = append(rest.Keys, checkpoint.Key{Key: key.Key, Links: key.Links})
+		}
+	}
+	return &rest
+}
+
 // record returns what a checkpoint keeps of a plan: all but Servers, which is
 // for the status alone.
 func record(d plan.Desired) checkpoint.Key {

@@ -297,10 +297,9 @@ func (d *Director) checkpoint() checkpoint.Checkpoint {
 		Groups: pool.groups(),
 	}
 	c.Gossip = checkpoint.Gossip(pool.Gossip)
-	plans := d.worker.Plans()
-	c.EachKey = func(yield func(checkpoint.Key) bool) {
-		for _, desired := range plans {
-			if !yield(record(desired)) {
+	c.EachKey = func(yield func(checkpoint.Source) bool) {
+		for serial, desired := range d.worker.Plans() {
+			if !yield(checkpoint.Source{Key: desired.Key, Serial: serial, Make: func() checkpoint.Key { return record(desired) }}) {
 				return
 			}
 		}
@@ -396,6 +395,7 @@ func (d *Director) Synced(pool string) {
 		return
 	}
 	d.synced, d.confirmed = pool, true
+	d.restored = withoutPlans(d.restored)
 	d.mu.Unlock()
 	d.removeUnknown()
 	d.refresh()

@@ -20,6 +20,7 @@ type Metrics struct {
 	virtualIPs  prometheus.Gauge
 	answering   prometheus.Gauge
 	quorumsLost prometheus.Gauge
+	failing     prometheus.Gauge
 	claims      prometheus.Counter
 	renewed     *prometheus.GaugeVec
 	relaying    *prometheus.GaugeVec
@@ -50,6 +51,10 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			Name: "lvs_director_quorums_lost",
 			Help: "Services, each a VIP with a port, for which too few real servers are up.",
 		}),
+		failing: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "lvs_director_checks_failing",
+			Help: "Health checks by which a real server is down. Equal checks of one server count once.",
+		}),
 		claims: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "lvs_director_foreign_claims_total",
 			Help: "Claims of a VIP heard from another MAC address.",
@@ -58,7 +63,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	m.ofGroups()
 	m.amongPeers()
 	registry.MustRegister(m.active, m.transitions, m.virtualIPs, m.answering, m.quorumsLost, m.claims, m.renewed, m.relaying, m.shared)
-	registry.MustRegister(m.members, m.gossip, m.cutOff, m.unseenOnes)
+	registry.MustRegister(m.members, m.gossip, m.cutOff, m.unseenOnes, m.failing)
 	return m
 }
 
@@ -146,12 +151,13 @@ func (m *Metrics) sharing(running bool) {
 	}
 }
 
-func (m *Metrics) serving(vips, quorumsLost int, kernelAnswers bool) {
+func (m *Metrics) serving(vips, quorumsLost, failing int, kernelAnswers bool) {
 	if m == nil {
 		return
 	}
 	m.virtualIPs.Set(float64(vips))
 	m.quorumsLost.Set(float64(quorumsLost))
+	m.failing.Set(float64(failing))
 	m.answering.Set(number(kernelAnswers))
 }
 

@@ -100,6 +100,7 @@ func (s *session) prepare(ctx context.Context, link string, pool Pool, announcer
 	}
 	flushed, excused := false, false
 	for ctx.Err() == nil {
+		began := time.Now()
 		facts, err := s.prepareOnce(ctx, link, pool)
 		if ctx.Err() != nil {
 			return
@@ -115,7 +116,7 @@ func (s *session) prepare(ctx context.Context, link string, pool Pool, announcer
 			s.d.worker.Audit()
 			flushed = false
 		}
-		next := prepareAudit
+		next := programmer.AuditPause(time.Since(began))
 		switch {
 		case excused:
 			next = prepareAgain

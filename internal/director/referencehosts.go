@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -80,7 +81,7 @@ func (s *probeRequests) know(third []netip.Addr) {
 	}
 }
 
-// acquaint asks third machines now and then, until ctx ends. What answered on another
+// watchReferenceHosts asks third machines now and then, until ctx ends. What answered on another
 // interface is forgotten.
 func (s *session) watchReferenceHosts(ctx context.Context, network prober) {
 	s.probeRequests.know(nil)
@@ -119,20 +120,12 @@ func (s *session) findReferenceHosts() []netip.Addr {
 	link, gateways := s.node.link, s.node.facts.Gateways
 	s.mu.Unlock()
 	own := s.d.ownAddresses(link)
-	var peers, servers []netip.Addr
+	var peers []netip.Addr
 	for _, peer := range s.d.otherDirectors() {
 		peers = append(peers, peer.Address)
 	}
-	for _, desired := range s.d.worker.Plans() {
-		for key := range desired.State.Destinations {
-			if desired.Servers != nil && desired.Servers[key].Pod == "" {
-				servers = append(servers, key.Addr)
-			}
-		}
-	}
-	slices.SortFunc(servers, netip.Addr.Compare)
 	var third []netip.Addr
-	for _, kind := range [][]netip.Addr{gateways, peers, slices.Compact(servers)} {
+	for _, kind := range [][]netip.Addr{gateways, peers, s.d.someHosts(own)} {
 		count := 0
 		for _, addr := range kind {
 			if near(own, addr) && count < maxCandidates && !slices.Contains(third, addr) {
@@ -141,6 +134,23 @@ func (s *session) findReferenceHosts() []netip.Addr {
 		}
 	}
 	return third
+}
+
+// someHosts lists, in order, real servers on the segment that are no pods. It reads no more plans than
+// it takes to have enough, even if gateways and directors are among them.
+func (d *Director) someHosts(own []netip.Prefix) []netip.Addr {
+	hosts := map[netip.Addr]struct{}{}
+	for _, desired := range d.worker.Plans() {
+		for key := range desired.State.Destinations {
+			if desired.Servers != nil && desired.Servers[key].Pod == "" && near(own, key.Addr) {
+				hosts[key.Addr] = struct{}{}
+			}
+		}
+		if len(hosts) >= 3*maxCandidates {
+			break
+		}
+	}
+	return slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare)
 }
 
 // near says whether an address is on the segment of a link with these addresses, and

@@ -414,7 +414,7 @@ func (s *session) followUp(ctx context.Context) {
 // measure keeps the metrics.
 func (s *session) measure() {
 	_, _, _, answering := s.d.worker.Counts()
-	s.d.cfg.Metrics.serving(s.advertising.count(), s.d.worker.QuorumsLost(), answering)
+	s.d.cfg.Metrics.serving(s.advertising.count(), s.d.worker.QuorumsLost(), s.d.health.Failing(), answering)
 	relaying := s.relaying()
 	s.d.cfg.Metrics.isolated(s.isolated())
 	for _, g := range s.groups {
@@ -438,7 +438,7 @@ func (s *session) isolated() bool {
 // zero Waiting if it may.
 func (s *session) whyNoCandidate() Waiting {
 	planned := s.d.planned(s.name)
-	inKernel := planned && !s.d.addresses.undecided() && len(s.d.worker.Unready()) == 0
+	inKernel := planned && !s.d.addresses.undecided() && !s.d.worker.AnyUnready()
 	s.mu.Lock()
 	if planned && s.plannedAt.IsZero() {
 		s.plannedAt = time.Now()

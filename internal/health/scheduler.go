@@ -215,6 +215,19 @@ func (s *Scheduler) Reports(owner string) map[Probe]Report {
 	return reports
 }
 
+// Failing counts the probes whose verdict is Down.
+func (s *Scheduler) Failing() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	failing := 0
+	for _, r := range s.runners {
+		if r.state.Verdict == Down {
+			failing++
+		}
+	}
+	return failing
+}
+
 // Close ends all probes and waits for them. Their reports are gone then.
 func (s *Scheduler) Close() {
 	s.mu.Lock()

@@ -20,6 +20,9 @@ const (
 	readWhole = 100
 )
 
+// AuditPause returns how long to wait after it took so long to read the kernel's tables.
+func AuditPause(took time.Duration) time.Duration { return max(AuditInterval, auditRest*took) }
+
 // audit looks once in a while what others changed behind our back.
 func (w *Worker) audit(ctx context.Context) {
 	next := time.NewTimer(AuditInterval)
@@ -32,7 +35,7 @@ func (w *Worker) audit(ctx context.Context) {
 		}
 		began := time.Now()
 		differ := w.compare(ctx)
-		pause := max(AuditInterval, auditRest*time.Since(began))
+		pause := AuditPause(time.Since(began))
 		w.lookAt(ctx, differ)
 		next.Reset(pause)
 	}

@@ -16,16 +16,7 @@ var ErrDirectorsUnknown = errors.New("the MAC addresses of the pool's directors 
 func (w *Worker) HasMarked() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return remember(w, &w.remembered.marked, func() bool {
-		for _, e := range w.entries {
-			for service := range e.desired.State.Services {
-				if e.phase == served && service.Marked {
-					return true
-				}
-			}
-		}
-		return false
-	})
+	return w.tally.any(hasMarked)
 }
 
 // DirectorsKnown says whether the guard knows the MAC addresses of the pool's other

@@ -71,7 +71,7 @@ func (w *Worker) begin(keys []netstate.Key) []*job {
 		if e.phase == leaving && time.Since(e.left) >= LingerTime {
 			e.phase = gone
 			e.await()
-			w.revision++
+			w.tally.update(key, e)
 		}
 		j := &job{key: key, kept: e, entry: *e, how: w.answers}
 		e.tell = false
@@ -296,27 +296,23 @@ func (w *Worker) settle(j *job, outcome Outcome) {
 		return
 	}
 	e.memory = j.memory
-	refused := e.refusals.passes > 0
 	if w.blocked == nil {
 		e.refusals.count(outcome)
 	}
 	if e.revision != j.revision {
 		outcome = outcome.undone(nil)
 	}
-	differs := outcome.differs(e.outcome)
-	if differs || refused || e.refusals.passes > 0 || e.ready != (e.ready || outcome.serves) {
-		w.revision++
-	}
-	changed := j.tell || differs
+	changed := j.tell || outcome.differs(e.outcome)
 	outcome.State = outcome.State.Sharing(e.desired.State)
 	e.outcome, e.verdicts = outcome, verdicts
 	if w.directorsKnown && errors.Is(outcome.Err, ErrDirectorsUnknown) {
 		w.queue.Add(j.key) // They became known while the pass worked.
 	}
 	e.ready = e.ready || outcome.serves
+	w.tally.update(j.key, e)
 	if e.phase == gone && outcome.Programmed {
 		delete(w.entries, j.key)
-		w.revision++
+		w.tally.remove(j.key, e)
 		changed = true
 	}
 	w.mu.Unlock()

@@ -1,6 +1,7 @@
 package programmer
 
 import (
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -22,15 +23,12 @@ func (w *Worker) Outcome(key netstate.Key) (Outcome, bool) {
 	return e.outcome, true
 }
 
-// Lists of keys and plans may be remembered for the next who asks: they are not to be
-// changed.
+// Callers share the lists of keys, and must not change them.
 
 // Announceable lists, in order, the keys that may be announced: they are
 // served (or adopted, which is how a restarted director goes on) and were seen
 // in the kernel.
-func (w *Worker) Announceable() []netstate.Key {
-	return w.list(&w.remembered.announceable, (*entry).announceable)
-}
+func (w *Worker) Announceable() []netstate.Key { return w.list(isAnnounceable) }
 
 // MayAnnounce says whether a key is one of the Announceable.
 func (w *Worker) MayAnnounce(key netstate.Key) bool {
@@ -46,36 +44,45 @@ func (e *entry) announceable() bool { return e.ready && (e.phase == served || e.
 // the worker to be let work. One that the kernel refuses is none of them: it
 // must not keep the others from being served.
 func (w *Worker) Unready() []netstate.Key {
-	return w.list(&w.remembered.unready, func(e *entry) bool {
-		return e.phase == served && !e.ready && (w.blocked != nil || e.outcome.Err == nil && !e.outcome.Programmed)
-	})
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tally.with[w.unready()].list()
+}
+
+// AnyUnready says whether Unready would list a key.
+func (w *Worker) AnyUnready() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tally.any(w.unready())
+}
+
+// unready is the trait of the Unready. mu is held.
+func (w *Worker) unready() trait {
+	if w.blocked != nil {
+		return isNew
+	}
+	return isPending
 }
 
 // Keys lists, in order, all keys that the worker knows.
 func (w *Worker) Keys() []netstate.Key { return w.keys(func(*entry) bool { return true }) }
 
 // Adopted lists, in order, the keys that were found in the kernel and never planned.
-func (w *Worker) Adopted() []netstate.Key {
-	return w.keys(func(e *entry) bool { return e.phase == adopted })
-}
+func (w *Worker) Adopted() []netstate.Key { return w.list(isAdopted) }
 
 // Served lists, in order, the keys that are not on their way out.
-func (w *Worker) Served() []netstate.Key {
-	return w.list(&w.remembered.served, func(e *entry) bool { return e.phase == served || e.phase == adopted })
-}
+func (w *Worker) Served() []netstate.Key { return w.list(isServed) }
 
-// Plans lists, in order of their keys, what is wanted of each served key.
-func (w *Worker) Plans() []plan.Desired {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return remember(w, &w.remembered.plans, func() []plan.Desired {
-		keys := w.sorted(func(e *entry) bool { return e.phase == served })
-		plans := make([]plan.Desired, 0, len(keys))
-		for _, key := range keys {
-			plans = append(plans, w.entries[key].desired)
+// Plans yields, in order of their keys, what is wanted of each served key, with a number that
+// no other plan of this worker has had. It holds no lock while the caller works.
+func (w *Worker) Plans() iter.Seq2[uint64, plan.Desired] {
+	return func(yield func(uint64, plan.Desired) bool) {
+		for _, key := range w.list(isPlanned) {
+			if serial, desired := w.numberedPlan(key); serial != 0 && !yield(serial, desired) {
+				return
+			}
 		}
-		return plans
-	})
+	}
 }
 
 // QuorumsLost counts the services of served keys for which too few real servers
@@ -83,15 +90,7 @@ func (w *Worker) Plans() []plan.Desired {
 func (w *Worker) QuorumsLost() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return remember(w, &w.remembered.quorumsLost, func() int {
-		lost := 0
-		for _, e := range w.entries {
-			if e.phase == served {
-				lost += len(e.outcome.QuorumLost)
-			}
-		}
-		return lost
-	})
+	return w.tally.quorumsLost
 }
 
 // Links lists the interfaces, other than the announcement interface, by which
@@ -101,10 +100,8 @@ func (w *Worker) Links() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var links []string
-	for _, e := range w.entries {
-		if e.phase == served || e.phase == leaving {
-			links = append(links, e.desired.Links...)
-		}
+	for key := range w.tally.with[hasLinks].keys {
+		links = append(links, w.entries[key].desired.Links...)
 	}
 	return links
 }
@@ -116,28 +113,32 @@ func (w *Worker) Nodes() map[netip.Addr]netip.Addr {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	nodes := map[netip.Addr]netip.Addr{}
-	for _, e := range w.entries {
-		if e.phase == served || e.phase == leaving {
-			maps.Copy(nodes, e.desired.Nodes)
-		}
+	for key := range w.tally.with[hasNodes].keys {
+		maps.Copy(nodes, w.entries[key].desired.Nodes)
 	}
 	return nodes
 }
 
 // Plan returns what is wanted of a key that is served; false if it is not.
 func (w *Worker) Plan(key netstate.Key) (plan.Desired, bool) {
+	serial, desired := w.numberedPlan(key)
+	return desired, serial != 0
+}
+
+// numberedPlan returns the number 0 for a key that is not served.
+func (w *Worker) numberedPlan(key netstate.Key) (uint64, plan.Desired) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	e := w.entries[key]
 	if e == nil || e.phase != served {
-		return plan.Desired{}, false
+		return 0, plan.Desired{}
 	}
-	return e.desired, true
+	return e.serial, e.desired
 }
 
 // Failures lists, in order, the keys that the kernel refuses, with why.
 func (w *Worker) Failures() []Failure {
-	keys := w.list(&w.remembered.failing, func(e *entry) bool { return e.phase == served && e.outcome.Err != nil })
+	keys := w.list(isFailing)
 	var failures []Failure
 	for _, key := range keys {
 		if outcome, _ := w.Outcome(key); outcome.Err != nil {
@@ -189,7 +190,7 @@ func (r *refusals) last() bool {
 // Refused lists, in order, the keys that the kernel has refused for a while, with
 // why. A new plan does not take a key off the list, but a pass that succeeds.
 func (w *Worker) Refused() []Failure {
-	keys := w.list(&w.remembered.refusing, func(e *entry) bool { return e.phase == served && e.refusals.passes > 0 })
+	keys := w.list(isRefused)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var refused []Failure
@@ -208,21 +209,10 @@ func (w *Worker) Retry() {
 	}
 }
 
+// keys lists the keys whose entries match, in order. It looks at all of them.
 func (w *Worker) keys(match func(*entry) bool) []netstate.Key {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.sorted(match)
-}
-
-// list is keys with an answer that is remembered, and so is not to be changed.
-func (w *Worker) list(a *answer[[]netstate.Key], match func(*entry) bool) []netstate.Key {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return remember(w, a, func() []netstate.Key { return w.sorted(match) })
-}
-
-// sorted lists the keys whose entries match, in order. mu is held.
-func (w *Worker) sorted(match func(*entry) bool) []netstate.Key {
 	var keys []netstate.Key
 	for key, e := range w.entries {
 		if match(e) {
@@ -230,21 +220,21 @@ func (w *Worker) sorted(match func(*entry) bool) []netstate.Key {
 		}
 	}
 	slices.SortFunc(keys, netstate.Key.Compare)
-	return slices.Clip(keys) // Who appends to a list that is remembered gets a copy.
+	return keys
+}
+
+// list lists the keys with a trait, in order.
+func (w *Worker) list(of trait) []netstate.Key {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tally.with[of].list()
 }
 
 // Leaving says whether a server, or a whole VIP, is on its way out.
 func (w *Worker) Leaving() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return remember(w, &w.remembered.leaving, func() bool {
-		for _, e := range w.entries {
-			if e.phase == leaving || len(e.memory.Draining) > 0 {
-				return true
-			}
-		}
-		return false
-	})
+	return w.tally.any(isLeaving)
 }
 
 // Counts returns how much the worker knows to be in the kernel, and whether
@@ -252,20 +242,7 @@ func (w *Worker) Leaving() bool {
 func (w *Worker) Counts() (vips, services, destinations int, answering bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	c := remember(w, &w.remembered.counts, func() (c counts) {
-		for _, e := range w.entries {
-			if len(e.outcome.State.Addresses) > 0 {
-				c.vips++
-			}
-			c.services += len(e.outcome.State.Services)
-			c.destinations += len(e.outcome.State.Destinations)
-			for address := range e.outcome.State.Addresses {
-				c.answering = c.answering || address.Link != netstate.DummyLink
-			}
-		}
-		return c
-	})
-	return c.vips, c.services, c.destinations, c.answering
+	return len(w.tally.with[hasAddress].keys), w.tally.services, w.tally.destinations, w.tally.any(hasAnswers)
 }
 
 // Schedulers are what the services of a director ask of IPVS: whether any director
@@ -281,14 +258,9 @@ type Schedulers struct {
 func (w *Worker) Schedulers() Schedulers {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return remember(w, &w.remembered.schedulers, func() (s Schedulers) {
-		for _, e := range w.entries {
-			if e.phase == served || e.phase == leaving {
-				s.include(e.desired.State.Services)
-			}
-		}
-		return s
-	})
+	return Schedulers{
+		StatelessTCP: w.tally.any(hasStatelessTCP), StatelessSCTP: w.tally.any(hasStatelessSCTP), OtherTCP: w.tally.any(hasOtherTCP),
+	}
 }
 
 func (s *Schedulers) include(services map[netstate.ServiceKey]netstate.Service) {

@@ -98,13 +98,9 @@ func Understand(desired plan.Desired, heard func(gossip.Service) (gossip.Verdict
 func (w *Worker) Verdicts() []gossip.Verdicts {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(remember(w, &w.remembered.verdicts, func() []gossip.Verdicts {
-		var all []gossip.Verdicts
-		for _, e := range w.entries {
-			if e.phase == served {
-				all = append(all, e.verdicts...)
-			}
-		}
-		return all
-	}))
+	var all []gossip.Verdicts
+	for _, key := range w.tally.with[hasVerdicts].list() {
+		all = append(all, w.entries[key].verdicts...)
+	}
+	return all
 }

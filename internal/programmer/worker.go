@@ -87,6 +87,8 @@ const (
 type entry struct {
 	phase   phase
 	desired plan.Desired
+	// serial is the number of desired among all plans.
+	serial uint64
 	// confirmed says that desired came from the API and not from a checkpoint.
 	confirmed bool
 	// memory is what the last pass has to tell the next one.
@@ -108,6 +110,8 @@ type entry struct {
 	tell bool
 	// digest is what the kernel held when the last audit had the key worked on.
 	digest uint64
+	// tallied is what the tally has of the entry.
+	tallied summary
 }
 
 // await begins a new revision: until its pass nothing is known of it.
@@ -141,10 +145,9 @@ type Worker struct {
 
 	mu      sync.Mutex
 	entries map[netstate.Key]*entry
-	// revision changes with what is known of any entry but its connections; remembered
-	// is what was asked about them since.
-	revision   int
-	remembered remembered
+	tally   tally
+	// serial is the number of the last plan.
+	serial uint64
 	// watched are the services that the kernel is still to be asked for in this round.
 	watched []netstate.ServiceKey
 	// unread are the keys that audits are still to read whole in this round.
@@ -232,7 +235,7 @@ func (w *Worker) Adopt(keys []netstate.Key) {
 	for _, key := range keys {
 		if w.entries[key] == nil {
 			w.entries[key] = &entry{phase: adopted}
-			w.revision++
+			w.tally.update(key, w.entries[key])
 			w.queue.Add(key)
 		}
 	}
@@ -264,8 +267,9 @@ func (w *Worker) set(desired plan.Desired, confirmed bool) bool {
 	if e.phase != served || e.confirmed != confirmed || !sameWork(e.desired, desired) {
 		e.await()
 	}
-	e.phase, e.desired, e.confirmed = served, desired, confirmed
-	w.revision++
+	w.serial++
+	e.phase, e.desired, e.serial, e.confirmed = served, desired, w.serial, confirmed
+	w.tally.update(desired.Key, e)
 	w.queue.Add(desired.Key)
 	return true
 }
@@ -291,7 +295,7 @@ func (w *Worker) Leave(key netstate.Key) {
 	}
 	e.await()
 	e.phase, e.left = leaving, time.Now()
-	w.revision++
+	w.tally.update(key, e)
 	w.mu.Unlock()
 	w.queue.Add(key)
 	w.changed(key)
@@ -318,7 +322,6 @@ func (w *Worker) Block(reason error) {
 	w.mu.Lock()
 	again := reason == nil && w.blocked != nil
 	w.blocked = reason
-	w.revision++
 	w.mu.Unlock()
 	if again {
 		w.Audit()
@@ -331,7 +334,7 @@ func (w *Worker) Forget() []netstate.Key {
 	w.mu.Lock()
 	keys := slices.Collect(maps.Keys(w.entries))
 	clear(w.entries)
-	w.revision++
+	w.tally = tally{}
 	w.answers = Answers{}
 	w.mu.Unlock()
 	w.passing.Lock()

@@ -46,6 +46,7 @@ func newBench(t *testing.T, fake *kerneltest.Fake) *bench {
 		defer b.mu.Unlock()
 		return b.verdicts[p.Target.Addr]
 	}, func(key netstate.Key) {
+		wantTrueTally(t, b.Worker)
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.told = append(b.told, key)
@@ -58,7 +59,7 @@ func (b *bench) run(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(ctx) })
-	t.Cleanup(func() { end(); running.Wait() })
+	t.Cleanup(func() { end(); running.Wait(); wantTrueTally(t, b.Worker) })
 	synctest.Wait()
 }
 
