@@ -60,14 +60,15 @@ func (g Guard) write(wanted map[netstate.GuardKey]bool) error {
 	type elements struct{ leave, come []nftables.SetElement }
 	of := map[string]*elements{}
 	for k, wants := range wanted {
-		name := setOf(k)
-		if of[name] == nil {
-			of[name] = &elements{}
-		}
-		if wants {
-			of[name].come = append(of[name].come, g.element(k))
-		} else {
-			of[name].leave = append(of[name].leave, g.element(k))
+		for name, element := range g.elements(k) {
+			if of[name] == nil {
+				of[name] = &elements{}
+			}
+			if wants {
+				of[name].come = append(of[name].come, element)
+			} else {
+				of[name].leave = append(of[name].leave, element)
+			}
 		}
 	}
 	conn, err := g.connect()
@@ -113,10 +114,28 @@ func (g Guard) element(k netstate.GuardKey) nftables.SetElement {
 	return element
 }
 
-// put adds an entry's element to the set that it belongs to.
-func (t *table) put(k netstate.GuardKey, element nftables.SetElement) {
+// furtherComment is on both elements of a further port. Nothing else tells which of the ports
+// with one mark names the service.
+const furtherComment = "for protocol %d port %d"
+
+// elements yields the elements of an entry by the names of their sets. A further port has two:
+// one marks it, one lets it through.
+func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetElement] {
+	return func(yield func(string, nftables.SetElement) bool) {
+		element := g.element(k)
+		if k.Further() {
+			element.Comment = fmt.Sprintf(furtherComment, k.For.Protocol, k.For.Number)
+		}
+		if yield(setOf(k), element) && k.Further() {
+			yield("services"+familyOf(k.VIP).name, nftables.SetElement{Key: element.Key, Comment: element.Comment})
+		}
+	}
+}
+
+// put adds an element to a set.
+func (t *table) put(name string, element nftables.SetElement) {
 	for i, s := range t.sets {
-		if s.set.Name == setOf(k) {
+		if s.set.Name == name {
 			t.sets[i].elements = append(s.elements, element)
 		}
 	}
@@ -199,10 +218,25 @@ func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKe
 	}
 	k, ok := parseElement(e.Key)
 	k.Proxied = strings.HasPrefix(s.Name, "proxied")
+	if k.For = furtherIn(e.Comment); k.Further() && !s.IsMap {
+		return k, false // The element that marks stands for both.
+	}
 	if k.Marked = s.IsMap; ok && k.Marked && len(e.Val) == 4 {
 		g.Marks.Learn(k, binaryutil.NativeEndian.Uint32(e.Val))
 	}
 	return k, ok
+}
+
+// furtherIn returns the port that a furtherComment names; zero for any other comment.
+func furtherIn(comment string) netstate.ServicePort {
+	var of netstate.ServicePort
+	if comment == "" {
+		return of
+	}
+	if _, err := fmt.Sscanf(comment, furtherComment, &of.Protocol, &of.Number); err != nil {
+		return netstate.ServicePort{}
+	}
+	return of
 }
 
 // Read returns those of the entries that the table has. It asks for each by its key:
@@ -223,6 +257,9 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 			return nil, fmt.Errorf("limiting nftables' time: %w", err)
 		}
 		found, err := hasElement(conn, k)
+		if found && k.Further() {
+			found, err = hasElement(conn, netstate.GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port})
+		}
 		if err != nil {
 			return nil, fmt.Errorf("reading %s: %w", k, err)
 		}

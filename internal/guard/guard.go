@@ -126,7 +126,9 @@ func (g Guard) ensure(
 			return nil, fmt.Errorf("building the guard: %w", err)
 		}
 		for _, k := range added {
-			t.put(k, g.element(k))
+			for name, element := range g.elements(k) {
+				t.put(name, element)
+			}
 		}
 	}
 	if err := t.build(conn); err != nil {

@@ -252,8 +252,47 @@ func (c *Client) lookOnce() linkFinder {
 // that was interrupted is repeated.
 func (c *Client) listAddresses(ctx context.Context, link netlink.Link) ([]netlink.Addr, error) {
 	return steady(ctx, "listing addresses", func() ([]netlink.Addr, error) {
-		return c.route.AddrList(link, netlink.FAMILY_ALL)
+		return c.dumps.AddrList(link, netlink.FAMILY_ALL)
 	})
+}
+
+// nodeAddresses are the addresses of all links, from one dump.
+type nodeAddresses struct {
+	// vips are the /32 and /128 addresses of netstate.DummyLink.
+	vips map[netip.Addr]struct{}
+	// repeated are those that other links have too, own all other addresses of those, by link.
+	repeated map[int][]netip.Addr
+	own      map[int][]netip.Prefix
+}
+
+// readNodeAddresses tells VIPs from the node's own addresses.
+func (c *Client) readNodeAddresses(ctx context.Context) (nodeAddresses, error) {
+	dummy, err := c.named(netstate.DummyLink)
+	if err != nil {
+		return nodeAddresses{}, err
+	}
+	list, err := c.listAddresses(ctx, nil)
+	if err != nil {
+		return nodeAddresses{}, err
+	}
+	all := nodeAddresses{map[netip.Addr]struct{}{}, map[int][]netip.Addr{}, map[int][]netip.Prefix{}}
+	for _, a := range list {
+		if prefix := prefixOf(a); a.LinkIndex == dummy.Index && prefix.IsSingleIP() {
+			all.vips[prefix.Addr()] = struct{}{}
+		}
+	}
+	for _, a := range list {
+		if a.LinkIndex == dummy.Index {
+			continue
+		}
+		prefix := prefixOf(a)
+		if _, isVIP := all.vips[prefix.Addr()]; isVIP && prefix.IsSingleIP() {
+			all.repeated[a.LinkIndex] = append(all.repeated[a.LinkIndex], prefix.Addr())
+		} else {
+			all.own[a.LinkIndex] = append(all.own[a.LinkIndex], prefix)
+		}
+	}
+	return all, nil
 }
 
 // steady repeats a dump until it was not interrupted by a change.

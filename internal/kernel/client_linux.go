@@ -52,11 +52,11 @@ type Client struct {
 	opts  Options
 	netns namespace
 	route *netlink.Handle
-	// lookups is for looking up routes: exchanges of one handle take turns, and listing some
-	// thousand addresses takes longer than a plan can wait.
-	lookups *netlink.Handle
-	ipvs    *ipvsConn
-	record  *record
+	// Exchanges of one handle take turns. So plans look up routes by lookups, and tables that
+	// have an entry for each VIP are listed by dumps: no change waits for that.
+	lookups, dumps *netlink.Handle
+	ipvs           *ipvsConn
+	record         *record
 
 	// mu guards what follows.
 	mu    sync.Mutex
@@ -119,11 +119,18 @@ func New(opts Options) (*Client, error) {
 		route.Close()
 		return nil, join(err, ns.close())
 	}
+	dumps, err := newHandle(ns, opts.Timeout, unix.NETLINK_ROUTE)
+	if err != nil {
+		route.Close()
+		lookups.Close()
+		return nil, join(err, ns.close())
+	}
 	return &Client{
 		opts:    opts,
 		netns:   ns,
 		route:   route,
 		lookups: lookups,
+		dumps:   dumps,
 		ipvs:    newIPVSConn(ns, opts.Timeout),
 		record:  newRecord(opts.StateDir, directorRecord),
 
@@ -151,6 +158,7 @@ func (c *Client) Close() error {
 	c.ipvs.close()
 	c.route.Close()
 	c.lookups.Close()
+	c.dumps.Close()
 	return c.netns.close()
 }
 
@@ -167,7 +175,7 @@ type Facts struct {
 	// ConnectionTableSize is the number of buckets that IPVS's connection table may have; 0
 	// without IPVS.
 	ConnectionTableSize int
-	// Addresses of the node, without those on netstate.DummyLink.
+	// Addresses of the node, without those on netstate.DummyLink, on whichever link they are.
 	Addresses []netip.Prefix
 	// Gateways of the node's routes.
 	Gateways []netip.Addr
@@ -191,7 +199,7 @@ type Link struct {
 	Up, Running bool
 	MAC         net.HardwareAddr
 	MTU         int
-	// Addresses in canonical order.
+	// Addresses in canonical order, without VIPs: a director that is alone has thousands there.
 	Addresses []netip.Prefix
 	// Master is the name of the bridge, bond or VRF that the link is in.
 	Master string

@@ -82,7 +82,7 @@ func (c *Client) digestAddresses(ctx context.Context, d digests) error {
 		return err
 	}
 	routes, err := steady(ctx, "listing local routes", func() ([]netlink.Route, error) {
-		return c.route.RouteListFiltered(unix.AF_INET, &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index},
+		return c.dumps.RouteListFiltered(unix.AF_INET, &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index},
 			netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
 	})
 	if err != nil {

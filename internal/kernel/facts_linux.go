@@ -12,8 +12,6 @@ import (
 	"github.com/moby/ipvs"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // kubeProxyLink is the device of kube-proxy's ipvs mode.
@@ -103,20 +101,12 @@ func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
 	if err != nil && !errors.Is(err, ErrNoLink) {
 		return err
 	}
-	dummy := 0
-	if link, err := c.linkByName(netstate.DummyLink); err == nil {
-		dummy = link.Attrs().Index
-	} else if !errors.Is(err, ErrNoLink) {
-		return err
-	}
-	addrs, err := c.listAddresses(ctx, nil)
+	addresses, err := c.readNodeAddresses(ctx)
 	if err != nil {
 		return err
 	}
-	for _, a := range addrs {
-		if a.LinkIndex != dummy {
-			facts.Addresses = append(facts.Addresses, prefixOf(a))
-		}
+	for _, own := range addresses.own {
+		facts.Addresses = append(facts.Addresses, own...)
 	}
 	slices.SortFunc(facts.Addresses, comparePrefixes)
 	facts.Gateways, err = c.gateways(ctx)
@@ -134,7 +124,7 @@ func comparePrefixes(a, b netip.Prefix) int {
 
 func (c *Client) gateways(ctx context.Context) ([]netip.Addr, error) {
 	routes, err := steady(ctx, "listing routes", func() ([]netlink.Route, error) {
-		return c.route.RouteList(nil, netlink.FAMILY_ALL)
+		return c.dumps.RouteList(nil, netlink.FAMILY_ALL)
 	})
 	if err != nil {
 		return nil, err

@@ -81,16 +81,16 @@ func (c *Client) guardSettings(told instructions) (guard.Settings, error) {
 }
 
 // adoptable returns the entries of what the kernel holds already: the VIPs and services
-// of this node, and as far as this process knows the clients that they refuse, and which are left to the
-// cluster's own proxy.
+// of this node, and as far as this process knows the clients that they refuse, their further ports, and which are
+// left to the cluster's own proxy.
 func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
-	vips, err := c.vipsOn(ctx, netstate.DummyLink)
+	addresses, err := c.readNodeAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var entries []netstate.GuardKey
 	ours := map[netstate.Key]bool{}
-	for _, vip := range vips {
+	for vip := range addresses.vips {
 		ours[netstate.Key{Addr: vip}] = true
 		entries = append(entries, netstate.GuardKey{VIP: vip})
 	}
@@ -112,7 +112,7 @@ func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 			continue
 		}
 		for k := range known.guard {
-			if k.Refused != "" || k.Proxied {
+			if k.Refused != "" || k.Proxied || k.Further() {
 				entries = append(entries, k)
 			}
 		}

@@ -39,13 +39,11 @@ func (c *Client) link(ctx context.Context, name string) (Link, error) {
 			state.Master = master.Attrs().Name
 		}
 	}
-	addrs, err := c.listAddresses(ctx, l)
+	addresses, err := c.readNodeAddresses(ctx)
 	if err != nil {
 		return Link{}, err
 	}
-	for _, a := range addrs {
-		state.Addresses = append(state.Addresses, prefixOf(a))
-	}
+	state.Addresses = addresses.own[attrs.Index]
 	slices.SortFunc(state.Addresses, comparePrefixes)
 	return state, nil
 }

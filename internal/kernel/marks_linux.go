@@ -124,5 +124,8 @@ func firstMark(k netstate.ServiceKey) uint32 {
 
 // markedService is the service whose packets an entry of the guard marks.
 func markedService(k netstate.GuardKey) netstate.ServiceKey {
+	if k.Further() {
+		k.Protocol, k.Port = k.For.Protocol, k.For.Number
+	}
 	return netstate.ServiceKey{Key: netstate.Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port, Marked: true}
 }

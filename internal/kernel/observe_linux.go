@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -194,54 +193,26 @@ func (c *Client) audit(ctx context.Context) (map[netstate.Key]*place, error) {
 // auditAddresses lists the VIPs on the dummy device, and where they are on the
 // announcement interface too.
 func (c *Client) auditAddresses(ctx context.Context) ([]netstate.AddressKey, error) {
-	dummy, err := c.vipsOn(ctx, netstate.DummyLink)
+	addresses, err := c.readNodeAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
-	announced := map[netip.Addr]bool{}
-	name, err := c.announcementInterface()
-	if err != nil {
-		return nil, err
-	}
-	if name != "" {
-		list, err := c.vipsOn(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		for _, addr := range list {
-			announced[addr] = true
-		}
-	}
-	var all []netstate.AddressKey
-	for _, addr := range dummy {
+	all := make([]netstate.AddressKey, 0, len(addresses.vips))
+	for addr := range addresses.vips {
 		all = append(all, netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
-		if announced[addr] {
-			all = append(all, netstate.AddressKey{Link: name, Addr: addr})
-		}
+	}
+	name, err := c.announcementInterface()
+	if err != nil || name == "" {
+		return all, err
+	}
+	link, err := c.named(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, addr := range addresses.repeated[link.Index] {
+		all = append(all, netstate.AddressKey{Link: name, Addr: addr})
 	}
 	return all, nil
-}
-
-// vipsOn lists the /32 and /128 addresses of a link; none if there is no link.
-func (c *Client) vipsOn(ctx context.Context, name string) ([]netip.Addr, error) {
-	link, err := c.linkByName(name)
-	if errors.Is(err, ErrNoLink) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	list, err := c.listAddresses(ctx, link)
-	if err != nil {
-		return nil, err
-	}
-	var addrs []netip.Addr
-	for _, a := range list {
-		if ones, bits := a.Mask.Size(); ones == bits && ones > 0 {
-			addrs = append(addrs, fromIP(a.IP).Unmap())
-		}
-	}
-	return addrs, nil
 }
 
 // announcementInterface is that of the last Prepare, of this process or, by the

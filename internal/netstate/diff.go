@@ -219,7 +219,7 @@ func appendChanges[K entry, V comparable](
 func Pauses(have, want State, k GuardKey) bool {
 	_, open := have.Guard[k]
 	_, stays := want.Guard[k]
-	return open && stays && k.isService() && !k.Marked && !k.qualifies() && !have.Serves(k) && want.Serves(k)
+	return open && stays && k.opens() && !have.Serves(k) && want.Serves(k)
 }
 
 // appendPauses adds the closing and the opening of each entry that Pauses.
@@ -253,6 +253,8 @@ func guardPhase(have, want State) func(Verb, GuardKey) phase {
 			return pick(want.Serves(k), guardAdmits, guardDropsNoMore)
 		case k.qualifies():
 			return guardRefuses
+		case k.Further():
+			return pick(verb == Del, guardCloses, guardOpens)
 		case k.Marked:
 			return pick(verb != Del && have.Serves(k) && want.Serves(k), guardRemarks, guardMarks)
 		case verb == Del:

@@ -238,6 +238,17 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"del service marked TCP 192.0.2.1:80",
 			},
 		},
+		"a further port is let through when its service is whole": {
+			have: "guard 192.0.2.1\n" + webVIP,
+			want: markedWeb + "guard marked UDP 192.0.2.1:53 for TCP 80\n",
+			wantOps: []string{
+				"add service marked TCP 192.0.2.1:80",
+				"add destination marked TCP 192.0.2.1:80 10.0.0.7:80",
+				"add guard marked TCP 192.0.2.1:80",
+				"add guard TCP 192.0.2.1:80",
+				"add guard marked UDP 192.0.2.1:53 for TCP 80",
+			},
+		},
 		"a flushed guard marks before it lets through": {
 			have:    webVIP + markedTable,
 			want:    markedWeb,

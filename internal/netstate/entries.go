@@ -92,6 +92,9 @@ func (k GuardKey) String() string {
 	if k.Proxied {
 		return "guard proxied " + service
 	}
+	if k.Further() {
+		service += " for " + protocolName(k.For.Protocol) + " " + strconv.Itoa(int(k.For.Number))
+	}
 	return "guard " + markedName(k.Marked) + service
 }
 
@@ -99,9 +102,18 @@ func (k GuardKey) String() string {
 // service must not be let through.
 func (k GuardKey) qualifies() bool { return k.Refused != "" || k.Proxied }
 
+// Further says that the entry gives a further port to a marked service: see For.
+func (k GuardKey) Further() bool { return k.For != ServicePort{} }
+
+// opens says that the entry lets a port through.
+func (k GuardKey) opens() bool { return k.Further() || k.isService() && !k.Marked && !k.qualifies() }
+
 // service returns the service that an entry of the guard marks packets for, or
 // the unmarked one that it lets through.
 func (k GuardKey) service() ServiceKey {
+	if k.Further() {
+		k.Protocol, k.Port = k.For.Protocol, k.For.Number
+	}
 	return ServiceKey{Key: Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port, Marked: k.Marked}
 }
 
@@ -119,7 +131,8 @@ func (s State) Serves(k GuardKey) bool {
 
 func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
-		compareMarked(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareMarked(a.Proxied, b.Proxied))
+		compareMarked(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareMarked(a.Proxied, b.Proxied),
+		cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number))
 }
 
 // Keys returns the keys that have an entry in the state, in the order of

@@ -174,6 +174,16 @@ type GuardKey struct {
 	// Proxied says that packets for the service are left to the cluster's own proxy, tracked as
 	// any others. The service has the entry that lets it through too.
 	Proxied bool
+	// For, if it is not zero, gives this port to the Marked service of that name on the same VIP, so
+	// that one service takes any set of ports. Such an entry is Marked, and is the only one that its port
+	// needs: it lets the port through too.
+	For ServicePort
+}
+
+// ServicePort is a port of a protocol.
+type ServicePort struct {
+	Protocol Protocol
+	Number   uint16
 }
 
 // Present is the value of entries that carry nothing but their key.

@@ -151,6 +151,13 @@ func (r *wordReader) guard(s State) {
 	if !k.isService() {
 		r.fail("a service without protocol and port")
 	}
+	if k.Marked && !refuses && r.optional("for") {
+		k.For.Protocol = r.protocol()
+		number, err := strconv.ParseUint(r.next(), 10, 16)
+		if k.For.Number = uint16(number); err != nil || number == 0 {
+			r.fail("for needs a protocol and a port")
+		}
+	}
 	if refuses {
 		if !r.optional("to") {
 			r.fail("to is missing")
