@@ -38,9 +38,11 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { cluster.director.Run(ctx); return nil })
+	// The director tells of its last change of role after ctx has ended.
+	directing, directed := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() error { defer directed(); cluster.director.Run(ctx); return nil })
 	group.Go(func() error { cluster.run(ctx); return nil })
-	group.Go(func() error { cluster.notifications.Run(ctx); return nil })
+	group.Go(func() error { cluster.notifications.Run(directing); return nil })
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
 	})

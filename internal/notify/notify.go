@@ -39,6 +39,8 @@ const (
 	firstPause = time.Second
 	// patience bounds one request.
 	patience = 5 * time.Second
+	// lastChance bounds how long a process that ends waits for its messages.
+	lastChance = 2 * time.Second
 )
 
 // Sender sends messages in their order. Nobody waits for it: what is too much is lost, and it says
@@ -92,14 +94,17 @@ func (s *Sender) Send(message Message) {
 	}
 }
 
-// Run sends messages until ctx ends.
+// Run sends messages until ctx ends. Those that wait then have lastChance more: a director that
+// stops tells so last of all.
 func (s *Sender) Run(ctx context.Context) {
-	for {
+	sending, end := context.WithCancel(context.WithoutCancel(ctx))
+	defer end()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastChance, end) })()
+	for sending.Err() == nil && (ctx.Err() == nil || len(s.waiting) > 0) {
 		select {
 		case <-ctx.Done():
-			return
 		case message := <-s.waiting:
-			s.deliver(ctx, message)
+			s.deliver(sending, message)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"log/slog"
 	"net/http"
@@ -86,5 +87,25 @@ func TestASlowServerHoldsNobodyUp(t *testing.T) {
 	}
 	if len(s.waiting) != mostWaiting || s.lost != mostWaiting {
 		t.Errorf("%d messages wait and %d are lost, want %d each", len(s.waiting), s.lost, mostWaiting)
+	}
+}
+
+func TestLastMessagesAreSentButNotWaitedForLong(t *testing.T) {
+	for refuses, want := range map[int][]string{1: {"A", "Standby"}, 100: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			to := &server{refuses: refuses}
+			s := New(slog.New(slog.DiscardHandler))
+			s.client.Transport = to
+			s.To("http://10.0.0.9/hook")
+			s.Send(Message{Reason: "A"})
+			s.Send(Message{Reason: "Standby"})
+			ended, end := context.WithCancel(t.Context())
+			end()
+			began := time.Now()
+			s.Run(ended)
+			if took := time.Since(began); !slices.Equal(to.got, want) || took > lastChance {
+				t.Errorf("%v arrived within %s, want %v within %s", to.got, took, want, lastChance)
+			}
+		})
 	}
 }
