@@ -186,8 +186,9 @@ const (
 	ReasonIPVSUnavailable = "IPVSUnavailable"
 
 	// ReasonKubeProxyIPVS: kube-proxy runs in ipvs mode on the node, where it
-	// deletes IPVS services that it does not know. Only directors of earlier versions
-	// have it.
+	// deletes IPVS services that it does not know.
+	//
+	// Deprecated: only directors of earlier versions have this reason.
 	ReasonKubeProxyIPVS = "KubeProxyIPVS"
 
 	// ReasonGuardDisabled: the DirectorPool disables the guard, and it is needed. A VirtualServer

@@ -53,7 +53,7 @@ director:
       memory: 512Mi
   # How much a director writes to its log: debug, info, warn or error.
   logLevel: info
-  # Nobody needs it any more. Where kube-proxy runs in ipvs mode and its ipvs.excludeCIDRs
+  # Deprecated: nobody needs it. Where kube-proxy runs in ipvs mode and its ipvs.excludeCIDRs
   # hold every VIP, it spares directors the firewall marks by which they know their services
   # there.
   kubeProxyExcludesVIPs: false

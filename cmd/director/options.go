@@ -48,7 +48,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port to serve /healthz and /readyz on; 0 serves none")
 	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "where the node's /proc/sys/net is mounted")
 	f.StringVar(&o.stateDir, "state-dir", kernel.DefaultStateDir, "directory for what must outlive the process and go with a reboot")
-	f.BoolVar(&o.ipvsTakenOK, "kube-proxy-excludes-vips", false, "know services by their addresses although kube-proxy runs in ipvs mode here: its --ipvs-exclude-cidrs name the VIPs")
+	f.BoolVar(&o.ipvsTakenOK, "kube-proxy-excludes-vips", false, "deprecated, and not needed: know services by their addresses although kube-proxy runs in ipvs mode here: its --ipvs-exclude-cidrs name the VIPs")
 	f.StringVar(&o.daemonSet, "daemonset", "lvs-operator-director", "uninstall: name of the directors' DaemonSet")
 	f.StringVar(&o.agents, "realserver-daemonset", "lvs-operator-realserver", "uninstall: name of the real-server agents' DaemonSet")
 	f.DurationVar(&o.timeout, "timeout", 270*time.Second, "uninstall: how long directors and agents may take to leave")

@@ -86,7 +86,7 @@ func TestConstantsKeepTheirValues(t *testing.T) {
 		{v1alpha1.ReasonInvalid, "Invalid"},
 		{v1alpha1.ReasonKernelAnswersElsewhere, "KernelAnswersElsewhere"},
 		{v1alpha1.ReasonKernelError, "KernelError"},
-		{v1alpha1.ReasonKubeProxyIPVS, "KubeProxyIPVS"},
+		{v1alpha1.ReasonKubeProxyIPVS, "KubeProxyIPVS"}, //nolint:staticcheck // deprecated, and kept
 		{v1alpha1.ReasonLeft, "Left"},
 		{v1alpha1.ReasonLinkDown, "LinkDown"},
 		{v1alpha1.ReasonNoConflict, "NoConflict"},
