@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/lvs-operator/lvs-operator/hack/demo/plan"
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
@@ -96,27 +98,28 @@ func introduce(ctx context.Context, tools *toolchain.Toolchain, out io.Writer) e
 	return nil
 }
 
-// prepare gets everything that is the same each time. Downloads go on while the API server
-// is compiled.
+// prepare gets everything that is the same each time. The guest's parts wait for the network
+// and for a trial boot, so they are fetched while the API server is compiled.
 func prepare(ctx context.Context, tools *toolchain.Toolchain, scratch string) (parts, error) {
 	p := parts{scratch: scratch}
-	if err := machine.Install(ctx, tools.Progress, needs()...); err != nil {
-		return p, err
-	}
-	kernel := make(chan error, 1)
-	go func() {
-		var err error
-		p.kernel, err = machine.DebianKernel(ctx, tools.Cache, tools.Progress)
-		kernel <- err
-	}()
-	var err error
-	if p.assets, err = tools.Assets(ctx); err == nil {
-		err = buildPrograms(ctx, tools, scratch)
-	}
-	if err := errors.Join(err, <-kernel); err != nil {
-		return p, err
-	}
-	p.accelerator, err = guest.ChooseAccelerator(ctx, guest.Auto, tools.Cache, p.kernel, tools.Progress)
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() (err error) {
+		if err := machine.Install(ctx, tools.Progress, needs()...); err != nil {
+			return err
+		}
+		if p.kernel, err = machine.DebianKernel(ctx, tools.Cache, tools.Progress); err != nil {
+			return err
+		}
+		p.accelerator, err = guest.ChooseAccelerator(ctx, guest.Auto, tools.Cache, p.kernel, tools.Progress)
+		return err
+	})
+	group.Go(func() (err error) {
+		if p.assets, err = tools.Assets(ctx); err != nil {
+			return err
+		}
+		return buildPrograms(ctx, tools, scratch)
+	})
+	err := group.Wait()
 	return p, err
 }
 
