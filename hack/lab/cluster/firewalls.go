@@ -113,7 +113,7 @@ table inet host-firewall {
 -A ufw-before-forward -d ` + clusterCIDR + ` -j ACCEPT
 COMMIT
 `},
-	// As felix of Calico has it (its package rules). Calico's pods have interfaces cali...,
+	// As Calico 3.28 has it; docs/lab.md says which parts. Calico's pods have interfaces cali...,
 	// those of the lab veth..., and so has a pair of the operator's, which Calico passes by.
 	Calico: {"iptables-restore -w -n", `*filter
 :cali-INPUT - [0:0]

@@ -28,12 +28,12 @@ const (
 var proxyRules = map[string]struct{ clear, written string }{
 	ProxyIPTables: {"iptables -w -t nat -F KUBE-SERVICES", "iptables -w -t nat -S KUBE-SERVICES | grep -q KUBE-SVC"},
 	ProxyNFTables: {"nft delete table ip kube-proxy", "nft list table ip kube-proxy"},
-	ProxyIPVS:     {"true", "ipvsadm -Ln | grep -q 10.96.0.1:443"},
+	ProxyIPVS:     {"ipvsadm -D -t 10.96.0.1:443", "ipvsadm -Ln | grep -q 10.96.0.1:443"},
 }
 
 // RestartProxy ends a node's kube-proxy, starts it again in a mode, and returns when it
 // has written its rules. In nftables mode kube-proxy deletes all IPVS services of the
-// node each time that it starts. What it leaves behind of ipvs mode goes.
+// node each time that it starts. In the other modes what ipvs mode left behind goes.
 func (l *Lab) RestartProxy(ctx context.Context, name, mode string) error {
 	rules, known := proxyRules[mode]
 	if !known {
@@ -43,7 +43,7 @@ func (l *Lab) RestartProxy(ctx context.Context, name, mode string) error {
 		kill $(pidof %[1]s)
 		while pidof %[1]s > /dev/null; do sleep 1; done
 		%[3]s 2> /dev/null
-		if ip link delete kube-ipvs0 2> /dev/null; then
+		if [ %[2]s != ipvs ] && ip link delete kube-ipvs0 2> /dev/null; then
 			ipvsadm -Sn | grep -o -e '-[tu] 10[.]96[.][^ ]*' | sort -u | while read kind service; do ipvsadm -D $kind $service; done
 			echo 0 > /proc/sys/net/ipv4/vs/conntrack
 		fi

@@ -103,8 +103,9 @@ func Packages() []machine.Need {
 // emulatedCPU leaves out what a real processor is fast with and an emulated one slow.
 // With ERMS and FSRM the kernel clears and copies memory by string instructions, which
 // are emulated byte by byte: a cleared page takes five times as long, and a program
-// twice as long to start. With LA57 each look-up of an address takes a step more.
-const emulatedCPU = "max,-erms,-fsrm,-la57"
+// twice as long to start. With LA57 each look-up of an address takes a step more. With AES
+// Go hashes the keys of its maps by it, and a map takes twice as long.
+const emulatedCPU = "qemu64,+rdrand,+popcnt,+bmi1,+bmi2,+adx,model-id=QEMU TCG CPU"
 
 // Arguments is the command line for qemu-system-x86_64.
 func (c Config) Arguments() []string {
