@@ -76,7 +76,7 @@ func (g *guest) install(ctx context.Context, tools *toolchain.Toolchain, source 
 	if err := buildDirector(ctx, source, filepath.Join(scratch, filepath.Base(plan.Director)), o.profile != ""); err != nil {
 		return err
 	}
-	if o.wants(keepalived) {
+	if o.wants(keepalived) || o.checks {
 		if err := addKeepalived(ctx, tools, scratch); err != nil {
 			return err
 		}

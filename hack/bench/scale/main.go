@@ -39,6 +39,7 @@ type options struct {
 	systems   []system
 	rounds    int
 	quick     bool
+	checks    bool
 	fresh     bool
 	keep      bool
 	source    string
@@ -84,6 +85,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.IntSliceVar(&o.counts, "n", []int{10, 500, 2000, 10000}, "numbers of virtual servers")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds of each number; numbers above 2000 have one")
 	flags.BoolVar(&o.quick, "quick", false, "one round that is shown and not kept; a guest that is up is used")
+	flags.BoolVar(&o.checks, "checks", false, "measure 5,000 health checks a minute beside keepalived's, and nothing else")
 	flags.StringVar(&o.source, "source", "", "checkout whose director is measured (default: the one that this runs in)")
 	flags.StringVar(&o.profile, "profile", "", "folder for CPU and heap profiles of the director; none without")
 	flags.BoolVar(&o.fresh, "fresh", false, "forget what earlier runs have measured")

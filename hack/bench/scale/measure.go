@@ -21,6 +21,9 @@ const (
 
 // measureAll measures what is left to measure, and shows all that is known.
 func measureAll(ctx context.Context, o options, out io.Writer) error {
+	if o.checks {
+		return inGuest(ctx, o, out, func(g *guest) error { return measureChecks(ctx, g, o.docs, out) })
+	}
 	if o.quick {
 		o.out = ""
 	}
@@ -31,7 +34,7 @@ func measureAll(ctx context.Context, o options, out io.Writer) error {
 	rounds := left(o, results)
 	fmt.Fprintf(out, "%d rounds are left to measure.\n", len(rounds))
 	if len(rounds) > 0 {
-		err = measureRounds(ctx, o, rounds, results, out)
+		err = inGuest(ctx, o, out, func(g *guest) error { return measureRounds(ctx, g, o, rounds, results, out) })
 	}
 	if len(results.rows) == 0 {
 		return err
@@ -66,9 +69,6 @@ func left(o options, results *results) []round {
 // lacks says whether a value is missing of a round.
 func lacks(o options, results *results, count, number int) bool {
 	for _, f := range o.figures {
-		if !o.measures(f, count) {
-			continue
-		}
 		if !results.has(count, number, lastOf(f), ours) {
 			return true
 		}
@@ -79,11 +79,6 @@ func lacks(o options, results *results, count, number int) bool {
 		}
 	}
 	return false
-}
-
-// measures says whether a figure is measured with so many virtual servers.
-func (o options) measures(f figure, count int) bool {
-	return slices.Contains(o.figures, f) && (f != statuses || count <= statusesMost)
 }
 
 // peersOf are the systems that a figure is measured of beside ours.
@@ -111,9 +106,9 @@ func lastOf(f figure) figure {
 	}
 }
 
-// measureRounds measures in a guest, which goes down at the end, however it ends, unless
+// inGuest measures in a guest, which goes down at the end, however it ends, unless
 // it is to be kept.
-func measureRounds(ctx context.Context, o options, rounds []round, results *results, out io.Writer) (err error) {
+func inGuest(ctx context.Context, o options, out io.Writer, measure func(*guest) error) (err error) {
 	lab, err := cluster.Up(ctx, stage.Config(o.name, o.memoryMiB), out)
 	if err != nil {
 		return err
@@ -130,6 +125,10 @@ func measureRounds(ctx context.Context, o options, rounds []round, results *resu
 	if err != nil {
 		return err
 	}
+	return measure(g)
+}
+
+func measureRounds(ctx context.Context, g *guest, o options, rounds []round, results *results, out io.Writer) error {
 	var failed error
 	for _, one := range rounds {
 		m := &measurement{guest: g, options: o, round: one, results: results, out: out}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
 )
@@ -19,10 +20,6 @@ import (
 // keepalivedMost is the largest number of virtual servers that keepalived is measured
 // with: it checks each real server for each of them, which no small machine does for more.
 const keepalivedMost = 500
-
-// statusesMost is the largest number of virtual servers whose statuses are measured: on a small
-// machine the API server takes ten minutes for more.
-const statusesMost = 2000
 
 // measurement measures one round.
 type measurement struct {
@@ -34,15 +31,17 @@ type measurement struct {
 }
 
 func (m *measurement) wants(figures ...figure) bool {
-	return slices.ContainsFunc(figures, func(f figure) bool { return m.options.measures(f, m.count) })
+	return slices.ContainsFunc(figures, func(f figure) bool { return slices.Contains(m.options.figures, f) })
 }
 
 // measure begins with no director and new objects. What directors would disturb, or would
 // be disturbed by, comes before and after them.
 func (m *measurement) measure(ctx context.Context) error {
-	if err := m.prepare(ctx); err != nil {
+	began := time.Now()
+	if err := m.prepare(ctx, m.count, checks(v1alpha1.HealthCheckTCP, 10*time.Second)); err != nil {
 		return err
 	}
+	fmt.Fprintf(m.out, "%6d  virtual servers made in %.0f s\n", m.count, time.Since(began).Seconds())
 	if m.wants(takeover) && m.options.wants(bare) {
 		sent, err := ask[plan.Announced](ctx, m.guest, "frames", m.count)
 		if err := m.note(err, takeover, bare, sent.Last-sent.First, "s"); err != nil {
@@ -128,21 +127,17 @@ func (m *measurement) peers(ctx context.Context) error {
 }
 
 // prepare makes the objects and the network.
-func (m *measurement) prepare(ctx context.Context) error {
-	began := time.Now()
-	if err := m.run(ctx, "up"); err != nil { // ends earlier directors, too
+func (g *guest) prepare(ctx context.Context, count int, by []v1alpha1.HealthCheck) error {
+	if err := g.run(ctx, "up"); err != nil { // ends earlier directors, too
 		return err
 	}
-	if err := m.api.ForgetDirectors(ctx); err != nil {
+	if err := g.api.ForgetDirectors(ctx); err != nil {
 		return err
 	}
-	for _, count := range []int{0, m.count} {
-		if err := setCount(ctx, m.api, count); err != nil {
-			return err
-		}
+	if err := setCount(ctx, g.api, 0, nil); err != nil {
+		return err
 	}
-	fmt.Fprintf(m.out, "%6d  virtual servers made in %.0f s\n", m.count, time.Since(began).Seconds())
-	return nil
+	return setCount(ctx, g.api, count, by)
 }
 
 func (m *measurement) memory(ctx context.Context) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,17 +40,22 @@ func pool() *v1alpha1.DirectorPool {
 	}
 }
 
-func virtualServer(number int) *v1alpha1.VirtualServer {
+// checks returns the one health check of all virtual servers.
+func checks(kind v1alpha1.HealthCheckType, every time.Duration) []v1alpha1.HealthCheck {
+	return []v1alpha1.HealthCheck{{
+		Type: kind, Interval: metav1.Duration{Duration: every}, Timeout: metav1.Duration{Duration: 5 * time.Second},
+		FailureThreshold: 2, RetryInterval: metav1.Duration{Duration: time.Second}, SuccessThreshold: 1,
+	}}
+}
+
+func virtualServer(number int, by []v1alpha1.HealthCheck) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: plan.Name(number)},
 		Spec: v1alpha1.VirtualServerSpec{
-			Addresses: []v1alpha1.IPAddress{v1alpha1.IPAddress(plan.VIP(number).String())},
-			Ports:     []v1alpha1.Port{{Name: "http", Port: plan.Port, Protocol: v1alpha1.ProtocolTCP}},
-			Scheduler: v1alpha1.SchedulerWeightedRoundRobin,
-			HealthChecks: []v1alpha1.HealthCheck{{
-				Type: "TCP", Interval: metav1.Duration{Duration: 10 * time.Second}, Timeout: metav1.Duration{Duration: 5 * time.Second},
-				FailureThreshold: 2, RetryInterval: metav1.Duration{Duration: time.Second}, SuccessThreshold: 1,
-			}},
+			Addresses:    []v1alpha1.IPAddress{v1alpha1.IPAddress(plan.VIP(number).String())},
+			Ports:        []v1alpha1.Port{{Name: "http", Port: plan.Port, Protocol: v1alpha1.ProtocolTCP}},
+			Scheduler:    v1alpha1.SchedulerWeightedRoundRobin,
+			HealthChecks: slices.Clone(by),
 		},
 	}
 	for _, server := range plan.ServersOf(number) {
@@ -61,7 +67,7 @@ func virtualServer(number int) *v1alpha1.VirtualServer {
 }
 
 // setCount makes the API server have the first count virtual servers, and no others.
-func setCount(ctx context.Context, api *stage.API, count int) error {
+func setCount(ctx context.Context, api *stage.API, count int, by []v1alpha1.HealthCheck) error {
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("VirtualServerList"))
 	err := stage.Await(ctx, "listing virtual servers", func(ctx context.Context) error { return api.List(ctx, list) })
@@ -82,7 +88,7 @@ func setCount(ctx context.Context, api *stage.API, count int) error {
 		group.Go(func() error { return client.IgnoreNotFound(api.Delete(ctx, &item)) })
 	}
 	for _, number := range wanted {
-		group.Go(func() error { return api.Ensure(ctx, virtualServer(number)) })
+		group.Go(func() error { return api.Ensure(ctx, virtualServer(number, by)) })
 	}
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("making %d virtual servers: %w", count, err)

@@ -29,7 +29,7 @@ writes, the directors, and keepalived up to 500 virtual servers. On a slow machi
 | one change | from the request that changes a server's weight until the kernel has it | 10 virtual servers |
 | restart | requests that fail, and IPVS entries that are written, while a director restarts over its full table | none |
 | statuses | all real servers fail and come back: from the last entry in the kernel until every status is right | one status write for each |
-| memory | resident memory after a minute at rest, and the most that there was before | 150 MB at 2,000, 400 MB at 10,000 |
+| memory | resident memory after that rest, and the most that there was before | 150 MB at 2,000, 400 MB at 10,000 |
 | processor, requests | a director's share of one processor, and its requests to the API server a minute, when nothing happens | 500, which has as many checks |
 | takeover, first | from the end of the active director's machine until the other one announces the first VIP | 10 virtual servers |
 | takeover, all | from the first VIP's announcement until the last one's | an ARP request and an answer for each VIP, sent by a loop |

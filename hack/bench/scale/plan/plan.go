@@ -146,3 +146,18 @@ type Announced struct {
 	First float64 `json:"first"`
 	Last  float64 `json:"last"`
 }
+
+// The benchmark of health checks has each host in one virtual server, so that no two checks
+// are equal, and asks 5,000 times a minute.
+const (
+	Checked      = Hosts / Each
+	CheckSeconds = 3
+)
+
+// Checking is what health checks take in a minute.
+type Checking struct {
+	// CPUSeconds is the processor time of all processes of the director's host.
+	CPUSeconds float64 `json:"cpuSeconds"`
+	// Checks are the connections that real servers accepted.
+	Checks float64 `json:"checks"`
+}

@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// atRest is how long a director is watched that has nothing to do: two of its
-	// audits, which come every 30 s.
-	atRest = time.Minute
+	// atRest is how long a director is watched that has nothing to do: from one of its
+	// audits to the next. With more than manyVIPs these are rarer, and it is three times as long.
+	atRest   = 30 * time.Second
+	manyVIPs = 2000
 	// ticks is how many of /proc's clock ticks a second has, on Linux for x86.
 	ticks = 100
 	// requestsMetric counts a director's requests to the API server.
@@ -27,7 +28,11 @@ const (
 )
 
 // cost says what a director takes that has nothing to do but its health checks.
-func cost(ctx context.Context, _ int) (any, error) {
+func cost(ctx context.Context, count int) (any, error) {
+	watched := atRest
+	if count > manyVIPs {
+		watched *= 3
+	}
 	pid, err := processOf(plan.Director1, plan.Director)
 	if err != nil {
 		return nil, err
@@ -40,7 +45,7 @@ func cost(ctx context.Context, _ int) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := waiting.For(ctx, atRest); err != nil {
+	if err := waiting.For(ctx, watched); err != nil {
 		return nil, err
 	}
 	later, err := cpuSeconds(pid)
@@ -51,7 +56,7 @@ func cost(ctx context.Context, _ int) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return plan.Cost{CPUShare: (later - busy) / atRest.Seconds(), RequestsPerMinute: (after - before) / atRest.Minutes()}, nil
+	return plan.Cost{CPUShare: (later - busy) / watched.Seconds(), RequestsPerMinute: (after - before) / watched.Minutes()}, nil
 }
 
 // memory says how much memory a director has.

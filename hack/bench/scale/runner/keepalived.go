@@ -13,19 +13,38 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/bench/stage/hosts"
 )
 
+// check is how the block of a check begins in keepalived.conf, and the seconds between two tries.
+type check struct {
+	begins  string
+	seconds int
+}
+
+const (
+	tcpCheck     = "TCP_CHECK {"
+	httpCheck    = "HTTP_GET {\nurl {\npath /\nstatus_code 200-299\n}"
+	usualSeconds = 10
+)
+
+// keepalivedChecking returns the step that starts keepalived for the benchmark of health checks.
+func keepalivedChecking(begins string) func(context.Context, int) (any, error) {
+	return func(ctx context.Context, count int) (any, error) {
+		return keepalivedOn(ctx, plan.Director1, count, check{begins, plan.CheckSeconds})
+	}
+}
+
 // keepalivedFromNothing times keepalived from its start to the last entry in the kernel,
 // with the same table and checks.
 func keepalivedFromNothing(ctx context.Context, count int) (any, error) {
-	return keepalivedOn(ctx, plan.Director1, count)
+	return keepalivedOn(ctx, plan.Director1, count, check{tcpCheck, usualSeconds})
 }
 
 // keepalivedSecond does the same on the other director, which is a backup.
 func keepalivedSecond(ctx context.Context, count int) (any, error) {
-	return keepalivedOn(ctx, plan.Director2, count)
+	return keepalivedOn(ctx, plan.Director2, count, check{tcpCheck, usualSeconds})
 }
 
-func keepalivedOn(ctx context.Context, host string, count int) (any, error) {
-	if err := configureKeepalived(host, count); err != nil {
+func keepalivedOn(ctx context.Context, host string, count int, by check) (any, error) {
+	if err := configureKeepalived(host, count, by); err != nil {
 		return nil, err
 	}
 	began := time.Now()
@@ -73,7 +92,7 @@ func startKeepalived(host string) error {
 
 // configureKeepalived writes a host's keepalived.conf. Only the first VIPs fit into an
 // advertisement; the others are excluded from it, as keepalived's manual says.
-func configureKeepalived(host string, count int) error {
+func configureKeepalived(host string, count int, by check) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, `global_defs {
     router_id LVS_DEVEL
@@ -95,21 +114,21 @@ vrrp_instance VI_1 {
 	b.WriteString("    }\n}\n")
 	for i := range count {
 		fmt.Fprintf(&b, `virtual_server %s %d {
-    delay_loop 10
+    delay_loop %d
     lb_algo wrr
     lb_kind DR
     protocol TCP
-`, plan.VIP(i), plan.Port)
+`, plan.VIP(i), plan.Port, by.seconds)
 		for _, server := range plan.ServersOf(i) {
 			fmt.Fprintf(&b, `    real_server %s %d {
         weight 1
-        TCP_CHECK {
+        %s
             connect_timeout 5
             retry 1
             delay_before_retry 1
         }
     }
-`, server, plan.Port)
+`, server, plan.Port, by.begins)
 		}
 		b.WriteString("}\n")
 	}

@@ -28,6 +28,7 @@ func steps() map[string]func(context.Context, int) (any, error) {
 		"ipvsadm": rawTable, "frames": frames, "from-nothing": fromNothing, "memory": memory, "cost": cost,
 		"one-change": oneChange, "restart": restart, "recover": recoverFarm, "second": second, "takeover": takeover,
 		"keepalived": keepalivedFromNothing, "keepalived-second": keepalivedSecond, "keepalived-memory": keepalivedMemory, "bare-statuses": bareStatuses,
+		"keepalived-TCP": keepalivedChecking(tcpCheck), "keepalived-HTTP": keepalivedChecking(httpCheck), "checking": checking,
 		// For other steps, on other hosts.
 		"clients": beClients, "listen": listen, "announce": announce,
 	}
