@@ -82,8 +82,8 @@ test-install: ## Compare the chart, the kustomization, the image and the Dockerf
 	HELM=$(call tool,helm) KUBECTL=$(call tool,kubectl) $(GO) test -tags install ./test/install/...
 
 .PHONY: test-programs
-test-programs: ## Try health checks on programs of Debian: nginx, dnsmasq, exim, Patroni.
-	KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags programs ./test/programs
+test-programs: ## Try health checks on programs of Debian: nginx, dnsmasq, exim, OpenSMTPD.
+	$(GO) test -tags programs ./test/programs
 
 .PHONY: test-kernel
 test-kernel: ## Run the tests that need a kernel with IPVS, in two guests at once.
@@ -124,6 +124,10 @@ bench-takeover: ## Compare takeovers with keepalived's, about an hour, and with 
 .PHONY: bench-scale
 bench-scale: ## Measure directors with up to 10,000 virtual servers, about an hour; goes on where it was interrupted. FRESH=1 begins anew.
 	@$(GO) run ./hack/bench/scale --docs docs/benchmarks.md $(if $(FRESH),--fresh)
+
+.PHONY: bench-checks
+bench-checks: ## Compare the processor time of 5,000 health checks a minute with keepalived's, in 4 minutes.
+	@$(GO) run ./hack/bench/scale --checks --docs docs/benchmarks.md
 
 .PHONY: fuzz
 fuzz: ## Fuzz each decoder and parser for FUZZTIME.

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -19,6 +20,8 @@ type Held struct {
 	address string
 	conns   []net.Conn
 	readers []*bufio.Reader
+	// Servers says for each connection who answered last; empty after a request that failed.
+	Servers []string
 
 	mu       sync.Mutex
 	answered int
@@ -27,7 +30,7 @@ type Held struct {
 
 // Hold opens so many connections, and asks once on each.
 func Hold(ctx context.Context, options Options, number int) (*Held, error) {
-	h := &Held{address: options.Address}
+	h := &Held{address: options.Address, Servers: make([]string, number)}
 	for range number {
 		conn, err := options.Dial(ctx, "tcp", options.Address)
 		if err != nil {
@@ -64,6 +67,7 @@ func (h *Held) Ask(limit time.Duration) []error {
 }
 
 func (h *Held) ask(i int, limit time.Duration) error {
+	h.Servers[i] = ""
 	if err := h.conns[i].SetDeadline(time.Now().Add(limit)); err != nil {
 		return err
 	}
@@ -74,7 +78,8 @@ func (h *Held) ask(i int, limit time.Duration) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(io.Discard, response.Body)
+	name, err := io.ReadAll(response.Body)
+	h.Servers[i] = strings.TrimSpace(string(name))
 	return errors.Join(err, response.Body.Close())
 }
 

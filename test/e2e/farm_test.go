@@ -88,7 +88,13 @@ func (s *suite) ask(t *testing.T, vip string, number, servers int) {
 // a little longer, and returns what the client saw.
 func (s *suite) load(t *testing.T, vip string, happens func()) load.Summary {
 	t.Helper()
-	stop := s.trafficOf(t, cluster.Client, load.Options{Address: vip + ":80", Network: "tcp", Rate: podRate, Timeout: podPatience})
+	return s.loadAt(t, vip, podRate, happens)
+}
+
+// loadAt is load with so many connections a second.
+func (s *suite) loadAt(t *testing.T, vip string, rate int, happens func()) load.Summary {
+	t.Helper()
+	stop := s.trafficOf(t, cluster.Client, load.Options{Address: vip + ":80", Network: "tcp", Rate: rate, Timeout: podPatience})
 	pause(t, 2*time.Second)
 	happens()
 	pause(t, 3*time.Second)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	nethttp "net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,8 @@ func routedPods(t *testing.T, s *suite) {
 		{"a node behind a router serves too", servesBehindRouter, long},
 		{"a node that agents leave is as it was found", agentsLeave, long},
 		{"Flannel connects the pods", besideFlannel, long},
+		{"kube-proxy restarts and cleans up in each of its modes", besideEachProxy, long},
+		{"a director's power cut loses only connections to its own pods", cutsRoutedDirector, long},
 		{"a node that dies takes its pods out at once", cutsRoutedPower, long},
 	}, s.explainPods, s.explainNodes)
 }
@@ -172,17 +175,9 @@ func (s *suite) handOver(t *testing.T, active string) {
 
 func survivesHandover(t *testing.T, s *suite) {
 	next := nextPort()
-	hold := func() *load.Held {
-		open, err := load.Hold(t.Context(), load.Options{Address: routedVIP + ":80", Dial: s.lab.DialFrom(cluster.Client, next)}, held)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = open.Close() })
-		return open
-	}
-	old := hold()
+	old := s.holdRouted(t, next)
 	for range 2 {
-		young := hold()
+		young := s.holdRouted(t, next)
 		s.handOver(t, s.holder(t))
 		for what, open := range map[string]*load.Held{"old": old, "young": young} {
 			if lost := open.Ask(podPatience); len(lost) > 0 {
@@ -194,9 +189,15 @@ func survivesHandover(t *testing.T, s *suite) {
 
 // rollsRoutedPods replaces all pods while clients connect, and one sends datagrams from one port.
 func rollsRoutedPods(t *testing.T, s *suite) {
+	const pods = 6
+	for node := range routedFarms() {
+		s.scale(t, routedName(node), pods/int32(len(routedFarms())))
+	}
+	s.awaitPods(t, "through-nodes", pods)
+	defer s.restoreRouted(t)
 	steady := s.steadyClient(t)
 	before := steady()
-	sum := s.load(t, routedVIP, func() {
+	sum := s.loadAt(t, routedVIP, 50, func() {
 		for node := range routedFarms() {
 			s.restart(t, routedName(node))
 		}
@@ -209,6 +210,57 @@ func rollsRoutedPods(t *testing.T, s *suite) {
 	if after == before {
 		t.Errorf("%s answers, which is gone", after)
 	}
+}
+
+// restoreRouted waits until each node has its usual pods, and all of them serve.
+func (s *suite) restoreRouted(t *testing.T) {
+	t.Helper()
+	total := int32(0)
+	for node, count := range routedFarms() {
+		s.scale(t, routedName(node), count)
+		total += count
+	}
+	s.awaitPods(t, "through-nodes", total)
+}
+
+// holdRouted opens connections to routed pods, until the test ends.
+func (s *suite) holdRouted(t *testing.T, ports func() int) *load.Held {
+	t.Helper()
+	open, err := load.Hold(t.Context(), load.Options{Address: routedVIP + ":80", Dial: s.lab.DialFrom(cluster.Client, ports)}, held)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = open.Close() })
+	return open
+}
+
+// cutsRoutedDirector cuts the power of the active director, whose node has pods too.
+func cutsRoutedDirector(t *testing.T, s *suite) {
+	s.restoreRouted(t)
+	active := s.atRest(t, s.holder(t))
+	s.awaitDirectorCondition(t, peerOf(active), v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
+	open := s.holdRouted(t, nextPort())
+	pause(t, 4*time.Second) // The kernel tells the standby of connections within 2 s.
+	want := slices.Clone(open.Servers)
+	for i, pod := range want {
+		if strings.HasPrefix(pod, routedName(active)) {
+			want[i] = ""
+		}
+	}
+	if err := s.lab.Kill(t.Context(), active); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitHolder(t, peerOf(active))
+	lost := open.Ask(10 * time.Second)
+	t.Logf("%d of %d connections are lost", len(lost), held)
+	if !slices.Equal(open.Servers, want) || len(lost) == 0 || len(lost) == held {
+		t.Errorf("without %s the connections lead to %q, want %q: %v", active, open.Servers, want, lost)
+	}
+	if err := s.lab.Start(t.Context(), active); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitPair(t)
+	s.restoreRouted(t)
 }
 
 // steadyClient returns who answers a datagram; all come from one port.
@@ -241,8 +293,7 @@ func (s *suite) steadyClient(t *testing.T) (ask func() string) {
 	}
 }
 
-// cutsRoutedPower cuts the power of a node with pods that nobody checks. The API server says for
-// most of a minute that they are Ready.
+// cutsRoutedPower cuts the power of a node with pods that nobody checks, while the API server is away.
 func cutsRoutedPower(t *testing.T, s *suite) {
 	victim := other
 	if _, has := routedFarms()[victim]; !has {
@@ -252,6 +303,10 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 	vs := s.get(t, "through-nodes")
 	vs.Spec.HealthChecks = nil
 	if err := s.api.Update(t.Context(), vs); err != nil {
+		t.Fatal(err)
+	}
+	sharesEvenly(t, s)
+	if err := s.lab.StopAPI(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	stop := s.trafficOf(t, cluster.Client, load.Options{Address: routedVIP + ":80", Network: "tcp", Rate: podRate, Timeout: 5 * time.Second})
@@ -266,6 +321,10 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 	if sum.Failing > 3*time.Second || sum.Requests == 0 {
 		t.Errorf("requests failed for %s after a node died, want 2s at most", sum.Failing)
 	}
+	if err := s.lab.StartAPI(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	await(t, 2*time.Minute, func() string { return s.listError(t) })
 	s.wakeWorker(t)
 	s.awaitNode(t, victim)
 }

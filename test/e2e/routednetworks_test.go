@@ -29,11 +29,7 @@ import (
 func passesFirewalls(t *testing.T, s *suite) {
 	for _, kind := range []cluster.Firewall{cluster.Firewalld, cluster.UFW, cluster.Calico} {
 		t.Run(string(kind), func(t *testing.T) {
-			open, err := load.Hold(t.Context(), load.Options{Address: routedVIP + ":80", Dial: s.lab.DialFrom(cluster.Client, nextPort())}, held)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = open.Close() })
+			open := s.holdRouted(t, nextPort())
 			for node := range routedFarms() {
 				t.Cleanup(func() {
 					if err := s.lab.Firewall(context.Background(), node, cluster.NoFirewall); err != nil {
@@ -52,11 +48,11 @@ func passesFirewalls(t *testing.T, s *suite) {
 				if lost := open.Ask(podPatience); len(lost) > 0 {
 					t.Errorf("%s %d of %d open connections are lost: %v", when, len(lost), held, lost[0])
 				}
+				s.asksFromNodes(t, when)
 				if when != "after a handover" {
 					s.handOver(t, s.holder(t))
 				}
 			}
-			s.asksFromNodes(t, "with "+string(kind))
 			s.awaitReady(t, "through-nodes")
 			if kind != cluster.Calico {
 				return
@@ -144,11 +140,7 @@ func agentsLeave(t *testing.T, s *suite) {
 		}
 	}
 	// Those of other nodes may have been away for the scenario before.
-	pods := int32(0)
-	for _, count := range routedFarms() {
-		pods += count
-	}
-	s.awaitPods(t, "through-nodes", pods)
+	s.restoreRouted(t)
 	t.Cleanup(func() { change("null") })
 	change(`"true"`)
 	await(t, 3*time.Minute, func() string {

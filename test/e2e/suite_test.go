@@ -32,7 +32,6 @@ import (
 )
 
 const (
-	labName = "e2e"
 	// lone is the director that serves, spare the node that joins later, other a
 	// node that never is a director.
 	lone, spare, other = "director1", "director2", "worker1"
@@ -49,6 +48,7 @@ type suite struct {
 }
 
 var (
+	labName = flag.String("lab", "e2e", "the name of the lab: parts can run at the same time, each with its own")
 	keep    = flag.Bool("keep", false, "leave the lab up at the end")
 	rounds  = flag.Int("rounds", 1, "how often to run all scenarios")
 	product = flag.String("product", "", "the source tree whose product is tested, if it is another one; a relative path begins at the top of this tree")
@@ -95,6 +95,7 @@ func (s *suite) round(t *testing.T) {
 		})
 	})
 	s.each(t, []scenario{
+		{"health checks", healthChecks, quick},
 		{"kill -9 of the director loses nothing", survivesKill, quick},
 		{"the director's pod gone for 90 s loses nothing, and what was deleted meanwhile goes", survivesPodGone, long},
 		{"API server stopped and the director killed: nothing is lost", survivesWithoutAPI, quick},
@@ -200,7 +201,7 @@ func (s *suite) unready(ctx context.Context, name string) string {
 func newSuite(t *testing.T) *suite {
 	ctx := t.Context()
 	watchEnd(t)
-	nodes := cluster.Defaults(labName)
+	nodes := cluster.Defaults(*labName)
 	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*podNetwork)}
 	lab, err := cluster.Up(ctx, nodes, os.Stdout)
 	if err != nil {
@@ -264,7 +265,7 @@ func takeDown() error {
 	if *keep {
 		return nil
 	}
-	return cluster.Down(context.Background(), labName)
+	return cluster.Down(context.Background(), *labName)
 }
 
 func (s *suite) parallel(t *testing.T, scenarios map[string]func(*testing.T, *suite)) {

@@ -68,6 +68,13 @@ func start(t *testing.T, name, program, dir string, environment []string, args .
 	for _, arg := range args {
 		command = append(command, replace.Replace(arg))
 	}
+	launch(t, name, dir, environment, command)
+	return port
+}
+
+// launch runs a command in a folder until the test ends. A test that fails shows what it wrote.
+func launch(t *testing.T, name, dir string, environment, command []string) {
+	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
 	run := exec.CommandContext(ctx, command[0], command[1:]...)
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -87,7 +94,6 @@ func start(t *testing.T, name, program, dir string, environment []string, args .
 			t.Logf("%s wrote:\n%s", name, text)
 		}
 	})
-	return port
 }
 
 func exists(path string) bool {
@@ -243,6 +249,39 @@ func TestExim(t *testing.T) {
 	port := start(t, "exim4-daemon-light", "/usr/sbin/exim4", dir, nil, "-bdf", "-C", "{dir}/exim.conf", "-oX", "127.0.0.1.{port}", "-oP", "{dir}/pid")
 	_, err := ask(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
 	wantOutcome(t, err, "")
+}
+
+// smtpdScript gives OpenSMTPD its users and folders, in a mount namespace. The program starts itself
+// again by its name, so it runs from its package's tree.
+const smtpdScript = `mount --bind passwd /etc/passwd && mount --bind group /etc/group &&
+mount -t tmpfs -o mode=755 none /run && mount -t tmpfs -o mode=755 none /var/spool && mount -t tmpfs -o mode=755 none /var/lib &&
+mkdir -p /var/lib/opensmtpd/empty && exec smtpd -d -f "$PWD/smtpd.conf"`
+
+func TestOpenSMTPD(t *testing.T) {
+	kept, err := cache.Default()
+	if err != nil {
+		t.Fatal(err)
+	}
+	tree, err := machine.UnpackTree(t.Context(), kept, "opensmtpd", os.Stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, open, closed := t.TempDir(), freePort(t), freePort(t)
+	const home = "::/var/lib/opensmtpd/empty:/bin/false\n"
+	write(t, filepath.Join(dir, "passwd"), "root:x:0:0::/root:/bin/sh\nopensmtpd:x:65533:65533"+home+"opensmtpq:x:65534:65534"+home, 0o644)
+	write(t, filepath.Join(dir, "group"), "root:x:0:\nopensmtpd:x:65533:\nopensmtpq:x:65534:\n", 0o644)
+	write(t, filepath.Join(dir, "smtpd.conf"), fmt.Sprintf(`filter busy phase connect match src 127.0.0.1 disconnect "421 too busy"
+listen on 127.0.0.1 port %d hostname mx.example
+listen on 127.0.0.1 port %d hostname mx.example filter busy
+action keep maildir
+match for local action keep
+`, open, closed), 0o644)
+	launch(t, "opensmtpd", dir, []string{"PATH=" + tree + "/usr/sbin:/usr/sbin:/usr/bin:/bin", "LD_LIBRARY_PATH=" + tree + "/usr/lib/x86_64-linux-gnu"},
+		[]string{"unshare", "--mount", "--uts", "sh", "-c", "hostname localhost && " + smtpdScript})
+	for port, want := range map[uint16]string{open: "", closed: "421"} {
+		_, err := ask(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
+		wantOutcome(t, err, want)
+	}
 }
 
 // TestAnOldScriptRunsUnchanged takes the example that is shipped, and puts scripts into it.

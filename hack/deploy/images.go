@@ -62,6 +62,20 @@ func (d *Deployment) Nginx(ctx context.Context, folder string) (of, tag string, 
 			return "", "", fmt.Errorf("reading nginx's files: %w", err)
 		}
 	}
+	return d.loadImage(ctx, folder, "nginx", files, append(bundle.Command("/nginx"), "-c", "/etc/nginx.conf"))
+}
+
+// Busybox does the same for Debian's busybox, which guests boot with. Its shell knows all other commands.
+func (d *Deployment) Busybox(ctx context.Context, folder string) (of, tag string, err error) {
+	program, err := os.ReadFile("/bin/busybox")
+	if err != nil {
+		return "", "", fmt.Errorf("reading busybox: %w", err)
+	}
+	return d.loadImage(ctx, folder, "busybox", map[string][]byte{"/bin/sh": program, "/bin/httpd": program}, []string{"/bin/sh"})
+}
+
+// loadImage makes an image of files in a folder, and loads it into the nodes.
+func (d *Deployment) loadImage(ctx context.Context, folder, name string, files map[string][]byte, command []string) (of, tag string, err error) {
 	image, err := assemble.Image(files, runtime.GOARCH)
 	if err != nil {
 		return "", "", err
@@ -71,12 +85,12 @@ func (d *Deployment) Nginx(ctx context.Context, folder string) (of, tag string, 
 		return "", "", fmt.Errorf("reading the image's configuration: %w", err)
 	}
 	started := *config.Config.DeepCopy()
-	started.Entrypoint = append(bundle.Command("/nginx"), "-c", "/etc/nginx.conf")
+	started.Entrypoint, started.Env = command, []string{"PATH=/bin"}
 	if image, err = mutate.Config(image, started); err != nil {
 		return "", "", fmt.Errorf("setting what the image starts: %w", err)
 	}
-	const repository = "lvs-operator.local/nginx"
-	archive := filepath.Join(folder, "nginx.tar")
+	repository := "lvs-operator.local/" + name
+	archive := filepath.Join(folder, name+".tar")
 	if tag, err = writeImage(archive, repository, image); err != nil {
 		return "", "", err
 	}
