@@ -28,6 +28,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
@@ -115,6 +116,10 @@ func ask(t *testing.T, port uint16, check v1alpha1.HealthCheck, server netip.Add
 		cancel()
 		if err == nil || !strings.Contains(err.Error(), "connection refused") || time.Since(began) > patience {
 			return answer, err
+		}
+		// Without a pause a socket of the check soon gets the program's port, and takes it from the program.
+		if err := waiting.For(t.Context(), 100*time.Millisecond); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
