@@ -91,6 +91,9 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	if err := replace(d.realserver, programs["/realserver"]); err != nil {
 		return nil, err
 	}
+	if programs, err = lab.Placeholders(ctx, programs); err != nil {
+		return nil, err
+	}
 	image, err := assemble.Image(programs, runtime.GOARCH)
 	if err != nil {
 		return nil, err
@@ -98,7 +101,7 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	if image, err = forEmulation(image); err != nil {
 		return nil, err
 	}
-	archive := filepath.Join(out, "image.tar")
+	archive := filepath.Join(out, "lab-image.tar")
 	if d.tag, err = writeImage(archive, repository, image); err != nil {
 		return nil, err
 	}

@@ -51,11 +51,7 @@ func NewMetalLB(ctx context.Context, lab *cluster.Lab, folder string, progress i
 		if err != nil {
 			return nil, err
 		}
-		archive := filepath.Join(folder, "metallb-"+name+".tar")
-		if err := (image.Static{Reference: "quay.io/metallb/" + name + ":" + module.Version, Program: program}).Write(archive); err != nil {
-			return nil, err
-		}
-		if err := lab.Load(ctx, archive); err != nil {
+		if err := loadProgram(ctx, lab, "quay.io/metallb/"+name+":"+module.Version, program, folder); err != nil {
 			return nil, err
 		}
 	}
@@ -90,4 +86,24 @@ func (m *MetalLB) Install(ctx context.Context, addresses string) error {
 // Kubectl runs kubectl against the lab as its administrator.
 func (m *MetalLB) Kubectl(ctx context.Context, input string, args ...string) error {
 	return administer(ctx, m.lab, input, m.kubectl, args...)
+}
+
+// loadProgram loads an image of one large program into the nodes. It works in a folder.
+func loadProgram(ctx context.Context, lab *cluster.Lab, reference, program, folder string) error {
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return fmt.Errorf("making image %s: %w", reference, err)
+	}
+	placeholders, err := lab.Placeholders(ctx, map[string][]byte{program: content})
+	if err != nil {
+		return err
+	}
+	file := filepath.Join(folder, filepath.Base(program))
+	if err := replace(file, placeholders[program]); err != nil {
+		return err
+	}
+	if err := (image.Static{Reference: reference, Program: file}).Write(file + ".tar"); err != nil {
+		return err
+	}
+	return lab.Load(ctx, file+".tar")
 }

@@ -114,7 +114,7 @@ func (l *Lab) importImage(ctx context.Context, tarFile, name string) error {
 	}
 	defer in.Close()
 	var output tailBuffer
-	code, err := l.Exec(ctx, name, []string{"ctr", "-n", "k8s.io", "images", "import", "--local", "-"},
+	code, err := l.Exec(ctx, name, []string{"sh", "-c", "ctr -n k8s.io images import --local - && " + fillPlaceholders},
 		wire.Streams{Stdin: in, Stdout: &output, Stderr: &output})
 	if err != nil {
 		return err

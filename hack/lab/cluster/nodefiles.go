@@ -51,7 +51,7 @@ func (l *Lab) boot(n Node) node.Boot {
 				Args:  []string{"containerd"},
 				Nice:  nice,
 				Ready: containerdSocket,
-				Then:  [][]string{{"sh", "-c", "for i in " + node.ImagesDir + "/*.tar; do ctr -n k8s.io images import --local $i || exit; done"}},
+				Then:  [][]string{{"sh", "-c", "for i in " + node.ImagesDir + "/*.tar; do ctr -n k8s.io images import --local $i || exit; done; " + fillPlaceholders}},
 			},
 			{Name: "kubelet", Args: kubeletArgs(n), Nice: nice},
 			{Name: kubeProxy, Nice: nice, Args: []string{"sh", "-c", "exec " + kubeProxy + " --proxy-mode=$(cat " + proxyModeFile + ") " +
