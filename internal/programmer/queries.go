@@ -23,8 +23,6 @@ func (w *Worker) Outcome(key netstate.Key) (Outcome, bool) {
 	return e.outcome, true
 }
 
-// Callers share the lists of keys, and must not change them.
-
 // Announceable lists, in order, the keys that may be announced: they are
 // served (or adopted, which is how a restarted director goes on) and were seen
 // in the kernel.
@@ -46,7 +44,7 @@ func (e *entry) announceable() bool { return e.ready && (e.phase == served || e.
 func (w *Worker) Unready() []netstate.Key {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.tally.with[w.unready()].list()
+	return slices.Clone(w.tally.with[w.unready()].list())
 }
 
 // AnyUnready says whether Unready would list a key.
@@ -223,11 +221,11 @@ func (w *Worker) keys(match func(*entry) bool) []netstate.Key {
 	return keys
 }
 
-// list lists the keys with a trait, in order.
+// list lists the keys with a trait, in order. The list is the caller's to change.
 func (w *Worker) list(of trait) []netstate.Key {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.tally.with[of].list()
+	return slices.Clone(w.tally.with[of].list())
 }
 
 // Leaving says whether a server, or a whole VIP, is on its way out.

@@ -119,11 +119,10 @@ func (s *keySet) set(key netstate.Key, member bool) {
 	}
 }
 
-// list returns the keys in order. Callers share the list and must not change it; who
-// appends to it gets a copy.
+// list returns the keys in order. Callers share the list and must not change it.
 func (s *keySet) list() []netstate.Key {
 	if s.sorted == nil {
-		s.sorted = slices.Clip(slices.SortedFunc(maps.Keys(s.keys), netstate.Key.Compare))
+		s.sorted = slices.SortedFunc(maps.Keys(s.keys), netstate.Key.Compare)
 	}
 	return s.sorted
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // wantTrueTally counts all entries anew. Each bench calls it whenever its worker tells of a change.
@@ -42,11 +43,12 @@ func TestAChangeOfOneKeyLeavesListsAndOtherPlansAlone(t *testing.T) {
 		b.Program(desired(vip1, rs1))
 		b.Program(desired(vip2, rs1))
 		synctest.Wait()
-		served, before := b.Served(), serials()
+		before := serials()
+		clear(b.Served()) // as those do who pick from it
 		b.Program(desired(vip2, rs1, rs2))
 		synctest.Wait()
-		if &b.Served()[0] != &served[0] {
-			t.Error("the served keys were listed anew")
+		if served := b.Served(); !slices.Equal(served, []netstate.Key{vip1, vip2}) {
+			t.Errorf("%v are served", served)
 		}
 		if now := serials(); now[0] != before[0] || slices.Contains(before, now[1]) {
 			t.Errorf("the plans have the numbers %v and had %v, want a new one for the second alone", now, before)
