@@ -131,6 +131,10 @@ func (g Guard) ensure(
 			}
 		}
 	}
+	conn.AddTable(inetTable())
+	for _, f := range families {
+		conn.AddTable(f.table())
+	}
 	if err := t.build(conn); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}

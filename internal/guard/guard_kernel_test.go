@@ -352,3 +352,22 @@ func BenchmarkOnePodChanges(b *testing.B) {
 		})
 	}
 }
+
+func TestTheTableOfPodsLeavesNoTableBehind(t *testing.T) {
+	ns := netlab.New(t)
+	hop := &guard.LastHop{NetNS: ns.FD(), Timeout: time.Minute}
+	service := netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.TCP, Port: 80}
+	if err := hop.Set(t.Context(), netstate.LastHop{Delivered: map[netstate.ServiceKey]netstate.Present{service: {}}}); err != nil {
+		t.Fatal(err)
+	}
+	if err := hop.Remove(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	conn, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if tables, err := conn.ListTables(); err != nil || len(tables) > 0 {
+		t.Errorf("%d tables are left (%v)", len(tables), err)
+	}
+}

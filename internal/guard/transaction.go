@@ -19,12 +19,8 @@ const (
 	messageSize = 500
 )
 
-// build queues what makes the table, whatever of it is there.
+// build queues the sets and chains, whatever of them is there. The caller has queued their tables.
 func (t table) build(conn *nftables.Conn) error {
-	conn.AddTable(inetTable())
-	for _, f := range families {
-		conn.AddTable(f.table())
-	}
 	for _, s := range t.sets {
 		if err := s.build(conn); err != nil {
 			return err

@@ -21,12 +21,13 @@ import (
 
 const (
 	// leaveAsking is how long the API server may take to say whether another agent will come.
-	// An ordinary restart waits for it.
-	leaveAsking = time.Second
+	// That takes several requests, on a node that may be busy. The kernel
+	// goes on serving meanwhile.
+	leaveAsking = 10 * time.Second
 	// leaveTelling is how long directors get to hear that the node hands on nothing any more.
 	leaveTelling = 3 * time.Second
 	// leaveLimit bounds all of it, within the pod's terminationGracePeriodSeconds.
-	leaveLimit = 8 * time.Second
+	leaveLimit = 25 * time.Second
 )
 
 // leaver gives a node back that is the DaemonSet's no more. Nobody else would: the agents of
