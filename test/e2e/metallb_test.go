@@ -135,10 +135,16 @@ func (s *suite) askInTurn(t *testing.T, vips []string) (stop func() map[string]t
 // answers waits until a VIP answers on port 80.
 func (s *suite) answers(t *testing.T, vip string) {
 	t.Helper()
+	s.answersAt(t, http(vip))
+}
+
+// answersAt waits until an address with a port answers.
+func (s *suite) answersAt(t *testing.T, address string) {
+	t.Helper()
 	await(t, 2*time.Minute, func() string {
-		asker := &load.Asker{Address: vip + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}
+		asker := &load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}
 		if sum := asker.Ask(t.Context(), 1); sum.Failed > 0 {
-			return fmt.Sprintf("%s does not answer: %v", vip, sum.Errors)
+			return fmt.Sprintf("%s does not answer: %v", address, sum.Errors)
 		}
 		return ""
 	})

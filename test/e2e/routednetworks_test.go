@@ -144,7 +144,7 @@ func agentsLeave(t *testing.T, s *suite) {
 	t.Cleanup(func() { change("null") })
 	change(`"true"`)
 	await(t, 3*time.Minute, func() string {
-		if tables := s.run(t, other, "nft", "list", "tables"); strings.Contains(tables, table) {
+		if tables := s.run(t, other, "nft", "list", "tables"); strings.Contains(tables, "lvs-operator") {
 			return "the worker still has\n" + tables
 		}
 		return ""

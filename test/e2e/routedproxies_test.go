@@ -66,7 +66,7 @@ func (s *suite) awaitMarks(t *testing.T, marked bool) {
 // wantRoutedAnswers wants that no new connection to routed pods fails while something happens.
 func (s *suite) wantRoutedAnswers(t *testing.T, happens func()) {
 	t.Helper()
-	if sum := s.load(t, routedVIP, happens); sum.Failed > 0 {
+	if sum := s.loadAt(t, routedVIP, 10, happens); sum.Failed > 0 {
 		t.Errorf("%d of %d requests failed, want none: %v", sum.Failed, sum.Requests, sum.Errors)
 	}
 }

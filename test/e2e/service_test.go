@@ -203,6 +203,8 @@ func (s *suite) awaitAddress(t *testing.T, service *corev1.Service) string {
 // asksService asks from both sides of the router, and from each node, and wants that one server answers.
 func (s *suite) asksService(t *testing.T, vip, server string) {
 	t.Helper()
+	// A Service shows its address once that is announced, with or without pods.
+	s.answersAt(t, vip+":8080")
 	for _, host := range []string{cluster.Client, cluster.Far} {
 		asker := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(host), Timeout: podPatience}
 		if sum := asker.Ask(t.Context(), 20); sum.Failed > 0 || sum.Requests == 0 {

@@ -23,6 +23,10 @@ const (
 	proxyModeFile = "/etc/kubernetes/kube-proxy-mode"
 )
 
+// meekly begins a script that takes long. With the usual niceness it would leave the kubelet and
+// kube-proxy no processor, and the node would not be Ready.
+const meekly = "renice -n 19 -p $$; "
+
 // proxyRules are the commands that tell of each mode's rules: one deletes them, and one
 // fails until they are there.
 var proxyRules = map[string]struct{ clear, written string }{
@@ -39,7 +43,7 @@ func (l *Lab) RestartProxy(ctx context.Context, name, mode string) error {
 	if !known {
 		return fmt.Errorf("%q is no mode of kube-proxy here: use %s, %s or %s", mode, ProxyIPTables, ProxyNFTables, ProxyIPVS)
 	}
-	script := fmt.Sprintf(`touch %[5]s
+	script := meekly + fmt.Sprintf(`touch %[5]s
 		kill $(pidof %[1]s)
 		while pidof %[1]s > /dev/null; do sleep 1; done
 		%[3]s 2> /dev/null
@@ -49,7 +53,7 @@ func (l *Lab) RestartProxy(ctx context.Context, name, mode string) error {
 		fi
 		echo %[2]s > %[6]s
 		rm %[5]s
-		until %[4]s > /dev/null 2>&1; do sleep 1; done`,
+		until %[4]s > /dev/null 2>&1; do sleep 3; done`,
 		kubeProxy, mode, rules.clear, rules.written, node.HoldFile(kubeProxy), proxyModeFile)
 	if _, err := l.Output(ctx, name, "sh", "-c", script); err != nil {
 		return fmt.Errorf("restarting kube-proxy: %w", err)
@@ -60,7 +64,9 @@ func (l *Lab) RestartProxy(ctx context.Context, name, mode string) error {
 // CleanUpProxy has a node's kube-proxy take away what it made, in whatever mode. It runs on, and
 // writes its rules again when a Service changes.
 func (l *Lab) CleanUpProxy(ctx context.Context, name string) error {
-	if _, err := l.Output(ctx, name, kubeProxy, "--cleanup"); err != nil {
+	// After ipvs mode it complains of chains that it deletes in a later step. Its device tells that it got there.
+	const script = `if ip link show kube-ipvs0; then kube-proxy --cleanup; ! ip link show kube-ipvs0; else kube-proxy --cleanup; fi`
+	if _, err := l.Output(ctx, name, "sh", "-c", meekly+script); err != nil {
 		return fmt.Errorf("cleaning up kube-proxy's rules: %w", err)
 	}
 	return nil
