@@ -258,6 +258,10 @@ func scalesPods(t *testing.T, s *suite) {
 // cutsPodsPower cuts the power of the worker: its pods say nothing any more, and
 // the API still says that they are Ready.
 func cutsPodsPower(t *testing.T, s *suite) {
+	// All pods are there. By default they would go on until the API says that they are not Ready.
+	if err := s.api.Patch(t.Context(), s.get(t, "pods"), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"whenAllFail":"Stop"}}`))); err != nil {
+		t.Fatal(err)
+	}
 	began := time.Now()
 	if err := s.lab.Kill(t.Context(), other); err != nil {
 		t.Fatal(err)

@@ -92,6 +92,8 @@ func servesHostNetwork(t *testing.T, s *suite) {
 	s.deploy(t, d)
 	pod := s.onePod(t, "hosted")
 	vs := servedByPods("hosted", "hosted", vip)
+	// Its address is on the management network: left to itself it would be reached by Node.
+	vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodDR
 	vs.Spec.Drain.Timeout = new(duration(0))
 	s.create(t, vs)
 	s.awaitPods(t, vs.Name, 1)

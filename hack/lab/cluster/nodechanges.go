@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/node"
 )
@@ -64,9 +65,10 @@ func (l *Lab) RestartProxy(ctx context.Context, name, mode string) error {
 // CleanUpProxy has a node's kube-proxy take away what it made, in whatever mode. It runs on, and
 // writes its rules again when a Service changes.
 func (l *Lab) CleanUpProxy(ctx context.Context, name string) error {
-	// After ipvs mode it complains of chains that it deletes in a later step. Its device tells that it got there.
-	const script = `if ip link show kube-ipvs0; then kube-proxy --cleanup; ! ip link show kube-ipvs0; else kube-proxy --cleanup; fi`
-	if _, err := l.Output(ctx, name, "sh", "-c", meekly+script); err != nil {
+	_, err := l.Output(ctx, name, "sh", "-c", meekly+"exec "+kubeProxy+" --cleanup")
+	// It says so at its end if a chain was in use, by another mode or by the kube-proxy that runs.
+	// It has taken all of its steps then.
+	if err != nil && !strings.Contains(err.Error(), "error while tearing down rules") {
 		return fmt.Errorf("cleaning up kube-proxy's rules: %w", err)
 	}
 	return nil
