@@ -47,19 +47,21 @@ func (l *ledger) set(object *v1alpha1.AddressClaim, there bool) {
 	l.objects[addr], l.claims[addr] = object, claimOf(object)
 }
 
-// object returns the claim of an address; nil if none is known.
-func (l *ledger) object(addr netip.Addr) *v1alpha1.AddressClaim {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.objects[addr]
+// decision is a step with the claim of its address as the step knew it; nil if there was none. The
+// write starts from that version: a later one may have another holder, and the API server has to refuse then.
+type decision struct {
+	claims.Step
+
+	claim *v1alpha1.AddressClaim
 }
 
 // next asks a book that lacks its claims for the next step of a Service.
-func (l *ledger) next(book claims.Book, state claims.State) (claims.Step, []claims.Problem) {
+func (l *ledger) next(book claims.Book, state claims.State) (decision, []claims.Problem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	book.Claims = l.claims
-	return book.Next(state)
+	step, problems := book.Next(state)
+	return decision{step, l.objects[step.Addr]}, problems
 }
 
 // heldBy says which addresses a Service has.

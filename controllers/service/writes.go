@@ -19,7 +19,7 @@ import (
 
 // carryOut makes one write. It starts from the objects as they were read: if one has changed since,
 // the API server refuses it.
-func (c *Controller) carryOut(ctx context.Context, of *objects, step claims.Step) error {
+func (c *Controller) carryOut(ctx context.Context, of *objects, step decision) error {
 	switch step.Do {
 	case claims.Take, claims.Release:
 		return c.writeClaim(ctx, of, step)
@@ -36,15 +36,15 @@ func (c *Controller) carryOut(ctx context.Context, of *objects, step claims.Step
 	}
 }
 
-func (c *Controller) writeClaim(ctx context.Context, of *objects, step claims.Step) error {
-	before := c.ledger.object(step.Addr)
+func (c *Controller) writeClaim(ctx context.Context, of *objects, step decision) error {
+	before := step.claim
 	if before == nil {
 		if step.Do == claims.Release {
 			return nil
 		}
 		made := &v1alpha1.AddressClaim{
 			ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.AddressClaimName(step.Addr)},
-			Spec:       specOf(step.Addr, claims.Claim{}.After(step, of.name, c.Now())),
+			Spec:       specOf(step.Addr, claims.Claim{}.After(step.Step, of.name, c.Now())),
 		}
 		if err := c.Client.Create(ctx, made); err != nil {
 			return fmt.Errorf("claiming %s for Service %s: %w", step.Addr, of.name, err)
@@ -53,7 +53,7 @@ func (c *Controller) writeClaim(ctx context.Context, of *objects, step claims.St
 		return nil
 	}
 	changed := before.DeepCopy()
-	changed.Spec = specOf(step.Addr, claimOf(before).After(step, of.name, c.Now()))
+	changed.Spec = specOf(step.Addr, claimOf(before).After(step.Step, of.name, c.Now()))
 	if err := c.Client.Update(ctx, changed); err != nil {
 		return fmt.Errorf("changing who has %s for Service %s: %w", step.Addr, of.name, err)
 	}
@@ -111,8 +111,8 @@ func (c *Controller) show(ctx context.Context, of *objects, addrs []netip.Addr) 
 }
 
 // serve makes the VirtualServer of an address, or changes it.
-func (c *Controller) serve(ctx context.Context, of *objects, step claims.Step) error {
-	pool := c.ledger.object(step.Addr).Spec.DirectorPoolName
+func (c *Controller) serve(ctx context.Context, of *objects, step decision) error {
+	pool := step.claim.Spec.DirectorPoolName
 	wanted := of.serverOf(step.Addr, pool, step.Ports)
 	before := of.servers[step.Addr]
 	if before == nil {

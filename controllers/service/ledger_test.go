@@ -1,0 +1,35 @@
+package service
+
+import (
+	"testing"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/internal/claims"
+)
+
+// TestAClaimThatArrivesBetweenDecisionAndWriteIsNotJoined has the ledger learn of another
+// Service's claim in that moment, as it does from a second manager.
+func TestAClaimThatArrivesBetweenDecisionAndWriteIsNotJoined(t *testing.T) {
+	s := newSetting(t, "192.168.11.200-192.168.11.201")
+	s.create(web("slow"), web("fast"))
+	book, err := s.made.book(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	of, err := s.made.readLive(t.Context(), types.NamespacedName{Namespace: "shop", Name: "slow"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	step, _ := s.made.ledger.next(book, of.state(s.made))
+	if step.Do != claims.Take {
+		t.Fatalf("the first step is %+v", step)
+	}
+	s.work("fast")
+	if err := s.made.carryOut(t.Context(), of, step); err == nil {
+		t.Errorf("%s was given twice", step.Addr)
+	}
+	s.work("slow")
+	s.want("fast", "192.168.11.200")
+	s.want("slow", "192.168.11.201")
+}
