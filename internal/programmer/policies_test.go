@@ -129,9 +129,18 @@ func TestPlansThatDifferInPoliciesOrReadinessAlone(t *testing.T) {
 		b.run(t)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100})
 
+		beforeItsPass := func(desired plan.Desired) Outcome {
+			looked := make(chan struct{})
+			defer close(looked)
+			b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { <-looked; return kerneltest.None })
+			b.Program(desired)
+			synctest.Wait()
+			outcome, _ := b.Outcome(vip1)
+			return outcome
+		}
+
 		quiesce := checked(plan.Policy{Quorum: 1, Quiesce: true}, rs1, rs2)
-		b.Program(quiesce)
-		if outcome, _ := b.Outcome(vip1); outcome.Programmed {
+		if beforeItsPass(quiesce).Programmed {
 			t.Error("another policy counts as programmed before its pass")
 		}
 		synctest.Wait()
@@ -139,8 +148,7 @@ func TestPlansThatDifferInPoliciesOrReadinessAlone(t *testing.T) {
 
 		unready := checked(plan.Policy{Quorum: 1, Quiesce: true}, rs1, rs2)
 		unready.Unready = map[netstate.DestinationKey]string{destinationOf(vip1, rs1): "its pod is not Ready"}
-		b.Program(unready)
-		if outcome, _ := b.Outcome(vip1); outcome.Programmed {
+		if beforeItsPass(unready).Programmed {
 			t.Error("another readiness counts as programmed before its pass")
 		}
 		synctest.Wait()
