@@ -49,7 +49,7 @@ type suite struct {
 
 var (
 	labName = flag.String("lab", "e2e", "the name of the lab: parts can run at the same time, each with its own")
-	keep    = flag.Bool("keep", false, "leave the lab up at the end")
+	keep    = flag.Bool("keep", false, "use the lab if it is up, and leave it up at the end")
 	rounds  = flag.Int("rounds", 1, "how often to run all scenarios")
 	product = flag.String("product", "", "the source tree whose product is tested, if it is another one; a relative path begins at the top of this tree")
 	from    = flag.String("from", "", "the source tree of an earlier version that is installed first, and updated under load")
@@ -203,6 +203,10 @@ func newSuite(t *testing.T) *suite {
 	watchEnd(t)
 	nodes := cluster.Defaults(*labName)
 	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*podNetwork)}
+	// A run that was killed leaves its lab in the middle of a scenario.
+	if err := takeDown(); err != nil {
+		t.Fatal(err)
+	}
 	lab, err := cluster.Up(ctx, nodes, os.Stdout)
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -57,8 +58,9 @@ func (l *Lab) Config() Config { return l.config }
 func (l *Lab) Kubeconfig() string { return l.path("kubeconfig") }
 
 // Up makes a lab and returns once all nodes are Ready, bare ones once they have
-// booted, telling on progress what it does and how long that took. If there is a lab of that name already
-// it says so and returns that one. If it fails, or ctx ends, nothing is left.
+// booted. It tells on progress what it does and how long that took. If a lab of that
+// name runs already, it says so and returns that one. If it fails, or ctx ends,
+// nothing is left.
 func Up(ctx context.Context, config Config, progress io.Writer) (*Lab, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
@@ -71,12 +73,12 @@ func Up(ctx context.Context, config Config, progress io.Writer) (*Lab, error) {
 		return nil, err
 	}
 	defer release()
-	if lab, err := Open(config.Name); err == nil {
+	if lab, err := Open(config.Name); err == nil && !lab.died() {
 		fmt.Fprintf(progress, "lab %s is up already, with %d directors and %d workers\n",
 			config.Name, lab.config.Directors, lab.config.Workers)
 		return lab, nil
 	}
-	// What a crashed Up may have left.
+	// What a crashed Up or a lab that died may have left.
 	if err := takeDown(ctx, config.Name); err != nil {
 		return nil, err
 	}
@@ -88,6 +90,13 @@ func Up(ctx context.Context, config Config, progress io.Writer) (*Lab, error) {
 		return nil, errors.Join(fmt.Errorf("bringing lab %s up: %w", config.Name, err), takeDown(clean, config.Name))
 	}
 	return lab, nil
+}
+
+// died says whether the lab's processes were ended from outside, as at the end of a CI job.
+// It goes by etcd: a node that is off can be started again.
+func (l *Lab) died() bool {
+	ended, err := l.ended()
+	return err != nil || slices.Contains(ended, "etcd")
 }
 
 // Down ends everything of the lab with this name and removes it. A lab that

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -100,5 +101,27 @@ func TestAProcessRunsUntilItsLastThreadEnds(t *testing.T) {
 	}
 	if err := p.kill(t.Context()); err != nil || p.running() {
 		t.Errorf("kill() = %v, running: %t", err, p.running())
+	}
+}
+
+func TestALabDiesWithItsEtcdAndNotWithANode(t *testing.T) {
+	lab := &Lab{dir: t.TempDir()}
+	processes := map[string]process{"worker1": startSleeper(t), "etcd": startSleeper(t)}
+	for name, p := range processes {
+		record, err := json.Marshal(p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := writeFile(lab.path("processes", name), record); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"worker1", "etcd"} {
+		if err := processes[name].kill(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := lab.died(), name == "etcd"; got != want {
+			t.Errorf("without %s died() = %t, want %t", name, got, want)
+		}
 	}
 }
