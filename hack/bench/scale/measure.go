@@ -41,7 +41,7 @@ func measureAll(ctx context.Context, o options, out io.Writer) error {
 	}
 	fmt.Fprintf(out, "\n%s", section(results.rows))
 	if o.docs != "" {
-		err = errors.Join(err, pageSection().Write(o.docs, method+section(results.rows)))
+		err = errors.Join(err, pageSection().Write(o.docs, section(results.rows)))
 	}
 	return err
 }
@@ -50,20 +50,22 @@ func measureAll(ctx context.Context, o options, out io.Writer) error {
 type round struct{ number, count int }
 
 // left lists the rounds that lack a figure, in the order in which they are measured:
-// every number has one round before any has two.
+// every number has one round before any has two. Those that are measured once come last,
+// since their objects take minutes to delete.
 func left(o options, results *results) []round {
-	var rounds []round
+	var rounds, once []round
 	for number := 1; number <= o.rounds; number++ {
 		for _, count := range o.counts {
-			if number > 1 && count > onceAbove {
-				continue
-			}
-			if lacks(o, results, count, number) {
+			switch {
+			case !lacks(o, results, count, number):
+			case count <= onceAbove:
 				rounds = append(rounds, round{number, count})
+			case number == 1:
+				once = append(once, round{number, count})
 			}
 		}
 	}
-	return rounds
+	return append(rounds, once...)
 }
 
 // lacks says whether a value is missing of a round.

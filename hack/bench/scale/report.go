@@ -14,34 +14,6 @@ func pageSection() stage.Section {
 	return stage.Section{Begin: "<!-- scale: written by make bench-scale -->", End: "<!-- scale: end -->"}
 }
 
-// method says in a page what the table means.
-const method = `## Scale: many virtual servers
-
-` + "`make bench-scale`" + ` measures directors with 10, 500, 2,000 and 10,000 VirtualServers. Each has one VIP, one port and 10 real servers out of
-the same 250 hosts, with a TCP check every 10 s. There are three rounds, and one for 10,000. A run that was interrupted goes on where it was.
-
-The API server runs on the machine. Everything else runs in one virtual machine, one after the other: ` + "`ipvsadm`" + `, bare frames and bare status
-writes, the directors, and keepalived up to 500 virtual servers. On a slow machine all of them are slow, so go by the ratios.
-
-| figure | what is measured | compared with |
-|---|---|---|
-| from nothing | from a director's start until its kernel has every real server of every VIP | ` + "`ipvsadm -R`" + ` of the same table |
-| one change | from the request that changes a server's weight until the kernel has it | 10 virtual servers |
-| restart | requests that fail, and IPVS entries that are written, while a director restarts over its full table | none |
-| statuses | all real servers fail and come back: from the last entry in the kernel until every status is right | one status write for each |
-| memory | resident memory after that rest, and the most that there was before | 150 MB at 2,000, 400 MB at 10,000 |
-| processor, requests | a director's share of one processor, and its requests to the API server a minute, when nothing happens | 500, which has as many checks |
-| takeover, first | from the end of the active director's machine until the other one announces the first VIP | 10 virtual servers |
-| takeover, all | from the first VIP's announcement until the last one's | an ARP request and an answer for each VIP, sent by a loop |
-
-Three figures are above their goal:
-
-- **from nothing**: a director's program takes some 5 s here to start and to ask the API server what there is. ` + "`ipvsadm`" + ` reads a file.
-- **statuses**: a status has an entry for each real server, which the API server merges one by one. A bare write has two conditions.
-- **takeover, all**: health checks, elections and what the API server tells go on beside the announcements.
-
-`
-
 // line is a line of the table.
 type line struct {
 	name   string

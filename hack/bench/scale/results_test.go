@@ -15,7 +15,7 @@ func TestARunGoesOnWhereItWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []round{{1, 10}, {1, 10000}, {2, 10}}
+	want := []round{{1, 10}, {2, 10}, {1, 10000}}
 	if diff := cmp.Diff(want, left(o, kept), cmp.AllowUnexported(round{})); diff != "" {
 		t.Errorf("at the beginning (-want +got):\n%s", diff)
 	}
@@ -34,7 +34,7 @@ func TestARunGoesOnWhereItWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want = []round{{1, 10000}, {2, 10}}
+	want = []round{{2, 10}, {1, 10000}}
 	if diff := cmp.Diff(want, left(o, again), cmp.AllowUnexported(round{})); diff != "" {
 		t.Errorf("after an interruption (-want +got):\n%s", diff)
 	}
