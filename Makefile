@@ -28,7 +28,7 @@ FROM ?= 00d803c
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # The parts of e2e-all, each on a cluster of its own, and the scenarios of each by words of
 # their names. The part rest has all others.
-PARTS         := network director pods routed pairs rest segment update
+PARTS         := network director pods routed services pairs rest segment update
 PART_network  := undisturbed|what.other.clusters.have
 PART_director := of.the.director.loses.nothing|gone.for.90.s|API.server.stopped|has.no.IPVS|leaves.the.pool
 PART_pods     := ^pods$$
@@ -102,13 +102,15 @@ test-segment: ## Run seven directors on one segment, in a guest with two CPUs: o
 	$(GO) run ./hack/kerneltest -cpus 2 -timeout 50m ./test/segment
 
 .PHONY: e2e-all
-e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, those too that take long. PART=network, director, pods, routed, pairs, segment, update or rest runs a part.
+e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, those too that take long. PART=network, director, pods, routed, services, pairs, segment, update or rest runs a part.
 
 .PHONY: $(PARTS:%=e2e-%)
 e2e-network e2e-director e2e-pods e2e-pairs: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))' ./test/e2e -args -all -pods routed
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|uninstallation)' -skip 'TestE2E/.*/Service' ./test/e2e -args -all -pods routed
+e2e-services:
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -all -pods routed
 e2e-rest:
 	$(E2E) -timeout 60m -skip 'TestE2E/($(PART_network)|$(PART_director)|$(PART_pods)|$(PART_routed)|$(PART_pairs))' ./test/e2e -args -all -pods bridge
 e2e-segment: test-segment

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -219,6 +220,19 @@ func (s *suite) restoreRouted(t *testing.T) {
 	for node, count := range routedFarms() {
 		s.scale(t, routedName(node), count)
 		total += count
+	}
+	// A pod that is about to end would take connections of the next scenario with it.
+	for node, count := range routedFarms() {
+		await(t, 5*time.Minute, func() string {
+			var pods corev1.PodList
+			if err := s.api.List(t.Context(), &pods, client.MatchingLabels{"app": routedName(node)}); err != nil {
+				return err.Error()
+			}
+			if len(pods.Items) != int(count) {
+				return fmt.Sprintf("%s has %d pods, want %d", node, len(pods.Items), count)
+			}
+			return s.unready(t.Context(), node)
+		})
 	}
 	s.awaitPods(t, "through-nodes", total)
 }
