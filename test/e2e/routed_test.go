@@ -323,7 +323,9 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 	if err := s.lab.StopAPI(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	stop := s.trafficOf(t, cluster.Client, load.Options{Address: routedVIP + ":80", Network: "tcp", Rate: podRate, Timeout: 5 * time.Second})
+	// A client repeats its SYN after 1 s. With more time, further ones would hide the node's death.
+	const oneRepeat = 1900 * time.Millisecond
+	stop := s.trafficOf(t, cluster.Client, load.Options{Address: routedVIP + ":80", Network: "tcp", Rate: podRate, Timeout: oneRepeat})
 	pause(t, 5*time.Second)
 	if err := s.lab.Kill(t.Context(), victim); err != nil {
 		t.Fatal(err)
@@ -331,8 +333,8 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 	pause(t, 15*time.Second)
 	sum := stop()
 	t.Logf("%d requests, %d failed, for %s in all, %v %v", sum.Requests, sum.Failed, sum.Failing, sum.PerServer, sum.Errors)
-	// Two seconds, and one for machines that are emulated.
-	if sum.Failing > 3*time.Second || sum.Requests == 0 {
+	// The second that the repeated SYN hides is allowed for machines that are emulated.
+	if sum.Failing > 2*time.Second || sum.Requests == 0 {
 		t.Errorf("requests failed for %s after a node died, want 2s at most", sum.Failing)
 	}
 	if err := s.lab.StartAPI(t.Context()); err != nil {
