@@ -116,9 +116,9 @@ type DirectorStatus struct {
 	// +optional
 	KernelVersion string `json:"kernelVersion,omitempty"`
 
-	// kubeProxyMode is ipvs if kube-proxy works in that mode on the node, where it deletes
-	// IPVS services that it knows by an address. Then all directors of the pool know theirs
-	// by firewall marks. Otherwise it is empty.
+	// kubeProxyMode is the mode of kube-proxy on the node. In ipvs mode it deletes IPVS
+	// services that it knows by an address. Then all directors of the pool know theirs by
+	// firewall marks. It is empty without kube-proxy, and with the legacy variant of iptables.
 	// +optional
 	KubeProxyMode KubeProxyMode `json:"kubeProxyMode,omitempty"`
 
@@ -161,11 +161,17 @@ type DirectorStatus struct {
 
 // KubeProxyMode is a mode of kube-proxy that directors mind.
 //
-// +kubebuilder:validation:Enum=ipvs
+// +kubebuilder:validation:Enum=ipvs;iptables;nftables
 type KubeProxyMode string
 
 // KubeProxyIPVS is the mode in which kube-proxy uses IPVS itself.
 const KubeProxyIPVS KubeProxyMode = "ipvs"
+
+// The modes in which kube-proxy translates addresses by rules, and leaves untracked packets alone.
+const (
+	KubeProxyIPTables KubeProxyMode = "iptables"
+	KubeProxyNFTables KubeProxyMode = "nftables"
+)
 
 // GroupStatus tells of a group that a director is active for.
 type GroupStatus struct {

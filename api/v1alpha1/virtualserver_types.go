@@ -51,6 +51,7 @@ type VirtualServerList struct {
 // +kubebuilder:validation:XValidation:rule="self.directorPoolName == oldSelf.directorPoolName",message="directorPoolName cannot be changed: make a new VirtualServer"
 // +kubebuilder:validation:XValidation:rule="!has(self.schedulerFlags) || self.schedulerFlags.size() == 0 || self.scheduler in ['sh', 'mh']",message="schedulerFlags can be set only with the schedulers sh and mh"
 // +kubebuilder:validation:XValidation:rule="has(self.realServers) || has(self.podSelector) || has(self.serviceName)",message="say where the real servers come from: at least one of realServers, podSelector and serviceName is required"
+// +kubebuilder:validation:XValidation:rule="!has(self.internalClients) || self.internalClients != 'ClusterProxy' || has(self.serviceName)",message="internalClients ClusterProxy needs serviceName: kube-proxy serves Services alone"
 // +kubebuilder:validation:XValidation:rule="!has(self.slowStart) || !(self.scheduler in ['fo', 'ovf'])",message="slowStart cannot be set with the schedulers fo and ovf, which do not share connections by weight"
 // +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.realServers.all(r, r.port == 0)",message="a real server's own port can be set only with a forwarding method that rewrites ports, which DR does not: leave port out"
 // +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.addresses.all(a, self.realServers.all(r, a.contains(':') == r.address.contains(':')))",message="with DR every real server must be of the same address family as every VIP"
@@ -102,6 +103,13 @@ type VirtualServerSpec struct {
 	// +kubebuilder:validation:MaxItems=256
 	// +optional
 	SourceRanges []AddressRange `json:"sourceRanges,omitempty"`
+
+	// internalClients says who serves the pods and processes of the directors' own nodes. Left
+	// out or Directors, IPVS does. With ClusterProxy kube-proxy does, which must know the VIP as
+	// an address of the Service in serviceName. Real servers then see a pod's own address, and
+	// scheduler, weights and health checks do not count for these clients.
+	// +optional
+	InternalClients InternalClients `json:"internalClients,omitempty"`
 
 	// scheduler is IPVS's way of choosing a real server for a new connection:
 	// rr (round robin), wrr (weighted round robin), lc (least connection), wlc
@@ -455,3 +463,14 @@ type Persistence struct {
 	// +optional
 	IPv6PrefixLength int32 `json:"ipv6PrefixLength,omitempty"`
 }
+
+// InternalClients says who serves clients on the directors' own nodes.
+//
+// +kubebuilder:validation:Enum=Directors;ClusterProxy
+type InternalClients string
+
+// Who can serve them.
+const (
+	InternalClientsDirectors    InternalClients = "Directors"
+	InternalClientsClusterProxy InternalClients = "ClusterProxy"
+)

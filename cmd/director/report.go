@@ -22,6 +22,7 @@ func (m member) Outcome() conditions.DirectorOutcome { return outcomeOf(m.c.dire
 func outcomeOf(s director.Status) conditions.DirectorOutcome {
 	outcome := conditions.DirectorOutcome{
 		Address: s.Address, IPv6Address: s.IPv6Address, Addresses: s.Addresses, Interface: s.Link.Name, MAC: s.Link.MAC.String(),
+		KubeProxyMode:       v1alpha1.KubeProxyMode(s.Facts.KubeProxyRules),
 		KernelVersion:       s.Facts.Release,
 		ConnectionTableSize: int64(s.Facts.ConnectionTableSize),
 		RolePending:         s.RolePending,

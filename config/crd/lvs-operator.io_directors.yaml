@@ -267,11 +267,13 @@ spec:
                 type: string
               kubeProxyMode:
                 description: |-
-                  kubeProxyMode is ipvs if kube-proxy works in that mode on the node, where it deletes
-                  IPVS services that it knows by an address. Then all directors of the pool know theirs
-                  by firewall marks. Otherwise it is empty.
+                  kubeProxyMode is the mode of kube-proxy on the node. In ipvs mode it deletes IPVS
+                  services that it knows by an address. Then all directors of the pool know theirs by
+                  firewall marks. It is empty without kube-proxy, and with the legacy variant of iptables.
                 enum:
                 - ipvs
+                - iptables
+                - nftables
                 type: string
               lastTransition:
                 description: |-

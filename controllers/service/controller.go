@@ -104,6 +104,8 @@ type objects struct {
 	live bool
 	// proxied says why connections are left to the cluster's own proxy; empty if they are not.
 	proxied string
+	// besideProxy are the pools in which that proxy serves the internal clients alone.
+	besideProxy map[string]bool
 	// problems are what cannot be understood of what the Service asks for.
 	problems []claims.Problem
 }
@@ -118,6 +120,9 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 	}
 	if err == nil {
 		of.service = &service
+		if of.besideProxy, err = c.poolsBesideProxy(ctx, &service); err != nil {
+			return nil, err
+		}
 		if of.proxied, err = c.whyProxied(ctx, &service); err != nil {
 			return nil, err
 		}

@@ -36,11 +36,11 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 	if method != "" {
 		return "", nil
 	}
-	var config corev1.ConfigMap
-	if err := c.Client.Get(ctx, cilium.Config, &config); client.IgnoreNotFound(err) != nil {
-		return "", fmt.Errorf("reading how Cilium is set up: %w", err)
+	settings, err := c.ciliumSettings(ctx)
+	if err != nil {
+		return "", err
 	}
-	if problem := cilium.Bypasses(config.Data); problem != "" {
+	if problem := cilium.Bypasses(settings); problem != "" {
 		return problem, nil
 	}
 	var all discoveryv1.EndpointSliceList
@@ -53,6 +53,15 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 		}
 	}
 	return "", nil
+}
+
+// ciliumSettings returns how Cilium is set up; nothing in a cluster without it.
+func (c *Controller) ciliumSettings(ctx context.Context) (map[string]string, error) {
+	var config corev1.ConfigMap
+	if err := c.Client.Get(ctx, cilium.Config, &config); client.IgnoreNotFound(err) != nil {
+		return nil, fmt.Errorf("reading how Cilium is set up: %w", err)
+	}
+	return config.Data, nil
 }
 
 // withoutPods lists, in order, the endpoints of a slice that are no pods.

@@ -65,7 +65,6 @@ func TestServicesOfPodsAreLeftToTheClustersProxy(t *testing.T) {
 	asks := func(text string) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Annotations[v1alpha1.AnnotationForwardingMethod] = text }
 	}
-	local := func(s *corev1.Service) { s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal }
 	const none, proxy = v1alpha1.ForwardingMethod(""), v1alpha1.ForwardingMethodClusterProxy
 	for name, tc := range map[string]struct {
 		service *corev1.Service
@@ -73,11 +72,11 @@ func TestServicesOfPodsAreLeftToTheClustersProxy(t *testing.T) {
 		want    v1alpha1.ForwardingMethod
 		reason  string
 	}{
-		"never":                           {service: web("web", local), reason: v1alpha1.ReasonAnnounced},
+		"never":                           {service: web("web", policyLocal), reason: v1alpha1.ReasonAnnounced},
 		"if they ask for it":              {service: web("web", asks(" clusterproxy")), want: proxy, reason: v1alpha1.ReasonAnnounced},
 		"not for another word":            {service: web("web", asks("NAT")), want: none, reason: v1alpha1.ReasonInvalid},
 		"if Cilium hides their answers":   {service: web("web"), cilium: map[string]string{"install-no-conntrack-iptables-rules": "true"}, want: proxy, reason: v1alpha1.ReasonAnnounced},
-		"and warned of where it is Local": {service: web("web", asks("ClusterProxy"), local), want: proxy, reason: reasonLocalOnly},
+		"and warned of where it is Local": {service: web("web", asks("ClusterProxy"), policyLocal), want: proxy, reason: reasonLocalOnly},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSetting(t, "192.0.2.0/24")

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -63,7 +64,7 @@ func (c *Controller) condition(book claims.Book, of *objects, problems []claims.
 		Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, LastTransitionTime: metav1.NewTime(c.Now()),
 		ObservedGeneration: of.service.Generation,
 	}
-	shown := of.given()
+	shown := of.answered()
 	switch {
 	case len(problems) > 0:
 		messages := make([]string, len(problems))
@@ -91,6 +92,17 @@ func (c *Controller) condition(book claims.Book, of *objects, problems []claims.
 		}
 	}
 	return condition
+}
+
+// answered returns the addresses in a Service's status that directors answer for, or once did. Other load
+// balancers write the mode VIP too, so such an entry alone proves nothing.
+func (of *objects) answered() []netip.Addr {
+	if meta.IsStatusConditionTrue(of.service.Status.Conditions, v1alpha1.ConditionAddressReady) {
+		return of.given()
+	}
+	return slices.DeleteFunc(of.given(), func(addr netip.Addr) bool {
+		return of.ipMode(addr) == corev1.LoadBalancerIPModeVIP && announcing(of.servers[addr], addr) == ""
+	})
 }
 
 // writeStatus writes the status of a Service, if nobody has changed the Service since it was read.

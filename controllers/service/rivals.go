@@ -3,11 +3,11 @@ package service
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/internal/claims"
@@ -22,7 +22,7 @@ const (
 
 // written is what the manager wrote into the status of a Service.
 type written struct {
-	addrs []netip.Addr
+	status corev1.LoadBalancerStatus
 	// replaced is when it found something else there, and wrote it again.
 	replaced []time.Time
 }
@@ -39,7 +39,7 @@ func (c *Controller) checkRival(ctx context.Context, of *objects) error {
 	if last != nil {
 		last.replaced = slices.DeleteFunc(last.replaced, func(at time.Time) bool { return c.Now().Sub(at) > disputeTime })
 	}
-	disputed := last != nil && len(last.replaced) >= mostChanges && !slices.Equal(last.addrs, of.given())
+	disputed := last != nil && len(last.replaced) >= mostChanges && !equality.Semantic.DeepEqual(last.status, of.service.Status.LoadBalancer)
 	c.mu.Unlock()
 	if !disputed {
 		return nil
@@ -53,17 +53,17 @@ func (c *Controller) checkRival(ctx context.Context, of *objects) error {
 }
 
 // remember notes what was written into the status of a Service, in the place of before.
-func (c *Controller) remember(of *objects, before, addrs []netip.Addr) {
+func (c *Controller) remember(of *objects, before corev1.LoadBalancerStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last := c.written[of.name]
 	if last == nil {
 		last = &written{}
 		c.written[of.name] = last
-	} else if !slices.Equal(last.addrs, before) {
+	} else if !equality.Semantic.DeepEqual(last.status, before) {
 		last.replaced = append(last.replaced, c.Now())
 	}
-	last.addrs = addrs
+	last.status = of.service.Status.LoadBalancer
 }
 
 // writerOf names who else wrote the status of a Service last.

@@ -63,6 +63,8 @@ func (of *objects) serverOf(addr netip.Addr, pool string, ports []claims.Port) *
 	vs.Spec.ForwardingMethod, _ = methodOf(of.service)
 	if of.proxied != "" {
 		vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
+	} else if of.besideProxy[pool] {
+		vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
 	}
 	return vs
 }
@@ -83,7 +85,7 @@ func update(vs, wanted *v1alpha1.VirtualServer) (differs bool) {
 	vs.OwnerReferences = wanted.OwnerReferences
 	vs.Spec.Ports, vs.Spec.ServiceName, vs.Spec.Persistence = wanted.Spec.Ports, wanted.Spec.ServiceName, wanted.Spec.Persistence
 	vs.Spec.SourceRanges = wanted.Spec.SourceRanges
-	vs.Spec.ForwardingMethod = wanted.Spec.ForwardingMethod
+	vs.Spec.ForwardingMethod, vs.Spec.InternalClients = wanted.Spec.ForwardingMethod, wanted.Spec.InternalClients
 	return !equality.Semantic.DeepEqual(before, vs)
 }
 

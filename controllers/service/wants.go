@@ -108,12 +108,3 @@ func (of *objects) given() []netip.Addr {
 	}
 	return addrs
 }
-
-// ipMode says who serves clients inside the cluster. Of an address that directors serve kube-proxy keeps
-// away; one that is left to it it has to know.
-func (of *objects) ipMode(addr netip.Addr) corev1.LoadBalancerIPMode {
-	if vs := of.servers[addr]; vs != nil && vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy {
-		return corev1.LoadBalancerIPModeVIP
-	}
-	return corev1.LoadBalancerIPModeProxy
-}

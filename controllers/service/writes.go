@@ -93,11 +93,11 @@ func (c *Controller) show(ctx context.Context, of *objects, addrs []netip.Addr) 
 			IP: addr.String(), IPMode: new(of.ipMode(addr)),
 		})
 	}
-	before := of.given()
+	before, found := of.given(), of.service.Status.LoadBalancer
 	if err := c.writeStatus(ctx, of, changed); err != nil {
 		return err
 	}
-	c.remember(of, before, addrs)
+	c.remember(of, found)
 	heeded := ""
 	if read := wishesOf(of.service, c.Read).read; len(read) > 0 {
 		heeded = ", as asked for by " + strings.Join(read, ", ")

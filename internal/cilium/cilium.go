@@ -11,16 +11,21 @@ var Config = types.NamespacedName{Namespace: "kube-system", Name: "cilium-config
 // settings; empty if it does not. With BPF host routing, which it uses where it replaces kube-proxy and masquerades
 // by BPF or not at all, they leave from the pod's own address.
 func Bypasses(settings map[string]string) string {
-	replaces := settings["kube-proxy-replacement"] == "true" || settings["kube-proxy-replacement"] == "strict"
 	inBPF := settings["enable-bpf-masquerade"] == "true" || settings["enable-ipv4-masquerade"] == "false"
 	switch {
 	case settings["install-no-conntrack-iptables-rules"] == "true":
 		return "Cilium leaves the connections of pods untracked, so their answers would not come from the VIP; " +
 			"set installNoConntrackIptablesRules=false in its chart"
-	case replaces && inBPF && settings["enable-host-legacy-routing"] != "true":
+	case ReplacesProxy(settings) && inBPF && settings["enable-host-legacy-routing"] != "true":
 		return "Cilium routes past the node's connection tracking, so the answers of pods would not come from the VIP; " +
 			"set bpf.hostLegacyRouting=true in its chart"
 	default:
 		return ""
 	}
+}
+
+// ReplacesProxy says whether Cilium serves Services in kube-proxy's place. It takes their packets before
+// netfilter and IPVS see them.
+func ReplacesProxy(settings map[string]string) bool {
+	return settings["kube-proxy-replacement"] == "true" || settings["kube-proxy-replacement"] == "strict"
 }

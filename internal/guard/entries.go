@@ -93,6 +93,8 @@ func setOf(k netstate.GuardKey) string {
 		name = "marks"
 	case k.Proxied:
 		name = "proxied"
+	case k.Internal:
+		name = "internal"
 	case k.Protocol != 0 || k.Port != 0:
 		name = "services"
 	}
@@ -217,7 +219,7 @@ func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKe
 		return parseRefused(e)
 	}
 	k, ok := parseElement(e.Key)
-	k.Proxied = strings.HasPrefix(s.Name, "proxied")
+	k.Proxied, k.Internal = strings.HasPrefix(s.Name, "proxied"), strings.HasPrefix(s.Name, "internal")
 	if k.For = furtherIn(e.Comment); k.Further() && !s.IsMap {
 		return k, false // The element that marks stands for both.
 	}

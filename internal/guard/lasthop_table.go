@@ -106,10 +106,6 @@ func hopLayout(old bool) table {
 	if old {
 		reset = drop()
 	}
-	// Connection tracking takes packets of a connection for its beginning that it does not
-	// know. The director that sends them looks for who does.
-	begun := rule{"no beginning", concat(isTCPWithoutSYN(), accept())}
-	delivers.rules, deliversOut.rules = []rule{begun}, []rule{begun}
 	leads := hopLeads.in(hopTable(), rule{"answers leave where their connection came in", concat(isReply(), connectionHasReplyMark(), setReplyMark())})
 	for _, f := range families {
 		tracks.rules = append(tracks.rules,
@@ -118,9 +114,12 @@ func hopLayout(old bool) table {
 			rule{"own pods ask, IPv" + f.name, concat(f.is(), isOwn(), f.isServed(), counter(), trackAgain())},
 		)
 		tracksOut.rules = append(tracksOut.rules, rule{"own processes ask, IPv" + f.name, concat(f.is(), isOwn(), f.isServed(), counter(), trackAgain())})
+		// Connection tracking takes packets of a connection for its beginning that it does not
+		// know. The director that sends them looks for who does, so kube-proxy must not have them.
+		begun := rule{"no beginning, IPv" + f.name, concat(f.is(), isTCPWithoutSYN(), f.isDelivered(), f.keepDestination())}
 		toPods := rule{"to the node's pods, IPv" + f.name, concat(f.is(), f.toPods())}
 		comes := rule{"comes in where answers leave, IPv" + f.name, concat(f.is(), interfaceIn(hopReturning().Name), f.isServed(), setConnectionReplyMark())}
-		delivers.rules, deliversOut.rules = append(delivers.rules, f.givesConnection(), comes, toPods), append(deliversOut.rules, toPods)
+		delivers.rules, deliversOut.rules = append(delivers.rules, begun, f.givesConnection(), comes, toPods), append(deliversOut.rules, begun, toPods)
 		// The guard does more with what it has noted, unless that has got where it is going.
 		given := []rule{
 			{"given to a pod, IPv" + f.name, concat(f.is(), isOwn(), isTranslated(), forgetOwn())},

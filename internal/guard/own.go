@@ -33,10 +33,8 @@ func (t *table) trackOwn() {
 		}
 		in.rules = append(in.rules, lost("not followed from a VIP", f.source))
 		out.rules = append(out.rules, lost("not followed to a VIP", f.dest))
-		// A destination that is translated to itself is not translated by anybody else.
-		pinned.rules = append(pinned.rules, f.leaveToProxy(), rule{"stays for the VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), []expr.Any{
-			f.address(f.dest), &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.nfproto), RegAddrMin: unix.NFT_REG_1},
-		})})
+		pinned.rules = append(pinned.rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesBy("lo")),
+			rule{"stays for the VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), f.keepDestination())})
 	}
 	// For IPv6 the kernel prefers the destination itself as source if that is an address
 	// of the node (RFC 6724, rule 1), for processes and for masquerading. So processes get

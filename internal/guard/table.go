@@ -123,6 +123,7 @@ var entrySets = map[string]nftables.SetDatatype{
 	"vips4": nftables.TypeIPAddr, "services4": serviceType(nftables.TypeIPAddr), "marks4": serviceType(nftables.TypeIPAddr),
 	"vips6": nftables.TypeIP6Addr, "services6": serviceType(nftables.TypeIP6Addr), "marks6": serviceType(nftables.TypeIP6Addr),
 	"proxied4": serviceType(nftables.TypeIPAddr), "proxied6": serviceType(nftables.TypeIP6Addr),
+	"internal4": serviceType(nftables.TypeIPAddr), "internal6": serviceType(nftables.TypeIP6Addr),
 	"refused4": refusedType(nftables.TypeIPAddr), "refused6": refusedType(nftables.TypeIP6Addr),
 }
 
@@ -134,9 +135,9 @@ func serviceType(address nftables.SetDatatype) nftables.SetDatatype {
 // holdEntries adds the sets of the entries. An old kernel has none for clients, so a service that
 // refuses some is not let through there.
 func (t *table) holdEntries(old bool) {
-	names := []string{"vips", "services", "marks", "proxied", "refused"}
+	names := []string{"vips", "services", "marks", "proxied", "internal", "refused"}
 	if old {
-		names = names[:4]
+		names = names[:len(names)-1]
 	}
 	for _, f := range families {
 		for _, name := range names {

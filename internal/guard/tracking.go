@@ -69,6 +69,7 @@ func preroutingRules(uplink string, links []string) []rule {
 		}
 		rules = append(rules, f.leaveToProxy())
 		if uplink != "" {
+			rules = append(rules, f.leaveInternal("not by "+uplink, interfaceIsNot(uplink)))
 			rules = append(rules, rule{"sent by a director, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), senderIsDirector(), noteDirector())})
 			rules = append(rules, rule{"services for own pods, not by " + uplink + ", IPv" + f.name, concat(
 				f.is(), interfaceIsNot(uplink), f.isService(), counter(), noteOwn(), untracked(), accept(),
@@ -99,6 +100,7 @@ func outputRules(own bool) []rule {
 		rules = append(rules, f.leaveToProxy())
 		if own {
 			rules = append(rules,
+				f.leaveInternal("by lo", leavesBy("lo")),
 				rule{"own to IPVS, IPv" + f.name, concat(f.is(), leavesBy("lo"), f.isVIP(f.dest), noteOwn(), untracked(), accept())},
 				rule{"own sent on by IPVS, IPv" + f.name, concat(f.is(), isOwn(), f.isVIP(f.dest), forgetOwn(), trackAgain(), accept())},
 			)

@@ -186,6 +186,8 @@ type Facts struct {
 	// (the device kube-ipvs0 exists): it deletes services that it does not know, but for
 	// marked ones.
 	KubeProxyIPVS bool
+	// KubeProxyRules is iptables or nftables where kube-proxy works, or worked, in such a mode; else empty.
+	KubeProxyRules string
 }
 
 // Link is what a network interface is like at one moment. The zero Link is one

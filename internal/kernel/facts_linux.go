@@ -101,6 +101,9 @@ func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
 	if err != nil && !errors.Is(err, ErrNoLink) {
 		return err
 	}
+	if !facts.KubeProxyIPVS {
+		facts.KubeProxyRules = c.guard().KubeProxyRules()
+	}
 	addresses, err := c.readNodeAddresses(ctx)
 	if err != nil {
 		return err

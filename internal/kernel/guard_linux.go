@@ -112,7 +112,7 @@ func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 			continue
 		}
 		for k := range known.guard {
-			if k.Refused != "" || k.Proxied || k.Further() {
+			if k.Refused != "" || k.Proxied || k.Internal || k.Further() {
 				entries = append(entries, k)
 			}
 		}

@@ -224,7 +224,11 @@ func TestWhoeverAsksOfANodeIsAnswered(t *testing.T) {
 // while the directors take over from each other. Nothing is shared: whoever does not know a
 // connection hands it on.
 func TestOpenConnectionsOutliveAHandoverBetweenDirectors(t *testing.T) {
-	c := newCluster(t)
+	newCluster(t).wantHandoversUnnoticed()
+}
+
+func (c *cluster) wantHandoversUnnoticed() {
+	t := c.t
 	for i, k := range c.kernels {
 		from := nodeAddresses[1-i]
 		relay := kernel.Relay{Interface: "eth0", To: both(from[0], from[1]), Directors: []net.HardwareAddr{c.nodes[1-i].MAC("eth0")}}

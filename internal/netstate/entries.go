@@ -92,6 +92,9 @@ func (k GuardKey) String() string {
 	if k.Proxied {
 		return "guard proxied " + service
 	}
+	if k.Internal {
+		return "guard internal " + service
+	}
 	if k.Further() {
 		service += " for " + protocolName(k.For.Protocol) + " " + strconv.Itoa(int(k.For.Number))
 	}
@@ -100,7 +103,7 @@ func (k GuardKey) String() string {
 
 // qualifies says that the entry says more of a service than that it is let through. Without it the
 // service must not be let through.
-func (k GuardKey) qualifies() bool { return k.Refused != "" || k.Proxied }
+func (k GuardKey) qualifies() bool { return k.Refused != "" || k.Proxied || k.Internal }
 
 // Further says that the entry gives a further port to a marked service: see For.
 func (k GuardKey) Further() bool { return k.For != ServicePort{} }
@@ -132,7 +135,7 @@ func (s State) Serves(k GuardKey) bool {
 func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
 		compareMarked(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareMarked(a.Proxied, b.Proxied),
-		cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number))
+		compareMarked(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number))
 }
 
 // Keys returns the keys that have an entry in the state, in the order of

@@ -174,6 +174,8 @@ type GuardKey struct {
 	// Proxied says that packets for the service are left to the cluster's own proxy, tracked as
 	// any others. The service has the entry that lets it through too.
 	Proxied bool
+	// Internal says the same of the packets of the node's own pods and processes alone.
+	Internal bool
 	// For, if it is not zero, gives this port to the Marked service of that name on the same VIP, so
 	// that one service takes any set of ports. Such an entry is Marked, and is the only one that its port
 	// needs: it lets the port through too.

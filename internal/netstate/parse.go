@@ -146,7 +146,8 @@ func (r *wordReader) guard(s State) {
 	}
 	refuses := r.optional("refuses")
 	k := GuardKey{Proxied: !refuses && r.optional("proxied")}
-	k.Marked, k.Protocol = !k.Proxied && r.optional("marked"), r.protocol()
+	k.Internal = !refuses && !k.Proxied && r.optional("internal")
+	k.Marked, k.Protocol = !k.qualifies() && r.optional("marked"), r.protocol()
 	k.VIP, k.Port = r.addrPort()
 	if !k.isService() {
 		r.fail("a service without protocol and port")

@@ -23,6 +23,7 @@ var ErrText = errors.New("not a state's text form")
 //	guard TCP 192.0.2.1:80
 //	guard refuses TCP 192.0.2.1:80 to 10.0.0.0-10.0.0.255
 //	guard proxied TCP 192.0.2.1:8080
+//	guard internal TCP 192.0.2.1:80
 //	address 192.0.2.1 dev dummy-lvs src 10.0.0.2
 //	service TCP 192.0.2.1:80 wrr persistence 300 prefix 24
 //	destination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 1
@@ -35,17 +36,7 @@ var ErrText = errors.New("not a state's text form")
 func (s State) MarshalText() ([]byte, error) {
 	var w textWriter
 	for _, k := range slices.SortedFunc(maps.Keys(s.Guard), compareGuard) {
-		w.address(k.VIP)
-		if (k.Marked || k.Proxied) && !k.isService() {
-			w.fail("%s is marked or proxied, and no service", k)
-		}
-		if k.Proxied && (k.Marked || k.Refused != "") {
-			w.fail("%s is proxied, and marked or refuses clients", k)
-		}
-		if k.Refused != "" && !k.refuses() {
-			w.fail("%s refuses no run of addresses of the VIP's family, or more than that", k)
-		}
-		w.line(k.String())
+		w.guard(k)
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(s.Addresses), compareAddresses) {
 		w.addressEntry(k, s.Addresses[k])
@@ -156,4 +147,19 @@ func (w *textWriter) destination(k DestinationKey, v Destination) {
 		words = append(words, "lower", strconv.FormatUint(uint64(v.Lower), 10))
 	}
 	w.line(words...)
+}
+
+func (w *textWriter) guard(k GuardKey) {
+	w.address(k.VIP)
+	left := k.Proxied || k.Internal
+	if (k.Marked || left) && !k.isService() {
+		w.fail("%s is marked or proxied, and no service", k)
+	}
+	if left && (k.Marked || k.Refused != "" || k.Proxied == k.Internal) {
+		w.fail("%s is proxied, and something else too", k)
+	}
+	if k.Refused != "" && !k.refuses() {
+		w.fail("%s refuses no run of addresses of the VIP's family, or more than that", k)
+	}
+	w.line(k.String())
 }

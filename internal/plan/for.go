@@ -95,8 +95,8 @@ func (d *Desired) add(c *claim, from *sources) {
 		if guarded {
 			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number}] = netstate.Present{}
 		}
-		if guarded && c.proxied() {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number, Proxied: true}] = netstate.Present{}
+		if guarded && (c.proxied() || c.proxiesInternal) {
+			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number, Proxied: c.proxied(), Internal: !c.proxied()}] = netstate.Present{}
 		}
 		for _, clients := range refused {
 			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number, Refused: clients}] = netstate.Present{}

@@ -43,7 +43,7 @@ func isMethod(method v1alpha1.ForwardingMethod) bool {
 
 // readForwarding reads the method, and what does not go with it.
 func readForwarding(c *claim, spec *v1alpha1.VirtualServerSpec) error {
-	c.method = spec.ForwardingMethod
+	c.method, c.proxiesInternal = spec.ForwardingMethod, spec.InternalClients == v1alpha1.InternalClientsClusterProxy
 	switch {
 	case !isMethod(c.method):
 		return fmt.Errorf("unknown forwarding method %q", c.method)

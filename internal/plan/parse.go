@@ -50,6 +50,8 @@ type claim struct {
 	drained          drainedServers
 	// clients are those that may connect; all if there is none.
 	clients Ranges
+	// proxiesInternal says that the cluster's own proxy serves the clients on a director's node.
+	proxiesInternal bool
 }
 
 // port is what is served on each address.

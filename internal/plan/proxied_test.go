@@ -73,3 +73,15 @@ func TestNoPodIsPreparedForTheClustersProxy(t *testing.T) {
 		t.Errorf("a node hands on %v", on.Services)
 	}
 }
+
+// TestInternalClientsAloneAreLeftToTheClustersProxy: IPVS serves the others as before.
+func TestInternalClientsAloneAreLeftToTheClustersProxy(t *testing.T) {
+	want, _ := For(testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj()))
+	want.State.Guard[netstate.GuardKey{VIP: netip.MustParseAddr("192.168.11.200"), Protocol: netstate.TCP, Port: 80, Internal: true}] = netstate.Present{}
+	got, _ := For(testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+		s.InternalClients = v1alpha1.InternalClientsClusterProxy
+	}).obj()))
+	if ops := netstate.Diff(got.State, want.State); len(ops) > 0 {
+		t.Errorf("the plan lacks %v", ops)
+	}
+}

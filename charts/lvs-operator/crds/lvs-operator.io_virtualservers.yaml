@@ -584,6 +584,16 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              internalClients:
+                description: |-
+                  internalClients says who serves the pods and processes of the directors' own nodes. Left
+                  out or Directors, IPVS does. With ClusterProxy kube-proxy does, which must know the VIP as
+                  an address of the Service in serviceName. Real servers then see a pod's own address, and
+                  scheduler, weights and health checks do not count for these clients.
+                enum:
+                - Directors
+                - ClusterProxy
+                type: string
               onFailure:
                 default: Remove
                 description: |-
@@ -1045,6 +1055,10 @@ spec:
             - message: 'say where the real servers come from: at least one of realServers,
                 podSelector and serviceName is required'
               rule: has(self.realServers) || has(self.podSelector) || has(self.serviceName)
+            - message: 'internalClients ClusterProxy needs serviceName: kube-proxy
+                serves Services alone'
+              rule: '!has(self.internalClients) || self.internalClients != ''ClusterProxy''
+                || has(self.serviceName)'
             - message: slowStart cannot be set with the schedulers fo and ovf, which
                 do not share connections by weight
               rule: '!has(self.slowStart) || !(self.scheduler in [''fo'', ''ovf''])'

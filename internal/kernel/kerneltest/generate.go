@@ -66,6 +66,9 @@ func addService(t *rapid.T, s netstate.State, vip netip.Addr) {
 	if !k.Marked && rapid.Bool().Draw(t, "proxied") {
 		s.Guard[netstate.GuardKey{VIP: vip, Protocol: k.Protocol, Port: k.Port, Proxied: true}] = netstate.Present{}
 	}
+	if rapid.Bool().Draw(t, "internal") {
+		s.Guard[netstate.GuardKey{VIP: vip, Protocol: k.Protocol, Port: k.Port, Internal: true}] = netstate.Present{}
+	}
 	// A marked service and the unmarked one of its name refuse the same clients.
 	clients := refusedGen(vip).Draw(t, "refused")
 	for entry := range s.Guard {
