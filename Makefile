@@ -118,6 +118,10 @@ e2e-update: ## Update from an earlier version (FROM) under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
 	$(E2E) -timeout 60m -run 'TestE2E/an.update' ./test/e2e -args -from out/from
 
+.PHONY: e2e-kubernetes
+e2e-kubernetes: ## Run Kubernetes' own specs of load balancers, and write their list into docs/conformance.md.
+	@$(GO) run ./hack/specs --docs docs/conformance.md
+
 .PHONY: bench-takeover
 bench-takeover: ## Compare takeovers with keepalived's, about an hour, and with MetalLB's, 20 minutes more; goes on where it was interrupted. FOR=35m takes less time for keepalived, FRESH=1 begins anew.
 	@$(GO) run ./hack/bench/takeover --docs docs/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)

@@ -57,6 +57,18 @@ func (l *Lab) buildNetwork(ctx context.Context) error {
 	return nil
 }
 
+// ConnectClient puts Client on the management network too, and returns the URL that the API server has there.
+func (l *Lab) ConnectClient(ctx context.Context) (string, error) {
+	err := l.ip(ctx, Control, []string{
+		"link add m-client type veth peer name eth1 netns " + namespace(l.config.Name, Client),
+		"link set m-client master " + managementNetwork + " up",
+	})
+	if err != nil {
+		return "", err
+	}
+	return "https://" + controlAddress + ":" + apiPort, l.ip(ctx, Client, []string{"link set eth1 up", "address add 10.99.0.10/24 dev eth1"})
+}
+
 // ip runs commands of ip in a host's namespace, all or up to the first that
 // fails.
 func (l *Lab) ip(ctx context.Context, host string, commands []string) error {

@@ -122,6 +122,10 @@ func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("writing the pod network of %s: %w", n.Name, err)
 	}
+	dns := ""
+	if l.config.DNS {
+		dns = "clusterDomain: cluster.local\nclusterDNS: [" + DNSAddress + "]\n"
+	}
 	hosts := "127.0.0.1 localhost\n::1 localhost\n"
 	for _, other := range l.config.Nodes() {
 		hosts += other.Management.Addr().String() + " " + other.Name + "\n"
@@ -133,7 +137,7 @@ func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 		"/etc/containerd/config.toml":           []byte(containerdConfig),
 		"/etc/cni/net.d/10-lab.conflist":        network,
 		"/etc/kubernetes/ca.crt":                creds.ca,
-		"/etc/kubernetes/kubelet.yaml":          []byte(kubeletConfig),
+		"/etc/kubernetes/kubelet.yaml":          []byte(kubeletConfig + dns),
 		"/etc/kubernetes/kubelet.kubeconfig":    creds.kubeconfig(nodeUser(n.Name)),
 		"/etc/kubernetes/kube-proxy.kubeconfig": creds.kubeconfig(proxyUser),
 		proxyModeFile:                           []byte(ProxyIPTables + "\n"),
@@ -178,7 +182,6 @@ authentication:
 authorization: {mode: Webhook}
 makeIPTablesUtilChains: false
 resolvConf: ""
-clusterDNS: []
 evictionHard: {nodefs.available: "1%", imagefs.available: "1%", memory.available: "50Mi"}
 imageGCHighThresholdPercent: 100
 volumeStatsAggPeriod: -1s

@@ -39,6 +39,8 @@ const (
 const (
 	// DirectorLabel is the label, with the value true, on director nodes.
 	DirectorLabel = "lvs-operator.io/director"
+	// DNSAddress is an address of Control: see Config.DNS.
+	DNSAddress = controlAddress
 
 	controlAddress = "10.99.0.1"
 	apiPort        = "6443"
@@ -66,6 +68,8 @@ type Config struct {
 	// They have AdminKubeconfig instead, and whoever made the lab runs programs on
 	// them. Of the control plane there are etcd and the API server.
 	Bare bool `json:"bare,omitempty"`
+	// DNS says that pods ask DNSAddress for the names of Services. Whoever made the lab answers there.
+	DNS bool `json:"dns,omitempty"`
 	// MemoryMiB is each node's memory.
 	MemoryMiB int `json:"memoryMiB"`
 	// Accelerator is how qemu runs the nodes, see package guest.

@@ -42,8 +42,11 @@ func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, arg
 		case <-done:
 			waiting = false
 		case <-tick.C:
-			fmt.Fprintf(progress, "building %s: %d packages compiled, %s\n",
-				name, watch.count(), time.Since(started).Round(time.Second))
+			compiled := ""
+			if count := watch.count(); count > 0 { // go test names none.
+				compiled = fmt.Sprintf("%d packages compiled, ", count)
+			}
+			fmt.Fprintf(progress, "building %s: %s%s\n", name, compiled, time.Since(started).Round(time.Second))
 		}
 	}
 	if err := cmd.Wait(); err != nil {

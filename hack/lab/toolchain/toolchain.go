@@ -163,9 +163,13 @@ func (t *Toolchain) build(ctx context.Context, tool tool, dir string) error {
 	}
 	fmt.Fprintf(t.Progress, "building %s\n", tool.name)
 	started := time.Now()
+	verb := []string{"build", "-v"}
+	if tool.tests {
+		verb = []string{"test", "-c"}
+	}
 	// What this compiles for one tool serves the others and go test too, since the
 	// flags are the same: -trimpath would have everything compiled twice.
-	args := slices.Concat([]string{"build", "-v", "-buildvcs=false"}, tool.flags,
+	args := slices.Concat(verb, []string{"-buildvcs=false"}, tool.flags,
 		[]string{"-ldflags", ldflags, "-o", filepath.Join(dir, tool.name), tool.pkg})
 	if err := compile(ctx, t.Progress, tool.name, t.source(tool), tool.cgo, args); err != nil {
 		return err

@@ -18,6 +18,8 @@ type tool struct {
 	module string
 	// pkg is the package to build.
 	pkg string
+	// tests says that the program is the tests of the package.
+	tests bool
 	// aliases are other names for the program.
 	aliases []string
 	// neighbour is another tool of the module. This tool's folder has links to its
@@ -62,6 +64,11 @@ func tools() []tool {
 			aliases: []string{"kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"},
 		},
 		{
+			// The specs wait most of the time, so optimizing them would only delay the build.
+			name: "e2e.test", module: "kubernetes", pkg: "k8s.io/kubernetes/test/e2e", tests: true,
+			flags: []string{"-gcflags=k8s.io/kubernetes/test/...=-N -l"},
+		},
+		{
 			// Without seccomp even a pod's sandbox fails, and that is a C library.
 			name: "runc", module: "containers", pkg: "github.com/opencontainers/runc",
 			cgo: "1", flags: []string{"-tags", "seccomp,netgo,osusergo"},
@@ -91,8 +98,8 @@ func tools() []tool {
 			// golangci-lint with one linter more.
 			"sigs.k8s.io/kube-api-linter/cmd/golangci-lint-kube-api-linter",
 		},
-		// With Kubernetes, so that both are compiled from the same versions.
-		"kubernetes": {"helm.sh/helm/v4/cmd/helm"},
+		// With Kubernetes, so that all are compiled from the same versions.
+		"kubernetes": {"helm.sh/helm/v4/cmd/helm", "k8s.io/kubernetes/test/images/agnhost"},
 	} {
 		for _, pkg := range packages {
 			list = append(list, tool{name: path.Base(pkg), module: module, pkg: pkg})

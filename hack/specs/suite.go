@@ -1,0 +1,173 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/lvs-operator/lvs-operator/hack/deploy"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
+	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
+)
+
+// suite is e2e.test, and the lab that it tests.
+type suite struct {
+	program, agnhost, kubectl string
+	logs                      string
+	out                       io.Writer
+
+	lab        *cluster.Lab
+	kubeconfig string
+}
+
+// newSuite builds the programs.
+func newSuite(ctx context.Context, logs string, out io.Writer) (*suite, error) {
+	tools, err := toolchain.New(out)
+	if err != nil {
+		return nil, err
+	}
+	s := &suite{logs: logs, out: out}
+	for name, path := range map[string]*string{"e2e.test": &s.program, "agnhost": &s.agnhost, "kubectl": &s.kubectl} {
+		if *path, err = tools.Ensure(ctx, name); err != nil {
+			return nil, err
+		}
+	}
+	if err := os.MkdirAll(logs, 0o755); err != nil {
+		return nil, fmt.Errorf("making the folder for logs: %w", err)
+	}
+	return s, nil
+}
+
+// list asks e2e.test which specs there are.
+func (s *suite) list(ctx context.Context) ([]spec, error) {
+	report := filepath.Join(s.logs, "list.json")
+	if _, err := machine.Run(ctx, "", s.program, "--ginkgo.dry-run", "--ginkgo.focus-file="+source, "--ginkgo.json-report="+report); err != nil {
+		return nil, fmt.Errorf("listing the specs: %w", err)
+	}
+	return readReport(report)
+}
+
+// image asks e2e.test for the name of agnhost's image. It knows older versions too.
+func (s *suite) image(ctx context.Context) (string, error) {
+	listed, err := machine.Run(ctx, "", s.program, "--list-images")
+	if err != nil {
+		return "", fmt.Errorf("listing the images: %w", err)
+	}
+	images := slices.DeleteFunc(strings.Fields(listed), func(image string) bool { return !strings.Contains(image, "/e2e-test-images/agnhost:") })
+	if len(images) == 0 {
+		return "", errors.New("e2e.test lists no image of agnhost")
+	}
+	return slices.Max(images), nil
+}
+
+// prepare makes a new lab, and installs the chart with a range.
+func (s *suite) prepare(ctx context.Context, name string) error {
+	image, err := s.image(ctx)
+	if err != nil {
+		return err
+	}
+	if err := cluster.Down(ctx, name); err != nil {
+		return err
+	}
+	// Each further node adds five minutes to the rolling updates.
+	config := cluster.Defaults(name)
+	config.Workers, config.MemoryMiB, config.DNS = 0, 2560, true
+	if s.lab, err = cluster.Up(ctx, config, s.out); err != nil {
+		return err
+	}
+	deployment, err := deploy.New(ctx, s.lab, s.out)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(s.out, "loading agnhost and installing the chart")
+	if err := deployment.Agnhost(ctx, s.logs, s.agnhost, image); err != nil {
+		return err
+	}
+	if err := deployment.Install(ctx, "range=192.168.11.230-192.168.11.249"); err != nil {
+		return err
+	}
+	if err := serveNames(ctx, s.lab); err != nil {
+		return err
+	}
+	return s.connectClient(ctx)
+}
+
+// connectClient lets e2e.test run on the lab's client. One spec wants a client outside the /16 of the nodes.
+func (s *suite) connectClient(ctx context.Context) error {
+	server, err := s.lab.ConnectClient(ctx)
+	if err != nil {
+		return err
+	}
+	config, err := clientcmd.LoadFromFile(s.lab.Kubeconfig())
+	if err != nil {
+		return fmt.Errorf("reading the lab's kubeconfig: %w", err)
+	}
+	for _, of := range config.Clusters {
+		of.Server = server
+	}
+	s.kubeconfig = s.lab.Kubeconfig() + ".client"
+	if err := clientcmd.WriteToFile(*config, s.kubeconfig); err != nil {
+		return fmt.Errorf("writing the client's kubeconfig: %w", err)
+	}
+	return nil
+}
+
+// runAll replaces each spec by its result. The long ones begin first.
+func (s *suite) runAll(ctx context.Context, specs []spec, parallel int) error {
+	fmt.Fprintf(s.out, "running %d specs, %d at once; their logs are in %s\n", len(specs), parallel, s.logs)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallel)
+	listed := slices.Clone(specs)
+	for _, long := range []bool{true, false} {
+		for i, of := range listed {
+			if of.isLong() == long {
+				group.Go(func() (err error) {
+					specs[i], err = s.run(ctx, of)
+					return err
+				})
+			}
+		}
+	}
+	return group.Wait()
+}
+
+// file is one of a spec's own, named by its line.
+func (s *suite) file(of spec, ending string) string {
+	return filepath.Join(s.logs, strconv.Itoa(of.line())+ending)
+}
+
+// run runs one spec in a process of its own. That it fails is no error.
+func (s *suite) run(ctx context.Context, of spec) (spec, error) {
+	report := s.file(of, ".json")
+	log, err := os.Create(s.file(of, ".log"))
+	if err = errors.Join(err, os.RemoveAll(report)); err != nil {
+		return of, fmt.Errorf("making the files of a spec: %w", err)
+	}
+	_, err = s.lab.Exec(ctx, cluster.Client, []string{
+		s.program, "--provider=skeleton", "--kubeconfig=" + s.kubeconfig, "--kubectl-path=" + s.kubectl,
+		"--ginkgo.v", "--ginkgo.no-color", "--ginkgo.silence-skips", "--ginkgo.timeout=40m",
+		fmt.Sprintf("--ginkgo.focus-file=%s:%d", source, of.line()), "--ginkgo.json-report=" + report,
+	}, wire.Streams{Stdout: log, Stderr: log})
+	if err = errors.Join(err, log.Close()); err != nil {
+		return of, err
+	}
+	all, err := readReport(report)
+	i := slices.IndexFunc(all, func(other spec) bool { return other.line() == of.line() })
+	if i < 0 {
+		return of, errors.Join(err, fmt.Errorf("%s did not run; see %s", of.name(), log.Name()))
+	}
+	fmt.Fprintf(s.out, "%-8s %6s  %s\n", all[i].State, all[i].RunTime.Round(time.Second), of.name())
+	return all[i], nil
+}
