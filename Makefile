@@ -75,7 +75,7 @@ test-race: ## Look for data races in the packages that do the work.
 
 .PHONY: test-api
 test-api: ## Run the tests that need an API server.
-	KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags envtest ./test/crd/... ./controllers/...
+	KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags envtest ./test/crd/... ./test/released/... ./controllers/...
 
 .PHONY: test-install
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
