@@ -21,6 +21,10 @@ func isVIPChange(op netstate.Op) bool {
 // applyVIPs does for many VIPs what applyAddress does with one. What is not as the kernel
 // expects it, as when a VIP is there already, is done by itself.
 func (c *Client) applyVIPs(ctx context.Context, ops []netstate.Op, errs []error) {
+	if len(ops) > atOnce {
+		c.addressing.Lock()
+		defer c.addressing.Unlock()
+	}
 	links := c.lookOnce()
 	again := map[int]bool{}
 	var messages []vipMessage

@@ -252,6 +252,8 @@ func (c *Client) lookOnce() linkFinder {
 // that was interrupted is repeated.
 func (c *Client) listAddresses(ctx context.Context, link netlink.Link) ([]netlink.Addr, error) {
 	return steady(ctx, "listing addresses", func() ([]netlink.Addr, error) {
+		c.addressing.RLock()
+		defer c.addressing.RUnlock()
 		return c.dumps.AddrList(link, netlink.FAMILY_ALL)
 	})
 }

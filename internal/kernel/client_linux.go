@@ -72,6 +72,9 @@ type Client struct {
 	// services is how many the kernel had when they were last counted.
 	services int
 
+	// addressing is held while many VIPs come or go, and for reading while addresses are listed. Otherwise
+	// each change interrupts the list, which begins again, and waits for the kernel's lock behind it.
+	addressing sync.RWMutex
 	// expiring is held while the connections of deleted destinations are given up.
 	expiring sync.Mutex
 	// guarding is held by whoever makes or removes the guard, and is taken before mu.

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"reflect"
 	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func (c *Client) link(ctx context.Context, name string) (Link, error) {
@@ -157,7 +160,7 @@ func (c *Client) subscribe(name string) (changed <-chan struct{}, stop func(), e
 		go drain(addrs)
 		return nil, nil, err
 	}
-	watched := watchedLink{name: name}
+	watched := watchedLink{name: name, isVIP: c.knowsVIP}
 	if link != nil {
 		watched.follow(link.Attrs())
 	}
@@ -170,6 +173,14 @@ func (c *Client) subscribe(name string) (changed <-chan struct{}, stop func(), e
 		drain(addrs)
 	}()
 	return out, func() { close(done) }, nil
+}
+
+// knowsVIP says whether an address is on netstate.DummyLink, as far as this client has seen.
+func (c *Client) knowsVIP(addr netip.Addr) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	known := c.index.keys[netstate.Key{Addr: addr}]
+	return known != nil && slices.Contains(known.addresses, netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
 }
 
 func drain[T any](ch <-chan T) {

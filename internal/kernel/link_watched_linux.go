@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -8,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// addressGather is for how long changes of addresses are gathered. VIPs come to an
-// interface by the thousand, and whoever reads its state lists the addresses of all.
+// addressGather is for how long changes of addresses are gathered. Whoever reads
+// the state of an interface lists the addresses of all, and there may be thousands.
 const addressGather = 100 * time.Millisecond
 
 // watchedLink tells updates that can change the state of an interface from those of
@@ -18,6 +19,8 @@ type watchedLink struct {
 	name string
 	// index is the interface's, master that of what it is in; 0 if there is none.
 	index, master int
+	// isVIP tells the addresses that are no part of an interface's state.
+	isVIP func(netip.Addr) bool
 }
 
 // sift signals to out, which has room for one, that the interface may have changed,
@@ -37,7 +40,7 @@ func (w *watchedLink) sift(links <-chan netlink.LinkUpdate, addrs <-chan netlink
 			if !open {
 				return
 			}
-			if gathered == nil && update.LinkIndex == w.index {
+			if gathered == nil && w.readdresses(update) {
 				gathered = time.After(addressGather)
 			}
 			continue
@@ -49,6 +52,12 @@ func (w *watchedLink) sift(links <-chan netlink.LinkUpdate, addrs <-chan netlink
 		default: // one is waiting to be received
 		}
 	}
+}
+
+// readdresses says whether an update is of one of the interface's own addresses.
+func (w *watchedLink) readdresses(update netlink.AddrUpdate) bool {
+	prefix := prefixOf(netlink.Addr{IPNet: &update.LinkAddress})
+	return update.LinkIndex == w.index && (!prefix.IsSingleIP() || !w.isVIP(prefix.Addr()))
 }
 
 // concerns says whether an update is of the interface, or of what it is in. One that is

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,6 +19,7 @@ func linkUpdate(kind uint16, attrs netlink.LinkAttrs) netlink.LinkUpdate {
 // number 2 and in the bond 5 at first.
 func TestOnlyWhatConcernsAnInterfaceIsPassedOn(t *testing.T) {
 	there, gone := uint16(unix.RTM_NEWLINK), uint16(unix.RTM_DELLINK)
+	vip := netip.MustParseAddr("192.0.2.100")
 	steps := []struct {
 		name   string
 		update any
@@ -30,6 +32,8 @@ func TestOnlyWhatConcernsAnInterfaceIsPassedOn(t *testing.T) {
 		{name: "another one goes", update: linkUpdate(gone, netlink.LinkAttrs{Name: "veth1", Index: 9}), silent: true},
 		{name: "a VIP comes to another one", update: netlink.AddrUpdate{LinkIndex: 3}, silent: true},
 		{name: "an address comes to it", update: netlink.AddrUpdate{LinkIndex: 2}, want: addressGather},
+		{name: "a VIP comes to it", update: netlink.AddrUpdate{LinkIndex: 2, LinkAddress: *hostNet(vip)}, silent: true},
+		{name: "another /32 does", update: netlink.AddrUpdate{LinkIndex: 2, LinkAddress: *hostNet(vip.Next())}, want: addressGather},
 		{name: "it gets another name", update: linkUpdate(there, netlink.LinkAttrs{Name: "old0", Index: 2})},
 		{name: "another one gets its name", update: linkUpdate(there, netlink.LinkAttrs{Name: "eth0", Index: 7})},
 		{name: "an address comes to that one", update: netlink.AddrUpdate{LinkIndex: 7}, want: addressGather},
@@ -39,7 +43,7 @@ func TestOnlyWhatConcernsAnInterfaceIsPassedOn(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		links, addrs, out := make(chan netlink.LinkUpdate), make(chan netlink.AddrUpdate), make(chan struct{}, 1)
-		watched := watchedLink{name: "eth0", index: 2, master: 5}
+		watched := watchedLink{name: "eth0", index: 2, master: 5, isVIP: func(addr netip.Addr) bool { return addr == vip }}
 		go watched.sift(links, addrs, out)
 		defer close(links)
 		for _, step := range steps {

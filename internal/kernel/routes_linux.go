@@ -20,6 +20,9 @@ var routing = [...]uint32{
 	unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_NEXTHOP,
 }
 
+// newsBuffer is room, in bytes, for what rtnetlink tells of the VIPs of one pass.
+const newsBuffer = 4 << 20
+
 // WatchRoutes sends a value after anything changed that the Reach of a real server
 // depends on: routes, rules, addresses or interfaces. VIPs are not told of, neither those on
 // netstate.DummyLink nor, of a director that is alone, those on the announcement interface: no
@@ -32,6 +35,7 @@ func (c *Client) WatchRoutes(ctx context.Context) (<-chan struct{}, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening rtnetlink: %w", err)
 	}
+	_ = conn.SetReadBuffer(newsBuffer) // With less room, routes are looked up again more often.
 	for _, group := range routing {
 		if err := conn.JoinGroup(group); err != nil {
 			return nil, fmt.Errorf("watching routes: %w", join(err, conn.Close()))
