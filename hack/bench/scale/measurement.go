@@ -7,7 +7,6 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -64,15 +63,16 @@ func (m *measurement) directors(ctx context.Context) error {
 	if err := m.note(err, fromNothing, ours, took.Seconds, "s"); err != nil {
 		return err
 	}
-	if m.options.profile != "" {
-		if err := m.saveProfiles(ctx, m.options.profile, strconv.Itoa(m.count)); err != nil {
-			return err
-		}
+	if err := m.profile(ctx, plan.Director1, fromNothing); err != nil {
+		return err
 	}
 	if !m.wants(memory, rest, oneChange, restart, statuses, takeover) {
 		return nil
 	}
 	if _, err := awaitStatuses(ctx, m.api, m.count, isReady); err != nil {
+		return err
+	}
+	if err := errors.Join(awaitCalm(ctx, m.api), m.profile(ctx, plan.Director1, "first-statuses")); err != nil {
 		return err
 	}
 	var failed error
@@ -85,7 +85,11 @@ func (m *measurement) directors(ctx context.Context) error {
 		if !m.wants(step.figure) {
 			continue
 		}
-		if err := step.measure(ctx); err != nil {
+		active := plan.Director1
+		if step.figure == takeover {
+			active = plan.Director2
+		}
+		if err := errors.Join(step.measure(ctx), m.profile(ctx, active, step.figure)); err != nil {
 			// The others are worth having without it.
 			fmt.Fprintf(m.out, "%6d  %-14s NOT MEASURED: %v\n", m.count, step.figure, err)
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", step.figure, err))
@@ -206,7 +210,7 @@ func (m *measurement) takeover(ctx context.Context) error {
 	if _, err := ask[plan.Took](ctx, m.guest, "second", m.count); err != nil {
 		return err
 	}
-	if err := errors.Join(awaitPair(ctx, m.api), awaitCalm(ctx, m.api)); err != nil {
+	if err := errors.Join(awaitPair(ctx, m.api), awaitCalm(ctx, m.api), m.profile(ctx, plan.Director2, "standby")); err != nil {
 		return err
 	}
 	seen, err := ask[plan.Announced](ctx, m.guest, "takeover", m.count)

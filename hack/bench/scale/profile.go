@@ -15,19 +15,21 @@ import (
 //go:embed profiler.go.txt
 var profiler string
 
-// saveProfiles ends the CPU profile of director1, which began with its process, and
-// keeps it and the heap's in a folder.
-func (g *guest) saveProfiles(ctx context.Context, dir, name string) error {
-	_, err := g.lab.Output(ctx, stage.Guest, "ip", "netns", "exec", plan.Director1, "curl", "-sSf", "-m", "300", "http://127.0.0.1:7999/profiles")
+// profile keeps the CPU profile of a director since the last one, and its heap's, if profiles are wanted.
+func (m *measurement) profile(ctx context.Context, host string, of figure) error {
+	if m.options.profile == "" {
+		return nil
+	}
+	_, err := m.lab.Output(ctx, stage.Guest, "ip", "netns", "exec", host, "curl", "-sSf", "-m", "300", "http://127.0.0.1:7999/profiles")
 	if err != nil {
 		return fmt.Errorf("asking the director for its profiles: %w", err)
 	}
 	for kind, file := range map[string]string{"cpu": plan.CPUProfile, "heap": plan.HeapProfile} {
-		content, err := g.lab.Output(ctx, stage.Guest, "cat", file)
+		content, err := m.lab.Output(ctx, stage.Guest, "cat", file)
 		if err != nil {
 			return err
 		}
-		if err := stage.WriteFile(filepath.Join(dir, name+"-"+kind+".pprof"), []byte(content)); err != nil {
+		if err := stage.WriteFile(filepath.Join(m.options.profile, fmt.Sprintf("%d-%s-%s.pprof", m.count, of, kind)), []byte(content)); err != nil {
 			return err
 		}
 	}
