@@ -157,6 +157,7 @@ func (s *suite) run(ctx context.Context, of spec) (spec, error) {
 	}
 	_, err = s.lab.Exec(ctx, cluster.Client, []string{
 		s.program, "--provider=skeleton", "--kubeconfig=" + s.kubeconfig, "--kubectl-path=" + s.kubectl,
+		"--ginkgo.focus=LoadBalancers", // Without a focus the suite skips the specs of all features.
 		"--ginkgo.v", "--ginkgo.no-color", "--ginkgo.silence-skips", "--ginkgo.timeout=40m",
 		fmt.Sprintf("--ginkgo.focus-file=%s:%d", source, of.line()), "--ginkgo.json-report=" + report,
 	}, wire.Streams{Stdout: log, Stderr: log})
