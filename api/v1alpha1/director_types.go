@@ -116,6 +116,14 @@ type DirectorStatus struct {
 	// +optional
 	KernelVersion string `json:"kernelVersion,omitempty"`
 
+	// occupiedAddresses are the new VIPs that the director does not serve, since another host
+	// answers for them; the first 64 in order. A new Service gets another address then.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=45
+	// +optional
+	OccupiedAddresses []string `json:"occupiedAddresses,omitempty"`
+
 	// kubeProxyMode is the mode of kube-proxy on the node. In ipvs mode it deletes IPVS
 	// services that it knows by an address. Then all directors of the pool know theirs by
 	// firewall marks. It is empty without kube-proxy, and with the legacy variant of iptables.

@@ -185,6 +185,12 @@ type AllowRule struct {
 	// +optional
 	Services ServiceAddresses `json:"services,omitempty"`
 
+	// serviceSelector selects the Services that get one of the addresses, by their labels. Left
+	// out, it selects all. A Service that loses the labels keeps its address. Whoever may edit a
+	// Service can label it: use namespaceSelector to keep tenants apart.
+	// +optional
+	ServiceSelector *metav1.LabelSelector `json:"serviceSelector,omitempty"`
+
 	// addresses are the VIPs: addresses, ranges and networks.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=64

@@ -25,6 +25,7 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 		KubeProxyMode:       v1alpha1.KubeProxyMode(s.Facts.KubeProxyRules),
 		KernelVersion:       s.Facts.Release,
 		ConnectionTableSize: int64(s.Facts.ConnectionTableSize),
+		Occupied:            s.Occupied,
 		RolePending:         s.RolePending,
 		TotalGroups:         int32(max(s.Groups, 1)),
 		Counts: v1alpha1.DirectorCounts{

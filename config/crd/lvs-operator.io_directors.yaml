@@ -303,6 +303,16 @@ spec:
                 description: mac is that interface's hardware address.
                 maxLength: 59
                 type: string
+              occupiedAddresses:
+                description: |-
+                  occupiedAddresses are the new VIPs that the director does not serve, since another host
+                  answers for them; the first 64 in order. A new Service gets another address then.
+                items:
+                  maxLength: 45
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               schedulers:
                 description: |-
                   schedulers are the IPVS schedulers that have been found in the kernel.

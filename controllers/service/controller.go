@@ -38,8 +38,9 @@ type Controller struct {
 	// Cluster knows the addresses of nodes. The controller keeps it up to date.
 	Cluster *snapshot.Cluster
 
-	ledger *ledger
-	mu     sync.Mutex
+	ledger   *ledger
+	occupied occupied
+	mu       sync.Mutex
 	// waiting are Services with problems, by what was last told of them.
 	waiting map[types.NamespacedName]string
 	written map[types.NamespacedName]*written
@@ -78,7 +79,7 @@ func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (
 			continue
 		}
 		if step.Do == claims.Nothing {
-			return reconcile.Result{}, c.tell(ctx, book, of, append(of.problems, problems...))
+			return c.finish(ctx, book, of, append(of.problems, problems...))
 		}
 		err := c.carryOut(ctx, of, step)
 		var blocked stuckError
@@ -92,6 +93,18 @@ func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (
 		}
 	}
 	return reconcile.Result{RequeueAfter: again}, nil
+}
+
+// finish does what is left when a Service has the addresses that it can have.
+func (c *Controller) finish(ctx context.Context, book claims.Book, of *objects, problems []claims.Problem) (reconcile.Result, error) {
+	if err := c.tell(ctx, book, of, problems); err != nil || of.service == nil {
+		return reconcile.Result{}, err
+	}
+	c.occupied.forget(of.answered())
+	if len(problems) > 0 && len(book.Occupied) > 0 {
+		return reconcile.Result{RequeueAfter: avoided}, nil
+	}
+	return reconcile.Result{}, c.dropFinalizer(ctx, of.service)
 }
 
 // objects are those of one Service. What is written is put back here.

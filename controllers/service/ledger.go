@@ -84,6 +84,17 @@ func (l *ledger) holders() []types.NamespacedName {
 	return names
 }
 
+// holdersOf are those that have this one.
+func (l *ledger) holdersOf(addr netip.Addr) []types.NamespacedName {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var names []types.NamespacedName
+	for _, holder := range l.claims[addr].Holders {
+		names = append(names, holder.Service)
+	}
+	return names
+}
+
 func claimOf(object *v1alpha1.AddressClaim) claims.Claim {
 	claim := claims.Claim{Pool: object.Spec.DirectorPoolName}
 	for _, h := range object.Spec.Holders {

@@ -29,6 +29,7 @@ func (c *Controller) book(ctx context.Context) (claims.Book, error) {
 	slices.SortFunc(pools.Items, func(a, b v1alpha1.DirectorPool) int { return cmp.Compare(a.Name, b.Name) })
 	nodes, on := c.Cluster.Reserved(), networks(c.Cluster.AllNetworks())
 	book := claims.Book{Now: c.Now(), Reserved: func(addr netip.Addr) string { return cmp.Or(nodes[addr], on.edge(addr), c.userOf(ctx, addr)) }}
+	book.Occupied = c.occupied.at(book.Now)
 	for i := range pools.Items {
 		for j := range pools.Items[i].Spec.Allow {
 			rule := &pools.Items[i].Spec.Allow[j]
@@ -63,7 +64,8 @@ func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.All
 		Pool: pool, Name: rule.Name, Mode: mode, Contains: ranges.Contains,
 		Addresses: func(family claims.Family) iter.Seq[netip.Addr] { return inFamily(ranges, family) },
 		Admits: func(service types.NamespacedName) bool {
-			return c.selects(ctx, &rule.NamespaceSelector, service.Namespace)
+			return c.selects(ctx, &rule.NamespaceSelector, types.NamespacedName{Name: service.Namespace}, &corev1.Namespace{}) &&
+				(rule.ServiceSelector == nil || c.selects(ctx, rule.ServiceSelector, service, &corev1.Service{}))
 		},
 	}
 }
@@ -84,16 +86,15 @@ func inFamily(ranges plan.Ranges, family claims.Family) iter.Seq[netip.Addr] {
 	}
 }
 
-// selects says whether a selector selects a namespace. One that is not known is selected by none
+// selects says whether a selector selects the object of a name. One that is not known is selected by none
 // but that which selects all.
-func (c *Controller) selects(ctx context.Context, selector *metav1.LabelSelector, namespace string) bool {
+func (c *Controller) selects(ctx context.Context, selector *metav1.LabelSelector, name types.NamespacedName, object client.Object) bool {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
 	if err != nil || parsed.Empty() {
 		return err == nil
 	}
-	var object corev1.Namespace
-	if err := c.Client.Get(ctx, types.NamespacedName{Name: namespace}, &object); err != nil {
+	if err := c.Client.Get(ctx, name, object); err != nil {
 		return false
 	}
-	return parsed.Matches(labels.Set(object.Labels))
+	return parsed.Matches(labels.Set(object.GetLabels()))
 }

@@ -9,7 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/claims"
 )
 
@@ -75,4 +77,24 @@ func writerOf(service *corev1.Service) string {
 		}
 	}
 	return name
+}
+
+// cleanupFinalizer is put on Services by cloud providers, such as those of k3s and kube-vip.
+const cleanupFinalizer = "service.kubernetes.io/load-balancer-cleanup"
+
+// dropFinalizer lets a Service go that we took over from such a load balancer, which is not there to do it.
+// One that never got an address from us is still the other's to clean up.
+func (c *Controller) dropFinalizer(ctx context.Context, service *corev1.Service) error {
+	if service.DeletionTimestamp == nil || !c.asksUs(service) || service.Annotations[v1alpha1.AnnotationAssignedAddresses] == "" {
+		return nil
+	}
+	changed := service.DeepCopy()
+	if !controllerutil.RemoveFinalizer(changed, cleanupFinalizer) {
+		return nil
+	}
+	err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(service, client.MergeFromWithOptimisticLock{}))
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("taking %s off Service %s: %w", cleanupFinalizer, client.ObjectKeyFromObject(service), err)
+	}
+	return nil
 }

@@ -58,6 +58,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&corev1.Node{}, onEvents(readdress[*corev1.Node](c.Cluster))).
 		Watches(&v1alpha1.Director{}, onEvents(readdress[*v1alpha1.Director](c.Cluster))).
 		Watches(&v1alpha1.Director{}, onEvents(c.proxyChanged)).
+		Watches(&v1alpha1.Director{}, onEvents(c.occupiedChanged)).
 		Watches(&v1alpha1.RealServerNode{}, onEvents(readdress[*v1alpha1.RealServerNode](c.Cluster))).
 		Complete(c)
 	if err != nil {

@@ -16,10 +16,12 @@ import (
 
 // isOurs says whether a Service gets its addresses from us. Those of another class never do.
 func (c *Controller) isOurs(service *corev1.Service) bool {
-	if service.Spec.Type != corev1.ServiceTypeLoadBalancer || service.DeletionTimestamp != nil {
-		return false
-	}
-	if wishesOf(service, c.Read).ignored {
+	return service.DeletionTimestamp == nil && c.asksUs(service)
+}
+
+// asksUs is isOurs, also while the Service is being deleted.
+func (c *Controller) asksUs(service *corev1.Service) bool {
+	if service.Spec.Type != corev1.ServiceTypeLoadBalancer || wishesOf(service, c.Read).ignored {
 		return false
 	}
 	class := service.Spec.LoadBalancerClass
@@ -71,7 +73,8 @@ func wantsOf(service *corev1.Service, wishes wishes) (claims.Service, []claims.P
 			wants.Asked = append(wants.Asked, addr.Unmap())
 		}
 	}
-	wants.Before = slices.Concat(parseList(service.Annotations[v1alpha1.AnnotationAssignedAddresses]), ingress(service))
+	wants.Published = ingress(service)
+	wants.Before = slices.Concat(parseList(service.Annotations[v1alpha1.AnnotationAssignedAddresses]), wants.Published)
 	return wants, problems
 }
 

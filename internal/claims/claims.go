@@ -157,6 +157,8 @@ type Service struct {
 	Before []netip.Addr
 	// Foreign are addresses that another load balancer gave it.
 	Foreign []netip.Addr
+	// Published are all addresses in its status, whoever wrote them: clients may know these.
+	Published []netip.Addr
 }
 
 // asks says whether the Service asks for this address.

@@ -151,6 +151,9 @@ func (b Book) fitting(s Service, family Family, has []netip.Addr) netip.Addr {
 		return netip.Addr{}
 	}
 	for _, addr := range has {
+		if b.avoids(s, addr) {
+			continue
+		}
 		if now, _ := b.Claims[addr].of(s.Service); s.Range == "" || now.Range == s.Range || b.isNamed(s, addr) {
 			return addr
 		}

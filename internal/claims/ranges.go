@@ -49,7 +49,15 @@ type Book struct {
 	// Reserved says what an address is that no Service may have, such as a node's; empty for
 	// all others.
 	Reserved func(netip.Addr) string
+	// Occupied are addresses that another host answered for, such as one that a DHCP server gave it to.
+	Occupied map[netip.Addr]bool
 	Now      time.Time
+}
+
+// avoids says whether a Service is better off with another address. For one that clients know it waits: the
+// other host may be the load balancer that it is moving from.
+func (b Book) avoids(s Service, addr netip.Addr) bool {
+	return b.Occupied[addr] && !slices.Contains(s.Published, addr)
 }
 
 // Problem is why a Service has no address of a family. Reason is one of v1alpha1's constants.
@@ -98,7 +106,7 @@ func (b Book) choose(s Service, family Family) (netip.Addr, *Problem) {
 			claim, claimed := b.Claims[addr]
 			switch {
 			case len(claim.Holders) > 0:
-			case isEdge(addr) || b.Reserved(addr) != "":
+			case isEdge(addr), b.Reserved(addr) != "", b.avoids(s, addr):
 			case !claimed || claim.isFree(b.Now):
 				return addr, nil
 			case !kept.IsValid():
@@ -177,7 +185,7 @@ func (b Book) refusal(s Service, addr netip.Addr) *Problem {
 	case what != "":
 		return &Problem{Reason: ReasonAddressNotAllowed, Message: fmt.Sprintf("%s is %s", addr, what)}
 	case !allowed:
-		return &Problem{Reason: ReasonAddressNotAllowed, Message: fmt.Sprintf("no DirectorPool has %s for Services of namespace %s", addr, s.Service.Namespace)}
+		return &Problem{Reason: ReasonAddressNotAllowed, Message: fmt.Sprintf("no DirectorPool has %s for this Service of namespace %s", addr, s.Service.Namespace)}
 	case !reached:
 		return &Problem{Reason: ReasonRangeUnreachable, Message: fmt.Sprintf("no node is on the network of %s", addr)}
 	case !claim.admits(s.Holder, true):
@@ -190,7 +198,7 @@ func (b Book) refusal(s Service, addr netip.Addr) *Problem {
 // known returns an address that the Service had before, or that one of its share key has.
 func (b Book) known(s Service, family Family, admitting []Source) netip.Addr {
 	usable := func(addr netip.Addr) bool {
-		return FamilyOf(addr) == family && b.Reserved(addr) == "" &&
+		return FamilyOf(addr) == family && b.Reserved(addr) == "" && !b.avoids(s, addr) &&
 			slices.ContainsFunc(admitting, func(source Source) bool { return source.Contains(addr) })
 	}
 	var kept, shared []netip.Addr
@@ -250,9 +258,9 @@ func (b Book) isNamed(s Service, addr netip.Addr) bool {
 
 func (b Book) noRange(s Service) string {
 	if s.Range != "" {
-		return fmt.Sprintf("no DirectorPool has addresses named %s for Services of namespace %s", s.Range, s.Service.Namespace)
+		return fmt.Sprintf("no DirectorPool has addresses named %s for this Service of namespace %s", s.Range, s.Service.Namespace)
 	}
-	return fmt.Sprintf("no DirectorPool gives addresses to Services of namespace %s that ask for none", s.Service.Namespace)
+	return fmt.Sprintf("no DirectorPool gives addresses to this Service of namespace %s, which asks for none", s.Service.Namespace)
 }
 
 // isEdge says whether an IPv4 address ends in 0 or 255, or is the first of an IPv6 network:

@@ -59,6 +59,8 @@ type DirectorOutcome struct {
 	// Refused is why the kernel has refused some of the VIPs for a while; none if
 	// it is zero.
 	Refused Failure
+	// Occupied are the new VIPs that another host has, in order.
+	Occupied []netip.Addr
 	// KubeProxyMode is what others of the pool have to know of kube-proxy.
 	KubeProxyMode v1alpha1.KubeProxyMode
 	IPVS          IPVS
@@ -139,6 +141,9 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		Counts:              &in.Counts,
 		LastTransition:      transitionOf(in.LastTransition),
 		Display:             &v1alpha1.DirectorDisplay{Active: fmt.Sprintf("%d/%d groups", len(in.Groups), in.TotalGroups)},
+	}
+	for _, vip := range in.Occupied[:min(len(in.Occupied), maxAddresses)] {
+		status.OccupiedAddresses = append(status.OccupiedAddresses, vip.String())
 	}
 	if in.Address.IsValid() {
 		status.Address = in.Address.String()

@@ -154,6 +154,20 @@ func (c *addressCheck) refused(key netstate.Key) (plan.Desired, error) {
 	return held.desired, AddressClaimed{VIP: key.Addr, MAC: held.owner}
 }
 
+// occupied lists, in order, the VIPs that another host has.
+func (c *addressCheck) occupied() []netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var vips []netip.Addr
+	for key, held := range c.held {
+		if !held.owner.IsZero() {
+			vips = append(vips, key.Addr)
+		}
+	}
+	slices.SortFunc(vips, netip.Addr.Compare)
+	return vips
+}
+
 // run asks the segment for what is held back, until ctx ends.
 func (c *addressCheck) run(ctx context.Context, network prober) {
 	timer := time.NewTimer(0)
@@ -304,6 +318,9 @@ func (c *addressCheck) conclude(key netstate.Key, owner ethernet.MAC, err error)
 	}
 	if free || held.owner != before {
 		c.changed(key)
+	}
+	if was, is := !before.IsZero(), !free && !held.owner.IsZero(); was != is {
+		c.changed(netstate.Key{}) // The director's own status lists what is occupied.
 	}
 }
 

@@ -50,6 +50,9 @@ func TestANewVIPOfAnotherHostIsNotServedUntilThatIsGone(t *testing.T) {
 		if claimed := (AddressClaimed{}); !errors.As(outcome.Err, &claimed) || claimed != (AddressClaimed{vip1.Addr, rogue}) {
 			t.Errorf("outcome %v, want the other host", outcome.Err)
 		}
+		if got := p.Status().Occupied; !slices.Equal(got, []netip.Addr{vip1.Addr}) {
+			t.Errorf("%v are occupied, want %s", got, vip1)
+		}
 		if _, planned := p.Plan(vip1); !planned || !slices.Contains(p.Served(), vip1) {
 			t.Error("the VIP's plan is forgotten")
 		}

@@ -56,6 +56,8 @@ type Status struct {
 	KernelAnswers bool
 	// Conflicts are the claims of late by others, in order.
 	Conflicts []Conflict
+	// Occupied are the new VIPs that another host has, in order.
+	Occupied []netip.Addr
 	// Unseen are the groups that others announce, and of which nothing is seen, in order.
 	Unseen []Unseen
 	// Last is the last change between active and standby, nil if there was none;
@@ -79,7 +81,7 @@ type ActiveGroup struct {
 func (d *Director) Status() Status {
 	s := d.present()
 	status := Status{Waiting: Waiting{WaitingForPool, "no DirectorPool selects the node"}}
-	status.Failures = d.worker.Failures()
+	status.Failures, status.Occupied = d.worker.Failures(), d.addresses.occupied()
 	status.VIPs, status.Services, status.Destinations, status.KernelAnswers = d.worker.Counts()
 	if s == nil {
 		status.RolePending = d.PoolName() != ""
