@@ -67,7 +67,7 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 		before[service.Name] = service.Status.LoadBalancer.Ingress[0].IP
 		s.answers(t, before[service.Name])
 	}
-	stop := s.askInTurn(t, slices.Sorted(maps.Values(before)))
+	stop := s.askEach(t, slices.Collect(maps.Values(before)))
 
 	if err := s.deployment.Install(t.Context(), "range="+addresses); err != nil {
 		t.Fatal(err)
@@ -85,50 +85,36 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 			t.Errorf("%s had %s and has %s", service.Name, before[service.Name], now)
 		}
 	}
-	gaps, longest := stop(), time.Duration(0)
-	for name, vip := range before {
+	for _, vip := range before {
 		s.answers(t, vip)
-		t.Logf("%s, %s: the longest time without an answer is %s", name, vip, gaps[vip].Round(time.Millisecond))
-		longest = max(longest, gaps[vip])
 	}
-	t.Logf("of all it is %s; each is asked every %s", longest.Round(time.Millisecond), time.Duration(services)*askPause)
+	sums, longest := stop(), time.Duration(0)
+	for _, service := range all {
+		sum := sums[before[service.Name]]
+		t.Logf("%s, %s: %d of %d requests failed, and the gap is %s", service.Name, before[service.Name], sum.Failed, sum.Requests, sum.Outage.Round(time.Second))
+		longest = max(longest, sum.Outage)
+	}
+	t.Logf("the longest gap is %s; each Service is asked once a second, and has %s to answer", longest.Round(time.Second), movePatience)
 }
 
-// askPause is between two requests to different VIPs: an emulated node has little time beside two load
-// balancers.
-const askPause = 200 * time.Millisecond
+// movePatience is long: an emulated node has little time beside two load balancers.
+const movePatience = 2900 * time.Millisecond
 
-// askInTurn asks one VIP after the other until the function that it returns is called. That returns for each
-// the longest time without an answer in which a request failed.
-func (s *suite) askInTurn(t *testing.T, vips []string) (stop func() map[string]time.Duration) {
+// askEach asks each VIP once a second, whatever becomes of other requests, until the function that it returns
+// is called.
+func (s *suite) askEach(t *testing.T, vips []string) (stop func() map[string]load.Summary) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	gaps, done := map[string]time.Duration{}, make(chan struct{})
-	go func() {
-		defer close(done)
-		answered, failed := map[string]time.Time{}, map[string]bool{}
-		ticker := time.NewTicker(askPause)
-		defer ticker.Stop()
-		for i := 0; ctx.Err() == nil; i++ {
-			vip := vips[i%len(vips)]
-			asker := &load.Asker{Address: vip + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: 5 * time.Second}
-			sum := asker.Ask(ctx, 1)
-			if failed[vip] = failed[vip] || sum.Failed > 0; sum.Failed == 0 && sum.Requests > 0 {
-				if failed[vip] {
-					gaps[vip] = max(gaps[vip], time.Since(answered[vip]))
-				}
-				answered[vip], failed[vip] = time.Now(), false
-			}
-			select {
-			case <-ctx.Done():
-			case <-ticker.C:
-			}
+	stops := map[string]func() load.Summary{}
+	for _, vip := range vips {
+		stops[vip] = s.trafficOf(t, cluster.Client, load.Options{Address: http(vip), Network: "tcp", Rate: 1, Timeout: movePatience})
+		pause(t, time.Second/time.Duration(len(vips))) // Their requests do not come at once.
+	}
+	return func() map[string]load.Summary {
+		sums := map[string]load.Summary{}
+		for vip, stop := range stops {
+			sums[vip] = stop()
 		}
-	}()
-	return func() map[string]time.Duration {
-		cancel()
-		<-done
-		return gaps
+		return sums
 	}
 }
 

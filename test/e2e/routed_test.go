@@ -66,6 +66,7 @@ func routedPods(t *testing.T, s *suite) {
 		{"open connections outlive a handover and back", survivesHandover, quick},
 		{"a Service gets an address and keeps it", givesServiceAddress, long},
 		{"Services move from MetalLB and keep their addresses", movesFromMetalLB, long},
+		{"a Service is left to kube-proxy in ipvs mode", leavesToIPVSProxy, long},
 		{"a rolling restart of routed pods loses nothing", rollsRoutedPods, long},
 		{"host firewalls and policies let pass what they allow", passesFirewalls, long},
 		{"a node behind a router serves too", servesBehindRouter, long},

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -26,6 +27,9 @@ import (
 // askHTTP asks for a page, as a command of a node's shell that lacks address and port.
 const askHTTP = `printf "GET / HTTP/1.0\r\n\r\n" | nc -w 10 `
 
+// withHost is a range that begins with the address of a host, as one does that overlaps a DHCP server's.
+const withHost = "{" + rs2 + ",192.168.11.230-231}"
+
 // givesServiceAddress installs a range for Services where no node is a director's, and wants that one gets an
 // address of it by itself, keeps it when the range changes, and gets it again when it is deleted and made anew.
 func givesServiceAddress(t *testing.T, s *suite) {
@@ -38,7 +42,7 @@ func givesServiceAddress(t *testing.T, s *suite) {
 			s.setDirector(t, node, new("true"))
 		}
 	})
-	if err := s.deployment.Install(t.Context(), "range=192.168.11.230-231", "services.directors=1"); err != nil {
+	if err := s.deployment.Install(t.Context(), "range="+withHost, "services.directors=1"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -64,10 +68,11 @@ func givesServiceAddress(t *testing.T, s *suite) {
 	vip := s.awaitAddress(t, service)
 	t.Logf("the Service has %s after %s", vip, time.Since(begin).Round(100*time.Millisecond))
 	if vip != "192.168.11.230" {
-		t.Errorf("the Service has %s, want the first of the range", vip)
+		t.Errorf("the Service has %s, want the first of the range that no host has", vip)
 	}
 	s.asksService(t, vip, routedName(spare))
 	s.isForSomeClients(t, service, vip)
+	s.keepsPodsAddresses(t, service, vip)
 	s.leavesToProxy(t)
 	s.installsChart(t)
 	if err := s.deployment.Helm(t.Context(), "test", deploy.Release, "--namespace", deploy.Namespace, "--logs"); err != nil {
@@ -78,7 +83,7 @@ func givesServiceAddress(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	s.asksService(t, vip, routedName(spare))
-	if err := s.deployment.Install(t.Context(), "range=192.168.11.230-231", "services.directors=1"); err != nil {
+	if err := s.deployment.Install(t.Context(), "range="+withHost, "services.directors=1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.api.Delete(t.Context(), service); err != nil {
@@ -94,9 +99,60 @@ func givesServiceAddress(t *testing.T, s *suite) {
 	s.asksService(t, vip, routedName(spare))
 }
 
+// keepsPodsAddresses gives a Service the policy Local, and wants that its pods see the addresses of pods of every
+// node. Clients outside are served as before, also by a director without such a pod.
+func (s *suite) keepsPodsAddresses(t *testing.T, service *corev1.Service, vip string) {
+	t.Helper()
+	before := service.DeepCopy()
+	service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	if err := s.api.Patch(t.Context(), service, client.MergeFrom(before)); err != nil {
+		t.Fatal(err)
+	}
+	ask := `printf "GET /client HTTP/1.0\r\n\r\n" | nsenter -t $(pidof -s responder) -n nc -w 10 ` + vip + " 8080"
+	for node := range routedFarms() {
+		await(t, 2*time.Minute, func() string {
+			if seen, err := s.lab.Output(t.Context(), node, "sh", "-c", ask); !strings.Contains(seen, "\n10.244.") {
+				return fmt.Sprintf("a pod of %s is seen as %q (%v), want its own address", node, seen, err)
+			}
+			return ""
+		})
+	}
+	s.asksService(t, vip, routedName(spare))
+}
+
+// leavesToIPVSProxy is leavesToProxy with kube-proxy's ipvs mode on the active director's node. There both write
+// the same IPVS service.
+func leavesToIPVSProxy(t *testing.T, s *suite) {
+	s.awaitPair(t)
+	if err := s.deployment.Install(t.Context(), "range=192.168.11.230-231"); err != nil {
+		t.Fatal(err)
+	}
+	node := s.holder(t)
+	t.Cleanup(func() {
+		if err := errors.Join(s.lab.RestartProxy(context.Background(), node, cluster.ProxyIPTables), s.deployment.Install(context.Background())); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := s.lab.RestartProxy(t.Context(), node, cluster.ProxyIPVS); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitMarks(t, true)
+	s.leavesToProxy(t, func(vip string) {
+		// Each of the two repairs IPVS every 30 s.
+		stop := s.trafficOf(t, cluster.Client, load.Options{Address: vip + ":8080", Network: "tcp", Rate: 5, Timeout: podPatience})
+		pause(t, 35*time.Second)
+		if sum := stop(); sum.Failed > 0 {
+			t.Errorf("%d of %d requests failed: %v", sum.Failed, sum.Requests, sum.Errors)
+		}
+		if table := s.run(t, s.holder(t), "ipvsadm", "-Ln", "-t", vip+":8080"); !strings.Contains(table, "Masq") {
+			t.Errorf("the active director has no destination of kube-proxy:\n%s", table)
+		}
+	})
+}
+
 // leavesToProxy has a Service with an endpoint that is no pod and has no VIP, and wants that all get there:
 // directors announce it, and kube-proxy on their node does the rest.
-func (s *suite) leavesToProxy(t *testing.T) {
+func (s *suite) leavesToProxy(t *testing.T, more ...func(vip string)) {
 	t.Helper()
 	service := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "outside"},
@@ -123,6 +179,9 @@ func (s *suite) leavesToProxy(t *testing.T) {
 		})
 	}
 	s.asksService(t, vip, cluster.RS1)
+	for _, check := range more {
+		check(vip)
+	}
 }
 
 // installsChart installs the chart that helm create writes, as most charts are: helm waits until its Service has
