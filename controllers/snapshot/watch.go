@@ -22,11 +22,16 @@ import (
 // and workloads in a cache of its own, which the manager starts and stops, and all else in
 // the manager's. It is empty until a controller has started the Sources.
 func OfManager(mgr manager.Manager) (*Cluster, error) {
+	stream, err := newServerStream(mgr)
+	if err != nil {
+		return nil, err
+	}
 	shared := true
 	own, err := cache.New(mgr.GetConfig(), cache.Options{
-		HTTPClient: mgr.GetHTTPClient(),
-		Scheme:     mgr.GetScheme(),
-		Mapper:     mgr.GetRESTMapper(),
+		HTTPClient:  mgr.GetHTTPClient(),
+		Scheme:      mgr.GetScheme(),
+		Mapper:      mgr.GetRESTMapper(),
+		NewInformer: stream.newInformer,
 		ByObject: map[client.Object]cache.ByObject{
 			&v1alpha1.VirtualServer{}:    {Transform: slimVirtualServer},
 			&corev1.Pod{}:                {Transform: slimPod},

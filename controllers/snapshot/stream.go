@@ -1,0 +1,93 @@
+package snapshot
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// serverStream watches VirtualServers. Every status that is written comes back to every director, and a user's
+// edit waits behind these. client-go parses each event five times to find its frame and kind; this does it once.
+type serverStream struct{ client rest.Interface }
+
+func newServerStream(mgr manager.Manager) (serverStream, error) {
+	client, err := apiutil.RESTClientForGVK(v1alpha1.GroupVersion.WithKind("VirtualServer"), true, false,
+		mgr.GetConfig(), serializer.NewCodecFactory(mgr.GetScheme()), mgr.GetHTTPClient())
+	if err != nil {
+		return serverStream{}, fmt.Errorf("making the client that watches VirtualServers: %w", err)
+	}
+	return serverStream{client}, nil
+}
+
+// newInformer makes the informers of a cache that holds all VirtualServers.
+func (s serverStream) newInformer(from toolscache.ListerWatcher, of runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
+	if _, is := of.(*v1alpha1.VirtualServer); is {
+		from = &toolscache.ListWatch{ListWithContextFunc: toolscache.ToListerWithContext(from).ListWithContext, WatchFuncWithContext: s.watch}
+	}
+	return toolscache.NewSharedIndexInformer(from, of, resync, by)
+}
+
+func (s serverStream) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+	options.Watch = true
+	body, err := s.client.Get().Resource("virtualservers").SetHeader("Accept", runtime.ContentTypeJSON).
+		SpecificallyVersionedParams(&options, metav1.ParameterCodec, metav1.SchemeGroupVersion).Stream(ctx)
+	if utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err) {
+		return watch.NewEmptyWatch(), nil // As rest.Request.Watch does: the informer watches again.
+	}
+	if err != nil {
+		return nil, fmt.Errorf("watching VirtualServers: %w", err)
+	}
+	return watchServers(body), nil
+}
+
+// watchServers reads the answer to a watch.
+func watchServers(body io.ReadCloser) watch.Interface {
+	return watch.NewStreamWatcher(serverDecoder{json.NewDecoder(body), body},
+		apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding"))
+}
+
+type serverDecoder struct {
+	events *json.Decoder
+	body   io.Closer
+}
+
+// Decode implements watch.Decoder, whose caller compares errors with io.EOF.
+func (d serverDecoder) Decode() (watch.EventType, runtime.Object, error) {
+	var event struct {
+		Type   watch.EventType
+		Object struct {
+			v1alpha1.VirtualServer
+
+			// The object of an error is a metav1.Status.
+			Code    int32
+			Reason  metav1.StatusReason
+			Message string
+			Details *metav1.StatusDetails
+		}
+	}
+	err := d.events.Decode(&event)
+	of := &event.Object
+	if event.Type == watch.Error { // Its field status is a text, which err complains of.
+		return event.Type, &metav1.Status{Status: metav1.StatusFailure, Code: of.Code, Reason: of.Reason, Message: of.Message, Details: of.Details}, nil
+	}
+	return event.Type, &of.VirtualServer, err
+}
+
+// Close implements watch.Decoder.
+func (d serverDecoder) Close() { _ = d.body.Close() }
