@@ -244,7 +244,8 @@ func (c *cluster) setup(mgr ctrl.Manager) error {
 		},
 		planner,
 		&virtualserver.Reporter{
-			Client: mgr.GetClient(), Director: served{c}, Changed: servers, Workloads: workloads, Events: recorder, Now: time.Now,
+			Client: mgr.GetClient(), Director: served{c}, Busy: c.director.Busy, Changed: servers,
+			Workloads: workloads, Events: recorder, Now: time.Now,
 		},
 	}
 	for _, s := range setups {

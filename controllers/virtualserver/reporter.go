@@ -67,7 +67,7 @@ const (
 	// fairness what that costs others.
 	writesAtOnce = 16
 	// eventsPerSecond and eventsAtOnce bound the events: each is a request as a status is.
-	eventsPerSecond, eventsAtOnce = 20, 50
+	eventsPerSecond, eventsAtOnce = 5, 100
 	// announcing is how long, for each VirtualServer that there is, a director that has taken
 	// over writes no status, and announcingMost how long in all: announcing the VIPs comes first.
 	announcing, announcingMost = 2 * time.Millisecond, 3 * time.Second
@@ -81,6 +81,8 @@ type Reporter struct {
 	// other.
 	Client   client.Client
 	Director Observed
+	// Busy says that many VIPs wait to be changed in the kernel; nil is never.
+	Busy func() bool
 	// Changed has an event for each VIP whose outcome changed, and one of the
 	// zero Key when a group moved.
 	Changed <-chan event.TypedGenericEvent[netstate.Key]
@@ -91,6 +93,10 @@ type Reporter struct {
 
 	// bound is how many events there may be; nil is no bound.
 	bound flowcontrol.RateLimiter
+
+	// deciding is held while a status is worked out. Requests wait side by side, but so many goroutines
+	// that compute would keep the election from Go's few threads.
+	deciding sync.Mutex
 
 	mu      sync.Mutex
 	reports map[types.NamespacedName]report
@@ -163,49 +169,67 @@ func (r *Reporter) naming(key netstate.Key) []types.NamespacedName {
 
 // Reconcile writes the status of one VirtualServer if this director is to.
 func (r *Reporter) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	vs, err := r.Workloads.cluster.VirtualServer(ctx, request.NamespacedName)
+	due, later, err := r.decide(ctx, request.NamespacedName)
+	if due == nil {
+		return later, err
+	}
+	if err := r.write(ctx, due.vs, due.mine, due.wanted); err != nil {
+		return reconcile.Result{}, err
+	}
+	r.remember(request.NamespacedName, report{written: r.Now(), terms: due.mine.terms})
+	if due.mine.report {
+		r.tell(due.vs, due.wanted)
+	}
+	return reconcile.Result{}, nil
+}
+
+// dueStatus is a status that is to be written now.
+type dueStatus struct {
+	vs     *v1alpha1.VirtualServer
+	mine   part
+	wanted v1alpha1.VirtualServerStatus
+}
+
+// decide returns what is to be written of a VirtualServer, or else when to look again.
+func (r *Reporter) decide(ctx context.Context, name types.NamespacedName) (*dueStatus, reconcile.Result, error) {
+	r.deciding.Lock()
+	defer r.deciding.Unlock()
+	r.giveWay(ctx)
+	vs, err := r.Workloads.cluster.VirtualServer(ctx, name)
 	if err != nil {
-		r.forget(request.NamespacedName)
-		return reconcile.Result{}, client.IgnoreNotFound(err)
+		r.forget(name)
+		return nil, reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	mine := r.mine(vs)
 	if len(mine.terms) == 0 {
-		return reconcile.Result{}, nil
+		return nil, reconcile.Result{}, nil
 	}
-	before := r.remembered(request.NamespacedName)
+	before := r.remembered(name)
 	if wait := r.tooSoon(mine, &before); wait > 0 {
-		return reconcile.Result{RequeueAfter: wait}, nil
+		return nil, reconcile.Result{RequeueAfter: wait}, nil
 	}
 	outcome, known := r.outcome(vs)
 	if !known {
-		return reconcile.Result{}, nil // the planner tells when it is
+		return nil, reconcile.Result{}, nil // the planner tells when it is
 	}
 	if !maps.Equal(r.mine(vs).terms, mine.terms) {
 		// It stopped announcing meanwhile, perhaps for a moment. Changed tells when that is over.
-		return reconcile.Result{}, nil
+		return nil, reconcile.Result{}, nil
 	}
 	wanted := conditions.VirtualServer(outcome)
 	if wait := r.await(vs, outcome, wanted, &before); wait > 0 {
-		r.remember(request.NamespacedName, before)
-		return reconcile.Result{RequeueAfter: wait}, nil
+		r.remember(name, before)
+		return nil, reconcile.Result{RequeueAfter: wait}, nil
 	}
 	first := !maps.Equal(before.terms, mine.terms)
 	if !first && !mine.differ(vs, wanted) {
-		return reconcile.Result{}, nil
+		return nil, reconcile.Result{}, nil
 	}
 	if turn := r.turn(vs, wanted, first, &before); turn.RequeueAfter > 0 {
-		r.remember(request.NamespacedName, before)
-		return turn, nil
+		r.remember(name, before)
+		return nil, turn, nil
 	}
-	if err := r.write(ctx, vs, mine, wanted); err != nil {
-		return reconcile.Result{}, err
-	}
-	r.remember(request.NamespacedName, report{written: r.Now(), terms: mine.terms})
-	if !mine.report {
-		return reconcile.Result{}, nil
-	}
-	r.tell(vs, wanted)
-	return reconcile.Result{}, nil
+	return &dueStatus{vs, mine, wanted}, reconcile.Result{}, nil
 }
 
 // tell makes events of what changed. When very many change at once, as when a network

@@ -132,6 +132,9 @@ func (g *group) describe(status *Status) {
 	status.APIReachable = status.APIReachable || g.elector.APIReachable()
 }
 
+// Busy says that many VIPs wait to be changed in the kernel.
+func (d *Director) Busy() bool { return d.worker.Busy() }
+
 // Outcome returns how the last pass over a key ended. Of a VIP that another host has it
 // says so, by an AddressClaimed.
 func (d *Director) Outcome(key netstate.Key) (programmer.Outcome, bool) {

@@ -273,3 +273,10 @@ func (s *Schedulers) include(services map[netstate.ServiceKey]netstate.Service) 
 		}
 	}
 }
+
+// Busy says that more keys wait, or are worked on, than an audit brings.
+func (w *Worker) Busy() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.working)+w.queue.Len() > readWhole
+}
