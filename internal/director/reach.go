@@ -15,6 +15,8 @@ import (
 const (
 	// lookUpPatience bounds how long a plan waits for a route.
 	lookUpPatience = 200 * time.Millisecond
+	// lookAgainPatience is the same where no plan waits. After a failure all routes are looked up again.
+	lookAgainPatience = 2 * time.Second
 	// lookUpPause is how long nothing is looked up after the kernel did not tell,
 	// so that a thousand real servers do not wait one after the other.
 	lookUpPause = 5 * time.Second
@@ -170,7 +172,7 @@ func (r *reaches) look(ctx context.Context) bool {
 func (r *reaches) lookUp(ctx context.Context, addrs []netip.Addr) (map[netip.Addr]plan.Reach, error) {
 	fresh := make(map[netip.Addr]plan.Reach, len(addrs))
 	for _, addr := range addrs {
-		limited, done := context.WithTimeout(ctx, lookUpPatience)
+		limited, done := context.WithTimeout(ctx, lookAgainPatience)
 		reach, err := r.kernel.Reach(limited, addr)
 		done()
 		if err != nil {

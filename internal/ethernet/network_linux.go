@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+	"unsafe"
 
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
@@ -99,8 +100,13 @@ func (p *packetPort) Receive(buf []byte) (int, bool, error) {
 
 func (p *packetPort) Send(frame []byte) error {
 	err := p.control(func(fd int) error {
-		_, err := unix.Write(fd, frame)
-		return err
+		// The socket never blocks. After an ordinary system call Go may let every other goroutine run
+		// first, for each of thousands of frames.
+		_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(frame))), uintptr(len(frame)))
+		if errno != 0 {
+			return errno
+		}
+		return nil
 	})
 	switch {
 	case err == nil:
