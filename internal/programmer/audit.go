@@ -18,6 +18,8 @@ const (
 	// readWhole is how many keys an audit reads one by one whether anything changed or not.
 	// Of more than these, only what digests do not tell may stay longer.
 	readWhole = 100
+	// readTogether is how many keys a change may have to wait for that an audit has read.
+	readTogether = 10
 )
 
 // AuditPause returns how long to wait after it took so long to read the kernel's tables.
@@ -53,7 +55,7 @@ func (w *Worker) Audit() {
 // lookAt has keys worked on, some with each pass: a change is not to wait for thousands of
 // others that are only looked at.
 func (w *Worker) lookAt(ctx context.Context, keys []netstate.Key) {
-	for some := range slices.Chunk(keys, readWhole) {
+	for some := range slices.Chunk(keys, readTogether) {
 		select {
 		case <-w.passed: // one that ended before
 		default:

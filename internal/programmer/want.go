@@ -45,6 +45,18 @@ func (a Answers) after(before Answers) Answers {
 	return a
 }
 
+// heldBy says whether the kernel answers for a key just as is decided, by the last pass.
+func (a Answers) heldBy(key netstate.Key, e *entry) bool {
+	if e.phase != served || !e.outcome.Programmed {
+		return false
+	}
+	if !a.On.Has(election.GroupOf(key.Addr, a.Groups)) {
+		return !e.tallied.has[hasAnswers]
+	}
+	_, answers := e.outcome.State.Addresses[netstate.AddressKey{Link: a.Link, Addr: key.Addr}]
+	return answers
+}
+
 // permits says whether an operation may be done: a plan that the API has not
 // confirmed (it is from a checkpoint, and may be old) adds and removes no
 // service, and nothing that is of no use without one. A service that the guard still

@@ -306,12 +306,18 @@ func (w *Worker) Leave(key netstate.Key) {
 // kernel stays.
 func (w *Worker) Answer(how Answers) {
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	before := w.answers
-	w.answers = how.after(before)
-	same := w.answers == before
-	w.mu.Unlock()
-	if !same {
-		w.Audit()
+	if w.answers = how.after(before); w.answers == before {
+		return
+	}
+	for _, key := range w.working { // Their pass goes by what was decided before.
+		w.queue.Add(key)
+	}
+	for key, e := range w.entries {
+		if !w.answers.heldBy(key, e) {
+			w.queue.Add(key)
+		}
 	}
 }
 
