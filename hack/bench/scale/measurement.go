@@ -69,10 +69,13 @@ func (m *measurement) directors(ctx context.Context) error {
 	if !m.wants(memory, rest, oneChange, restart, statuses, takeover) {
 		return nil
 	}
-	if _, err := awaitStatuses(ctx, m.api, m.count, isReady); err != nil {
-		return err
+	// Before the first statuses are written: with thousands that spares minutes.
+	if m.wants(statuses) {
+		err = m.statuses(ctx)
+	} else {
+		_, err = awaitStatuses(ctx, m.api, m.count, isReady)
 	}
-	if err := errors.Join(awaitCalm(ctx, m.api), m.profile(ctx, plan.Director1, "first-statuses")); err != nil {
+	if err := errors.Join(err, awaitCalm(ctx, m.api), m.profile(ctx, plan.Director1, statuses)); err != nil {
 		return err
 	}
 	var failed error
@@ -80,7 +83,7 @@ func (m *measurement) directors(ctx context.Context) error {
 		figure  figure
 		measure func(context.Context) error
 	}{
-		{rest, m.rest}, {memory, m.memory}, {oneChange, m.oneChange}, {restart, m.restart}, {statuses, m.statuses}, {takeover, m.takeover},
+		{rest, m.rest}, {memory, m.memory}, {oneChange, m.oneChange}, {restart, m.restart}, {takeover, m.takeover},
 	} {
 		if !m.wants(step.figure) {
 			continue

@@ -107,7 +107,11 @@ func awaitCalm(ctx context.Context, api *stage.API) error {
 
 // watchUntilCalm does the same, as long as one watch lasts.
 func watchUntilCalm(ctx context.Context, api *stage.API) error {
-	changes, err := api.Watch(ctx, &v1alpha1.VirtualServerList{})
+	var one v1alpha1.VirtualServerList
+	if err := api.List(ctx, &one, client.Limit(1)); err != nil {
+		return fmt.Errorf("listing virtual servers: %w", err)
+	}
+	changes, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: one.ResourceVersion}})
 	if err != nil {
 		return fmt.Errorf("watching virtual servers: %w", err)
 	}
