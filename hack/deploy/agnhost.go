@@ -32,10 +32,10 @@ func (d *Deployment) Agnhost(ctx context.Context, folder, program, reference str
 	if err != nil {
 		return err
 	}
-	if files["/bin/wget"], err = os.ReadFile("/bin/busybox"); err != nil {
-		return fmt.Errorf("reading busybox: %w", err)
-	}
-	for _, of := range []command{{"sh", "dash", "/bin/dash"}, {"curl", "curl", "/usr/bin/curl"}, {"nc", "netcat-openbsd", "/bin/nc.openbsd"}} {
+	files["/etc/wgetrc"] = []byte("tries = 1\n") // As the wget of the published image, which is busybox's.
+	for _, of := range []command{
+		{"sh", "dash", "/bin/dash"}, {"curl", "curl", "/usr/bin/curl"}, {"wget", "wget", "/usr/bin/wget"}, {"nc", "netcat-openbsd", "/bin/nc.openbsd"},
+	} {
 		if err := d.addCommand(ctx, files, of); err != nil {
 			return err
 		}

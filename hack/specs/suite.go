@@ -101,6 +101,11 @@ func (s *suite) prepare(ctx context.Context, name string) error {
 	if err := serveNames(ctx, s.lab); err != nil {
 		return err
 	}
+	// Two specs ask as fast as they are answered, up to 100 times a second. That would leave the kubelets of
+	// emulated nodes no processor. This rate is room for about 20 requests a second.
+	if _, err := s.lab.Output(ctx, cluster.Client, "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "96kbit", "burst", "2k", "latency", "2s"); err != nil {
+		return fmt.Errorf("limiting the client's link: %w", err)
+	}
 	return s.connectClient(ctx)
 }
 
