@@ -64,7 +64,7 @@ func (s *sources) endpoints(c *claim, offer func(*candidate)) {
 		default:
 			next = s.bareCandidate(&e.Endpoint, c)
 		}
-		next.ports = e.ports
+		next.ports, next.serving = e.ports, e.Serving
 		if e.Terminating && next.leaving == "" {
 			next.leaving = "the Service says that it is being deleted"
 		}
@@ -72,6 +72,20 @@ func (s *sources) endpoints(c *claim, offer func(*candidate)) {
 			next.unready, next.rests = "the Service says that it is not ready", false
 		}
 		offer(next)
+	}
+}
+
+// keepLastPods has a Service's pods serve on that are being deleted and still ready, while no other server
+// can. kube-proxy does the same (KEP-1669). In a rolling update the old pod is deleted as soon as the new
+// one is ready, which its node may tell a moment later.
+func (c *claim) keepLastPods(candidates []*candidate) {
+	if c.policy.sorry.IsValid() || slices.ContainsFunc(candidates, func(of *candidate) bool { return of.eagerness() == eager }) {
+		return
+	}
+	for _, of := range candidates {
+		if of.serving && of.leavesItsNode() {
+			of.leaving, of.unready = "", ""
+		}
 	}
 }
 

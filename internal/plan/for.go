@@ -83,6 +83,7 @@ func (d *Desired) add(c *claim, from *sources) {
 	}
 	from.findEndpoints(c)
 	candidates := from.of(c)
+	c.keepLastPods(candidates)
 	if weighted, levels := c.forNodes(candidates); levels {
 		service.Scheduler = weighted
 	}

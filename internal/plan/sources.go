@@ -36,6 +36,8 @@ type candidate struct {
 	standing
 	// leaving says that it is being deleted, by whoever makes it.
 	leaving string
+	// serving says that its Service finds it ready, even if it is being deleted.
+	serving bool
 	// unready says why it gets no new connections for now. One that rests keeps those it
 	// has: nothing is wrong with them.
 	unready string
