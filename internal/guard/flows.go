@@ -46,8 +46,9 @@ func endingsOf(hop netstate.LastHop) endings {
 }
 
 // begun says whether something is over now that was not before, or may have been if that is
-// not known.
-func (e endings) begun(before *netstate.LastHop) bool {
+// not known. Only pods count that were given connections: every new pod is not ready at first, and
+// reading all of connection tracking takes a busy node seconds.
+func (e endings) begun(before *netstate.LastHop, given map[netip.Addr]bool) bool {
 	if before == nil {
 		return len(e) > 0
 	}
@@ -59,7 +60,7 @@ func (e endings) begun(before *netstate.LastHop) bool {
 			more, less = less, more
 		}
 		for pod := range more {
-			if !less[pod] {
+			if !less[pod] && given[pod] {
 				return true
 			}
 		}

@@ -38,6 +38,8 @@ type LastHop struct {
 	old bool
 	// stale says that connection tracking may know connections that are over.
 	stale bool
+	// given are the addresses of the pods that this process has given connections to.
+	given map[netip.Addr]bool
 }
 
 // Set makes the table do what is wanted, in one transaction. What an earlier process left
@@ -54,7 +56,8 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 		return h.remove()
 	}
 	over := endingsOf(want)
-	h.stale = h.stale || over.begun(h.written)
+	h.stale = h.stale || over.begun(h.written, h.given)
+	h.noteGiven(want)
 	if err := h.replace(want); err != nil {
 		return err
 	}
@@ -65,6 +68,17 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 		h.stale = false
 	}
 	return nil
+}
+
+func (h *LastHop) noteGiven(want netstate.LastHop) {
+	if h.given == nil {
+		h.given = map[netip.Addr]bool{}
+	}
+	for _, backends := range want.Services {
+		for _, pod := range backends.Pods {
+			h.given[pod.Addr] = true
+		}
+	}
 }
 
 // replace writes what differs from the table, or all of it.
