@@ -15,10 +15,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 )
 
-// proxyVIPs translates what is tracked and for a VIP to a port of the node itself, in tables and chains that
+// proxyVIPs translates what is tracked and for a VIP to a new pod of the node, in tables and chains that
 // are named as kube-proxy's.
-func proxyVIPs(t *testing.T, ns *netlab.NS, node [2]string) {
+func proxyVIPs(t *testing.T, ns *netlab.NS, node int) {
 	t.Helper()
+	ip4, ip6 := podAddresses(node, 9)
+	routedPod(t, ns, "veth-proxied", ip4, ip6).ServeTCP("[::]:30080", "kube-proxy")
 	conn := dialNFT(t, ns)
 	for i, of := range []struct {
 		family nftables.TableFamily
@@ -31,14 +33,13 @@ func proxyVIPs(t *testing.T, ns *netlab.NS, node [2]string) {
 			conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
 				&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: of.offset, Len: uint32(len(vip)), DestRegister: unix.NFT_REG_1},
 				&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: vip},
-				&expr.Immediate{Register: unix.NFT_REG_1, Data: netip.MustParseAddr(node[i]).AsSlice()},
+				&expr.Immediate{Register: unix.NFT_REG_1, Data: netip.MustParseAddr([]string{ip4, ip6}[i]).AsSlice()},
 				&expr.Immediate{Register: unix.NFT_REG_2, Data: binaryutil.BigEndian.PutUint16(30080)},
 				&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(of.family), RegAddrMin: unix.NFT_REG_1, RegProtoMin: unix.NFT_REG_2},
 			}})
 		}
 	}
 	flush(t, conn)
-	ns.ServeTCP("[::]:30080", "kube-proxy")
 }
 
 // newProxiedCluster is a cluster whose kube-proxy knows the VIPs, and is to serve their internal clients.
@@ -46,7 +47,7 @@ func newProxiedCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t)
 	for i, node := range c.nodes {
-		proxyVIPs(t, node, nodeAddresses[i])
+		proxyVIPs(t, node, i)
 	}
 	internal := ""
 	for port := range ports {

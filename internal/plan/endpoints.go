@@ -38,7 +38,7 @@ func merged(all []Endpoint) map[endpointKey]*endpoint {
 			continue
 		}
 		known.ports = append(known.ports, e.Ports)
-		known.Ready = known.Ready && e.Ready
+		known.Ready, known.Serving = known.Ready && e.Ready, known.Serving && e.Serving
 		known.Terminating = known.Terminating || e.Terminating
 	}
 	return once

@@ -3,10 +3,12 @@ package programmer
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -48,4 +50,22 @@ func TestAnswersThatAreDecidedGroupByGroup(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestADecisionThatChangesNoVIPReadsNone: every standby makes one after its start.
+func TestADecisionThatChangesNoVIPReadsNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, kerneltest.NewFake())
+		if b.programMany(2 * readWhole); !b.Busy() {
+			t.Error("the worker is not busy with many VIPs that wait")
+		}
+		b.run(t)
+		synctest.Wait()
+		_, before := b.observed(0)
+		b.Answer(Answers{Groups: 1, Decided: GroupSet(0).With(0)})
+		synctest.Wait()
+		if read, _ := b.observed(before); read > 0 || b.Busy() {
+			t.Errorf("%d VIPs were read, and the worker is busy: %t", read, b.Busy())
+		}
+	})
 }

@@ -178,7 +178,7 @@ func TestAChangeComesBeforeWhatAnAuditLooksAt(t *testing.T) {
 		states[0] = changed.State
 		b.Program(changed)
 		// The pass that is under way, and its own, which may look at as many others.
-		time.Sleep((2*readWhole + 2) * each)
+		time.Sleep((2*readTogether + 2) * each)
 		synctest.Wait()
 		expect(t, b.fake, states...)
 	})

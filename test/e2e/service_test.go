@@ -108,7 +108,7 @@ func (s *suite) keepsPodsAddresses(t *testing.T, service *corev1.Service, vip st
 	if err := s.api.Patch(t.Context(), service, client.MergeFrom(before)); err != nil {
 		t.Fatal(err)
 	}
-	ask := `printf "GET /client HTTP/1.0\r\n\r\n" | nsenter -t $(pidof -s responder) -n nc -w 10 ` + vip + " 8080"
+	ask := `printf "GET /client HTTP/1.0\r\n\r\n" | nsenter -t $(pidof responder | cut -d" " -f1) -n nc -w 10 ` + vip + " 8080"
 	for node := range routedFarms() {
 		await(t, 2*time.Minute, func() string {
 			if seen, err := s.lab.Output(t.Context(), node, "sh", "-c", ask); !strings.Contains(seen, "\n10.244.") {
