@@ -48,7 +48,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags.SortFlags = false
 	flags.Usage = func() {}
 	flags.StringSliceVar(&o.only, "only", nil, "run the specs alone whose names have one of these `texts`")
-	flags.IntVar(&o.parallel, "parallel", 5, "how many specs run at once")
+	flags.IntVar(&o.parallel, "parallel", 3, "how many specs run at once")
 	flags.StringVar(&o.name, "name", "specs", "name of the lab")
 	flags.StringVar(&o.logs, "logs", "out/specs", "folder for the log and the report of each spec")
 	flags.StringVar(&o.docs, "docs", "", "page that gets the list of a whole run; none without")

@@ -37,8 +37,8 @@ func (s spec) name() string {
 // wantsFinalizer says that this is the spec which fails on purpose.
 func (s spec) wantsFinalizer() bool { return strings.Contains(s.LeafNodeText, "cleanup finalizer") }
 
-// isLong says that the spec takes a quarter of an hour, whatever the load balancer does.
-func (s spec) isLong() bool { return s.wantsFinalizer() || strings.Contains(s.LeafNodeText, "rolling update") }
+// rolls says that the spec updates pods under load.
+func (s spec) rolls() bool { return strings.Contains(s.LeafNodeText, "rolling update") }
 
 // asExpected is false of a spec that skips itself, and of the finalizer's if it fails for another reason.
 func (s spec) asExpected() bool {

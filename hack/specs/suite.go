@@ -101,12 +101,22 @@ func (s *suite) prepare(ctx context.Context, name string) error {
 	if err := serveNames(ctx, s.lab); err != nil {
 		return err
 	}
-	// Two specs ask as fast as they are answered, up to 100 times a second. That would leave the kubelets of
-	// emulated nodes no processor. This rate is room for about 20 requests a second.
-	if _, err := s.lab.Output(ctx, cluster.Client, "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "96kbit", "burst", "2k", "latency", "2s"); err != nil {
-		return fmt.Errorf("limiting the client's link: %w", err)
+	return errors.Join(s.limitClient(ctx), s.connectClient(ctx))
+}
+
+// limitClient delays the client's SYNs to 17 a second. Two specs ask again as soon as they are answered, which
+// would leave emulated nodes no processor to start pods. Requests that fail take their turn like all others.
+func (s *suite) limitClient(ctx context.Context) error {
+	for _, command := range []string{
+		"tc qdisc add dev eth0 root handle 1: htb",
+		"tc class add dev eth0 parent 1: classid 1:1 htb rate 10kbit quantum 1500",
+		"tc filter add dev eth0 parent 1: protocol ip u32 match ip protocol 6 0xff match u8 0x02 0x12 at 33 flowid 1:1",
+	} {
+		if _, err := s.lab.Output(ctx, cluster.Client, strings.Fields(command)...); err != nil {
+			return fmt.Errorf("limiting the client's connections: %w", err)
+		}
 	}
-	return s.connectClient(ctx)
+	return nil
 }
 
 // connectClient lets e2e.test run on the lab's client. One spec wants a client outside the /16 of the nodes.
@@ -129,23 +139,27 @@ func (s *suite) connectClient(ctx context.Context) error {
 	return nil
 }
 
-// runAll replaces each spec by its result. The long ones begin first.
+// runAll replaces each spec by its result. The finalizer's only waits, beside all others. The rolling updates
+// have the nodes to themselves: their pods are Ready before they listen, and on a busy node long before.
 func (s *suite) runAll(ctx context.Context, specs []spec, parallel int) error {
 	fmt.Fprintf(s.out, "running %d specs, %d at once; their logs are in %s\n", len(specs), parallel, s.logs)
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallel)
 	listed := slices.Clone(specs)
-	for _, long := range []bool{true, false} {
+	begin := func(matches func(spec) bool) *errgroup.Group {
+		var group errgroup.Group
+		group.SetLimit(parallel)
 		for i, of := range listed {
-			if of.isLong() == long {
+			if matches(of) {
 				group.Go(func() (err error) {
 					specs[i], err = s.run(ctx, of)
 					return err
 				})
 			}
 		}
+		return &group
 	}
-	return group.Wait()
+	waiting := begin(spec.wantsFinalizer)
+	err := begin(func(of spec) bool { return !of.wantsFinalizer() && !of.rolls() }).Wait()
+	return errors.Join(err, begin(spec.rolls).Wait(), waiting.Wait())
 }
 
 // file is one of a spec's own, named by its line.

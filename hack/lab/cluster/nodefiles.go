@@ -39,7 +39,7 @@ func (l *Lab) boot(n Node) node.Boot {
 		return node.Boot{Hostname: n.Name, Setup: l.setup(n)}
 	}
 	nice := behindPods
-	if n.Director && l.config.Workers > 0 {
+	if n.Director {
 		nice = behindItsDirector
 	}
 	return node.Boot{
