@@ -133,15 +133,21 @@ func (c *Cluster) Delete(ctx context.Context, object client.Object) Touched {
 }
 
 func (c *Cluster) change(ctx context.Context, object client.Object, there bool) Touched {
-	touched, moved := c.take(object, there)
+	touched, moved, pods := c.take(object, there)
 	if moved != "" {
 		c.onNode(ctx, moved, touched.Keys)
+	}
+	for _, uid := range pods {
+		if c.lacking(Pods) == 0 {
+			c.ofPodWith(ctx, uid, object.GetName(), touched.Keys)
+		}
 	}
 	return touched
 }
 
-// take takes up an object. StateOf names the node whose pods are to be in another state.
-func (c *Cluster) take(object client.Object, there bool) (touched Touched, stateOf string) {
+// take takes up an object. StateOf names the node whose pods are to be in another state. Pods are
+// those that an agent knows newly, or no longer.
+func (c *Cluster) take(object client.Object, there bool) (touched Touched, stateOf string, pods []types.UID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	touched.Keys = Keys{}
@@ -153,7 +159,9 @@ func (c *Cluster) take(object client.Object, there bool) (touched Touched, state
 	case *v1alpha1.Director:
 		touched.Pool = c.setDirector(o, there, touched.Keys)
 	case *v1alpha1.RealServerNode:
+		knew := c.agents[o.Name].pods
 		c.setAgent(o, there, touched.Keys)
+		differing(knew, c.agents[o.Name].pods, func(uid types.UID) { pods = append(pods, uid) })
 	case *corev1.Node:
 		if c.setNode(o, there, touched.Keys) {
 			stateOf = o.Name
@@ -161,7 +169,7 @@ func (c *Cluster) take(object client.Object, there bool) (touched Touched, state
 	case *corev1.Namespace:
 		c.setNamespace(o, there, touched.Keys)
 	}
-	return touched, stateOf
+	return touched, stateOf, pods
 }
 
 func (c *Cluster) setServer(vs *v1alpha1.VirtualServer, there bool, touched Keys) {

@@ -206,7 +206,8 @@ func (c *Cluster) holdersChanged(before, after *v1alpha1.AddressClaim) Keys {
 }
 
 // preparationsChanged returns the keys that depend on the pods of which an agent
-// says something else than before.
+// says something else than before. It covers what plans read from the cache. What the Cluster keeps
+// itself, Set has to touch: the handlers of one event run in any order.
 func (c *Cluster) preparationsChanged(ctx context.Context, before, after *v1alpha1.RealServerNode) Keys {
 	keys := Keys{}
 	if c.lacking(Pods) != 0 {
@@ -214,14 +215,12 @@ func (c *Cluster) preparationsChanged(ctx context.Context, before, after *v1alph
 	}
 	var node string
 	var old, current map[types.UID]plan.Preparation
-	var knew, knows map[types.UID]struct{}
 	if before != nil {
-		node, old, knew = before.Name, preparations(before), handsOnTo(before)
+		node, old = before.Name, preparations(before)
 	}
 	if after != nil {
-		node, current, knows = after.Name, preparations(after), handsOnTo(after)
+		node, current = after.Name, preparations(after)
 	}
-	differing(knew, knows, func(uid types.UID) { c.ofPodWith(ctx, uid, node, keys) })
 	for uid := range old {
 		if _, listed := current[uid]; !listed {
 			c.ofPodWith(ctx, uid, node, keys)

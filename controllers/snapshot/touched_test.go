@@ -123,12 +123,6 @@ func TestAnAgentTouchesWhatItSaysSomethingNewOf(t *testing.T) {
 	far := snapshottest.Pod("mail-2", "mail", "node-2", "10.0.0.3")
 	p := planning(t, web, mail, far)
 	before := snapshottest.Agent("node-1", snapshottest.PreparedWith(web, "192.168.11.200"), snapshottest.PreparedWith(mail))
-	// knowing returns an agent that hands on connections to pods.
-	knowing := func(pods ...string) *v1alpha1.RealServerNode {
-		agent := snapshottest.Agent("node-1")
-		agent.Status.HandedOnPods = pods
-		return agent
-	}
 	for name, tc := range map[string]struct {
 		before, after *v1alpha1.RealServerNode
 		want          []string
@@ -142,13 +136,11 @@ func TestAnAgentTouchesWhatItSaysSomethingNewOf(t *testing.T) {
 			before: before, after: snapshottest.Agent("node-1", snapshottest.PreparedWith(mail)),
 			want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.206"},
 		},
-		"a pod of another node":   {before: before, after: snapshottest.Agent("node-1", append(before.Status.Pods, snapshottest.PreparedWith(far, "192.168.11.202"))...)},
-		"a pod of its own":        {after: snapshottest.Agent("node-2", snapshottest.PreparedWith(far, "192.168.11.202")), want: []string{"192.168.11.202", "192.168.11.206"}},
-		"a pod that nobody has":   {before: before, after: snapshottest.Agent("node-1", append(before.Status.Pods, snapshottest.PreparedWith(snapshottest.Pod("ghost", "web", "node-1", "10.0.0.9")))...)},
-		"a pod that is known now": {before: knowing("uid-web-1"), after: knowing("uid-mail-1", "uid-web-1"), want: []string{"192.168.11.202", "192.168.11.206"}},
-		"a pod known no longer":   {before: knowing("uid-mail-1"), after: knowing(), want: []string{"192.168.11.202", "192.168.11.206"}},
-		"the agent is new":        {after: before, want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202", "192.168.11.206"}},
-		"the agent is gone":       {before: before, want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202", "192.168.11.206"}},
+		"a pod of another node": {before: before, after: snapshottest.Agent("node-1", append(before.Status.Pods, snapshottest.PreparedWith(far, "192.168.11.202"))...)},
+		"a pod of its own":      {after: snapshottest.Agent("node-2", snapshottest.PreparedWith(far, "192.168.11.202")), want: []string{"192.168.11.202", "192.168.11.206"}},
+		"a pod that nobody has": {before: before, after: snapshottest.Agent("node-1", append(before.Status.Pods, snapshottest.PreparedWith(snapshottest.Pod("ghost", "web", "node-1", "10.0.0.9")))...)},
+		"the agent is new":      {after: before, want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202", "192.168.11.206"}},
+		"the agent is gone":     {before: before, want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202", "192.168.11.206"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			touchedBy(t, p.preparationsChanged(t.Context(), tc.before, tc.after), tc.want...)
@@ -156,6 +148,19 @@ func TestAnAgentTouchesWhatItSaysSomethingNewOf(t *testing.T) {
 	}
 	p.filled = RealServerNodes
 	touchedBy(t, p.preparationsChanged(t.Context(), nil, before))
+}
+
+// TestWhoTakesUpAnAgentsPodsHasThemPlanned: a plan that another handler of the event asks for may come too early.
+func TestWhoTakesUpAnAgentsPodsHasThemPlanned(t *testing.T) {
+	knowing := func(pods ...string) *v1alpha1.RealServerNode {
+		agent := snapshottest.Agent("node-1")
+		agent.Status.HandedOnPods = pods
+		return agent
+	}
+	p := planning(t, snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1"), snapshottest.Pod("mail-1", "mail", "node-1", "10.0.0.2"), knowing("uid-web-1"))
+	for _, agent := range []*v1alpha1.RealServerNode{knowing("uid-mail-1", "uid-web-1"), knowing("uid-web-1")} {
+		touchedBy(t, p.Set(t.Context(), agent).Keys, "192.168.11.202", "192.168.11.206")
+	}
 }
 
 func TestANodesStateTouchesItsPods(t *testing.T) {

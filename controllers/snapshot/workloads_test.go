@@ -184,6 +184,7 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 
 	agent := snapshottest.Agent("node-1", snapshottest.PreparedWith(pod, "192.168.11.200"))
 	agent.Status.VirtualServers, agent.Status.HandedOnPods = []string{"shop/web"}, []string{"uid-web-1"}
+	agent.Status.HandOnProblem = "Cilium routes past the node"
 	kept, err = slimRealServerNode(agent.DeepCopy())
 	node, ok := kept.(*v1alpha1.RealServerNode)
 	if err != nil || !ok {
@@ -194,6 +195,9 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	}
 	if !maps.Equal(handsOn(agent), handsOn(node)) || !maps.Equal(handsOnTo(agent), handsOnTo(node)) {
 		t.Errorf("it hands on %v to %v", node.Status.VirtualServers, node.Status.HandedOnPods)
+	}
+	if node.Status.HandOnProblem != agent.Status.HandOnProblem {
+		t.Errorf("its problem is %q", node.Status.HandOnProblem)
 	}
 	if len(node.Status.Conditions) > 0 || node.Status.Pods[0].Sandbox != "" {
 		t.Errorf("kept %+v", node)
