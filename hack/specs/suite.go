@@ -104,12 +104,12 @@ func (s *suite) prepare(ctx context.Context, name string) error {
 	return errors.Join(s.limitClient(ctx), s.connectClient(ctx))
 }
 
-// limitClient delays the client's SYNs to 17 a second. Two specs ask again as soon as they are answered, which
+// limitClient delays the client's SYNs to 10 a second. Two specs ask again as soon as they are answered, which
 // would leave emulated nodes no processor to start pods. Requests that fail take their turn like all others.
 func (s *suite) limitClient(ctx context.Context) error {
 	for _, command := range []string{
 		"tc qdisc add dev eth0 root handle 1: htb",
-		"tc class add dev eth0 parent 1: classid 1:1 htb rate 10kbit quantum 1500",
+		"tc class add dev eth0 parent 1: classid 1:1 htb rate 6kbit quantum 1500",
 		"tc filter add dev eth0 parent 1: protocol ip u32 match ip protocol 6 0xff match u8 0x02 0x12 at 33 flowid 1:1",
 	} {
 		if _, err := s.lab.Output(ctx, cluster.Client, strings.Fields(command)...); err != nil {
@@ -158,8 +158,9 @@ func (s *suite) runAll(ctx context.Context, specs []spec, parallel int) error {
 		return &group
 	}
 	waiting := begin(spec.wantsFinalizer)
-	err := begin(func(of spec) bool { return !of.wantsFinalizer() && !of.rolls() }).Wait()
-	return errors.Join(err, begin(spec.rolls).Wait(), waiting.Wait())
+	err := begin(spec.rolls).Wait()
+	others := begin(func(of spec) bool { return !of.wantsFinalizer() && !of.rolls() })
+	return errors.Join(err, others.Wait(), waiting.Wait())
 }
 
 // file is one of a spec's own, named by its line.

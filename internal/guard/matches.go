@@ -123,10 +123,10 @@ func destIsNotLocal() []expr.Any {
 	}
 }
 
-func leavesBy(name string) []expr.Any {
+func leavesByLoopback() []expr.Any {
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyOIFNAME, Register: unix.NFT_REG_1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: interfaceName(name)},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: interfaceName("lo")},
 	}
 }
 

@@ -33,7 +33,7 @@ func (t *table) trackOwn() {
 		}
 		in.rules = append(in.rules, lost("not followed from a VIP", f.source))
 		out.rules = append(out.rules, lost("not followed to a VIP", f.dest))
-		pinned.rules = append(pinned.rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesBy("lo")),
+		pinned.rules = append(pinned.rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesByLoopback()),
 			rule{"stays for the VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), f.keepDestination())})
 	}
 	// For IPv6 the kernel prefers the destination itself as source if that is an address

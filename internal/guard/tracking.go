@@ -94,14 +94,14 @@ func outputRules(own bool) []rule {
 				rule{"sent on for a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isVIP(f.dest), forgetOwn())},
 				// The packet has another header by now, which is nobody's to change.
 				rule{"own sent on in a tunnel, IPv" + f.name, concat(f.is(), isOwn(), f.isNoVIP(f.dest), forgetOwn())},
-				rule{"own that are refused, IPv" + f.name, concat(f.is(), leavesBy("lo"), f.isRefused(), drop())},
+				rule{"own that are refused, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isRefused(), drop())},
 			)
 		}
 		rules = append(rules, f.leaveToProxy())
 		if own {
 			rules = append(rules,
-				f.leaveInternal("by lo", leavesBy("lo")),
-				rule{"own to IPVS, IPv" + f.name, concat(f.is(), leavesBy("lo"), f.isVIP(f.dest), noteOwn(), untracked(), accept())},
+				f.leaveInternal("by lo", leavesByLoopback()),
+				rule{"own to IPVS, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isVIP(f.dest), noteOwn(), untracked(), accept())},
 				rule{"own sent on by IPVS, IPv" + f.name, concat(f.is(), isOwn(), f.isVIP(f.dest), forgetOwn(), trackAgain(), accept())},
 			)
 		}
