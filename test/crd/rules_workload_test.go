@@ -41,6 +41,11 @@ func workloadRules() []rule {
 				`{} => {spec: {realServers: null}}`),
 		},
 		{
+			at: "VirtualServer.spec", message: "internalClients ClusterProxy needs serviceName: kube-proxy serves Services alone",
+			accepts: []string{`{spec: {internalClients: Directors}}`, `{spec: {internalClients: ClusterProxy, serviceName: web}}`},
+			refuses: []string{`{spec: {internalClients: ClusterProxy}}`},
+		},
+		{
 			at: "VirtualServer.spec.podSelector", message: tooSelective,
 			accepts: []string{podLabels(64), podExpressions(64, 1), podExpressions(1, 64)},
 			refuses: []string{podLabels(65), podExpressions(65, 1), podExpressions(1, 65)},

@@ -14,7 +14,8 @@ func unbounded(path string) bool {
 	if strings.HasSuffix(path, ".apiVersion") || strings.HasSuffix(path, ".kind") {
 		return true
 	}
-	return strings.Contains(path, "odeSelector") || strings.Contains(path, "namespaceSelector") || strings.Contains(path, "podSelector.match")
+	return strings.Contains(path, "odeSelector") || strings.Contains(path, "namespaceSelector") || strings.Contains(path, "serviceSelector") ||
+		strings.Contains(path, "podSelector.match")
 }
 
 // TestEverythingHasABound keeps the objects small and the rules cheap: the API
