@@ -25,6 +25,9 @@ func TestEveryToolIsPinned(t *testing.T) {
 		if strings.HasPrefix(tool.pkg, "./") {
 			continue // a program of the module's own
 		}
+		if strings.HasPrefix(tool.pkg, "k8s.io/kubernetes/test/") && kubernetesVersion.Match(gomod) {
+			continue // Kubernetes' tests have its version. A tool line cannot name a package of tests.
+		}
 		if !strings.Contains(string(gomod), tool.pkg+"\n") {
 			t.Errorf("%s: hack/tools/%s has no tool line for %s", name, tool.module, tool.pkg)
 		}
