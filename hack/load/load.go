@@ -26,6 +26,8 @@ type Options struct {
 	Network string
 	// Rate is how many requests are begun a second.
 	Rate int
+	// Every, unless it is 0, is the time between two requests instead.
+	Every time.Duration
 	// Timeout is when a request has failed; 0 is Timeout.
 	Timeout time.Duration
 	Dial    Dial
@@ -59,7 +61,7 @@ func Start(ctx context.Context, options Options) (r *Recorder, wait func()) {
 	r = &Recorder{options: options}
 	var running sync.WaitGroup
 	running.Go(func() {
-		ticker := time.NewTicker(time.Second / time.Duration(options.Rate))
+		ticker := time.NewTicker(cmp.Or(options.Every, time.Second/time.Duration(max(options.Rate, 1))))
 		defer ticker.Stop()
 		for {
 			select {

@@ -94,20 +94,20 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 		t.Logf("%s, %s: %d of %d requests failed, and the gap is %s", service.Name, before[service.Name], sum.Failed, sum.Requests, sum.Outage.Round(time.Second))
 		longest = max(longest, sum.Outage)
 	}
-	t.Logf("the longest gap is %s; each Service is asked once a second, and has %s to answer", longest.Round(time.Second), movePatience)
+	t.Logf("the longest gap is %s; each Service is asked every %s, and has %s to answer", longest.Round(time.Second), moveEvery, movePatience)
 }
 
-// movePatience is long: an emulated node has little time beside two load balancers.
-const movePatience = 2900 * time.Millisecond
+// An emulated node has little time beside two load balancers: with more requests it starts no pod.
+const moveEvery, movePatience = 4 * time.Second, 3900 * time.Millisecond
 
-// askEach asks each VIP once a second, whatever becomes of other requests, until the function that it returns
+// askEach asks each VIP at a steady rate, whatever becomes of other requests, until the function that it returns
 // is called.
 func (s *suite) askEach(t *testing.T, vips []string) (stop func() map[string]load.Summary) {
 	t.Helper()
 	stops := map[string]func() load.Summary{}
 	for _, vip := range vips {
-		stops[vip] = s.trafficOf(t, cluster.Client, load.Options{Address: http(vip), Network: "tcp", Rate: 1, Timeout: movePatience})
-		pause(t, time.Second/time.Duration(len(vips))) // Their requests do not come at once.
+		stops[vip] = s.trafficOf(t, cluster.Client, load.Options{Address: http(vip), Network: "tcp", Every: moveEvery, Timeout: movePatience})
+		pause(t, moveEvery/time.Duration(len(vips))) // Their requests do not come at once.
 	}
 	return func() map[string]load.Summary {
 		sums := map[string]load.Summary{}

@@ -120,20 +120,22 @@ func (s *suite) keepsPodsAddresses(t *testing.T, service *corev1.Service, vip st
 	s.asksService(t, vip, routedName(spare))
 }
 
-// leavesToIPVSProxy is leavesToProxy with kube-proxy's ipvs mode on the active director's node. There both write
-// the same IPVS service.
+// leavesToIPVSProxy is leavesToProxy with kube-proxy's ipvs mode on the directors' nodes. There kube-proxy and
+// the director write the same IPVS service.
 func leavesToIPVSProxy(t *testing.T, s *suite) {
 	s.awaitPair(t)
 	if err := s.deployment.Install(t.Context(), "range=192.168.11.230-231"); err != nil {
 		t.Fatal(err)
 	}
-	node := s.holder(t)
+	restart := func(mode string) error {
+		return errors.Join(s.lab.RestartProxy(context.Background(), lone, mode), s.lab.RestartProxy(context.Background(), spare, mode))
+	}
 	t.Cleanup(func() {
-		if err := errors.Join(s.lab.RestartProxy(context.Background(), node, cluster.ProxyIPTables), s.deployment.Install(context.Background())); err != nil {
+		if err := errors.Join(restart(cluster.ProxyIPTables), s.deployment.Install(context.Background())); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := s.lab.RestartProxy(t.Context(), node, cluster.ProxyIPVS); err != nil {
+	if err := restart(cluster.ProxyIPVS); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitMarks(t, true)
