@@ -20,8 +20,8 @@ const (
 	// AnnotationForwardingMethod asks for the forwardingMethod of the Service's VirtualServers. Without it each
 	// endpoint is reached in the way that works for it.
 	AnnotationForwardingMethod = "lvs-operator.io/forwarding-method"
-	// AnnotationAssignedAddresses is written by the manager: the addresses that the Service has. One
-	// that is restored from a backup gets them again.
+	// AnnotationAssignedAddresses is written by the manager: the addresses that directors have announced
+	// for the Service. One that is restored from a backup gets them again.
 	AnnotationAssignedAddresses = "lvs-operator.io/assigned-addresses"
 )
 

@@ -36,7 +36,8 @@ func TestANewServicePassesOverTheAddressesOfOtherHosts(t *testing.T) {
 
 func TestAServiceWaitsForAnotherHostsAddress(t *testing.T) {
 	for name, change := range map[string]func(*corev1.Service){
-		"that it asks for": func(s *corev1.Service) { s.Annotations[v1alpha1.AnnotationAddresses] = "192.0.2.1" },
+		"that it asks for":      func(s *corev1.Service) { s.Annotations[v1alpha1.AnnotationAddresses] = "192.0.2.1" },
+		"that its backup names": func(s *corev1.Service) { s.Annotations[v1alpha1.AnnotationAssignedAddresses] = "192.0.2.1" },
 		"that clients know": func(s *corev1.Service) {
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1"}}
 		},

@@ -73,8 +73,7 @@ func wantsOf(service *corev1.Service, wishes wishes) (claims.Service, []claims.P
 			wants.Asked = append(wants.Asked, addr.Unmap())
 		}
 	}
-	wants.Published = ingress(service)
-	wants.Before = slices.Concat(parseList(service.Annotations[v1alpha1.AnnotationAssignedAddresses]), wants.Published)
+	wants.Before = slices.Concat(parseList(service.Annotations[v1alpha1.AnnotationAssignedAddresses]), ingress(service))
 	return wants, problems
 }
 

@@ -153,12 +153,11 @@ type Service struct {
 	Families []Family
 	// Asked are the addresses that it asks for. It may ask for a Range instead.
 	Asked []netip.Addr
-	// Before are addresses that it had, by what is written on it. That is a wish, no proof.
+	// Before are addresses that it had, by its note and its status: clients may know these. That is
+	// a wish, no proof.
 	Before []netip.Addr
 	// Foreign are addresses that another load balancer gave it.
 	Foreign []netip.Addr
-	// Published are all addresses in its status, whoever wrote them: clients may know these.
-	Published []netip.Addr
 }
 
 // asks says whether the Service asks for this address.

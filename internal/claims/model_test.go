@@ -40,6 +40,8 @@ type cluster struct {
 	versions map[netip.Addr]int
 	services map[types.NamespacedName]object
 	servers  map[place]server
+	// occupied are the addresses that other hosts have. Directors do not begin to announce these.
+	occupied map[netip.Addr]bool
 	ranges   int
 	now      int
 }
@@ -67,7 +69,7 @@ func (c cluster) book() Book {
 	}
 	contains := func(addr netip.Addr) bool { return slices.Contains(slices.Collect(all(FamilyOf(addr))), addr) }
 	return Book{
-		Now: time.Unix(int64(c.now), 0), Claims: c.claims,
+		Now: time.Unix(int64(c.now), 0), Claims: c.claims, Occupied: c.occupied,
 		Reserved: func(addr netip.Addr) string { return map[bool]string{true: "a node's"}[addr == addressOf(IPv4, 2)] },
 		Sources: []Source{{
 			Pool: "default", Name: "all", Mode: Automatic, Addresses: all, Contains: contains, Admits: func(types.NamespacedName) bool { return true },
@@ -84,7 +86,7 @@ func (c cluster) accepts(p place) bool {
 // announce has directors answer for what they serve.
 func (c cluster) announce() {
 	for p, its := range c.servers {
-		its.Announced = c.accepts(p)
+		its.Announced = c.accepts(p) && (its.Announced || !c.occupied[p.addr])
 		c.servers[p] = its
 	}
 }
@@ -126,12 +128,19 @@ func (c *cluster) apply(t *rapid.T, w write) {
 		if _, existed := w.seen.claims[addr]; exists != existed || c.versions[addr] != w.seen.versions[addr] {
 			return
 		}
-		if _, has := claim.of(w.service); w.step.Do == Take && !has && !claim.admits(w.step.Holder, w.seen.services[w.service].wants.asks(addr)) {
+		seen := w.seen.services[w.service]
+		asked := seen.wants.asks(addr) || slices.Contains(slices.Concat(seen.noted, seen.shown), addr)
+		if _, has := claim.of(w.service); w.step.Do == Take && !has && !claim.admits(w.step.Holder, asked) {
 			t.Fatalf("%s takes %s, which is %s's", w.service, addr, namesOf(claim.Holders, w.service))
 		}
 		c.claims[addr] = claim.After(w.step, w.service, time.Unix(int64(c.now), 0))
 		c.versions[addr]++
 	case Note:
+		for _, noted := range w.step.Addresses {
+			if unchanged && !slices.Contains(slices.Concat(object.noted, object.shown), noted) && !w.seen.servers[place{w.service, noted}].Announced {
+				t.Fatalf("%s is noted on %s before a director answers for it", noted, w.service)
+			}
+		}
 		if unchanged {
 			object.noted, object.version = w.step.Addresses, object.version+1
 			c.services[w.service] = object
@@ -140,6 +149,9 @@ func (c *cluster) apply(t *rapid.T, w write) {
 		for _, shown := range w.step.Addresses {
 			if !slices.Contains(object.shown, shown) && unchanged && !w.seen.servers[place{w.service, shown}].Announced {
 				t.Fatalf("%s shows %s before a director answers for it", w.service, shown)
+			}
+			if unchanged && !slices.Contains(object.noted, shown) {
+				t.Fatalf("%s shows %s, which a backup would not have", w.service, shown)
 			}
 		}
 		if unchanged {
@@ -295,6 +307,9 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 			},
 			"wait a day":       func(*rapid.T) { c.now += int(Kept.Seconds()) },
 			"change the range": func(t *rapid.T) { c.ranges = rapid.IntRange(1, 6).Draw(t, "addresses") },
+			"another host takes an address": func(t *rapid.T) {
+				c.occupied = map[netip.Addr]bool{addressOf(IPv4, rapid.IntRange(1, 6).Draw(t, "occupied")): true}
+			},
 			"read": func(t *rapid.T) {
 				// Caches of different kinds are from different times.
 				now, cache := c.clone(), &cached[manager.Draw(t, "manager")]
@@ -306,7 +321,7 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 				case 2:
 					cache.servers = now.servers
 				default:
-					cache.ranges = now.ranges
+					cache.ranges, cache.occupied = now.ranges, now.occupied
 				}
 			},
 			"finish":   func(t *rapid.T) { c.settle(t) },
@@ -331,10 +346,16 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 			"": func(t *rapid.T) { c.check(t) },
 		})
 		c.settle(t)
+		c.checkPassedOver(t)
+		c.occupied = nil
+		c.settle(t)
 		c.checkSettled(t)
 		c.checkKept(t, func() { c.ranges = 0 })
 		c.ranges = 6
 		c.settle(t)
+		if c.allServed() && !c.sharesAcrossNamespaces() {
+			c.checkKept(t, func() { c.restoreElsewhere(t) })
+		}
 		if c.allServed() {
 			c.checkKept(t, func() {
 				// All are deleted, and made again with nothing written on them.
@@ -349,6 +370,49 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 			})
 		}
 	})
+}
+
+// checkPassedOver wants that a Service waits for another host's address only if it asks for it, clients
+// know it, or there is a problem to tell of.
+func (c cluster) checkPassedOver(t *rapid.T) {
+	for name, object := range c.services {
+		_, problems := c.book().Next(c.state(name))
+		for _, addr := range c.book().HeldBy(name) {
+			if c.occupied[addr] && !object.wants.asks(addr) && !slices.Contains(object.noted, addr) && len(problems) == 0 {
+				t.Fatalf("%s waits for %s, which another host has", name, addr)
+			}
+		}
+	}
+}
+
+// sharesAcrossNamespaces says whether an address has holders of two namespaces. Their keys may have changed
+// since, and a note is no proof that they may share.
+func (c cluster) sharesAcrossNamespaces() bool {
+	for _, claim := range c.claims {
+		if slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service.Namespace != claim.Holders[0].Service.Namespace }) {
+			return true
+		}
+	}
+	return false
+}
+
+// restoreElsewhere puts the Services into an empty cluster, without status and before there is a range. The
+// old cluster answers for their addresses until all have come to rest.
+func (c *cluster) restoreElsewhere(t *rapid.T) {
+	ranges := c.ranges
+	c.claims, c.servers, c.occupied, c.ranges = map[netip.Addr]Claim{}, map[place]server{}, map[netip.Addr]bool{}, 0
+	for name, object := range c.services {
+		for _, addr := range object.shown {
+			c.occupied[addr] = true
+		}
+		object.shown, object.version = nil, object.version+1
+		object.wants.UID += "restored"
+		c.services[name] = object
+	}
+	c.settle(t)
+	c.ranges = ranges
+	c.settle(t)
+	c.occupied = nil
 }
 
 // allServed says whether no Service has a problem. Otherwise one may get what is kept for another.

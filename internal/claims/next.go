@@ -18,10 +18,10 @@ const (
 	Nothing Action = iota
 	// Take makes Holder a holder of Addr. It creates the AddressClaim if the book has none.
 	Take
-	// Note writes Addresses on the Service, for whoever restores it from a backup.
-	Note
 	// Serve makes the VirtualServer of Addr, or changes it, to serve Ports.
 	Serve
+	// Note writes Addresses on the Service, for whoever restores it from a backup.
+	Note
 	// Show writes Addresses into the Service's status.
 	Show
 	// Withdraw deletes the VirtualServer of Addr.
@@ -90,13 +90,13 @@ func (b Book) Next(s State) (Step, []Problem) {
 			return Step{Do: Take, Addr: addr, Pool: b.Claims[addr].Pool, Holder: holder}, problems
 		}
 	}
-	if !slices.Equal(wanted, inOrder(s.Noted)) {
-		return Step{Do: Note, Addresses: wanted}, problems
-	}
 	if step := b.serve(s, wanted); step.Do != Nothing {
 		return step, problems
 	}
 	shown := s.toShow(wanted, held)
+	if noted := s.toNote(shown); !slices.Equal(noted, inOrder(s.Noted)) {
+		return Step{Do: Note, Addresses: noted}, problems
+	}
 	if !slices.Equal(shown, inOrder(s.Shown)) {
 		return Step{Do: Show, Addresses: shown}, problems
 	}
@@ -213,6 +213,15 @@ func (s State) toShow(wanted, held []netip.Addr) []netip.Addr {
 		}
 	}
 	return inOrder(shown)
+}
+
+// toNote returns, in order, the addresses that clients may know: those to be shown, and of the Service's
+// other families what is noted already. A restored Service has only its note until a director answers.
+func (s State) toNote(shown []netip.Addr) []netip.Addr {
+	return inOrder(append(slices.DeleteFunc(slices.Clone(s.Noted), func(addr netip.Addr) bool {
+		replaced := slices.ContainsFunc(shown, func(now netip.Addr) bool { return FamilyOf(now) == FamilyOf(addr) })
+		return replaced || !slices.Contains(s.Service.Families, FamilyOf(addr))
+	}), shown...))
 }
 
 // takeBack returns the next step by which a Service gives addresses up.

@@ -55,9 +55,9 @@ type Book struct {
 }
 
 // avoids says whether a Service is better off with another address. For one that clients know it waits: the
-// other host may be the load balancer that it is moving from.
+// other host may be the load balancer that it is moving from, or the cluster that it was restored from.
 func (b Book) avoids(s Service, addr netip.Addr) bool {
-	return b.Occupied[addr] && !slices.Contains(s.Published, addr)
+	return b.Occupied[addr] && !slices.Contains(s.Before, addr)
 }
 
 // Problem is why a Service has no address of a family. Reason is one of v1alpha1's constants.
@@ -220,7 +220,9 @@ func (b Book) known(s Service, family Family, admitting []Source) netip.Addr {
 	})
 	for _, addr := range slices.Concat(kept, s.Before, inOrder(shared)) {
 		claim := b.Claims[addr]
-		if usable(addr) && (len(claim.Holders) == 0 || claim.admits(s.Holder, false)) {
+		// Of two Services that had one address, the one that asks for it may be restored first.
+		returns := slices.Contains(s.Before, addr) && len(claim.free(s.Holder)) == len(s.Ports)
+		if usable(addr) && (len(claim.Holders) == 0 || claim.admits(s.Holder, returns)) {
 			return addr
 		}
 	}
