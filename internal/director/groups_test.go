@@ -369,9 +369,15 @@ func TestAMachineThatIsGoneIsFoundOutForEachGroup(t *testing.T) {
 		if diff := cmp.Diff([]netip.Addr{first4, third4}, slices.SortedFunc(maps.Keys(shown("lb-2")), netip.Addr.Compare), addr); diff != "" {
 			t.Errorf("lb-2 hands on (-want +got):\n%s", diff)
 		}
-		m.nodes["lb-2"].setGone(first4)
-		pass(2*probeEvery + judgeEvery)
+		// It stays a peer, as it does until its Node says otherwise. A holder of a Lease would count as there.
 		own := slices.Index(m.announcers(), "lb-2")
+		m.up["lb-1"].stop()
+		pass(handoverPatience)
+		if to := m.nodes["lb-2"].relayOf(m.vips[own].Addr); to != first4 {
+			t.Fatalf("lb-2 hands on to %s what is for its own group, want lb-1, whose machine is there", to)
+		}
+		m.nodes["lb-2"].setGone(first4)
+		pass(2 * (probeEvery + judgeEvery))
 		if to := m.nodes["lb-2"].relayOf(m.vips[own].Addr); to.IsValid() {
 			t.Errorf("lb-2 hands on to %s what is for its own group, and that machine is gone", to)
 		}
