@@ -292,6 +292,7 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	now := made{of: versions(s.VirtualServers)}
 	s.Reach = p.remembering(site.Reach, &now.asked)
 	now.desired, now.rejections = plan.For(s)
+	now.asked = slices.Clone(now.asked) // It is kept, and has grown beyond its length.
 	for _, rejection := range now.rejections {
 		log.FromContext(ctx).V(1).Info("Refused", "virtualServer", rejection.VirtualServer, "reason", rejection.Reason)
 	}

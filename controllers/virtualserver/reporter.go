@@ -107,7 +107,7 @@ type report struct {
 	// written is when its status was last written, waiting since when the first is waited
 	// for.
 	written, waiting time.Time
-	// terms are those, by groups, in which it was last written.
+	// terms are those, by groups, in which it was last written, or found to be right.
 	terms map[int32]int64
 	// yielded says that what is to be written let others go first.
 	yielded bool
@@ -159,16 +159,24 @@ func (r *Reporter) quietFor(key netstate.Key) time.Duration {
 	return quiet - r.Now().Sub(since)
 }
 
-// naming lists the VirtualServers that name a key, or, for the zero Key, all.
+// everyServer stands for all VirtualServers until its turn: to queue thousands takes time from
+// the announcements of a takeover.
+var everyServer = types.NamespacedName{}
+
+// naming lists the VirtualServers that name a key, or, for the zero Key, everyServer.
 func (r *Reporter) naming(key netstate.Key) []types.NamespacedName {
 	if key == (netstate.Key{}) {
-		return r.Workloads.cluster.All()
+		return []types.NamespacedName{everyServer}
 	}
 	return r.Workloads.cluster.Named(r.Workloads.plans.current().Pool, key)
 }
 
 // Reconcile writes the status of one VirtualServer if this director is to.
 func (r *Reporter) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	if request.NamespacedName == everyServer {
+		r.Workloads.plans.tell(r.Workloads.cluster.All())
+		return reconcile.Result{}, nil
+	}
 	due, later, err := r.decide(ctx, request.NamespacedName)
 	if due == nil {
 		return later, err
@@ -222,7 +230,9 @@ func (r *Reporter) decide(ctx context.Context, name types.NamespacedName) (*dueS
 		return nil, reconcile.Result{RequeueAfter: wait}, nil
 	}
 	first := !maps.Equal(before.terms, mine.terms)
-	if !first && !mine.differ(vs, wanted) {
+	if (!first || before.terms == nil) && !mine.differ(vs, wanted) {
+		before.terms = mine.terms
+		r.remember(name, before)
 		return nil, reconcile.Result{}, nil
 	}
 	if turn := r.turn(vs, wanted, first, &before); turn.RequeueAfter > 0 {
@@ -427,8 +437,8 @@ func (r *Reporter) remembered(name types.NamespacedName) report {
 
 // remember notes what is known of a VirtualServer. In a new term all of them are written,
 // whatever the cache shows: it may be behind, as for up to a minute after the API server was
-// away, and show what this director itself wrote before another was active. A write that
-// changes nothing costs the API server little.
+// away, and show what this director itself wrote before another was active. The first term of a
+// process goes by the cache, which it has filled itself: a restart writes only what has changed.
 func (r *Reporter) remember(name types.NamespacedName, now report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

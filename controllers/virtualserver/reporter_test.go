@@ -106,6 +106,10 @@ func TestANewTermIsReportedWhateverTheCacheShows(t *testing.T) {
 	if n := report(); n != 0 {
 		t.Errorf("%d writes although nothing changed, want none", n)
 	}
+	reporter.reports = nil
+	if n := report(); n != 0 {
+		t.Errorf("%d writes after a restart that changed nothing, want none", n)
+	}
 	director.term = 2
 	if report() == 0 {
 		t.Error("a director that is active again wrote nothing")
