@@ -3,6 +3,7 @@ package kernel
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,61 @@ func (c *Client) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	return d.of, nil
 }
 
+// DigestOf returns what Digests says of a key of which the kernel holds just this. False says that the state
+// does not tell: the table has marks, persistence in the kernel's ticks, and the order of destinations.
+func (c *Client) DigestOf(key netstate.Key, state netstate.State) (uint64, bool) {
+	d := digests{c.seed, map[netstate.Key]uint64{}}
+	for k, address := range state.Addresses {
+		add(d, key, k)
+		if k.Link == netstate.DummyLink && k.Addr.Is4() {
+			add(d, key, [2]netip.Addr{k.Addr, cmp.Or(address.Source, k.Addr)})
+		}
+	}
+	for k := range state.Guard {
+		add(d, key, k)
+	}
+	table, tells := tableOf(state)
+	if !tells || digestIPVS(d, bytes.NewReader(table), c.marks.service) != nil {
+		return 0, false
+	}
+	return d.of[key], true
+}
+
+// tableOf writes the columns of IPVS's table that digests go by.
+func tableOf(state netstate.State) (table []byte, tells bool) {
+	destinations := map[netstate.ServiceKey][]byte{}
+	for k, destination := range state.Destinations {
+		method := "Masq"
+		switch destination.Method {
+		case netstate.DR:
+			method = "Route"
+		case netstate.TUN:
+			method = "Tunnel"
+		case netstate.NAT:
+		}
+		destinations[k.Service] = fmt.Appendf(destinations[k.Service], "-> %s %s %d\n", tableName(k.Addr, k.Port), method, destination.Weight)
+	}
+	for k, service := range state.Services {
+		if k.Marked || k.Key.Mark != 0 || service.Persistence != 0 || service.Ordered() {
+			return nil, false
+		}
+		table = fmt.Appendf(table, "%s %s %s", k.Protocol, tableName(k.Key.Addr, k.Port), service.Scheduler)
+		if service.OnePacket && k.Key.Addr.Is4() {
+			table = append(table, " ops"...)
+		}
+		table = append(append(table, '\n'), destinations[k]...)
+	}
+	return table, true
+}
+
+// tableName is an address with a port as the table has it.
+func tableName(addr netip.Addr, port uint16) string {
+	if addr.Is4() {
+		return fmt.Sprintf("%X:%04X", addr.AsSlice(), port)
+	}
+	return fmt.Sprintf("[%s]:%04X", addr.StringExpanded(), port)
+}
+
 // digestAddresses adds the VIPs by their interfaces, and the sources of their local routes.
 func (c *Client) digestAddresses(ctx context.Context, d digests) error {
 	all, err := c.auditAddresses(ctx)
@@ -101,33 +157,39 @@ func (c *Client) digestAddresses(ctx context.Context, d digests) error {
 // service, and one that begins with an arrow for each of its destinations, whose last two
 // columns count connections. Marked says which service a firewall mark is of.
 func digestIPVS(d digests, table io.Reader, marked func(uint32) (netstate.ServiceKey, bool)) error {
-	var key netstate.Key
-	ours, sum := false, maphash.Hash{}
-	sum.SetSeed(d.seed)
-	end := func() {
-		if ours {
-			d.of[key] += sum.Sum64()
-		}
-		sum.Reset()
-	}
-	var columns [][]byte
+	var (
+		key           netstate.Key
+		ours, ordered bool
+		// service is the sum of the service's line, place that of a destination where the order counts.
+		service, place uint64
+		columns        [][]byte
+		line           maphash.Hash
+	)
+	line.SetSeed(d.seed)
 	lines := bufio.NewScanner(table)
 	for lines.Scan() {
 		if columns = slices.AppendSeq(columns[:0], bytes.FieldsSeq(lines.Bytes())); len(columns) < 3 {
 			continue
 		}
-		if bytes.Equal(columns[0], []byte("->")) {
+		destination := bytes.Equal(columns[0], []byte("->"))
+		if destination {
 			columns = columns[:min(len(columns), 4)]
-		} else {
-			end()
-			key, ours = keyOf(columns, marked)
 		}
+		line.Reset()
 		for _, column := range columns {
-			sum.Write(column)
-			sum.WriteByte(' ')
+			line.Write(column)
+			line.WriteByte(' ')
+		}
+		if !destination {
+			key, ours = keyOf(columns, marked)
+			service, place, ordered = line.Sum64(), 0, netstate.Service{Scheduler: string(columns[2])}.Ordered()
+		} else if ordered {
+			place++
+		}
+		if ours {
+			add(d, key, [3]uint64{service, place, line.Sum64()})
 		}
 	}
-	end()
 	return lines.Err()
 }
 

@@ -79,6 +79,16 @@ func TestDigestsTellWhichKeyChanged(t *testing.T) {
 	}
 }
 
+func TestTheOrderOfDestinationsCountsForMaglevAlone(t *testing.T) {
+	const one, other = "-> C0000215:0050 Route 1 0 0\n", "-> C0000216:0050 Route 1 0 0\n"
+	for scheduler, counts := range map[string]bool{"mh": true, "wrr": false} {
+		service := "TCP C0000201:0050 " + scheduler + "\n"
+		if same := maps.Equal(digest(service+one+other), digest(service+other+one)); same == counts {
+			t.Errorf("with %s both orders have one digest: %t", scheduler, same)
+		}
+	}
+}
+
 func FuzzDigestIPVS(f *testing.F) {
 	f.Add(someTable)
 	f.Add("FWM\nTCP  zz:0050 rr\n->\n  -> a b")

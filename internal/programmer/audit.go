@@ -94,17 +94,31 @@ func (w *Worker) compare(ctx context.Context) []netstate.Key {
 		w.Audit()
 		return nil
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	changed, unread := w.changedSince(digests, meanwhile)
 	var differ []netstate.Key
-	for key, e := range w.entries {
-		// Of what a pass was changing, half may have been read. The next audit tells.
-		if _, changing := meanwhile[key]; !changing && e.digest != digests[key] {
-			e.digest = digests[key]
+	for key, left := range changed {
+		// Most changes are those of passes.
+		if expected, known := w.kernel.DigestOf(key, left); !known || expected != digests[key] {
 			differ = append(differ, key)
 		}
 	}
-	return append(differ, w.nextUnread()...)
+	return append(differ, unread...)
+}
+
+// changedSince notes the digests. It returns what the last pass left of each key that has changed since
+// the audit before, and the keys whose turn it is.
+func (w *Worker) changedSince(digests map[netstate.Key]uint64, meanwhile map[netstate.Key]struct{}) (map[netstate.Key]netstate.State, []netstate.Key) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	changed := map[netstate.Key]netstate.State{}
+	for key, e := range w.entries {
+		// Of what a pass was changing, half may have been read. The next audit tells.
+		if _, changing := meanwhile[key]; !changing && (!e.audited || e.digest != digests[key]) {
+			e.digest, e.audited = digests[key], true
+			changed[key] = e.outcome.State
+		}
+	}
+	return changed, w.nextUnread()
 }
 
 // beginReading notes from now on what is worked on; false if there are so few keys that

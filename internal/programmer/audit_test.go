@@ -2,6 +2,7 @@ package programmer
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"sync/atomic"
 	"testing"
@@ -49,8 +50,8 @@ func TestAnAuditOfManyReadsWhatOthersChanged(t *testing.T) {
 			states = append(states, want.State)
 			b.Program(want)
 		}
-		// The first audit has nothing to compare with.
-		time.Sleep(2*AuditInterval - time.Second)
+		// The first audit knows what the passes have left.
+		time.Sleep(AuditInterval - time.Second)
 		synctest.Wait()
 		expect(t, b.fake, states...)
 		_, since := b.observed(0)
@@ -81,6 +82,27 @@ func TestAnAuditOfManyReadsWhatOthersChanged(t *testing.T) {
 			s.Destinations[key] = changed
 		})
 		time.Sleep((many/readWhole + 1) * AuditInterval)
+		synctest.Wait()
+		expect(t, b.fake, states...)
+	})
+}
+
+func TestAnAuditFindsAChangeThatOthersTookBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, kerneltest.NewFake())
+		b.run(t)
+		states := b.programMany(5 * readWhole)
+		time.Sleep(AuditInterval + time.Second)
+		for i, state := range states {
+			grown := desired(state.Keys()[0], rs1, rs2)
+			states[i] = grown.State
+			b.Program(grown)
+		}
+		synctest.Wait()
+		b.fake.Meddle(func(s netstate.State) {
+			maps.DeleteFunc(s.Destinations, func(k netstate.DestinationKey, _ netstate.Destination) bool { return k.Addr == rs2 })
+		})
+		time.Sleep(AuditInterval)
 		synctest.Wait()
 		expect(t, b.fake, states...)
 	})

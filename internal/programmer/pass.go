@@ -302,7 +302,9 @@ func (w *Worker) settle(j *job, outcome Outcome) {
 	if e.revision != j.revision {
 		outcome = outcome.undone(nil)
 	}
-	changed := j.tell || outcome.differs(e.outcome)
+	differs := outcome.differs(e.outcome)
+	changed := j.tell || differs
+	e.audited = e.audited && !differs
 	outcome.State = outcome.State.Sharing(e.desired.State)
 	e.outcome, e.verdicts = outcome, verdicts
 	if w.directorsKnown && errors.Is(outcome.Err, ErrDirectorsUnknown) {

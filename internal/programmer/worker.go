@@ -37,6 +37,9 @@ type Kernel interface {
 	// when somebody has changed anything of the key but thresholds, scheduler flags and
 	// connections.
 	Digests(context.Context) (map[netstate.Key]uint64, error)
+	// DigestOf returns the number that Digests has for a key of which the kernel holds just this;
+	// false if that cannot be told.
+	DigestOf(netstate.Key, netstate.State) (uint64, bool)
 }
 
 // ErrUnconfirmed says that what is wanted of a key is known from a checkpoint
@@ -108,8 +111,9 @@ type entry struct {
 	refusals refusals
 	// tell says that the next pass is to be told of even if it changes nothing.
 	tell bool
-	// digest is what the kernel held when the last audit had the key worked on.
-	digest uint64
+	// digest is what the kernel held at the last audit, if audited: no pass has changed it since.
+	digest  uint64
+	audited bool
 	// tallied is what the tally has of the entry.
 	tallied summary
 }

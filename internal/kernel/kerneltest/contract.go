@@ -31,6 +31,7 @@ type Kernel interface {
 	ApplyAll(context.Context, []netstate.Op) []error
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
 	Digests(context.Context) (map[netstate.Key]uint64, error)
+	DigestOf(netstate.Key, netstate.State) (uint64, bool)
 }
 
 // ContractNode is the node that Contract prepares: what newClient returns must
@@ -62,6 +63,7 @@ func Contract(t *testing.T, newClient func(t *testing.T) Kernel) {
 		"one that fails keeps no other from being done":       failsAlone,
 		"services that others delete are missed":              missesServices,
 		"digests tell what changed":                           digests,
+		"digests of plain services are known beforehand":      predictsDigests,
 		"destinations are in canonical order for mh":          keepsOrder,
 		"thresholds the wrong way round, or a weight too big": refusesNumbers,
 	}

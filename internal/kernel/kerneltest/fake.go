@@ -249,13 +249,15 @@ func (f *Fake) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	defer f.mu.Unlock()
 	all := map[netstate.Key]uint64{}
 	for _, key := range f.state.Keys() {
-		text, err := f.state.Of(key).MarshalText()
-		if err != nil {
-			return nil, err
-		}
-		all[key] = maphash.Bytes(digestSeed, text)
+		all[key], _ = f.DigestOf(key, f.state.Of(key))
 	}
 	return all, nil
+}
+
+// DigestOf is kernel.Client's.
+func (*Fake) DigestOf(_ netstate.Key, state netstate.State) (uint64, bool) {
+	text, err := state.MarshalText()
+	return maphash.Bytes(digestSeed, text), err == nil
 }
 
 var digestSeed = maphash.MakeSeed()

@@ -157,6 +157,11 @@ func (f *Faulty) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error
 	return f.Kernel.Intact(ctx, k)
 }
 
+// DigestOf is the wrapped kernel's.
+func (f *Faulty) DigestOf(key netstate.Key, state netstate.State) (uint64, bool) {
+	return f.Kernel.DigestOf(key, state)
+}
+
 // Digests calls the wrapped kernel's, or goes wrong.
 func (f *Faulty) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	return meet(ctx, f, Call{Method: "Digests"}, func() (map[netstate.Key]uint64, error) { return f.Kernel.Digests(ctx) })

@@ -100,6 +100,42 @@ destination TCP 192.0.2.1:80 10.0.0.8:80 DR weight 65535
 	}
 }
 
+// predictsDigests has what most VIPs have, in both families.
+func predictsDigests(t *testing.T, s *subject) {
+	s.prepare(t)
+	state := Parse(t, `
+guard 192.0.2.1
+guard TCP 192.0.2.1:80
+address 192.0.2.1 dev dummy-lvs src 198.51.100.3
+address 192.0.2.1 dev eth0
+address 192.0.2.2 dev dummy-lvs
+address 2001:db8::a1 dev dummy-lvs
+service TCP 192.0.2.1:80 wrr
+service UDP 192.0.2.1:53 rr
+service SCTP 192.0.2.2:3868 lc
+service TCP [2001:db8::a1]:443 wlc
+destination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 2
+destination TCP 192.0.2.1:80 10.0.0.171:80 DR weight 0
+destination UDP 192.0.2.1:53 10.0.0.7:53 TUN weight 65535
+destination TCP [2001:db8::a1]:443 [2001:db8::b]:443 DR weight 1
+`)
+	s.bring(t, netstate.New(), state)
+	read, err := s.Digests(context.Background())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range state.Keys() {
+		its := state.Of(key)
+		if digest, known := s.DigestOf(key, its); !known || digest != read[key] {
+			t.Errorf("DigestOf(%s) = %d, %t; the kernel's is %d", key, digest, known, read[key])
+		}
+		clear(its.Services)
+		if digest, _ := s.DigestOf(key, its); digest == read[key] {
+			t.Errorf("%s has the same digest without its services", key)
+		}
+	}
+}
+
 func union(a, b map[netstate.Key]uint64) map[netstate.Key]uint64 {
 	all := maps.Clone(a)
 	maps.Copy(all, b)
