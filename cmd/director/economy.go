@@ -1,22 +1,49 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"runtime/debug"
+	"runtime/metrics"
+	"time"
 
 	"k8s.io/client-go/features"
 )
 
-// garbagePercent is how much garbage there may be, relative to what is in use, before it is
-// collected. Go's default, 100, takes a third more memory with thousands of VIPs, and spares
-// a few percent of the processor time while they change.
-const garbagePercent = 50
+// How much garbage there may be before it is collected, in percent of what is in use. Go's default, 100,
+// takes a third more memory with thousands of VIPs, and spares a few percent of the processor time while
+// they change. Beyond 5,000 VIPs the percentage falls, so that garbage stays near mostGarbage bytes.
+const (
+	usualPercent, leastPercent = 50, 20
+	mostGarbage                = 56 << 20
+	// heapLook is how often the percentage follows the heap.
+	heapLook = 10 * time.Second
+)
 
-// saveMemory has garbage collected sooner, unless the environment says when.
-func saveMemory() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(garbagePercent)
+// garbagePercent returns the percentage for so many bytes in use. It goes in steps of 5, since each
+// change stops all goroutines for a moment.
+func garbagePercent(inUse uint64) int {
+	return max(int(min(100*mostGarbage/max(inUse, 1), usualPercent))/5*5, leastPercent)
+}
+
+// saveMemory has garbage collected sooner until ctx ends, unless the environment says when.
+func saveMemory(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	inUse := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	for set := 0; ; {
+		metrics.Read(inUse)
+		if percent := garbagePercent(inUse[0].Value.Uint64()); percent != set {
+			set = percent
+			debug.SetGCPercent(percent)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(heapLook):
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 
 // serve runs the director until ctx ends.
 func serve(ctx context.Context, o options, stderr io.Writer) error {
-	saveMemory()
+	go saveMemory(ctx)
 	log := logging.Start(stderr, o.logLevel)
 
 	lock, err := checkpoint.Acquire(o.stateDir, o.podUID)
