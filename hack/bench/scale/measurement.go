@@ -27,6 +27,7 @@ type measurement struct {
 	options options
 	results *results
 	out     io.Writer
+	began   time.Time
 }
 
 func (m *measurement) wants(figures ...figure) bool {
@@ -36,11 +37,11 @@ func (m *measurement) wants(figures ...figure) bool {
 // measure begins with no director and new objects. What directors would disturb, or would
 // be disturbed by, comes before and after them.
 func (m *measurement) measure(ctx context.Context) error {
-	began := time.Now()
+	m.began = time.Now()
 	if err := m.prepare(ctx, m.count, checks(v1alpha1.HealthCheckTCP, 10*time.Second)); err != nil {
 		return err
 	}
-	fmt.Fprintf(m.out, "%6d  virtual servers made in %.0f s\n", m.count, time.Since(began).Seconds())
+	m.say("virtual servers made for round %d", m.number)
 	if m.wants(takeover) && m.options.wants(bare) {
 		sent, err := ask[plan.Announced](ctx, m.guest, "frames", m.count)
 		if err := m.note(err, takeover, bare, sent.Last-sent.First, "s"); err != nil {
@@ -94,7 +95,7 @@ func (m *measurement) directors(ctx context.Context) error {
 		}
 		if err := errors.Join(step.measure(ctx), m.profile(ctx, active, step.figure)); err != nil {
 			// The others are worth having without it.
-			fmt.Fprintf(m.out, "%6d  %-14s NOT MEASURED: %v\n", m.count, step.figure, err)
+			m.say("%-14s NOT MEASURED: %v", step.figure, err)
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", step.figure, err))
 		}
 	}
@@ -192,6 +193,7 @@ func (m *measurement) statuses(ctx context.Context) error {
 	if _, err := awaitStatuses(ctx, m.api, m.count, isDown); err != nil {
 		return err
 	}
+	m.say("all statuses show that the real servers have failed")
 	var changed, right time.Time
 	group, watching := errgroup.WithContext(ctx)
 	group.Go(func() error {
@@ -213,6 +215,7 @@ func (m *measurement) takeover(ctx context.Context) error {
 	if _, err := ask[plan.Took](ctx, m.guest, "second", m.count); err != nil {
 		return err
 	}
+	m.say("the standby has the table")
 	if err := errors.Join(awaitPair(ctx, m.api), awaitCalm(ctx, m.api), m.profile(ctx, plan.Director2, "standby")); err != nil {
 		return err
 	}
@@ -223,12 +226,17 @@ func (m *measurement) takeover(ctx context.Context) error {
 	return m.note(nil, takeover, ours, seen.Last, "s")
 }
 
+// say shows a line of progress, with how long the round has taken so far.
+func (m *measurement) say(format string, args ...any) {
+	fmt.Fprintf(m.out, "%5.0f s %6d  %s\n", time.Since(m.began).Seconds(), m.count, fmt.Sprintf(format, args...))
+}
+
 // note keeps and shows a value, unless there was an error.
 func (m *measurement) note(err error, figure figure, system system, value float64, unit string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(m.out, "%6d  %-14s %-11s %9.3f %s\n", m.count, figure, system, value, unit)
+	m.say("%-14s %-11s %9.3f %s", figure, system, value, unit)
 	return m.results.add(row{
 		VirtualServers: m.count, Figure: figure, System: system, Value: value, Unit: unit,
 		Round: m.number, At: time.Now().Format(time.RFC3339), Commit: m.commit, Machine: m.machine,
