@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -14,6 +15,7 @@ import (
 // ends. No election waits for that.
 func (s *session) followUp(ctx context.Context) {
 	var measured time.Time
+	var told holdings
 	for {
 		select {
 		case <-ctx.Done():
@@ -32,11 +34,27 @@ func (s *session) followUp(ctx context.Context) {
 		}
 		s.tellSchedulers()
 		s.resyncSoon()
+		if now := s.holdings(); now != told {
+			told = now
+			s.d.cfg.Changed(netstate.Key{})
+		}
 		if time.Since(measured) >= judgeEvery {
 			measured = time.Now()
 			s.measure()
 		}
 	}
+}
+
+// holdings is what the director's status says of all VIPs together. The worker tells of single VIPs only,
+// and a new director waits until this one's status says that its kernel answers no more.
+type holdings struct {
+	vips      int
+	answering bool
+}
+
+func (s *session) holdings() holdings {
+	vips, _, _, answering := s.d.worker.Counts()
+	return holdings{vips, answering}
 }
 
 // takingOver says whether VIPs of a group that has just come are still to be announced. With
