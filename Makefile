@@ -26,6 +26,8 @@ FUZZTIME ?= 10s
 FROM ?= 00d803c
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
+# Parts can run at the same time, each in a lab with a name of its own.
+LAB ?= e2e
 # The parts of e2e-all, each on a cluster of its own, and the scenarios of each by words of
 # their names. The part rest has all others.
 PARTS         := network director pods routed services pairs rest segment update
@@ -106,17 +108,17 @@ e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests,
 
 .PHONY: $(PARTS:%=e2e-%)
 e2e-network e2e-director e2e-pods e2e-pairs: e2e-%:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -all -pods bridge
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|uninstallation)' -skip 'TestE2E/.*/Service' ./test/e2e -args -all -pods routed
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|uninstallation)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
 e2e-services:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -all -pods routed
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
 e2e-rest:
-	$(E2E) -timeout 60m -skip 'TestE2E/($(PART_network)|$(PART_director)|$(PART_pods)|$(PART_routed)|$(PART_pairs))' ./test/e2e -args -all -pods bridge
+	$(E2E) -timeout 60m -skip 'TestE2E/($(PART_network)|$(PART_director)|$(PART_pods)|$(PART_routed)|$(PART_pairs))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-segment: test-segment
 e2e-update: ## Update from an earlier version (FROM) under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
-	$(E2E) -timeout 60m -run 'TestE2E/an.update' ./test/e2e -args -from out/from
+	$(E2E) -timeout 60m -run 'TestE2E/an.update' ./test/e2e -args -lab $(LAB) -from out/from
 
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Run Kubernetes' own specs of load balancers, and write their list into docs/conformance.md.
