@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
@@ -67,11 +68,15 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 		before[service.Name] = service.Status.LoadBalancer.Ingress[0].IP
 		s.answers(t, before[service.Name])
 	}
-	stop := s.askEach(t, slices.Collect(maps.Values(before)))
-
+	vips := slices.Collect(maps.Values(before))
+	stop := s.askEach(t, vips, installEvery)
 	if err := s.deployment.Install(t.Context(), "range="+addresses); err != nil {
 		t.Fatal(err)
 	}
+	s.awaitClaims(t, vips)
+	logGaps(t, "while the operator is installed", vips, stop())
+
+	stop = s.askEach(t, vips, moveEvery)
 	for _, args := range [][]string{
 		{"--namespace", "metallb-system", "scale", "deployment", "controller", "--replicas", "0"},
 		{"delete", "-f", metallb.Manifest},
@@ -88,26 +93,43 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 	for _, vip := range before {
 		s.answers(t, vip)
 	}
-	sums, longest := stop(), time.Duration(0)
-	for _, service := range all {
-		sum := sums[before[service.Name]]
-		t.Logf("%s, %s: %d of %d requests failed, and the gap is %s", service.Name, before[service.Name], sum.Failed, sum.Requests, sum.Outage.Round(time.Second))
-		longest = max(longest, sum.Outage)
-	}
-	t.Logf("the longest gap is %s; each Service is asked every %s, and has %s to answer", longest.Round(time.Second), moveEvery, movePatience)
+	logGaps(t, "while MetalLB is deleted", vips, stop())
 }
 
-// An emulated node has little time beside two load balancers: with more requests it starts no pod.
-const moveEvery, movePatience = 4 * time.Second, 3900 * time.Millisecond
+// How often each VIP is asked. An emulated node has little time beside two load balancers: with a request a
+// second for each it starts no pod.
+const installEvery, moveEvery = 4 * time.Second, time.Second
+
+// awaitClaims waits until the manager has taken the addresses, as kubectl get addressclaims shows.
+func (s *suite) awaitClaims(t *testing.T, vips []string) {
+	t.Helper()
+	for _, vip := range vips {
+		await(t, 2*time.Minute, func() string {
+			if err := s.api.Get(t.Context(), client.ObjectKey{Name: vip}, &v1alpha1.AddressClaim{}); err != nil {
+				return err.Error()
+			}
+			return ""
+		})
+	}
+}
+
+// logGaps prints for how long each VIP did not answer.
+func logGaps(t *testing.T, when string, vips []string, sums map[string]load.Summary) {
+	t.Helper()
+	for _, vip := range slices.Sorted(slices.Values(vips)) {
+		sum := sums[vip]
+		t.Logf("%s, %s: the gap is %s; %d of %d requests failed", when, vip, sum.Outage.Round(time.Second), sum.Failed, sum.Requests)
+	}
+}
 
 // askEach asks each VIP at a steady rate, whatever becomes of other requests, until the function that it returns
 // is called.
-func (s *suite) askEach(t *testing.T, vips []string) (stop func() map[string]load.Summary) {
+func (s *suite) askEach(t *testing.T, vips []string, every time.Duration) (stop func() map[string]load.Summary) {
 	t.Helper()
 	stops := map[string]func() load.Summary{}
 	for _, vip := range vips {
-		stops[vip] = s.trafficOf(t, cluster.Client, load.Options{Address: http(vip), Network: "tcp", Every: moveEvery, Timeout: movePatience})
-		pause(t, moveEvery/time.Duration(len(vips))) // Their requests do not come at once.
+		stops[vip] = s.trafficOf(t, cluster.Client, load.Options{Address: http(vip), Network: "tcp", Every: every, Timeout: every * 9 / 10})
+		pause(t, every/time.Duration(len(vips))) // Their requests do not come at once.
 	}
 	return func() map[string]load.Summary {
 		sums := map[string]load.Summary{}
