@@ -22,7 +22,7 @@ import (
 
 // layout is part of the cache's key: raise it with any change to what this
 // package puts where.
-const layout = "7"
+const layout = "8"
 
 // Where the programs are on a node.
 const (
@@ -175,11 +175,13 @@ func layOut(tree string) error {
 		}
 	}
 	for name, content := range map[string]string{
-		"passwd":        "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n",
+		"passwd":        "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\ntcpdump:x:72:65534::/:/bin/false\n",
 		"group":         "root:x:0:\nnogroup:x:65534:\n",
 		"resolv.conf":   "",
 		"nsswitch.conf": "hosts: files\n",
-		"os-release":    "PRETTY_NAME=\"lvs-operator lab node\"\nID=debian\nVERSION_ID=12\n",
+		// ipset looks protocols up by name. Without them kube-proxy's ipvs mode masquerades nothing.
+		"protocols":  "icmp 1 ICMP\ntcp 6 TCP\nudp 17 UDP\nipv6-icmp 58 IPv6-ICMP\nsctp 132 SCTP\n",
+		"os-release": "PRETTY_NAME=\"lvs-operator lab node\"\nID=debian\nVERSION_ID=12\n",
 	} {
 		if err := os.WriteFile(filepath.Join(tree, "etc", name), []byte(content), 0o644); err != nil {
 			return err
