@@ -51,6 +51,7 @@ func TestWhoGetsWhichAddress(t *testing.T) {
 		return s
 	}
 	ranged := func(s Service, name string) Service { s.Range = name; return s }
+	restored := func(s Service) Service { s.Before = []netip.Addr{addressOf(IPv4, 1)}; return s }
 	claimed := map[netip.Addr]Claim{
 		addressOf(IPv4, 1): {Holders: []Holder{service("shop", "web", "", "80/TCP").Holder}},
 		addressOf(IPv4, 8): {Holders: []Holder{service("shop", "mail", "key", "25/TCP").Holder}},
@@ -62,6 +63,9 @@ func TestWhoGetsWhichAddress(t *testing.T) {
 	}{
 		"one that asks for nothing":                     {service: service("shop", "dns", "", "53/UDP"), want: 3},
 		"the same address, within the namespace":        {service: asking(service("shop", "dns", "", "53/UDP"), 1), want: 1},
+		"restored after one that it shared with":        {service: restored(service("shop", "dns", "", "53/UDP")), want: 1},
+		"a copy of the one that has the address":        {service: restored(service("shop", "copy", "", "443/TCP", "80/TCP")), want: 3},
+		"restored into another namespace":               {service: restored(service("b", "dns", "", "53/UDP")), want: 3},
 		"the same port on it":                           {service: asking(service("shop", "dns", "", "80/TCP"), 1), wantReason: ReasonAddressInUse, wantIn: "shop/web"},
 		"the same address, from another namespace":      {service: asking(service("b", "dns", "", "53/UDP"), 1), wantReason: ReasonAddressInUse, wantIn: "shop/web"},
 		"the second that it asks for":                   {service: asking(service("b", "dns", "", "53/UDP"), 1, 3), want: 3},
