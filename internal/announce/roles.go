@@ -32,13 +32,6 @@ func (a *Announcer) Advertise(vips ...netip.Addr) { a.set(active, vips) }
 // Drop forgets VIPs. When it returns, no frame for one of them leaves any more.
 func (a *Announcer) Drop(vips ...netip.Addr) { a.set(gone, vips) }
 
-// Behind says whether a VIP waits for its first announcement.
-func (a *Announcer) Behind() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.ready() && a.timetable.urgent()
-}
-
 func (a *Announcer) set(to role, vips []netip.Addr) {
 	for some := range slices.Chunk(vips, changesAtOnce) {
 		a.setSome(to, some)

@@ -22,9 +22,6 @@ func TestAllOfManyVIPsAreAnnouncedThoughThereIsNoRoom(t *testing.T) {
 			vips = append(vips, vip)
 		}
 		b.Advertise(vips...)
-		if b.pass(time.Millisecond); !b.Behind() {
-			t.Error("it is not behind while VIPs wait for room")
-		}
 		for range 60 {
 			b.pass(time.Millisecond)
 			port.setRoom(100)
@@ -37,9 +34,6 @@ func TestAllOfManyVIPsAreAnnouncedThoughThereIsNoRoom(t *testing.T) {
 		}
 		if len(announced) < len(vips) {
 			t.Errorf("after 60 ms %d of %d VIPs are announced", len(announced), len(vips))
-		}
-		if b.Behind() {
-			t.Error("it is behind while only repetitions wait")
 		}
 	})
 }

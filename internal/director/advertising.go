@@ -22,8 +22,6 @@ type Advertiser interface {
 	Hold(vips ...netip.Addr)
 	// Drop does the same for VIPs that are not served any more.
 	Drop(vips ...netip.Addr)
-	// Behind says whether clients have yet to be told of a VIP that is to be advertised.
-	Behind() bool
 }
 
 // advertising knows which VIPs are in the kernel, and has those advertised whose group
@@ -182,13 +180,6 @@ func (a *advertising) advertises(vip netip.Addr) bool {
 	g := a.groupOf(vip)
 	_, served := g.vips[vip]
 	return a.to != nil && g.active && served
-}
-
-// behind says whether clients have yet to be told of a VIP that is advertised.
-func (a *advertising) behind() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.to != nil && a.to.Behind()
 }
 
 // count returns how many VIPs are in the kernel and may be advertised.

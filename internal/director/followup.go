@@ -3,7 +3,6 @@ package director
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -22,16 +21,10 @@ func (s *session) followUp(ctx context.Context) {
 			return
 		case <-s.judged:
 		}
-		// Both change the kernel for every VIP. They have their turn after the next look.
-		later := s.takingOver()
-		if !later {
-			s.answer()
-		}
+		s.answer()
 		s.nameDirectors(ctx)
 		s.exchangeVerdicts()
-		if !later {
-			s.relayOn(ctx)
-		}
+		s.relayOn(ctx)
 		s.tellSchedulers()
 		s.resyncSoon()
 		if now := s.holdings(); now != told {
@@ -55,15 +48,6 @@ type holdings struct {
 func (s *session) holdings() holdings {
 	vips, _, _, answering := s.d.worker.Counts()
 	return holdings{vips, answering}
-}
-
-// takingOver says whether VIPs of a group that has just come are still to be announced. With
-// thousands that takes a while, and their clients wait for it.
-func (s *session) takingOver() bool {
-	s.mu.Lock()
-	came := slices.ContainsFunc(s.groups, func(g *group) bool { return g.decision.Announce && time.Since(g.since) < young })
-	s.mu.Unlock()
-	return came && s.advertising.behind()
 }
 
 // measure keeps the metrics.
