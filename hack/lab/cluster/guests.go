@@ -16,8 +16,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// bootLimit is many times what a guest needs until its agent answers.
-const bootLimit = 3 * time.Minute
+// A guest needs some 10 s until its agent answers. These are the limits of its first
+// try and of its last.
+const firstBootLimit, bootLimit = 90 * time.Second, 3 * time.Minute
 
 // guestFiles are what the lab was made from. They are recorded, so that a node
 // that comes back is the same even if the checkout has changed.
@@ -128,9 +129,28 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 	})
 }
 
-// awaitNode waits until a node's agent answers, or its guest ends.
-func (l *Lab) awaitNode(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, bootLimit)
+// awaitNode waits until a node's agent answers, or its guest ends. On a busy machine an
+// emulated timer may stop while the kernel boots, so a node that stays silent is booted once more.
+func (l *Lab) awaitNode(ctx context.Context, n Node) error {
+	err := l.awaitAgent(ctx, n.Name, firstBootLimit)
+	if _, running := l.recorded(nodeProcess(n.Name)); err == nil || !running || ctx.Err() != nil {
+		return err
+	}
+	files, err := l.readGuestFiles()
+	if err == nil {
+		err = l.end(ctx, nodeProcess(n.Name))
+	}
+	if err == nil {
+		err = l.bootNode(n, files)
+	}
+	if err != nil {
+		return fmt.Errorf("booting %s once more: %w", n.Name, err)
+	}
+	return l.awaitAgent(ctx, n.Name, bootLimit)
+}
+
+func (l *Lab) awaitAgent(ctx context.Context, name string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	code, err := l.Exec(ctx, name, []string{"true"}, wire.Streams{})
 	if err != nil || code != 0 {
@@ -175,7 +195,7 @@ func (l *Lab) Start(ctx context.Context, name string) error {
 		if err := l.bootNode(n, files); err != nil {
 			return err
 		}
-		return l.awaitNode(ctx, name)
+		return l.awaitNode(ctx, n)
 	})
 }
 

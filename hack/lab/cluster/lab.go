@@ -283,7 +283,7 @@ func (l *Lab) awaitNodes(ctx context.Context, api *apiClient, phases *phases) er
 	results := make([]error, len(nodes))
 	var group sync.WaitGroup
 	for i, n := range nodes {
-		group.Go(func() { results[i] = l.awaitNode(ctx, n.Name) })
+		group.Go(func() { results[i] = l.awaitNode(ctx, n) })
 	}
 	group.Wait()
 	if err := errors.Join(results...); err != nil {
