@@ -400,12 +400,16 @@ func (v View) other() Decision {
 // otherExpiry is when another's Lease ends by this director's clock. After the
 // API server was away the holder is left half a duration to renew: in that time
 // it tries at least once. One that is heard to announce by this very Lease is left a
-// whole one, since nobody is without it meanwhile.
+// whole one, since nobody is without it meanwhile. A cold director leaves such a holder
+// the time that it takes to become warm: it would reset the holder's connections.
 func (v View) otherExpiry() time.Time {
 	duration := v.otherDuration()
 	patience := duration / 2
 	if w, known := v.peerReport(v.Lease.Holder); known && w.told() && w.Claim.Epoch == v.Lease.Epoch {
 		patience = duration
+		if v.Self.Cold && !w.Cold {
+			duration += v.Preemption.Delay
+		}
 	}
 	return later(v.Lease.ChangedAt.Add(duration), v.Contact.BackAt.Add(patience))
 }

@@ -34,3 +34,33 @@ func TestWhoIsHeardToAnnounceIsLeftItsLeaseWhenTheAPIServerIsBack(t *testing.T) 
 		})
 	}
 }
+
+// TestAColdDirectorLeavesAnExpiredLeaseToAHolderThatServes is at a standby that has just booted,
+// beside a holder whose renewals time out.
+func TestAColdDirectorLeavesAnExpiredLeaseToAHolderThatServes(t *testing.T) {
+	for name, tc := range map[string]struct {
+		differs func(*View, *PeerReport)
+		takenAt int
+	}{
+		"the holder serves":               {func(*View, *PeerReport) {}, 33_000},
+		"it has become warm":              {func(v *View, _ *PeerReport) { v.Self.Cold = false }, 3_000},
+		"the holder is cold too":          {func(_ *View, w *PeerReport) { w.Cold = true }, 3_000},
+		"the holder has fallen silent":    {func(_ *View, w *PeerReport) { w.SilentAt = at(2_900) }, 3_000},
+		"the holder announces no more":    {func(_ *View, w *PeerReport) { w.Claim = Claim{} }, 3_000},
+		"the holder wants to be relieved": {func(_ *View, w *PeerReport) { w.Claim.Yielding = true }, 3_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			holder := heard("b", Claim{Epoch: 7})
+			v := standby()
+			v.Self.Cold, v.Preemption.Delay = true, 30*time.Second
+			tc.differs(&v, &holder)
+			v.SegmentProbe, v.Own.Silence, v.PeerReports = SegmentProbe{}, Silence{}, []PeerReport{holder}
+			for now, want := range map[int]Write{tc.takenAt - 1: None, tc.takenAt: Acquire} {
+				v.Now, v.Contact.Answered = at(now), at(now)
+				if d := Decide(v); d.Write != want {
+					t.Errorf("after %d ms it decides %+v, want %s", now, d, want)
+				}
+			}
+		})
+	}
+}
