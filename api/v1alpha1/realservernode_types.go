@@ -168,4 +168,11 @@ type RealServerNodeCounts struct {
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Prepared int32 `json:"prepared"`
+
+	// networkNamespaces is in how many network namespaces the agent keeps VIPs and
+	// sysctls, or has yet to put them back. The node's own counts if pods in the
+	// node's network have VIPs. An uninstallation waits until it is 0, or not set.
+	// +kubebuilder:validation:Minimum=0
+	// +optional
+	NetworkNamespaces *int32 `json:"networkNamespaces,omitempty"`
 }

@@ -147,6 +147,14 @@ spec:
               counts:
                 description: counts are how many pods there are of each kind.
                 properties:
+                  networkNamespaces:
+                    description: |-
+                      networkNamespaces is in how many network namespaces the agent keeps VIPs and
+                      sysctls, or has yet to put them back. The node's own counts if pods in the
+                      node's network have VIPs. An uninstallation waits until it is 0, or not set.
+                    format: int32
+                    minimum: 0
+                    type: integer
                   pods:
                     description: pods is how many are to have VIPs.
                     format: int32

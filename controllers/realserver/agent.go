@@ -20,6 +20,9 @@ type Agent interface {
 	// found. An error says that the container runtime does not answer; the reports
 	// are then about what it told last, if it ever did.
 	Reports() ([]Report, error)
+	// Kept is in how many network namespaces something is kept, or is yet to be put
+	// back. It is not known until the agent has looked for what an earlier one left.
+	Kept() (namespaces int, known bool)
 }
 
 // Pod is a pod of the node and the VIPs that it is to have.

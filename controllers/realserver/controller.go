@@ -73,7 +73,7 @@ type Controller struct {
 	Reserved map[netip.Addr]string
 	// Addresses returns the node's own addresses; none while they are not known.
 	Addresses func() []netip.Prefix
-	// Changed has an event whenever Agent.Reports, Addresses or Health.Report returns something new.
+	// Changed has an event whenever Agent.Reports, Agent.Kept, Addresses or Health.Report returns something new.
 	Changed <-chan event.GenericEvent
 	Events  events.EventRecorder
 	Now     func() time.Time

@@ -34,6 +34,15 @@ type obedient struct {
 	stacks  map[types.UID]bool
 	err     error
 	changed func()
+	// kept is how many namespaces it keeps, unless it is starting.
+	kept     int
+	starting bool
+}
+
+func (o *obedient) Kept() (int, bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.kept, !o.starting
 }
 
 func (o *obedient) Want(pods []Pod) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -49,5 +50,25 @@ func TestAPoolThatWasRemovedHasNoVIPsOnPods(t *testing.T) {
 	s.pass(0)
 	if got := s.agent.has("uid-web"); len(got) != 1 {
 		t.Errorf("the pod is to have %v with a director of a new installation", got)
+	}
+}
+
+func TestTheNodeCountsNamespacesUntilTheAgentHasPutThemBack(t *testing.T) {
+	s := newSetting(t)
+	for _, step := range []struct {
+		name     string
+		kept     int
+		starting bool
+		want     *int32
+	}{
+		{"no pod is listed, and a VIP is still on one", 1, false, new(int32(1))},
+		{"the next agent has not looked yet", 0, true, new(int32(1))},
+		{"all is put back", 0, false, nil},
+	} {
+		s.agent.kept, s.agent.starting = step.kept, step.starting
+		s.pass(time.Minute)
+		if diff := cmp.Diff(step.want, s.node().Status.Counts.NetworkNamespaces); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", step.name, diff)
+		}
 	}
 }

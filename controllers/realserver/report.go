@@ -30,6 +30,7 @@ func (c *Controller) report(ctx context.Context, found map[types.UID]Report, unk
 	}
 	outcome := outcomeOf(&node, c.last, found, unknown, c.Now())
 	outcome.Addresses, outcome.HandsOn, outcome.HandsOnTo = c.Addresses(), c.handed.names(), c.handed.pods()
+	outcome.Namespaces = c.namespaces(&node)
 	outcome.Tracking = c.tracks.found(c.Now())
 	if c.plugin.problem != "" && len(outcome.HandsOn) > 0 {
 		// Directors would send to pods whose answers get lost.
@@ -49,6 +50,16 @@ func (c *Controller) report(ctx context.Context, found map[types.UID]Report, unk
 	}
 	c.tell(&node, wanted)
 	return nil
+}
+
+// namespaces is in how many network namespaces the agent has something to put back. Until it
+// knows, that stays what an earlier agent said.
+func (c *Controller) namespaces(node *v1alpha1.RealServerNode) int {
+	kept, known := c.Agent.Kept()
+	if told := node.Status.Counts; !known && told != nil && told.NetworkNamespaces != nil {
+		return int(*told.NetworkNamespaces)
+	}
+	return kept
 }
 
 // create makes the RealServerNode. It goes with its Node.

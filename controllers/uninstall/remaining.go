@@ -75,12 +75,14 @@ func remainingOf(directors []v1alpha1.Director, fates map[string]fate, nodes []v
 	}
 	for _, node := range nodes {
 		prepared := slices.ContainsFunc(node.Status.Pods, func(pod v1alpha1.PreparedPod) bool { return len(pod.Addresses) > 0 })
-		if !prepared && len(node.Status.VirtualServers) == 0 {
-			continue
-		}
-		if name := node.Spec.NodeName; attended(name) {
+		serves := prepared || len(node.Status.VirtualServers) > 0
+		// An agent stops listing a VIP before it takes it off, for the sake of directors.
+		counts := node.Status.Counts
+		busy := counts != nil && counts.NetworkNamespaces != nil && *counts.NetworkNamespaces > 0
+		switch name := node.Spec.NodeName; {
+		case (serves || busy) && attended(name):
 			left.pods = append(left.pods, name)
-		} else {
+		case serves:
 			left.unattended = append(left.unattended, name)
 		}
 	}

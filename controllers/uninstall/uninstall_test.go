@@ -141,7 +141,13 @@ func TestUninstallMarksPoolsAndWaitsForDirectorsAndThenForPods(t *testing.T) {
 			{func() error {
 				return errors.Join(api.Delete(t.Context(), left("lb-1")), api.Delete(t.Context(), left("lb-2")))
 			}, "\npods have VIPs on w-1\n"},
-			{func() error { return api.Delete(t.Context(), realServerNode("w-1")) }, "All nodes are as they were found."},
+			{func() error {
+				// Its agent lists no VIP any more, and has yet to take one off.
+				busy := realServerNode("w-3")
+				busy.Status.Counts = &v1alpha1.RealServerNodeCounts{NetworkNamespaces: new(int32(1))}
+				return errors.Join(api.Create(t.Context(), busy), api.Delete(t.Context(), realServerNode("w-1")))
+			}, "\npods have VIPs on w-3\n"},
+			{func() error { return api.Delete(t.Context(), realServerNode("w-3")) }, "All nodes are as they were found."},
 		}
 		for i, step := range steps {
 			synctest.Wait()

@@ -3,6 +3,7 @@ package conditions
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ type NodeOutcome struct {
 	// harm. There is one for each UID; of several the one counts that has the most
 	// VIPs.
 	Pods []PodReport
+	// Namespaces is in how many network namespaces the agent keeps something, or has yet to
+	// put it back.
+	Namespaces int
 	// CRI is why the container runtime does not tell of the pods, for people; empty
 	// if it does. Pods then are what was known last.
 	CRI string
@@ -108,6 +112,9 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	status.VirtualServers = in.HandsOn[:min(len(in.HandsOn), mostHandedOn)]
 	status.HandedOnPods = in.HandsOnTo[:min(len(in.HandsOnTo), mostHandedOnPods)]
 	status.HandOnProblem = in.HandOnProblem
+	if in.Namespaces > 0 {
+		status.Counts.NetworkNamespaces = new(int32(min(in.Namespaces, math.MaxInt32)))
+	}
 	if len(in.Addresses) > 0 {
 		status.Addresses = NodeAddresses(in.Addresses)
 	}

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -42,9 +43,11 @@ func uninstalls(t *testing.T, s *suite) {
 	s.awaitPods(t, name, 1)
 	s.awaitDirector(t, spare)
 
+	s.logAgent(t, other)
 	if err := s.deployment.Uninstall(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	t.Logf("%s: helm has ended", time.Now().Format(time.TimeOnly))
 	for node, now := range s.nodeStates(t) {
 		if was := s.found[node]; now != was {
 			t.Errorf("%s is\n%s\nand was\n%s", node, now, was)
@@ -96,4 +99,24 @@ func (s *suite) nodeStates(t *testing.T) map[string]string {
 		states[node] = strings.Join(lines, "")
 	}
 	return states
+}
+
+// logAgent logs what the agent of a node reports from now on. Its own log goes with its pod.
+func (s *suite) logAgent(t *testing.T, node string) {
+	t.Helper()
+	changes, err := s.api.Watch(t.Context(), &v1alpha1.RealServerNodeList{}, client.MatchingFields{"metadata.name": node})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	t.Cleanup(func() { changes.Stop(); <-ended })
+	go func() {
+		defer close(ended)
+		for change := range changes.ResultChan() {
+			if now, is := change.Object.(*v1alpha1.RealServerNode); is {
+				said, _ := json.Marshal([]any{now.Status.Counts, now.Status.Pods, now.Status.Conditions})
+				t.Logf("%s: the agent of %s says %s", time.Now().Format(time.TimeOnly), node, said)
+			}
+		}
+	}()
 }

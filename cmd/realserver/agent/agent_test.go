@@ -87,6 +87,7 @@ type told struct {
 
 func (a *told) Want(wanted []pods.Pod)          { a.wanted = wanted }
 func (a *told) Reports() ([]pods.Report, error) { return a.reports, a.err }
+func (a *told) Kept() (int, bool)               { return len(a.reports), true }
 
 var sameAddr = cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
 

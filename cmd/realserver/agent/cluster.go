@@ -35,6 +35,7 @@ const managerPause = 5 * time.Second
 type keeper interface {
 	Want(pods []pods.Pod)
 	Reports() ([]pods.Report, error)
+	Kept() (namespaces int, known bool)
 }
 
 // addresses tell which addresses the node has.
@@ -188,6 +189,9 @@ func (a adapter) Want(wanted []controller.Pod) {
 	}
 	a.agent.Want(all)
 }
+
+// Kept implements controller.Agent.
+func (a adapter) Kept() (namespaces int, known bool) { return a.agent.Kept() }
 
 // Reports implements controller.Agent.
 func (a adapter) Reports() ([]controller.Report, error) {

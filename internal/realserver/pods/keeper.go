@@ -90,6 +90,7 @@ func (k *keeper) attend(ctx context.Context) (err error) {
 		return fmt.Errorf("removing the record: %w", err)
 	}
 	k.end()
+	k.changed()
 	return nil
 }
 
@@ -115,6 +116,13 @@ func (k *keeper) end() {
 	defer k.mu.Unlock()
 	k.over = true
 	k.outcome = realserver.Outcome{}
+}
+
+// busy says whether the keeper has anything to keep or to put back.
+func (k *keeper) busy() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return !k.over
 }
 
 // ended says whether the keeper has let go of its namespace.

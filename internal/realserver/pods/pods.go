@@ -92,7 +92,7 @@ type Options struct {
 	// Poll is the time between two lists of sandboxes while the runtime tells of
 	// no change; 0 is DefaultPoll.
 	Poll time.Duration
-	// Changed is called after Reports began to return something else, from any
+	// Changed is called after Reports or Kept began to return something else, from any
 	// goroutine. It must not wait.
 	Changed func()
 	Log     *slog.Logger
@@ -120,6 +120,7 @@ type Agent struct {
 	pods    map[string]Pod // by UID; nil before the first Want
 	listed  bool           // the runtime has answered once
 	listErr error          // of the last list
+	begun   bool           // all that an earlier process left has a keeper
 	newest  map[string]podnetns.Sandbox
 	keepers map[string]*keeper // by sandbox
 	missing map[string]time.Time
@@ -171,6 +172,24 @@ func (a *Agent) Reports() ([]Report, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.reports(), a.listErr
+}
+
+// Kept is in how many network namespaces something is kept, or is yet to be put back.
+// Reports cannot tell: it leaves out a VIP before that is taken off. Known is false until
+// the agent has looked for what an earlier process left.
+func (a *Agent) Kept() (namespaces int, known bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.kept(), a.begun
+}
+
+func (a *Agent) kept() (namespaces int) {
+	for _, k := range a.keepers {
+		if k.busy() {
+			namespaces++
+		}
+	}
+	return namespaces
 }
 
 func (a *Agent) reports() []Report {

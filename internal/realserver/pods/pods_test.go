@@ -372,6 +372,51 @@ func TestPodsInTheNodesNetworkHaveAllTheirVIPs(t *testing.T) {
 	})
 }
 
+// keeps checks what Kept says.
+func (p *process) keeps(t *testing.T, when string, want int, wantKnown bool) {
+	t.Helper()
+	if got, known := p.Kept(); got != want || known != wantKnown {
+		t.Errorf("%s: %d namespaces are kept (known: %t), want %d (%t)", when, got, known, want, wantKnown)
+	}
+}
+
+func TestANamespaceCountsUntilItIsAsItWasFound(t *testing.T) {
+	try(t, func(t *testing.T, n *node, p *process) {
+		n.run("s1", "a", own1)
+		n.runOnHost("h1", "b")
+		p.Want([]pods.Pod{pod("a", vip1), onHost(pod("b", vip2))})
+		after(time.Second)
+		p.keeps(t, "prepared", 2, true)
+		p.stop()
+
+		p = n.start(t)
+		after(time.Second)
+		p.keeps(t, "restarted", 0, false)
+		p.Want(nil)
+		after(time.Second)
+		p.keeps(t, "not wanted", 2, true)
+
+		n.with(func() { n.namespaces[netnsOf("s1")].broken = true })
+		after(pods.DefaultLinger)
+		n.clean(t, "")
+		p.says(t)
+		p.keeps(t, "one cannot be put back", 1, true)
+
+		n.with(func() { n.namespaces[netnsOf("s1")].broken = false })
+		told := int32(0)
+		n.onRemoval(func(string, netip.Addr) {
+			p.keeps(t, "taking off", 1, true)
+			told = p.changes.Load()
+		})
+		after(time.Minute)
+		n.clean(t, "s1")
+		p.keeps(t, "put back", 0, true)
+		if p.changes.Load() == told {
+			t.Error("nobody was told that the last namespace is as it was found")
+		}
+	})
+}
+
 func TestAPodAndTheRuntimeMustAgreeOnWhoseNetworkItIs(t *testing.T) {
 	try(t, func(t *testing.T, n *node, p *process) {
 		n.runOnHost("h1", "a")

@@ -88,12 +88,13 @@ func (a *Agent) pass(ctx context.Context) {
 	}
 }
 
-// take works with a list, or without one, and says whether the reports are others
-// than before.
+// take works with a list, or without one, and says whether Reports or Kept return
+// something else than before.
 func (a *Agent) take(ctx context.Context, sandboxes []podnetns.Sandbox, listErr error, recorded map[string]bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before, errBefore := a.reports(), a.listErr
+	keptBefore, begunBefore := a.kept(), a.begun
 	a.listErr = listErr
 	if listErr == nil {
 		a.listed = true
@@ -104,11 +105,13 @@ func (a *Agent) take(ctx context.Context, sandboxes []podnetns.Sandbox, listErr 
 		if listErr == nil {
 			a.sweep(sandboxes, recorded)
 			a.begin(ctx, sandboxes, recorded)
+			a.begun = true
 		}
 		a.distribute(ctx, recorded[hostKey])
 	}
 	a.complain(errBefore)
-	return (errBefore == nil) != (listErr == nil) || !reflect.DeepEqual(before, a.reports())
+	return (errBefore == nil) != (listErr == nil) || keptBefore != a.kept() || begunBefore != a.begun ||
+		!reflect.DeepEqual(before, a.reports())
 }
 
 // remember completes a list by what an earlier one said of the same sandboxes, which
