@@ -120,7 +120,7 @@ type Agent struct {
 	pods    map[string]Pod // by UID; nil before the first Want
 	listed  bool           // the runtime has answered once
 	listErr error          // of the last list
-	begun   bool           // all that an earlier process left has a keeper
+	begun   bool           // keepers were started by a list of the runtime
 	newest  map[string]podnetns.Sandbox
 	keepers map[string]*keeper // by sandbox
 	missing map[string]time.Time
