@@ -45,6 +45,8 @@ func TestOneValueGivesServicesAddresses(t *testing.T) {
 		"192.168.1.200-192.168.1.220":          {"192.168.1.200-192.168.1.220"},
 		"192.168.1.200 - 192.168.1.220":        {"192.168.1.200-192.168.1.220"},
 		"192.168.1.200-220":                    {"192.168.1.200-192.168.1.220"},
+		"192.168.1.99-192.168.10.3":            {"192.168.1.99-192.168.10.3"},
+		"192.168.1.99-100":                     {"192.168.1.99-192.168.1.100"},
 		"192.168.1.7":                          {"192.168.1.7"},
 		"{192.168.1.192/27, FD00:11::200/120}": {"192.168.1.192/27", "fd00:11::200/120"},
 	} {
@@ -66,6 +68,15 @@ func TestOneValueGivesServicesAddresses(t *testing.T) {
 	both := chart(t, "--set", "range=192.168.1.7", "--set-json", `pool.allow=[{"addresses":["192.168.11.200"]}]`)
 	if rules := typed[v1alpha1.DirectorPool](t, both, "DirectorPool/default").Spec.Allow; len(rules) != 2 || rules[1].Addresses[0] != "192.168.11.200" {
 		t.Errorf("with a rule besides the pool allows %+v", rules)
+	}
+}
+
+func TestARangeThatRunsBackwardsIsRefused(t *testing.T) {
+	for _, entry := range []string{"192.168.1.220-200", "192.168.1.100 - 192.168.1.99", "192.168.2.1-192.168.1.200"} {
+		_, err := template(t, "--set", "range={10.0.0.1,"+entry+"}")
+		if err == nil || !strings.Contains(err.Error(), entry+`" ends before it begins`) {
+			t.Errorf("%s: got %v, want a refusal that names it", entry, err)
+		}
 	}
 }
 

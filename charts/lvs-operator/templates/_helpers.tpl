@@ -55,7 +55,20 @@ app.kubernetes.io/component: manager
 {{/* A range as people write it, as a DirectorPool has it: 192.168.11.200 - 220 too. */}}
 {{- define "lvs-operator.range" -}}
 {{- $text := lower . | nospace -}}
-{{- regexReplaceAll "^((?:[0-9]+[.]){3})([0-9]+)-([0-9]+)$" $text "${1}${2}-${1}${3}" -}}
+{{- $text = regexReplaceAll "^((?:[0-9]+[.]){3})([0-9]+)-([0-9]+)$" $text "${1}${2}-${1}${3}" -}}
+{{- /* The API server takes a range that runs backwards, and it holds no address. */ -}}
+{{- if regexMatch "^[0-9.]+-[0-9.]+$" $text -}}
+{{- $ends := splitList "-" $text -}}
+{{- if gt (include "lvs-operator.sortable" (first $ends)) (include "lvs-operator.sortable" (last $ends)) -}}
+{{- fail (printf "range %q ends before it begins" .) -}}
+{{- end -}}
+{{- end -}}
+{{- $text -}}
+{{- end }}
+
+{{/* An IPv4 address as text that sorts as addresses do. */}}
+{{- define "lvs-operator.sortable" -}}
+{{- range splitList "." . }}{{ printf "%03d" (atoi .) }}{{ end -}}
 {{- end }}
 
 {{/* The name of everything that belongs to an uninstallation. */}}
