@@ -1,12 +1,14 @@
 package realserver
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -50,6 +52,35 @@ func TestAPoolThatWasRemovedHasNoVIPsOnPods(t *testing.T) {
 	s.pass(0)
 	if got := s.agent.has("uid-web"); len(got) != 1 {
 		t.Errorf("the pod is to have %v with a director of a new installation", got)
+	}
+}
+
+// Helm deletes the marked pool while the agent still runs. Nobody would take off a VIP that came back then.
+func TestAMarkedPoolThatGoesDuringAPassPutsNoVIPBack(t *testing.T) {
+	for lists := range 12 {
+		s := newSetting(t, pod("web", "web"), selecting("first", "web", "192.0.2.1"))
+		marked := pool()
+		marked.Annotations = map[string]string{v1alpha1.AnnotationRemoval: "set"}
+		if err := s.api.Patch(t.Context(), marked, client.MergeFrom(pool())); err != nil {
+			t.Fatal(err)
+		}
+		s.pass(0)
+		left := lists
+		s.made.Client = interceptor.NewClient(s.api, interceptor.Funcs{
+			List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
+				if left--; left == -1 {
+					s.delete(marked)
+				}
+				return c.List(ctx, list, opts...)
+			},
+		})
+		s.pass(0)
+		if left >= 0 {
+			t.Fatalf("two passes read fewer than %d lists", lists)
+		}
+		if got := s.agent.has("uid-web"); got != nil {
+			t.Errorf("the pool goes after %d lists: the pod is to have %v", lists, got)
+		}
 	}
 }
 

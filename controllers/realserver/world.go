@@ -75,16 +75,12 @@ func readWorld(ctx context.Context, reader client.Reader, site snapshot.Site, re
 // more but such as are dead: nobody sends anything for their VIPs. A mark that an earlier
 // installation left says nothing of a pool that has directors.
 func (w *world) dropRemoved(ctx context.Context, reader client.Reader) error {
-	var pools v1alpha1.DirectorPoolList
-	if err := list(ctx, reader, &pools); err != nil {
-		return fmt.Errorf("listing DirectorPools: %w", err)
-	}
 	var directors v1alpha1.DirectorList
 	if err := list(ctx, reader, &directors); err != nil {
 		return fmt.Errorf("listing directors: %w", err)
 	}
-	for i := range pools.Items {
-		pool := &pools.Items[i]
+	// The pools are not listed again: one that went meanwhile would stay, and its VIPs would come back.
+	for _, pool := range w.cluster.Pools() {
 		served := slices.ContainsFunc(directors.Items, func(d v1alpha1.Director) bool {
 			return d.Spec.DirectorPoolName == pool.Name && !dead(&d)
 		})

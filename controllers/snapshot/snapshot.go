@@ -2,7 +2,9 @@ package snapshot
 
 import (
 	"context"
+	"maps"
 	"net/netip"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -89,6 +91,13 @@ func (c *Cluster) Pool(name string) *v1alpha1.DirectorPool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.pools[name]
+}
+
+// Pools returns all DirectorPools, in no order.
+func (c *Cluster) Pools() []*v1alpha1.DirectorPool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Values(c.pools))
 }
 
 // FirstPool returns the name of the first DirectorPool by name, empty if there is none.

@@ -101,9 +101,18 @@ func (s *suite) nodeStates(t *testing.T) map[string]string {
 	return states
 }
 
-// logAgent logs what the agent of a node reports from now on. Its own log goes with its pod.
+// logAgent logs what the agent of a node reports from now on, and after a failure the end of
+// its own log. A link keeps that log, which the kubelet deletes with the pod.
 func (s *suite) logAgent(t *testing.T, node string) {
 	t.Helper()
+	const kept = "/var/log/uninstalled-agent.log"
+	s.run(t, node, "sh", "-c", "ln -f $(ls -t /var/log/pods/*/realserver/*.log | head -1) "+kept)
+	t.Cleanup(func() {
+		if t.Failed() {
+			said, err := s.lab.Output(context.Background(), node, "tail", "-n", "20", kept)
+			t.Logf("the end of the agent's log:\n%s (%v)", said, err)
+		}
+	})
 	changes, err := s.api.Watch(t.Context(), &v1alpha1.RealServerNodeList{}, client.MatchingFields{"metadata.name": node})
 	if err != nil {
 		t.Fatal(err)
