@@ -149,7 +149,7 @@ func (s *session) noteVIP(key netstate.Key) {
 // with an address any more, or lost. False if nothing can be said yet. The same is not
 // made twice.
 func (s *session) relayed() (r kernel.Relay, decided bool) {
-	peers := s.d.otherDirectors()
+	peers, busy := s.d.otherDirectors(), s.d.worker.Busy()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := slices.ContainsFunc(s.groups, func(g *group) bool { return g.previous != "" })
@@ -163,7 +163,10 @@ func (s *session) relayed() (r kernel.Relay, decided bool) {
 	for _, peer := range peers {
 		basis.directors = append(basis.directors, peer.MAC)
 	}
-	if !s.relay.made || !basis.equal(s.relay.basis) {
+	// Telling the kernel costs as much as all VIPs, however few are new. A standby gets nothing to
+	// relay, so it waits for the last of many.
+	later := busy && !slices.ContainsFunc(s.groups, func(g *group) bool { return g.decision.Announce })
+	if !s.relay.made && !later || !basis.equal(s.relay.basis) {
 		s.relay.made, s.relay.basis, s.relay.wanted = true, basis, s.relayOf(basis)
 	}
 	return s.relay.wanted, true

@@ -1,9 +1,11 @@
 package director
 
 import (
+	"context"
 	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -203,5 +206,46 @@ func TestNothingIsHandedOnToAMachineThatIsKnownToBeDead(t *testing.T) {
 		s.groups[0].transition(Transition{Active: true, Reason: string(election.HolderDead), At: time.Now()})
 		pass(time.Second)
 		wantRelay(t, "after it was found dead", p.node)
+	})
+}
+
+// countingNode is a busy node that counts how often it is told a relay.
+type countingNode struct {
+	busyNode
+	told *atomic.Int32
+}
+
+func (n countingNode) SetRelay(ctx context.Context, relay kernel.Relay) error {
+	n.told.Add(1)
+	return n.busyNode.SetRelay(ctx, relay)
+}
+
+func TestAStandbyTellsTheRelayOfManyNewVIPsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, n := &leases{}, newNode(12)
+		one := start(t, "lb-1", newNode(11), l, t.TempDir())
+		one.Join(pool())
+		one.plan(vip1)
+		pass(5 * time.Second)
+		var told atomic.Int32
+		two := startAs(t, "lb-2", n, l, t.TempDir(), func(c *Config) { c.Kernel = countingNode{busyNode{n}, &told} })
+		two.Join(pool())
+		two.plan(vip1)
+		knownTo(one, lb2())
+		knownTo(two, lb1())
+		pass(time.Minute)
+
+		told.Store(0)
+		vips := []netstate.Key{vip1}
+		for addr := netip.MustParseAddr("10.9.0.1"); len(vips) < 1500; addr = addr.Next() {
+			vips = append(vips, netstate.Key{Addr: addr})
+		}
+		two.plan(vips...)
+		pass(2 * time.Minute)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if got := len(n.relay.To); got != len(vips) || told.Load() != 1 {
+			t.Errorf("the relay has %d of %d VIPs, and was told %d times", got, len(vips), told.Load())
+		}
 	})
 }
