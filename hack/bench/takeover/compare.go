@@ -80,7 +80,7 @@ func playAll(ctx context.Context, o options, rounds []round, results *results, o
 		defer cancel()
 		err = errors.Join(err, cluster.Down(clean, o.name))
 	}()
-	s, err := newStage(ctx, lab, o.logs, out)
+	s, err := newStage(ctx, lab, o.source, o.logs, out)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,17 +35,20 @@ type stage struct {
 	commit, machine string
 }
 
-// newStage brings the programs into the guest and the objects to the API server.
-func newStage(ctx context.Context, lab *cluster.Lab, logs string, progress io.Writer) (*stage, error) {
+// newStage brings the programs into the guest and the objects to the API server. The
+// director and its CRDs are those of the checkout at source; of this one if that is empty.
+func newStage(ctx context.Context, lab *cluster.Lab, source, logs string, progress io.Writer) (*stage, error) {
 	tools, err := toolchain.New(progress)
 	if err != nil {
 		return nil, err
 	}
+	product := *tools
+	product.Root = cmp.Or(source, tools.Root)
 	s := &stage{lab: lab, logs: logs}
-	if err := s.install(ctx, tools); err != nil {
+	if err := s.install(ctx, tools, &product); err != nil {
 		return nil, err
 	}
-	if s.commit, err = commitOf(ctx, tools.Root); err != nil {
+	if s.commit, err = commitOf(ctx, product.Root); err != nil {
 		return nil, err
 	}
 	if s.machine, err = s.describe(ctx); err != nil {
@@ -54,23 +58,24 @@ func newStage(ctx context.Context, lab *cluster.Lab, logs string, progress io.Wr
 	if _, err := s.lab.Output(ctx, guestName, plan.Runner, "down"); err != nil {
 		return nil, err
 	}
-	s.api, err = newObjects(ctx, lab.Kubeconfig(), filepath.Join(tools.Root, "config", "crd"))
+	s.api, err = newObjects(ctx, lab.Kubeconfig(), filepath.Join(product.Root, "config", "crd"))
 	return s, err
 }
 
 // install puts the programs where the plan says.
-func (s *stage) install(ctx context.Context, tools *toolchain.Toolchain) error {
+func (s *stage) install(ctx context.Context, tools, product *toolchain.Toolchain) error {
 	scratch, err := os.MkdirTemp("", "lvs-bench-")
 	if err != nil {
 		return fmt.Errorf("making a scratch folder: %w", err)
 	}
 	defer os.RemoveAll(scratch)
-	for file, pkg := range map[string]string{
-		plan.Runner: "./hack/bench/takeover/runner", plan.Responder: "./hack/lab/responder", plan.Director: "./cmd/director",
-	} {
+	for file, pkg := range map[string]string{plan.Runner: "./hack/bench/takeover/runner", plan.Responder: "./hack/lab/responder"} {
 		if err := tools.Own(ctx, pkg, filepath.Join(scratch, file)); err != nil {
 			return err
 		}
+	}
+	if err := product.Own(ctx, "./cmd/director", filepath.Join(scratch, plan.Director)); err != nil {
+		return err
 	}
 	keepalived, err := machine.UnpackProgram(ctx, tools.Cache, "keepalived", "/usr/sbin/keepalived", tools.Progress)
 	if err != nil {
