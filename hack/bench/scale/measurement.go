@@ -20,6 +20,10 @@ import (
 // with: it checks each real server for each of them, which no small machine does for more.
 const keepalivedMost = 500
 
+// failMost is the largest number of virtual servers whose real servers all fail for the figure of the
+// statuses. With more the first statuses of a director are timed.
+const failMost = 500
+
 // measurement measures one round.
 type measurement struct {
 	*guest
@@ -55,12 +59,17 @@ func (m *measurement) measure(ctx context.Context) error {
 		}
 	}
 	// Peers begin with a network of their own, and nothing of what there was is left.
-	return errors.Join(m.directors(ctx), m.saveLogs(ctx), m.peers(ctx))
+	failed := errors.Join(m.directors(ctx), m.saveLogs(ctx, "alone"))
+	if m.wants(takeover) {
+		failed = errors.Join(failed, m.try(ctx, takeover, m.takeover), m.saveLogs(ctx, "pair"))
+	}
+	return errors.Join(failed, m.peers(ctx))
 }
 
-// directors measures ours, beginning with the first one's start.
+// directors measures one of ours, beginning with its start.
 func (m *measurement) directors(ctx context.Context) error {
 	took, err := ask[plan.Took](ctx, m.guest, "from-nothing", m.count)
+	filled := time.Now()
 	if err := m.note(err, fromNothing, ours, took.Seconds, "s"); err != nil {
 		return err
 	}
@@ -70,11 +79,13 @@ func (m *measurement) directors(ctx context.Context) error {
 	if !m.wants(memory, rest, oneChange, restart, statuses, takeover) {
 		return nil
 	}
-	// Before the first statuses are written: with thousands that spares minutes.
-	if m.wants(statuses) {
-		err = m.statuses(ctx)
-	} else {
+	switch {
+	case !m.wants(statuses):
 		_, err = awaitStatuses(ctx, m.api, m.count, isReady)
+	case m.count > failMost:
+		err = m.firstStatuses(ctx, filled)
+	default:
+		err = m.statuses(ctx)
 	}
 	if err := errors.Join(err, awaitCalm(ctx, m.api), m.profile(ctx, plan.Director1, statuses)); err != nil {
 		return err
@@ -84,22 +95,22 @@ func (m *measurement) directors(ctx context.Context) error {
 		figure  figure
 		measure func(context.Context) error
 	}{
-		{rest, m.rest}, {memory, m.memory}, {oneChange, m.oneChange}, {restart, m.restart}, {takeover, m.takeover},
+		{rest, m.rest}, {memory, m.memory}, {oneChange, m.oneChange}, {restart, m.restart},
 	} {
-		if !m.wants(step.figure) {
-			continue
-		}
-		active := plan.Director1
-		if step.figure == takeover {
-			active = plan.Director2
-		}
-		if err := errors.Join(step.measure(ctx), m.profile(ctx, active, step.figure)); err != nil {
-			// The others are worth having without it.
-			m.say("%-14s NOT MEASURED: %v", step.figure, err)
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", step.figure, err))
+		if m.wants(step.figure) {
+			failed = errors.Join(failed, m.try(ctx, step.figure, step.measure), m.profile(ctx, plan.Director1, step.figure))
 		}
 	}
 	return failed
+}
+
+// try measures a figure, and says at once if that fails: the others are worth having without it.
+func (m *measurement) try(ctx context.Context, figure figure, measure func(context.Context) error) error {
+	if err := measure(ctx); err != nil {
+		m.say("%-14s NOT MEASURED: %v", figure, err)
+		return fmt.Errorf("%s: %w", figure, err)
+	}
+	return nil
 }
 
 // peers measures what would disturb directors, when there are none any more.
@@ -127,7 +138,7 @@ func (m *measurement) peers(ctx context.Context) error {
 	if _, err := ask[plan.Took](ctx, m.guest, "keepalived-second", m.count); err != nil {
 		return err
 	}
-	seen, err := ask[plan.Announced](ctx, m.guest, "takeover", m.count)
+	seen, err := ask[plan.Announced](ctx, m.guest, plan.CutOf+plan.Director1, m.count)
 	if err := m.note(err, takeover1st, keepalived, seen.First, "s"); err != nil {
 		return err
 	}
@@ -185,7 +196,8 @@ func (m *measurement) restart(ctx context.Context) error {
 }
 
 // statuses has all real servers fail and come back. The time counts from when the kernel
-// has all of them again, and every status is wrong or on its way.
+// has all of them again, and every status is wrong or on its way. They fail before the
+// first statuses are written, which spares one write of each.
 func (m *measurement) statuses(ctx context.Context) error {
 	if err := m.run(ctx, "fail"); err != nil {
 		return err
@@ -210,20 +222,59 @@ func (m *measurement) statuses(ctx context.Context) error {
 	return m.note(err, statuses, ours, max(0, right.Sub(changed).Seconds()), "s")
 }
 
-// takeover starts the second director and ends the machine of the first.
-func (m *measurement) takeover(ctx context.Context) error {
+// firstStatuses times the statuses of a director that has just filled its kernel. With thousands
+// its election takes no time beside them, and a failure of all servers would take minutes more.
+func (m *measurement) firstStatuses(ctx context.Context, filled time.Time) error {
+	right, err := awaitStatuses(ctx, m.api, m.count, isReady)
+	return m.note(err, statuses, ours, right.Sub(filled).Seconds(), "s")
+}
+
+// pair makes two directors of the one that runs.
+func (m *measurement) pair(ctx context.Context) error {
 	if _, err := ask[plan.Took](ctx, m.guest, "second", m.count); err != nil {
 		return err
 	}
 	m.say("the standby has the table")
-	if err := errors.Join(awaitPair(ctx, m.api), awaitCalm(ctx, m.api), m.profile(ctx, plan.Director2, "standby")); err != nil {
+	if _, _, err := awaitPair(ctx, m.api); err != nil {
 		return err
 	}
-	seen, err := ask[plan.Announced](ctx, m.guest, "takeover", m.count)
+	return awaitCalm(ctx, m.api)
+}
+
+// newPair starts two directors at once. One that ran alone has every VIP on its interface too,
+// and with so many it takes minutes to remove them. The new ones' statuses are not waited for.
+func (m *measurement) newPair(ctx context.Context) error {
+	if err := errors.Join(m.run(ctx, "up"), m.api.ForgetDirectors(ctx)); err != nil {
+		return err
+	}
+	if _, err := ask[plan.Took](ctx, m.guest, "both", m.count); err != nil {
+		return err
+	}
+	m.say("two directors have the table")
+	return nil
+}
+
+// takeover ends the machine of the active one of two directors.
+func (m *measurement) takeover(ctx context.Context) error {
+	pair := m.pair
+	if m.count > onceAbove {
+		pair = m.newPair
+	}
+	if err := pair(ctx); err != nil {
+		return err
+	}
+	active, standby, err := awaitPair(ctx, m.api)
+	if err != nil {
+		return err
+	}
+	if err := m.profile(ctx, standby, "standby"); err != nil {
+		return err
+	}
+	seen, err := ask[plan.Announced](ctx, m.guest, plan.CutOf+active, m.count)
 	if err := m.note(err, takeover1st, ours, seen.First, "s"); err != nil {
 		return err
 	}
-	return m.note(nil, takeover, ours, seen.Last, "s")
+	return errors.Join(m.note(nil, takeover, ours, seen.Last, "s"), m.profile(ctx, standby, takeover))
 }
 
 // say shows a line of progress, with how long the round has taken so far.
@@ -243,11 +294,11 @@ func (m *measurement) note(err error, figure figure, system system, value float6
 	})
 }
 
-// saveLogs keeps what the directors of the round wrote.
-func (m *measurement) saveLogs(ctx context.Context) error {
+// saveLogs keeps what the directors wrote in a part of the round.
+func (m *measurement) saveLogs(ctx context.Context, part string) error {
 	text, err := m.lab.Output(ctx, stage.Guest, "sh", "-c", "cd "+plan.LogDir+" && tail -n 3000 *.log")
 	if err != nil {
 		return err
 	}
-	return stage.WriteFile(filepath.Join(m.options.logs, fmt.Sprintf("%d-%d.log", m.count, m.number)), []byte(text))
+	return stage.WriteFile(filepath.Join(m.options.logs, fmt.Sprintf("%d-%d-%s.log", m.count, m.number, part)), []byte(text))
 }

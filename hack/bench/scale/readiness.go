@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	statusLimit = 20 * time.Minute
 	// calm is longer than between two statuses that directors write one after the other.
 	calm = 3 * time.Second
+	// pairPoll is the time between two looks at the Directors.
+	pairPoll = 500 * time.Millisecond
 )
 
 // isReady says that a status shows a virtual server with all of its real servers.
@@ -134,27 +137,41 @@ func watchUntilCalm(ctx context.Context, api *stage.API) error {
 }
 
 // awaitPair waits until there are two directors either of which could serve, and the
-// kernel of neither answers for want of another one.
-func awaitPair(ctx context.Context, api *stage.API) error {
-	return stage.Await(ctx, "waiting for a pair of directors", func(ctx context.Context) error {
+// kernel of neither answers for want of another one. It returns their hosts.
+func awaitPair(ctx context.Context, api *stage.API) (active, standby string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	for {
 		var directors v1alpha1.DirectorList
-		if err := api.List(ctx, &directors); err != nil {
-			return err
+		if err = api.List(ctx, &directors); err == nil {
+			active, standby, err = rolesOf(directors.Items)
 		}
-		candidates := 0
-		for _, director := range directors.Items {
-			conditions := director.Status.Conditions
-			if meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionKernelAnswers) {
-				return fmt.Errorf("the kernel of %s answers", director.Name)
-			}
-			if meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionCandidate) &&
-				meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced) {
-				candidates++
-			}
+		if err == nil {
+			return active, standby, nil
 		}
-		if candidates < 2 {
-			return fmt.Errorf("%d candidates, want 2", candidates)
+		if ended := waiting.For(ctx, pairPoll); ended != nil {
+			return "", "", fmt.Errorf("waiting for a pair of directors: %w: %w", ended, err)
 		}
-		return nil
-	})
+	}
+}
+
+// rolesOf returns the hosts of a pair, or what is missing.
+func rolesOf(directors []v1alpha1.Director) (active, standby string, err error) {
+	for _, director := range directors {
+		conditions := director.Status.Conditions
+		switch {
+		case meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionKernelAnswers):
+			return "", "", fmt.Errorf("the kernel of %s answers", director.Name)
+		case !meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionCandidate),
+			!meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced):
+		case len(director.Status.Groups) > 0:
+			active = director.Spec.NodeName
+		default:
+			standby = director.Spec.NodeName
+		}
+	}
+	if active == "" || standby == "" {
+		return "", "", fmt.Errorf("of the candidates %q is active and %q stands by", active, standby)
+	}
+	return active, standby, nil
 }

@@ -109,6 +109,10 @@ func Table(count int) string {
 	return b.String()
 }
 
+// CutOf, with the name of a director's host behind it, is the runner's step that ends this
+// host and times the takeover.
+const CutOf = "cut-"
+
 // Took is how long something took.
 type Took struct {
 	Seconds float64 `json:"seconds"`

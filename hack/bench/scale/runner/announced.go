@@ -27,9 +27,11 @@ const (
 	room = 64 << 20
 	// readLimit is how long a read waits before it is looked whether the time is up.
 	readLimit = time.Second
+	// listenAfter, with the name of a host behind it, is the step that listens for all other hosts.
+	listenAfter = "listen-after-"
 )
 
-// announcedAt is when VIPs were announced by another host than Director1, in Unix time.
+// announcedAt is when VIPs were announced by their new host, in Unix time.
 type announcedAt struct {
 	First int64 `json:"first"`
 	Last  int64 `json:"last"`
@@ -52,9 +54,14 @@ func openListener() (int, error) {
 	return socket, nil
 }
 
-// listen waits until every VIP was announced by another host than Director1, and says
+// listen is the step of listenFor.
+func listen(than string) func(context.Context, int) (any, error) {
+	return func(ctx context.Context, count int) (any, error) { return listenFor(ctx, count, than) }
+}
+
+// listenFor waits until every VIP was announced by another host than one, and says
 // when. The times are the kernel's, so that it does not matter how fast it reads.
-func listen(ctx context.Context, count int) (any, error) {
+func listenFor(ctx context.Context, count int, than string) (any, error) {
 	socket, err := openListener()
 	if err != nil {
 		return nil, err
@@ -70,7 +77,7 @@ func listen(ctx context.Context, count int) (any, error) {
 		waiting[plan.VIP(i)] = true
 	}
 	var at announcedAt
-	before := macOf(plan.Director1)
+	before := macOf(than)
 	for len(waiting) > 0 {
 		vip, when, err := hear(ctx, socket, before)
 		if err != nil {
@@ -146,7 +153,7 @@ func arrival(control []byte) (int64, error) {
 // frames announces every VIP once from a host that serves none, by an ARP request and an
 // answer as directors do, and times that.
 func frames(ctx context.Context, count int) (any, error) {
-	listener, err := startClient(ctx, "listen", count)
+	listener, err := startClient(ctx, listenAfter+plan.Director1, count)
 	if err != nil {
 		return nil, err
 	}
@@ -166,13 +173,18 @@ func relativeTo(began time.Time, at announcedAt) plan.Announced {
 	return plan.Announced{First: time.Unix(0, at.First).Sub(began).Seconds(), Last: time.Unix(0, at.Last).Sub(began).Seconds()}
 }
 
-// takeover ends Director1's machine and times Director2's announcements from then on.
-func takeover(ctx context.Context, count int) (any, error) {
-	pids, err := hosts.Residents(plan.Director1)
+// takeover is the step of cut.
+func takeover(active string) func(context.Context, int) (any, error) {
+	return func(ctx context.Context, count int) (any, error) { return cut(ctx, count, active) }
+}
+
+// cut ends the active director's machine and times the other's announcements from then on.
+func cut(ctx context.Context, count int, active string) (any, error) {
+	pids, err := hosts.Residents(active)
 	if err != nil {
 		return nil, err
 	}
-	listener, err := startClient(ctx, "listen", count)
+	listener, err := startClient(ctx, listenAfter+active, count)
 	if err != nil {
 		return nil, err
 	}
@@ -180,7 +192,7 @@ func takeover(ctx context.Context, count int) (any, error) {
 	began := time.Now()
 	// First its network: the kernel would still close the connections of processes that
 	// end.
-	if err := errors.Join(hosts.Cut(ctx, plan.Director1), hosts.Kill(pids, syscall.SIGKILL)); err != nil {
+	if err := errors.Join(hosts.Cut(ctx, active), hosts.Kill(pids, syscall.SIGKILL)); err != nil {
 		return nil, err
 	}
 	var at announcedAt

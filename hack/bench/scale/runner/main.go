@@ -26,11 +26,14 @@ func steps() map[string]func(context.Context, int) (any, error) {
 	return map[string]func(context.Context, int) (any, error){
 		// For the machine, in the order in which it asks for them.
 		"ipvsadm": rawTable, "frames": frames, "from-nothing": fromNothing, "memory": memory, "cost": cost,
-		"one-change": oneChange, "restart": restart, "recover": recoverFarm, "second": second, "takeover": takeover,
+		"one-change": oneChange, "restart": restart, "recover": recoverFarm,
+		"second": directors(plan.Director2), "both": directors(plan.Director1, plan.Director2),
+		plan.CutOf + plan.Director1: takeover(plan.Director1), plan.CutOf + plan.Director2: takeover(plan.Director2),
 		"keepalived": keepalivedFromNothing, "keepalived-second": keepalivedSecond, "keepalived-memory": keepalivedMemory, "bare-statuses": bareStatuses,
 		"keepalived-TCP": keepalivedChecking(tcpCheck), "keepalived-HTTP": keepalivedChecking(httpCheck), "checking": checking,
 		// For other steps, on other hosts.
-		"clients": beClients, "listen": listen, "announce": announce,
+		"clients": beClients, "announce": announce,
+		listenAfter + plan.Director1: listen(plan.Director1), listenAfter + plan.Director2: listen(plan.Director2),
 	}
 }
 
