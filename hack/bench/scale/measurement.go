@@ -59,7 +59,10 @@ func (m *measurement) measure(ctx context.Context) error {
 		}
 	}
 	// Peers begin with a network of their own, and nothing of what there was is left.
-	failed := errors.Join(m.directors(ctx), m.saveLogs(ctx, "alone"))
+	var failed error
+	if m.count <= onceAbove || m.wants(fromNothing, memory, rest, oneChange, restart, statuses) {
+		failed = errors.Join(m.directors(ctx), m.saveLogs(ctx, "alone"))
+	}
 	if m.wants(takeover) {
 		failed = errors.Join(failed, m.try(ctx, takeover, m.takeover), m.saveLogs(ctx, "pair"))
 	}
@@ -229,8 +232,23 @@ func (m *measurement) firstStatuses(ctx context.Context, filled time.Time) error
 	return m.note(err, statuses, ours, right.Sub(filled).Seconds(), "s")
 }
 
-// pair makes two directors of the one that runs.
-func (m *measurement) pair(ctx context.Context) error {
+// replaceActive begins anew with a director that sees one virtual server. A standby cannot tell
+// how many the director had that it takes over from.
+func (m *measurement) replaceActive(ctx context.Context) error {
+	if err := errors.Join(m.run(ctx, "up"), m.api.ForgetDirectors(ctx)); err != nil {
+		return err
+	}
+	_, err := ask[plan.Took](ctx, m.guest, "small-director", m.count)
+	return err
+}
+
+// takeover starts the second director and ends the machine of the active one.
+func (m *measurement) takeover(ctx context.Context) error {
+	if m.count > onceAbove {
+		if err := m.replaceActive(ctx); err != nil {
+			return err
+		}
+	}
 	if _, err := ask[plan.Took](ctx, m.guest, "second", m.count); err != nil {
 		return err
 	}
@@ -238,29 +256,7 @@ func (m *measurement) pair(ctx context.Context) error {
 	if _, _, err := awaitPair(ctx, m.api); err != nil {
 		return err
 	}
-	return awaitCalm(ctx, m.api)
-}
-
-// newPair starts two directors at once. One that ran alone has every VIP on its interface too,
-// and with so many it takes minutes to remove them. The new ones' statuses are not waited for.
-func (m *measurement) newPair(ctx context.Context) error {
-	if err := errors.Join(m.run(ctx, "up"), m.api.ForgetDirectors(ctx)); err != nil {
-		return err
-	}
-	if _, err := ask[plan.Took](ctx, m.guest, "both", m.count); err != nil {
-		return err
-	}
-	m.say("two directors have the table")
-	return nil
-}
-
-// takeover ends the machine of the active one of two directors.
-func (m *measurement) takeover(ctx context.Context) error {
-	pair := m.pair
-	if m.count > onceAbove {
-		pair = m.newPair
-	}
-	if err := pair(ctx); err != nil {
+	if err := awaitCalm(ctx, m.api); err != nil {
 		return err
 	}
 	active, standby, err := awaitPair(ctx, m.api)

@@ -48,9 +48,11 @@ func startFarm() error {
 func logOf(host string) string { return filepath.Join(plan.LogDir, host+".log") }
 
 // startDirector starts a director and returns its process id.
-func startDirector(host string) (int, error) {
+func startDirector(host string) (int, error) { return startDirectorWith(host, cluster.AdminKubeconfig) }
+
+func startDirectorWith(host, kubeconfig string) (int, error) {
 	return hosts.Start(host, logOf(host), []string{
-		plan.Director, "--node-name", host, "--kubeconfig", cluster.AdminKubeconfig,
+		plan.Director, "--node-name", host, "--kubeconfig", kubeconfig,
 		"--state-dir", filepath.Join(plan.RunDir, "state-"+host),
 	})
 }
@@ -68,25 +70,17 @@ func fromNothing(ctx context.Context, count int) (any, error) {
 	return plan.Took{Seconds: whole.Sub(began).Seconds()}, nil
 }
 
-// directors is the step that starts directors at once, and waits until each has the whole table.
-func directors(on ...string) func(context.Context, int) (any, error) {
-	return func(ctx context.Context, count int) (any, error) {
-		began := time.Now()
-		for _, host := range on {
-			if _, err := startDirector(host); err != nil {
-				return nil, err
-			}
-		}
-		for _, host := range on {
-			if _, err := awaitTable(ctx, host, count); err != nil {
-				return nil, err
-			}
-			if err := awaitVIPs(ctx, host, count); err != nil {
-				return nil, err
-			}
-		}
-		return plan.Took{Seconds: time.Since(began).Seconds()}, nil
+// second starts the other director and times it until it has the whole table too.
+func second(ctx context.Context, count int) (any, error) {
+	began := time.Now()
+	if _, err := startDirector(plan.Director2); err != nil {
+		return nil, err
 	}
+	whole, err := awaitTable(ctx, plan.Director2, count)
+	if err != nil {
+		return nil, err
+	}
+	return plan.Took{Seconds: whole.Sub(began).Seconds()}, awaitVIPs(ctx, plan.Director2, count)
 }
 
 // failFarm ends the real servers' program. Their machine refuses connections from then on.

@@ -27,7 +27,7 @@ func steps() map[string]func(context.Context, int) (any, error) {
 		// For the machine, in the order in which it asks for them.
 		"ipvsadm": rawTable, "frames": frames, "from-nothing": fromNothing, "memory": memory, "cost": cost,
 		"one-change": oneChange, "restart": restart, "recover": recoverFarm,
-		"second": directors(plan.Director2), "both": directors(plan.Director1, plan.Director2),
+		"small-director": smallDirector, "second": second,
 		plan.CutOf + plan.Director1: takeover(plan.Director1), plan.CutOf + plan.Director2: takeover(plan.Director2),
 		"keepalived": keepalivedFromNothing, "keepalived-second": keepalivedSecond, "keepalived-memory": keepalivedMemory, "bare-statuses": bareStatuses,
 		"keepalived-TCP": keepalivedChecking(tcpCheck), "keepalived-HTTP": keepalivedChecking(httpCheck), "checking": checking,
@@ -58,6 +58,8 @@ func run(ctx context.Context, args []string) error {
 			return failFarm(ctx)
 		case "serve":
 			return serve(ctx)
+		case "narrow":
+			return narrow(ctx)
 		}
 	}
 	if len(args) != 2 {

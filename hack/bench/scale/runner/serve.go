@@ -17,9 +17,13 @@ const headerLimit = 10 * time.Second
 
 // serve is all real servers: it answers on every address of its host until ctx ends.
 func serve(ctx context.Context) error {
+	answer := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, plan.Farm) }
+	return serveOn(ctx, fmt.Sprintf(":%d", plan.Port), http.HandlerFunc(answer))
+}
+
+func serveOn(ctx context.Context, address string, handler http.Handler) error {
 	server := &http.Server{
-		Addr: fmt.Sprintf(":%d", plan.Port), ReadHeaderTimeout: headerLimit,
-		Handler:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, plan.Farm) }),
+		Addr: address, ReadHeaderTimeout: headerLimit, Handler: handler,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
