@@ -130,7 +130,7 @@ bench-takeover: ## Compare takeovers with keepalived's, about an hour, and with 
 	@$(GO) run ./hack/bench/services --docs docs/benchmarks.md
 
 .PHONY: bench-scale
-bench-scale: ## Measure directors with up to 10,000 virtual servers, over an hour; goes on where it was interrupted. FRESH=1 begins anew.
+bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 minutes; goes on where it was interrupted. FRESH=1 begins anew.
 	@$(GO) run ./hack/bench/scale --docs docs/benchmarks.md $(if $(FRESH),--fresh)
 
 .PHONY: bench-checks
