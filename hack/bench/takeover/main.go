@@ -85,7 +85,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.BoolVar(&o.again, "again", false, "play rounds again that could not be measured")
 	flags.BoolVar(&o.keep, "keep", false, "leave the guest up at the end, to look around; the next run uses it")
 	flags.StringVar(&o.name, "name", "bench", "name of the lab")
-	flags.StringVar(&o.source, "source", "", "checkout whose director is measured (default: the one that this runs in)")
+	flags.StringVar(&o.source, "source", "", "checkout whose director is measured (default: the one that this runs in); a kept guest keeps its CRDs")
 	flags.StringVar(&o.out, "out", "out/bench/takeover.json", "file for the results")
 	flags.StringVar(&o.logs, "logs", "out/bench/logs", "folder for what the programs of each round wrote")
 	flags.StringVar(&o.docs, "docs", "", "page that gets the table; none without")
