@@ -109,8 +109,8 @@ func Table(count int) string {
 	return b.String()
 }
 
-// CutOf, with the name of a director's host behind it, is the runner's step that ends this
-// host and times the takeover.
+// CutOf begins the name of the runner's step that ends a director's host and times the
+// takeover. The host's name follows.
 const CutOf = "cut-"
 
 // Took is how long something took.
