@@ -58,14 +58,15 @@ func (m *measurement) measure(ctx context.Context) error {
 			return err
 		}
 	}
-	// Peers begin with a network of their own, and nothing of what there was is left.
 	var failed error
+	// Up to onceAbove the takeover needs this director too; with more it starts its own.
 	if m.count <= onceAbove || m.wants(fromNothing, memory, rest, oneChange, restart, statuses) {
 		failed = errors.Join(m.directors(ctx), m.saveLogs(ctx, "alone"))
 	}
 	if m.wants(takeover) {
 		failed = errors.Join(failed, m.try(ctx, takeover, m.takeover), m.saveLogs(ctx, "pair"))
 	}
+	// Peers begin with a network of their own, and nothing of what there was is left.
 	return errors.Join(failed, m.peers(ctx))
 }
 
