@@ -81,7 +81,7 @@ test-api: ## Run the tests that need an API server.
 
 .PHONY: test-install
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
-	HELM=$(call tool,helm) KUBECTL=$(call tool,kubectl) $(GO) test -tags install ./test/install/...
+	HELM=$(call tool,helm) KUBECTL=$(call tool,kubectl) KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags install,envtest ./test/install/...
 
 .PHONY: test-programs
 test-programs: ## Try health checks on programs of Debian: nginx, dnsmasq, exim, OpenSMTPD.

@@ -102,6 +102,11 @@ apiServer:
   host: ""
   port: 6443
 
+# The chart refuses a cluster whose CustomResourceDefinitions are older than its own:
+# directors cannot work with them. Skip that check if you may not read
+# CustomResourceDefinitions, and somebody else has applied them.
+skipCRDCheck: false
+
 # Before an uninstallation directors and agents leave their nodes as they found
 # them, which takes as long as connections drain, and a minute more.
 uninstall:

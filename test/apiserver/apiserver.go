@@ -71,6 +71,16 @@ func New(t *testing.T) *Server {
 	return s
 }
 
+// Kubeconfig writes an administrator's kubeconfig, for programs, and returns its path.
+func (s *Server) Kubeconfig(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "kubeconfig")
+	if err := os.WriteFile(path, s.environment.KubeConfig, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 // Run runs a manager until the test ends.
 func Run(t *testing.T, mgr manager.Manager) {
 	t.Helper()
