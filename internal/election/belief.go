@@ -50,6 +50,10 @@ type belief struct {
 	// unsureSince is when a write was last refused or left unanswered.
 	unsureSince time.Time
 	decidedAt   time.Time
+	// offered says that it released the Lease for a successor, and nobody has had it since. It
+	// outlasts own.Yield, which ends when the successor is heard: that one may announce
+	// provisionally and never get the Lease.
+	offered bool
 	// acquired says why the last acquisition was made, and since when nobody had
 	// been seen to hold or renew the Lease before it.
 	acquired acquisition
@@ -245,11 +249,11 @@ func (b *belief) renewed() {
 	}
 	b.acquired = acquisition{reason: b.sent.Reason, since: b.lastServed()}
 	isolated := View{Now: b.sentAt, Own: b.own, SegmentProbe: b.segmentProbe}.isolated()
-	if !b.own.Yield.Begun.IsZero() || isolated {
+	if b.offered || !b.own.Yield.Begun.IsZero() || isolated {
 		// Where all are isolated they would hand the group round without end.
 		b.own.TookBackAt = b.sentAt
 	}
-	b.own.Yield = Yield{}
+	b.own.Yield, b.offered = Yield{}, false
 }
 
 // released notes that a release was carried out. It is known by when it was
@@ -262,7 +266,7 @@ func (b *belief) released() {
 	if y.Begun.IsZero() {
 		y.Begun = b.sentAt
 	}
-	y.Asked, y.LastAt = time.Time{}, b.sentAt
+	y.Asked, y.LastAt, b.offered = time.Time{}, b.sentAt, true
 	y.Tried = append(slices.Clone(y.Tried), b.sent.Successor)
 }
 
@@ -329,6 +333,7 @@ func (b *belief) present(now time.Time, object *coordinationv1.Lease) {
 	if y := &b.own.Yield; !y.Begun.IsZero() && y.TakenAt.IsZero() && taken {
 		y.TakenAt = now
 	}
+	b.offered = b.offered && !taken
 	if b.own.SeenAt.IsZero() {
 		b.own.SeenAt = now
 	}

@@ -255,6 +255,42 @@ func TestBelief(t *testing.T) {
 	}
 }
 
+// A successor whose requests fail announces provisionally, and leaves the Lease vacant. Offers
+// without a pause would use up movesLimit, and a holder that drops all clients would stay for minutes.
+func TestAGroupThatNobodyTookIsKeptThoughTheSuccessorWasHeard(t *testing.T) {
+	for name, c := range map[string]struct {
+		between []*coordinationv1.Lease
+		want    Write
+	}{
+		"nobody took the Lease": {nil, None},
+		"the successor had it":  {[]*coordinationv1.Lease{version("7", "b", "b1", "9", 500), version("8", "", "", "9", 550)}, Release},
+		"an epoch was missed":   {[]*coordinationv1.Lease{version("8", "", "", "9", 550)}, Release},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := fresh()
+			b.self.Cordoned, b.peers = true, []Peer{{Node: "b", Candidate: true}}
+			write := func(ms int, d Decision, object *coordinationv1.Lease) {
+				b.sending(at(ms), d)
+				b.wrote(at(ms), object)
+				b.decide(at(ms))
+			}
+			write(0, Decision{Write: Acquire}, version("5", "a", "a1", "8", 0))
+			write(50, Decision{Write: Release, Successor: "b", Why: Cordoned}, version("6", "", "", "8", 50))
+			b.heard(at(100), at(100))
+			if d := b.decide(at(100)); d.Announce {
+				t.Fatalf("it announces beside the successor: %+v", d)
+			}
+			for _, object := range c.between {
+				b.event(at(600), object, false)
+			}
+			write(700, Decision{Write: Acquire, Reason: Vacant}, version("9", "a", "a1", "10", 700))
+			if d := b.decide(at(750)); !d.Announce || d.Write != c.want {
+				t.Errorf("got %+v, want it to announce and to write %v", d, c.want)
+			}
+		})
+	}
+}
+
 func TestGapIsCountedFromTheLastSignOfAHolder(t *testing.T) {
 	b := fresh()
 	b.read(at(0), at(0), version("5", "b", "b1", "7", 0))
