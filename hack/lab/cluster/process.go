@@ -122,8 +122,7 @@ func (l *Lab) launch(p program) error {
 	if err := inNamespace(namespace(l.config.Name, p.host), cmd.Start); err != nil {
 		return fmt.Errorf("starting %s: %w", p.name, err)
 	}
-	// It leads a group, all threads of which this is for.
-	if err := syscall.Setpriority(syscall.PRIO_PGRP, cmd.Process.Pid, p.nice); err != nil && !errors.Is(err, syscall.ESRCH) {
+	if err := setNiceness(cmd.Process.Pid, p.nice); err != nil {
 		return fmt.Errorf("setting the niceness of %s: %w", p.name, err)
 	}
 	started, err := identify(cmd.Process.Pid)
@@ -136,6 +135,21 @@ func (l *Lab) launch(p program) error {
 		return fmt.Errorf("recording %s: %w", p.name, err)
 	}
 	return writeFile(l.path("processes", p.name), content)
+}
+
+// setNiceness is for all threads of the session that a process leads. One that has ended
+// is no error.
+func setNiceness(leader, nice int) error {
+	err := syscall.Setpriority(syscall.PRIO_PGRP, leader, nice)
+	if err == nil {
+		// A kernel with autogroups shares the processors among sessions first, and a thread's
+		// niceness counts only within its session: sched(7). Other kernels lack the file.
+		err = os.WriteFile(filepath.Join("/proc", strconv.Itoa(leader), "autogroup"), []byte(strconv.Itoa(nice)), 0)
+	}
+	if errors.Is(err, syscall.ESRCH) || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // recorded returns the process with this name; ok is false if there is no

@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -101,6 +103,29 @@ func TestAProcessRunsUntilItsLastThreadEnds(t *testing.T) {
 	}
 	if err := p.kill(t.Context()); err != nil || p.running() {
 		t.Errorf("kill() = %v, running: %t", err, p.running())
+	}
+}
+
+func TestNicenessCountsAgainstOtherSessions(t *testing.T) {
+	cmd := exec.Command("sleep", "1000")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	p := startProcess(t, cmd)
+	if err := setNiceness(p.PID, 19); err != nil {
+		t.Fatal(err)
+	}
+	// The system call returns 20 less the niceness.
+	if priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, p.PID); priority != 1 || err != nil {
+		t.Errorf("the niceness is %d (%v), want 19", 20-priority, err)
+	}
+	group, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "autogroup"))
+	if !errors.Is(err, os.ErrNotExist) && !strings.HasSuffix(string(group), " nice 19\n") {
+		t.Errorf("the autogroup is %q (%v), want nice 19", group, err)
+	}
+	if err := p.kill(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := setNiceness(p.PID, 19); err != nil {
+		t.Errorf("setNiceness() of a process that has ended = %v, want nil", err)
 	}
 }
 
