@@ -88,6 +88,12 @@ func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) err
 // to keep time, and pods that start would take it from them.
 const behindDirectors = 5
 
+// emulatedNode are the kernel's parameters of a node whose processor is emulated. Each timer
+// that it sets or takes is a call into qemu, and Go programs sleep for microseconds: without
+// high resolution they share the ticks, which are 4 ms apart. qemu translates code for each
+// address that it runs at, so libraries stay at one. The others save work in each system call.
+const emulatedNode = "highres=off norandmaps randomize_kstack_offset=off hardened_usercopy=off psi=0 audit=0"
+
 // bootNode starts a node's guest and does not wait for it.
 func (l *Lab) bootNode(n Node, files guestFiles) error {
 	qemu, err := machine.Program("qemu-system-x86_64")
@@ -110,6 +116,10 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 			{Tap: n.segmentTap(), MAC: n.SegmentMAC()},
 			{Tap: n.managementTap(), MAC: n.managementMAC()},
 		},
+	}
+	// Benchmarks run on bare nodes, and need their timers exact.
+	if files.Accelerator != guest.KVM && !l.config.Bare {
+		config.Parameters = emulatedNode
 	}
 	nice := 0
 	if !n.Director {
