@@ -85,14 +85,16 @@ func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) err
 }
 
 // behindDirectors is the niceness of workers' guests. Directors and the API server have
-// to keep time, and pods that start would take it from them.
-const behindDirectors = 5
+// to keep time, and pods that start would take it from them. With 5 a worker on two
+// busy cores gets less than its pods need for their answers, and its kubelet nothing.
+const behindDirectors = 2
 
 // emulatedNode are the kernel's parameters of a node whose processor is emulated. Each timer
 // that it sets or takes is a call into qemu, and Go programs sleep for microseconds: without
 // high resolution they share the ticks, which are 4 ms apart. qemu translates code for each
 // address that it runs at, so libraries stay at one. The others save work in each system call.
-const emulatedNode = "highres=off norandmaps randomize_kstack_offset=off hardened_usercopy=off psi=0 audit=0"
+const emulatedNode = "highres=off norandmaps randomize_kstack_offset=off hardened_usercopy=off psi=0 audit=0 " +
+	"preempt=none cgroup.memory=nokmem,nosocket"
 
 // bootNode starts a node's guest and does not wait for it.
 func (l *Lab) bootNode(n Node, files guestFiles) error {

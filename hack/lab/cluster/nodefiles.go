@@ -182,9 +182,12 @@ authentication:
 authorization: {mode: Webhook}
 makeIPTablesUtilChains: false
 resolvConf: ""
-evictionHard: {nodefs.available: "1%", imagefs.available: "1%", memory.available: "50Mi"}
+# With nothing to evict for, the kubelet does not collect the statistics of all pods every 10 s.
+evictionHard: {}
+localStorageCapacityIsolation: false
 imageGCHighThresholdPercent: 100
 volumeStatsAggPeriod: -1s
-nodeStatusUpdateFrequency: 4s
+# The Lease alone says that the node lives. With nodeStatusUpdateFrequency the kubelet
+# would write its Node that often, and each program that watches Nodes would read it.
 nodeLeaseDurationSeconds: 12
 `

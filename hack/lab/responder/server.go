@@ -30,7 +30,9 @@ type server struct {
 }
 
 func listen(ctx context.Context, name, tcp, udp string) (*server, error) {
-	var config net.ListenConfig
+	// Keep-alives and Multipath TCP cost an emulated node time for each connection.
+	config := net.ListenConfig{KeepAlive: -1}
+	config.SetMultipathTCP(false)
 	listener, err := config.Listen(ctx, "tcp", tcp)
 	if err != nil {
 		return nil, fmt.Errorf("listening for HTTP: %w", err)
