@@ -167,8 +167,8 @@ const containerdConfig = `version = 3
   conf_dir = "/etc/cni/net.d"
 `
 
-// kubeletConfig has short periods for the node's status and lease, to match
-// the controller manager's short patience.
+// kubeletConfig has a short period for the node's Lease, to match the controller
+// manager's short patience.
 const kubeletConfig = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: cgroupfs
