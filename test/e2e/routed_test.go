@@ -4,9 +4,11 @@ package e2e
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	nethttp "net/http"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -189,6 +191,17 @@ func survivesHandover(t *testing.T, s *suite) {
 	}
 }
 
+var rollRate = flag.Int("roll-rate", usualRollRate(), "connections a second during the rolling restart of routed pods")
+
+// usualRollRate is 50 where each of the three nodes has a processor. On two processors that
+// load can take all of both: kubelets then start no pod, and directors stand still for seconds.
+func usualRollRate() int {
+	if runtime.NumCPU() < 3 {
+		return podRate
+	}
+	return 50
+}
+
 // rollsRoutedPods replaces all pods while clients connect, and one sends datagrams from one port.
 func rollsRoutedPods(t *testing.T, s *suite) {
 	const pods = 6
@@ -199,7 +212,8 @@ func rollsRoutedPods(t *testing.T, s *suite) {
 	defer s.restoreRouted(t)
 	steady := s.steadyClient(t)
 	before := steady()
-	sum := s.loadAt(t, routedVIP, 50, func() {
+	t.Logf("%d connections a second; -roll-rate sets that", *rollRate)
+	sum := s.loadAt(t, routedVIP, *rollRate, func() {
 		for node := range routedFarms() {
 			s.restart(t, routedName(node))
 		}
