@@ -36,9 +36,10 @@ func NewMetalLB(ctx context.Context, lab *cluster.Lab, folder string, progress i
 	if m.kubectl, err = tools.Ensure(ctx, "kubectl"); err != nil {
 		return nil, err
 	}
-	list := exec.CommandContext(ctx, "go", "list", "-m", "-json", metallbModule)
-	list.Dir = filepath.Join(tools.Root, "hack", "tools", "metallb")
-	said, err := list.Output()
+	// go list names no folder for a module that is not downloaded yet.
+	download := exec.CommandContext(ctx, "go", "mod", "download", "-json", metallbModule)
+	download.Dir = filepath.Join(tools.Root, "hack", "tools", "metallb")
+	said, err := download.Output()
 	if err != nil {
 		return nil, fmt.Errorf("looking for MetalLB's module: %w", err)
 	}
