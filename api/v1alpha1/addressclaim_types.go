@@ -87,9 +87,9 @@ type AddressHolder struct {
 	// +required
 	UID string `json:"uid,omitempty"`
 
-	// ports are those that the Service has on the address, such as 80/TCP.
+	// ports are those that the Service has on the address, such as 80/TCP. At most 1024.
 	// +listType=set
-	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=16
 	// +optional
 	Ports []string `json:"ports,omitempty"`

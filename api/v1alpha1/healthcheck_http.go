@@ -38,7 +38,8 @@ type HTTPCheck struct {
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:XIntOrString
 	// +kubebuilder:validation:items:MaxLength=7
-	// +kubebuilder:validation:items:XValidation:rule="type(self) == int ? int(self) >= 100 && int(self) <= 599 : string(self).matches('^[1-5][0-9][0-9](-[1-5][0-9][0-9])?$')",message="must be a status from 100 to 599, or a range like \"200-299\""
+	// +kubebuilder:validation:items:Pattern=`^[1-5][0-9][0-9](-[1-5][0-9][0-9])?$`
+	// +kubebuilder:validation:items:XValidation:rule="type(self) in [string] || int(self) >= 100 && int(self) <= 599",message="must be a status from 100 to 599, or a range like \"200-299\""
 	// +optional
 	Statuses []intstr.IntOrString `json:"statuses,omitempty"`
 

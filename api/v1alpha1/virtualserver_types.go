@@ -83,14 +83,17 @@ type VirtualServerSpec struct {
 	Addresses []IPAddress `json:"addresses,omitempty"`
 
 	// ports are what is served on each address. What arrives for a VIP on any
-	// other port is dropped.
+	// other port is dropped. At most 1024, and each name can be used only once.
 	// +listType=map
 	// +listMapKey=port
 	// +listMapKey=protocol
 	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:MaxItems=64
-	// +kubebuilder:validation:XValidation:rule="self.all(p, !has(p.name) || self.exists_one(q, has(q.name) && q.name == p.name))",message="each name can be given to one port only"
+	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:XValidation:rule="self.transformMapEntry(i, p, has(p.name), {p.name: i}).size() <= self.size()",message="each name can be given to one port only"
 	// +required
+	// ---
+	// The rule builds a map by name, which fails at a duplicate key. Comparing all pairs
+	// would exceed the API server's cost limit.
 	Ports []Port `json:"ports,omitempty"`
 
 	// sourceRanges are the clients that may connect: addresses, ranges and networks. What
@@ -362,8 +365,12 @@ type Port struct {
 	// realServers.
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=63
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? int(self) >= 1 && int(self) <= 65535 : string(self).matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$') && string(self).matches('[a-z]')",message="must be a number from 1 to 65535, or the name of a port"
+	// +kubebuilder:validation:Pattern=`^([a-z0-9][-a-z0-9]*)?[a-z]([-a-z0-9]*[a-z0-9])?$`
+	// +kubebuilder:validation:XValidation:rule="type(self) in [string] || int(self) >= 1 && int(self) <= 65535",message="must be a number from 1 to 65535, or the name of a port"
 	// +optional
+	// ---
+	// Kubernetes 1.33 ignores the maxLength of an int-or-string when it estimates a rule's
+	// cost, so matches() and even type(self) == int exceed its budget. "in" has constant cost.
 	TargetPort intstr.IntOrString `json:"targetPort,omitzero"`
 
 	// protocol is the transport protocol: TCP, UDP or SCTP.

@@ -124,11 +124,11 @@ spec:
                       type: string
                     ports:
                       description: ports are those that the Service has on the address,
-                        such as 80/TCP.
+                        such as 80/TCP. At most 1024.
                       items:
                         maxLength: 16
                         type: string
-                      maxItems: 256
+                      maxItems: 1024
                       type: array
                       x-kubernetes-list-type: set
                     range:

@@ -349,12 +349,13 @@ spec:
                             - type: integer
                             - type: string
                             maxLength: 7
+                            pattern: ^[1-5][0-9][0-9](-[1-5][0-9][0-9])?$
                             x-kubernetes-int-or-string: true
                             x-kubernetes-validations:
                             - message: must be a status from 100 to 599, or a range
                                 like "200-299"
-                              rule: 'type(self) == int ? int(self) >= 100 && int(self)
-                                <= 599 : string(self).matches(''^[1-5][0-9][0-9](-[1-5][0-9][0-9])?$'')'
+                              rule: type(self) in [string] || int(self) >= 100 &&
+                                int(self) <= 599
                           maxItems: 16
                           type: array
                           x-kubernetes-list-type: atomic
@@ -713,7 +714,7 @@ spec:
               ports:
                 description: |-
                   ports are what is served on each address. What arrives for a VIP on any
-                  other port is dropped.
+                  other port is dropped. At most 1024, and each name can be used only once.
                 items:
                   description: Port is a port that is served on every address of a
                     VirtualServer.
@@ -751,17 +752,17 @@ spec:
                         with another port than clients connect to are reached by Node. It says nothing of
                         realServers.
                       maxLength: 63
+                      pattern: ^([a-z0-9][-a-z0-9]*)?[a-z]([-a-z0-9]*[a-z0-9])?$
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
                       - message: must be a number from 1 to 65535, or the name of
                           a port
-                        rule: 'type(self) == int ? int(self) >= 1 && int(self) <=
-                          65535 : string(self).matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'')
-                          && string(self).matches(''[a-z]'')'
+                        rule: type(self) in [string] || int(self) >= 1 && int(self)
+                          <= 65535
                   required:
                   - port
                   type: object
-                maxItems: 64
+                maxItems: 1024
                 minItems: 1
                 type: array
                 x-kubernetes-list-map-keys:
@@ -770,8 +771,8 @@ spec:
                 x-kubernetes-list-type: map
                 x-kubernetes-validations:
                 - message: each name can be given to one port only
-                  rule: self.all(p, !has(p.name) || self.exists_one(q, has(q.name)
-                    && q.name == p.name))
+                  rule: 'self.transformMapEntry(i, p, has(p.name), {p.name: i}).size()
+                    <= self.size()'
               quorum:
                 description: |-
                   quorum says how much of the real servers must be up for the VirtualServer

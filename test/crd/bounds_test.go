@@ -38,6 +38,7 @@ func numbers() []rule {
 }
 
 func names() []rule {
+	const statuses = `{spec: {healthChecks: [{type: HTTP, http: {statuses: [%s]}}]}}`
 	label := []string{"a", "web-2", strings.Repeat("a", 63)}
 	notLabels := []string{"Web", "-web", "web-", "web_2", "web.2"}
 	rules := []rule{
@@ -61,6 +62,16 @@ func names() []rule {
 			at: "VirtualServer.spec.ports[]", message: "Duplicate value",
 			accepts: []string{`{spec: {ports: [{port: 53}, {port: 53, protocol: UDP}]}}`},
 			refuses: []string{`{spec: {ports: [{port: 53}, {port: 53, protocol: TCP}]}}`},
+		},
+		{
+			at: "VirtualServer.spec.ports[].targetPort", message: "should match",
+			accepts: patches(targetPort, "8080", "a", "http", "web-2", "3gpp", "1-a-1"),
+			refuses: patches(targetPort, `"8080"`, `"80-80"`, `""`, "HTTP", `"web "`, "-web", "web-"),
+		},
+		{
+			at: "VirtualServer.spec.healthChecks[].http.statuses[]", message: "should match",
+			accepts: patches(statuses, `"200"`, "404", `"300-399"`),
+			refuses: patches(statuses, `"2xx"`, `"200-"`, `"600"`, `""`),
 		},
 		{
 			at: "VirtualServer.spec.sorryServer.address", message: "Required value",

@@ -57,7 +57,7 @@ func virtualServerRules() []rule {
 		{
 			at: "VirtualServer.spec.ports[].targetPort", message: "must be a number from 1 to 65535, or the name of a port",
 			accepts: patches(targetPort, "1", "8080", "65535", "http", "web-2", "3gpp"),
-			refuses: patches(targetPort, "0", "-1", "65536", `"8080"`, "HTTP", `"web "`, "-web"),
+			refuses: patches(targetPort, "0", "-1", "65536"),
 		},
 		{
 			at: "VirtualServer.spec", message: "DR does not change ports: leave targetPort out, or forwardingMethod",

@@ -18,9 +18,16 @@ func unbounded(path string) bool {
 		strings.Contains(path, "podSelector.match")
 }
 
+// longLists may have more than 256 items. Their rules must have linear cost.
+var longLists = map[string]bool{
+	"AddressClaim.spec.holders[].ports":    true,
+	"RealServerNode.status.handedOnPods":   true,
+	"RealServerNode.status.virtualServers": true,
+	"VirtualServer.spec.ports":             true,
+}
+
 // TestEverythingHasABound keeps the objects small and the rules cheap: the API
-// server refuses a CRD whose rules could cost too much. A node may serve more than a thousand
-// VirtualServers and have hundreds of pods, and no rule looks at their names.
+// server refuses a CRD whose rules could cost too much.
 func TestEverythingHasABound(t *testing.T) {
 	for kind, schema := range schemas(t) {
 		walk(kind, schema, func(path string, schema apiextensionsv1.JSONSchemaProps) {
@@ -28,7 +35,7 @@ func TestEverythingHasABound(t *testing.T) {
 			case unbounded(path):
 			case schema.Type == "array" && schema.MaxItems == nil:
 				t.Errorf("%s: a list without maxItems", path)
-			case schema.Type == "array" && *schema.MaxItems > 256 && path != "RealServerNode.status.virtualServers" && path != "RealServerNode.status.handedOnPods":
+			case schema.Type == "array" && *schema.MaxItems > 256 && !longLists[path]:
 				t.Errorf("%s: maxItems %d, want at most 256", path, *schema.MaxItems)
 			case schema.Type == "string" && schema.MaxLength == nil && len(schema.Enum) == 0 && schema.Format != "date-time":
 				t.Errorf("%s: a string without maxLength or enum", path)
