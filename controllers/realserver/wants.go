@@ -114,6 +114,7 @@ func (w *world) snapshot(pool string, key netstate.Key) plan.Snapshot {
 		Directors:       of.Directors,
 		Segment:         of.Segment,
 		Holders:         w.holders,
+		AddressClaims:   w.claims,
 	}
 }
 

@@ -34,6 +34,7 @@ type world struct {
 	// holders are the Services that have addresses by AddressClaims; read if any VirtualServer was
 	// made for one.
 	holders map[netip.Addr][]types.NamespacedName
+	claims  map[netip.Addr]*v1alpha1.AddressClaimSpec
 	// endpoints, of the Services that VirtualServers of the pods' namespaces name,
 	// are those alone that are pods of the node.
 	endpoints map[types.NamespacedName][]plan.Endpoint
@@ -104,9 +105,11 @@ func (w *world) readHolders(ctx context.Context, reader client.Reader) error {
 		return fmt.Errorf("listing AddressClaims: %w", err)
 	}
 	w.holders = make(map[netip.Addr][]types.NamespacedName, len(all.Items))
+	w.claims = make(map[netip.Addr]*v1alpha1.AddressClaimSpec, len(all.Items))
 	for i := range all.Items {
 		if addr, err := netip.ParseAddr(string(all.Items[i].Spec.Address)); err == nil {
 			w.holders[addr] = snapshot.HoldersOf(&all.Items[i])
+			w.claims[addr] = &all.Items[i].Spec
 		}
 	}
 	return nil

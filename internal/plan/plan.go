@@ -56,6 +56,8 @@ type Snapshot struct {
 	NodeStates map[string]string
 	// Holders are the Services of type LoadBalancer that have an address by its AddressClaim.
 	Holders map[netip.Addr][]types.NamespacedName
+	// AddressClaims are shared with the cache and must not be modified.
+	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
 	// Prepared is what the agents say of the pods above.
 	Prepared map[types.UID]Preparation
 	// Reach tells how the node gets to a real server; false says that this is not
