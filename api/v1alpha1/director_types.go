@@ -139,6 +139,15 @@ type DirectorStatus struct {
 	// +optional
 	Schedulers []string `json:"schedulers,omitempty"`
 
+	// missingModules are the kernel modules that the node lacks, each with the feature
+	// that does not work without it. All other features work. The director looks for
+	// them again every 30 seconds, so a module that is loaded later needs no restart.
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=48
+	// +optional
+	MissingModules []MissingModule `json:"missingModules,omitempty"`
+
 	// connectionTableSize is the largest number of buckets that IPVS's connection
 	// table may have. From Linux 7.2 on the table grows up to it.
 	// +kubebuilder:validation:Minimum=0
@@ -165,6 +174,22 @@ type DirectorStatus struct {
 	// not said elsewhere.
 	// +optional
 	Display *DirectorDisplay `json:"display,omitempty"`
+}
+
+// MissingModule is a part of the kernel that a node lacks.
+type MissingModule struct {
+	// name is the name of the module, such as nft_socket. A part that cannot be built
+	// as a module is named by its build option, such as CONFIG_IP_VS_PROTO_SCTP.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=64
+	// +required
+	Name string `json:"name,omitempty"`
+
+	// feature is what needs the module, and what happens without it.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	// +required
+	Feature string `json:"feature,omitempty"`
 }
 
 // KubeProxyMode is a mode of kube-proxy that directors mind.

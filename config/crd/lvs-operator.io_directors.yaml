@@ -303,6 +303,36 @@ spec:
                 description: mac is that interface's hardware address.
                 maxLength: 59
                 type: string
+              missingModules:
+                description: |-
+                  missingModules are the kernel modules that the node lacks, each with the feature
+                  that does not work without it. All other features work. The director looks for
+                  them again every 30 seconds, so a module that is loaded later needs no restart.
+                items:
+                  description: MissingModule is a part of the kernel that a node lacks.
+                  properties:
+                    feature:
+                      description: feature is what needs the module, and what happens
+                        without it.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    name:
+                      description: |-
+                        name is the name of the module, such as nft_socket. A part that cannot be built
+                        as a module is named by its build option, such as CONFIG_IP_VS_PROTO_SCTP.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                  required:
+                  - feature
+                  - name
+                  type: object
+                maxItems: 48
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               occupiedAddresses:
                 description: |-
                   occupiedAddresses are the new VIPs that the director does not serve, since another host
