@@ -24,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/directornodes"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
+	"github.com/lvs-operator/lvs-operator/controllers/servicestatus"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
 	"github.com/lvs-operator/lvs-operator/internal/listen"
@@ -94,15 +95,34 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("making the manager: %w", err)
 	}
+	if err := addControllers(mgr, o); err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return mgr.Start(ctx) })
+	group.Go(func() error {
+		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
+	})
+	fine := func() error { return nil }
+	group.Go(func() error { return listen.Serve(ctx, o.health, listen.Health(fine, fine)) })
+	return group.Wait()
+}
+
+// addControllers registers the controllers that the options enable.
+func addControllers(mgr manager.Manager, o options) error {
 	cluster := snapshot.New(&snapshot.Workloads{})
 	services := &service.Controller{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: o.withoutClass, Read: o.read,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: o.withoutClass, ExtraClasses: o.extraClasses, Read: o.read,
 		Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Cluster: cluster,
 	}
 	if err := services.SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if err := (&service.Counter{Client: mgr.GetClient(), Now: time.Now}).SetupWithManager(mgr); err != nil {
+		return err
+	}
+	status := &servicestatus.Controller{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now}
+	if err := status.SetupWithManager(mgr); err != nil {
 		return err
 	}
 	if o.directors > 0 {
@@ -114,12 +134,5 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 			return err
 		}
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return mgr.Start(ctx) })
-	group.Go(func() error {
-		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
-	})
-	fine := func() error { return nil }
-	group.Go(func() error { return listen.Serve(ctx, o.health, listen.Health(fine, fine)) })
-	return group.Wait()
+	return nil
 }

@@ -22,7 +22,7 @@ type options struct {
 	flags                 *pflag.FlagSet
 	namespace, kubeconfig string
 	withoutClass          bool
-	read                  []string
+	read, extraClasses    []string
 	directors             int
 	directorLabels        map[string]string
 	metrics, health       string
@@ -38,6 +38,8 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.namespace, "namespace", "lvs-operator-system", "namespace of the operator, where the Lease of managers is")
 	f.BoolVar(&o.withoutClass, "services-without-class", false,
 		"give addresses to Services that name no class, too, and not only to those of the class "+v1alpha1.LoadBalancerClass)
+	f.StringSliceVar(&o.extraClasses, "extra-classes", nil,
+		"further values of loadBalancerClass to serve, such as the class of a load balancer that this one replaces")
 	f.StringSliceVar(&o.read, "read-annotations", service.Dialects(),
 		"load balancers whose annotations of Services are heeded too, where there is none of ours")
 	f.IntVar(&o.directors, "directors", 0,
@@ -57,27 +59,36 @@ func parse(args []string) (options, error) {
 	if err := o.logLevel.UnmarshalText([]byte(level)); err != nil {
 		return o, fmt.Errorf("--log-level %q is none of debug, info, warn, error", level)
 	}
+	return o, o.validate()
+}
+
+func (o options) validate() error {
+	for _, class := range o.extraClasses {
+		if errs := validation.IsQualifiedName(class); len(errs) > 0 {
+			return fmt.Errorf("--extra-classes: %q is not a valid loadBalancerClass: %s", class, strings.Join(errs, "; "))
+		}
+	}
 	for _, name := range o.read {
 		if !slices.Contains(service.Dialects(), name) {
-			return o, fmt.Errorf("--read-annotations: %q is none of %s", name, strings.Join(service.Dialects(), ", "))
+			return fmt.Errorf("--read-annotations: %q is none of %s", name, strings.Join(service.Dialects(), ", "))
 		}
 	}
 	if o.directors < 0 {
-		return o, fmt.Errorf("--directors %d is negative", o.directors)
+		return fmt.Errorf("--directors %d is negative", o.directors)
 	}
 	if len(o.directorLabels) == 0 {
-		return o, errors.New("--director-labels: want KEY=VALUE")
+		return errors.New("--director-labels: want KEY=VALUE")
 	}
 	if errs := metavalidation.ValidateLabels(o.directorLabels, field.NewPath("--director-labels")); len(errs) > 0 {
-		return o, fmt.Errorf("--director-labels: want KEY=VALUE: %w", errs.ToAggregate())
+		return fmt.Errorf("--director-labels: want KEY=VALUE: %w", errs.ToAggregate())
 	}
 	if errs := validation.IsDNS1123Label(o.namespace); len(errs) > 0 {
-		return o, fmt.Errorf("--namespace %q is no name of a namespace: %s", o.namespace, strings.Join(errs, "; "))
+		return fmt.Errorf("--namespace %q is no name of a namespace: %s", o.namespace, strings.Join(errs, "; "))
 	}
 	for flag, address := range map[string]string{"metrics-bind-address": o.metrics, "health-bind-address": o.health} {
 		if _, err := listen.Address(address); err != nil {
-			return o, fmt.Errorf("--%s %q: %w", flag, address, err)
+			return fmt.Errorf("--%s %q: %w", flag, address, err)
 		}
 	}
-	return o, nil
+	return nil
 }

@@ -31,6 +31,8 @@ type Controller struct {
 	Live   client.Reader
 	// WithoutClass says that Services without a class are ours too.
 	WithoutClass bool
+	// ExtraClasses are further values of loadBalancerClass that the controller serves.
+	ExtraClasses []string
 	// Read names the load balancers whose annotations count too: some of Dialects.
 	Read   []string
 	Events events.EventRecorder

@@ -480,3 +480,15 @@ func TestClaimsAreNamedByTheirAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestExtraClassesAreServed(t *testing.T) {
+	s := newSetting(t, "192.0.2.0/24")
+	s.made.ExtraClasses = []string{"metallb"}
+	class := func(name string) func(*corev1.Service) {
+		return func(s *corev1.Service) { s.Spec.LoadBalancerClass = &name }
+	}
+	s.create(web("listed", class("metallb")), web("other", class("purelb")))
+	s.work("listed", "other")
+	s.want("listed", "192.0.2.1")
+	s.want("other")
+}

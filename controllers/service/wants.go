@@ -14,7 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/claims"
 )
 
-// isOurs says whether a Service gets its addresses from us. Those of another class never do.
+// isOurs says whether a Service gets its addresses from us.
 func (c *Controller) isOurs(service *corev1.Service) bool {
 	return service.DeletionTimestamp == nil && c.asksUs(service)
 }
@@ -25,7 +25,10 @@ func (c *Controller) asksUs(service *corev1.Service) bool {
 		return false
 	}
 	class := service.Spec.LoadBalancerClass
-	return class == nil && c.WithoutClass || class != nil && *class == v1alpha1.LoadBalancerClass
+	if class == nil {
+		return c.WithoutClass
+	}
+	return *class == v1alpha1.LoadBalancerClass || slices.Contains(c.ExtraClasses, *class)
 }
 
 // reasonTooLong: a Service has more of something than there is room for.
