@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -29,11 +28,10 @@ func (p *plugin) look(ctx context.Context, api client.Reader, now time.Time) {
 		return
 	}
 	p.looked = now
-	var config corev1.ConfigMap
-	err := api.Get(ctx, cilium.Config, &config)
-	if client.IgnoreNotFound(err) != nil {
+	settings, err := cilium.Settings(ctx, api)
+	if err != nil {
 		log.FromContext(ctx).Error(err, "Reading how Cilium is set up")
 		return
 	}
-	p.problem = cilium.Bypasses(config.Data)
+	p.problem = cilium.Bypasses(settings)
 }
