@@ -145,7 +145,7 @@ func TestWithoutTheContainerRuntimeTheNodeGoesOnSayingWhatItSaid(t *testing.T) {
 	s.pass(time.Minute)
 	after := s.node().Status
 	condition := meta.FindStatusCondition(after.Conditions, "Ready")
-	if condition.Reason != v1alpha1.ReasonCRIUnavailable || condition.Message != "no answer from /run/x.sock" {
+	if condition.Reason != v1alpha1.ReasonCRIUnavailable || condition.Message != withoutRuntime+"no answer from /run/x.sock" {
 		t.Errorf("condition %+v", condition)
 	}
 	after.Conditions, before.Conditions = nil, nil

@@ -16,6 +16,10 @@ import (
 // mostPodAddresses is how many addresses of a pod a RealServerNode lists.
 const mostPodAddresses = 8
 
+// withoutRuntime starts the message of CRIUnavailable with the consequence and the remedy.
+const withoutRuntime = "new pods cannot get VIPs for direct routing; the forwarding method Node still works. " +
+	"If the container runtime listens elsewhere, set the chart value realServer.criSocket: "
+
 // problemOf says what is wrong with a pod that lacks a VIP.
 func problemOf(report Report) string {
 	switch {
@@ -63,7 +67,7 @@ func addressesOf(texts []string) []netip.Addr {
 func outcomeOf(node *v1alpha1.RealServerNode, wanted wants, found map[types.UID]Report, unknown error, now time.Time) conditions.NodeOutcome {
 	outcome := conditions.NodeOutcome{RealServerNode: node, Now: now}
 	if unknown != nil {
-		outcome.CRI = unknown.Error()
+		outcome.CRI = withoutRuntime + unknown.Error()
 	}
 	uids := map[types.UID]struct{}{}
 	for uid := range wanted {

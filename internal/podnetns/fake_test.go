@@ -60,7 +60,7 @@ func (s *server) listen(t *testing.T) {
 
 func (s *server) client(t *testing.T, change ...func(*podnetns.Options)) *podnetns.Client {
 	t.Helper()
-	opts := podnetns.Options{Socket: s.socket, Timeout: 30 * time.Second}
+	opts := podnetns.Options{Sockets: []string{s.socket}, Timeout: 30 * time.Second}
 	for _, c := range change {
 		c(&opts)
 	}

@@ -48,16 +48,11 @@ type Sandbox struct {
 	Err error
 }
 
-// The sockets where runtimes listen unless they are told otherwise.
-const (
-	ContainerdSocket = "/run/containerd/containerd.sock"
-	CRIOSocket       = "/run/crio/crio.sock"
-)
-
 // Options say whom to ask.
 type Options struct {
-	// Socket is the path of the runtime's socket.
-	Socket string
+	// Sockets are the paths where the runtime may listen, in order of preference. None
+	// has to exist yet.
+	Sockets []string
 	// NetNS is a folder besides DefaultNetNS where the runtime keeps network
 	// namespaces; empty if there is none. This process sees both where the host has
 	// them, with what the host mounts there later on.
@@ -81,6 +76,7 @@ const (
 // when the connection broke. Its methods may be called concurrently.
 type Client struct {
 	opts    Options
+	socket  *socketDialer
 	conn    *grpc.ClientConn
 	runtime cri.RuntimeServiceClient
 
@@ -97,9 +93,10 @@ const (
 
 // New makes a client. It does not connect yet.
 func New(opts Options) (*Client, error) {
-	if !filepath.IsAbs(opts.Socket) {
-		return nil, fmt.Errorf("the container runtime's socket %q is no absolute path", opts.Socket)
+	if len(opts.Sockets) == 0 || slices.ContainsFunc(opts.Sockets, func(path string) bool { return !filepath.IsAbs(path) }) {
+		return nil, fmt.Errorf("the container runtime's sockets %q must be absolute paths", opts.Sockets)
 	}
+	socket := &socketDialer{candidates: opts.Sockets}
 	if opts.NetNS != "" {
 		opts.NetNS = inRun(filepath.Clean(opts.NetNS))
 	}
@@ -108,22 +105,23 @@ func New(opts Options) (*Client, error) {
 	}
 	pace := backoff.DefaultConfig
 	pace.BaseDelay, pace.MaxDelay = connectPause/10, connectPause
-	conn, err := grpc.NewClient("unix://"+opts.Socket,
+	conn, err := grpc.NewClient("passthrough:///localhost",
+		grpc.WithContextDialer(socket.dial),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pace, MinConnectTimeout: opts.Timeout}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(largestAnswer)))
 	if err != nil {
-		return nil, fmt.Errorf("preparing to ask the container runtime at %s: %w", opts.Socket, err)
+		return nil, fmt.Errorf("preparing to ask the container runtime at %s: %w", socket, err)
 	}
 	return &Client{
-		opts: opts, conn: conn, runtime: cri.NewRuntimeServiceClient(conn), known: map[string]detail{},
+		opts: opts, socket: socket, conn: conn, runtime: cri.NewRuntimeServiceClient(conn), known: map[string]detail{},
 	}, nil
 }
 
 // Close ends the connection. Calls that wait for an answer fail.
 func (c *Client) Close() error {
 	if err := c.conn.Close(); err != nil {
-		return fmt.Errorf("leaving the container runtime at %s: %w", c.opts.Socket, err)
+		return fmt.Errorf("leaving the container runtime at %s: %w", c.socket, err)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ const (
 func (c *Client) Sandboxes(ctx context.Context, wanted func(podUID, sandbox string) bool) ([]Sandbox, error) {
 	listed, err := c.list(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("listing the pod sandboxes of the container runtime at %s: %w", c.opts.Socket, err)
+		return nil, fmt.Errorf("listing the pod sandboxes of the container runtime at %s: %w", c.socket, err)
 	}
 	c.forget(listed)
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -60,7 +60,7 @@ func (c *Client) Sandboxes(ctx context.Context, wanted func(podUID, sandbox stri
 		group.Go(func() error { return c.complete(groupCtx, s, until) })
 	}
 	if err := group.Wait(); err != nil {
-		return nil, fmt.Errorf("asking the container runtime at %s for a pod sandbox: %w", c.opts.Socket, err)
+		return nil, fmt.Errorf("asking the container runtime at %s for a pod sandbox: %w", c.socket, err)
 	}
 	return listed, nil
 }
@@ -113,7 +113,7 @@ func (c *Client) complete(ctx context.Context, s *Sandbox, until time.Time) erro
 	c.mu.Unlock()
 	if !known || d.err != nil && !time.Now().Before(d.again) {
 		if time.Now().After(until) {
-			s.Err = fmt.Errorf("the container runtime at %s is too slow to be asked for sandbox %s", c.opts.Socket, s.ID)
+			s.Err = fmt.Errorf("the container runtime at %s is too slow to be asked for sandbox %s", c.socket, s.ID)
 			return nil
 		}
 		pause := min(max(2*d.pause, firstPause), longestPause)
@@ -148,11 +148,11 @@ func (c *Client) ask(ctx context.Context, s Sandbox) detail {
 		return detail{err: errGone}
 	}
 	if err != nil {
-		return detail{err: fmt.Errorf("asking the container runtime at %s for sandbox %s: %w", c.opts.Socket, s.ID, err)}
+		return detail{err: fmt.Errorf("asking the container runtime at %s for sandbox %s: %w", c.socket, s.ID, err)}
 	}
 	d, err := c.read(s, answer)
 	if err != nil {
-		return detail{err: fmt.Errorf("sandbox %s of the container runtime at %s: %w", s.ID, c.opts.Socket, err)}
+		return detail{err: fmt.Errorf("sandbox %s of the container runtime at %s: %w", s.ID, c.socket, err)}
 	}
 	return d
 }

@@ -234,7 +234,7 @@ func TestASandboxThatHangsIsNotAskedForEachTime(t *testing.T) {
 }
 
 func TestAnErrorSaysWhatWasDoneAndWhere(t *testing.T) {
-	c, err := podnetns.New(podnetns.Options{Socket: "/nowhere/cri.sock"})
+	c, err := podnetns.New(podnetns.Options{Sockets: []string{"/nowhere/cri.sock"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +245,7 @@ func TestAnErrorSaysWhatWasDoneAndWhere(t *testing.T) {
 			t.Errorf("the error is %v, want %q in it", err, part)
 		}
 	}
-	if _, err := podnetns.New(podnetns.Options{Socket: "cri.sock"}); err == nil {
+	if _, err := podnetns.New(podnetns.Options{Sockets: []string{"cri.sock"}}); err == nil {
 		t.Error("a socket without a folder was taken")
 	}
 }

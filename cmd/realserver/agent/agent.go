@@ -64,16 +64,12 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // serve runs the agent until ctx ends.
 func serve(ctx context.Context, o options, stderr io.Writer) error {
 	log := logging.Start(stderr, o.logLevel)
-	path, err := socket(o.criSocket, usualSockets())
-	if err != nil {
-		return err
-	}
 	lock, err := realserver.StateDir(o.stateDir).Lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = lock.Release() }()
-	runtime, err := podnetns.New(podnetns.Options{Socket: path, NetNS: o.netns})
+	runtime, err := podnetns.New(podnetns.Options{Sockets: o.sockets(), NetNS: o.netns})
 	if err != nil {
 		return err
 	}

@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -49,32 +46,13 @@ func TestHelpHelps(t *testing.T) {
 	if code := Run(t.Context(), []string{"--help"}, &stdout, &stderr); code != 0 || stderr.Len() > 0 {
 		t.Errorf("exit %d, stderr %q", code, stderr.String())
 	}
-	for _, word := range []string{"--node-name", "--cri-socket", "--netns-dir", "/run/containerd/containerd.sock", "/run/crio/crio.sock", "--health-bind-address", "--state-dir"} {
+	for _, word := range []string{
+		"--node-name", "--cri-socket", "--netns-dir", "/run/containerd/containerd.sock", "/run/crio/crio.sock",
+		"/run/k3s/containerd/containerd.sock", "--health-bind-address", "--state-dir",
+	} {
 		if !strings.Contains(stdout.String(), word) {
 			t.Errorf("it does not say %q", word)
 		}
-	}
-}
-
-func TestTheFirstSocketThatExistsIsTaken(t *testing.T) {
-	dir := t.TempDir()
-	file, first, second := filepath.Join(dir, "file"), filepath.Join(dir, "first"), filepath.Join(dir, "second")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := socket("", []string{file, first}); err == nil || !strings.Contains(err.Error(), first) {
-		t.Errorf("socket = %q, %v; want an error that names %s", got, err, first)
-	}
-	listener, err := net.Listen("unix", second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = listener.Close() }()
-	if got, err := socket("", []string{file, first, second}); got != second || err != nil {
-		t.Errorf("socket = %q, %v; want %s", got, err, second)
-	}
-	if got, err := socket("/other", []string{second}); got != "/other" || err != nil {
-		t.Errorf("socket = %q, %v; want the one that was asked for", got, err)
 	}
 }
 
@@ -113,22 +91,18 @@ func TestNothingIsLostBetweenAgentAndController(t *testing.T) {
 	}
 }
 
-func TestReadyNeedsTheCachesAndTheContainerRuntime(t *testing.T) {
+func TestReadyNeedsTheCachesButNoContainerRuntime(t *testing.T) {
 	a := &told{err: errors.New("away")}
 	c := &cluster{parts: parts{agent: a}}
 	if err := c.ready(); err == nil || errors.Is(err, a.err) {
 		t.Errorf("ready before anything was handed over: %v", err)
 	}
 	c.handedOver.Store(true)
-	if err := c.ready(); !errors.Is(err, a.err) {
-		t.Errorf("ready without the container runtime: %v", err)
+	if err := c.ready(); err != nil {
+		t.Errorf("not ready without the container runtime: %v", err)
 	}
 	if err := c.alive(); err != nil {
 		t.Errorf("not alive without the container runtime: %v", err)
-	}
-	a.err = nil
-	if err := c.ready(); err != nil {
-		t.Errorf("not ready: %v", err)
 	}
 }
 

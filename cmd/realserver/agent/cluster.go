@@ -166,13 +166,13 @@ func (c *cluster) alive() error {
 	return nil
 }
 
-// ready says what is missing until pods are prepared.
+// ready succeeds once the agent has its desired state. The container runtime has no part in
+// it: routed pods are forwarded without one, and the RealServerNode reports its absence.
 func (c *cluster) ready() error {
 	if !c.handedOver.Load() {
 		return errors.New("it is not known yet which pods are to have VIPs")
 	}
-	_, err := c.agent.Reports()
-	return err
+	return nil
 }
 
 // adapter is the agent as its controller sees it.

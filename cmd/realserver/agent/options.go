@@ -47,7 +47,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&pod, "pod", "",
 		"this agent's pod, as `NAMESPACE/NAME`: when its DaemonSet selects the node no more, it gives the node back at its end")
 	f.StringVar(&o.criSocket, "cri-socket", "",
-		"socket of the container runtime (default: the first that exists of "+strings.Join(usualSockets(), ", ")+")")
+		"socket of the container runtime (default: the first that accepts a connection of "+strings.Join(podnetns.DefaultSockets(), ", ")+")")
 	f.StringVar(&o.netns, "netns-dir", "",
 		"folder of the pods' network namespaces, if the container runtime keeps them elsewhere than in "+podnetns.DefaultNetNS)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
@@ -93,19 +93,10 @@ func (o *options) validate() error {
 	return nil
 }
 
-// usualSockets are where container runtimes listen unless they are told otherwise.
-func usualSockets() []string { return []string{podnetns.ContainerdSocket, podnetns.CRIOSocket} }
-
-// socket returns the container runtime's socket: that which was asked for, or the
-// first of the usual ones that exists.
-func socket(asked string, usual []string) (string, error) {
-	if asked != "" {
-		return asked, nil
+// sockets are the paths where the agent looks for the container runtime.
+func (o *options) sockets() []string {
+	if o.criSocket != "" {
+		return []string{o.criSocket}
 	}
-	for _, path := range usual {
-		if info, err := os.Stat(path); err == nil && info.Mode().Type() == os.ModeSocket {
-			return path, nil
-		}
-	}
-	return "", fmt.Errorf("there is no container runtime's socket at %s; say with --cri-socket where it is", strings.Join(usual, " or "))
+	return podnetns.DefaultSockets()
 }
