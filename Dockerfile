@@ -10,8 +10,8 @@ ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -ldflags "-s -w" -o /out/ ./cmd/director ./cmd/realserver ./cmd/manager
 
-# Nothing but the programs: they are static, call no other program, and take
-# certificates from the service account.
+# Nothing but the programs: they are static and call no other program. The director
+# has the public certificate authorities compiled in.
 FROM scratch
 COPY --from=build /out/director /director
 COPY --from=build /out/realserver /realserver

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	_ "golang.org/x/crypto/x509roots/fallback" // The image has no certificate files for an https URL.
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
@@ -48,7 +49,7 @@ func (c *cluster) changedRole(pool string, t director.Transition) {
 	if t.Active {
 		reason = "Active"
 	}
-	c.notifications.Send(notify.Message{
+	c.notifications.SendRoleChange(notify.Message{
 		Time: t.At, Pool: pool, Director: c.options.node, Kind: "Director", Name: c.options.node,
 		Type: "Normal", Reason: reason, Message: fmt.Sprintf("group %d: %s", t.Group, t.Reason),
 	})

@@ -1,26 +1,28 @@
-// Package notify tells a program of the user's what happens, by HTTP. It takes the place of
-// keepalived's notify scripts.
+// Package notify posts events to a user's HTTP endpoint. It replaces keepalived's notify scripts.
 package notify
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Message is the body of a request, as JSON.
 type Message struct {
 	Time time.Time `json:"time"`
-	// Pool and Director name who tells.
+	// Pool and Director identify the sender.
 	Pool     string `json:"pool"`
 	Director string `json:"director"`
-	// Kind, Namespace and Name are those of the object that it is about.
+	// Kind, Namespace and Name identify the object that the message is about.
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
@@ -31,47 +33,52 @@ type Message struct {
 }
 
 const (
-	// mostWaiting bounds the messages that wait to be sent.
-	mostWaiting = 256
-	// tries is how often a message is sent until the server takes it, the second time after
-	// firstPause, and then after twice as long each time.
-	tries      = 5
-	firstPause = time.Second
-	// patience bounds one request.
-	patience = 5 * time.Second
-	// lastChance bounds how long a process that ends waits for its messages.
-	lastChance = 2 * time.Second
+	// maxQueued is the capacity of each queue.
+	maxQueued = 256
+	// A message is sent up to tries times. The pause after a failure starts at firstPause and doubles.
+	tries          = 5
+	firstPause     = time.Second
+	requestTimeout = 5 * time.Second
+	// shutdownGrace is how long Run keeps sending after its context ends.
+	shutdownGrace = 2 * time.Second
 )
 
-// Sender sends messages in their order. Nobody waits for it: what is too much is lost, and it says
-// so in the log. All methods may be called concurrently.
+// Sender posts messages without blocking its callers. Role changes have their own queue
+// and worker, because tenants control how many events there are. Each queue keeps its
+// order, and drops and logs what exceeds its capacity. All methods are safe for concurrent use.
 type Sender struct {
-	log     *slog.Logger
-	client  *http.Client
-	waiting chan Message
+	log           *slog.Logger
+	client        *http.Client
+	roles, events queue
 
-	mu   sync.Mutex
-	url  string
-	lost int
+	mu  sync.Mutex
+	url string
 }
 
-// New returns a Sender that has nobody to tell yet.
+type queue struct {
+	messages chan Message
+	dropped  atomic.Int64
+}
+
+// New returns a Sender without an endpoint.
 func New(log *slog.Logger) *Sender {
 	return &Sender{
-		log: log, waiting: make(chan Message, mostWaiting),
+		log:    log,
+		roles:  queue{messages: make(chan Message, maxQueued)},
+		events: queue{messages: make(chan Message, maxQueued)},
 		client: &http.Client{
-			Timeout: patience,
-			// Whoever is asked is who was meant.
+			Timeout: requestTimeout,
+			// Messages go only to the configured URL.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
 }
 
-// To says who is told from now on; empty is nobody.
-func (s *Sender) To(url string) {
+// To sets the endpoint's URL. With an empty URL, messages are discarded.
+func (s *Sender) To(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.url = url
+	s.url = endpoint
 }
 
 func (s *Sender) to() string {
@@ -80,50 +87,64 @@ func (s *Sender) to() string {
 	return s.url
 }
 
-// Send has a message sent. It does not block.
-func (s *Sender) Send(message Message) {
+// Send queues an event.
+func (s *Sender) Send(message Message) { s.enqueue(&s.events, message) }
+
+// SendRoleChange queues a message that must not wait behind events.
+func (s *Sender) SendRoleChange(message Message) { s.enqueue(&s.roles, message) }
+
+func (s *Sender) enqueue(q *queue, message Message) {
 	if s.to() == "" {
 		return
 	}
 	select {
-	case s.waiting <- message:
+	case q.messages <- message:
 	default:
-		s.mu.Lock()
-		s.lost++
-		s.mu.Unlock()
+		q.dropped.Add(1)
 	}
 }
 
-// Run sends messages until ctx ends. Those that wait then have lastChance more: a director that
-// stops tells so last of all.
+// Run sends messages until ctx ends, and then flushes the queues for up to shutdownGrace:
+// a stopping director reports its last role change after its context has ended.
 func (s *Sender) Run(ctx context.Context) {
 	sending, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastChance, end) })()
-	for sending.Err() == nil && (ctx.Err() == nil || len(s.waiting) > 0) {
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, end) })()
+	var workers sync.WaitGroup
+	for _, q := range []*queue{&s.roles, &s.events} {
+		workers.Go(func() { s.work(ctx, sending, q) })
+	}
+	workers.Wait()
+}
+
+func (s *Sender) work(running, sending context.Context, q *queue) {
+	for sending.Err() == nil && (running.Err() == nil || len(q.messages) > 0) {
 		select {
-		case <-ctx.Done():
-		case message := <-s.waiting:
+		case <-running.Done():
+		case message := <-q.messages:
 			s.deliver(sending, message)
+			if dropped := q.dropped.Swap(0); dropped > 0 {
+				s.log.Error("Notifications are lost: the server is too slow for them", "lost", dropped)
+			}
 		}
 	}
 }
 
-// deliver sends a message until the server takes it, or it has been tried often enough.
+// deliver sends a message until the server accepts it or no try is left.
 func (s *Sender) deliver(ctx context.Context, message Message) {
 	pause := firstPause
 	for try := 1; ; try++ {
-		url := s.to()
-		if url == "" {
+		endpoint := s.to()
+		if endpoint == "" {
 			return
 		}
-		err := s.post(ctx, url, message)
+		err := s.post(ctx, endpoint, message)
 		if err == nil || ctx.Err() != nil {
-			break
+			return
 		}
 		if try == tries {
-			s.log.Error("Giving a notification up", "url", url, "reason", message.Reason, "name", message.Name, "error", err)
-			break
+			s.logFailure(endpoint, message, err)
+			return
 		}
 		select {
 		case <-ctx.Done():
@@ -132,21 +153,28 @@ func (s *Sender) deliver(ctx context.Context, message Message) {
 			pause *= 2
 		}
 	}
-	s.mu.Lock()
-	lost := s.lost
-	s.lost = 0
-	s.mu.Unlock()
-	if lost > 0 {
-		s.log.Error("Notifications are lost: the server is too slow for them", "lost", lost)
-	}
 }
 
-func (s *Sender) post(ctx context.Context, url string, message Message) error {
+// logFailure logs only the endpoint's host: webhooks carry tokens in the user, path or query.
+func (s *Sender) logFailure(endpoint string, message Message, err error) {
+	host := ""
+	if parsed, parseErr := url.Parse(endpoint); parseErr != nil {
+		err = errors.New("the URL is invalid")
+	} else {
+		host = parsed.Host
+	}
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err
+	}
+	s.log.Error("Giving a notification up", "host", host, "reason", message.Reason, "name", message.Name, "error", err)
+}
+
+func (s *Sender) post(ctx context.Context, endpoint string, message Message) error {
 	body, err := json.Marshal(message)
 	if err != nil {
 		return fmt.Errorf("writing the notification: %w", err)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, bytes.NewReader(body))
 	if err != nil {
 		return fmt.Errorf("making the request: %w", err)
 	}
@@ -156,7 +184,7 @@ func (s *Sender) post(ctx context.Context, url string, message Message) error {
 	if err != nil {
 		return err
 	}
-	// A connection whose answer was read serves the next message too.
+	// Reading the body lets the next message reuse the connection.
 	_, _ = io.CopyN(io.Discard, answer.Body, 4<<10)
 	_ = answer.Body.Close()
 	if answer.StatusCode < 200 || answer.StatusCode > 299 {

@@ -82,11 +82,11 @@ func TestMessagesAreSentInOrderAndAgain(t *testing.T) {
 func TestASlowServerHoldsNobodyUp(t *testing.T) {
 	s := New(slog.New(slog.DiscardHandler))
 	s.To("http://10.0.0.9/hook")
-	for range 2 * mostWaiting {
+	for range 2 * maxQueued {
 		s.Send(Message{})
 	}
-	if len(s.waiting) != mostWaiting || s.lost != mostWaiting {
-		t.Errorf("%d messages wait and %d are lost, want %d each", len(s.waiting), s.lost, mostWaiting)
+	if len(s.events.messages) != maxQueued || s.events.dropped.Load() != maxQueued {
+		t.Errorf("%d messages wait and %d are lost, want %d each", len(s.events.messages), s.events.dropped.Load(), maxQueued)
 	}
 }
 
@@ -103,8 +103,8 @@ func TestLastMessagesAreSentButNotWaitedForLong(t *testing.T) {
 			end()
 			began := time.Now()
 			s.Run(ended)
-			if took := time.Since(began); !slices.Equal(to.got, want) || took > lastChance {
-				t.Errorf("%v arrived within %s, want %v within %s", to.got, took, want, lastChance)
+			if took := time.Since(began); !slices.Equal(to.got, want) || took > shutdownGrace {
+				t.Errorf("%v arrived within %s, want %v within %s", to.got, took, want, shutdownGrace)
 			}
 		})
 	}
