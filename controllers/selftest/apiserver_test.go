@@ -5,6 +5,8 @@ package selftest
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +26,8 @@ type cluster struct {
 	t    *testing.T
 	api  client.WithWatch
 	lost string
+	// failed, if set, is the status of the client pod on node-b.
+	failed *corev1.PodStatus
 }
 
 // follow does for each new object of a kind what somebody does in a cluster.
@@ -76,6 +80,9 @@ func (c cluster) run(ctx context.Context) {
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
 			Name: "test", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: message}},
 		}}
+		if c.failed != nil && pod.Spec.NodeName == "node-b" {
+			pod.Status = *c.failed
+		}
 		return c.api.Status().Update(ctx, pod)
 	})
 }
@@ -94,19 +101,31 @@ func TestRunFindsTheNodeWhoseAnswersAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tc := range map[string]struct {
-		lost string
-		want error
-		says string
+		lost   string
+		failed *corev1.PodStatus
+		want   error
+		says   string
 	}{
 		"all answer":                 {says: allAnswer},
 		"answers of a node are lost": {lost: "node-b", want: ErrLost, says: "Answers of pods on node-b get lost on their way to node-a, node-b"},
+		"the kubelet rejects a pod": {
+			failed: &corev1.PodStatus{Phase: corev1.PodFailed, Reason: "OutOfpods", Message: "Pod was rejected"},
+			want:   errClientFailed, says: "node-b: the client pod failed: OutOfpods: Pod was rejected",
+		},
+		"a pod is killed": {
+			failed: &corev1.PodStatus{Phase: corev1.PodFailed, ContainerStatuses: []corev1.ContainerStatus{{
+				Name: "test", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}},
+			}}},
+			want: errClientFailed, says: "node-b: the client pod failed: exit code 137: OOMKilled",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, done := context.WithTimeout(t.Context(), time.Minute)
 			defer done()
-			cluster{t, api, tc.lost}.run(ctx)
+			cluster{t, api, tc.lost, tc.failed}.run(ctx)
 			var said strings.Builder
 			err := Test{Client: api, Pod: own, Out: &said}.Run(ctx)
+			fmt.Fprint(&said, err)
 			if !errors.Is(err, tc.want) || !strings.Contains(said.String(), tc.says) {
 				t.Errorf("%v, after %q; want %v and %q", err, said.String(), tc.want, tc.says)
 			}
@@ -120,6 +139,9 @@ func TestRunFindsTheNodeWhoseAnswersAreLost(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i := range pods.Items {
+				if slices.Contains(pods.Items[i].Spec.Containers[0].Args, ArgAsk) {
+					t.Errorf("the client pod %s was not deleted", pods.Items[i].Name)
+				}
 				if pods.Items[i].Name != own.Name {
 					if err := api.Delete(t.Context(), &pods.Items[i], client.GracePeriodSeconds(0)); err != nil {
 						t.Error(err)

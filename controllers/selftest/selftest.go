@@ -35,6 +35,9 @@ const mostNodes = 64
 // ErrLost says that not every node was answered by every node.
 var ErrLost = errors.New("not every node is answered by every node")
 
+// errClientFailed means that a node was not tested, because its client pod did not run to the end.
+var errClientFailed = errors.New("the client pod failed")
+
 // Test is what it takes to try an installation.
 type Test struct {
 	Client client.WithWatch
@@ -69,6 +72,7 @@ func (t Test) Run(ctx context.Context) error {
 		if err := t.Client.Create(ctx, pods[i]); err != nil {
 			return fmt.Errorf("asking from node %s: %w", node, err)
 		}
+		defer t.remove(context.WithoutCancel(ctx), pods[i])
 	}
 	missing := map[string][]string{}
 	for i, node := range nodes {
@@ -90,19 +94,23 @@ func (t Test) Run(ctx context.Context) error {
 	return nil
 }
 
-// clean takes away what answers. All else ends by itself, and goes with the pod of the test.
+// clean deletes the DaemonSet and the Services. Their owner, the test's own pod, stays for its log.
 func (t Test) clean(ctx context.Context, answering *appsv1.DaemonSet) {
-	objects := []client.Object{answering}
+	t.remove(ctx, answering)
 	for node := range mostNodes {
-		objects = append(objects, t.service(node))
-	}
-	for _, object := range objects {
-		if err := t.Client.Delete(ctx, object); apierrors.IsNotFound(err) {
+		if !t.remove(ctx, t.service(node)) {
 			return
-		} else if err != nil {
-			fmt.Fprintf(t.Out, "%s stays until the pod %s is deleted: %v\n", object.GetName(), t.Pod.Name, err)
 		}
 	}
+}
+
+// remove deletes an object, and returns false if it did not exist.
+func (t Test) remove(ctx context.Context, object client.Object) (existed bool) {
+	err := t.Client.Delete(ctx, object)
+	if client.IgnoreNotFound(err) != nil {
+		fmt.Fprintf(t.Out, "%s stays until the pod %s is deleted: %v\n", object.GetName(), t.Pod.Name, err)
+	}
+	return !apierrors.IsNotFound(err)
 }
 
 const allAnswer = "Pods on every node are answered by pods on every node.\n"
@@ -149,6 +157,9 @@ func (t Test) nodes(ctx context.Context, set *appsv1.DaemonSet) ([]string, error
 		return nil, fmt.Errorf("listing the pods of the test: %w", err)
 	}
 	slices.SortFunc(pods.Items, func(a, b corev1.Pod) int { return cmp.Compare(a.Spec.NodeName, b.Spec.NodeName) })
+	if len(pods.Items) > mostNodes {
+		fmt.Fprintf(t.Out, "Only the first %d of %d nodes are tested.\n", mostNodes, len(pods.Items))
+	}
 	var nodes []string
 	for i := range pods.Items[:min(len(pods.Items), mostNodes)] {
 		before := pods.Items[i].DeepCopy()
@@ -183,21 +194,24 @@ func (t Test) address(ctx context.Context, node int) (string, error) {
 	return net.JoinHostPort(address, strconv.Itoa(port+node)), err
 }
 
-// outcome waits until a pod has asked, and returns the nodes that did not answer it.
+// outcome waits until a client pod has ended, and returns the addresses that did not answer it.
 func (t Test) outcome(ctx context.Context, pod *corev1.Pod) ([]string, error) {
-	var missing []string
+	var status corev1.PodStatus
 	err := await(ctx, t.Client, &corev1.PodList{}, pod, func(now *corev1.Pod) (bool, string) {
-		if now.Status.Phase != corev1.PodSucceeded && now.Status.Phase != corev1.PodFailed {
-			return false, "its pod has not ended: " + now.Status.Message
-		}
-		for _, status := range now.Status.ContainerStatuses {
-			if status.State.Terminated != nil {
-				missing = strings.Fields(status.State.Terminated.Message)
-			}
-		}
-		return true, ""
+		status = now.Status
+		return status.Phase == corev1.PodSucceeded || status.Phase == corev1.PodFailed, "its pod has not ended: " + status.Message
 	})
-	return missing, err
+	if err != nil {
+		return nil, err
+	}
+	if len(status.ContainerStatuses) == 0 || status.ContainerStatuses[0].State.Terminated == nil || status.Reason != "" {
+		return nil, fmt.Errorf("%w: %s: %s", errClientFailed, status.Reason, status.Message)
+	}
+	ended := status.ContainerStatuses[0].State.Terminated
+	if status.Phase == corev1.PodFailed {
+		return nil, fmt.Errorf("%w: exit code %d: %s %s", errClientFailed, ended.ExitCode, ended.Reason, ended.Message)
+	}
+	return strings.Fields(ended.Message), nil
 }
 
 // await watches an object until done, which also says why not yet.
