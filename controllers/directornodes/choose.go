@@ -16,8 +16,8 @@ const lostAfter = 5 * time.Minute
 
 // choice is what nodes are chosen by.
 type choice struct {
-	// labels are those that nodes get.
-	labels map[string]string
+	// labels are written onto chosen nodes. A node must already have the required ones.
+	labels, required map[string]string
 	// count is how many are wanted.
 	count int
 	// suits says whether a node can announce the addresses that there are.
@@ -35,7 +35,7 @@ func (c choice) next(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 		ours := node.Annotations[v1alpha1.AnnotationChosenDirector] != ""
 		switch {
 		case ours && !c.isLabelled(node):
-			return nil, node // A user has taken it out.
+			return nil, node // A user has changed its labels.
 		case ours:
 			chosen = append(chosen, node)
 		case c.isLabelled(node):
@@ -66,13 +66,9 @@ func (c choice) next(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	return nil, nil
 }
 
+// isLabelled reports whether the directors' whole node selector matches a node.
 func (c choice) isLabelled(node *corev1.Node) bool {
-	for key, value := range c.labels {
-		if has, there := node.Labels[key]; !there || has != value {
-			return false
-		}
-	}
-	return true
+	return hasAll(node.Labels, c.labels) && hasAll(node.Labels, c.required)
 }
 
 // isFit says whether a node can become a director. One that a user has given another value of a label
@@ -83,8 +79,8 @@ func (c choice) isFit(node *corev1.Node, others bool) bool {
 			return false
 		}
 	}
-	return isReady(node) && !node.Spec.Unschedulable && node.DeletionTimestamp == nil && node.Labels[corev1.LabelOSStable] == "linux" &&
-		(!others || !isExcluded(node)) && c.suits(node.Name)
+	return hasAll(node.Labels, c.required) && isReady(node) && !node.Spec.Unschedulable && node.DeletionTimestamp == nil &&
+		node.Labels[corev1.LabelOSStable] == "linux" && (!others || !isExcluded(node)) && c.suits(node.Name)
 }
 
 func isExcluded(node *corev1.Node) bool {

@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -28,7 +30,7 @@ import (
 // Controller keeps so many nodes labelled.
 type Controller struct {
 	Client client.Client
-	// Labels are those of the nodes that directors run on.
+	// Labels is the node selector of the directors. See splitSelector for which keys are written.
 	Labels map[string]string
 	Count  int
 	// Networks are those of each node, as far as nodes tell.
@@ -82,7 +84,11 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		return reconcile.Result{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	networks := c.Networks()
-	choice, err := c.choice(ctx, networks)
+	var pools v1alpha1.DirectorPoolList
+	if err := c.Client.List(ctx, &pools); err != nil {
+		return reconcile.Result{}, fmt.Errorf("listing DirectorPools: %w", err)
+	}
+	choice, err := c.choice(ctx, pools, networks)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -93,10 +99,13 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	label, unlabel := choice.next(nodes.Items)
 	switch {
 	case label != nil:
-		err = c.write(ctx, label, c.Labels)
+		err = c.write(ctx, label, choice.labels, true)
 	case unlabel != nil:
-		err = c.write(ctx, unlabel, nil)
+		err = c.write(ctx, unlabel, choice.labels, false)
 	default:
+		if choice.count > 0 && !slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return choice.isLabelled(&node) }) {
+			c.warnNoNode(ctx, pools, choice)
+		}
 		return reconcile.Result{RequeueAfter: lookForLost}, nil
 	}
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
@@ -105,14 +114,24 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	return reconcile.Result{RequeueAfter: again}, err
 }
 
+// warnNoNode reports that no director can run. Nothing else would: directors write all other status.
+func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, of choice) {
+	message := fmt.Sprintf("No node has the labels %s, and the manager can choose none: it needs a Ready, schedulable Linux node "+
+		"on the network of the pool's addresses", labels.Set(c.Labels))
+	if len(of.required) > 0 {
+		message += " that already has " + labels.Set(of.required).String()
+	}
+	log.FromContext(ctx).Info(message)
+	for i := range pools.Items {
+		c.Events.Eventf(&pools.Items[i], nil, corev1.EventTypeWarning, "NoDirectorNode", "LabelNode", "%s", message)
+	}
+}
+
 // choice reads what nodes are chosen by. Without a DirectorPool there are no directors, and the nodes
 // of an installation that is being removed are given back when their directors have left.
-func (c *Controller) choice(ctx context.Context, networks map[string][]netip.Prefix) (choice, error) {
-	of := choice{labels: c.Labels, now: c.Now()}
-	var pools v1alpha1.DirectorPoolList
-	if err := c.Client.List(ctx, &pools); err != nil {
-		return of, fmt.Errorf("listing DirectorPools: %w", err)
-	}
+func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList, networks map[string][]netip.Prefix) (choice, error) {
+	of := choice{now: c.Now()}
+	of.labels, of.required = splitSelector(c.Labels)
 	var directors v1alpha1.DirectorList
 	if err := c.Client.List(ctx, &directors); err != nil {
 		return of, fmt.Errorf("listing Directors: %w", err)
@@ -146,19 +165,15 @@ func holdsAny(network netip.Prefix, ranges plan.Ranges) bool {
 	})
 }
 
-// write gives a node these labels, or takes ours off it, if it has not changed since it was read.
-func (c *Controller) write(ctx context.Context, node *corev1.Node, labels map[string]string) error {
+// write adds the labels to a node or removes them, unless the node has changed since it was read.
+func (c *Controller) write(ctx context.Context, node *corev1.Node, written map[string]string, choose bool) error {
 	changed := node.DeepCopy()
-	if changed.Annotations == nil {
-		changed.Annotations = map[string]string{}
-	}
-	for key, value := range labels {
-		changed.Labels[key] = value
-	}
-	changed.Annotations[v1alpha1.AnnotationChosenDirector] = "true"
 	did, reason := "Chosen as a node for a director", "DirectorChosen"
-	if labels == nil {
-		for key, value := range c.Labels {
+	if choose {
+		maps.Copy(changed.Labels, written)
+		metav1.SetMetaDataAnnotation(&changed.ObjectMeta, v1alpha1.AnnotationChosenDirector, "true")
+	} else {
+		for key, value := range written {
 			if changed.Labels[key] == value {
 				delete(changed.Labels, key)
 			}
