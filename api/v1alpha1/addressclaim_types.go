@@ -6,8 +6,8 @@ import (
 
 // AddressClaim says which Services of type LoadBalancer have an address. It is named by the address:
 // 192.168.1.203, or an IPv6 one written out with hyphens. kubectl get shows the first of several
-// Services. The manager makes and writes it. Do not
-// change it: an address could be given twice.
+// Services. The manager makes and writes it. Do not edit it: an address could be assigned twice.
+// Deleting a claim without holders ends its reservation.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:scope=Cluster,shortName=ac
@@ -57,8 +57,8 @@ type AddressClaimSpec struct {
 	// +optional
 	Holders []AddressHolder `json:"holders,omitempty"`
 
-	// heldFor are Services that had the address before. It is kept for them for a day, unless no
-	// other address is left.
+	// heldFor are deleted Services that had the address. It is reserved for them for a day. When no
+	// other address is left, their own namespace may use it at once, and other namespaces after 15 minutes.
 	// +listType=map
 	// +listMapKey=namespace
 	// +listMapKey=service
@@ -122,4 +122,12 @@ type FormerAddressHolder struct {
 	// until is when it gave the address up.
 	// +required
 	Until metav1.Time `json:"until,omitzero"`
+
+	// ports are the ports that the Service had on the address, such as 80/TCP. Services of other
+	// namespaces that share the address cannot take them for 15 minutes.
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=1024
+	// +kubebuilder:validation:items:MaxLength=16
+	// +optional
+	Ports []string `json:"ports,omitempty"`
 }

@@ -20,6 +20,7 @@ func unbounded(path string) bool {
 
 // longLists may have more than 256 items. Their rules must have linear cost.
 var longLists = map[string]bool{
+	"AddressClaim.spec.heldFor[].ports":    true,
 	"AddressClaim.spec.holders[].ports":    true,
 	"RealServerNode.status.handedOnPods":   true,
 	"RealServerNode.status.virtualServers": true,

@@ -35,8 +35,8 @@ spec:
         description: |-
           AddressClaim says which Services of type LoadBalancer have an address. It is named by the address:
           192.168.1.203, or an IPv6 one written out with hyphens. kubectl get shows the first of several
-          Services. The manager makes and writes it. Do not
-          change it: an address could be given twice.
+          Services. The manager makes and writes it. Do not edit it: an address could be assigned twice.
+          Deleting a claim without holders ends its reservation.
         properties:
           apiVersion:
             description: |-
@@ -81,8 +81,8 @@ spec:
                 type: string
               heldFor:
                 description: |-
-                  heldFor are Services that had the address before. It is kept for them for a day, unless no
-                  other address is left.
+                  heldFor are deleted Services that had the address. It is reserved for them for a day. When no
+                  other address is left, their own namespace may use it at once, and other namespaces after 15 minutes.
                 items:
                   description: FormerAddressHolder is a Service that had an address.
                   properties:
@@ -91,6 +91,16 @@ spec:
                       maxLength: 63
                       minLength: 1
                       type: string
+                    ports:
+                      description: |-
+                        ports are the ports that the Service had on the address, such as 80/TCP. Services of other
+                        namespaces that share the address cannot take them for 15 minutes.
+                      items:
+                        maxLength: 16
+                        type: string
+                      maxItems: 1024
+                      type: array
+                      x-kubernetes-list-type: set
                     service:
                       description: service is the Service's name.
                       maxLength: 63
