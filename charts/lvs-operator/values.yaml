@@ -19,19 +19,49 @@ services:
   # Runs the manager without range too, for DirectorPools of your own with addresses for Services.
   enabled: false
   # Whether Services get an address that name no loadBalancerClass. null: yes where range is set. Those
-  # of the class lvs-operator.io/lvs get one in any case, those of other classes never do.
+  # of the class lvs-operator.io/lvs get one in any case; for other classes see extraClasses.
   withoutClass: null
-  # How many nodes the manager gives the labels of director.nodeSelector, so that directors run there. It
-  # does so only as long as you have labelled none. 0 leaves it to you.
+  # More values of loadBalancerClass to serve, such as the class of the load balancer that you
+  # replace. Kubernetes does not let you change the class of an existing Service.
+  extraClasses: []
+  # How many nodes the manager labels so that directors run there. It does so only as long as you
+  # have labelled none. 0 leaves it to you.
   directors: 3
   # The load balancers whose annotations of Services count too, where there is none of lvs-operator.io.
   readAnnotations: [cilium, kube-vip, metallb, purelb]
   # How much the manager writes to its log: debug, info, warn or error.
   logLevel: info
 
+# The Deployment that gives Services their addresses. Forwarding does not depend on it.
+manager:
+  # One replica is the leader and the others wait. Each needs a node of its own, because
+  # they listen on the node's ports.
+  replicas: 1
+  nodeSelector:
+    kubernetes.io/os: linux
+  # After 30 s, not Kubernetes' 5 minutes, a manager on a failed node is replaced.
+  tolerations:
+  - key: node-role.kubernetes.io/control-plane
+    operator: Exists
+  - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+  - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+  affinity: {}
+  # Port of the metrics, on the node's address.
+  metricsPort: 7962
+  # Port of the health checks, on 127.0.0.1.
+  healthPort: 7963
+  resources:
+    # The memory limit is required: it sets GOMEMLIMIT.
+    requests:
+      cpu: 20m
+      memory: 64Mi
+    limits:
+      memory: 256Mi
+
 director:
   # The nodes that a director runs on. Which DirectorPool it joins there is the
-  # DirectorPool's nodeSelector.
+  # DirectorPool's nodeSelector. Keys that you add restrict the manager's choice: it
+  # writes only lvs-operator.io/director, onto nodes that already have the others.
   nodeSelector:
     lvs-operator.io/director: "true"
   # By default a director stays whatever is wrong with its node.
@@ -70,8 +100,9 @@ realServer:
     kubernetes.io/os: linux
   tolerations:
   - operator: Exists
-  # Socket of the nodes' container runtime; "" is that of containerd or CRI-O, at
-  # /run/containerd/containerd.sock or /run/crio/crio.sock. Its folder is mounted.
+  # Socket of the nodes' container runtime; its folder is mounted. With "" the agent
+  # finds the socket of K3s, RKE2, containerd or CRI-O. Without a socket the agent still
+  # becomes Ready, but cannot prepare pods for direct routing.
   criSocket: ""
   # Folder of the pods' network namespaces, if the container runtime keeps them
   # elsewhere than in /run/netns. With containerd's netns_mounts_under_state_dir it is

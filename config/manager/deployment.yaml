@@ -1,5 +1,5 @@
-# The manager. It only talks to the API server, and nothing that is served depends on it. Of two one
-# works, and the other waits.
+# The manager. It only talks to the API server, and nothing that is served depends on it. More
+# replicas wait for the leader's Lease, and each needs a node of its own.
 #
 # Ports on the nodes' own network:
 #
@@ -14,12 +14,12 @@ metadata:
     app.kubernetes.io/name: lvs-operator
     app.kubernetes.io/component: manager
 spec:
-  replicas: 2
+  replicas: 1
   selector:
     matchLabels:
       app.kubernetes.io/name: lvs-operator
       app.kubernetes.io/component: manager
-  # Their ports keep two from one node, where there is only one.
+  # The old pod must release its host ports first: there may be only one node.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -37,6 +37,9 @@ spec:
       tolerations:
       - key: node-role.kubernetes.io/control-plane
         operator: Exists
+      # After 30 s, not Kubernetes' 5 minutes, a manager on a failed node is replaced.
+      - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+      - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       priorityClassName: system-cluster-critical
       # It reaches the API server as directors do, whatever the pods' network.
       hostNetwork: true

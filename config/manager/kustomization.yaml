@@ -6,4 +6,5 @@ namespace: lvs-operator-system
 resources:
 - rbac.yaml
 - admission.yaml
+- admission-services.yaml
 - deployment.yaml

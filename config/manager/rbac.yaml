@@ -10,7 +10,7 @@ kind: ClusterRole
 metadata:
   name: lvs-operator-manager
 rules:
-# Which Services want an address. It notes on them which they have.
+# Which Services want an address. admission-services.yaml limits what it may patch.
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, watch, patch]
@@ -44,6 +44,11 @@ rules:
 - apiGroups: [""]
   resources: [configmaps]
   resourceNames: [cilium-config]
+  verbs: [get, list, watch]
+# The subject of this binding shows in which namespace Cilium is installed.
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [cilium]
   verbs: [get, list, watch]
 # It labels those that directors are to run on; admission.yaml lets it change nothing else of them.
 - apiGroups: [""]

@@ -28,6 +28,11 @@ rules:
   resources: [configmaps]
   resourceNames: [cilium-config]
   verbs: [get]
+# The subject of this binding shows in which namespace Cilium is installed.
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [cilium]
+  verbs: [get]
 # It makes the RealServerNode of its node. A name that does not exist yet can't be
 # restricted by resourceNames.
 - apiGroups: [lvs-operator.io]

@@ -141,6 +141,9 @@ spec:
         - name: crio
           mountPath: /run/crio
           readOnly: true
+        - name: k3s
+          mountPath: /run/k3s/containerd
+          readOnly: true
       volumes:
       # The network namespaces of pods, and those that come later.
       - name: netns
@@ -160,8 +163,8 @@ spec:
           path: /run/lvs-operator/agent
           type: DirectoryOrCreate
       # The folder of the container runtime's socket: the socket itself is made anew
-      # when the runtime restarts. Of two runtimes a node has one; the other's folder
-      # is made, and is empty. All of /run would show the agent the sockets of
+      # when the runtime restarts. The folders of runtimes that a node lacks are
+      # created and stay empty. All of /run would show the agent the sockets of
       # everything else too.
       - name: containerd
         hostPath:
@@ -170,4 +173,8 @@ spec:
       - name: crio
         hostPath:
           path: /run/crio
+          type: DirectoryOrCreate
+      - name: k3s
+        hostPath:
+          path: /run/k3s/containerd
           type: DirectoryOrCreate

@@ -205,6 +205,8 @@ func TestValuesAreChecked(t *testing.T) {
 		"a pool name with a dot":               {`pool.name="a.b"`, "pool"},
 		"a range that is a name":               {`range="web"`, "range"},
 		"a log level of the manager's":         {`services.logLevel="loud"`, "logLevel"},
+		"two classes in one entry":             {`services.extraClasses=["a,b"]`, "extraClasses"},
+		"a manager's port that is none":        {`manager.metricsPort=0`, "metricsPort"},
 		"a priority that is none":              {`pool.election={"priorities":[{"nodeSelector":{},"priority":"high"}]}`, "priority"},
 		"a gossip port that is privileged":     {`pool.gossip={"port":80}`, "port"},
 		"a single rule instead of a list":      {`pool.allow={"addresses":["192.168.11.200"]}`, "allow"},
@@ -311,7 +313,7 @@ func TestValuesOfTheAgentArriveWhereTheyShould(t *testing.T) {
 		"annotations":   "map[a:b]",
 		"label":         "d",
 		"API server":    "192.168.11.10:8443",
-		"mounts": "[/host/proc/sys/net from /proc/sys/net (Directory) /run/k3s/containerd from /run/k3s/containerd (Directory), read-only " +
+		"mounts": "[/host/proc/sys/net from /proc/sys/net (Directory) /run/k3s/containerd from /run/k3s/containerd (DirectoryOrCreate), read-only " +
 			"/run/lvs-operator/agent from /run/lvs-operator/agent (DirectoryOrCreate) " +
 			"/run/netns from /run/netns (DirectoryOrCreate), read-only, HostToContainer]",
 	}
@@ -404,7 +406,7 @@ func TestNamesFollowTheRelease(t *testing.T) {
 	global := []string{"FlowSchema", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 	for key, object := range decode(t, text) {
 		part, follows := strings.CutPrefix(object.GetName(), "edge-lvs-operator-")
-		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "uninstall", "test"}, part) {
+		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "manager-services", "uninstall", "test"}, part) {
 			t.Errorf("%s does not have the name of the release and of a part", key)
 		}
 		isGlobal := strings.HasPrefix(object.GetKind(), "Cluster") || slices.Contains(global, object.GetKind())

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -31,7 +32,14 @@ func kustomize(t *testing.T, base string) objects {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return decode(t, text)
+	rendered := decode(t, text)
+	for _, object := range rendered {
+		// kubectl 1.33 gives these cluster-scoped kinds a namespace, which the API server ignores.
+		if strings.HasPrefix(object.GetKind(), "ValidatingAdmissionPolicy") {
+			object.SetNamespace("")
+		}
+	}
+	return rendered
 }
 
 // chart renders the chart as release lvs-operator, CRDs and hooks left out.

@@ -198,6 +198,7 @@ func TestAgentPod(t *testing.T) {
 	wantMounts := []string{
 		"/run/containerd from /run/containerd (DirectoryOrCreate), read-only",
 		"/run/crio from /run/crio (DirectoryOrCreate), read-only",
+		"/run/k3s/containerd from /run/k3s/containerd (DirectoryOrCreate), read-only",
 		"/run/netns from /run/netns (DirectoryOrCreate), read-only, HostToContainer",
 		"/host/proc/sys/net from /proc/sys/net (Directory)",
 		"/run/lvs-operator/agent from /run/lvs-operator/agent (DirectoryOrCreate)",

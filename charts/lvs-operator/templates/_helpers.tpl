@@ -52,6 +52,43 @@ app.kubernetes.io/component: manager
 {{- join "," $pairs -}}
 {{- end }}
 
+{{/*
+The keys of director.nodeSelector that the manager may write onto nodes, as a JSON list.
+It is the rule of splitSelector in controllers/directornodes.
+*/}}
+{{- define "lvs-operator.writtenLabels" -}}
+{{- $written := list -}}
+{{- $selector := .Values.director.nodeSelector -}}
+{{- range $key, $_ := $selector -}}
+{{- $own := regexMatch "(^|[.])lvs-operator[.]io/" $key -}}
+{{- $reserved := regexMatch "(^|[.])(kubernetes|k8s)[.]io/" $key -}}
+{{- if or $own (and (eq (len $selector) 1) (not $reserved)) }}{{ $written = append $written $key }}{{ end -}}
+{{- end -}}
+{{- toJson $written -}}
+{{- end }}
+
+{{/*
+The values below manager, as YAML. helm upgrade --reuse-values ignores this chart's values.yaml,
+and earlier releases have no such values, so the defaults are repeated here.
+*/}}
+{{- define "lvs-operator.managerValues" -}}
+{{- $values := include "lvs-operator.managerDefaults" . | fromYaml -}}
+{{- range $key, $value := .Values.manager }}{{ $_ := set $values $key $value }}{{ end -}}
+{{- toYaml $values -}}
+{{- end }}
+
+{{- define "lvs-operator.managerDefaults" -}}
+replicas: 1
+nodeSelector: {kubernetes.io/os: linux}
+tolerations:
+- {key: node-role.kubernetes.io/control-plane, operator: Exists}
+- {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+- {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+metricsPort: 7962
+healthPort: 7963
+resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 256Mi}}
+{{- end }}
+
 {{/* A range as people write it, as a DirectorPool has it: 192.168.11.200 - 220 too. */}}
 {{- define "lvs-operator.range" -}}
 {{- $text := lower . | nospace -}}

@@ -30,8 +30,8 @@ spec:
   validations:
   - expression: >-
       object.spec == oldObject.spec &&
-      variables.labels.all(k, k in {{ keys .Values.director.nodeSelector | sortAlpha | toJson }} || k in variables.labelsBefore && variables.labels[k] == variables.labelsBefore[k]) &&
-      variables.labelsBefore.all(k, k in {{ keys .Values.director.nodeSelector | sortAlpha | toJson }} || k in variables.labels) &&
+      variables.labels.all(k, k in {{ include "lvs-operator.writtenLabels" . }} || k in variables.labelsBefore && variables.labels[k] == variables.labelsBefore[k]) &&
+      variables.labelsBefore.all(k, k in {{ include "lvs-operator.writtenLabels" . }} || k in variables.labels) &&
       variables.annotations.all(k, k == 'lvs-operator.io/chosen-director' || k in variables.annotationsBefore && variables.annotations[k] == variables.annotationsBefore[k]) &&
       variables.annotationsBefore.all(k, k == 'lvs-operator.io/chosen-director' || k in variables.annotations)
     message: the manager may only change the labels of nodes by which directors are placed

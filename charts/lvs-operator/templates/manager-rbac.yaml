@@ -43,6 +43,10 @@ rules:
   resources: [configmaps]
   resourceNames: [cilium-config]
   verbs: [get, list, watch]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [cilium]
+  verbs: [get, list, watch]
 {{- if include "lvs-operator.choosesDirectors" . }}
 - apiGroups: [""]
   resources: [nodes]

@@ -1,4 +1,5 @@
 {{- if include "lvs-operator.hasManager" . }}
+{{- $manager := include "lvs-operator.managerValues" . | fromYaml }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -8,11 +9,11 @@ metadata:
     {{- include "lvs-operator.managerLabels" . | nindent 4 }}
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
 spec:
-  replicas: 2
+  replicas: {{ $manager.replicas }}
   selector:
     matchLabels:
       {{- include "lvs-operator.managerLabels" . | nindent 6 }}
-  # Their ports keep two from one node, where there is only one.
+  # The old pod must release its host ports first: there may be only one node.
   strategy:
     type: RollingUpdate
     rollingUpdate:
@@ -28,11 +29,18 @@ spec:
       imagePullSecrets:
       {{- toYaml . | nindent 6 }}
       {{- end }}
+      {{- with $manager.nodeSelector }}
       nodeSelector:
-        kubernetes.io/os: linux
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with $manager.tolerations }}
       tolerations:
-      - key: node-role.kubernetes.io/control-plane
-        operator: Exists
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with $manager.affinity }}
+      affinity:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       priorityClassName: system-cluster-critical
       # It reaches the API server as directors do, whatever the pods' network.
       hostNetwork: true
@@ -51,12 +59,15 @@ spec:
         command: [/manager]
         args:
         - --namespace=$(NAMESPACE)
-        - --metrics-bind-address=[$(HOST_IP)]:7962
-        - --health-bind-address=127.0.0.1:7963
+        - --metrics-bind-address=[$(HOST_IP)]:{{ $manager.metricsPort }}
+        - --health-bind-address=127.0.0.1:{{ $manager.healthPort }}
         - --read-annotations={{ join "," .Values.services.readAnnotations }}
         {{- if include "lvs-operator.choosesDirectors" . }}
         - --directors={{ .Values.services.directors }}
         - --director-labels={{ include "lvs-operator.directorLabels" . }}
+        {{- end }}
+        {{- with .Values.services.extraClasses }}
+        - --extra-classes={{ join "," . }}
         {{- end }}
         - --log-level={{ .Values.services.logLevel }}
         {{- if ternary (not (empty .Values.range)) .Values.services.withoutClass (kindIs "invalid" .Values.services.withoutClass) }}
@@ -87,9 +98,9 @@ spec:
         {{- end }}
         ports:
         - name: metrics
-          containerPort: 7962
+          containerPort: {{ $manager.metricsPort }}
         - name: health
-          containerPort: 7963
+          containerPort: {{ $manager.healthPort }}
         livenessProbe:
           httpGet:
             host: 127.0.0.1
@@ -108,11 +119,7 @@ spec:
           failureThreshold: 3
         terminationMessagePolicy: FallbackToLogsOnError
         resources:
-          requests:
-            cpu: 20m
-            memory: 64Mi
-          limits:
-            memory: 256Mi
+          {{- toYaml $manager.resources | nindent 10 }}
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

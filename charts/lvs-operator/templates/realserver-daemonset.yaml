@@ -170,6 +170,9 @@ spec:
         - name: crio
           mountPath: /run/crio
           readOnly: true
+        - name: k3s
+          mountPath: /run/k3s/containerd
+          readOnly: true
         {{- end }}
       volumes:
       # The network namespaces of pods, and those that come later.
@@ -196,14 +199,14 @@ spec:
           path: /run/lvs-operator/agent
           type: DirectoryOrCreate
       # The folder of the container runtime's socket: the socket itself is made anew
-      # when the runtime restarts. Of two runtimes a node has one; the other's folder
-      # is made, and is empty. All of /run would show the agent the sockets of
+      # when the runtime restarts. The folders of runtimes that a node lacks are
+      # created and stay empty. All of /run would show the agent the sockets of
       # everything else too.
       {{- if .criSocket }}
       - name: cri
         hostPath:
           path: {{ dir .criSocket }}
-          type: Directory
+          type: DirectoryOrCreate
       {{- else }}
       - name: containerd
         hostPath:
@@ -212,6 +215,10 @@ spec:
       - name: crio
         hostPath:
           path: /run/crio
+          type: DirectoryOrCreate
+      - name: k3s
+        hostPath:
+          path: /run/k3s/containerd
           type: DirectoryOrCreate
       {{- end }}
 {{- end }}

@@ -23,7 +23,7 @@ metadata:
 rules:
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, create, patch]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [services]
   verbs: [list, watch, create, delete]
@@ -58,8 +58,8 @@ metadata:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
     helm.sh/hook: test
-    # One that failed stays, with its log.
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    # The pod stays until the next test: Helm 3 deletes hooks before it reads their logs.
+    helm.sh/hook-delete-policy: before-hook-creation
 spec:
   serviceAccountName: {{ $name }}
   {{- with .Values.imagePullSecrets }}

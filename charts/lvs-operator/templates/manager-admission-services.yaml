@@ -1,0 +1,54 @@
+{{- if include "lvs-operator.hasManager" . }}
+# The manager may patch every Service. A ClusterRole cannot say which fields, so its token could otherwise
+# redirect any Service by its selector or externalIPs. A write to the status can change metadata too.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "lvs-operator.manager" . }}-services
+  labels:
+    {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [UPDATE]
+      resources: [services, services/status]
+  matchConditions:
+  - name: managers
+    expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "lvs-operator.manager" . }}'
+  variables:
+  - name: annotations
+    expression: "object.metadata.?annotations.orValue({})"
+  - name: annotationsBefore
+    expression: "oldObject.metadata.?annotations.orValue({})"
+  - name: finalizers
+    expression: "object.metadata.?finalizers.orValue([])"
+  - name: finalizersBefore
+    expression: "oldObject.metadata.?finalizers.orValue([])"
+  validations:
+  - expression: >-
+      object.spec == oldObject.spec &&
+      object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
+      object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
+    message: the manager may not change the spec, labels or owners of a Service
+  - expression: >-
+      variables.annotations.all(k, k == 'lvs-operator.io/assigned-addresses' || k in variables.annotationsBefore && variables.annotations[k] == variables.annotationsBefore[k]) &&
+      variables.annotationsBefore.all(k, k == 'lvs-operator.io/assigned-addresses' || k in variables.annotations)
+    message: the manager may change only the annotation lvs-operator.io/assigned-addresses of a Service
+  - expression: >-
+      variables.finalizers == variables.finalizersBefore ||
+      variables.finalizers == variables.finalizersBefore.filter(f, f != 'service.kubernetes.io/load-balancer-cleanup')
+    message: the manager may only remove the finalizer service.kubernetes.io/load-balancer-cleanup from a Service
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ include "lvs-operator.manager" . }}-services
+  labels:
+    {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+spec:
+  policyName: {{ include "lvs-operator.manager" . }}-services
+  validationActions: [Deny]
+{{- end }}
