@@ -47,7 +47,7 @@ func Main(m *testing.M, use func(*Server)) {
 }
 
 func run(m *testing.M, use func(*Server)) (code int, err error) {
-	s, err := start()
+	s, err := start(crdDirectory())
 	if err != nil {
 		return 1, err
 	}
@@ -59,7 +59,18 @@ func run(m *testing.M, use func(*Server)) (code int, err error) {
 // New starts a server that ends with the test.
 func New(t *testing.T) *Server {
 	t.Helper()
-	s, err := start()
+	return startFor(t, crdDirectory())
+}
+
+// NewEmpty is New without our CustomResourceDefinitions, for tests that install them.
+func NewEmpty(t *testing.T) *Server {
+	t.Helper()
+	return startFor(t)
+}
+
+func startFor(t *testing.T, crdDirectories ...string) *Server {
+	t.Helper()
+	s, err := start(crdDirectories...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,13 +106,17 @@ func Run(t *testing.T, mgr manager.Manager) {
 	})
 }
 
-func start() (s *Server, err error) {
+func crdDirectory() string {
+	_, here, _, _ := runtime.Caller(0)
+	return filepath.Join(filepath.Dir(here), "../../config/crd")
+}
+
+func start(crdDirectories ...string) (s *Server, err error) {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
 		return nil, errors.New("KUBEBUILDER_ASSETS is not set: these tests need a folder with etcd, kube-apiserver and kubectl; make test-api provides it")
 	}
-	_, here, _, _ := runtime.Caller(0)
 	s = &Server{Scheme: apiruntime.NewScheme(), environment: &envtest.Environment{
-		CRDDirectoryPaths:        []string{filepath.Join(filepath.Dir(here), "../../config/crd")},
+		CRDDirectoryPaths:        crdDirectories,
 		ErrorIfCRDPathMissing:    true,
 		ControlPlaneStartTimeout: startPatience,
 		ControlPlaneStopTimeout:  startPatience,
@@ -111,6 +126,8 @@ func start() (s *Server, err error) {
 	}
 	// Room for thousands of Services.
 	s.environment.ControlPlane.GetAPIServer().Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
+	// The names of test nodes do not resolve.
+	s.environment.ControlPlane.GetAPIServer().Configure().Set("kubelet-preferred-address-types", "InternalIP")
 	if s.Config, err = s.environment.Start(); err != nil {
 		return nil, fmt.Errorf("starting the API server: %w", err)
 	}

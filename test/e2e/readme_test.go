@@ -1,0 +1,89 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/deploy"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/test/readme"
+)
+
+// followsREADME replaces the suite's release with the README's, and uses it as the README says.
+// It cannot run beside other scenarios.
+func followsREADME(t *testing.T, s *suite) {
+	install := slices.Concat(readme.Command(t, "helm install"), s.labValues(t))
+	if err := s.deployment.Uninstall(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := s.deployment.Install(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := s.deployment.Helm(t.Context(), install...); err != nil {
+		t.Fatal(err)
+	}
+
+	pods := deploy.Farm("readme", lone, 1)
+	pods.Spec.Template.Spec.ReadinessGates = nil
+	s.deploy(t, pods)
+	service := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "readme"},
+		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeLoadBalancer, Selector: pods.Spec.Template.Labels, Ports: []corev1.ServicePort{{Port: 80}}},
+	}
+	if err := s.api.Create(t.Context(), service); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = s.api.Delete(context.Background(), service)
+		// The claim would keep the address from later scenarios for a day.
+		for _, ingress := range service.Status.LoadBalancer.Ingress {
+			_ = s.api.Delete(context.Background(), &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: ingress.IP}})
+		}
+	})
+
+	var example v1alpha1.VirtualServer
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(readme.Example(t).Object, &example); err != nil {
+		t.Fatal(err)
+	}
+	s.serve(t, &example)
+	vip := string(example.Spec.Addresses[0])
+	s.answers(t, vip)
+	asker := &load.Asker{Address: http(vip), Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}
+	if sum := asker.Ask(t.Context(), 9); sum.PerServer[cluster.RS1] != 3 || sum.PerServer[cluster.RS2] != 6 {
+		t.Errorf("9 requests to the example: %v, %v; want 3 answers from rs1 and 6 from rs2", sum.PerServer, sum.Errors)
+	}
+	s.answers(t, s.awaitAddress(t, service))
+}
+
+// labValues are the Helm arguments for what the README leaves to the user's cluster: the image,
+// and the API server's address. They are read from the installed release.
+func (s *suite) labValues(t *testing.T) []string {
+	t.Helper()
+	var set appsv1.DaemonSet
+	if err := s.api.Get(t.Context(), client.ObjectKey{Namespace: deploy.Namespace, Name: deploy.DaemonSet}, &set); err != nil {
+		t.Fatal(err)
+	}
+	director := set.Spec.Template.Spec.Containers[0]
+	repository, tag, _ := strings.Cut(director.Image, ":")
+	values := "image.repository=" + repository + ",image.tag=" + tag
+	for _, variable := range director.Env {
+		if variable.Name == "KUBERNETES_SERVICE_HOST" {
+			values += ",apiServer.host=" + variable.Value
+		}
+	}
+	return []string{"--set", values}
+}

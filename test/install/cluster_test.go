@@ -1,0 +1,54 @@
+//go:build install && envtest
+
+package install
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/test/apiserver"
+	"github.com/lvs-operator/lvs-operator/test/readme"
+)
+
+// cluster is an API server that starts without our CRDs, so that Helm has to install them.
+type cluster struct {
+	*apiserver.Server
+	kubeconfig string
+}
+
+func newCluster(t *testing.T) cluster {
+	t.Helper()
+	server := apiserver.NewEmpty(t)
+	return cluster{Server: server, kubeconfig: server.Kubeconfig(t)}
+}
+
+// run runs HELM or KUBECTL as the administrator, and returns its standard output.
+func (c cluster) run(t *testing.T, program string, arguments ...string) string {
+	t.Helper()
+	output, err := run(t, program, append(arguments, "--kubeconfig", c.kubeconfig)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(output)
+}
+
+// install runs the README's commands, with more arguments for Helm.
+func (c cluster) install(t *testing.T, more ...string) {
+	t.Helper()
+	c.run(t, "KUBECTL", readme.Command(t, "kubectl apply -f config/")...)
+	c.run(t, "HELM", append(readme.Command(t, "helm install"), more...)...)
+}
+
+// eventually polls until check returns no error.
+func eventually(t *testing.T, check func() error) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
