@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [kernel, envtest, install, programs, e2e]
+  build-tags: [kernel, envtest, install, compat, programs, e2e]
 linters:
   default: none
   enable:

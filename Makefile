@@ -83,6 +83,10 @@ test-api: ## Run the tests that need an API server.
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
 	HELM=$(call tool,helm) KUBECTL=$(call tool,kubectl) KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags install,envtest ./test/install/...
 
+.PHONY: test-compat
+test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3 and 4. Needs micromamba, or the programs in COMPAT_BIN=DIR.
+	@GO=$(GO) hack/compat.sh
+
 .PHONY: test-programs
 test-programs: ## Try health checks on programs of Debian: nginx, dnsmasq, exim, OpenSMTPD.
 	$(GO) test -tags programs ./test/programs
