@@ -51,7 +51,7 @@ func readDNS(check *v1alpha1.HealthCheck) (try, error) {
 			case err != nil || header.ID != id || !header.Response:
 				return false, nil // It is not the answer to this question.
 			case header.RCode != dnsmessage.RCodeSuccess:
-				return true, fmt.Errorf("it answered %s, expected NOERROR", rcode(header.RCode))
+				return true, failed("it answered " + rcode(header.RCode) + ", expected NOERROR")
 			default:
 				return true, nil
 			}

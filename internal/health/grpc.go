@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -36,12 +35,12 @@ func readGRPC(check *v1alpha1.HealthCheck) (try, error) {
 		if config != nil {
 			transport = credentials.NewTLS(named(config, server))
 		}
-		var failed error
+		var dialErr error
 		client, err := grpc.NewClient("passthrough:///"+server.String(),
 			grpc.WithTransportCredentials(transport),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 				conn, err := dial(ctx, server, nil)
-				failed = err
+				dialErr = err
 				return conn, err
 			}),
 			grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(userAgent),
@@ -54,9 +53,9 @@ func readGRPC(check *v1alpha1.HealthCheck) (try, error) {
 		_ = client.Close()
 		switch {
 		case err != nil:
-			return grpcError(ctx, err, failed, service)
+			return grpcError(ctx, err, dialErr, service)
 		case answer.GetStatus() != healthpb.HealthCheckResponse_SERVING:
-			return fmt.Errorf("it answered %s, expected SERVING", answer.GetStatus())
+			return failed(fmt.Sprintf("it answered %s, expected SERVING", answer.GetStatus()))
 		default:
 			return nil
 		}
@@ -74,12 +73,12 @@ func grpcError(ctx context.Context, err, connecting error, service string) error
 		if connecting != nil {
 			return connecting
 		}
-		return fmt.Errorf("no gRPC connection: %s", quoted(status.Convert(err).Message()))
+		return failure{"no gRPC connection", ": " + quoted(status.Convert(err).Message())}
 	case codes.Unimplemented:
-		return errors.New("it does not offer grpc.health.v1.Health")
+		return failed("it does not offer grpc.health.v1.Health")
 	case codes.NotFound:
-		return fmt.Errorf("it does not know the service %s", quoted(service))
+		return failed("it does not know the service " + quoted(service))
 	default:
-		return fmt.Errorf("it answered %s: %s", code, quoted(status.Convert(err).Message()))
+		return failure{"it answered " + code.String(), ": " + quoted(status.Convert(err).Message())}
 	}
 }

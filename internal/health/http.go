@@ -2,11 +2,8 @@ package health
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/md5" //nolint:gosec // It is what keepalived's digests are.
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -14,10 +11,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -59,7 +54,7 @@ func readHTTP(check *v1alpha1.HealthCheck) (try, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err := bodyOf(page.Body)
+	body, err := newBodyCheck(page.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +77,7 @@ func readHTTP(check *v1alpha1.HealthCheck) (try, error) {
 			return Answer{}, err
 		}
 		defer func() { _ = conn.Close() }()
-		defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+		defer interruptWhenDone(ctx, conn)()
 		answer, err := exchangePages(conn, asked)
 		if err != nil {
 			return Answer{}, err
@@ -91,7 +86,7 @@ func readHTTP(check *v1alpha1.HealthCheck) (try, error) {
 			return Answer{}, err
 		}
 		if body != nil {
-			if err := body(answer.Body); err != nil {
+			if err := body.check(ctx, answer.Body); err != nil {
 				return Answer{}, err
 			}
 		}
@@ -155,7 +150,7 @@ func nameOf(host string) string {
 }
 
 // exchangePages sends a request and reads the headers of its answer. The body is read from the connection
-// later, and no more of it than bodyOf may need. (An http.Transport would log what a server sends unasked.)
+// later, and no more of it than a bodyCheck may need. (An http.Transport would log what a server sends unasked.)
 func exchangePages(conn net.Conn, request *http.Request) (*http.Response, error) {
 	if err := request.Write(conn); err != nil {
 		return nil, httpError(err)
@@ -166,7 +161,7 @@ func exchangePages(conn net.Conn, request *http.Request) (*http.Response, error)
 		answer, err := http.ReadResponse(from, request)
 		switch {
 		case err != nil && left.N <= 0:
-			return nil, fmt.Errorf("its headers are longer than %d KiB", mostHeaders>>10)
+			return nil, failed(fmt.Sprintf("its headers are longer than %d KiB", mostHeaders>>10))
 		case err != nil:
 			return nil, httpError(err)
 		case answer.StatusCode >= 200 || answer.StatusCode == http.StatusSwitchingProtocols:
@@ -181,9 +176,9 @@ func httpError(err error) error {
 	text := err.Error()
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("it closed the connection without an answer")
+		return failed("it closed the connection without an answer")
 	case strings.Contains(text, "malformed"):
-		return errors.New("it does not speak HTTP")
+		return failed("it does not speak HTTP")
 	default:
 		return connectError(err)
 	}
@@ -217,64 +212,9 @@ func judgeStatus(answer *http.Response, expected []statuses) error {
 		}
 		texts = append(texts, s.String())
 	}
-	to := ""
+	refusal := failure{summary: fmt.Sprintf("it answered %d", answer.StatusCode), detail: ", expected " + strings.Join(texts, ", ")}
 	if location := answer.Header.Get("Location"); location != "" {
-		to = " to " + quoted(location)
+		refusal.detail = " to " + quoted(location) + refusal.detail
 	}
-	return fmt.Errorf("it answered %d%s, expected %s", answer.StatusCode, to, strings.Join(texts, ", "))
-}
-
-// bodyOf returns what judges a body; nil if none is read.
-func bodyOf(expected *v1alpha1.HTTPBody) (func(io.Reader) error, error) {
-	if expected == nil {
-		return nil, nil
-	}
-	matches, err := regexp.Compile(expected.Matches)
-	if err != nil {
-		return nil, fmt.Errorf("http.body.matches: %w", err)
-	}
-	not, err := regexp.Compile(expected.MatchesNot)
-	if err != nil {
-		return nil, fmt.Errorf("http.body.matchesNot: %w", err)
-	}
-	return func(from io.Reader) error {
-		body, err := io.ReadAll(io.LimitReader(from, mostBody+1))
-		switch {
-		case errors.Is(err, io.ErrUnexpectedEOF):
-			return errors.New("it closed the connection in the middle of its body")
-		case err != nil:
-			return httpError(err)
-		}
-		whole := len(body) <= mostBody
-		switch {
-		case !bytes.Contains(body, []byte(expected.Contains)):
-			return fmt.Errorf("its body lacks %s%s", quoted(expected.Contains), beginning(body))
-		case !matches.Match(body):
-			return fmt.Errorf("its body does not match %s%s", quoted(expected.Matches), beginning(body))
-		case expected.MatchesNot != "" && not.Match(body):
-			return fmt.Errorf("its body matches %s", quoted(expected.MatchesNot))
-		case !whole && (expected.MD5 != "" || expected.MatchesNot != ""):
-			return fmt.Errorf("its body is longer than %d MiB", mostBody>>20)
-		case expected.MD5 != "":
-			return judgeDigest(body, expected.MD5)
-		default:
-			return nil
-		}
-	}, nil
-}
-
-func judgeDigest(body []byte, expected string) error {
-	sum := md5.Sum(body) //nolint:gosec // See the import.
-	if digest := hex.EncodeToString(sum[:]); !strings.EqualFold(digest, expected) {
-		return fmt.Errorf("its body has the digest %s, expected %s", digest, strings.ToLower(expected))
-	}
-	return nil
-}
-
-// beginning tells how a body begins.
-func beginning(body []byte) string {
-	if len(body) == 0 {
-		return "; it is empty"
-	}
-	return "; it begins " + quoted(string(body[:min(len(body), mostQuoted)]))
+	return refusal
 }

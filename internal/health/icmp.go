@@ -42,9 +42,7 @@ func readICMP(*v1alpha1.HealthCheck) (try, error) {
 		if !ok {
 			return fmt.Errorf("%w: no raw socket", ErrInconclusive)
 		}
-		if deadline, ok := ctx.Deadline(); ok {
-			_ = conn.SetDeadline(deadline)
-		}
+		defer interruptWhenDone(ctx, conn)()
 		id, seq := rand.IntN(1<<16), rand.IntN(1<<16) //nolint:gosec // They tell answers apart.
 		// The kernel computes the checksum of ICMPv6, which covers the addresses.
 		message, err := (&icmp.Message{Type: request, Body: &icmp.Echo{ID: id, Seq: seq, Data: []byte(userAgent)}}).Marshal(nil)

@@ -33,4 +33,15 @@ func TestICMPCheck(t *testing.T) {
 	if err := ask("192.168.60.2", 50*time.Millisecond); err == nil || errors.Is(err, health.ErrInconclusive) {
 		t.Errorf("a host that answers no more: %v, want a failure", err)
 	}
+	started := time.Now()
+	err := director.Do(func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		time.AfterFunc(200*time.Millisecond, cancel)
+		_, err := health.Standard()[health.ICMP].Check(ctx, health.Target{Type: health.ICMP, Addr: netip.MustParseAddr("192.168.60.2")})
+		return err
+	})
+	if err == nil || time.Since(started) > 10*time.Second {
+		t.Errorf("a cancelled check returned %v after %s", err, time.Since(started))
+	}
 }

@@ -34,6 +34,9 @@ const (
 // AsksHost says whether a check of the type has no port.
 func (t Type) AsksHost() bool { return t == ICMP }
 
+// checksNode reports whether the check is one that the operator adds for a node, not one of a tenant.
+func (t Type) checksNode() bool { return t == Node || t == RemoteNode }
+
 // Probe is one check of one address. It is comparable, and its Target is what
 // makes two probes the same: one with a changed schedule keeps its state.
 type Probe struct {

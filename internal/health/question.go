@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"unique"
 
@@ -34,6 +35,9 @@ func (q Question) String() string {
 
 // Equal says whether q and other ask the same.
 func (q Question) Equal(other Question) bool { return q == other }
+
+// usesTLS relies on JSON escaping the quotation marks inside values.
+func (q Question) usesTLS() bool { return strings.Contains(q.String(), `"tls":`) }
 
 // Read returns what a check asks, for a Target. Its error names the field that cannot be meant.
 func Read(check *v1alpha1.HealthCheck) (Type, Question, error) {

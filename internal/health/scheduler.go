@@ -1,9 +1,6 @@
 package health
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -18,6 +15,8 @@ type Report struct {
 	// LastError is the reason of the last try's failure, empty if it passed or
 	// if there was none yet.
 	LastError string
+	// RedactedError is LastError without anything that the target sent, apart from a status code.
+	RedactedError string
 	// LastDuration is how long the last try took.
 	LastDuration time.Duration
 	// LastTry is when the last try started; zero if there was none yet.
@@ -36,8 +35,8 @@ type Options struct {
 	// the owner has dropped the probe. Calls for one owner may overlap, so the
 	// order of two calls means nothing: whoever is called reads the reports.
 	OnChange func(owner string)
-	// MaxInFlight bounds the tries that run at once, and with them the file
-	// descriptors; 0 means 1024. A try that has to wait starts late.
+	// MaxInFlight bounds the tries of one namespace that run at once; 0 means 1024.
+	// All namespaces together get twice as many. A try that has to wait starts late.
 	MaxInFlight int
 	// Jitter returns a number in [0, 1) and is safe for concurrent use; nil
 	// means a random one.
@@ -45,7 +44,6 @@ type Options struct {
 }
 
 const (
-	defaultInFlight = 1024
 	// firstWithin bounds the wait for the first try of a probe.
 	firstWithin = time.Second
 	// jitterShare is how much of an interval jitter may take away.
@@ -57,7 +55,7 @@ const (
 	stall = 500 * time.Millisecond
 )
 
-var errTimedOut = errors.New("timed out")
+var errTimedOut = failed("timed out")
 
 // Scheduler runs probes for any number of owners.
 //
@@ -74,85 +72,90 @@ var errTimedOut = errors.New("timed out")
 // FailureThreshold and the intervals still bound the time that it takes to
 // notice a failure.
 //
+// A probe that is not being tried has a timer and no goroutine.
+//
 // All methods may be called concurrently.
 type Scheduler struct {
 	options Options
-	slots   chan struct{}
-	running sync.WaitGroup
+	// Checks of nodes have a budget of their own, which tenants cannot use up.
+	tenants, nodes *budget
+	running        sync.WaitGroup
 
 	mu      sync.Mutex
 	closed  bool
-	owners  map[string][]*runner
+	owners  map[string][]use
 	runners map[Probe]*runner
 }
 
-// runner is a probe that runs. Its fields are guarded by the Scheduler's mu.
-type runner struct {
-	probe  Probe
-	stop   context.CancelFunc
-	owners map[string]struct{}
-	state  State
-	report Report
-	// stalled says that the last try was void, see void.
-	stalled bool
+// use is an owner's reference to a runner.
+type use struct {
+	runner    *runner
+	namespace string
 }
 
 // NewScheduler returns a Scheduler that has nothing to do. Its Close must be
 // called.
 func NewScheduler(options Options) *Scheduler {
 	if options.MaxInFlight <= 0 {
-		options.MaxInFlight = defaultInFlight
+		options.MaxInFlight = defaultSlots
 	}
 	if options.Jitter == nil {
 		options.Jitter = rand.Float64
 	}
 	return &Scheduler{
 		options: options,
-		slots:   make(chan struct{}, options.MaxInFlight),
-		owners:  map[string][]*runner{},
+		tenants: newBudget(options.MaxInFlight),
+		nodes:   newBudget(options.MaxInFlight),
+		owners:  map[string][]use{},
 		runners: map[Probe]*runner{},
 	}
 }
 
-// SetFor makes probes, and no others, the probes of the owner. Those that it
-// had already go on undisturbed; those that nobody wants any more end. After
-// Close it does nothing.
+// SetFor is SetForNamespaces for probes that all share one budget.
 func (s *Scheduler) SetFor(owner string, probes []Probe) {
+	unnamed := make(map[Probe]string, len(probes))
+	for _, probe := range probes {
+		unnamed[probe] = ""
+	}
+	s.SetForNamespaces(owner, unnamed)
+}
+
+// SetForNamespaces replaces the owner's probes. Each maps to the namespace whose budget pays for it.
+// Probes that stay continue undisturbed, and probes without any owner stop. After Close it does nothing.
+func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return
 	}
-
-	want := make(map[Probe]struct{}, len(probes))
-	for _, probe := range probes {
-		want[probe] = struct{}{}
-	}
-	known, had := map[Target]*runner{}, map[Probe]struct{}{}
-	for _, r := range s.owners[owner] {
-		had[r.probe] = struct{}{}
-		if _, stays := want[r.probe]; !stays {
-			r.leaveTo(known)
+	before, known := s.owners[owner], map[Target]*runner{}
+	for _, u := range before {
+		if _, stays := probes[u.runner.probe]; !stays {
+			u.runner.leaveTo(known)
+			delete(u.runner.owners, owner)
 		}
 	}
-	now := make([]*runner, 0, len(want))
-	for probe := range want {
-		if _, ok := had[probe]; !ok {
-			s.join(owner, probe, known[probe.Target])
+	after := make([]use, 0, len(probes))
+	for probe, namespace := range probes {
+		r := s.runners[probe]
+		if r == nil {
+			r = s.newRunner(probe, known[probe.Target])
+			s.runners[probe] = r
 		}
-		now = append(now, s.runners[probe])
+		r.owners[owner] = struct{}{}
+		r.payers.add(namespace)
+		after = append(after, use{r, namespace})
 	}
-	for probe := range had {
-		if _, ok := want[probe]; !ok {
-			s.leave(owner, probe)
+	for _, u := range before {
+		u.runner.payers.remove(u.namespace)
+		if len(u.runner.owners) == 0 {
+			s.stop(u.runner)
+			delete(s.runners, u.runner.probe)
 		}
 	}
-
-	if len(want) == 0 {
+	if s.owners[owner] = after; len(after) == 0 {
 		delete(s.owners, owner)
-		return
 	}
-	s.owners[owner] = now
 }
 
 // leaveTo puts a runner that its owner gives up among those, by target, whose knowledge goes
@@ -161,35 +164,6 @@ func (s *Scheduler) SetFor(owner string, probes []Probe) {
 func (r *runner) leaveTo(known map[Target]*runner) {
 	if other := known[r.probe.Target]; other == nil || r.state.Verdict > other.state.Verdict {
 		known[r.probe.Target] = r
-	}
-}
-
-// join makes owner a user of the probe. A new runner starts from what is known
-// of its target, if anything is.
-func (s *Scheduler) join(owner string, probe Probe, known *runner) {
-	r := s.runners[probe]
-	if r == nil {
-		ctx, stop := context.WithCancel(context.Background())
-		r = &runner{
-			probe: probe, stop: stop, owners: map[string]struct{}{},
-			report: Report{Since: time.Now()},
-		}
-		if known != nil {
-			r.state, r.report = known.state, known.report
-		}
-		s.runners[probe] = r
-		s.running.Go(func() { s.run(ctx, r) })
-	}
-	r.owners[owner] = struct{}{}
-}
-
-// leave ends the owner's use of the probe.
-func (s *Scheduler) leave(owner string, probe Probe) {
-	r := s.runners[probe]
-	delete(r.owners, owner)
-	if len(r.owners) == 0 {
-		r.stop()
-		delete(s.runners, probe)
 	}
 }
 
@@ -209,8 +183,8 @@ func (s *Scheduler) Reports(owner string) map[Probe]Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	reports := make(map[Probe]Report, len(s.owners[owner]))
-	for _, r := range s.owners[owner] {
-		reports[r.probe] = r.report
+	for _, u := range s.owners[owner] {
+		reports[u.runner.probe] = u.runner.report
 	}
 	return reports
 }
@@ -233,109 +207,10 @@ func (s *Scheduler) Close() {
 	s.mu.Lock()
 	s.closed = true
 	for _, r := range s.runners {
-		r.stop()
+		s.stop(r)
 	}
 	clear(s.runners)
 	clear(s.owners)
 	s.mu.Unlock()
 	s.running.Wait()
-}
-
-// run tries the runner's probe until ctx is done.
-func (s *Scheduler) run(ctx context.Context, r *runner) {
-	first := min(r.probe.Schedule.Interval, firstWithin)
-	timer := time.NewTimer(time.Duration(s.options.Jitter() * float64(first)))
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case s.slots <- struct{}{}:
-		}
-		started := time.Now()
-		answer, err := s.try(ctx, r.probe)
-		<-s.slots
-		if ctx.Err() != nil {
-			return // The try was cut off, or its target is nobody's any more.
-		}
-		delay := s.record(r, started, answer, err)
-		timer.Reset(time.Until(started.Add(delay)))
-	}
-}
-
-// try performs the check once.
-func (s *Scheduler) try(ctx context.Context, probe Probe) (Answer, error) {
-	checker := s.options.Checkers[probe.Target.Type]
-	if checker == nil {
-		return Answer{}, fmt.Errorf("%w: no check of type %s", ErrInconclusive, probe.Target.Type)
-	}
-	ctx, cancel := context.WithTimeout(ctx, probe.Schedule.Timeout)
-	defer cancel()
-	answer, err := checker.Check(ctx, probe.Target)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errTimedOut
-	}
-	return answer, err
-}
-
-// void makes a timeout inconclusive that came much too late: the answer may have
-// been there, and nobody looked. A process that was stopped, or a machine that was
-// paused, would else find all its servers down when it wakes. Of two in a row the
-// second counts, or a machine that is always late would never find a server down.
-// s.mu is held.
-func (r *runner) void(err error, took time.Duration) error {
-	r.stalled = !r.stalled && errors.Is(err, errTimedOut) && took > r.probe.Schedule.Timeout+stall
-	if r.stalled {
-		return fmt.Errorf("%w: timed out while the director stood still", ErrInconclusive)
-	}
-	return err
-}
-
-// record enters the outcome of a try, tells the owners if the verdict or the answer is
-// a new one, and returns how long after its start the next try is due.
-func (s *Scheduler) record(r *runner, started time.Time, answer Answer, err error) time.Duration {
-	now := time.Now()
-	schedule := r.probe.Schedule
-
-	s.mu.Lock()
-	err = r.void(err, now.Sub(started))
-	before := r.state.Verdict
-	state, delay := Step(r.state, resultOf(err), schedule)
-	r.state = state
-	r.report.LastTry, r.report.LastDuration = started, now.Sub(started)
-	r.report.LastError = ""
-	changed := state.Verdict != before
-	if err != nil {
-		r.report.LastError = err.Error()
-	} else {
-		changed = changed || answer != r.report.Answer
-		r.report.Answer = answer
-	}
-	if state.Verdict != before {
-		r.report.Verdict, r.report.Since = state.Verdict, now
-	}
-	var tell []string
-	if changed {
-		for owner := range r.owners {
-			tell = append(tell, owner)
-		}
-	}
-	s.mu.Unlock()
-
-	if s.options.OnChange != nil {
-		for _, owner := range tell {
-			s.options.OnChange(owner)
-		}
-	}
-	// The time between tries after a first failure is not shortened: it is how
-	// long a server may stumble without harm.
-	if state.Failures == 0 || state.Verdict == Down {
-		delay -= time.Duration(s.options.Jitter() * jitterShare * float64(delay))
-	}
-	return max(delay, shortestDelay)
 }

@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"sync"
@@ -113,7 +112,7 @@ func target(last byte) Target {
 // still is a Jitter that makes everything as late as it may be, for exact times.
 func still() float64 { return 0 }
 
-var errRefused = errors.New("connection refused")
+var errRefused = failed("connection refused")
 
 func TestIdenticalProbesRunOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -174,7 +173,7 @@ func TestReportTellsVerdictReasonAndTime(t *testing.T) {
 		checker.set(probe.Target, errRefused)
 		time.Sleep(2100 * time.Millisecond) // Failures at 4, 4.5 and 5 s.
 		want := Report{
-			Verdict: Down, Since: begin.Add(5040 * time.Millisecond), LastError: "connection refused",
+			Verdict: Down, Since: begin.Add(5040 * time.Millisecond), LastError: "connection refused", RedactedError: "connection refused",
 			LastDuration: 40 * time.Millisecond, LastTry: begin.Add(5 * time.Second),
 		}
 		if diff := cmp.Diff(want, s.Report(probe)); diff != "" {

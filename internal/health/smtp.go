@@ -33,9 +33,7 @@ func readSMTP(check *v1alpha1.HealthCheck) (try, error) {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
-		if deadline, ok := ctx.Deadline(); ok {
-			_ = conn.SetDeadline(deadline)
-		}
+		defer interruptWhenDone(ctx, conn)()
 		client, err := smtp.NewClient(bounded{conn, io.LimitReader(conn, mostGreeting)}, server.Addr().String())
 		if err != nil {
 			return smtpError(err)
@@ -64,11 +62,11 @@ func smtpError(err error) error {
 	var protocol textproto.ProtocolError
 	switch {
 	case errors.As(err, &answer):
-		return fmt.Errorf("it answered %d %s", answer.Code, quoted(answer.Msg))
+		return failure{fmt.Sprintf("it answered %d", answer.Code), " " + quoted(answer.Msg)}
 	case errors.As(err, &protocol):
-		return errors.New("it does not speak SMTP")
+		return failed("it does not speak SMTP")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("it closed the connection without a greeting")
+		return failed("it closed the connection without a greeting")
 	default:
 		return connectError(err)
 	}

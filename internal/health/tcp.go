@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -55,6 +56,11 @@ func readTCP(check *v1alpha1.HealthCheck) (try, error) {
 	}), nil
 }
 
+// interruptWhenDone makes I/O on the connection time out when ctx expires or is cancelled.
+func interruptWhenDone(ctx context.Context, conn net.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+}
+
 // connectError replaces an error of a dialer by the words that users see.
 func connectError(err error) error {
 	var errno syscall.Errno
@@ -66,15 +72,15 @@ func connectError(err error) error {
 	}
 	switch errno {
 	case syscall.ECONNREFUSED:
-		return errors.New("connection refused")
+		return failed("connection refused")
 	case syscall.ETIMEDOUT:
-		return errors.New("timed out")
+		return failed("timed out")
 	case syscall.ECONNRESET:
-		return errors.New("connection reset")
+		return failed("connection reset")
 	case syscall.EHOSTUNREACH, syscall.EHOSTDOWN:
-		return errors.New("host unreachable")
+		return failed("host unreachable")
 	case syscall.ENETUNREACH:
-		return errors.New("network unreachable")
+		return failed("network unreachable")
 	case syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL:
 		// The director has run out of something. Every probe fails then, and
 		// taking every server down for it would make an outage of a shortage.

@@ -6,9 +6,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -23,7 +23,10 @@ func tlsConfig(check *v1alpha1.TLSCheck, name string) (*tls.Config, error) {
 	config := &tls.Config{
 		ServerName: cmp.Or(check.ServerName, name),
 		// An old server is to be found up as long as clients can use it.
-		MinVersion: tls.VersionTLS10, //nolint:gosec // No secret is sent by it.
+		MinVersion:   tls.VersionTLS10, //nolint:gosec // No secret is sent by it.
+		CipherSuites: allCipherSuites(),
+		// Some servers renegotiate to request an optional client certificate.
+		Renegotiation: tls.RenegotiateOnceAsClient,
 	}
 	if check.CABundle == "" {
 		config.InsecureSkipVerify = true //nolint:gosec // The API says so; a name may be asked for without being checked.
@@ -37,12 +40,23 @@ func tlsConfig(check *v1alpha1.TLSCheck, name string) (*tls.Config, error) {
 	return config, nil
 }
 
+// allCipherSuites includes those that Go no longer offers by default, such as RSA key exchange. Go still prefers
+// the secure ones. Negative serial numbers need the GODEBUG setting x509negativeserial, which each program sets.
+func allCipherSuites() []uint16 {
+	var ids []uint16
+	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
+		ids = append(ids, suite.ID)
+	}
+	return ids
+}
+
 // dial connects to a server, by TLS if there is a config.
 func dial(ctx context.Context, server netip.AddrPort, config *tls.Config) (net.Conn, error) {
 	conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", server.String())
 	if err != nil {
 		return nil, connectError(err)
 	}
+	conn = meterOf(ctx).wrap(conn)
 	if config == nil {
 		return conn, nil
 	}
@@ -70,11 +84,11 @@ func tlsError(err error) error {
 	var host x509.HostnameError
 	switch {
 	case errors.As(err, &header):
-		return errors.New("it does not speak TLS")
+		return failed("it does not speak TLS")
 	case errors.As(err, &host):
-		return fmt.Errorf("its certificate is not for %s", host.Host)
+		return failed("its certificate is not for " + host.Host)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return errors.New("its certificate is signed by nobody in caBundle")
+		return failed("its certificate is signed by nobody in caBundle")
 	default:
 		return connectError(err)
 	}

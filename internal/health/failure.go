@@ -1,0 +1,28 @@
+package health
+
+import (
+	"errors"
+	"syscall"
+)
+
+// failure is an error whose summary contains no text from the server. The detail may quote the reply.
+type failure struct{ summary, detail string }
+
+func (f failure) Error() string { return f.summary + f.detail }
+
+// failed returns an error that quotes nothing.
+func failed(summary string) error { return failure{summary: summary} }
+
+// redact describes an error without the server's reply. Errors of libraries may quote the reply, so an error of
+// unknown origin gets a generic text.
+func redact(kind Type, err error) string {
+	var known failure
+	switch {
+	case errors.As(err, &known):
+		return known.summary
+	case kind.checksNode(), kind == VIP, kind == ICMP, errors.Is(err, ErrInconclusive), errors.As(err, new(syscall.Errno)):
+		return err.Error()
+	default:
+		return "its reply is not the expected one"
+	}
+}
