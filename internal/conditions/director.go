@@ -33,6 +33,8 @@ type DirectorOutcome struct {
 	KernelVersion       string
 	Schedulers          []string
 	ConnectionTableSize int64
+	// MissingModules are the kernel modules that the node lacks, in the order of their names.
+	MissingModules []v1alpha1.MissingModule
 
 	// RolePending says that the director has yet to find out whether it is active
 	// still, so that Groups does not tell.
@@ -136,6 +138,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		KernelVersion:       shorten(in.KernelVersion, 64),
 		Schedulers:          slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
 		ConnectionTableSize: in.ConnectionTableSize,
+		MissingModules:      in.MissingModules,
 		Addresses:           globalAddresses(in.Addresses),
 		Groups:              groupsOf(in),
 		Counts:              &in.Counts,
