@@ -80,6 +80,9 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	if service := vs.Labels[v1alpha1.LabelService]; service != "" {
 		slim.Labels = map[string]string{v1alpha1.LabelService: service}
 	}
+	if accepted := meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionAccepted); accepted != nil {
+		slim.Status.Conditions = []metav1.Condition{{Type: accepted.Type, Status: accepted.Status, LastTransitionTime: accepted.LastTransitionTime}}
+	}
 	return slim
 }
 
@@ -104,4 +107,9 @@ func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.Endpo
 		}
 	}
 	return slim
+}
+
+// admissionInputs returns the parts of a VirtualServer that can change whether it is accepted.
+func admissionInputs(vs *v1alpha1.VirtualServer) any {
+	return []any{vs.Generation, vs.Labels[v1alpha1.LabelService], vs.Status.Conditions}
 }

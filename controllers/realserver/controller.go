@@ -109,7 +109,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](firstRetry, lastRetry),
 		}).
 		Watches(&corev1.Pod{}, all, builder.WithPredicates(changed(func(pod *corev1.Pod) any { return versionless(pod.DeepCopy()) }))).
-		Watches(&v1alpha1.VirtualServer{}, all, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.VirtualServer{}, all, builder.WithPredicates(changed(admissionInputs))).
 		Watches(&v1alpha1.DirectorPool{}, all, builder.WithPredicates(
 			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).

@@ -176,6 +176,9 @@ func (c *Cluster) setServer(vs *v1alpha1.VirtualServer, there bool, touched Keys
 	name := client.ObjectKeyFromObject(vs)
 	before := c.servers[name]
 	if there && before != nil && wantsTheSame(before.vs, vs) {
+		if plan.AcceptanceOf(before.vs) != plan.AcceptanceOf(vs) {
+			c.spread(contested(vs, c.byAddress), touched)
+		}
 		before.vs = vs
 		return
 	}

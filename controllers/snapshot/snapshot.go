@@ -39,11 +39,18 @@ type Site struct {
 func (c *Cluster) Of(ctx context.Context, site Site, pool string, key netstate.Key) (s plan.Snapshot, lacking Kinds, err error) {
 	s = c.WithoutWorkloads(site, pool, key)
 	needed := needs(s.VirtualServers)
-	if needed == 0 || s.Pool == nil {
+	if s.Pool == nil {
 		return s, 0, nil
 	}
 	if lacking = c.lacking(needed); lacking != 0 {
 		return s, lacking, nil
+	}
+	// AddressClaims are watched from the first VirtualServer of a Service on. Then they bind all others too.
+	if c.lacking(AddressClaims) == 0 {
+		s.AddressClaims, err = addressClaims(ctx, c.reader, s.VirtualServers)
+	}
+	if needed == 0 || err != nil {
+		return s, 0, err
 	}
 	return s, 0, c.gather(ctx, &s)
 }
@@ -84,6 +91,15 @@ func (c *Cluster) Reserved() map[netip.Addr]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.reserved(&Site{})
+}
+
+// IsInfrastructure reports whether a connection from a site to an address ends at a node, a gateway or the API
+// server. A VIP is a local address of every director.
+func (c *Cluster) IsInfrastructure(site Site, addr netip.Addr) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, reserved := c.reserved(&site)[addr]
+	return reserved || len(c.byAddress[Key{site.Pool, netstate.Key{Addr: addr}}]) > 0
 }
 
 // Pool returns the DirectorPool of that name, nil if there is none.

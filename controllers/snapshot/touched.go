@@ -188,11 +188,11 @@ func (c *Cluster) sliceChanged(_ context.Context, before, after *discoveryv1.End
 	return keys
 }
 
-// holdersChanged returns the keys of an address that other Services have than before.
+// holdersChanged returns the keys that depend on an AddressClaim whose spec has changed.
 func (c *Cluster) holdersChanged(before, after *v1alpha1.AddressClaim) Keys {
 	keys := Keys{}
 	claim := cmp.Or(after, before)
-	if before != nil && after != nil && slices.Equal(HoldersOf(before), HoldersOf(after)) {
+	if before != nil && after != nil && reflect.DeepEqual(before.Spec, after.Spec) {
 		return keys
 	}
 	if addr, err := netip.ParseAddr(string(claim.Spec.Address)); err == nil {

@@ -8,7 +8,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -29,6 +28,7 @@ type admission struct {
 	snapshot      *Snapshot
 	allowed       map[string]allowance
 	directorNodes map[string]struct{}
+	incumbents    incumbents
 	// owners are the oldest accepted claims of each VIP, services those of
 	// each service.
 	owners   map[netip.Addr]*claim
@@ -42,6 +42,9 @@ func newAdmission(s *Snapshot) *admission {
 		directorNodes: map[string]struct{}{},
 		owners:        map[netip.Addr]*claim{},
 		services:      map[netstate.ServiceKey]*claim{},
+	}
+	if len(s.VirtualServers) > 1 {
+		c.incumbents = incumbentsOf(s.VirtualServers)
 	}
 	for _, director := range s.Directors {
 		c.directorNodes[director] = struct{}{}
@@ -59,15 +62,8 @@ func (c *admission) admit(vs *v1alpha1.VirtualServer) (*claim, *refusal) {
 	if err != nil {
 		return nil, refuse(v1alpha1.ReasonInvalid, "%v", err)
 	}
-	allowed := c.allowance(vs.Namespace)
-	for _, addr := range claim.addresses {
-		r := c.checkAddress(addr, vs.Namespace, allowed)
-		if claim.holder.Name != "" {
-			r = c.checkHolder(addr, claim.holder)
-		}
-		if r != nil {
-			return nil, r
-		}
+	if r := cmp.Or(c.checkAddresses(&claim), checkSize(&claim)); r != nil {
+		return nil, r
 	}
 	if len(claim.clients) > 0 && !c.snapshot.guarded() {
 		return nil, refuse(v1alpha1.ReasonGuardDisabled, "its sourceRanges need the guard, which DirectorPool %q disables", c.snapshot.Pool.Name)
@@ -75,7 +71,7 @@ func (c *admission) admit(vs *v1alpha1.VirtualServer) (*claim, *refusal) {
 	if r := c.checkHosts(&claim); r != nil {
 		return nil, r
 	}
-	if r := c.checkClaims(&claim); r != nil {
+	if r := c.checkClaims(&claim, vs); r != nil {
 		return nil, r
 	}
 	c.enter(&claim)
@@ -102,23 +98,23 @@ func (c *admission) checkHosts(claim *claim) *refusal {
 	return nil
 }
 
-// checkAddress says why the namespace may not have the VIP, if so. What an
-// address is in truth is told only to those who may have it.
-func (c *admission) checkAddress(addr netip.Addr, namespace string, allowed allowance) *refusal {
-	if !allowed.addresses.Contains(addr) {
-		return refuse(v1alpha1.ReasonAddressNotAllowed, "DirectorPool %q does not allow %s to namespace %s",
-			c.snapshot.Pool.Name, addr, namespace)
+// checkAddresses refuses a VIP that the namespace may not have. "Not allowed" comes first, so that a tenant
+// learns nothing about such an address.
+func (c *admission) checkAddresses(of *claim) *refusal {
+	allowed := c.allowance(of.name.Namespace)
+	for _, addr := range of.addresses {
+		var r *refusal
+		if of.holder.Name != "" {
+			r = checkHolder(c.snapshot, addr, of, allowed)
+		} else if !allowed.addresses.Contains(addr) {
+			r = refuse(v1alpha1.ReasonAddressNotAllowed, "DirectorPool %q does not allow %s to namespace %s",
+				c.snapshot.Pool.Name, addr, of.name.Namespace)
+		}
+		if r = cmp.Or(r, c.checkReserved(addr)); r != nil {
+			return r
+		}
 	}
-	return c.checkReserved(addr)
-}
-
-// checkHolder says why a Service may not have the VIP, if so. Its AddressClaim decides, and not what
-// the DirectorPool allows: a range that shrinks takes no address away.
-func (c *admission) checkHolder(addr netip.Addr, service types.NamespacedName) *refusal {
-	if !slices.Contains(c.snapshot.Holders[addr], service) {
-		return refuse(v1alpha1.ReasonAddressNotAllowed, "Service %s does not have %s by its AddressClaim", service, addr)
-	}
-	return c.checkReserved(addr)
+	return nil
 }
 
 // checkReserved says why nobody may have the VIP, if so.
@@ -194,9 +190,17 @@ func (c *admission) ownerOf(addr netip.Addr, of *claim) string {
 		return "this VirtualServer"
 	}
 	if owner, found := c.owners[addr]; found {
-		return owner.name.String()
+		return nameFor(owner, of)
 	}
 	return ""
+}
+
+// nameFor names a claim in a message to another one. It hides names from other namespaces.
+func nameFor(c, reader *claim) string {
+	if c.name.Namespace != reader.name.Namespace {
+		return "a VirtualServer of another namespace"
+	}
+	return c.name.String()
 }
 
 // isUnicast says whether the address can be that of a real server.
@@ -204,20 +208,26 @@ func isUnicast(addr netip.Addr) bool {
 	return addr.IsGlobalUnicast() && !addr.Is4In6() && addr.Zone() == ""
 }
 
-// checkClaims says which older claim stands in the way, if one does.
-func (c *admission) checkClaims(of *claim) *refusal {
+// checkClaims refuses an address or port that a Service or another VirtualServer has.
+func (c *admission) checkClaims(of *claim, vs *v1alpha1.VirtualServer) *refusal {
 	for _, addr := range of.addresses {
-		owner, taken := c.owners[addr]
-		// Services of two namespaces share an address if its AddressClaim says so.
-		shared := taken && owner.holder.Name != "" && of.holder.Name != ""
-		if taken && !shared && owner.name.Namespace != of.name.Namespace {
+		if len(holders(c.snapshot, addr)) > 0 {
+			if r := checkHeld(c.snapshot, addr, of); r != nil {
+				return r
+			}
+			continue
+		}
+		if owner, taken := c.owners[addr]; taken && owner.name.Namespace != of.name.Namespace {
 			return refuse(v1alpha1.ReasonAddressInUse, "%s belongs to namespace %s, by %s, which comes first",
 				addr, owner.name.Namespace, owner.name)
+		}
+		if r := c.incumbents.check(addr, vs); r != nil {
+			return r
 		}
 	}
 	for _, key := range of.services() {
 		if other, taken := c.services[key]; taken {
-			return refuse(v1alpha1.ReasonConflict, "%s is served by %s, which comes first", describe(key), other.name)
+			return refuse(v1alpha1.ReasonConflict, "%s is served by %s, which comes first", describe(key), nameFor(other, of))
 		}
 	}
 	return nil

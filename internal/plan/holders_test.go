@@ -2,12 +2,16 @@ package plan
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // madeFor is a VirtualServer that was made for a Service.
@@ -35,11 +39,111 @@ func TestAddressClaimsDecideForServices(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testSnapshot("192.168.11.230", tc.all...)
-			s.Holders = map[netip.Addr][]types.NamespacedName{s.Key.Addr: tc.holders}
+			spec := &v1alpha1.AddressClaimSpec{DirectorPoolName: "default"}
+			for _, holder := range tc.holders {
+				spec.Holders = append(spec.Holders, v1alpha1.AddressHolder{Namespace: holder.Namespace, Service: holder.Name})
+			}
+			s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{s.Key.Addr: spec}
 			_, rejections := For(s)
 			if diff := cmp.Diff(tc.want, verdictsOf(rejections), cmp.AllowUnexported(verdict{})); diff != "" {
 				t.Errorf("refused (-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+// TestHoldersKeepTheirAddressAndPorts against an older VirtualServer, on an address that all namespaces may use.
+func TestHoldersKeepTheirAddressAndPorts(t *testing.T) {
+	const vip = "192.168.11.200"
+	shop := v1alpha1.AddressHolder{Namespace: "shop", Service: "web", Ports: []string{"80/TCP"}}
+	blog := v1alpha1.AddressHolder{Namespace: "blog", Service: "web", Ports: []string{"443/TCP"}}
+	older := func(namespace string, port int32) *server { return makeServer(namespace, "older", 0).port(port, "TCP") }
+	labelled := func(s *server) *server {
+		s.Labels = map[string]string{v1alpha1.LabelService: "web"}
+		return s
+	}
+	for name, test := range map[string]struct {
+		rival   *server
+		sharers []v1alpha1.AddressHolder
+		want    string
+	}{
+		"another namespace":               {older("blog", 8080), nil, "AddressInUse"},
+		"another namespace, with a label": {labelled(older("blog", 80)), nil, "AddressNotAllowed"},
+		"the holder's own port":           {older("shop", 80), nil, "Conflict"},
+		"a free port beside the holder":   {older("shop", 8080), nil, ""},
+		"a sharer takes the port":         {older("blog", 80), []v1alpha1.AddressHolder{blog}, "Conflict"},
+		"a sharer's Service is edited":    {labelled(older("blog", 80)), []v1alpha1.AddressHolder{blog}, "Conflict"},
+		"a sharer uses a free port":       {older("blog", 8080), []v1alpha1.AddressHolder{blog}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := testSnapshot(vip, test.rival.obj(), madeFor("shop", 1, 80).addresses(vip).obj())
+			s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{s.Key.Addr: {DirectorPoolName: "default", Holders: append(test.sharers, shop)}}
+			desired, rejections := For(s)
+			if owner := desired.Owners[serviceKey(vip, 80, netstate.TCP)]; owner.String() != "shop/web" {
+				t.Errorf("port 80 belongs to %q", owner)
+			}
+			var want []verdict
+			if test.want != "" {
+				want = []verdict{{test.rival.Namespace + "/older", test.want}}
+			}
+			if diff := cmp.Diff(want, verdictsOf(rejections), cmp.AllowUnexported(verdict{})); diff != "" {
+				t.Fatalf("refused (-want +got):\n%s", diff)
+			}
+			if want != nil && strings.Contains(rejections[0].Message, "shop") {
+				t.Errorf("the message names the holder's namespace: %s", rejections[0].Message)
+			}
+		})
+	}
+}
+
+func TestAClaimWithoutHoldersRefusesNobody(t *testing.T) {
+	s := testSnapshot("192.168.11.200", makeServer("blog", "web", 0).obj())
+	s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{s.Key.Addr: {HeldFor: []v1alpha1.FormerAddressHolder{{Namespace: "shop", Service: "web"}}}}
+	if _, rejections := For(s); len(rejections) > 0 {
+		t.Errorf("refused: %v", rejections)
+	}
+}
+
+func TestAClaimGrantsNothingInAnotherPool(t *testing.T) {
+	s := testSnapshot("192.168.11.230", madeFor("shop", 0, 80).obj())
+	s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{
+		s.Key.Addr: {DirectorPoolName: "office", Holders: []v1alpha1.AddressHolder{{Namespace: "shop", Service: "web"}}},
+	}
+	if _, rejections := For(s); len(rejections) != 1 || rejections[0].Reason != v1alpha1.ReasonAddressNotAllowed {
+		t.Errorf("refused: %v", rejections)
+	}
+}
+
+func TestACorrectedVirtualServerDisplacesNoOtherNamespace(t *testing.T) {
+	reported := func(s *server, accepted metav1.ConditionStatus, since int) v1alpha1.VirtualServer {
+		s.Status.Conditions = []metav1.Condition{{
+			Type: v1alpha1.ConditionAccepted, Status: accepted, LastTransitionTime: metav1.NewTime(birth.Add(time.Duration(since) * time.Second)),
+		}}
+		return s.obj()
+	}
+	for name, test := range map[string]struct {
+		refusedSince int
+		newer        v1alpha1.VirtualServer
+		want         string
+	}{
+		"the address was free when the newer one came": {1, reported(makeServer("shop", "new", 10), "True", 11), "shop/new"},
+		"the newer one waited for a mistake":           {20, reported(makeServer("shop", "new", 10), "True", 20), "blog/old"},
+		"the newer one is refused too":                 {1, reported(makeServer("shop", "new", 10), "False", 11), "blog/old"},
+		"the newer one is being deleted":               {1, reported(deleting(makeServer("shop", "new", 10)), "True", 11), "blog/old"},
+		"within one namespace":                         {1, reported(makeServer("blog", "new", 10), "True", 11), "blog/old"},
+	} {
+		desired, _ := For(testSnapshot("192.168.11.200", reported(makeServer("blog", "old", 0), "False", test.refusedSince), test.newer))
+		if owner := desired.Owners[serviceKey("192.168.11.200", 80, netstate.TCP)]; owner.String() != test.want {
+			t.Errorf("%s: the port belongs to %q, want %s", name, owner, test.want)
+		}
+	}
+}
+
+func TestARealServerRevealsNoOtherNamespace(t *testing.T) {
+	_, rejections := For(testSnapshot("192.168.11.200",
+		makeServer("shop", "web", 0).addresses("192.168.11.200", "192.168.11.201").obj(),
+		makeServer("blog", "web", 1).realServers("192.168.11.201").obj()))
+	if len(rejections) != 1 || strings.Contains(rejections[0].Message, "shop") {
+		t.Errorf("refused: %v", rejections)
 	}
 }
