@@ -393,7 +393,7 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 	outcome := conditions.Outcome{
 		VirtualServer: vs,
 		Addresses:     map[netip.Addr]conditions.Address{},
-		Report:        r.Director.Report,
+		Report:        withoutNodeReplies(r.Director.Report, r.Workloads),
 		Now:           r.Now(),
 	}
 	keys, pool := plan.Keys(vs), r.Workloads.cluster.Pool(vs.Spec.DirectorPoolName)

@@ -109,7 +109,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	slices.SortFunc(shown, func(a, b PodReport) int { return cmp.Compare(a.UID, b.UID) })
 
 	status := v1alpha1.RealServerNodeStatus{Counts: &v1alpha1.RealServerNodeCounts{}, Addresses: in.RealServerNode.Status.Addresses}
-	status.VirtualServers = in.HandsOn[:min(len(in.HandsOn), mostHandedOn)]
+	status.VirtualServers = truncateFairly(in.HandsOn, mostHandedOn)
 	status.HandedOnPods = in.HandsOnTo[:min(len(in.HandsOnTo), mostHandedOnPods)]
 	status.HandOnProblem = in.HandOnProblem
 	if in.Namespaces > 0 {
@@ -149,6 +149,9 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 func (s *conditionSet) tracked(how Tracking) {
 	const kind = v1alpha1.ConditionConnectionsTracked
 	switch {
+	case how.full() && how.Unanswered > 0:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
+			"no answer of the node's pods leaves the node from a VIP, and its connection tracking table is nearly full; raise net.netfilter.nf_conntrack_max")
 	case how.full():
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonTrackingTableFull, fmt.Sprintf(
 			"the kernel has room for %d connections, of which 80%% or more are taken; raise net.netfilter.nf_conntrack_max", how.Most))

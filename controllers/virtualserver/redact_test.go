@@ -1,0 +1,48 @@
+package virtualserver
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// quoting is a director whose checks all fail with a quotation from the reply.
+type quoting struct{ incumbent }
+
+func (*quoting) Report(health.Probe) health.Report {
+	return health.Report{Verdict: health.Down, LastError: `its body lacks "x"; it begins "secret"`, RedactedError: `its body lacks "x"`}
+}
+
+func TestStatusQuotesNoNode(t *testing.T) {
+	const vip, node, host = "192.168.11.200", "192.168.11.77", "192.168.11.78"
+	for asked, quoted := range map[v1alpha1.IPAddress]bool{host: true, node: false, "192.168.11.201": false} {
+		vs := snapshottest.Server("web", vip)
+		vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{
+			Type: v1alpha1.HealthCheckHTTP, Port: 10249, HTTP: &v1alpha1.HTTPCheck{Endpoint: &v1alpha1.HTTPEndpoint{Address: asked}},
+		}}
+		shared := filled(t, newClient(t, snapshottest.Cluster(vs, snapshottest.Server("other", "192.168.11.201"), &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: "worker"},
+			Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: node}}},
+		})...), 0)
+		planning := &programmer{site: siteOfDefault()}
+		if _, err := (&Planner{Director: planning, Workloads: shared}).Reconcile(t.Context(), synced); err != nil {
+			t.Fatal(err)
+		}
+		director := &quoting{incumbent{term: 1, desired: planning.programs[netstate.Key{Addr: netip.MustParseAddr(vip)}]}}
+		outcome, _ := (&Reporter{Director: director, Workloads: shared, Now: time.Now}).outcome(vs)
+		reason := conditions.VirtualServer(outcome).RealServers[0].Reason
+		if !strings.Contains(reason, "its body lacks") || strings.Contains(reason, "secret") != quoted {
+			t.Errorf("a check of %s is reported as: %s", asked, reason)
+		}
+	}
+}
