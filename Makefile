@@ -82,6 +82,7 @@ test-api: ## Run the tests that need an API server.
 .PHONY: test-install
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
 	HELM=$(call tool,helm) KUBECTL=$(call tool,kubectl) KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags install,envtest ./test/install/...
+	HELM=$(call tool,helm) $(GO) test -tags install ./test/released
 
 .PHONY: test-compat
 test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3 and 4. Needs micromamba, or the programs in COMPAT_BIN=DIR.

@@ -57,4 +57,5 @@ echo "== Kubernetes $oldest"
 for major in 3 4; do
   echo "== Kubernetes $oldest, Helm $major"
   HELM=$bin/helm$major "${GO:-go}" test -count=1 -timeout 20m -tags install,envtest,compat ./test/install
+  HELM=$bin/helm$major "${GO:-go}" test -count=1 -tags install -run Values ./test/released
 done

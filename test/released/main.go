@@ -2,6 +2,8 @@
 // release, commit 00d803c: it puts an address into service and tells how it is
 // served. It stays as it is, and so do the manifests beside it. When one of them
 // no longer compiles or applies, a change has broken what users have written.
+//
+// The files named 0305ef6 do the same for what that commit added.
 package main
 
 import (

@@ -23,13 +23,18 @@ var server *apiserver.Server
 
 func TestMain(m *testing.M) { apiserver.Main(m, func(s *apiserver.Server) { server = s }) }
 
-// TestManifestsApply applies what README, docs and samples of the first release
+// TestManifestsApply applies what README, docs and samples of both releases
 // told users to write. Each object has its own dry run, since some have one name.
 func TestManifestsApply(t *testing.T) {
 	files, err := filepath.Glob("manifests/*.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
+	later, err := filepath.Glob("testdata/0305ef6/manifests/*.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, later...)
 	applied := 0
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -52,7 +57,7 @@ func TestManifestsApply(t *testing.T) {
 			applied++
 		}
 	}
-	if applied < 14 {
+	if applied < 21 {
 		t.Errorf("only %d objects were found", applied)
 	}
 }

@@ -1,0 +1,89 @@
+//go:build install
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+const chart = root + "/charts/lvs-operator"
+
+func output(t *testing.T, program string, arguments ...string) string {
+	t.Helper()
+	text, err := exec.CommandContext(t.Context(), program, arguments...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s %q: %v\n%s", program, arguments, err, text)
+	}
+	return string(text)
+}
+
+func render(t *testing.T, arguments ...string) string {
+	t.Helper()
+	helm := os.Getenv("HELM")
+	if helm == "" {
+		t.Fatal("HELM is not set; make test-install sets it")
+	}
+	return output(t, helm, append([]string{"template", "lvs-operator"}, arguments...)...)
+}
+
+func TestFlagsRemain(t *testing.T) {
+	programs := t.TempDir()
+	output(t, "go", "build", "-o", programs, root+"/cmd/...")
+	for _, entry := range entries(t, "flags.txt") {
+		command, flags, _ := strings.Cut(entry, ": ")
+		words := strings.Fields(command)
+		_, help, _ := strings.Cut(output(t, filepath.Join(programs, words[0]), append(words[1:], "--help")...), "Flags:")
+		for flag := range strings.FieldsSeq(flags) {
+			listed := func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), flag+" ") }
+			if !slices.ContainsFunc(strings.Split(help, "\n"), listed) {
+				t.Errorf("%s no longer has %s", command, flag)
+			}
+		}
+	}
+}
+
+func TestValuesKeepTheirEffect(t *testing.T) {
+	rendered := render(t, chart, "--values", "testdata/0305ef6/every-value.yaml")
+	for _, want := range []string{
+		"example/lvs:v1", "imagePullPolicy: Always", "name: pull", "192.168.11.230-192.168.11.240", "fd00:11::200/120",
+		"--directors=2", "--read-annotations=metallb\n", "--log-level=debug", "--log-level=warn", "--log-level=error",
+		"role: edge", "tolerationSeconds: 60", ":1001", ":1002", ":1003", ":1004", "memory: 1Gi", "cpu: 50m", "--kube-proxy-excludes-vips",
+		"a: b", "c: d", "e: f", "g: h", "role: web", "--cri-socket=/run/k0s/containerd.sock", "--netns-dir=/run/crio/netns",
+		`"192.168.11.10"`, `"8443"`, "--timeout=10m", "name: edge", `"eth1"`, "leaseDuration: 5s", "syncID: 7",
+		"http://10.0.0.9:8080/lvs", "probeInterval: 200ms", "services: OnRequest",
+	} {
+		if !strings.Contains(rendered, want) {
+			t.Errorf("the rendered chart lacks %q", want)
+		}
+	}
+	if strings.Contains(rendered, "--services-without-class") {
+		t.Error("services.withoutClass=false has no effect")
+	}
+}
+
+// TestReusedValuesGiveTodaysDefaults imitates helm upgrade --reuse-values, which replaces
+// the chart's values.yaml with that of the installed release.
+func TestReusedValuesGiveTodaysDefaults(t *testing.T) {
+	reused := t.TempDir()
+	if err := os.CopyFS(reused, os.DirFS(chart)); err != nil {
+		t.Fatal(err)
+	}
+	values, err := os.ReadFile("testdata/0305ef6/values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(reused, "values.yaml"), values, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	const set = "--set=range=192.168.11.200-192.168.11.220"
+	if diff := cmp.Diff(render(t, chart, set), render(t, reused, set)); diff != "" {
+		t.Errorf("the rendered chart differs (-new install +upgrade):\n%s", diff)
+	}
+}

@@ -1,0 +1,93 @@
+# An old script of keepalived (MISC_CHECK) goes on checking real servers, unchanged. It runs
+# in a pod, and directors ask the pod about each server.
+#
+# keepalived:  misc_path "/etc/keepalived/check.sh 192.168.11.135 80"
+#              misc_dynamic
+apiVersion: lvs-operator.io/v1alpha1
+kind: VirtualServer
+metadata:
+  name: scripted
+spec:
+  addresses: [192.168.11.206]
+  ports: [{port: 80}]
+  realServers: [{address: 192.168.11.135}, {address: 192.168.11.138}]
+  healthChecks:
+  - name: script
+    type: HTTP
+    port: 8080
+    interval: 10s
+    timeout: 5s
+    http:
+      path: /cgi-bin/check
+      endpoint: {serviceName: scripts}
+      weight: {maximum: 253}        # misc_dynamic; leave it out without
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: scripts
+data:
+  # Yours goes here as it is. It gets the server's address and port, and says by its exit status
+  # how the server is: 0 is up, 1 is down, 2 to 255 is up with that weight less 2.
+  check.sh: |
+    #!/bin/sh
+    wget -q -T 3 -O /dev/null "http://$1:$2/"
+  # What turns the exit status into an answer.
+  answer: |
+    #!/bin/sh
+    server=${HTTP_X_REAL_SERVER%:*}
+    server=${server#[}
+    output=$("${SCRIPTS:-/scripts}/check.sh" "${server%]}" "${HTTP_X_REAL_SERVER##*:}" 2>&1)
+    status=$?
+    case $status in
+    0) echo "Status: 200 OK" ;;
+    1) echo "Status: 503 Service Unavailable" ;;
+    *) echo "Status: 200 OK"; echo "X-Load-Balancing-Endpoint-Weight: $((status - 2))" ;;
+    esac
+    echo "Content-Type: text/plain"
+    echo
+    echo "$output"
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: scripts
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: scripts}
+  template:
+    metadata:
+      labels: {app: scripts}
+    spec:
+      containers:
+      - name: httpd
+        image: busybox:1.37          # or an image with the programs that your script calls
+        command: [httpd, -f, -p, "8080", -h, /www]
+        ports: [{containerPort: 8080}]
+        readinessProbe:
+          tcpSocket: {port: 8080}
+        resources:
+          requests: {cpu: 10m, memory: 16Mi}
+          limits: {memory: 64Mi}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          runAsNonRoot: true
+          runAsUser: 65534
+        volumeMounts:
+        - {name: scripts, mountPath: /scripts}
+        - {name: cgi, mountPath: /www/cgi-bin}
+      volumes:
+      - name: scripts
+        configMap: {name: scripts, defaultMode: 0555}
+      - name: cgi
+        configMap: {name: scripts, defaultMode: 0555, items: [{key: answer, path: check}]}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: scripts
+spec:
+  selector: {app: scripts}
+  ports: [{port: 8080}]
