@@ -419,7 +419,8 @@ func TestNamesFollowTheRelease(t *testing.T) {
 // TestArgumentsAreFlags reads the programs' source: an argument that one of them
 // does not know would keep every pod from starting.
 func TestArgumentsAreFlags(t *testing.T) {
-	rendered := chart(t, "--set", "director.kubeProxyExcludesVIPs=true,realServer.criSocket=/run/a/b.sock,range=192.168.11.200")
+	rendered := chart(t, "--set", "director.kubeProxyExcludesVIPs=true,realServer.criSocket=/run/a/b.sock,range=192.168.11.200",
+		"--set", "services.extraClasses={a}")
 	for name, folder := range map[string]string{"director": "cmd/director", "realserver": "cmd/realserver/agent", "manager": "cmd/manager"} {
 		var source strings.Builder
 		for _, text := range contents(t, root+"/"+folder+"/*.go") {
