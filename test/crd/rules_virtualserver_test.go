@@ -113,8 +113,8 @@ func virtualServerRules() []rule {
 			},
 		},
 		{
-			at: "VirtualServer.spec", message: "sourceRanges times ports times addresses must be at most 4096: make several VirtualServers",
-			accepts: []string{clientsAndPorts(64, 64)}, refuses: []string{clientsAndPorts(65, 64)},
+			at: "VirtualServer.spec", message: "sourceRanges times ports times addresses must be at most 16384: make several VirtualServers",
+			accepts: []string{clientsAndPorts(128, 128)}, refuses: []string{clientsAndPorts(129, 128)},
 		},
 		{
 			at: "VirtualServer.spec", message: "schedulerFlags can be set only with the schedulers sh and mh",
