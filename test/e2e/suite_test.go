@@ -61,7 +61,9 @@ var (
 
 // TestE2E runs all scenarios on one lab.
 func TestE2E(t *testing.T) {
-	s := newSuite(t)
+	nodes := cluster.Defaults(*labName)
+	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*podNetwork)}
+	s := newSuite(t, nodes)
 	if *from != "" {
 		s.each(t, []scenario{{"an update from an earlier version loses nothing", updates, quick}})
 	}
@@ -198,11 +200,10 @@ func (s *suite) unready(ctx context.Context, name string) string {
 	return name + " is not Ready"
 }
 
-func newSuite(t *testing.T) *suite {
+// newSuite brings a lab up and installs the chart with these values.
+func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	ctx := t.Context()
 	watchEnd(t)
-	nodes := cluster.Defaults(*labName)
-	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*podNetwork)}
 	// A run that was killed leaves its lab in the middle of a scenario.
 	if err := takeDown(); err != nil {
 		t.Fatal(err)
@@ -225,7 +226,7 @@ func newSuite(t *testing.T) *suite {
 		t.Fatal(err)
 	}
 	s.found = s.nodeStates(t)
-	if err := s.deployment.Install(ctx); err != nil {
+	if err := s.deployment.Install(ctx, values...); err != nil {
 		s.explain(t)
 		t.Fatal(err)
 	}

@@ -126,6 +126,9 @@ func (l *Lab) controlLinks() []string {
 			"link set "+node.segmentTap()+" master "+segmentNetwork+" up",
 			"tuntap add dev "+node.managementTap()+" mode tap",
 			"link set "+node.managementTap()+" master "+managementNetwork+" up")
+		if l.config.OneNetwork { // The API server connects to kubelets at their InternalIP.
+			commands = append(commands, fmt.Sprintf("route add %s via %s", node.Segment.Addr(), node.Management.Addr()))
+		}
 		if node.Pods == PodsRouted {
 			commands = append(commands, fmt.Sprintf("route add %s via %s", node.PodCIDR, node.Management.Addr()))
 		}

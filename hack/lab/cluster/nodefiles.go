@@ -53,17 +53,17 @@ func (l *Lab) boot(n Node) node.Boot {
 				Ready: containerdSocket,
 				Then:  [][]string{{"sh", "-c", "for i in " + node.ImagesDir + "/*.tar; do ctr -n k8s.io images import --local $i || exit; done; " + fillPlaceholders}},
 			},
-			{Name: "kubelet", Args: kubeletArgs(n), Nice: nice},
+			{Name: "kubelet", Args: l.kubeletArgs(n), Nice: nice},
 			{Name: kubeProxy, Nice: nice, Args: []string{"sh", "-c", "exec " + kubeProxy + " --proxy-mode=$(cat " + proxyModeFile + ") " +
 				"--kubeconfig=/etc/kubernetes/kube-proxy.kubeconfig --cluster-cidr=" + clusterCIDR + " --hostname-override=" + n.Name}},
 		},
 	}
 }
 
-func kubeletArgs(n Node) []string {
+func (l *Lab) kubeletArgs(n Node) []string {
 	args := []string{
 		"kubelet", "--config=/etc/kubernetes/kubelet.yaml", "--kubeconfig=/etc/kubernetes/kubelet.kubeconfig",
-		"--hostname-override=" + n.Name, "--node-ip=" + n.Management.Addr().String(),
+		"--hostname-override=" + n.Name, "--node-ip=" + l.config.InternalIP(n).String(),
 		"--root-dir=/var/lib/kubelet", "--cert-dir=/var/lib/kubelet/pki", "--housekeeping-interval=1m",
 	}
 	if n.Director {
@@ -100,7 +100,7 @@ func (l *Lab) setup(n Node) [][]string {
 	}
 	for _, other := range l.config.Nodes() {
 		if other.Name != n.Name && other.Pods == PodsRouted {
-			commands = append(commands, fmt.Sprintf("ip route add %s via %s", other.PodCIDR, other.Management.Addr()))
+			commands = append(commands, fmt.Sprintf("ip route add %s via %s", other.PodCIDR, l.config.InternalIP(other)))
 		}
 	}
 	var setup [][]string

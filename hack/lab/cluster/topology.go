@@ -68,6 +68,9 @@ type Config struct {
 	// They have AdminKubeconfig instead, and whoever made the lab runs programs on
 	// them. Of the control plane there are etcd and the API server.
 	Bare bool `json:"bare,omitempty"`
+	// OneNetwork gives nodes their InternalIP on the VIPs' network and routes pod traffic there, as
+	// on most clusters. Only the control plane then uses the management network.
+	OneNetwork bool `json:"oneNetwork,omitempty"`
 	// DNS says that pods ask DNSAddress for the names of Services. Whoever made the lab answers there.
 	DNS bool `json:"dns,omitempty"`
 	// MemoryMiB is each node's memory.
@@ -133,6 +136,14 @@ func (c Config) Nodes() []Node {
 		nodes = append(nodes, worker)
 	}
 	return nodes
+}
+
+// InternalIP returns the address by which Kubernetes and the other nodes know a node.
+func (c Config) InternalIP(n Node) netip.Addr {
+	if c.OneNetwork {
+		return n.Segment.Addr()
+	}
+	return n.Management.Addr()
 }
 
 func newNode(name string, number int, director bool) Node {

@@ -1,0 +1,77 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+)
+
+// noAnswer stands for a request that was refused or timed out.
+const noAnswer = "(no answer)"
+
+// serviceClient is a place from which Services are requested.
+type serviceClient struct {
+	name string
+	// host is where its commands run, and enter the words that move one into its pod.
+	host, enter string
+	// outside means that it is not part of the cluster, and so has no cluster IPs.
+	outside bool
+}
+
+func outsideClient(host string) serviceClient {
+	return serviceClient{name: host, host: host, outside: true}
+}
+
+// nodeClients returns a process of a node and its client pod.
+func (s *suite) nodeClients(t *testing.T, node string) []serviceClient {
+	t.Helper()
+	pid := s.run(t, node, "sh", "-c", "for p in $(pidof responder); do grep -q name=client- /proc/$p/cmdline && echo $p; done; true")
+	return []serviceClient{
+		{name: "a process of " + node, host: node},
+		{name: "a pod of " + node, host: node, enter: "nsenter -t " + strings.TrimSpace(pid) + " -n "},
+	}
+}
+
+// request opens one connection for each URL, in order, and returns the answers. It starts a single
+// process, because an emulated node is slow at that.
+func (s *suite) request(ctx context.Context, from serviceClient, urls []string) ([]string, error) {
+	const end = "<end>"
+	out, err := s.lab.Output(ctx, from.host, "sh", "-c",
+		from.enter+"curl -s --noproxy '*' --connect-timeout 3 -m 20 -H 'Connection: close' -w '"+end+"' "+strings.Join(urls, " ")+"; true")
+	answers := strings.Split(out, end)
+	if err != nil || len(answers) != len(urls)+1 {
+		return nil, fmt.Errorf("%s got %q for %d URLs: %w", from.name, out, len(urls), err)
+	}
+	for i, answer := range answers {
+		if answers[i] = strings.TrimSpace(answer); answers[i] == "" {
+			answers[i] = noAnswer
+		}
+	}
+	return answers[:len(urls)], nil
+}
+
+// vipOf returns the Service's first port on its load balancer address.
+func vipOf(service *corev1.Service) string {
+	return fmt.Sprintf("%s:%d", service.Status.LoadBalancer.Ingress[0].IP, service.Spec.Ports[0].Port)
+}
+
+// proxyAddress returns where kube-proxy serves the Service's first port to a client: at the cluster
+// IP, or for a client outside at the node port of a node.
+func (s *suite) proxyAddress(from serviceClient, service *corev1.Service, node string) string {
+	port := service.Spec.Ports[0]
+	if !from.outside {
+		return fmt.Sprintf("%s:%d", service.Spec.ClusterIP, port.Port)
+	}
+	nodes := s.lab.Config().Nodes()
+	at := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.Name == node })
+	return netip.AddrPortFrom(nodes[at].Segment.Addr(), uint16(port.NodePort)).String()
+}
