@@ -124,6 +124,13 @@ type DirectorStatus struct {
 	// +optional
 	OccupiedAddresses []string `json:"occupiedAddresses,omitempty"`
 
+	// capabilities are the behaviors that this director's version supports. Agents enable one
+	// only when every live director lists it.
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=16
+	// +optional
+	Capabilities []Capability `json:"capabilities,omitempty"`
+
 	// kubeProxyMode is the mode of kube-proxy on the node. In ipvs mode it deletes IPVS
 	// services that it knows by an address. Then all directors of the pool know theirs by
 	// firewall marks. It is empty without kube-proxy, and with the legacy variant of iptables.

@@ -101,6 +101,13 @@ type RealServerNodeStatus struct {
 	// +optional
 	HandOnProblem string `json:"handOnProblem,omitempty"`
 
+	// capabilities are the behaviors that the agent has enabled because all directors support
+	// them. Directors use a behavior for this node only while it is listed here.
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=16
+	// +optional
+	Capabilities []Capability `json:"capabilities,omitempty"`
+
 	// counts are how many pods there are of each kind.
 	// +optional
 	Counts *RealServerNodeCounts `json:"counts,omitempty"`

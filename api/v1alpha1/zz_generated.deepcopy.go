@@ -460,6 +460,11 @@ func (in *DirectorStatus) DeepCopyInto(out *DirectorStatus) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.Capabilities != nil {
+		in, out := &in.Capabilities, &out.Capabilities
+		*out = make([]Capability, len(*in))
+		copy(*out, *in)
+	}
 	if in.Schedulers != nil {
 		in, out := &in.Schedulers, &out.Schedulers
 		*out = make([]string, len(*in))
@@ -1136,6 +1141,11 @@ func (in *RealServerNodeStatus) DeepCopyInto(out *RealServerNodeStatus) {
 	if in.HandedOnPods != nil {
 		in, out := &in.HandedOnPods, &out.HandedOnPods
 		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
+	if in.Capabilities != nil {
+		in, out := &in.Capabilities, &out.Capabilities
+		*out = make([]Capability, len(*in))
 		copy(*out, *in)
 	}
 	if in.Counts != nil {

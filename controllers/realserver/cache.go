@@ -89,22 +89,35 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 func slimDirector(director *v1alpha1.Director) *v1alpha1.Director {
 	slim := &v1alpha1.Director{ObjectMeta: identity(director.ObjectMeta), Spec: director.Spec}
 	slim.Status.Address, slim.Status.IPv6Address = director.Status.Address, director.Status.IPv6Address
-	slim.Status.Addresses = director.Status.Addresses
+	slim.Status.Addresses, slim.Status.Capabilities = director.Status.Addresses, director.Status.Capabilities
 	if alive := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionAlive); alive != nil {
 		slim.Status.Conditions = []metav1.Condition{{Type: alive.Type, Status: alive.Status}}
 	}
 	return slim
 }
 
-// slimSlice keeps the endpoints of the node, and those of which nobody says
-// where they are.
+// maxRemoteEndpoints is how many endpoints of other nodes are kept for each EndpointSlice.
+const maxRemoteEndpoints = 32
+
+// slimSlice keeps the endpoints of this node and those without a node. While one of this node's
+// endpoints is not ready it also keeps ready ones of other nodes, which the node's own clients then
+// use. Otherwise changes on other nodes must not wake the agent.
 func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.EndpointSlice {
 	slim := &discoveryv1.EndpointSlice{ObjectMeta: identity(slice.ObjectMeta), AddressType: slice.AddressType, Ports: slice.Ports}
 	slim.Labels = map[string]string{discoveryv1.LabelServiceName: slice.Labels[discoveryv1.LabelServiceName]}
+	var remote []discoveryv1.Endpoint
+	unready := false
 	for _, endpoint := range slice.Endpoints {
-		if endpoint.NodeName == nil || *endpoint.NodeName == node {
-			slim.Endpoints = append(slim.Endpoints, endpoint)
+		ready := endpoint.Conditions.Ready == nil || *endpoint.Conditions.Ready
+		switch {
+		case endpoint.NodeName == nil || *endpoint.NodeName == node:
+			slim.Endpoints, unready = append(slim.Endpoints, endpoint), unready || !ready
+		case ready && len(remote) < maxRemoteEndpoints:
+			remote = append(remote, endpoint)
 		}
+	}
+	if unready {
+		slim.Endpoints = append(slim.Endpoints, remote...)
 	}
 	return slim
 }

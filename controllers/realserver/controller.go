@@ -66,6 +66,8 @@ type Controller struct {
 	Connections Connections
 	// Health checks the pods that get them; without it all are healthy.
 	Health Health
+	// TracksReplies is plan.Seen.TracksReplies.
+	TracksReplies func(pod netip.Addr) bool
 	// Prepare is plan.Preparations.
 	Prepare func(plan.Snapshot) map[types.UID][]netip.Addr
 	// Reserved are addresses that no VIP may be, and what they are, besides those of
@@ -115,7 +117,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
 		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return node.Status.Addresses }))).
 		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any {
-			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, dead(d)}
+			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.Capabilities, dead(d)}
 		}))).
 		Watches(&v1alpha1.RealServerNode{}, all).
 		WatchesRawSource(source.Channel(c.Changed, all)).

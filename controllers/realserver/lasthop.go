@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -66,6 +67,8 @@ type handing struct {
 	probes, believed map[health.Probe]struct{}
 	// given is plan.Seen's.
 	given map[netstate.DestinationKey]time.Time
+	// capabilities are those that were enabled when last was written to the kernel.
+	capabilities []v1alpha1.Capability
 }
 
 // handOn gives the node's pods what directors send for them, and returns how soon to look
@@ -88,10 +91,13 @@ func (c *Controller) handOn(ctx context.Context, w *world) (again time.Duration,
 	hop, expires := c.handed.hop(next, c.Now())
 	noTunnels := c.prepareTunnels(ctx, &hop)
 	c.prepareReplies(ctx, w, &hop)
+	if len(hop.Delivered) > 0 {
+		hop.Bridged = w.bridged()
+	}
 	if failed := errors.Join(c.LastHop.Set(ctx, hop), noTunnels); failed != nil {
 		return 0, failed
 	}
-	c.handed.last, c.handed.given = &next, next.Given
+	c.handed.last, c.handed.given, c.handed.capabilities = &next, next.Given, w.capabilities
 	first := time.Duration(0)
 	if len(c.handed.believed) > 0 && c.Now().Sub(c.started) < settling {
 		first = firstTries // That a first try has failed nobody tells.
@@ -126,12 +132,9 @@ func (c *Controller) prepareReplies(ctx context.Context, w *world, hop *netstate
 	}
 	var networks []netip.Prefix
 	if len(hop.Delivered) > 0 {
-		for _, s := range w.components() {
-			networks = append(networks, s.Segment...)
-		}
+		networks = w.networks()
 	}
-	slices.SortFunc(networks, netip.Prefix.Compare)
-	returning, err := c.Replies.Prepare(ctx, slices.Compact(networks))
+	returning, err := c.Replies.Prepare(ctx, networks)
 	if err != nil {
 		log.FromContext(ctx).Error(err, "Answers of pods take the default route")
 	}
@@ -155,7 +158,7 @@ func (c *Controller) checked(w *world) plan.HandOn {
 }
 
 func (c *Controller) seen() plan.Seen {
-	seen := plan.Seen{Verdict: c.verdict, Given: c.handed.given, Now: c.Now()}
+	seen := plan.Seen{Verdict: c.verdict, Given: c.handed.given, Now: c.Now(), TracksReplies: c.TracksReplies}
 	if c.Health != nil {
 		seen.Answer = func(probe health.Probe) health.Answer { return c.Health.Report(probe).Answer }
 	}
@@ -179,6 +182,7 @@ func (c *Controller) verdict(probe health.Probe) health.Verdict {
 // handsOn decides what the node hands on.
 func handsOn(w *world, seen plan.Seen) plan.HandOn {
 	all := plan.NewHandOn()
+	seen.Remote = w.remote
 	for _, s := range w.components() {
 		all.Add(plan.HandsOn(s, seen))
 	}

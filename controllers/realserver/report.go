@@ -30,7 +30,7 @@ func (c *Controller) report(ctx context.Context, found map[types.UID]Report, unk
 	}
 	outcome := outcomeOf(&node, c.last, found, unknown, c.Now())
 	outcome.Addresses, outcome.HandsOn, outcome.HandsOnTo = c.Addresses(), c.handed.names(), c.handed.pods()
-	outcome.Namespaces = c.namespaces(&node)
+	outcome.Namespaces, outcome.Capabilities = c.namespaces(&node), c.handed.capabilities
 	outcome.Tracking = c.tracks.found(c.Now())
 	if c.plugin.problem != "" && len(outcome.HandsOn) > 0 {
 		// Directors would send to pods whose answers get lost.

@@ -115,6 +115,7 @@ func (w *world) snapshot(pool string, key netstate.Key) plan.Snapshot {
 		Segment:         of.Segment,
 		Holders:         w.holders,
 		AddressClaims:   w.claims,
+		ServiceDNAT:     slices.Contains(w.capabilities, v1alpha1.CapabilityServiceDNAT),
 	}
 }
 

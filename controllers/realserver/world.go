@@ -38,6 +38,10 @@ type world struct {
 	// endpoints, of the Services that VirtualServers of the pods' namespaces name,
 	// are those alone that are pods of the node.
 	endpoints map[types.NamespacedName][]plan.Endpoint
+	// remote are ready pods of the same Services on other nodes.
+	remote map[types.NamespacedName][]plan.Endpoint
+	// capabilities are those that every live director has.
+	capabilities []v1alpha1.Capability
 	// snapshots are what components has made of all that.
 	snapshots []plan.Snapshot
 }
@@ -63,9 +67,12 @@ func readWorld(ctx context.Context, reader client.Reader, site snapshot.Site, re
 	if w.cluster, err = snapshot.Read(ctx, reader, 0); err != nil {
 		return nil, err
 	}
-	if err := w.dropRemoved(ctx, reader); err != nil {
-		return nil, err
+	var directors v1alpha1.DirectorList
+	if err := list(ctx, reader, &directors); err != nil {
+		return nil, fmt.Errorf("listing directors: %w", err)
 	}
+	w.capabilities = sharedCapabilities(directors.Items)
+	w.dropRemoved(ctx, directors.Items)
 	if err := w.readHolders(ctx, reader); err != nil {
 		return nil, err
 	}
@@ -75,21 +82,51 @@ func readWorld(ctx context.Context, reader client.Reader, site snapshot.Site, re
 // dropRemoved takes out the pools that are marked for removal and have no directors any
 // more but such as are dead: nobody sends anything for their VIPs. A mark that an earlier
 // installation left says nothing of a pool that has directors.
-func (w *world) dropRemoved(ctx context.Context, reader client.Reader) error {
-	var directors v1alpha1.DirectorList
-	if err := list(ctx, reader, &directors); err != nil {
-		return fmt.Errorf("listing directors: %w", err)
-	}
+func (w *world) dropRemoved(ctx context.Context, directors []v1alpha1.Director) {
 	// The pools are not listed again: one that went meanwhile would stay, and its VIPs would come back.
 	for _, pool := range w.cluster.Pools() {
-		served := slices.ContainsFunc(directors.Items, func(d v1alpha1.Director) bool {
+		served := slices.ContainsFunc(directors, func(d v1alpha1.Director) bool {
 			return d.Spec.DirectorPoolName == pool.Name && !dead(&d)
 		})
 		if pool.Annotations[v1alpha1.AnnotationRemoval] != "" && !served {
 			w.cluster.Delete(ctx, pool)
 		}
 	}
-	return nil
+}
+
+// sharedCapabilities returns the capabilities of this agent that every live director has too. A
+// director without an address has not written its status yet, and forwards nothing.
+func sharedCapabilities(directors []v1alpha1.Director) []v1alpha1.Capability {
+	return slices.DeleteFunc([]v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT}, func(capability v1alpha1.Capability) bool {
+		return slices.ContainsFunc(directors, func(d v1alpha1.Director) bool {
+			return !dead(&d) && d.Status.Address+d.Status.IPv6Address != "" && !slices.Contains(d.Status.Capabilities, capability)
+		})
+	})
+}
+
+// bridged returns, in order, the addresses of the node's pods that are on the directors' network.
+func (w *world) bridged() []netip.Addr {
+	networks := w.networks()
+	var addrs []netip.Addr
+	for _, pod := range w.planned {
+		for _, addr := range pod.Addresses {
+			if !pod.HostNetwork && !pod.Finished && slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(addr) }) {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	slices.SortFunc(addrs, netip.Addr.Compare)
+	return slices.Compact(addrs)
+}
+
+// networks returns, in order, the networks of the directors that may send to this node.
+func (w *world) networks() []netip.Prefix {
+	var networks []netip.Prefix
+	for _, s := range w.components() {
+		networks = append(networks, s.Segment...)
+	}
+	slices.SortFunc(networks, netip.Prefix.Compare)
+	return slices.Compact(networks)
 }
 
 // madeForService says whether a VirtualServer was made for a Service of type LoadBalancer.
@@ -131,7 +168,7 @@ func (w *world) readEndpoints(ctx context.Context, reader client.Reader) error {
 	for _, pod := range w.planned {
 		own[pod.UID] = struct{}{}
 	}
-	w.endpoints = map[types.NamespacedName][]plan.Endpoint{}
+	w.endpoints, w.remote = map[types.NamespacedName][]plan.Endpoint{}, map[types.NamespacedName][]plan.Endpoint{}
 	for service := range w.services() {
 		var parts discoveryv1.EndpointSliceList
 		if err := list(ctx, reader, &parts, client.InNamespace(service.Namespace),
@@ -142,6 +179,8 @@ func (w *world) readEndpoints(ctx context.Context, reader client.Reader) error {
 			for _, endpoint := range snapshot.PlanEndpoints(&parts.Items[i]) {
 				if _, mine := own[endpoint.Pod]; mine {
 					w.endpoints[service] = append(w.endpoints[service], endpoint)
+				} else if endpoint.Ready && endpoint.Pod != "" {
+					w.remote[service] = append(w.remote[service], endpoint)
 				}
 			}
 		}

@@ -49,7 +49,7 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 	}
 	for i := range all.Items {
 		if others := withoutPods(&all.Items[i]); len(others) > 0 {
-			return fmt.Sprintf("its endpoint %s is no pod", others[0]), nil
+			return fmt.Sprintf("its endpoint %s is no pod of its namespace", others[0]), nil
 		}
 	}
 	return "", nil
@@ -64,14 +64,16 @@ func (c *Controller) ciliumSettings(ctx context.Context) (map[string]string, err
 	return config.Data, nil
 }
 
-// withoutPods lists, in order, the endpoints of a slice that are no pods.
+// withoutPods lists, in order, the endpoints of a slice that directors cannot match to a pod. They
+// find a pod by its UID, and only in the Service's namespace.
 func withoutPods(slice *discoveryv1.EndpointSlice) []netip.Addr {
 	var addrs []netip.Addr
 	if slice == nil {
 		return nil
 	}
 	for _, endpoint := range slice.Endpoints {
-		if endpoint.TargetRef == nil || endpoint.TargetRef.Kind != "Pod" {
+		pod := endpoint.TargetRef
+		if pod == nil || pod.Kind != "Pod" || pod.Name == "" || pod.UID == "" || pod.Namespace != "" && pod.Namespace != slice.Namespace {
 			for _, text := range endpoint.Addresses {
 				addrs = append(addrs, parseList(text)...)
 			}

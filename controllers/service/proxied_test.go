@@ -22,7 +22,7 @@ func endpoints(addr string, pod bool) *discoveryv1.EndpointSlice {
 		AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{addr}}},
 	}
 	if pod {
-		slice.Endpoints[0].TargetRef = &corev1.ObjectReference{Kind: "Pod"}
+		slice.Endpoints[0].TargetRef = &corev1.ObjectReference{Kind: "Pod", Namespace: "shop", Name: "web", UID: "1"}
 	}
 	return slice
 }
@@ -59,6 +59,23 @@ func TestEndpointsThatAreNoPodsAreLeftToTheClustersProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.wantMethod(v1alpha1.ForwardingMethodDR, corev1.LoadBalancerIPModeProxy)
+}
+
+// TestPodsThatDirectorsCannotFindAreLeftToTheClustersProxy has hand-written EndpointSlices that
+// kube-proxy accepts.
+func TestPodsThatDirectorsCannotFindAreLeftToTheClustersProxy(t *testing.T) {
+	for name, pod := range map[string]*corev1.ObjectReference{
+		"without a UID":        {Kind: "Pod", Namespace: "shop", Name: "web"},
+		"without a name":       {Kind: "Pod", UID: "1"},
+		"in another namespace": {Kind: "Pod", Namespace: "blog", Name: "web", UID: "1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, slice := newSetting(t, "192.0.2.0/24"), endpoints("10.244.1.7", true)
+			slice.Endpoints[0].TargetRef = pod
+			s.create(web("web"), slice)
+			s.wantMethod(v1alpha1.ForwardingMethodClusterProxy, corev1.LoadBalancerIPModeVIP)
+		})
+	}
 }
 
 func TestServicesOfPodsAreLeftToTheClustersProxy(t *testing.T) {

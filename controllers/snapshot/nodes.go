@@ -37,6 +37,8 @@ type agent struct {
 	pods map[types.UID]struct{}
 	// problem is why it gives them to none.
 	problem string
+	// serviceDNAT is plan.Node.ServiceDNAT.
+	serviceDNAT bool
 	// networks are those that the node has an address of.
 	networks []netip.Prefix
 }
@@ -131,16 +133,17 @@ func (c *Cluster) setAgent(object *v1alpha1.RealServerNode, there bool, touched 
 		now = agent{
 			addresses: ownAddresses(object.Status.Addresses), handsOn: handsOn(object), pods: handsOnTo(object),
 			problem: object.Status.HandOnProblem, networks: networksIn(object.Status.Addresses),
+			serviceDNAT: slices.Contains(object.Status.Capabilities, v1alpha1.CapabilityServiceDNAT),
 		}
 	}
 	c.readdress(object.Name, touched, func() { setOrDelete(c.agents, object.Name, now, there) })
 	c.renetwork(before.networks, now.networks)
-	moved := !slices.Equal(before.addresses, now.addresses)
-	if known == there && !moved && maps.Equal(before.handsOn, now.handsOn) && maps.Equal(before.pods, now.pods) && before.problem == now.problem {
+	affectsAll := !slices.Equal(before.addresses, now.addresses) || before.problem != now.problem || before.serviceDNAT != now.serviceDNAT
+	if known == there && !affectsAll && maps.Equal(before.handsOn, now.handsOn) && maps.Equal(before.pods, now.pods) {
 		return
 	}
 	c.shared.nodes = nil
-	if moved || before.problem != now.problem {
+	if affectsAll {
 		// Other nodes may be told apart from this one by its address.
 		c.havingWorkloads(func(s *server) { touched.add(keysOf(s.vs)...) })
 		return
@@ -203,7 +206,7 @@ func (c *Cluster) handingOn() map[string]plan.Node {
 	if c.shared.nodes == nil {
 		c.shared.nodes = make(map[string]plan.Node, len(c.agents))
 		for name, of := range c.agents {
-			c.shared.nodes[name] = plan.Node{Addresses: of.addresses, Internal: c.nodes[name].internal, HandsOn: of.handsOn, Pods: of.pods, Problem: of.problem}
+			c.shared.nodes[name] = plan.Node{Addresses: of.addresses, Internal: c.nodes[name].internal, HandsOn: of.handsOn, Pods: of.pods, Problem: of.problem, ServiceDNAT: of.serviceDNAT}
 		}
 	}
 	return c.shared.nodes

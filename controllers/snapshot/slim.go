@@ -108,6 +108,7 @@ func slimRealServerNode(object any) (any, error) {
 	slim := &v1alpha1.RealServerNode{ObjectMeta: identity(node.ObjectMeta), Spec: node.Spec}
 	slim.Status.Addresses, slim.Status.VirtualServers = node.Status.Addresses, node.Status.VirtualServers
 	slim.Status.HandedOnPods, slim.Status.HandOnProblem = node.Status.HandedOnPods, node.Status.HandOnProblem
+	slim.Status.Capabilities = node.Status.Capabilities
 	for _, pod := range node.Status.Pods {
 		slim.Status.Pods = append(slim.Status.Pods, v1alpha1.PreparedPod{
 			UID: pod.UID, PodAddresses: pod.PodAddresses, Addresses: pod.Addresses, Reason: pod.Reason,

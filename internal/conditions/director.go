@@ -132,6 +132,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	notes.connectionsSynced(in.Syncing)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode:       in.KubeProxyMode,
+		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT},
 		Conditions:          notes.conditions,
 		Interface:           in.Interface,
 		MAC:                 in.MAC,

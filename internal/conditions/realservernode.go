@@ -57,6 +57,8 @@ type NodeOutcome struct {
 	HandsOnTo []string
 	// HandOnProblem is why it gives them to none although there are some; empty else.
 	HandOnProblem string
+	// Capabilities are those that the agent has enabled.
+	Capabilities []v1alpha1.Capability
 	// Tracking is how the node's kernel follows these connections.
 	Tracking Tracking
 	// Now is the time of new transitions.
@@ -111,7 +113,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	status := v1alpha1.RealServerNodeStatus{Counts: &v1alpha1.RealServerNodeCounts{}, Addresses: in.RealServerNode.Status.Addresses}
 	status.VirtualServers = truncateFairly(in.HandsOn, mostHandedOn)
 	status.HandedOnPods = in.HandsOnTo[:min(len(in.HandsOnTo), mostHandedOnPods)]
-	status.HandOnProblem = in.HandOnProblem
+	status.HandOnProblem, status.Capabilities = in.HandOnProblem, in.Capabilities
 	if in.Namespaces > 0 {
 		status.Counts.NetworkNamespaces = new(int32(min(in.Namespaces, math.MaxInt32)))
 	}

@@ -30,7 +30,7 @@ func endingsOf(hop netstate.LastHop) endings {
 		backends := hop.Services[service]
 		over := ending{others: service.Protocol == netstate.UDP, pods: map[netip.Addr]bool{}}
 		if over.others {
-			for _, pod := range backends.Pods {
+			for _, pod := range backends.Preferred() {
 				over.pods[pod.Addr] = true
 			}
 		} else {

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -84,7 +85,10 @@ func hopReturning() *nftables.Set {
 func hopSets() []set {
 	var sets []set
 	for _, f := range families {
-		for _, s := range []*nftables.Set{f.hopVIPs(), f.hopDelivered(), f.hopServed(), f.hopChains(), f.hopAskers(), f.hopSizes()} {
+		for _, s := range []*nftables.Set{
+			f.hopVIPs(), f.hopDelivered(), f.hopServed(), f.hopChains(), f.hopAskers(), f.hopSizes(),
+			f.hopDiverted(), f.hopRemote(), f.hopBridged(), f.hopMasqueraded(),
+		} {
 			sets = append(sets, set{set: s})
 		}
 	}
@@ -117,9 +121,10 @@ func hopLayout(old bool) table {
 		// Connection tracking takes packets of a connection for its beginning that it does not
 		// know. The director that sends them looks for who does, so kube-proxy must not have them.
 		begun := rule{"no beginning, IPv" + f.name, concat(f.is(), isTCPWithoutSYN(), f.isDelivered(), f.keepDestination())}
-		toPods := rule{"to the node's pods, IPv" + f.name, concat(f.is(), f.toPods())}
+		toPods := rule{"to the node's pods, IPv" + f.name, concat(f.is(), f.toChain(f.hopChains()))}
 		comes := rule{"comes in where answers leave, IPv" + f.name, concat(f.is(), interfaceIn(hopReturning().Name), f.isServed(), setConnectionReplyMark())}
-		delivers.rules, deliversOut.rules = append(delivers.rules, begun, f.givesConnection(), comes, toPods), append(deliversOut.rules, begun, toPods)
+		delivers.rules = slices.Concat(delivers.rules, []rule{begun}, f.divertPods(), []rule{f.givesConnection(), comes, toPods})
+		deliversOut.rules = append(deliversOut.rules, begun, f.divertProcesses(), toPods)
 		// The guard does more with what it has noted, unless that has got where it is going.
 		given := []rule{
 			{"given to a pod, IPv" + f.name, concat(f.is(), isOwn(), isTranslated(), forgetOwn())},
@@ -137,11 +142,13 @@ func hopLayout(old bool) table {
 			// A node that is no director has no VIP, and would send it back.
 			rule{"unknown connection by a tunnel, IPv" + f.name, concat(f.is(), f.isDelivered(), f.comesByTunnel(), isTCPWithoutSYN(), reset)},
 			rule{"no pod by a tunnel, IPv" + f.name, concat(f.is(), f.isDelivered(), f.comesByTunnel(), drop())},
+			rule{"a bridged pod connects to a director, IPv" + f.name, concat(f.is(), f.isBridged(), accept())},
 			rule{"unknown connection, IPv" + f.name, concat(f.is(), f.isDelivered(), leavesWhereItCame(), isTCPWithoutSYN(), reset)},
 			rule{"no pod, IPv" + f.name, concat(f.is(), f.isDelivered(), leavesWhereItCame(), drop())},
 		)
 		fits.rules = append(fits.rules, f.answersConnection(), rule{"clients fill a tunnel, IPv" + f.name, concat(f.is(), isTCPWithSYN(), f.limitsSegments())})
 		asks.rules = append(asks.rules, rule{"a pod asks itself, IPv" + f.name, concat(f.is(), f.asksItself(), []expr.Any{&expr.Masq{}})})
+		asks.rules = append(asks.rules, f.masquerades()...)
 	}
 	t.chains = []chain{tracks, tracksOut, leads, delivers, deliversOut, returns, returnsOut, asks, fits}
 	return t
@@ -157,11 +164,11 @@ func (f family) isDelivered() []expr.Any { return f.isIn(f.hopDelivered()) }
 
 func (f family) isServed() []expr.Any { return f.isIn(f.hopServed()) }
 
-// toPods goes to the chain of a packet's service, if it has one.
-func (f family) toPods() []expr.Any {
+// toChain goes to the chain that a verdict map has for the packet's service, if any.
+func (f family) toChain(chains *nftables.Set) []expr.Any {
 	load := f.isService()
 	return append(load[:len(load)-1], &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: f.hopChains().Name,
+		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: chains.Name,
 	})
 }
 

@@ -19,7 +19,7 @@ const (
 // slotsOf returns which pod each number leads to.
 func slotsOf(b netstate.Backends) []netstate.Backend {
 	pods := b.Pods[:min(len(b.Pods), mostSlots)]
-	if b.Persistent {
+	if b.Persistence > 0 && len(pods) > 1 {
 		return persistent(pods)
 	}
 	return inTurns(pods)

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -83,9 +84,9 @@ func TestTurnsAreSpread(t *testing.T) {
 func TestClientsKeepTheirPodsWhenOthersComeAndGo(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before := backendsOf(rapid.SliceOfN(rapid.Uint32Range(1, 100), 2, 50).Draw(t, "weights")...)
-		before.Persistent = true
+		before.Persistence = time.Minute
 		gone := rapid.IntRange(0, len(before.Pods)-1).Draw(t, "gone")
-		after := netstate.Backends{Persistent: true}
+		after := netstate.Backends{Persistence: time.Minute}
 		for i, pod := range before.Pods {
 			if i != gone {
 				after.Pods = append(after.Pods, pod)
@@ -93,8 +94,9 @@ func TestClientsKeepTheirPodsWhenOthersComeAndGo(t *testing.T) {
 		}
 		was, is := slotsOf(before), slotsOf(after)
 		for i := range was {
-			if was[i] != is[i] && was[i] != before.Pods[gone] {
-				t.Fatalf("slot %d went from %s to %s when %s left", i, was[i].Addr, is[i].Addr, before.Pods[gone].Addr)
+			// The chain takes the hash modulo the number of slots, which is 1 for a single pod.
+			if now := is[i%len(is)]; was[i] != now && was[i] != before.Pods[gone] {
+				t.Fatalf("slot %d went from %s to %s when %s left", i, was[i].Addr, now.Addr, before.Pods[gone].Addr)
 			}
 		}
 	})
@@ -102,7 +104,7 @@ func TestClientsKeepTheirPodsWhenOthersComeAndGo(t *testing.T) {
 
 func TestPersistentClientsAreSharedByWeight(t *testing.T) {
 	b := backendsOf(1, 1, 2)
-	b.Persistent = true
+	b.Persistence = time.Minute
 	counts := count(slotsOf(b))
 	for i, want := range []int{64, 64, 128} {
 		if got := counts[b.Pods[i].Addr]; got < want-25 || got > want+25 {

@@ -1,9 +1,11 @@
 package netstate
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
+	"time"
 )
 
 // LastHop is what a node does with packets that a director sends it for its pods: they
@@ -21,6 +23,9 @@ type LastHop struct {
 	// Returning are, in order, the interfaces by which answers leave that have ReplyMark: those
 	// to what came in by one of them get it.
 	Returning []string
+	// Bridged are, in order, the node's pods on the directors' network. Their packets arrive on the
+	// same interface as those from directors, so only the source address identifies them.
+	Bridged []netip.Addr
 }
 
 // ReplyMark is the bit of a packet's mark, and of a connection's, that says so. kube-proxy uses
@@ -34,9 +39,16 @@ type Backends struct {
 	// Failed are, in order, those whose open connections end. They may be among Pods if there
 	// is no other.
 	Failed []netip.Addr
-	// Persistent says that a client stays with its pod. Which client it is the first
-	// PersistencePrefix bits of its address say.
-	Persistent        bool
+	// Masqueraded are, in order, the pods that see the node's address instead of the client's,
+	// because their replies would otherwise bypass the node.
+	Masqueraded []netip.Addr
+	// Diverted means that Pods get only the connections that directors still send. The node's own
+	// pods and processes connect to Remote, or through the directors if Remote is empty.
+	Diverted bool
+	Remote   []Backend
+	// Persistence is how long a client keeps its pod after its last new connection; 0 disables
+	// that. The first PersistencePrefix bits of its address identify a client.
+	Persistence       time.Duration
 	PersistencePrefix uint8
 	// Refused are, in order, clients that get no new connection.
 	Refused []Clients
@@ -50,15 +62,29 @@ type Backend struct {
 	Weight uint32
 }
 
+// Compare orders backends by address and port.
+func (b Backend) Compare(other Backend) int {
+	return cmp.Or(b.Addr.Compare(other.Addr), cmp.Compare(b.Port, other.Port))
+}
+
+// Preferred returns the backends that flows of the node's own clients may keep using.
+func (b Backends) Preferred() []Backend {
+	if b.Diverted {
+		return b.Remote
+	}
+	return b.Pods
+}
+
 // Equal says whether two nodes do the same.
 func (h LastHop) Equal(other LastHop) bool {
 	return maps.Equal(h.Delivered, other.Delivered) && maps.EqualFunc(h.Services, other.Services, Backends.Equal) &&
-		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning)
+		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged)
 }
 
 // Equal says whether connections are given to the same pods in the same way.
 func (b Backends) Equal(other Backends) bool {
-	return b.Persistent == other.Persistent && b.PersistencePrefix == other.PersistencePrefix &&
+	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix &&
+		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused)
 }
 

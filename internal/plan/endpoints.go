@@ -60,15 +60,18 @@ func (s *sources) endpoints(c *claim, offer func(*candidate)) {
 		case believed && c.selection.selects(pod):
 			continue
 		case believed:
-			next = s.podCandidate(e.Addr, pod, c)
+			next = s.podCandidate(e.Addr, pod, c, e.ports)
 		default:
 			next = s.bareCandidate(&e.Endpoint, c)
 		}
-		next.ports, next.serving = e.ports, e.Serving
+		// With publishNotReadyAddresses an endpoint is ready although it is not serving.
+		next.ports, next.serving = e.ports, e.Serving || e.Ready
+		next.keepsOpen = c.forService() && !refusesAtZero(c.service)
 		if e.Terminating && next.leaving == "" {
 			next.leaving = "the Service says that it is being deleted"
 		}
-		if !e.Ready {
+		// A terminating endpoint is never ready. Its readiness is in the condition serving.
+		if !e.Ready && (!e.Terminating || !e.Serving) {
 			next.unready, next.rests = "the Service says that it is not ready", false
 		}
 		offer(next)
@@ -83,7 +86,7 @@ func (c *claim) keepLastPods(candidates []*candidate) {
 		return
 	}
 	for _, of := range candidates {
-		if of.serving && of.leavesItsNode() {
+		if of.serving && of.terminates() {
 			of.leaving, of.unready = "", ""
 		}
 	}
@@ -223,7 +226,7 @@ func (c *candidate) portsOf(p port, match func(EndpointPort) bool) []EndpointPor
 	var found []EndpointPort
 	for _, of := range c.ports {
 		for _, e := range of {
-			if e.Protocol == p.protocol && match(e) {
+			if match(e) && p.mayUse(e) {
 				found = append(found, e)
 			}
 		}

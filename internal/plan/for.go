@@ -125,7 +125,7 @@ func (d *Desired) addDestinations(
 		listening, mismatch := candidate.listens(p, only)
 		key := netstate.DestinationKey{Service: service, Addr: candidate.addr, Port: cmp.Or(listening, service.Port)}
 		server := candidate.server()
-		leaves := candidate.leavesItsNode() && service.Protocol != netstate.UDP
+		leaves := candidate.terminates() && service.Protocol != netstate.UDP
 		if candidate.out() && !leaves {
 			d.Servers[key] = server
 			continue
@@ -138,13 +138,14 @@ func (d *Desired) addDestinations(
 		if server != candidate.written() {
 			d.Servers[key] = server
 		}
-		destination := candidate.destination(c.service, levels, leaves)
-		d.put(key, destination, candidate, leaves)
+		// A UDP flow would never leave a server at weight 0.
+		paused := candidate.keepsOpen && candidate.unready != "" && service.Protocol != netstate.UDP
+		d.put(key, candidate.destination(c.service, levels, leaves || paused), candidate, leaves)
 		servers = append(servers, key)
 		if leaves {
 			continue
 		}
-		weights = append(weights, destination.Weight)
+		weights = append(weights, candidate.destination(c.service, levels, false).Weight)
 		if candidate.unready != "" {
 			d.Unready[key] = candidate.unready
 		}

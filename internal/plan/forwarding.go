@@ -73,19 +73,21 @@ func (c *claim) choosesServers() bool {
 	return slices.Contains([]string{"dh", "fo", "ovf"}, c.service.Scheduler)
 }
 
-// toPod returns how connections get to a pod at one of its addresses. It is the same for all
-// directors and for the pod's node. A pod on the directors' segment answers past its node, which
-// could not put the VIP back, unless it is in the node's own network.
-func (s *Snapshot) toPod(c *claim, pod *Pod, addr netip.Addr) forwarding {
+// toPod returns the forwarding method for one address of a pod. Directors and the pod's agent
+// must get the same result. Ports are those of the pod's EndpointSlices, if any.
+//
+// A pod on the directors' network prefers direct routing, because its replies can bypass the
+// node, which then cannot reverse the DNAT.
+func (s *Snapshot) toPod(c *claim, pod *Pod, addr netip.Addr, ports [][]EndpointPort) forwarding {
 	switch {
 	case c.method == v1alpha1.ForwardingMethodNode:
 		return throughNode
 	case c.method == v1alpha1.ForwardingMethodDR || len(s.Segment) == 0 || c.choosesServers():
 		return directRouting
-	case s.onSegment(addr) && (!pod.HostNetwork || !c.changesPorts()):
-		return directRouting
-	default:
+	case !s.onSegment(addr), pod.HostNetwork && c.changesPorts(), s.needsDNAT(c, pod, ports):
 		return throughNode
+	default:
+		return directRouting
 	}
 }
 

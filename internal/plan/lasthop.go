@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -44,6 +43,11 @@ type Seen struct {
 	// long: an agent that starts again has no pod start slowly.
 	Given map[netstate.DestinationKey]time.Time
 	Now   time.Time
+	// Remote are ready endpoints on other nodes, by Service. The list may be incomplete.
+	Remote map[types.NamespacedName][]Endpoint
+	// TracksReplies reports whether the replies of a pod on the directors' network pass the node's
+	// connection tracking. Nil means that they do not.
+	TracksReplies func(pod netip.Addr) bool
 }
 
 // NewHandOn returns one that does nothing.
@@ -105,17 +109,18 @@ func (h *HandOn) add(c *claim, from *sources, seen Seen) {
 	for _, pod := range candidates {
 		h.Pods[pod.uid] = struct{}{}
 	}
-	refused := c.refused(from.snapshot)
+	refused, masqueraded := c.refused(from.snapshot), seen.masqueraded(from.snapshot, candidates)
 	for _, p := range c.ports {
 		service := netstate.ServiceKey{Key: from.snapshot.Key, Protocol: p.protocol, Port: p.number}
-		backends := netstate.Backends{Persistent: c.service.Persistence > 0, PersistencePrefix: c.prefix6, Refused: refused}
+		backends := netstate.Backends{Persistence: c.service.Persistence, PersistencePrefix: c.prefix6, Refused: refused, Masqueraded: masqueraded}
 		if service.Key.Addr.Is4() {
 			backends.PersistencePrefix = c.prefix4
 		}
-		h.choose(&backends, service, p, c, candidates, seen)
+		best := h.choose(&backends, service, p, c, candidates, seen)
 		if len(backends.Pods) == 0 {
 			continue
 		}
+		backends.Diverted, backends.Remote = seen.divert(c, p, service.Key.Addr, best)
 		h.Services[service] = backends
 		h.VirtualServers[c.name] = struct{}{}
 		if len(seen.Addresses) > 0 && len(from.snapshot.Segment) > 0 && !from.snapshot.besideDirectors(seen.Addresses).IsValid() {
@@ -156,8 +161,8 @@ func (c *candidate) eagerness() eagerness {
 }
 
 // choose puts in, each in order, the pods that new connections to a service go to, the most
-// eager that there are, and those whose connections end.
-func (h *HandOn) choose(into *netstate.Backends, service netstate.ServiceKey, p port, c *claim, candidates []*candidate, seen Seen) {
+// eager that there are, and those whose connections end. It returns the eagerness of the former.
+func (h *HandOn) choose(into *netstate.Backends, service netstate.ServiceKey, p port, c *claim, candidates []*candidate, seen Seen) eagerness {
 	best, only := absent, c.countOf(p.protocol) == 1
 	// checked are pods that fail nothing but their checks. While all do here directors may overrule these.
 	var checked []netip.Addr
@@ -202,8 +207,9 @@ func (h *HandOn) choose(into *netstate.Backends, service netstate.ServiceKey, p 
 	if best < idle {
 		into.Failed = append(into.Failed, checked...)
 	}
-	slices.SortFunc(into.Pods, func(a, b netstate.Backend) int { return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port)) })
+	slices.SortFunc(into.Pods, netstate.Backend.Compare)
 	slices.SortFunc(into.Failed, netip.Addr.Compare)
+	return best
 }
 
 // weight returns a pod's share of its node's connections: what it asked for itself, if anything.
@@ -260,5 +266,5 @@ func (c *claim) ends(service netstate.ServiceKey, pod *candidate, healthy health
 		return false
 	}
 	drained := pod.weight == 0 || pod.state == v1alpha1.RealServerDrained
-	return healthy == health.Down || pod.unready != "" && !drained
+	return healthy == health.Down || pod.unready != "" && !drained && !pod.keepsOpen
 }

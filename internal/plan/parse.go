@@ -64,6 +64,8 @@ type port struct {
 	// name.
 	target     uint16
 	targetName string
+	// reserved are the names of all ports of a Service; nil for a VirtualServer that a user wrote.
+	reserved map[string]struct{}
 }
 
 func (p port) String() string { return fmt.Sprintf("%d/%s", p.number, p.protocol) }
@@ -110,6 +112,9 @@ func parse(vs *v1alpha1.VirtualServer) (claim, error) {
 	}
 	if holder := vs.Labels[v1alpha1.LabelService]; holder != "" {
 		c.holder = types.NamespacedName{Namespace: vs.Namespace, Name: holder}
+	}
+	if c.forService() {
+		c.reservePortNames()
 	}
 	c.drained = parseDrained(vs.Annotations[v1alpha1.AnnotationDrainedServers])
 	return c, nil

@@ -42,6 +42,8 @@ type Snapshot struct {
 	// Nodes are those of the cluster by their names. Nil knows nothing of them, and takes
 	// each for one that hands everything on.
 	Nodes map[string]Node
+	// ServiceDNAT is Node.ServiceDNAT for the agent's own node. It applies only while Nodes is nil.
+	ServiceDNAT bool
 	// Interface is the announcement interface; Source the node's address on it,
 	// from which the node's own packets to an IPv4 VIP are sent.
 	Interface string

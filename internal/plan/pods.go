@@ -82,7 +82,7 @@ func (s *sources) selected(c *claim, offer func(*candidate)) {
 			if !s.ofFamily(addr) {
 				continue
 			}
-			next := s.podCandidate(addr, pod, c)
+			next := s.podCandidate(addr, pod, c, nil)
 			next.anyPort = true
 			if !pod.Ready {
 				next.unready, next.rests = "its pod is not ready", false
@@ -92,9 +92,9 @@ func (s *sources) selected(c *claim, offer func(*candidate)) {
 	}
 }
 
-// podCandidate returns a pod as a real server, whoever named it.
-func (s *sources) podCandidate(addr netip.Addr, pod *Pod, c *claim) *candidate {
-	next := &candidate{addr: addr, source: ofPod, pod: pod, uid: pod.UID, standing: newStanding(), by: s.snapshot.toPod(c, pod, addr)}
+// podCandidate returns a pod as a real server. Ports are those of its EndpointSlices, if any.
+func (s *sources) podCandidate(addr netip.Addr, pod *Pod, c *claim, ports [][]EndpointPort) *candidate {
+	next := &candidate{addr: addr, source: ofPod, pod: pod, uid: pod.UID, standing: newStanding(), by: s.snapshot.toPod(c, pod, addr, ports)}
 	if !next.by.byNode {
 		next.unready, next.rests = s.unready(addr)
 	}

@@ -52,7 +52,7 @@ type preparing struct {
 func (p *preparing) want(namespace string, of *selection, accepted *claim) {
 	for _, pod := range p.pods.byNamespace[namespace] {
 		if of.selects(pod) {
-			p.give(pod, accepted)
+			p.give(pod, accepted, nil)
 		}
 	}
 	if of.service == "" {
@@ -60,17 +60,17 @@ func (p *preparing) want(namespace string, of *selection, accepted *claim) {
 	}
 	for _, e := range p.admission.snapshot.Endpoints[types.NamespacedName{Namespace: namespace, Name: of.service}] {
 		if pod, believed := p.pods.behind(&e, namespace); believed {
-			p.give(pod, accepted)
+			p.give(pod, accepted, [][]EndpointPort{e.Ports})
 		}
 	}
 }
 
 // give enters the VIPs of a claim that a pod can serve.
-func (p *preparing) give(pod *Pod, accepted *claim) {
+func (p *preparing) give(pod *Pod, accepted *claim, ports [][]EndpointPort) {
 	vips := p.wanted[pod.UID]
 	if accepted != nil {
 		for _, vip := range accepted.addresses {
-			if p.canServe(pod, vip, accepted) {
+			if p.canServe(pod, vip, accepted, ports) {
 				vips = append(vips, vip)
 			}
 		}
@@ -80,7 +80,7 @@ func (p *preparing) give(pod *Pod, accepted *claim) {
 
 // canServe says whether the pod has an address of the VIP's family that
 // a director may send to, or may still get one.
-func (p *preparing) canServe(pod *Pod, vip netip.Addr, accepted *claim) bool {
+func (p *preparing) canServe(pod *Pod, vip netip.Addr, accepted *claim, ports [][]EndpointPort) bool {
 	if accepted.proxied() || p.admission.directorOf(netip.Addr{}, pod) != "" {
 		return false // It needs none, or the director has it.
 	}
@@ -89,7 +89,7 @@ func (p *preparing) canServe(pod *Pod, vip netip.Addr, accepted *claim) bool {
 		return accepted.method == v1alpha1.ForwardingMethodDR || len(p.admission.snapshot.Segment) == 0 && accepted.method == ""
 	}
 	return slices.ContainsFunc(pod.Addresses, func(addr netip.Addr) bool {
-		by := p.admission.snapshot.toPod(accepted, pod, addr)
+		by := p.admission.snapshot.toPod(accepted, pod, addr, ports)
 		return by.keepsVIP && addr.BitLen() == vip.BitLen() && p.admission.directorOf(addr, pod) == "" &&
 			p.admission.checkPod(addr, pod, accepted, by) == nil
 	})

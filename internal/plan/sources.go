@@ -42,6 +42,9 @@ type candidate struct {
 	// has: nothing is wrong with them.
 	unready string
 	rests   bool
+	// keepsOpen means that its TCP and SCTP connections stay open while it is not ready or is
+	// terminating, as they do behind kube-proxy.
+	keepsOpen bool
 	// anyPort says that it listens on whatever port clients connect to; else each
 	// of ports says on which it does.
 	anyPort bool
@@ -58,10 +61,10 @@ func (c *candidate) out() bool {
 	return c.left != nil || c.leaving != "" || c.state == v1alpha1.RealServerDisabled
 }
 
-// leavesItsNode says that it is a pod that is being deleted, whose node goes on with the
-// connections that it has.
-func (c *candidate) leavesItsNode() bool {
-	return c.by.byNode && c.leaving != "" && c.left == nil && c.state != v1alpha1.RealServerDisabled
+// terminates reports whether the candidate is being deleted and keeps its open connections until
+// it is gone, instead of for the drain timeout.
+func (c *candidate) terminates() bool {
+	return (c.by.byNode || c.keepsOpen) && c.leaving != "" && c.left == nil && c.state != v1alpha1.RealServerDisabled
 }
 
 // compare orders candidates of one address; the first is the one that counts. Two

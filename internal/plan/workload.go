@@ -41,6 +41,8 @@ type Node struct {
 	Pods map[types.UID]struct{}
 	// Problem is why it gives them to none; empty if nothing keeps it from that.
 	Problem string
+	// ServiceDNAT means that its agent has enabled v1alpha1.CapabilityServiceDNAT.
+	ServiceDNAT bool
 }
 
 // Endpoint is one address of an EndpointSlice.

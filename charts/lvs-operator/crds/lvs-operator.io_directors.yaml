@@ -112,6 +112,20 @@ spec:
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
+              capabilities:
+                description: |-
+                  capabilities are the behaviors that this director's version supports. Agents enable one
+                  only when every live director lists it.
+                items:
+                  description: |-
+                    Capability names a behavior that directors and agents can use only together. Each of them
+                    lists its capabilities in its status, so that old and new versions agree during an upgrade.
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: set
               conditions:
                 description: |-
                   conditions are Ready, Candidate, APIReachable, AddressConflict,

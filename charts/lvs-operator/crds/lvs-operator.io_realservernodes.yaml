@@ -83,6 +83,20 @@ spec:
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
+              capabilities:
+                description: |-
+                  capabilities are the behaviors that the agent has enabled because all directors support
+                  them. Directors use a behavior for this node only while it is listed here.
+                items:
+                  description: |-
+                    Capability names a behavior that directors and agents can use only together. Each of them
+                    lists its capabilities in its status, so that old and new versions agree during an upgrade.
+                  maxLength: 63
+                  minLength: 1
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: set
               conditions:
                 description: conditions are Ready and ConnectionsTracked.
                 items:

@@ -23,6 +23,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
@@ -120,8 +121,9 @@ func (c *cluster) manage(ctx context.Context) error {
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: c.options.node,
 		Agent: adapter{c.agent}, LastHop: c.hop, Tunnels: c.tunnels, Replies: c.replies,
 		Connections: c.connections, Health: c.health, Prepare: plan.Preparations,
-		Reserved:  reserved(c.config.Host, c.options.apiServer),
-		Addresses: c.own.Addresses, Changed: events, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
+		TracksReplies: func(pod netip.Addr) bool { return kernel.TracksReplies(c.options.sysctls, pod) },
+		Reserved:      reserved(c.config.Host, c.options.apiServer),
+		Addresses:     c.own.Addresses, Changed: events, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
 		HandedOver: func() { c.handedOver.Store(true) },
 	}
 	if err := reconciler.SetupWithManager(mgr); err != nil {

@@ -1,0 +1,61 @@
+package guard
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// Estimated sizes, in bytes, of the netlink messages of a service.
+const (
+	ruleBytes    = 512
+	elementBytes = 48
+)
+
+// maxStepBytes bounds the services of one transaction. The kernel refuses a transaction above
+// batchSize, so without a bound one large Service would block the changes of all others.
+const maxStepBytes = 2 << 20
+
+// nextStep returns the state that one transaction can reach on the way from have to want. The
+// smallest services come first. The others stay as they are in have.
+func nextStep(have, want netstate.LastHop) netstate.LastHop {
+	sizes := map[netstate.ServiceKey]int{}
+	for service, backends := range differing(want, have).Services {
+		sizes[service] = sizeOf(backends)
+	}
+	order := slices.SortedFunc(maps.Keys(sizes), func(a, b netstate.ServiceKey) int { return cmp.Compare(sizes[a], sizes[b]) })
+	fits, total := 0, 0
+	for ; fits < len(order) && total < maxStepBytes; fits++ {
+		total += sizes[order[fits]]
+	}
+	if fits == len(order) {
+		return want
+	}
+	step := want
+	step.Services = maps.Clone(want.Services)
+	for _, service := range order[fits:] {
+		if before, had := have.Services[service]; had {
+			step.Services[service] = before
+		} else {
+			delete(step.Services, service)
+		}
+	}
+	return step
+}
+
+// sizeOf estimates the messages that writeService queues, in bytes.
+func sizeOf(b netstate.Backends) int {
+	slots := uint64(len(b.Pods))
+	if b.Persistence > 0 && len(b.Pods) > 1 {
+		slots = 2 * persistentSlots
+	} else if b.Persistence == 0 {
+		_, slots = sharesOf(b.Pods[:min(len(b.Pods), mostSlots)])
+	}
+	rules := 2 + len(b.Refused) + 3*len(affinePods(b))
+	if b.Diverted {
+		rules, slots = rules+2+len(b.Refused), slots+persistentSlots
+	}
+	return rules*ruleBytes + int(slots)*elementBytes
+}

@@ -1,0 +1,40 @@
+package kernel
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+)
+
+// TracksReplies reports whether everything that a local pod sends passes connection tracking in
+// the caller's network namespace. That holds behind a veth interface, and behind a bridge with
+// br_netfilter. It is false with macvlan and ipvlan, and if the route to the pod cannot be read.
+// Root is Options.Sysctls.
+func TracksReplies(root string, pod netip.Addr) bool {
+	routes, err := netlink.RouteGet(pod.AsSlice())
+	if err != nil || len(routes) == 0 {
+		return false
+	}
+	link, err := netlink.LinkByIndex(routes[0].LinkIndex)
+	if err != nil {
+		return false
+	}
+	if link.Type() != "bridge" {
+		return link.Type() == "veth" && hasHostRoute(link, pod)
+	}
+	setting := "bridge/bridge-nf-call-iptables"
+	if pod.Is6() {
+		setting = "bridge/bridge-nf-call-ip6tables"
+	}
+	enabled, err := sysctls{root: cmp.Or(root, DefaultSysctls)}.readInt(setting)
+	return err == nil && enabled != 0
+}
+
+// hasHostRoute reports whether the pod has a host route on the link. A veth interface without one is
+// the uplink of a node that is itself a container.
+func hasHostRoute(link netlink.Link, pod netip.Addr) bool {
+	routes, err := netlink.RouteListFiltered(netlink.FAMILY_ALL,
+		&netlink.Route{LinkIndex: link.Attrs().Index, Dst: hostNet(pod)}, netlink.RT_FILTER_OIF|netlink.RT_FILTER_DST)
+	return err == nil && len(routes) > 0
+}
