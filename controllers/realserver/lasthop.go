@@ -40,8 +40,8 @@ type Replies interface {
 
 // Health checks the node's pods.
 type Health interface {
-	// SetFor makes these all probes of an owner.
-	SetFor(owner string, probes []health.Probe)
+	// SetForNamespaces replaces the probes of an owner.
+	SetForNamespaces(owner string, probes map[health.Probe]string)
 	Report(health.Probe) health.Report
 }
 
@@ -64,7 +64,7 @@ type handing struct {
 	tunneled map[netip.Addr]struct{}
 	// probes are the checks that run, and believed those of pods that were there at the start:
 	// an agent that starts again takes no pod out of service before it has failed once.
-	probes, believed map[health.Probe]struct{}
+	probes, believed map[health.Probe]string
 	// given is plan.Seen's.
 	given map[netstate.DestinationKey]time.Time
 	// capabilities are those that were enabled when last was written to the kernel.
@@ -152,7 +152,7 @@ func (c *Controller) checked(w *world) plan.HandOn {
 		c.handed.believed = next.Probes
 	}
 	c.handed.probes = next.Probes
-	c.Health.SetFor(handedOn, slices.Collect(maps.Keys(next.Probes)))
+	c.Health.SetForNamespaces(handedOn, next.Probes)
 	// A check with another schedule knows now what the one before knew.
 	return handsOn(w, c.seen())
 }

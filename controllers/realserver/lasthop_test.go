@@ -178,7 +178,14 @@ type checks struct {
 	failed   string
 }
 
-func (c *checks) SetFor(_ string, probes []health.Probe) { c.asked = probes }
+func (c *checks) SetForNamespaces(_ string, probes map[health.Probe]string) {
+	c.asked = nil
+	for probe, namespace := range probes {
+		if namespace == "shop" {
+			c.asked = append(c.asked, probe)
+		}
+	}
+}
 
 func (c *checks) Report(probe health.Probe) health.Report {
 	report := health.Report{Verdict: c.verdicts[probe.Target.Addr.String()]}

@@ -23,8 +23,8 @@ type HandOn struct {
 	Pods map[types.UID]struct{}
 	// Tunneled are the VIPs of Services whose packets directors send through a tunnel.
 	Tunneled map[netip.Addr]struct{}
-	// Probes are the health checks of the pods.
-	Probes map[health.Probe]struct{}
+	// Probes are the health checks of the pods, each with the namespace whose budget pays for it.
+	Probes map[health.Probe]string
 	// Given is Seen.Given for the next time, and Next how soon that is; 0 if nothing changes by
 	// itself.
 	Given map[netstate.DestinationKey]time.Time
@@ -57,7 +57,7 @@ func NewHandOn() HandOn {
 		VirtualServers: map[types.NamespacedName]struct{}{},
 		Pods:           map[types.UID]struct{}{},
 		Tunneled:       map[netip.Addr]struct{}{},
-		Probes:         map[health.Probe]struct{}{},
+		Probes:         map[health.Probe]string{},
 		Given:          map[netstate.DestinationKey]time.Time{},
 	}
 }
@@ -231,7 +231,7 @@ func (h *HandOn) judge(pod *candidate, checks []Check, verdict func(health.Probe
 		return health.Up
 	}
 	for _, check := range checks {
-		h.Probes[check.Probe] = struct{}{}
+		h.Probes[check.Probe] = pod.pod.Name.Namespace
 	}
 	judged, initiallyUp := Judge(checks, verdict)
 	if judged == health.Unknown && initiallyUp {

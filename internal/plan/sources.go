@@ -151,6 +151,7 @@ func (s *sources) of(c *claim) []*candidate {
 		all = append(all, candidate)
 	}
 	slices.SortFunc(all, func(a, b *candidate) int { return cmp.Or(a.addr.Compare(b.addr), cmp.Compare(a.port, b.port)) })
+	all = limitServers(c, all)
 	s.partDirectors(all)
 	return all
 }
