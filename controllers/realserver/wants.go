@@ -113,7 +113,6 @@ func (w *world) snapshot(pool string, key netstate.Key) plan.Snapshot {
 		Reserved:        w.all,
 		Directors:       of.Directors,
 		Segment:         of.Segment,
-		Holders:         w.holders,
 		AddressClaims:   w.claims,
 		ServiceDNAT:     slices.Contains(w.capabilities, v1alpha1.CapabilityServiceDNAT),
 	}

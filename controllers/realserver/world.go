@@ -31,10 +31,9 @@ type world struct {
 	// reserved are addresses that no VIP may be, besides those of nodes; all is what cluster
 	// knows with them.
 	reserved, all map[netip.Addr]string
-	// holders are the Services that have addresses by AddressClaims; read if any VirtualServer was
+	// claims are the AddressClaims by address; read if any VirtualServer was
 	// made for one.
-	holders map[netip.Addr][]types.NamespacedName
-	claims  map[netip.Addr]*v1alpha1.AddressClaimSpec
+	claims map[netip.Addr]*v1alpha1.AddressClaimSpec
 	// endpoints, of the Services that VirtualServers of the pods' namespaces name,
 	// are those alone that are pods of the node.
 	endpoints map[types.NamespacedName][]plan.Endpoint
@@ -141,11 +140,9 @@ func (w *world) readHolders(ctx context.Context, reader client.Reader) error {
 	if err := list(ctx, reader, &all); err != nil {
 		return fmt.Errorf("listing AddressClaims: %w", err)
 	}
-	w.holders = make(map[netip.Addr][]types.NamespacedName, len(all.Items))
 	w.claims = make(map[netip.Addr]*v1alpha1.AddressClaimSpec, len(all.Items))
 	for i := range all.Items {
 		if addr, err := netip.ParseAddr(string(all.Items[i].Spec.Address)); err == nil {
-			w.holders[addr] = snapshot.HoldersOf(&all.Items[i])
 			w.claims[addr] = &all.Items[i].Spec
 		}
 	}

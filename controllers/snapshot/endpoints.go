@@ -43,13 +43,12 @@ type gathering struct {
 	reader    client.Reader
 	pods      map[types.UID]plan.Pod
 	endpoints map[types.NamespacedName][]plan.Endpoint
-	holders   map[netip.Addr][]types.NamespacedName
 }
 
 // gather adds to a snapshot the pods and endpoints of its VirtualServers. All
 // kinds that they need must be there.
 func (w *Workloads) gather(ctx context.Context, s *plan.Snapshot) error {
-	g := gathering{reader: w.reader, pods: map[types.UID]plan.Pod{}, endpoints: map[types.NamespacedName][]plan.Endpoint{}, holders: map[netip.Addr][]types.NamespacedName{}}
+	g := gathering{reader: w.reader, pods: map[types.UID]plan.Pod{}, endpoints: map[types.NamespacedName][]plan.Endpoint{}}
 	for i := range s.VirtualServers {
 		vs := &s.VirtualServers[i]
 		if err := g.selected(ctx, vs); err != nil {
@@ -60,11 +59,7 @@ func (w *Workloads) gather(ctx context.Context, s *plan.Snapshot) error {
 				return err
 			}
 		}
-		if err := g.holding(ctx, vs); err != nil {
-			return err
-		}
 	}
-	s.Holders = g.holders
 	for _, pod := range g.pods {
 		s.Pods = append(s.Pods, pod)
 	}
@@ -119,25 +114,6 @@ func (g *gathering) ofService(ctx context.Context, service types.NamespacedName)
 		if err := g.named(ctx, &list.Items[i]); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// holding adds which Services have the addresses of a VirtualServer that was made for one.
-func (g *gathering) holding(ctx context.Context, vs *v1alpha1.VirtualServer) error {
-	if vs.Labels[v1alpha1.LabelService] == "" {
-		return nil
-	}
-	for _, key := range plan.Keys(vs) {
-		if _, known := g.holders[key.Addr]; known {
-			continue
-		}
-		var claim v1alpha1.AddressClaim
-		err := g.reader.Get(ctx, types.NamespacedName{Name: v1alpha1.AddressClaimName(key.Addr)}, &claim)
-		if client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("reading the AddressClaim of %s: %w", key.Addr, err)
-		}
-		g.holders[key.Addr] = HoldersOf(&claim)
 	}
 	return nil
 }

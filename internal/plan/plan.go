@@ -56,9 +56,7 @@ type Snapshot struct {
 	// NodeStates is the annotation v1alpha1.AnnotationState of each node that has
 	// it, by the node's name.
 	NodeStates map[string]string
-	// Holders are the Services of type LoadBalancer that have an address by its AddressClaim.
-	Holders map[netip.Addr][]types.NamespacedName
-	// AddressClaims are shared with the cache and must not be modified.
+	// AddressClaims say which Services hold an address. They are shared with the cache and must not be modified.
 	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
 	// Prepared is what the agents say of the pods above.
 	Prepared map[types.UID]Preparation
