@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -175,17 +174,10 @@ func (g *gathering) prepared(ctx context.Context, of []plan.Pod) (map[types.UID]
 func PlanPod(pod *corev1.Pod) plan.Pod {
 	p := plan.Pod{
 		Name: client.ObjectKeyFromObject(pod), UID: pod.UID, Node: pod.Spec.NodeName, Labels: pod.Labels,
+		Annotations: podAnnotations(pod),
 		HostNetwork: pod.Spec.HostNetwork,
 		Terminating: pod.DeletionTimestamp != nil,
 		Finished:    pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed,
-	}
-	for name, value := range pod.Annotations {
-		if strings.HasPrefix(name, ownAnnotations) {
-			if p.Annotations == nil {
-				p.Annotations = map[string]string{}
-			}
-			p.Annotations[name] = value
-		}
 	}
 	for i := range pod.Spec.Containers {
 		for _, port := range pod.Spec.Containers[i].Ports {

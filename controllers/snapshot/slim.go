@@ -20,8 +20,19 @@ func identity(from metav1.ObjectMeta) metav1.ObjectMeta {
 	}
 }
 
-// ownAnnotations begins the names of the annotations that mean something here.
-const ownAnnotations = "lvs-operator.io/"
+// maxAnnotation is how many bytes of a pod's annotation are kept. Every valid value is shorter.
+const maxAnnotation = 64
+
+// podAnnotations returns the annotations of a pod that plans read; nil if it has none.
+func podAnnotations(pod *corev1.Pod) map[string]string {
+	var kept metav1.ObjectMeta
+	for _, name := range []string{v1alpha1.AnnotationWeight, v1alpha1.AnnotationState} {
+		if value, set := pod.Annotations[name]; set {
+			metav1.SetMetaDataAnnotation(&kept, name, strings.Clone(value[:min(len(value), maxAnnotation)]))
+		}
+	}
+	return kept.Annotations
+}
 
 // slimPod keeps of a pod what plans depend on.
 func slimPod(object any) (any, error) {
@@ -31,14 +42,7 @@ func slimPod(object any) (any, error) {
 	}
 	slim := &corev1.Pod{ObjectMeta: identity(pod.ObjectMeta)}
 	slim.Labels = pod.Labels
-	for name, value := range pod.Annotations {
-		if strings.HasPrefix(name, ownAnnotations) {
-			if slim.Annotations == nil {
-				slim.Annotations = map[string]string{}
-			}
-			slim.Annotations[name] = value
-		}
-	}
+	slim.Annotations = podAnnotations(pod)
 	slim.Spec.NodeName, slim.Spec.HostNetwork = pod.Spec.NodeName, pod.Spec.HostNetwork
 	slim.Spec.Containers = NamedPorts(pod)
 	slim.Status.Phase, slim.Status.PodIPs = pod.Status.Phase, pod.Status.PodIPs
@@ -82,7 +86,7 @@ func slimSlice(object any) (any, error) {
 		slim.Ports = append(slim.Ports, discoveryv1.EndpointPort{Name: port.Name, Protocol: port.Protocol, Port: port.Port})
 	}
 	for _, endpoint := range slice.Endpoints {
-		kept := discoveryv1.Endpoint{Addresses: endpoint.Addresses, Conditions: endpoint.Conditions}
+		kept := discoveryv1.Endpoint{Addresses: slices.Clone(endpoint.Addresses[:min(1, len(endpoint.Addresses))]), Conditions: endpoint.Conditions}
 		if pod := podOf(endpoint); pod.Name != "" {
 			kept.TargetRef = &pod
 		}

@@ -152,6 +152,7 @@ func TestASnapshotHasWhoIsAsked(t *testing.T) {
 func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	pod := snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1")
 	pod.Spec.HostNetwork, pod.ManagedFields, pod.DeletionTimestamp = true, []metav1.ManagedFieldsEntry{{Manager: "m"}}, new(metav1.Now())
+	pod.Annotations["lvs-operator.io/unknown"] = "a tenant's ballast"
 	kept, err := slimPod(pod.DeepCopy())
 	slim, ok := kept.(*corev1.Pod)
 	if err != nil || !ok {
