@@ -24,13 +24,15 @@ FUZZTIME ?= 10s
 
 # The earliest version whose directors serve beside today's.
 FROM ?= 00d803c
+# The earliest version that serves Services of type LoadBalancer.
+SERVICES_FROM ?= 0305ef6
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
 LAB ?= e2e
 # The parts of e2e-all, each on a cluster of its own, and the scenarios of each by words of
 # their names. The part rest has all others.
-PARTS         := network director pods routed services pairs rest segment update
+PARTS         := network director pods routed services kube-proxy pairs rest segment update
 PART_network  := undisturbed|what.other.clusters.have
 PART_director := of.the.director.loses.nothing|gone.for.90.s|API.server.stopped|has.no.IPVS|leaves.the.pool
 PART_pods     := ^pods$$
@@ -109,7 +111,7 @@ test-segment: ## Run seven directors on one segment, in a guest with two CPUs: o
 	$(GO) run ./hack/kerneltest -cpus 2 -timeout 50m ./test/segment
 
 .PHONY: e2e-all
-e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, those too that take long. PART=network, director, pods, routed, services, pairs, segment, update or rest runs a part.
+e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, those too that take long. PART=network, director, pods, routed, services, kube-proxy, pairs, segment, update or rest runs a part.
 
 .PHONY: $(PARTS:%=e2e-%)
 e2e-network e2e-director e2e-pods e2e-pairs: e2e-%:
@@ -118,12 +120,17 @@ e2e-routed:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|uninstallation)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
 e2e-services:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
+e2e-kube-proxy:
+	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods routed
+	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods bridge
 e2e-rest:
-	$(E2E) -timeout 60m -skip 'TestE2E/($(PART_network)|$(PART_director)|$(PART_pods)|$(PART_routed)|$(PART_pairs))' ./test/e2e -args -lab $(LAB) -all -pods bridge
+	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_director)|$(PART_pods)|$(PART_routed)|$(PART_pairs))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-segment: test-segment
 e2e-update: ## Update from an earlier version (FROM) under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
 	$(E2E) -timeout 60m -run 'TestE2E/an.update' ./test/e2e -args -lab $(LAB) -from out/from
+	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
+	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -from out/from
 
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Run Kubernetes' own specs of load balancers, and write their list into docs/conformance.md.

@@ -1093,10 +1093,10 @@ spec:
                 VIP, else nobody could connect to it: 0.0.0.0/0 and ::/0 are everybody'
               rule: '!has(self.sourceRanges) || self.addresses.all(a, self.sourceRanges.exists(r,
                 r.contains('':'') == a.contains('':'')))'
-            - message: 'sourceRanges times ports times addresses must be at most 4096:
+            - message: 'sourceRanges times ports times addresses must be at most 16384:
                 make several VirtualServers'
               rule: '!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size()
-                * self.addresses.size() <= 4096'
+                * self.addresses.size() <= 16384'
             - message: 'http.endpoint is only for realServers: leave out podSelector
                 and serviceName'
               rule: '!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName)

@@ -20,7 +20,9 @@ func loadBalancerSnapshot(target uint16, pods ...Pod) Snapshot {
 	vs := &s.VirtualServers[0]
 	vs.Labels = map[string]string{v1alpha1.LabelService: webService.Name}
 	vs.Spec.PodSelector, vs.Spec.ServiceName, vs.Spec.Ports[0].Name = nil, webService.Name, "http"
-	s.Holders = map[netip.Addr][]types.NamespacedName{s.Key.Addr: {webService}}
+	s.AddressClaims = map[netip.Addr]*v1alpha1.AddressClaimSpec{s.Key.Addr: {
+		DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: webService.Namespace, Service: webService.Name}},
+	}}
 	s.Endpoints = map[types.NamespacedName][]Endpoint{}
 	for _, pod := range pods {
 		e := endpointOf(&pod, EndpointPort{Name: "http", Protocol: netstate.TCP, Number: target})
@@ -74,7 +76,7 @@ func TestAServicesPodOnTheDirectorsNetworkGetsDNATWhereDirectRoutingMisses(t *te
 			s.Pool.Spec.Guard = v1alpha1.GuardDisabled
 		}},
 		"a user's VirtualServer": {pod: hosted, target: 80, destination: "192.168.11.31:80", change: func(s *Snapshot) {
-			s.VirtualServers[0].Labels, s.Holders = nil, nil
+			s.VirtualServers[0].Labels, s.AddressClaims = nil, nil
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -48,6 +48,7 @@ func TestKubeProxy(t *testing.T) {
 		{"ready pods", c.readyPods},
 		{"session affinity", c.sessionAffinity},
 		{"many ports", c.manyPorts},
+		{"a port that kube-proxy does not serve", c.unservedPort},
 		{"unready pods", c.unreadyPods},
 		{"terminating pods", c.terminatingPods},
 	}
@@ -325,4 +326,20 @@ func (c *comparison) manyPorts(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+// unservedPort leaves the kubelet's port to kube-proxy, which has no rule for it. The VIP is a local
+// address of the director, and must not lead to the kubelet there.
+func (c *comparison) unservedPort(t *testing.T) {
+	const kubeletPort = 10250
+	service := loadBalancer("unserved", kubeletPort, intstr.FromInt32(cniPort), map[string]string{"kind": "cni"})
+	service.Labels = map[string]string{"service.kubernetes.io/service-proxy-name": "none"}
+	service.Annotations = map[string]string{v1alpha1.AnnotationForwardingMethod: string(v1alpha1.ForwardingMethodClusterProxy)}
+	c.mustCreate(t, service)
+	c.awaitAddress(t, service)
+	// The kubelet answers plain HTTP with an error page.
+	got, err := c.request(t.Context(), c.clients[0], []string{fmt.Sprintf("192.168.11.21:%d", kubeletPort), vipOf(service)})
+	if err != nil || got[0] == noAnswer || got[1] != noAnswer {
+		t.Errorf("the node's address and the VIP answer %q (%v), want only the former to answer", got, err)
+	}
 }

@@ -24,6 +24,7 @@ import (
 // followsREADME replaces the suite's release with the README's, and uses it as the README says.
 // It cannot run beside other scenarios.
 func followsREADME(t *testing.T, s *suite) {
+	s.awaitWorker(t)
 	install := slices.Concat(readme.Command(t, "helm install"), s.labValues(t))
 	if err := s.deployment.Uninstall(t.Context()); err != nil {
 		t.Fatal(err)

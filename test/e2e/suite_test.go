@@ -70,6 +70,7 @@ func TestE2E(t *testing.T) {
 	for range *rounds {
 		s.round(t)
 	}
+	s.each(t, []scenario{{"the README's installation serves its example", followsREADME, quick}})
 	if !t.Run("an uninstallation leaves every node as it was found", func(t *testing.T) { uninstalls(t, s) }) {
 		s.explain(t)
 	}
