@@ -203,17 +203,17 @@ func (b *belief) sending(now time.Time, d Decision) {
 	}
 }
 
-// patience is how long to wait for the answer to a write that is sent now: a third of
-// the duration. Where that has grown the Lease may end before, and a holder that cannot
-// account for the end of its Lease by a request that failed is silent: so it has to know
-// by then.
+// patience is the timeout of a write that is sent now: a third of the duration. If the
+// duration has grown, the Lease still expires by the old one. The write then times out
+// early enough to be retried, and before the expiry: a holder whose Lease expires without
+// a failed request stops announcing.
 func (b *belief) patience(now time.Time) time.Duration {
 	third := b.duration / 3
 	left := b.own.RenewSent.Add(b.own.Duration - Fence - tick).Sub(now)
 	if b.own.Duration >= b.duration || left <= 0 {
 		return third
 	}
-	return min(third, left)
+	return min(b.own.Duration/3, left)
 }
 
 // wrote takes in the answer to a write that was carried out.

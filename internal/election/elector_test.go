@@ -356,7 +356,7 @@ func TestElectorIsGentleToTheAPI(t *testing.T) {
 }
 
 func TestPauses(t *testing.T) {
-	w := &watcher{duration: func() time.Duration { return duration }, jitter: func() float64 { return 1 }}
+	w := &watcher{pace: func() time.Duration { return duration }, jitter: func() float64 { return 1 }}
 	var got []time.Duration
 	for short := range 6 {
 		got = append(got, w.pause(short, false))

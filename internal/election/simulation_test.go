@@ -324,7 +324,7 @@ func (p *part) read() {
 	p.reading = true
 	p.group.reads[p.name]++
 	sent := p.w.now
-	p.request(p.setting/3, func() func() {
+	p.request(p.belief.lease.pace(p.setting)/3, func() func() {
 		object := p.group.lease.DeepCopy()
 		return func() {
 			p.reading, p.heardOf = false, p.w.now

@@ -3,6 +3,7 @@ package election
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -32,6 +33,8 @@ type watcher struct {
 	out chan<- message
 	// report takes what fails, with the context of run or one made from it.
 	report func(context.Context, error)
+	// reads are the GETs in flight.
+	reads sync.WaitGroup
 }
 
 const (
@@ -43,6 +46,7 @@ const (
 
 // run follows the Lease until ctx is done.
 func (w *watcher) run(ctx context.Context) {
+	defer w.reads.Wait()
 	short := 0
 	for ctx.Err() == nil {
 		started := w.now()
@@ -64,12 +68,12 @@ func (w *watcher) run(ctx context.Context) {
 
 // pause returns how long to wait after so many short sessions in a row: not at
 // all for the first one that was ended on request, else from 100 ms up to a
-// second or a third of the duration, half of it at random.
+// second or a third of the pace, half of it at random.
 func (w *watcher) pause(short int, asked bool) time.Duration {
 	if asked && short == 0 {
 		return 0
 	}
-	longest := max(min(longestPause, w.duration()/3), shortestPause)
+	longest := max(min(longestPause, w.pace()/3), shortestPause)
 	pause := min(shortestPause<<min(short, 10), longest)
 	return max(shortestPause, pause/2+time.Duration(w.jitter()*float64(pause/2)))
 }
@@ -88,7 +92,7 @@ func (w *watcher) session(ctx context.Context) (asked bool) {
 	watchCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// The deadline is for the answer; the stream that follows has none.
-	deadline := time.AfterFunc(w.duration()/3, cancel)
+	deadline := time.AfterFunc(w.pace()/3, cancel)
 	stream, err := w.leases.Watch(watchCtx, metav1.ListOptions{
 		FieldSelector:   fields.OneTermEqualSelector(metav1.ObjectNameField, w.name).String(),
 		ResourceVersion: version,
@@ -115,22 +119,52 @@ func (w *watcher) failed(ctx context.Context, doing string, err error) {
 
 // get reads the Lease and returns the version to watch from. A Lease that does
 // not exist has none: the watch then begins with what exists by then.
+//
+// A read counts as failed after a third of the pace, so that an outage is noticed
+// before the Lease expires. If the pool's duration is longer, the request stays open for a
+// third of that and a late answer is still used: raising the duration must help against
+// a slow API server.
 func (w *watcher) get(ctx context.Context) (version string, ok bool) {
-	callCtx, cancel := context.WithTimeout(ctx, w.duration()/3)
+	type result struct {
+		version string
+		err     error
+	}
+	sent, pace, duration := w.now(), w.pace(), w.duration()
+	done := make(chan result, 1)
+	w.reads.Go(func() {
+		version, err := w.read(ctx, sent, duration/3)
+		done <- result{version, err}
+	})
+	var overdue <-chan time.Time
+	if pace < duration {
+		overdue = time.After(pace / 3)
+	}
+	r := result{err: context.DeadlineExceeded}
+	select {
+	case r = <-done:
+	case <-overdue:
+	}
+	if r.err != nil {
+		w.failed(ctx, "reading", r.err)
+		w.tell(ctx, func(b *belief, now time.Time) { b.failed(now, sent) })
+	}
+	return r.version, r.err == nil
+}
+
+// read sends one GET and passes its answer on to the election.
+func (w *watcher) read(ctx context.Context, sent time.Time, timeout time.Duration) (version string, err error) {
+	callCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	sent := w.now()
 	object, err := w.leases.Get(callCtx, w.name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 		w.tell(ctx, func(b *belief, now time.Time) { b.read(now, sent, nil) })
-		return "", true
+		return "", nil
 	case err != nil:
-		w.failed(ctx, "reading", err)
-		w.tell(ctx, func(b *belief, now time.Time) { b.failed(now, sent) })
-		return "", false
+		return "", err
 	}
 	w.tell(ctx, func(b *belief, now time.Time) { b.read(now, sent, object) })
-	return object.ResourceVersion, true
+	return object.ResourceVersion, nil
 }
 
 // follow reports events until the stream ends, or has been silent for half a
