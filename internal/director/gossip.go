@@ -21,8 +21,8 @@ import (
 const gossipRetry = time.Second
 
 // Gossiper is a director's part in the gossip of its pool. Run ends with ctx, or
-// with an error if it could not begin; all else may be called at any time and does
-// not block.
+// with an error if it could not begin; all else may be called at any time, and only
+// ProcessExists blocks.
 type Gossiper interface {
 	Run(context.Context) error
 	Tell(gossip.State)
@@ -31,6 +31,7 @@ type Gossiper interface {
 	SetPeers([]gossip.Peer)
 	SetKeys([][]byte) error
 	View() gossip.View
+	ProcessExists(ctx context.Context, node string) bool
 }
 
 // Gossip is how a pool's directors hear of each other.

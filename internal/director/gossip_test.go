@@ -32,7 +32,9 @@ type wire struct {
 	peers   []gossip.Peer
 	keys    [][]byte
 	view    gossip.View
-	heard   map[string]map[gossip.Service]gossip.Heard
+	// exists is the node whose process answers probes.
+	exists string
+	heard  map[string]map[gossip.Service]gossip.Heard
 }
 
 func (w *wire) make(cfg gossip.Config) (Gossiper, error) {
@@ -92,6 +94,12 @@ func (w *wire) View() gossip.View {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.view
+}
+
+func (w *wire) ProcessExists(_ context.Context, node string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.exists == node
 }
 
 func (w *wire) set(change func(*wire)) {

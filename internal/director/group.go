@@ -65,16 +65,17 @@ func newGroup(s *session, number int, c *checkpoint.Checkpoint) *group {
 		decision: election.Decision{Epoch: part.Epoch}, pendingSince: time.Now(), previous: part.Previous,
 	}
 	g.elector = election.New(election.Options{
-		Leases:     s.d.cfg.Leases,
-		Namespace:  s.d.cfg.Namespace,
-		Name:       election.LeaseName(s.name, number),
-		Node:       s.d.cfg.Node,
-		Instance:   s.d.cfg.Instance,
-		Settings:   settings(s.pool),
-		Restored:   election.Restored{Epoch: part.Epoch, Active: part.Active},
-		Now:        s.now,
-		OnDecision: g.decide,
-		OnRole:     g.changedRole,
+		Leases:        s.d.cfg.Leases,
+		Namespace:     s.d.cfg.Namespace,
+		Name:          election.LeaseName(s.name, number),
+		Node:          s.d.cfg.Node,
+		Instance:      s.d.cfg.Instance,
+		Settings:      settings(s.pool),
+		Restored:      election.Restored{Epoch: part.Epoch, Active: part.Active},
+		Now:           s.now,
+		OnDecision:    g.decide,
+		OnRole:        g.changedRole,
+		ProcessExists: s.gossip.processExists,
 		OnError: func(err error) {
 			s.d.troubles.Error("Taking part in the election", "pool", s.name, "group", number, "error", err)
 		},
@@ -120,6 +121,7 @@ func (g *group) decide(decision election.Decision) {
 	changed := decision.Announce != g.decision.Announce
 	told := decision.Epoch != g.decision.Epoch || decision.Confirmed != g.decision.Confirmed
 	moved := decision.Holder != g.decision.Holder
+	dampingChanged := decision.Damped != g.decision.Damped
 	g.decision = decision
 	settled := g.pend(decision.Pending())
 	followed := g.follow(decision.Holder, decision.Announce)
@@ -144,6 +146,9 @@ func (g *group) decide(decision election.Decision) {
 	s.tell()
 	if decision.Probe != "" {
 		s.requestProbe()
+	}
+	if dampingChanged {
+		g.reportDamping(decision.Damped)
 	}
 	if changed || told || moved || settled {
 		s.d.store.changed()

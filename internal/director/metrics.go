@@ -24,6 +24,7 @@ type Metrics struct {
 	claims      prometheus.Counter
 	renewed     *prometheus.GaugeVec
 	relaying    *prometheus.GaugeVec
+	damped      *prometheus.GaugeVec
 	shared      prometheus.Gauge
 	members     prometheus.Gauge
 	cutOff      prometheus.Gauge
@@ -63,7 +64,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	m.ofGroups()
 	m.amongPeers()
 	registry.MustRegister(m.active, m.transitions, m.virtualIPs, m.answering, m.quorumsLost, m.claims, m.renewed, m.relaying, m.shared)
-	registry.MustRegister(m.members, m.gossip, m.cutOff, m.unseenOnes, m.failing)
+	registry.MustRegister(m.members, m.gossip, m.cutOff, m.unseenOnes, m.failing, m.damped)
 	return m
 }
 
@@ -89,6 +90,10 @@ func (m *Metrics) ofGroups() {
 	m.relaying = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "lvs_director_relaying",
 		Help: "1 while packets of unknown connections go to the director that had the group before.",
+	}, ofGroup)
+	m.damped = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "lvs_director_takeover_damped",
+		Help: "1 while this director delays takeovers from a live holder because it lost the group's Lease repeatedly.",
 	}, ofGroup)
 }
 
@@ -133,9 +138,17 @@ func (m *Metrics) groups(pool string, count int) {
 	m.active.Reset()
 	m.renewed.Reset()
 	m.relaying.Reset()
+	m.damped.Reset()
 	m.unseenOnes.Set(0)
 	for number := range count {
 		m.active.WithLabelValues(pool, strconv.Itoa(number)).Set(0)
+		m.damped.WithLabelValues(pool, strconv.Itoa(number)).Set(0)
+	}
+}
+
+func (m *Metrics) damping(pool, group string, damped bool) {
+	if m != nil {
+		m.damped.WithLabelValues(pool, group).Set(number(damped))
 	}
 }
 

@@ -74,6 +74,7 @@ func (b *belief) decide(now time.Time) Decision {
 	}
 	if !b.decidedAt.IsZero() && now.Sub(b.decidedAt) > b.duration/6 {
 		b.own.StalledAt = now
+		b.own.Damping.prolong(now)
 	}
 	note(&b.own.CandidateSince, b.self.Candidate, now)
 	v := View{
@@ -301,6 +302,7 @@ func (b *belief) failed(now, sent time.Time) {
 	if b.own.StalledAt.Before(sent) {
 		b.contact.Failed, b.contact.Patience = now, max(b.duration, b.slowUntil.Sub(now))
 		b.own.SeenAt = time.Time{}
+		b.own.Damping.prolong(now)
 	}
 }
 
@@ -332,6 +334,9 @@ func (b *belief) present(now time.Time, object *coordinationv1.Lease) {
 	taken := c.holder != "" && c.holder != b.self.Node || c.holder == "" && c.epoch > b.lease.Epoch
 	if y := &b.own.Yield; !y.Begun.IsZero() && y.TakenAt.IsZero() && taken {
 		y.TakenAt = now
+	}
+	if taken && b.sent.Write != Release && (View{Self: b.self, Lease: b.lease}).holds() {
+		b.own.Damping.recordLoss(now)
 	}
 	b.offered = b.offered && !taken
 	if b.own.SeenAt.IsZero() {

@@ -79,6 +79,10 @@ type Decision struct {
 	// the group and third machines, unless that is under way; this director's own
 	// node if only the VIP is. Empty: nothing is to be asked. See SegmentProbe.
 	Probe string
+	// Damped reports that this director delays takeovers from a holder whose process
+	// exists. ProbeProcess names the node whose process must be probed now. See Damping.
+	Damped       bool
+	ProbeProcess string
 	// Isolated says that nobody on the segment answers this director, who used to.
 	Isolated bool
 	// Claim is what to tell peers by gossip. Decide leaves it empty; an Elector
@@ -140,6 +144,8 @@ func (d Decision) Pending() bool {
 //     it to it.
 //   - Who announces without the API server for blindLimit beside a candidate that
 //     the API server answers tells that it wants to be relieved.
+//   - A director that has lost the Lease repeatedly waits longer for a holder whose
+//     process exists. See Damping.
 //   - A process that comes back first gives peers gossipPatience to tell what they
 //     claim.
 //
@@ -163,6 +169,7 @@ func Decide(v View) Decision {
 	d.Dismiss = d.Write == Renew && v.moot()
 	d.Epoch, d.At = v.epoch(d), v.Now
 	d.Probe, d.Isolated = v.probe(d), v.isolated()
+	d.Damped, d.ProbeProcess = v.Own.Damping.active(v.Now), v.Own.Damping.target(v)
 	if v.Lease.Known && v.Lease.Exists {
 		d.Holder = v.Lease.Holder
 	}
@@ -373,7 +380,7 @@ func (v View) other() Decision {
 	case !v.Self.Candidate:
 		return Decision{Reason: HeldByOther}
 	}
-	d := Decision{Reason: HeldByOther, NextAt: v.otherExpiry().Add(v.turn())}
+	d := Decision{Reason: HeldByOther, NextAt: v.otherExpiry().Add(v.turn() + v.Own.Damping.delay(v))}
 	if v.away() || v.claimed() {
 		// What cannot be seen to be renewed may be.
 		d.NextAt = time.Time{}

@@ -66,6 +66,9 @@ type Options struct {
 	// called on the request's own goroutine, so maybe by two at once, and again for each
 	// further try, of which there may be several a second. It must not block.
 	OnError func(error)
+	// ProcessExists, if set, reports whether the director process of another node exists,
+	// even if it is stalled. It must return false when ctx ends. See Damping.
+	ProcessExists func(ctx context.Context, node string) bool
 	// Now is the clock; nil means time.Now. A clock that goes on while the
 	// machine is suspended notices that, which time.Now does not.
 	Now func() time.Time
@@ -275,7 +278,9 @@ type loop struct {
 	belief belief
 	// writing is true while a write is under way.
 	writing bool
-	// start runs a write on a goroutine of its own.
+	// probing is true while a process probe is under way.
+	probing bool
+	// start runs a write or a probe on a goroutine of its own.
 	start  func(write func())
 	active bool
 }
@@ -287,6 +292,9 @@ func (l *loop) run(ctx context.Context) {
 		d := l.decide()
 		if d.Write != None && !l.writing {
 			l.write(ctx, d)
+		}
+		if d.ProbeProcess != "" && !l.probing {
+			l.probeProcess(ctx, d.ProbeProcess)
 		}
 		timer.Reset(l.until(d))
 		select {

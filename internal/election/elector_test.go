@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,8 @@ type director struct {
 	*Elector
 	client *client
 	stop   func()
+	// processExists, once set, answers the Elector's process probes.
+	processExists atomic.Pointer[func(context.Context, string) bool]
 
 	mu    sync.Mutex
 	last  Decision
@@ -35,6 +38,10 @@ func run(t *testing.T, s *server, name, instance string, restored Restored) *dir
 			defer d.mu.Unlock()
 			d.last = decision
 			d.calls++
+		},
+		ProcessExists: func(ctx context.Context, node string) bool {
+			exists := d.processExists.Load()
+			return exists != nil && (*exists)(ctx, node)
 		},
 		OnRole: func(change RoleChange) {
 			d.mu.Lock()

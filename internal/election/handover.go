@@ -126,7 +126,7 @@ func (v View) asks() (bool, time.Time) {
 	if !known || v.isolated() || v.Own.CandidateSince.IsZero() || v.Lease.RequestedBy == v.Self.Node {
 		return false, time.Time{}
 	}
-	at := later(v.Own.CandidateSince.Add(v.Preemption.Delay), v.calm())
+	at := later(v.Own.CandidateSince.Add(v.Preemption.Delay), later(v.calm(), v.Own.Damping.Until))
 	if !v.preempts(v.self(), holder) {
 		return v.asksToEven(holder), at
 	}

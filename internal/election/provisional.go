@@ -86,7 +86,7 @@ func (v View) claimAt() time.Time {
 	if reached {
 		turn += v.LeaseDuration
 	}
-	return later(since, v.HeardAt).Add(v.LeaseDuration + turn)
+	return later(since, v.HeardAt).Add(v.LeaseDuration + turn + v.Own.Damping.delay(v))
 }
 
 // entitled is until when one that is dead by its silence alone would go on if it woke:

@@ -63,6 +63,10 @@ func (g *group) store(d Decision, object *coordinationv1.Lease) *coordinationv1.
 			g.w.fail("%s acquired epoch %d of %s after epoch %d", after.instance, after.epoch, g.name, before.epoch)
 		}
 		g.epochs[after.epoch] = after.instance
+		if after.holder != g.holder {
+			g.holder = after.holder
+			g.moves[d.Reason]++
+		}
 	}
 	g.put(object.DeepCopy())
 	return g.lease.DeepCopy()

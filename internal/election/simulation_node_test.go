@@ -21,6 +21,8 @@ type node struct {
 	unfit    bool
 	cordoned bool
 	priority int32
+	// undamped makes it behave like a version without Damping.
+	undamped bool
 	// impaired is what the process finds, told what peers know of it.
 	impaired, told bool
 	// died is when it last crashed: for a while peers take it for alive.

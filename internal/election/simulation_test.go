@@ -72,6 +72,9 @@ type group struct {
 	overlap stretch
 	// writes and reads count what each director asked of the API server.
 	writes, reads map[string]int
+	// moves counts the changes of holder by reason, and holder is the last one.
+	moves  map[Reason]int
+	holder string
 }
 
 // part is what a director has to do with one group.
@@ -90,6 +93,8 @@ type part struct {
 	writing  bool
 	reading  bool
 	probing  bool
+
+	probingProcess bool
 }
 
 func newWorld(seed uint64, nodes, groups int) *world {
@@ -102,6 +107,7 @@ func newFastWorld(seed uint64, nodes, groups int, slowest time.Duration) *world 
 	for i := range groups {
 		w.groups = append(w.groups, &group{
 			w: w, name: LeaseName("pool", i), epochs: map[int64]string{}, writes: map[string]int{}, reads: map[string]int{},
+			moves: map[Reason]int{},
 		})
 	}
 	for i := range nodes {
@@ -232,7 +238,7 @@ func (w *world) fail(format string, arguments ...any) {
 }
 
 func (p *part) start() {
-	p.writing, p.reading, p.probing = false, false, false
+	p.writing, p.reading, p.probing, p.probingProcess = false, false, false, false
 	p.decision = Decision{}
 	p.belief = &belief{
 		self: Self{Node: p.name, Instance: p.name + strconv.Itoa(p.pod)}, duration: p.setting, group: p.group.name,
@@ -286,8 +292,12 @@ func (p *part) decide() {
 		Candidate: p.candidate && !p.unfit, Unfit: p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
 	}, p.view(), time.Time{}, p.leaving)
 	p.listen()
+	if p.undamped {
+		p.belief.own.Damping = Damping{}
+	}
 	d := p.belief.decide(p.w.now)
 	p.sound(d)
+	p.probeProcess(d.ProbeProcess)
 	begins := d.Announce && !p.decision.Announce
 	p.decision = d
 	if begins {

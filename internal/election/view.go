@@ -176,6 +176,8 @@ type Own struct {
 	BlindSince time.Time
 	// Silence is since when segment probes have gone unanswered.
 	Silence Silence
+	// Damping delays takeovers after this process has lost the Lease repeatedly.
+	Damping Damping
 }
 
 // Yield is how far a holder is with handing a group over. It has released the

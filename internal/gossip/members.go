@@ -105,6 +105,8 @@ type record struct {
 	heardAt time.Time
 	// testimony is what it said of its services.
 	testimony testimony
+	// acceptedAt is when its port last accepted a connection from ProcessExists.
+	acceptedAt time.Time
 
 	joined, dead, left bool
 	deadAt             time.Time

@@ -1,0 +1,43 @@
+package gossip
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// acceptedFor is how long a successful probe is reused. Every group probes its holder, and
+// each connection stays in the accept queue of a stalled process.
+const acceptedFor = 50 * time.Millisecond
+
+// ProcessExists reports whether the gossip port of a member accepts a TCP connection before
+// ctx ends. The kernel accepts it for a stalled process and refuses it for a dead one, which
+// gossip messages cannot distinguish. The result is false for a member that never joined.
+func (g *Gossip) ProcessExists(ctx context.Context, node string) bool {
+	g.mu.Lock()
+	r := g.book.records[node]
+	if r == nil || !r.addr.IsValid() {
+		g.mu.Unlock()
+		return false
+	}
+	addr, recent := r.addr, g.cfg.Now().Sub(r.acceptedAt) < acceptedFor
+	g.mu.Unlock()
+	if recent {
+		return true
+	}
+	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(g.cfg.Bind, 0))}
+	conn, err := dialer.DialContext(ctx, "tcp", addr.String())
+	if err != nil {
+		return false
+	}
+	// memberlist ignores an empty stream that has its label, and logs an error for one without.
+	_ = memberlist.AddLabelHeaderToStream(conn, g.cfg.Pool)
+	_ = conn.Close()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r.acceptedAt = g.cfg.Now()
+	return true
+}
