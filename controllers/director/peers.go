@@ -57,6 +57,8 @@ type Rank struct {
 	Priority int32
 	// Cordoned says that it is to be emptied.
 	Cordoned bool
+	// Excluded reports that it has the label node.kubernetes.io/exclude-from-external-load-balancers.
+	Excluded bool
 }
 
 // Befriended is told of its peers.
@@ -171,7 +173,8 @@ func (v view) node(name string) *corev1.Node {
 // rank returns what a node counts for. A selector that cannot be read selects
 // nothing.
 func (v view) rank(node *corev1.Node) Rank {
-	rank := Rank{Cordoned: cordoned(node)}
+	_, excluded := node.Labels[corev1.LabelNodeExcludeBalancers]
+	rank := Rank{Cordoned: cordoned(node), Excluded: excluded}
 	for _, entry := range v.priorities {
 		selector, err := metav1.LabelSelectorAsSelector(&entry.NodeSelector)
 		if err == nil && selector.Matches(labels.Set(node.Labels)) {

@@ -201,7 +201,7 @@ func (g *gossiping) stand(standing election.Standing) {
 // tell says what this director says of itself, besides how it stands.
 func (g *gossiping) tell(state gossip.State) {
 	g.mu.Lock()
-	state.Candidate, state.Impaired = g.stands.Candidate, g.stands.Impaired
+	state.Candidate, state.Impaired, state.Excluded = g.stands.Candidate, g.stands.Impaired, g.stands.Excluded
 	state.Cordoned, state.Cold, state.Priority = g.stands.Cordoned, g.stands.Cold, g.stands.Priority
 	g.state = state
 	running := g.running

@@ -163,7 +163,7 @@ func TestADirectorGossipsOnItsAnnouncementInterface(t *testing.T) {
 		want := seen{Bind: ownAddr, Port: gossip.DefaultPort, Running: true, Keys: keys, State: gossip.State{MAC: "02:00:00:00:00:0b", APIReachable: true}}
 		w.expect(t, "before it knows what to serve", want)
 
-		p.SetPeers(Rank{Priority: 7, Cordoned: true}, []Peer{
+		p.SetPeers(Rank{Priority: 7, Cordoned: true, Excluded: true}, []Peer{
 			{Node: "lb-2", Address: peerAddr, IPv6Address: peer6},
 			{Node: "lb-3", IPv6Address: netip.MustParseAddr("fe80::3")},
 			{Node: "lb-4", Address: peer6},
@@ -171,7 +171,7 @@ func TestADirectorGossipsOnItsAnnouncementInterface(t *testing.T) {
 		p.plan(vip1)
 		pass(5 * time.Second)
 		want.Peers = []gossip.Peer{{Node: "lb-2", Addr: peerAddr}, {Node: "lb-3"}, {Node: "lb-4"}}
-		want.State.Candidate, want.State.Cordoned, want.State.Priority = true, true, 7
+		want.State.Candidate, want.State.Cordoned, want.State.Excluded, want.State.Priority = true, true, true, 7
 		want.State.Directors = []gossip.MAC{}
 		want.State.Claims = []gossip.Claim{{Group: 0, Epoch: 1, Confirmed: true}}
 		w.expect(t, "active", want)

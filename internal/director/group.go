@@ -238,7 +238,7 @@ func (g *group) standing(waiting Waiting, rank Rank) election.Standing {
 	}
 	return election.Standing{
 		Candidate: waiting == Waiting{}, Unfit: refused || down || node.refused != nil,
-		Impaired: impaired, Cordoned: rank.Cordoned, Cold: cold, Priority: rank.Priority,
+		Impaired: impaired, Cordoned: rank.Cordoned, Excluded: rank.Excluded, Cold: cold, Priority: rank.Priority,
 	}
 }
 
@@ -255,7 +255,8 @@ func (s *session) takePart(waiting Waiting) election.Standing {
 		spread.Holders = append(spread.Holders, g.decision.Holder)
 	}
 	self := election.Peer{
-		Node: s.d.cfg.Node, Candidate: waiting == Waiting{}, Impaired: denied || len(s.refused) > 0, Cordoned: rank.Cordoned, Cold: cold, Priority: rank.Priority,
+		Node: s.d.cfg.Node, Candidate: waiting == Waiting{}, Impaired: denied || len(s.refused) > 0,
+		Cordoned: rank.Cordoned, Excluded: rank.Excluded, Cold: cold, Priority: rank.Priority,
 	}
 	s.mu.Unlock()
 	peers := s.d.electorate()
@@ -271,6 +272,6 @@ func (s *session) takePart(waiting Waiting) election.Standing {
 	}
 	s.tellElectors()
 	return election.Standing{
-		Candidate: self.Candidate, Impaired: self.Impaired, Cordoned: self.Cordoned, Cold: self.Cold, Priority: self.Priority,
+		Candidate: self.Candidate, Impaired: self.Impaired, Cordoned: self.Cordoned, Excluded: self.Excluded, Cold: self.Cold, Priority: self.Priority,
 	}
 }

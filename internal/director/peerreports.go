@@ -69,6 +69,7 @@ func (d *Director) expected(pool string) []election.Peer {
 func (p Peer) elector() election.Peer {
 	return election.Peer{
 		Node: p.Node, Candidate: p.Candidate, Impaired: p.Impaired, Cordoned: p.Rank.Cordoned, Cold: p.Cold, Priority: p.Rank.Priority,
+		Excluded: p.Rank.Excluded,
 	}
 }
 
@@ -115,6 +116,6 @@ func peerReport(peer election.Peer, m gossip.Member, known bool, group int) elec
 	}
 	w.APIReachable, w.APIUnreachable = m.State.APIReachable, !m.State.APIReachable
 	w.Candidate, w.Impaired, w.Cordoned = m.State.Candidate, m.State.Impaired, m.State.Cordoned
-	w.Cold, w.Priority = m.State.Cold, m.State.Priority
+	w.Cold, w.Excluded, w.Priority = m.State.Cold, m.State.Excluded, m.State.Priority
 	return w
 }

@@ -100,4 +100,6 @@ type Rank struct {
 	Priority int32
 	// Cordoned says that it is to be emptied.
 	Cordoned bool
+	// Excluded reports that it has the label node.kubernetes.io/exclude-from-external-load-balancers.
+	Excluded bool
 }

@@ -65,8 +65,10 @@ func (s Spread) Wanted(self Peer, peers []Peer) (group int, any bool) {
 }
 
 // equals says whether nothing but what they hold tells two directors apart, and
-// nothing stands against either.
-func equals(a, b Peer) bool { return a.burden() == 0 && b.burden() == 0 && a.Priority == b.Priority }
+// nothing stands against either, except that both may be excluded.
+func equals(a, b Peer) bool {
+	return a.burden() == b.burden() && a.burden() <= burdenExcluded && a.Priority == b.Priority
+}
 
 // evens says whether a group that moved from b to a would make the pool more even.
 // Each such move lessens the sum of the squares of what directors hold, so there

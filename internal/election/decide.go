@@ -117,7 +117,7 @@ func (d Decision) Pending() bool {
 //     later, in the order of their ranks. So is one that never was: directors
 //     that start together share the groups by rank.
 //   - A holder that terminates or cannot serve, that serves less than another
-//     would, whose node is to be emptied, or whom a director of higher priority
+//     would, whose node is to be emptied or is excluded, or whom a director of higher priority
 //     asks, hands over: it releases the Lease for a successor and announces until
 //     that one is heard. See yielding. Without anybody to hand over to, one that
 //     terminates stops announcing and then releases, and any other stays.

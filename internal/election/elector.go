@@ -86,6 +86,7 @@ type Settings struct {
 // Standing is how a director stands; the fields are those of Self.
 type Standing struct {
 	Candidate, Unfit, Impaired, Cordoned, Cold bool
+	Excluded                                   bool
 	Priority                                   int32
 	Held                                       int
 	Wants                                      bool

@@ -59,6 +59,8 @@ func (v View) reason(candidates []Peer) Reason {
 		return Impaired
 	case v.Self.Cordoned && v.Self.Impaired == candidates[0].Impaired && v.Self.Cold == candidates[0].Cold && !candidates[0].Cordoned:
 		return Cordoned
+	case onlyExclusionDiffers(v.self(), candidates[0]):
+		return Excluded
 	case asks && v.hindrance(asking) == 0 && v.preempts(asking, v.self()):
 		return Preempted
 	case asks && v.hindrance(asking) == 0 && v.relieves(asking, v.self()):
@@ -66,6 +68,12 @@ func (v View) reason(candidates []Peer) Reason {
 	default:
 		return ""
 	}
+}
+
+// onlyExclusionDiffers reports whether the holder is excluded, and the successor is not but
+// is otherwise as fit.
+func onlyExclusionDiffers(holder, successor Peer) bool {
+	return holder.Excluded && successor.burden() == holder.burden()-burdenExcluded
 }
 
 // keeps says that this director is not to offer the group again yet: nobody took it, and
@@ -108,7 +116,8 @@ func (v View) outdoneUntil() time.Time {
 
 // preempts says whether a may ask for what b holds.
 func (v View) preempts(a, b Peer) bool {
-	return !v.Preemption.Never && !a.Cordoned && !a.Cold && (!a.Impaired || b.Impaired) && a.Priority > b.Priority
+	return !v.Preemption.Never && !a.Cordoned && !a.Cold && (!a.Impaired || b.Impaired) && (!a.Excluded || b.Excluded) &&
+		a.Priority > b.Priority
 }
 
 // calm is when a group that has moved much may be moved again.

@@ -136,9 +136,9 @@ func (b *belief) electorate() []Peer {
 		switch {
 		case !w.live() || w.Node == b.self.Node:
 		case i >= 0:
-			held := all[i].Held
+			// Earlier versions do not gossip Excluded.
+			w.Held, w.Excluded = all[i].Held, w.Excluded || all[i].Excluded
 			all[i] = w.Peer
-			all[i].Held = held
 		case !b.contact.Reachable():
 			all = append(all, w.Peer)
 		}

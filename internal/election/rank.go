@@ -21,32 +21,43 @@ func (v View) self() Peer {
 	return Peer{
 		Node: v.Self.Node, Candidate: v.Self.Candidate,
 		Impaired: v.Self.Impaired, Cordoned: v.Self.Cordoned, Cold: v.Self.Cold, Priority: v.Self.Priority, Held: v.Self.Held,
+		Excluded: v.Self.Excluded,
 	}
 }
 
-// burden is what stands against a director whatever its priority. What clients
-// miss for good weighs more than connections that are lost once, and these more
-// than what is going to happen to the node: a cordoned director can hand over
-// again when the other one is warm.
+// The parts of a burden. Each outweighs all before it: VIPs that are not forwarded are
+// worse than connections that are lost once, and those are worse than a node that is about
+// to be drained. An excluded node keeps working, so it counts least.
+const (
+	burdenExcluded = 1 << iota
+	burdenCordoned
+	burdenCold
+	burdenImpaired
+)
+
+// burden sums up what ranks a director lower regardless of its priority.
 func (p Peer) burden() int {
 	burden := 0
 	if p.Impaired {
-		burden += 4
+		burden += burdenImpaired
 	}
 	if p.Cold {
-		burden += 2
+		burden += burdenCold
 	}
 	if p.Cordoned {
-		burden++
+		burden += burdenCordoned
+	}
+	if p.Excluded {
+		burden += burdenExcluded
 	}
 	return burden
 }
 
 // ranks compares two directors, the preferred one first: one that serves all,
-// then one that is not cold, then one whose node is not to be emptied, then one of higher priority, then the
-// one that the group's name falls to, so that the groups of a pool spread and few
-// of them move when a director comes or goes (rendezvous hashing, Thaler and
-// Ravishankar 1996).
+// then one that is not cold, then one whose node is not to be emptied, then one that is not
+// excluded, then one of higher priority, then the one that the group's name falls to, so that
+// the groups of a pool spread and few of them move when a director comes or goes (rendezvous
+// hashing, Thaler and Ravishankar 1996).
 func (v View) ranks(a, b Peer) int {
 	if order := cmp.Or(cmp.Compare(a.burden(), b.burden()), cmp.Compare(b.Priority, a.Priority)); order != 0 {
 		return order

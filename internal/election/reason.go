@@ -41,6 +41,9 @@ const (
 	Impaired Reason = "Impaired"
 	// Cordoned: the node is to be emptied, so it hands over.
 	Cordoned Reason = "Cordoned"
+	// Excluded: the node is labelled to be left out of load balancers, so the director
+	// hands over to one whose node is not.
+	Excluded Reason = "Excluded"
 	// Preempted: it hands over to a director of higher priority.
 	Preempted Reason = "Preempted"
 	// Superseded: the API server does not answer, and another director announces

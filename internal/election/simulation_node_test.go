@@ -20,8 +20,9 @@ type node struct {
 	leaving  bool
 	unfit    bool
 	cordoned bool
+	excluded bool
 	priority int32
-	// undamped makes it behave like a version without Damping.
+	// undamped makes it behave like a version without Damping, which does not gossip excluded either.
 	undamped bool
 	// impaired is what the process finds, told what peers know of it.
 	impaired, told bool
@@ -78,6 +79,7 @@ func (n *node) peers() []Peer {
 		if m != n && (m.running && !m.leaving || n.w.now.Sub(m.died) < fade) {
 			peers = append(peers, Peer{
 				Node: m.name, Candidate: m.candidate && !m.unfit, Impaired: m.told, Cordoned: m.cordoned, Priority: m.priority,
+				Excluded: m.excluded,
 			})
 		}
 	}

@@ -290,6 +290,7 @@ func (p *part) tick(start int) {
 func (p *part) decide() {
 	p.belief.set(p.w.now, Settings{LeaseDuration: p.setting, Preemption: Preemption{Delay: preemptionDelay}}, Standing{
 		Candidate: p.candidate && !p.unfit, Unfit: p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
+		Excluded: p.excluded,
 	}, p.view(), time.Time{}, p.leaving)
 	p.listen()
 	if p.undamped {

@@ -33,6 +33,9 @@ type Self struct {
 	// Cordoned says that its node is to be emptied. It ranks after all that are
 	// not, but before those that are cold or impaired.
 	Cordoned bool
+	// Excluded reports that its node is labelled to be left out of load balancers. It ranks
+	// after directors without the label, but before cordoned ones.
+	Excluded bool
 	// Cold says that it does not have the connections of the others yet, which
 	// would be lost if it took over. It ranks after all that are not, cordoned ones
 	// included, but before those that are impaired, and asks for no group.
@@ -51,7 +54,7 @@ type Self struct {
 type Peer struct {
 	Node                          string
 	Candidate, Impaired, Cordoned bool
-	Cold                          bool
+	Cold, Excluded                bool
 	Priority                      int32
 	// Held is how many groups of the pool it holds, by their Leases as this
 	// director sees them.

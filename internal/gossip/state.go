@@ -23,6 +23,8 @@ type State struct {
 	// Candidate says that it could become active, Impaired that its kernel refuses
 	// some of the VIPs, Cordoned that its node is to be emptied.
 	Candidate, Impaired, Cordoned bool
+	// Excluded reports that its node is labelled to be left out of load balancers.
+	Excluded bool
 	// Cold says that it does not know the connections of others yet.
 	Cold bool
 	// APIReachable says that the API server answers it.
@@ -67,7 +69,7 @@ type Claim struct {
 func (s State) equal(t State) bool {
 	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidate == t.Candidate &&
 		s.Impaired == t.Impaired && s.Cordoned == t.Cordoned && s.Cold == t.Cold && s.APIReachable == t.APIReachable &&
-		s.Priority == t.Priority && slices.Equal(s.Claims, t.Claims) &&
+		s.Excluded == t.Excluded && s.Priority == t.Priority && slices.Equal(s.Claims, t.Claims) &&
 		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches)
 }
 
@@ -148,7 +150,7 @@ func encode(m message) ([]byte, error) {
 	buf = number(buf, fieldStarted, uint64(m.Started))
 	buf = number(buf, fieldNumber, m.Number)
 	buf = number(buf, fieldEvery, uint64(m.Every.Milliseconds()))
-	buf = number(buf, fieldFlags, bits(m.Candidate, m.Impaired, m.Cordoned, m.Cold, m.APIReachable, m.Leaving))
+	buf = number(buf, fieldFlags, bits(m.Candidate, m.Impaired, m.Cordoned, m.Cold, m.APIReachable, m.Leaving, m.Excluded))
 	buf = number(buf, fieldPriority, protowire.EncodeZigZag(int64(m.Priority)))
 	buf = text(buf, fieldMAC, m.MAC)
 	for _, claim := range m.Claims {
@@ -229,7 +231,7 @@ func decode(buf []byte) (message, error) {
 		case fieldEvery:
 			m.Every, err = v.milliseconds()
 		case fieldFlags:
-			err = v.flags(&m.Candidate, &m.Impaired, &m.Cordoned, &m.Cold, &m.APIReachable, &m.Leaving)
+			err = v.flags(&m.Candidate, &m.Impaired, &m.Cordoned, &m.Cold, &m.APIReachable, &m.Leaving, &m.Excluded)
 		case fieldPriority:
 			m.Priority, err = v.zigzag()
 		case fieldMAC:

@@ -50,7 +50,7 @@ func messages() *rapid.Generator[message] {
 			State: State{
 				Node: name.Draw(t, "node"), Instance: name.Draw(t, "instance"), MAC: rapid.SampledFrom([]string{"", "02:00:00:00:00:0b"}).Draw(t, "mac"),
 				Candidate: rapid.Bool().Draw(t, "candidate"), Impaired: rapid.Bool().Draw(t, "impaired"),
-				Cordoned: rapid.Bool().Draw(t, "cordoned"), Cold: rapid.Bool().Draw(t, "cold"),
+				Cordoned: rapid.Bool().Draw(t, "cordoned"), Cold: rapid.Bool().Draw(t, "cold"), Excluded: rapid.Bool().Draw(t, "excluded"),
 				APIReachable: rapid.Bool().Draw(t, "api"), Priority: rapid.Int32().Draw(t, "priority"),
 			},
 			Started: rapid.Int64Min(1).Draw(t, "started"), Number: rapid.Uint64Min(1).Draw(t, "number"),
@@ -79,7 +79,7 @@ func TestTheLongestStateFitsIntoAPacket(t *testing.T) {
 	m := message{
 		State: State{
 			Node: strings.Repeat("n", maxName), Instance: strings.Repeat("i", maxName), MAC: strings.Repeat("0", maxMAC),
-			Candidate: true, Impaired: true, Cordoned: true, Cold: true, APIReachable: true, Priority: math.MinInt32,
+			Candidate: true, Impaired: true, Cordoned: true, Cold: true, Excluded: true, APIReachable: true, Priority: math.MinInt32,
 		},
 		Started: math.MaxInt64, Number: math.MaxUint64, Every: maxEvery, Leaving: true,
 	}
