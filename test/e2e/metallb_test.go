@@ -23,7 +23,7 @@ import (
 )
 
 // movesFromMetalLB has MetalLB serve 20 Services, and follows docs/metallb.md while clients connect to all.
-// Each keeps its address. How long each did not answer is printed.
+// Each keeps its address. Loss is bounded against the same pods' node ports.
 func movesFromMetalLB(t *testing.T, s *suite) {
 	const services, addresses = 20, "192.168.11.230-192.168.11.249"
 	s.awaitPair(t)
@@ -68,15 +68,17 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 		before[service.Name] = service.Status.LoadBalancer.Ingress[0].IP
 		s.answers(t, before[service.Name])
 	}
-	vips := slices.Collect(maps.Values(before))
-	stop := s.askEach(t, vips, installEvery)
+	vips := slices.Sorted(maps.Values(before))
+	// MetalLB announces from any node, so each of them is part of the control.
+	nodePorts := s.nodePorts(t, routedName(spare), lone, spare, other)
+	check := s.watchMove(t, "while the operator is installed", vips, nodePorts, installEvery)
 	if err := s.deployment.Install(t.Context(), "range="+addresses); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitClaims(t, vips)
-	logGaps(t, "while the operator is installed", vips, stop())
+	check()
 
-	stop = s.askEach(t, vips, moveEvery)
+	check = s.watchMove(t, "while MetalLB is deleted", vips, nodePorts, moveEvery)
 	for _, args := range [][]string{
 		{"--namespace", "metallb-system", "scale", "deployment", "controller", "--replicas", "0"},
 		{"delete", "-f", metallb.Manifest},
@@ -93,7 +95,7 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 	for _, vip := range before {
 		s.answers(t, vip)
 	}
-	logGaps(t, "while MetalLB is deleted", vips, stop())
+	check()
 }
 
 // How often each VIP is asked. An emulated node has little time beside two load balancers: with a request a
@@ -113,30 +115,27 @@ func (s *suite) awaitClaims(t *testing.T, vips []string) {
 	}
 }
 
-// logGaps prints for how long each VIP did not answer.
-func logGaps(t *testing.T, when string, vips []string, sums map[string]load.Summary) {
+// watchMove sends requests to each VIP at the given interval, and to the node ports as a control. The returned
+// function stops them, prints each VIP's gap, and fails the test if the VIPs lost too much while the node
+// ports answered.
+func (s *suite) watchMove(t *testing.T, when string, vips, nodePorts []string, interval time.Duration) (check func()) {
 	t.Helper()
-	for _, vip := range slices.Sorted(slices.Values(vips)) {
-		sum := sums[vip]
-		t.Logf("%s, %s: the gap is %s; %d of %d requests failed", when, vip, sum.Outage.Round(time.Second), sum.Failed, sum.Requests)
-	}
-}
-
-// askEach asks each VIP at a steady rate, whatever becomes of other requests, until the function that it returns
-// is called.
-func (s *suite) askEach(t *testing.T, vips []string, every time.Duration) (stop func() map[string]load.Summary) {
-	t.Helper()
-	stops := map[string]func() load.Summary{}
+	var addresses []string
 	for _, vip := range vips {
-		stops[vip] = s.trafficOf(t, cluster.Client, load.Options{Address: http(vip), Network: "tcp", Every: every, Timeout: every * 9 / 10})
-		pause(t, every/time.Duration(len(vips))) // Their requests do not come at once.
+		addresses = append(addresses, http(vip))
 	}
-	return func() map[string]load.Summary {
-		sums := map[string]load.Summary{}
-		for vip, stop := range stops {
-			sums[vip] = stop()
+	timeout := interval * 9 / 10
+	compare := s.startControl(t, nodePorts, time.Second)
+	stop := s.record(t, addresses, interval, timeout)
+	return func() {
+		t.Helper()
+		results := stop()
+		for i, vip := range vips {
+			sum := load.Summarize(results[i])
+			t.Logf("%s, %s: the gap is %s; %d of %d requests failed", when, vip, sum.Outage.Round(time.Second), sum.Failed, sum.Requests)
 		}
-		return sums
+		// Directors announce an address within 10 s after another host has given it up.
+		compare(when, load.Limits{Late: timeout, Share: 0.02, Gap: 10 * time.Second}, results)
 	}
 }
 

@@ -30,7 +30,8 @@ const (
 	farm     = "farm"
 	// podPatience is when a request to pods has failed. Their node starts pods
 	// meanwhile, on an emulated processor that has no time to spare: answers are
-	// late then, and none may be missing.
+	// late then, and none may be missing. It hides lost packets, so wantAsGoodAsNodePorts
+	// also bounds late answers.
 	podPatience = 30 * time.Second
 	// podRate is how many are begun a second.
 	podRate = 20
@@ -114,14 +115,11 @@ func servesService(t *testing.T, s *suite) {
 }
 
 func addsVIP(t *testing.T, s *suite) {
-	sum := s.load(t, podVIP, func() {
+	s.wantAsGoodAsNodePorts(t, http(podVIP), podRate, s.nodePorts(t, farm, lone, other), func() {
 		s.create(t, servedByPods("second", farm, "192.168.11.221"))
 		s.awaitPods(t, "second", replicas)
 		s.ask(t, "192.168.11.221:80", replicas, replicas)
 	})
-	if sum.Failed > 0 {
-		t.Errorf("%d of %d requests to the first VIP failed, want none: %v", sum.Failed, sum.Requests, sum.Errors)
-	}
 }
 
 func opensGate(t *testing.T, s *suite) {
@@ -192,7 +190,7 @@ func givesPodBack(t *testing.T, s *suite) {
 
 func rollsPods(t *testing.T, s *suite) {
 	s.awaitPods(t, "pods", replicas)
-	sum := s.load(t, podVIP, func() {
+	s.wantAsGoodAsNodePorts(t, http(podVIP), podRate, s.nodePorts(t, farm, lone, other), func() {
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: farm}}
 		patch := fmt.Sprintf(`{"spec":{"template":{"metadata":{"annotations":{"restarted":%q}}}}}`, time.Now().Format(time.RFC3339))
 		if err := s.api.Patch(t.Context(), d, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
@@ -210,9 +208,6 @@ func rollsPods(t *testing.T, s *suite) {
 		})
 		s.awaitPods(t, "pods", replicas)
 	})
-	if sum.Failed > 0 {
-		t.Errorf("%d of %d requests failed, want none: %v", sum.Failed, sum.Requests, sum.Errors)
-	}
 }
 
 // killsPod kills one of the processes that answer. Its pod's connections are

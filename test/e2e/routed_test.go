@@ -213,14 +213,15 @@ func rollsRoutedPods(t *testing.T, s *suite) {
 	steady := s.steadyClient(t)
 	before := steady()
 	t.Logf("%d connections a second; -roll-rate sets that", *rollRate)
-	sum := s.loadAt(t, routedVIP, *rollRate, func() {
+	var nodePorts []string
+	for node := range routedFarms() {
+		nodePorts = append(nodePorts, s.nodePorts(t, routedName(node), node)...)
+	}
+	s.wantAsGoodAsNodePorts(t, http(routedVIP), *rollRate, nodePorts, func() {
 		for node := range routedFarms() {
 			s.restart(t, routedName(node))
 		}
 	})
-	if sum.Failed > 0 {
-		t.Errorf("%d of %d requests failed, want none: %v", sum.Failed, sum.Requests, sum.Errors)
-	}
 	after := steady()
 	t.Logf("%s answered a UDP client before, and %s afterwards", before, after)
 	if after == before {

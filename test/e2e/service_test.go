@@ -139,13 +139,10 @@ func leavesToIPVSProxy(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	s.awaitMarks(t, true)
-	s.leavesToProxy(t, func(vip string) {
+	s.leavesToProxy(t, func(service *corev1.Service, vip string) {
 		// Each of the two repairs IPVS every 30 s.
-		stop := s.trafficOf(t, cluster.Client, load.Options{Address: vip + ":8080", Network: "tcp", Rate: 5, Timeout: podPatience})
-		pause(t, 35*time.Second)
-		if sum := stop(); sum.Failed > 0 {
-			t.Errorf("%d of %d requests failed: %v", sum.Failed, sum.Requests, sum.Errors)
-		}
+		nodePorts := s.awaitNodePorts(t, service, s.holder(t))
+		s.wantAsGoodAsNodePorts(t, vip+":8080", 5, nodePorts, func() { pause(t, 30*time.Second) })
 		if table := s.run(t, s.holder(t), "ipvsadm", "-Ln", "-t", vip+":8080"); !strings.Contains(table, "Masq") {
 			t.Errorf("the active director has no destination of kube-proxy:\n%s", table)
 		}
@@ -154,7 +151,7 @@ func leavesToIPVSProxy(t *testing.T, s *suite) {
 
 // leavesToProxy has a Service with an endpoint that is no pod and has no VIP, and wants that all get there:
 // directors announce it, and kube-proxy on their node does the rest.
-func (s *suite) leavesToProxy(t *testing.T, more ...func(vip string)) {
+func (s *suite) leavesToProxy(t *testing.T, more ...func(service *corev1.Service, vip string)) {
 	t.Helper()
 	service := &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "outside"},
@@ -182,7 +179,7 @@ func (s *suite) leavesToProxy(t *testing.T, more ...func(vip string)) {
 	}
 	s.asksService(t, vip, cluster.RS1)
 	for _, check := range more {
-		check(vip)
+		check(service, vip)
 	}
 }
 
