@@ -124,7 +124,7 @@ func (d *Director) hears(desired plan.Desired) programmer.PeerVerdicts {
 	s.mu.Lock()
 	words, announced := s.words, s.of(desired.Key.Addr).decision.Announce
 	s.mu.Unlock()
-	verdicts := programmer.Understand(desired, func(service gossip.Service) (gossip.Verdicts, bool) {
+	verdicts := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.Verdicts, bool) {
 		w, known := words[service]
 		return w.Verdicts, known && w.fresh(now)
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"strings"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -39,6 +40,8 @@ const (
 	verdictsFlags    protowire.Number = 4
 	verdictsServers  protowire.Number = 5
 	verdictsDown     protowire.Number = 6
+	verdictsPods     protowire.Number = 7
+	verdictsPodsDown protowire.Number = 8
 )
 
 // kindOf returns what a message is about.
@@ -112,11 +115,18 @@ func (v Verdicts) encode() []byte {
 	buf = number(buf, verdictsPort, uint64(v.Service.Port))
 	buf = number(buf, verdictsFlags, bits(v.Service.Marked))
 	buf = number(buf, verdictsServers, v.Servers)
-	return text(buf, verdictsDown, v.Down)
+	buf = text(buf, verdictsDown, v.Down)
+	buf = number(buf, verdictsPods, v.Pods)
+	return text(buf, verdictsPodsDown, v.PodsDown)
 }
 
 // size is about what it takes in a message, and not less.
-func (v Verdicts) size() int { return 48 + len(v.Down) }
+func (v Verdicts) size() int {
+	if v.Pods == 0 {
+		return 48 + len(v.Down)
+	}
+	return 62 + len(v.Down) + len(v.PodsDown)
+}
 
 // decodeVerdicts reads a message. What a newer director may add is passed over; all
 // else that no director writes is refused.
@@ -181,6 +191,10 @@ func (v value) verdicts() (Verdicts, error) {
 			all.Servers, err = v.number(math.MaxUint64)
 		case verdictsDown:
 			all.Down, err = v.octets(MaxServers / 8)
+		case verdictsPods:
+			all.Pods, err = v.number(math.MaxUint64)
+		case verdictsPodsDown:
+			all.PodsDown, err = v.octets(MaxServers / 8)
 		default:
 			// A newer director's.
 		}
@@ -230,9 +244,9 @@ func (v Verdicts) validate() error {
 		return errors.New("a service has no VIP")
 	case v.Service.Protocol == 0:
 		return errors.New("a service has no protocol")
-	case len(v.Down) > MaxServers/8:
+	case len(v.Down)+len(v.PodsDown) > MaxServers/8:
 		return errors.New("a service has too many servers")
-	case len(v.Down) > 0 && v.Down[len(v.Down)-1] == 0:
+	case strings.HasSuffix(v.Down, "\x00"), strings.HasSuffix(v.PodsDown, "\x00"):
 		return errors.New("the servers of a service end with zeros")
 	default:
 		return nil

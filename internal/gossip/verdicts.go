@@ -33,6 +33,11 @@ type Verdicts struct {
 	// Down has a bit for each server, in their order, from the lowest bit of the
 	// first byte on: whether it gets none. Zeros at the end are left out.
 	Down string
+	// Pods and PodsDown are the same for the pods that are reached through their nodes;
+	// Servers and Down count only these nodes. Pods is zero if the sender lists no pods, as
+	// earlier versions do. Down and PodsDown together have at most MaxServers bits.
+	Pods     uint64
+	PodsDown string
 }
 
 // Heard are Verdicts that a member said itself, and when they came last.

@@ -61,9 +61,11 @@ func anyVerdicts() *rapid.Generator[[]Verdicts] {
 			vip = netip.AddrFrom16([16]byte(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "IPv6")))
 		}
 		down := rapid.SliceOfN(rapid.Byte(), 0, MaxServers/8).Draw(t, "down")
+		podsDown := rapid.SliceOfN(rapid.Byte(), 0, MaxServers/8-len(down)).Draw(t, "pods down")
 		return Verdicts{
 			Service: Service{vip, rapid.Uint8Min(1).Draw(t, "protocol"), rapid.Uint16().Draw(t, "port"), rapid.Bool().Draw(t, "marked")},
 			Servers: rapid.Uint64().Draw(t, "servers"), Down: strings.TrimRight(string(down), "\x00"),
+			Pods: rapid.Uint64Min(1).Draw(t, "pods"), PodsDown: strings.TrimRight(string(podsDown), "\x00"),
 		}
 	})
 	return rapid.SliceOfN(one, 0, 40)
@@ -123,12 +125,15 @@ func TestVerdictsOfALaterVersionAreUnderstood(t *testing.T) {
 
 func TestVerdictsThatNoDirectorSaysAreRefused(t *testing.T) {
 	for name, change := range map[string]func(*verdictsMessage){
-		"no node":           func(m *verdictsMessage) { m.Node = "" },
-		"no number":         func(m *verdictsMessage) { m.Number = 0 },
-		"no VIP":            func(m *verdictsMessage) { m.Verdicts[0].Service.VIP = netip.Addr{} },
-		"a zone":            func(m *verdictsMessage) { m.Verdicts[0].Service.VIP = netip.MustParseAddr("fe80::1%eth0") },
-		"no protocol":       func(m *verdictsMessage) { m.Verdicts[0].Service.Protocol = 0 },
-		"zeros at the end":  func(m *verdictsMessage) { m.Verdicts[0].Down = "\x01\x00" },
+		"no node":          func(m *verdictsMessage) { m.Node = "" },
+		"no number":        func(m *verdictsMessage) { m.Number = 0 },
+		"no VIP":           func(m *verdictsMessage) { m.Verdicts[0].Service.VIP = netip.Addr{} },
+		"a zone":           func(m *verdictsMessage) { m.Verdicts[0].Service.VIP = netip.MustParseAddr("fe80::1%eth0") },
+		"no protocol":      func(m *verdictsMessage) { m.Verdicts[0].Service.Protocol = 0 },
+		"zeros at the end": func(m *verdictsMessage) { m.Verdicts[0].Down = "\x01\x00" },
+		"too many pods": func(m *verdictsMessage) {
+			m.Verdicts[0].Down, m.Verdicts[0].PodsDown = "a", strings.Repeat("a", MaxServers/8)
+		},
 		"too many servers":  func(m *verdictsMessage) { m.Verdicts[0].Down = strings.Repeat("a", MaxServers/8+1) },
 		"a name that is no": func(m *verdictsMessage) { m.Node = "\xff" },
 	} {

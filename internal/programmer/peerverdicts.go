@@ -42,8 +42,12 @@ func (w *Worker) agreed(desired plan.Desired) plan.Desired {
 	}
 	checks, unready := maps.Clone(desired.Checks), map[netstate.DestinationKey]string{}
 	maps.Copy(unready, desired.Unready)
-	for key, verdict := range said.Verdicts {
-		if own, _ := desired.Judge(key, w.verdicts); said.OwnFirst && own != health.Unknown {
+	// Judge needs the weights of pods, which State holds only as sums per node.
+	single, _ := desired.Single(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
+	reported := podHealthByNode(single, said.Verdicts, w.verdicts)
+	maps.Copy(reported, said.Verdicts)
+	for key, verdict := range reported {
+		if own, _ := single.Judge(key, w.verdicts); said.OwnFirst && own != health.Unknown {
 			continue
 		}
 		// A server without checks is up.

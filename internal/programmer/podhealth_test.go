@@ -1,0 +1,126 @@
+package programmer
+
+import (
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+func podAddr(node, pod int) netip.Addr {
+	return netip.AddrFrom4([4]byte{10, 244, byte(node), byte(pod + 1)})
+}
+
+func nodeDestination(node int) netstate.DestinationKey {
+	return destinationOf(vip1, netip.AddrFrom4([4]byte{240, 0, 0, byte(node + 1)}))
+}
+
+// podsOnNodes returns an mh plan of checked pods that are reached through their nodes. Each
+// argument lists the weights of one node's pods.
+func podsOnNodes(nodes ...[]uint32) plan.Desired {
+	d := scheduledBy("mh", vip1)
+	d.Delivered = map[netstate.DestinationKey]plan.Delivered{}
+	for node, weights := range nodes {
+		sum := netstate.Destination{Method: netstate.DR}
+		for pod, weight := range weights {
+			key := destinationOf(vip1, podAddr(node, pod))
+			d.Delivered[key] = plan.Delivered{By: nodeDestination(node).Addr, Destination: netstate.Destination{Method: netstate.DR, Weight: weight}}
+			d.Checks[key] = []plan.Check{{Probe: health.Probe{Target: health.Target{Type: health.TCP, Addr: key.Addr, Port: 80}}}}
+			sum.Weight += weight
+		}
+		d.State.Destinations[nodeDestination(node)] = sum
+	}
+	return d
+}
+
+// podDirector is a director's IPVS table, with the results of its own checks.
+type podDirector struct {
+	results map[netip.Addr]health.Verdict
+	table   netstate.State
+	memory  plan.Memory
+}
+
+// sync programs the plan by the reports of the active director, and returns its own reports.
+func (p *podDirector) sync(d plan.Desired, reports []gossip.Verdicts) []gossip.Verdicts {
+	w := &Worker{
+		verdicts: func(probe health.Probe) health.Verdict { return p.results[probe.Target.Addr] },
+		heard: func(d plan.Desired) PeerVerdicts {
+			return PeerVerdicts{Verdicts: PeerHealth(d, func(gossip.Service) (gossip.Verdicts, bool) {
+				if len(reports) == 0 {
+					return gossip.Verdicts{}, false
+				}
+				return reports[0], true
+			})}
+		},
+	}
+	p.table, p.memory, _ = plan.Want(w.agreed(d), netstate.Observation{State: p.table}, w.verdicts, p.memory, time.Unix(1000, 0))
+	return withPodHealth(VerdictsIn(d, p.table), d, p.table, p.memory)
+}
+
+func TestAStandbyHasTheActiveDirectorsTableForPodsReachedByNode(t *testing.T) {
+	result := rapid.SampledFrom([]health.Verdict{health.Unknown, health.Up, health.Down})
+	rapid.Check(t, func(t *rapid.T) {
+		d := podsOnNodes(rapid.SliceOfN(rapid.SliceOfN(rapid.Uint32Range(0, 3), 1, 4), 1, 4).Draw(t, "weights")...)
+		var active, standby podDirector
+		for range rapid.IntRange(1, 4).Draw(t, "rounds") {
+			for _, p := range []*podDirector{&active, &standby} {
+				p.results = map[netip.Addr]health.Verdict{}
+				for _, pod := range podRosters(d)[webOf(vip1)] {
+					p.results[pod.Addr] = result.Draw(t, "result")
+				}
+			}
+			standby.sync(d, active.sync(d, nil))
+			if diff := cmp.Diff(active.table.Destinations, standby.table.Destinations, addr); diff != "" {
+				t.Fatalf("the tables (-active +standby):\n%s", diff)
+			}
+		}
+	})
+}
+
+func TestAStandbyFollowsWholeNodesWithoutUsablePodHealth(t *testing.T) {
+	for name, change := range map[string]func(*gossip.Verdicts){
+		"the active director is of an earlier version": func(v *gossip.Verdicts) { v.Pods, v.PodsDown = 0, "" },
+		"the active director has other pods":           func(v *gossip.Verdicts) { v.Pods++ },
+	} {
+		d := podsOnNodes([]uint32{1, 1}, []uint32{1, 1}, []uint32{1, 1})
+		results := func(all ...health.Verdict) map[netip.Addr]health.Verdict {
+			byPod := map[netip.Addr]health.Verdict{}
+			for i, result := range all {
+				byPod[podAddr(i/2, i%2)] = result
+			}
+			return byPod
+		}
+		const up, down = health.Up, health.Down
+		active := podDirector{results: results(down, down, up, up, up, down)}
+		standby := podDirector{results: results(up, up, down, down, up, down)}
+		reports := active.sync(d, nil)
+		change(&reports[0])
+		standby.sync(d, reports)
+		if diff := cmp.Diff(active.table.Destinations, standby.table.Destinations, addr); diff != "" {
+			t.Errorf("%s: the tables (-active +standby):\n%s", name, diff)
+		}
+	}
+}
+
+func TestTheWorkerReportsWhichPodsAreDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, kerneltest.NewFake())
+		b.run(t)
+		b.judge(podAddr(0, 0), health.Down)
+		b.judge(podAddr(0, 1), health.Up)
+		b.Program(podsOnNodes([]uint32{1, 1}))
+		synctest.Wait()
+		if got := b.Verdicts(); len(got) != 1 || got[0].Down != "" || got[0].PodsDown != "\x01" {
+			t.Errorf("the worker reports %+v, want the node up and its first pod down", got)
+		}
+	})
+}
