@@ -98,14 +98,15 @@ func (s *session) prepare(ctx context.Context, link string, pool Pool, announcer
 	if err != nil {
 		s.d.cfg.Log.Warn("Watching for changes of the guard; the audit will find them", "error", err)
 	}
-	flushed, excused := false, false
+	flushed, failures := false, prepareFailures{}
 	for ctx.Err() == nil {
 		began := time.Now()
 		facts, err := s.prepareOnce(ctx, link, pool)
 		if ctx.Err() != nil {
 			return
 		}
-		if excused = !excused && s.excuses(err); !excused {
+		excused := failures.tolerate(err, flushed, time.Now()) && s.excuses(err)
+		if !excused {
 			s.noteNode(facts, err)
 		}
 		if facts.Release != "" {
