@@ -272,7 +272,7 @@ func (d *Director) restore() bool {
 		desired := recorded(key)
 		d.routes.add(desired.Nodes)
 		if d.worker.Restore(desired) {
-			d.health.SetFor(key.Key.String(), probes(desired))
+			d.health.SetForNamespaces(key.Key.String(), probes(desired))
 		}
 	}
 	d.synced = c.Pool

@@ -21,7 +21,7 @@ func (d *Director) carryOut(desired plan.Desired) {
 	d.mu.Lock()
 	before, _ := d.worker.Plan(desired.Key)
 	if d.pool != nil {
-		d.health.SetFor(desired.Key.String(), probes(desired))
+		d.health.SetForNamespaces(desired.Key.String(), probes(desired))
 		d.worker.Program(desired)
 	}
 	d.mu.Unlock()
@@ -63,12 +63,12 @@ func (d *Director) Served() []netstate.Key {
 	return append(d.worker.Served(), d.addresses.keys()...)
 }
 
-// probes lists what a plan needs probed.
-func probes(desired plan.Desired) []health.Probe {
-	var all []health.Probe
-	for _, checks := range desired.Checks {
+// probes returns the probes of a plan, each with the namespace whose budget pays for it.
+func probes(desired plan.Desired) map[health.Probe]string {
+	all := map[health.Probe]string{}
+	for destination, checks := range desired.Checks {
 		for _, check := range checks {
-			all = append(all, check.Probe)
+			all[check.Probe] = desired.Owners[destination.Service].Namespace
 		}
 	}
 	return all
