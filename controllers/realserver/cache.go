@@ -1,6 +1,9 @@
 package realserver
 
 import (
+	"slices"
+	"strings"
+
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -12,6 +15,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 )
+
+// maxAnnotationBytes exceeds every valid weight and state. The API server allows 256 KiB.
+const maxAnnotationBytes = 64
 
 // CacheOptions are what a node's Controller has in its cache: of pods those of
 // the node alone, and of all objects what it goes by and no more.
@@ -54,7 +60,7 @@ func slimPod(pod *corev1.Pod) *corev1.Pod {
 	slim.Labels = pod.Labels
 	for _, name := range []string{v1alpha1.AnnotationWeight, v1alpha1.AnnotationState} {
 		if value, ok := pod.Annotations[name]; ok {
-			metav1.SetMetaDataAnnotation(&slim.ObjectMeta, name, value)
+			metav1.SetMetaDataAnnotation(&slim.ObjectMeta, name, strings.Clone(value[:min(len(value), maxAnnotationBytes)]))
 		}
 	}
 	slim.Spec.NodeName, slim.Spec.HostNetwork = pod.Spec.NodeName, pod.Spec.HostNetwork
@@ -108,6 +114,8 @@ func slimSlice(slice *discoveryv1.EndpointSlice, node string) *discoveryv1.Endpo
 	var remote []discoveryv1.Endpoint
 	unready := false
 	for _, endpoint := range slice.Endpoints {
+		// Only the first of up to 100 addresses has a meaning.
+		endpoint.Addresses = slices.Clone(endpoint.Addresses[:min(len(endpoint.Addresses), 1)])
 		ready := endpoint.Conditions.Ready == nil || *endpoint.Conditions.Ready
 		switch {
 		case endpoint.NodeName == nil || *endpoint.NodeName == node:

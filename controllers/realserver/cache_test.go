@@ -1,8 +1,11 @@
 package realserver
 
 import (
+	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
@@ -26,5 +29,16 @@ func TestTheAgentSeesEveryInputOfAdmission(t *testing.T) {
 		if got := changed(admissionInputs).Update(update); got != test.want {
 			t.Errorf("a change of %s triggers a reconcile: %t", name, got)
 		}
+	}
+}
+
+func TestTheCacheDropsOversizedTenantInput(t *testing.T) {
+	pod := slimPod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationWeight: strings.Repeat("x", 200<<10)}}})
+	if size := len(pod.Annotations[v1alpha1.AnnotationWeight]); size != maxAnnotationBytes {
+		t.Errorf("the cache keeps %d bytes of an annotation", size)
+	}
+	slice := slimSlice(&discoveryv1.EndpointSlice{Endpoints: []discoveryv1.Endpoint{{Addresses: make([]string, 100)}}}, "node-1")
+	if count := len(slice.Endpoints[0].Addresses); count != 1 {
+		t.Errorf("the cache keeps %d addresses of an endpoint", count)
 	}
 }

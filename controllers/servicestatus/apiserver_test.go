@@ -106,7 +106,7 @@ func startController(t *testing.T, s *apiserver.Server) {
 	objects := []client.Object{
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
 	}
-	for _, object := range append(objects, apiserver.Manifests(t, namespace, "manager/rbac.yaml")...) {
+	for _, object := range append(objects, apiserver.Manifests(t, namespace, "manager/rbac.yaml", "manager/admission-services.yaml")...) {
 		if err := s.Client.Create(t.Context(), object); err != nil {
 			t.Fatal(err)
 		}

@@ -39,8 +39,8 @@ func TestOldTLSServersPass(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-			server.TLS = config
-			server.StartTLS()
+			server.Listener = tls.NewListener(server.Listener, config)
+			server.Start()
 			defer server.Close()
 			check := v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckHTTP, TLS: &v1alpha1.TLSCheck{}}
 			wantOutcome(t, ask(t, server.Listener.Addr().String(), check), "")
