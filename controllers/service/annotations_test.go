@@ -1,52 +1,82 @@
 package service
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestAnnotationsOfOtherLoadBalancersAreRead where there is none of ours, and where they are asked for.
-func TestAnnotationsOfOtherLoadBalancersAreRead(t *testing.T) {
+func TestAnnotationsOfOtherLoadBalancers(t *testing.T) {
 	for name, tc := range map[string]struct {
-		annotations map[string]string
-		want        wishes
+		annotations    []string
+		loadBalancerIP string
+		unread         bool
+		// warning is a part of the only warning, or empty if there must be none.
+		want, warning string
 	}{
-		"none": {},
-		"ours": {
-			map[string]string{"lvs-operator.io/addresses": " 192.0.2.1 ", "lvs-operator.io/range": "office", "lvs-operator.io/share": "dns"},
-			wishes{addresses: "192.0.2.1", named: "office", share: "dns"},
-		},
-		"ours before theirs": {
-			map[string]string{"lvs-operator.io/addresses": "192.0.2.1", "metallb.io/loadBalancerIPs": "192.0.2.2"},
-			wishes{addresses: "192.0.2.1"},
-		},
-		"MetalLB": {
-			map[string]string{"metallb.universe.tf/address-pool": "office", "metallb.io/allow-shared-ip": "dns"},
-			wishes{named: "office", share: "dns", read: []string{"metallb.universe.tf/address-pool", "metallb.io/allow-shared-ip"}},
-		},
-		"MetalLB, by both names": {
-			map[string]string{"metallb.universe.tf/loadBalancerIPs": "192.0.2.1", "metallb.io/loadBalancerIPs": "192.0.2.2"},
-			wishes{addresses: "192.0.2.2", read: []string{"metallb.io/loadBalancerIPs"}},
-		},
-		"Cilium, within a namespace": {
-			map[string]string{"lbipam.cilium.io/sharing-key": "dns"}, wishes{share: "shop/dns", read: []string{"lbipam.cilium.io/sharing-key"}},
-		},
-		"Cilium, across namespaces": {
-			map[string]string{"lbipam.cilium.io/sharing-key": "dns", "lbipam.cilium.io/sharing-cross-namespace": "*"},
-			wishes{share: "dns", read: []string{"lbipam.cilium.io/sharing-key"}},
-		},
-		"kube-vip": {map[string]string{"kube-vip.io/ignore": "true"}, wishes{ignored: true}},
+		"MetalLB":             {annotations: []string{"metallb.io/loadBalancerIPs", " 192.0.2.7 "}, want: "192.0.2.7"},
+		"MetalLB's old name":  {annotations: []string{"metallb.universe.tf/loadBalancerIPs", "192.0.2.7"}, want: "192.0.2.7"},
+		"both names, equal":   {annotations: []string{"metallb.universe.tf/loadBalancerIPs", "192.0.2.7", "metallb.io/loadBalancerIPs", "192.0.2.7"}, want: "192.0.2.7"},
+		"both names, unequal": {annotations: []string{"metallb.universe.tf/loadBalancerIPs", "192.0.2.8", "metallb.io/loadBalancerIPs", "192.0.2.7"}, want: "192.0.2.7", warning: "metallb.universe.tf/loadBalancerIPs"},
+		"ours first":          {annotations: []string{v1alpha1.AnnotationAddresses, "192.0.2.7", "purelb.io/addresses", "192.0.2.8"}, want: "192.0.2.7", warning: "purelb.io/addresses"},
+		"our list":            {annotations: []string{v1alpha1.AnnotationAddresses, "192.0.2.7,192.0.2.8"}, want: "192.0.2.7"},
+		"Cilium's list":       {annotations: []string{"lbipam.cilium.io/ips", "192.0.2.7,192.0.2.8"}, want: "192.0.2.7", warning: "one address of each family"},
+		"another family":      {annotations: []string{"purelb.io/addresses", "192.0.2.7,2001:db8::1"}, want: "192.0.2.7", warning: "2001:db8::1"},
+		"kube-vip's DHCP":     {annotations: []string{"kube-vip.io/loadbalancerIPs", "0.0.0.0"}, want: "192.0.2.1", warning: "DHCP"},
+		"DHCP by the field":   {loadBalancerIP: "0.0.0.0", want: "192.0.2.1", warning: "DHCP"},
+		"the field as well":   {annotations: []string{"kube-vip.io/loadbalancerIPs", "192.0.2.7"}, loadBalancerIP: "192.0.2.8", want: "192.0.2.7", warning: "spec.loadBalancerIP"},
+		"a pool":              {annotations: []string{"purelb.io/service-group", "office"}, want: "192.0.2.1"},
+		"outside its pool":    {annotations: []string{"metallb.io/address-pool", "home", "metallb.io/loadBalancerIPs", "192.0.2.7"}, want: "192.0.2.7", warning: "home"},
+		"kube-vip's egress":   {annotations: []string{"kube-vip.io/egress", "true"}, want: "192.0.2.1", warning: "kube-vip.io/egress"},
+		"PureLB's multi-pool": {annotations: []string{"purelb.io/multi-pool", "true"}, want: "192.0.2.1", warning: "purelb.io/multi-pool"},
+		"Cilium's algorithm":  {annotations: []string{"service.cilium.io/lb-algorithm", "maglev"}, want: "192.0.2.1", warning: "service.cilium.io/lb-algorithm"},
+		"a list, no key":      {annotations: []string{"lbipam.cilium.io/sharing-cross-namespace", "*"}, want: "192.0.2.1", warning: "sharing-cross-namespace"},
+		"records":             {annotations: []string{"metallb.io/ip-allocated-from-pool", "home", "purelb.io/announcing-IPv4", "n1", "example.com/x", "y"}, want: "192.0.2.1"},
+		"switched off":        {annotations: []string{"metallb.io/loadBalancerIPs", "192.0.2.7"}, unread: true, want: "192.0.2.1", warning: "metallb.io/loadBalancerIPs"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			service := web("web")
-			service.Annotations = tc.annotations
-			if diff := cmp.Diff(tc.want, wishesOf(service, Dialects()), cmp.AllowUnexported(wishes{})); diff != "" {
-				t.Errorf("wishes differ (-want +got):\n%s", diff)
+			s := newSetting(t, "192.0.2.0/24")
+			if tc.unread {
+				s.made.Read = nil
 			}
-			if got := wishesOf(service, nil); len(got.read) > 0 || got.ignored {
-				t.Errorf("those of others are read, though they should not be: %+v", got)
+			s.create(web("web", annotated(tc.annotations...), func(s *corev1.Service) { s.Spec.LoadBalancerIP = tc.loadBalancerIP }))
+			s.work("web")
+			s.want("web", tc.want)
+			s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
+			if got := s.warnings(); strings.Count(got, "\n") != min(len(tc.warning), 1) || !strings.Contains(got, tc.warning) {
+				t.Errorf("got the warnings %q, want %q", got, tc.warning)
 			}
 		})
 	}
+}
+
+// TestKubeVIPsIgnore leaves a Service to a third load balancer, unless its class names this one.
+func TestKubeVIPsIgnore(t *testing.T) {
+	s := newSetting(t, "192.0.2.0/24")
+	ignore := annotated("kube-vip.io/ignore", "true")
+	s.create(web("theirs", ignore), web("ours", ignore, func(s *corev1.Service) { s.Spec.LoadBalancerClass = new(v1alpha1.LoadBalancerClass) }))
+	s.work("theirs", "ours")
+	s.want("theirs")
+	s.want("ours", "192.0.2.1")
+}
+
+func TestCiliumsDenyList(t *testing.T) {
+	s := newSetting(t, "192.0.2.0/24")
+	deny := func(ranges ...string) func(*corev1.Service) {
+		return func(s *corev1.Service) {
+			s.Annotations["service.cilium.io/src-ranges-policy"], s.Spec.LoadBalancerSourceRanges = "deny", ranges
+		}
+	}
+	s.create(web("some", deny("64.0.0.0/2", "192.0.0.0/3")), web("all", deny("0.0.0.0/1", "128.0.0.0/1")))
+	s.work("some", "all")
+	if got, want := s.clients("some"), []string{"0.0.0.0/2", "128.0.0.0/2", "224.0.0.0/3"}; !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+		t.Errorf("the allowed clients are %v, want %v", got, want)
+	}
+	s.want("all")
+	s.wantCondition("all", metav1.ConditionFalse, reasonSourceRanges)
 }

@@ -147,7 +147,7 @@ func furnish(t *testing.T, api client.Client) {
 			Allow: []v1alpha1.AllowRule{{Name: "office", Services: v1alpha1.ServicesAutomatic, Addresses: []v1alpha1.AddressRange{"198.18.0.0/20"}}},
 		}},
 	}
-	objects = append(objects, apiserver.Manifests(t, namespace, "manager/rbac.yaml")...)
+	objects = append(objects, apiserver.Manifests(t, namespace, "manager/rbac.yaml", "manager/admission-services.yaml")...)
 	for _, object := range objects {
 		if err := api.Create(t.Context(), object); err != nil {
 			t.Fatal(err)

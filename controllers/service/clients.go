@@ -1,6 +1,7 @@
 package service
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,17 +16,14 @@ import (
 // reasonSourceRanges: loadBalancerSourceRanges cannot be read.
 const reasonSourceRanges = "SourceRangesInvalid"
 
-// What a VirtualServer has room for: source ranges, and these times ports.
-const (
-	mostRanges      = 256
-	mostRangesPorts = 4096
-)
-
-// clientsOf returns the networks that a Service is for; none if it is for everybody.
+// clientsOf returns the networks from which clients may connect to a Service, or none if all may.
 func clientsOf(service *corev1.Service) ([]netip.Prefix, error) {
 	texts := service.Spec.LoadBalancerSourceRanges
 	if len(texts) == 0 {
-		texts = strings.Split(service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey], ",")
+		texts = strings.SplitN(service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey], ",", maxRangeEntries+1)
+	}
+	if len(texts) > maxRangeEntries {
+		return nil, errTooManyRanges
 	}
 	var clients []netip.Prefix
 	for _, text := range texts {
@@ -35,12 +33,69 @@ func clientsOf(service *corev1.Service) ([]netip.Prefix, error) {
 		}
 		network, err := netip.ParsePrefix(text)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no network", text)
+			return nil, fmt.Errorf("%.64q is no network", text)
 		}
 		clients = append(clients, network.Masked())
 	}
 	slices.SortFunc(clients, netip.Prefix.Compare)
-	return slices.Compact(clients), nil
+	clients = slices.Compact(clients)
+	if largestFamily(clients) > maxRanges {
+		return nil, errTooManyRanges
+	}
+	if strings.EqualFold(strings.TrimSpace(service.Annotations[ciliumSourcePolicy]), "deny") {
+		return allExcept(clients)
+	}
+	return clients, nil
+}
+
+var errTooManyRanges = fmt.Errorf("more than %d networks of one address family are needed", maxRanges)
+
+// largestFamily returns the number of networks in the address family that has more of them.
+func largestFamily(networks []netip.Prefix) int {
+	v4 := 0
+	for _, network := range networks {
+		if network.Addr().Is4() {
+			v4++
+		}
+	}
+	return max(v4, len(networks)-v4)
+}
+
+// allExcept turns a deny list into the equivalent allow list, for each family that the list names.
+func allExcept(denied []netip.Prefix) ([]netip.Prefix, error) {
+	var allowed []netip.Prefix
+	for _, first := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		all := netip.PrefixFrom(first, 0)
+		if !slices.ContainsFunc(denied, all.Overlaps) {
+			continue
+		}
+		rest := subtract(nil, all, denied)
+		if len(rest) == 0 {
+			return nil, errors.New("the deny list covers all clients of an address family")
+		}
+		if len(rest) > maxRanges {
+			return nil, errTooManyRanges
+		}
+		allowed = append(allowed, rest...)
+	}
+	return allowed, nil
+}
+
+// subtract appends the parts of a network that no denied network covers. It stops beyond maxRanges.
+func subtract(rest []netip.Prefix, network netip.Prefix, denied []netip.Prefix) []netip.Prefix {
+	denied = slices.DeleteFunc(slices.Clone(denied), func(d netip.Prefix) bool { return !d.Overlaps(network) })
+	if len(denied) == 0 {
+		return append(rest, network)
+	}
+	bits := network.Bits()
+	if len(rest) > maxRanges || slices.ContainsFunc(denied, func(d netip.Prefix) bool { return d.Bits() <= bits }) {
+		return rest
+	}
+	bytes := network.Addr().AsSlice()
+	bytes[bits/8] |= 0x80 >> (bits % 8)
+	upper, _ := netip.AddrFromSlice(bytes)
+	rest = subtract(rest, netip.PrefixFrom(network.Addr(), bits+1), denied)
+	return subtract(rest, netip.PrefixFrom(upper, bits+1), denied)
 }
 
 // sourceRanges returns the clients of a Service for one of its addresses. Everybody may connect to an
@@ -60,17 +115,28 @@ func sourceRanges(service *corev1.Service, addr netip.Addr) []v1alpha1.AddressRa
 	return ranges
 }
 
-// refusesAll says why a Service for some clients alone is served to nobody, if so: it would be open to
-// others.
-func refusesAll(service *corev1.Service) *claims.Problem {
-	clients, err := clientsOf(service)
-	if err != nil {
-		return &claims.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf("loadBalancerSourceRanges: %v, so the Service is served to nobody", err)}
+// refusesAll returns why the source ranges of a Service cannot be enforced on so many ports, or nil.
+// Such a Service is not forwarded at all, because it would be open to other clients.
+func refusesAll(service *corev1.Service, ports int) *claims.Problem {
+	const consequence = "so no client can connect"
+	if _, err := clientsOf(service); err != nil {
+		problem := &claims.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf("loadBalancerSourceRanges: %v, %s", err, consequence)}
+		if errors.Is(err, errTooManyRanges) {
+			problem.Reason = reasonTooLong
+		}
+		return problem
 	}
-	if ports := min(len(service.Spec.Ports), mostPorts); len(clients) > mostRanges || len(clients)*ports > mostRangesPorts {
-		return &claims.Problem{Reason: reasonTooLong, Message: fmt.Sprintf(
-			"it has %d loadBalancerSourceRanges for %d ports, so it is served to nobody: %d ranges are possible, and %d ranges times ports",
-			len(clients), ports, mostRanges, mostRangesPorts)}
+	if excess := tooManyRules(service, ports); excess != "" {
+		return &claims.Problem{Reason: reasonTooLong, Message: excess + ", " + consequence}
 	}
 	return nil
+}
+
+// tooManyRules describes how the source ranges of a Service times so many ports exceed their limit, or returns "".
+func tooManyRules(service *corev1.Service, ports int) string {
+	clients, _ := clientsOf(service)
+	if ranges := largestFamily(clients); ranges*ports > maxRangesTimesPorts {
+		return fmt.Sprintf("%d loadBalancerSourceRanges times %d ports exceed the limit of %d", ranges, ports, maxRangesTimesPorts)
+	}
+	return ""
 }

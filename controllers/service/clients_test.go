@@ -61,7 +61,7 @@ func (s *setting) clients(of string) []string {
 // TestAServiceWhoseClientsCannotBeToldIsServedToNobody rather than to everybody.
 func TestAServiceWhoseClientsCannotBeToldIsServedToNobody(t *testing.T) {
 	s := newSetting(t, "192.0.2.0/24")
-	many := make([]string, mostRanges+1)
+	many := make([]string, maxRanges+1)
 	for i := range many {
 		many[i] = fmt.Sprintf("10.%d.%d.0/24", i/256, i%256)
 	}

@@ -41,10 +41,11 @@ type Controller struct {
 	Cluster *snapshot.Cluster
 
 	ledger   *ledger
+	planner  *planner
 	occupied occupied
 	mu       sync.Mutex
-	// waiting are Services with problems, by what was last told of them.
-	waiting map[types.NamespacedName]string
+	// warned has the hashes of the problems that events have reported, for each Service that has any.
+	warned  map[types.NamespacedName][]uint64
 	written map[types.NamespacedName]*written
 }
 
@@ -61,36 +62,52 @@ const (
 	again = 100 * time.Millisecond
 )
 
-// Reconcile does for one Service what there is to do.
+// Reconcile carries out the steps that are due for one Service.
 func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	if request == replanRequest {
+		return reconcile.Result{}, c.planner.refresh(ctx, c.book)
+	}
+	result, err := c.reconcile(ctx, request.NamespacedName)
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) || errors.Is(err, errBehind) {
+		return reconcile.Result{RequeueAfter: again}, nil
+	}
+	return result, err
+}
+
+func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (reconcile.Result, error) {
+	of, err := c.read(ctx, c.Client, name, client.MatchingFields{serviceIndex: name.Name})
+	if err == nil && of.service != nil && isStub(of.service) && len(c.ledger.heldBy(name)) > 0 {
+		of, err = c.readLive(ctx, name)
+	}
+	if err != nil {
+		return reconcile.Result{}, err
+	}
+	c.avoidReserved(of)
 	book, err := c.book(ctx)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	of, err := c.read(ctx, c.Client, request.NamespacedName, client.MatchingFields{serviceIndex: request.Name})
-	if err != nil {
-		return reconcile.Result{}, err
-	}
 	for range mostSteps {
-		step, problems := c.ledger.next(book, of.state(c))
+		step, problems, err := c.planner.next(ctx, book, of.state(c))
+		if err != nil {
+			return reconcile.Result{}, err
+		}
 		if step.Do.Takes() && !of.live {
 			// A cache may miss the Service, or that it was made again.
-			if of, err = c.readLive(ctx, request.NamespacedName); err != nil {
+			if of, err = c.readLive(ctx, name); err != nil {
 				return reconcile.Result{}, err
 			}
 			continue
 		}
+		problems = slices.Concat(of.problems, problems, of.reservedProblems())
 		if step.Do == claims.Nothing {
-			return c.finish(ctx, book, of, append(of.problems, problems...))
+			return c.finish(ctx, book, of, problems)
 		}
-		err := c.carryOut(ctx, of, step)
-		var blocked stuckError
-		switch {
-		case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err), apierrors.IsNotFound(err), errors.Is(err, errBehind):
-			return reconcile.Result{RequeueAfter: again}, nil
-		case errors.As(err, &blocked):
-			return reconcile.Result{RequeueAfter: stuck}, c.tell(ctx, book, of, append(append(of.problems, problems...), blocked.Problem))
-		case err != nil:
+		err = c.carryOut(ctx, of, step)
+		if blocked, is := errors.AsType[stuckError](err); is {
+			return reconcile.Result{RequeueAfter: stuck}, c.tell(ctx, book, of, append(problems, blocked.Problem))
+		}
+		if err != nil {
 			return reconcile.Result{}, err
 		}
 	}
@@ -103,8 +120,8 @@ func (c *Controller) finish(ctx context.Context, book claims.Book, of *objects, 
 		return reconcile.Result{}, err
 	}
 	c.occupied.forget(of.answered())
-	if len(problems) > 0 && len(book.Occupied) > 0 {
-		return reconcile.Result{RequeueAfter: avoided}, nil
+	if slices.ContainsFunc(problems, func(p claims.Problem) bool { return p.Reason == claims.ReasonPortInUse }) {
+		return reconcile.Result{RequeueAfter: stuck}, nil // No event marks the end of a port's reservation.
 	}
 	return reconcile.Result{}, c.dropFinalizer(ctx, of.service)
 }
@@ -147,7 +164,7 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 		return nil, fmt.Errorf("listing the VirtualServers of Service %s: %w", name, err)
 	}
 	for i := range servers.Items {
-		if addr, _, is := serving(&servers.Items[i]); is && servers.Items[i].DeletionTimestamp == nil {
+		if addr, is := generatedFor(&servers.Items[i]); is && servers.Items[i].DeletionTimestamp == nil {
 			of.servers[addr] = &servers.Items[i]
 		}
 	}
@@ -180,20 +197,20 @@ func (of *objects) state(c *Controller) claims.State {
 	of.problems = nil
 	held := c.ledger.heldBy(of.name)
 	if of.service != nil {
-		state.Noted = parseList(of.service.Annotations[v1alpha1.AnnotationAssignedAddresses])
+		state.Noted = noted(of.service)
 		// What somebody else gave the Service is not ours to take away.
 		state.Shown = slices.DeleteFunc(of.given(), func(addr netip.Addr) bool { return !slices.Contains(held, addr) })
 		if c.isOurs(of.service) {
-			if problem := refusesAll(of.service); problem != nil {
-				of.problems = []claims.Problem{*problem}
-			} else {
-				wants, problems := wantsOf(of.service, wishesOf(of.service, c.Read))
-				wants.Foreign = slices.DeleteFunc(ingress(of.service), func(addr netip.Addr) bool {
-					return slices.Contains(of.given(), addr) || slices.Contains(held, addr)
-				})
-				state.Service, of.problems = &wants, append(problems, of.misdelivery()...)
-			}
+			state.Service, of.problems = requestOf(of.service, c.Read)
 		}
+	}
+	if state.Service != nil && state.Service.Frozen {
+		if problem := refusesAll(of.service, c.ledger.portCount(state.Service)); problem != nil {
+			state.Service, of.problems = nil, []claims.Problem{*problem}
+		}
+	}
+	if state.Service != nil {
+		of.problems = append(of.problems, of.misdelivery()...)
 	}
 	for addr, vs := range of.servers {
 		_, its, _ := serving(vs)

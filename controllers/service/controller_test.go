@@ -42,20 +42,21 @@ func newSetting(t *testing.T, ranges ...v1alpha1.AddressRange) *setting {
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	s := &setting{t: t, events: events.NewFakeRecorder(100), now: time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)}
+	s := &setting{t: t, events: events.NewFakeRecorder(1000), now: time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)}
 	s.api = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(&corev1.Service{}, &v1alpha1.VirtualServer{}, &v1alpha1.DirectorPool{}).
 		WithIndex(&v1alpha1.VirtualServer{}, serviceIndex, indexService).WithIndex(&v1alpha1.VirtualServer{}, addressIndex, indexAddresses).
 		WithIndex(&discoveryv1.EndpointSlice{}, serviceIndex, indexEndpoints).WithObjects(&v1alpha1.DirectorPool{
 		ObjectMeta: metav1.ObjectMeta{Name: "default"},
 		Spec:       v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{Name: "office", Services: v1alpha1.ServicesAutomatic, Addresses: ranges}}},
 	}).Build()
+	s.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}})
 	s.restart()
 	return s
 }
 
 // restart has another manager go on from what is written.
 func (s *setting) restart() {
-	s.made = &Controller{Client: s.api, Live: s.api, WithoutClass: true, Events: s.events, Now: func() time.Time { return s.now }}
+	s.made = &Controller{Client: s.api, Live: s.api, WithoutClass: true, Read: Dialects(), Events: s.events, Now: func() time.Time { return s.now }}
 	s.made.begin()
 	var all v1alpha1.AddressClaimList
 	if err := s.api.List(s.t.Context(), &all); err != nil {
@@ -75,9 +76,18 @@ func (s *setting) create(objects ...client.Object) {
 	}
 }
 
+// keyOf parses NAMESPACE/NAME. The default namespace is shop.
+func keyOf(name string) types.NamespacedName {
+	if namespace, name, found := strings.Cut(name, "/"); found {
+		return types.NamespacedName{Namespace: namespace, Name: name}
+	}
+	return types.NamespacedName{Namespace: "shop", Name: name}
+}
+
 func web(name string, change ...func(*corev1.Service)) *corev1.Service {
+	key := keyOf(name)
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), Annotations: map[string]string{}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, UID: types.UID("uid-" + name), Annotations: map[string]string{}},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, IPFamilies: []corev1.IPFamily{corev1.IPv4Protocol},
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, Protocol: corev1.ProtocolTCP}},
@@ -95,11 +105,12 @@ func (s *setting) work(names ...string) {
 	for range 3 {
 		for _, name := range names {
 			for turn := 0; ; turn++ {
-				result, err := s.made.Reconcile(s.t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "shop", Name: name}})
+				s.made.planner.invalidate() // No watch reports what the test has changed.
+				result, err := s.made.Reconcile(s.t.Context(), reconcile.Request{NamespacedName: keyOf(name)})
 				if err != nil {
 					s.t.Fatal(err)
 				}
-				if result.RequeueAfter == 0 {
+				if result.RequeueAfter != again {
 					break
 				}
 				if turn > 100 {
@@ -136,7 +147,7 @@ func (s *setting) announce() {
 func (s *setting) service(name string) *corev1.Service {
 	s.t.Helper()
 	var service corev1.Service
-	if err := s.api.Get(s.t.Context(), types.NamespacedName{Namespace: "shop", Name: name}, &service); err != nil {
+	if err := s.api.Get(s.t.Context(), keyOf(name), &service); err != nil {
 		s.t.Fatal(err)
 	}
 	return &service
@@ -342,9 +353,6 @@ func TestARangeThatIsFullIsToldOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.work("first")
-	if waiting := s.made.waitingOnes(); !slices.Equal(waiting, []types.NamespacedName{{Namespace: "shop", Name: "second"}}) {
-		t.Errorf("%v wait", waiting)
-	}
 	s.work("second")
 	s.want("second", "192.0.2.10")
 	s.wantCondition("second", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
@@ -434,7 +442,7 @@ func TestWhatUsersMadeIsLeftAlone(t *testing.T) {
 	s.create(&v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web-192-0-2-10"}, Spec: v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{"192.0.2.9"}},
 	})
-	s.create(web("web"), web("other"))
+	s.create(web("web"))
 	name := types.NamespacedName{Namespace: "shop", Name: "web"}
 	if _, err := s.made.Reconcile(t.Context(), reconcile.Request{NamespacedName: name}); err != nil {
 		t.Fatal(err)
@@ -443,6 +451,7 @@ func TestWhatUsersMadeIsLeftAlone(t *testing.T) {
 	if text := <-s.events.Events; !strings.Contains(text, "web-192-0-2-10") {
 		t.Errorf("got %q, want an event that names the VirtualServer", text)
 	}
+	s.create(web("other"))
 	s.work("other")
 	s.want("other", "192.0.2.11")
 	var server v1alpha1.VirtualServer

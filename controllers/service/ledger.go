@@ -55,13 +55,35 @@ type decision struct {
 	claim *v1alpha1.AddressClaim
 }
 
-// next asks a book that lacks its claims for the next step of a Service.
-func (l *ledger) next(book claims.Book, state claims.State) (decision, []claims.Problem) {
+// next adds the claims to a book and returns the next step of a Service.
+func (l *ledger) next(book claims.Book, state claims.State, plan claims.Plan) (decision, []claims.Problem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	book.Claims = l.claims
-	step, problems := book.Next(state)
+	step, problems := book.Next(state, plan)
 	return decision{step, l.objects[step.Addr]}, problems
+}
+
+// plan adds the claims to a book and plans the requests of all Services.
+func (l *ledger) plan(book claims.Book, requests []*claims.Service) claims.Plan {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	book.Claims = l.claims
+	return book.Plan(requests)
+}
+
+// portCount returns the largest number of its requested ports that a Service has on one address.
+func (l *ledger) portCount(request *claims.Service) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return claims.Book{Claims: l.claims}.PortCount(request)
+}
+
+// soleHolders returns the Services with a sharing key that have an address to themselves.
+func (l *ledger) soleHolders(key string) []types.NamespacedName {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return claims.Book{Claims: l.claims}.SoleHolders(key)
 }
 
 // heldBy says which addresses a Service has.
@@ -99,14 +121,13 @@ func claimOf(object *v1alpha1.AddressClaim) claims.Claim {
 	claim := claims.Claim{Pool: object.Spec.DirectorPoolName}
 	for _, h := range object.Spec.Holders {
 		holder := claims.Holder{Service: types.NamespacedName{Namespace: h.Namespace, Name: h.Service}, UID: types.UID(h.UID), Share: h.Share, Range: h.Range}
-		for _, port := range h.Ports {
-			holder.Ports = append(holder.Ports, claims.Port(port))
-		}
-		slices.Sort(holder.Ports)
+		holder.Ports = sortedAs[claims.Port](h.Ports)
 		claim.Holders = append(claim.Holders, holder)
 	}
 	for _, f := range object.Spec.HeldFor {
-		claim.HeldFor = append(claim.HeldFor, claims.Former{Service: types.NamespacedName{Namespace: f.Namespace, Name: f.Service}, Until: f.Until.Time})
+		claim.HeldFor = append(claim.HeldFor, claims.Former{
+			Service: types.NamespacedName{Namespace: f.Namespace, Name: f.Service}, Until: f.Until.Time, Ports: sortedAs[claims.Port](f.Ports),
+		})
 	}
 	return claim
 }
@@ -116,13 +137,23 @@ func specOf(addr netip.Addr, claim claims.Claim) v1alpha1.AddressClaimSpec {
 	spec := v1alpha1.AddressClaimSpec{Address: v1alpha1.IPAddress(addr.String()), DirectorPoolName: claim.Pool}
 	for _, h := range claim.Holders {
 		holder := v1alpha1.AddressHolder{Namespace: h.Service.Namespace, Service: h.Service.Name, UID: string(h.UID), Share: h.Share, Range: h.Range}
-		for _, port := range h.Ports {
-			holder.Ports = append(holder.Ports, string(port))
-		}
+		holder.Ports = sortedAs[string](h.Ports)
 		spec.Holders = append(spec.Holders, holder)
 	}
 	for _, f := range claim.HeldFor {
-		spec.HeldFor = append(spec.HeldFor, v1alpha1.FormerAddressHolder{Namespace: f.Service.Namespace, Service: f.Service.Name, Until: metav1.NewTime(f.Until)})
+		spec.HeldFor = append(spec.HeldFor, v1alpha1.FormerAddressHolder{
+			Namespace: f.Service.Namespace, Service: f.Service.Name, Until: metav1.NewTime(f.Until), Ports: sortedAs[string](f.Ports),
+		})
 	}
 	return spec
+}
+
+// sortedAs converts a list of ports and sorts it.
+func sortedAs[To, From ~string](ports []From) []To {
+	var converted []To
+	for _, port := range ports {
+		converted = append(converted, To(port))
+	}
+	slices.Sort(converted)
+	return converted
 }

@@ -12,7 +12,7 @@ import (
 // Service's claim in that moment, as it does from a second manager.
 func TestAClaimThatArrivesBetweenDecisionAndWriteIsNotJoined(t *testing.T) {
 	s := newSetting(t, "192.168.11.200-192.168.11.201")
-	s.create(web("slow"), web("fast"))
+	s.create(web("slow"))
 	book, err := s.made.book(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -21,10 +21,11 @@ func TestAClaimThatArrivesBetweenDecisionAndWriteIsNotJoined(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	step, _ := s.made.ledger.next(book, of.state(s.made))
-	if step.Do != claims.Take {
-		t.Fatalf("the first step is %+v", step)
+	step, _, err := s.made.planner.next(t.Context(), book, of.state(s.made))
+	if err != nil || step.Do != claims.Take {
+		t.Fatalf("the first step is %+v, with error %v", step, err)
 	}
+	s.create(web("fast"))
 	s.work("fast")
 	if err := s.made.carryOut(t.Context(), of, step); err == nil {
 		t.Errorf("%s was given twice", step.Addr)

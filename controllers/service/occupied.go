@@ -7,9 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/claims"
 )
 
 // avoided is for how long new Services pass over an address that another host answered for.
@@ -22,13 +24,16 @@ type occupied struct {
 	found map[netip.Addr]time.Time
 }
 
-func (o *occupied) add(addr netip.Addr, now time.Time) {
+// add reports whether the address is new.
+func (o *occupied) add(addr netip.Addr, now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.found == nil {
 		o.found = map[netip.Addr]time.Time{}
 	}
+	_, known := o.found[addr]
 	o.found[addr] = now
+	return !known
 }
 
 func (o *occupied) forget(addrs []netip.Addr) {
@@ -61,8 +66,39 @@ func (c *Controller) occupiedChanged(before, after *v1alpha1.Director) []types.N
 		addr, err := netip.ParseAddr(text)
 		if err == nil && (before == nil || !slices.Contains(before.Status.OccupiedAddresses, text)) {
 			c.occupied.add(addr, c.Now())
+			c.planner.invalidate()
 			names = append(names, c.ledger.holdersOf(addr)...)
 		}
 	}
 	return names
+}
+
+// reserved returns why directors refuse addresses of a Service as reserved. Only directors know some
+// of these addresses, such as their gateways.
+func (of *objects) reserved() map[netip.Addr]string {
+	messages := map[netip.Addr]string{}
+	for addr, vs := range of.servers {
+		if accepted := meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionAccepted); accepted != nil && accepted.Reason == v1alpha1.ReasonAddressReserved {
+			messages[addr] = accepted.Message
+		}
+	}
+	return messages
+}
+
+// avoidReserved treats the reserved addresses of a Service as occupied, so that it gets the next address.
+func (c *Controller) avoidReserved(of *objects) {
+	for addr := range of.reserved() {
+		if slices.Contains(c.ledger.holdersOf(addr), of.name) && c.occupied.add(addr, c.Now()) {
+			c.planner.invalidate()
+		}
+	}
+}
+
+// reservedProblems reports the reserved addresses that a Service stays with.
+func (of *objects) reservedProblems() []claims.Problem {
+	var problems []claims.Problem
+	for _, message := range slices.Sorted(maps.Values(of.reserved())) {
+		problems = append(problems, claims.Problem{Reason: claims.ReasonAddressNotAllowed, Message: message})
+	}
+	return problems
 }

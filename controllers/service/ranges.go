@@ -28,13 +28,21 @@ func (c *Controller) book(ctx context.Context) (claims.Book, error) {
 	}
 	slices.SortFunc(pools.Items, func(a, b v1alpha1.DirectorPool) int { return cmp.Compare(a.Name, b.Name) })
 	nodes, on := c.Cluster.Reserved(), networks(c.Cluster.AllNetworks())
-	book := claims.Book{Now: c.Now(), Reserved: func(addr netip.Addr) string { return cmp.Or(nodes[addr], on.edge(addr), c.userOf(ctx, addr)) }}
+	namespaces := namespaceLabels(ctx, c.Client)
+	users := &users{reader: c.Client, pools: pools.Items, namespaces: namespaces, now: c.Now()}
+	book := claims.Book{
+		Now:          c.Now(),
+		Reserved:     func(addr netip.Addr) string { return cmp.Or(nodes[addr], on.edge(addr)) },
+		Users:        memoized(func(addr netip.Addr) []claims.User { return users.of(ctx, addr) }),
+		Request:      func(name types.NamespacedName) *claims.Service { return c.planner.request(ctx, name) },
+		HasNamespace: func(name string) bool { return namespaces(name) != nil },
+	}
 	book.Occupied = c.occupied.at(book.Now)
 	for i := range pools.Items {
 		for j := range pools.Items[i].Spec.Allow {
 			rule := &pools.Items[i].Spec.Allow[j]
 			if rule.Services == v1alpha1.ServicesAutomatic || rule.Services == v1alpha1.ServicesOnRequest {
-				source := c.source(ctx, pools.Items[i].Name, rule)
+				source := c.source(ctx, pools.Items[i].Name, rule, namespaces)
 				if pools.Items[i].Spec.Interface == nil && len(on) > 0 {
 					on.bound(&source, rule)
 				}
@@ -45,16 +53,35 @@ func (c *Controller) book(ctx context.Context) (claims.Book, error) {
 	return book, nil
 }
 
-// userOf says which VirtualServer that a user made has an address; "" if none does.
-func (c *Controller) userOf(ctx context.Context, addr netip.Addr) string {
-	var servers v1alpha1.VirtualServerList
-	if err := c.Client.List(ctx, &servers, client.MatchingFields{addressIndex: addr.String()}); err != nil || len(servers.Items) == 0 {
-		return ""
+// memoized remembers the results of a function. A book uses it, because a plan repeats its questions.
+func memoized[K comparable, V any](compute func(K) V) func(K) V {
+	known := map[K]V{}
+	return func(key K) V {
+		value, found := known[key]
+		if !found {
+			value = compute(key)
+			known[key] = value
+		}
+		return value
 	}
-	return "used by VirtualServer " + client.ObjectKeyFromObject(&servers.Items[0]).String()
 }
 
-func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.AllowRule) claims.Source {
+// labelsOf returns the labels of an object, or nil if it does not exist. They must not be changed.
+func labelsOf(ctx context.Context, reader client.Reader, name types.NamespacedName, object client.Object) labels.Labels {
+	if err := reader.Get(ctx, name, object, client.UnsafeDisableDeepCopy); err != nil {
+		return nil
+	}
+	return labels.Set(object.GetLabels())
+}
+
+func namespaceLabels(ctx context.Context, reader client.Reader) func(string) labels.Labels {
+	return memoized(func(name string) labels.Labels {
+		return labelsOf(ctx, reader, types.NamespacedName{Name: name}, &corev1.Namespace{})
+	})
+}
+
+func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.AllowRule, namespaces func(string) labels.Labels) claims.Source {
+	inNamespace := memoized(func(name string) bool { return selects(&rule.NamespaceSelector, namespaces(name)) })
 	ranges := plan.ParseRanges(rule.Addresses)
 	mode := claims.OnRequest
 	if rule.Services == v1alpha1.ServicesAutomatic {
@@ -63,10 +90,10 @@ func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.All
 	return claims.Source{
 		Pool: pool, Name: rule.Name, Mode: mode, Contains: ranges.Contains,
 		Addresses: func(family claims.Family) iter.Seq[netip.Addr] { return inFamily(ranges, family) },
-		Admits: func(service types.NamespacedName) bool {
-			return c.selects(ctx, &rule.NamespaceSelector, types.NamespacedName{Name: service.Namespace}, &corev1.Namespace{}) &&
-				(rule.ServiceSelector == nil || c.selects(ctx, rule.ServiceSelector, service, &corev1.Service{}))
-		},
+		Admits: memoized(func(service types.NamespacedName) bool {
+			return inNamespace(service.Namespace) &&
+				(rule.ServiceSelector == nil || selects(rule.ServiceSelector, labelsOf(ctx, c.Client, service, &corev1.Service{})))
+		}),
 	}
 }
 
@@ -86,15 +113,9 @@ func inFamily(ranges plan.Ranges, family claims.Family) iter.Seq[netip.Addr] {
 	}
 }
 
-// selects says whether a selector selects the object of a name. One that is not known is selected by none
-// but that which selects all.
-func (c *Controller) selects(ctx context.Context, selector *metav1.LabelSelector, name types.NamespacedName, object client.Object) bool {
+// selects reports whether a selector matches the labels of an object. Only the empty selector matches an
+// unknown object, whose labels are nil.
+func selects(selector *metav1.LabelSelector, of labels.Labels) bool {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
-	if err != nil || parsed.Empty() {
-		return err == nil
-	}
-	if err := c.Client.Get(ctx, name, object); err != nil {
-		return false
-	}
-	return parsed.Matches(labels.Set(object.GetLabels()))
+	return err == nil && (parsed.Empty() || of != nil && parsed.Matches(of))
 }

@@ -1,8 +1,10 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"hash/maphash"
 	"net/netip"
 	"slices"
 	"strings"
@@ -17,34 +19,46 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/claims"
 )
 
-// mostMessage is how long the API lets the message of a condition be.
-const mostMessage = 32768
+// maxMessageBytes is the API's limit for the note of an event. It applies to each problem.
+const maxMessageBytes = 1024
 
-// tell says on a Service, once, what keeps it from an address, by its condition and by events. It
-// remembers who waits.
-func (c *Controller) tell(ctx context.Context, book claims.Book, of *objects, problems []claims.Problem) error {
-	text := ""
-	for _, problem := range problems {
-		text += problem.Reason + ": " + problem.Message + "\n"
+// clip shortens a text to at most so many bytes.
+func clip(text string, bytes int) string {
+	if len(text) <= bytes {
+		return text
 	}
+	return strings.ToValidUTF8(text[:bytes-3], "") + "..."
+}
+
+// warn emits an event for each problem that is new since the last call for the Service.
+func (c *Controller) warn(of *objects, problems []claims.Problem) {
 	c.mu.Lock()
-	before := c.waiting[of.name]
-	if text == "" {
-		delete(c.waiting, of.name)
-	} else {
-		c.waiting[of.name] = text
-	}
+	defer c.mu.Unlock()
+	before := c.warned[of.name]
+	delete(c.warned, of.name)
 	if of.service == nil {
 		delete(c.written, of.name)
+		return
 	}
-	c.mu.Unlock()
+	for _, problem := range problems {
+		if problem.Severity == claims.Notice {
+			continue
+		}
+		hash := maphash.String(problemSeed, string(of.service.UID)+problem.Reason+problem.Message)
+		c.warned[of.name] = append(c.warned[of.name], hash)
+		if !slices.Contains(before, hash) {
+			c.Events.Eventf(of.service, nil, corev1.EventTypeWarning, problem.Reason, "GiveAddress", "%s", clip(problem.Message, maxMessageBytes))
+		}
+	}
+}
+
+var problemSeed = maphash.MakeSeed()
+
+// tell reports the problems of a Service in its condition and in events.
+func (c *Controller) tell(ctx context.Context, book claims.Book, of *objects, problems []claims.Problem) error {
+	c.warn(of, problems)
 	if of.service == nil {
 		return nil
-	}
-	if text != before {
-		for _, problem := range problems {
-			c.Events.Eventf(of.service, nil, corev1.EventTypeWarning, problem.Reason, "GiveAddress", "%s", problem.Message)
-		}
 	}
 	changed := of.service.DeepCopy()
 	if !c.isOurs(of.service) {
@@ -64,16 +78,20 @@ func (c *Controller) condition(book claims.Book, of *objects, problems []claims.
 		Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, LastTransitionTime: metav1.NewTime(c.Now()),
 		ObservedGeneration: of.service.Generation,
 	}
-	shown := of.answered()
-	switch {
-	case len(problems) > 0:
-		messages := make([]string, len(problems))
-		for i, problem := range problems {
-			messages[i] = problem.Message
+	shown, families := of.answered(), len(of.service.Spec.IPFamilies)
+	problems = slices.Clone(problems)
+	slices.SortStableFunc(problems, func(a, b claims.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
+	var messages []string
+	for _, problem := range problems {
+		messages = append(messages, clip(problem.Message, maxMessageBytes))
+		if problem.Family != 0 {
+			families--
 		}
-		condition.Reason, condition.Message = problems[0].Reason, strings.Join(messages, "; ")
-		condition.Message = condition.Message[:min(len(condition.Message), mostMessage)]
-	case len(shown) >= len(of.service.Spec.IPFamilies):
+	}
+	switch {
+	case len(problems) > 0 && problems[0].Severity == claims.Failure:
+		condition.Reason = problems[0].Reason
+	case len(shown) >= families:
 		condition.Status, condition.Reason = metav1.ConditionTrue, v1alpha1.ReasonAnnounced
 		condition.Message = "directors answer for " + textOf(shown)
 		if outside := book.Outside(of.name, shown); len(outside) > 0 {
@@ -91,6 +109,10 @@ func (c *Controller) condition(book claims.Book, of *objects, problems []claims.
 			}
 		}
 	}
+	if condition.Message != "" {
+		messages = slices.Insert(messages, 0, condition.Message)
+	}
+	condition.Message = clip(strings.Join(messages, "; "), 4*maxMessageBytes)
 	return condition
 }
 

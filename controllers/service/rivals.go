@@ -88,11 +88,15 @@ func (c *Controller) dropFinalizer(ctx context.Context, service *corev1.Service)
 	if service.DeletionTimestamp == nil || !c.asksUs(service) || service.Annotations[v1alpha1.AnnotationAssignedAddresses] == "" {
 		return nil
 	}
-	changed := service.DeepCopy()
-	if !controllerutil.RemoveFinalizer(changed, cleanupFinalizer) {
+	if !controllerutil.ContainsFinalizer(service, cleanupFinalizer) {
 		return nil
 	}
-	err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(service, client.MergeFromWithOptimisticLock{}))
+	// The cache lacks the other finalizers, and a patch replaces the whole list.
+	var live corev1.Service
+	err := c.Live.Get(ctx, client.ObjectKeyFromObject(service), &live)
+	if changed := live.DeepCopy(); err == nil && live.UID == service.UID && controllerutil.RemoveFinalizer(changed, cleanupFinalizer) {
+		err = c.Client.Patch(ctx, changed, client.MergeFromWithOptions(&live, client.MergeFromWithOptimisticLock{}))
+	}
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("taking %s off Service %s: %w", cleanupFinalizer, client.ObjectKeyFromObject(service), err)
 	}

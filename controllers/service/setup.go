@@ -1,19 +1,14 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -24,10 +19,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
-	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/claims"
 )
-
-type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // SetupWithManager starts the controller with the manager.
 func (c *Controller) SetupWithManager(mgr manager.Manager) error {
@@ -44,37 +37,28 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	err := builder.ControllerManagedBy(mgr).
 		Named("service").
 		// One at a time: two Services that want an address at once would choose the same.
-		WithOptions(controller.Options{MaxConcurrentReconciles: 1}).
-		For(&corev1.Service{}).
+		WithOptions(controller.Options{MaxConcurrentReconciles: 1, NewQueue: c.planner.newQueue}).
+		Watches(&corev1.Service{}, onEvents(c.serviceChanged)).
+		Watches(&corev1.Namespace{}, onEvents(c.namespaceChanged)).
 		Watches(&v1alpha1.VirtualServer{}, onEvents(c.serverChanged)).
 		Watches(&v1alpha1.AddressClaim{}, onEvents(c.claimChanged)).
 		Watches(&v1alpha1.DirectorPool{}, onEvents(func(_, _ *v1alpha1.DirectorPool) []types.NamespacedName {
-			return append(c.waitingOnes(), c.ledger.holders()...) // Their addresses may be in no range any more.
+			c.planner.invalidate()
+			return c.ledger.holders() // Their addresses may be in no range any more.
 		}), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(endpointsChanged)).
-		Watches(&corev1.ConfigMap{}, onEvents(func(_, _ *corev1.ConfigMap) []types.NamespacedName {
-			return append(c.waitingOnes(), c.ledger.holders()...) // Cilium works in another way.
-		})).
-		Watches(&corev1.Node{}, onEvents(readdress[*corev1.Node](c.Cluster))).
-		Watches(&v1alpha1.Director{}, onEvents(readdress[*v1alpha1.Director](c.Cluster))).
+		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
+		Watches(&rbacv1.ClusterRoleBinding{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
+		Watches(&corev1.Node{}, onEvents(readdress[*corev1.Node](c))).
+		Watches(&v1alpha1.Director{}, onEvents(readdress[*v1alpha1.Director](c))).
 		Watches(&v1alpha1.Director{}, onEvents(c.proxyChanged)).
 		Watches(&v1alpha1.Director{}, onEvents(c.occupiedChanged)).
-		Watches(&v1alpha1.RealServerNode{}, onEvents(readdress[*v1alpha1.RealServerNode](c.Cluster))).
+		Watches(&v1alpha1.RealServerNode{}, onEvents(readdress[*v1alpha1.RealServerNode](c))).
 		Complete(c)
 	if err != nil {
 		return fmt.Errorf("making the controller of Services: %w", err)
 	}
 	return nil
-}
-
-// Cached says what the cache of the controller's client holds.
-func Cached() cache.Options {
-	return cache.Options{
-		DefaultTransform: cache.TransformStripManagedFields(),
-		ByObject: map[client.Object]cache.ByObject{&corev1.ConfigMap{}: {Namespaces: map[string]cache.Config{
-			cilium.Config.Namespace: {FieldSelector: fields.OneTermEqualSelector("metadata.name", cilium.Config.Name)},
-		}}},
-	}
 }
 
 // fieldManager is by whose name the API server knows what the manager has written.
@@ -92,12 +76,17 @@ var indexes = map[string]client.IndexerFunc{serviceIndex: indexService, addressI
 
 func indexAddresses(object client.Object) []string {
 	vs, is := object.(*v1alpha1.VirtualServer)
-	if !is || len(indexService(object)) > 0 {
+	if !is {
+		return nil
+	}
+	if _, generated := generatedFor(vs); generated {
 		return nil
 	}
 	var addrs []string
-	for _, addr := range vs.Spec.Addresses {
-		addrs = append(addrs, string(addr))
+	for _, text := range vs.Spec.Addresses {
+		for _, addr := range parseList(string(text)) {
+			addrs = append(addrs, addr.String())
+		}
 	}
 	return addrs
 }
@@ -115,7 +104,14 @@ func indexEndpoints(object client.Object) []string {
 
 // begin makes what the controller remembers.
 func (c *Controller) begin() {
-	c.ledger, c.waiting, c.written = newLedger(), map[types.NamespacedName]string{}, map[types.NamespacedName]*written{}
+	c.ledger, c.warned, c.written = newLedger(), map[types.NamespacedName][]uint64{}, map[types.NamespacedName]*written{}
+	c.planner = &planner{reader: c.Client, ledger: c.ledger, parse: func(service *corev1.Service) *claims.Service {
+		if !c.isOurs(service) {
+			return nil
+		}
+		request, _ := requestOf(service, c.Read)
+		return request
+	}}
 	if c.Cluster == nil {
 		c.Cluster = snapshot.New(&snapshot.Workloads{})
 	}
@@ -140,59 +136,4 @@ func onEvents[T interface {
 		DeleteFunc:  func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(q, e.Object, nil) },
 		GenericFunc: func(context.Context, event.GenericEvent, queue) {},
 	}
-}
-
-// serverChanged names the Service that a VirtualServer was made for. Its owner is known too when
-// somebody took the label off.
-func (c *Controller) serverChanged(before, after *v1alpha1.VirtualServer) []types.NamespacedName {
-	vs := cmp.Or(after, before)
-	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" {
-		return []types.NamespacedName{{Namespace: vs.Namespace, Name: owner.Name}}
-	}
-	if after != nil {
-		return nil
-	}
-	return c.waitingOnes() // A user has given up an address.
-}
-
-// claimChanged names the Services that have an address, or had it: another manager may have taken it
-// back that this one counts on. A new claim makes room for nobody who waits.
-func (c *Controller) claimChanged(before, after *v1alpha1.AddressClaim) []types.NamespacedName {
-	c.ledger.set(cmp.Or(after, before), after != nil)
-	var names []types.NamespacedName
-	if before != nil {
-		names = c.waitingOnes()
-	}
-	for _, claim := range []*v1alpha1.AddressClaim{before, after} {
-		if claim != nil {
-			names = append(names, snapshot.HoldersOf(claim)...)
-		}
-	}
-	return names
-}
-
-// readdress takes in which addresses nodes have.
-func readdress[T interface {
-	client.Object
-	comparable
-}](cluster *snapshot.Cluster) func(before, after T) []types.NamespacedName {
-	return func(before, after T) []types.NamespacedName {
-		if none := *new(T); after != none {
-			cluster.Set(context.Background(), after)
-		} else {
-			cluster.Delete(context.Background(), before)
-		}
-		return nil
-	}
-}
-
-// waitingOnes are the Services with problems.
-func (c *Controller) waitingOnes() []types.NamespacedName {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	names := make([]types.NamespacedName, 0, len(c.waiting))
-	for name := range maps.Keys(c.waiting) {
-		names = append(names, name)
-	}
-	return names
 }

@@ -26,7 +26,11 @@ func (c *Controller) carryOut(ctx context.Context, of *objects, step decision) e
 	case claims.Note:
 		return c.note(ctx, of, step.Addresses)
 	case claims.Serve:
-		return c.serve(ctx, of, step)
+		err := c.serve(ctx, of, step)
+		if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) { // For example by a quota, or by an older CRD.
+			return stuckError{claims.Problem{Reason: v1alpha1.ReasonInvalid, Message: err.Error()}}
+		}
+		return err
 	case claims.Show:
 		return c.show(ctx, of, step.Addresses)
 	case claims.Withdraw:
@@ -58,6 +62,9 @@ func (c *Controller) writeClaim(ctx context.Context, of *objects, step decision)
 		return fmt.Errorf("changing who has %s for Service %s: %w", step.Addr, of.name, err)
 	}
 	c.ledger.set(changed, true)
+	if !addsHolder(before, changed) {
+		c.planner.invalidate()
+	}
 	return nil
 }
 
@@ -99,7 +106,7 @@ func (c *Controller) show(ctx context.Context, of *objects, addrs []netip.Addr) 
 	}
 	c.remember(of, found)
 	heeded := ""
-	if read := wishesOf(of.service, c.Read).read; len(read) > 0 {
+	if read := optionsOf(of.service, c.Read).honored(); len(read) > 0 {
 		heeded = ", as asked for by " + strings.Join(read, ", ")
 	}
 	for _, addr := range addrs {
@@ -126,7 +133,14 @@ func (c *Controller) serve(ctx context.Context, of *objects, step decision) erro
 		of.servers[step.Addr] = wanted
 		return nil
 	}
-	changed := before.DeepCopy()
+	// The cache lacks parts of the object, which an update would delete.
+	changed := &v1alpha1.VirtualServer{}
+	if err := c.Live.Get(ctx, client.ObjectKeyFromObject(before), changed); err != nil {
+		return fmt.Errorf("reading VirtualServer %s/%s: %w", before.Namespace, before.Name, err)
+	}
+	if changed.ResourceVersion != before.ResourceVersion {
+		return errBehind
+	}
 	update(changed, wanted)
 	if err := c.Client.Update(ctx, changed); err != nil {
 		return fmt.Errorf("changing VirtualServer %s/%s: %w", changed.Namespace, changed.Name, err)
@@ -142,7 +156,7 @@ func (c *Controller) adopt(ctx context.Context, of *objects, addr netip.Addr, wa
 	if err := c.Live.Get(ctx, client.ObjectKeyFromObject(wanted), &there); err != nil {
 		return fmt.Errorf("reading VirtualServer %s/%s: %w", wanted.Namespace, wanted.Name, err)
 	}
-	if there.Labels[v1alpha1.LabelService] == wanted.Labels[v1alpha1.LabelService] {
+	if _, generated := generatedFor(&there); generated {
 		return errBehind
 	}
 	if metav1.IsControlledBy(&there, of.service) { // Somebody took its label off.

@@ -35,6 +35,15 @@ func bookOf(claims map[netip.Addr]Claim) Book {
 		}
 	}
 	return Book{
+		Users: func(netip.Addr) []User { return nil }, HasNamespace: func(string) bool { return true },
+		Request: func(name types.NamespacedName) *Service {
+			for _, claim := range claims {
+				if holder, holds := claim.of(name); holds {
+					return &Service{Holder: holder, Families: []Family{IPv4}}
+				}
+			}
+			return nil
+		},
 		Now: time.Unix(1e9, 0), Claims: claims, Sources: []Source{source("office", Automatic, 1, 2, 3), source("special", OnRequest, 8), source("far", OnRequest, 9), source("both", OnRequest, 8, 9)},
 		Reserved: func(addr netip.Addr) string {
 			return map[netip.Addr]string{addressOf(IPv4, 2): "an address of node lb-1"}[addr]
@@ -67,10 +76,10 @@ func TestWhoGetsWhichAddress(t *testing.T) {
 		"a copy of the one that has the address":        {service: restored(service("shop", "copy", "", "443/TCP", "80/TCP")), want: 3},
 		"restored into another namespace":               {service: restored(service("b", "dns", "", "53/UDP")), want: 3},
 		"the same port on it":                           {service: asking(service("shop", "dns", "", "80/TCP"), 1), wantReason: ReasonAddressInUse, wantIn: "shop/web"},
-		"the same address, from another namespace":      {service: asking(service("b", "dns", "", "53/UDP"), 1), wantReason: ReasonAddressInUse, wantIn: "shop/web"},
+		"the same address, from another namespace":      {service: asking(service("b", "dns", "", "53/UDP"), 1), wantReason: ReasonAddressInUse, wantIn: "another namespace"},
 		"the second that it asks for":                   {service: asking(service("b", "dns", "", "53/UDP"), 1, 3), want: 3},
 		"by the key of another namespace's":             {service: asking(service("b", "dns", "key", "53/UDP"), 8), want: 8},
-		"by another key":                                {service: asking(service("b", "dns", "other", "53/UDP"), 8), wantReason: ReasonAddressInUse, wantIn: "shop/mail"},
+		"by another key":                                {service: asking(service("b", "dns", "other", "53/UDP"), 8), wantReason: ReasonAddressInUse, wantIn: "lvs-operator.io/share"},
 		"a node's":                                      {service: asking(service("b", "dns", "", "53/UDP"), 2), wantReason: ReasonAddressNotAllowed, wantIn: "lb-1"},
 		"one that no pool has":                          {service: asking(service("b", "dns", "", "53/UDP"), 10), wantReason: ReasonAddressNotAllowed, wantIn: "192.0.2.10"},
 		"one on the network of no node":                 {service: asking(service("b", "dns", "", "53/UDP"), 9), wantReason: ReasonRangeUnreachable, wantIn: "192.0.2.9"},
@@ -83,7 +92,11 @@ func TestWhoGetsWhichAddress(t *testing.T) {
 		"an address, in a namespace that may not have":  {service: asking(service("forbidden", "dns", "", "53/UDP"), 3), wantReason: ReasonAddressNotAllowed, wantIn: "forbidden"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			step, problems := bookOf(claimed).Next(State{Name: tc.service.Service, Service: &tc.service})
+			book, all := bookOf(claimed), []*Service{&tc.service}
+			for _, claim := range claimed {
+				all = append(all, book.Request(claim.Holders[0].Service))
+			}
+			step, problems := book.Next(State{Name: tc.service.Service, Service: &tc.service}, book.Plan(all))
 			if tc.want > 0 {
 				if step.Do != Take || step.Addr != addressOf(IPv4, tc.want) || len(problems) > 0 {
 					t.Errorf("next is %+v with problems %+v, want to take 192.0.2.%d", step, problems, tc.want)

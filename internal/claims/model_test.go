@@ -43,7 +43,9 @@ type cluster struct {
 	// occupied are the addresses that other hosts have. Directors do not begin to announce these.
 	occupied map[netip.Addr]bool
 	ranges   int
-	now      int
+	// sources replaces the single range, if it is set.
+	sources []Source
+	now     int
 }
 
 func (c cluster) clone() cluster {
@@ -68,13 +70,35 @@ func (c cluster) book() Book {
 		}
 	}
 	contains := func(addr netip.Addr) bool { return slices.Contains(slices.Collect(all(FamilyOf(addr))), addr) }
-	return Book{
+	book := Book{
 		Now: time.Unix(int64(c.now), 0), Claims: c.claims, Occupied: c.occupied,
+		Users: func(netip.Addr) []User { return nil }, HasNamespace: func(string) bool { return true },
+		Request:  func(name types.NamespacedName) *Service { return c.state(name).Service },
 		Reserved: func(addr netip.Addr) string { return map[bool]string{true: "a node's"}[addr == addressOf(IPv4, 2)] },
 		Sources: []Source{{
 			Pool: "default", Name: "all", Mode: Automatic, Addresses: all, Contains: contains, Admits: func(types.NamespacedName) bool { return true },
 		}},
 	}
+	if c.sources != nil {
+		book.Sources = c.sources
+	}
+	return book
+}
+
+// plan plans the requests of all Services, which it passes in random order.
+func (c cluster) plan() Plan {
+	var all []*Service
+	for name := range c.services {
+		if s := c.state(name).Service; s != nil {
+			all = append(all, s)
+		}
+	}
+	return c.book().Plan(all)
+}
+
+// next returns the next step of a Service by a fresh plan.
+func (c cluster) next(name types.NamespacedName) (Step, []Problem) {
+	return c.book().Next(c.state(name), c.plan())
 }
 
 // accepts says whether directors serve a VirtualServer: its Service holds the address.
@@ -97,7 +121,7 @@ func (c cluster) state(name types.NamespacedName) State {
 		s.Noted, s.Shown = object.noted, object.shown
 		if object.ours {
 			wants := object.wants
-			wants.Before = slices.Concat(object.noted, object.shown)
+			wants.Before, wants.Current = slices.Concat(object.noted, object.shown), object.shown
 			s.Service = &wants
 		}
 	}
@@ -130,8 +154,8 @@ func (c *cluster) apply(t *rapid.T, w write) {
 		}
 		seen := w.seen.services[w.service]
 		asked := seen.wants.asks(addr) || slices.Contains(slices.Concat(seen.noted, seen.shown), addr)
-		if _, has := claim.of(w.service); w.step.Do == Take && !has && !claim.admits(w.step.Holder, asked) {
-			t.Fatalf("%s takes %s, which is %s's", w.service, addr, namesOf(claim.Holders, w.service))
+		if _, has := claim.of(w.service); w.step.Do == Take && !has {
+			checkEntitled(t, claim, w.step.Holder, asked)
 		}
 		c.claims[addr] = claim.After(w.step, w.service, time.Unix(int64(c.now), 0))
 		c.versions[addr]++
@@ -164,12 +188,26 @@ func (c *cluster) apply(t *rapid.T, w write) {
 		}
 	case Withdraw:
 		if now, was := c.servers[at], w.seen.servers[at]; now.version == was.version {
-			if object.ours && slices.Contains(object.shown, addr) && len(c.claims[addr].free(object.wants.Holder)) > 0 {
+			if object.ours && slices.Contains(object.shown, addr) && len(c.claims[addr].availablePorts(&object.wants, w.seen.book().Now)) > 0 {
 				t.Fatalf("%s is withdrawn while %s shows it", addr, w.service)
 			}
 			delete(c.servers, at)
 		}
+	case Replan:
+		t.Fatalf("a fresh plan has no decision about %s", w.service)
 	case Nothing:
+	}
+}
+
+// checkEntitled fails if a Service joins holders that have not agreed to share their address.
+func checkEntitled(t *rapid.T, claim Claim, joins Holder, asked bool) {
+	if _, returns := claim.former(joins.Service); returns {
+		return
+	}
+	for _, h := range claim.Holders {
+		if sameKey := joins.Share != "" && joins.Share == h.Share; !sameKey && (!asked || h.Service.Namespace != joins.Service.Namespace) {
+			t.Fatalf("%s takes the address of %s", joins.Service, h.Service)
+		}
 	}
 }
 
@@ -201,7 +239,7 @@ func (c *cluster) settle(t *rapid.T) {
 		done := true
 		for _, name := range c.names() {
 			seen := c.clone()
-			if step, _ := seen.book().Next(seen.state(name)); step.Do != Nothing {
+			if step, _ := seen.next(name); step.Do != Nothing {
 				c.apply(t, write{step, name, seen})
 				c.check(t)
 				done = false
@@ -245,7 +283,7 @@ func (c cluster) checkSettled(t *rapid.T) {
 		if !there {
 			t.Fatalf("something is left of %s, which is gone", name)
 		}
-		step, problems := c.book().Next(c.state(name))
+		step, problems := c.next(name)
 		lacks := len(object.wants.Families) - len(object.shown)
 		if object.ours && lacks > len(problems) || !object.ours && len(object.shown) > 0 {
 			t.Fatalf("%s (ours: %t) wants %v and shows %v; next %+v, problems %+v", name, object.ours, object.wants.Families, object.shown, step, problems)
@@ -285,6 +323,7 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 				before, there := c.services[of]
 				if !there {
 					uid++
+					before.version = uid << 20 // A recreated object never repeats a resourceVersion.
 				}
 				before.wants, before.version = drawService(t, of, uid), before.version+1
 				if there {
@@ -329,10 +368,10 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 			"decide": func(t *rapid.T) {
 				i, of := manager.Draw(t, "manager"), name.Draw(t, "service")
 				seen := cached[i]
-				step, _ := seen.book().Next(seen.state(of))
+				step, _ := seen.next(of)
 				if step.Do.Takes() {
 					seen = c.clone()
-					step, _ = seen.book().Next(seen.state(of))
+					step, _ = seen.next(of)
 				}
 				pending[i] = &write{step, of, seen}
 			},
@@ -376,7 +415,7 @@ func TestAnAddressIsNeverGivenTwiceNorTakenAway(t *testing.T) {
 // know it, or there is a problem to tell of.
 func (c cluster) checkPassedOver(t *rapid.T) {
 	for name, object := range c.services {
-		_, problems := c.book().Next(c.state(name))
+		_, problems := c.next(name)
 		for _, addr := range c.book().HeldBy(name) {
 			if c.occupied[addr] && !object.wants.asks(addr) && !slices.Contains(object.noted, addr) && len(problems) == 0 {
 				t.Fatalf("%s waits for %s, which another host has", name, addr)
@@ -418,7 +457,7 @@ func (c *cluster) restoreElsewhere(t *rapid.T) {
 // allServed says whether no Service has a problem. Otherwise one may get what is kept for another.
 func (c cluster) allServed() bool {
 	for name := range c.services {
-		if _, problems := c.book().Next(c.state(name)); len(problems) > 0 {
+		if _, problems := c.next(name); len(problems) > 0 {
 			return false
 		}
 	}
@@ -437,7 +476,7 @@ func (c *cluster) checkKept(t *rapid.T, change func()) {
 		object := c.services[name]
 		for _, addr := range before[name] {
 			// It moves to what it asks for as soon as it can.
-			asked := object.wants.asksFor(FamilyOf(addr))
+			asked := ofFamily(object.wants.Asked, FamilyOf(addr))
 			if !slices.Contains(object.shown, addr) && (len(asked) == 0 || slices.Contains(asked, addr)) {
 				t.Fatalf("%s had %v and has %v", name, before[name], object.shown)
 			}

@@ -1,7 +1,6 @@
 package claims
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -26,8 +25,10 @@ const (
 	Show
 	// Withdraw deletes the VirtualServer of Addr.
 	Withdraw
-	// Release takes the Service out of the claim of Addr, which is kept for it if it was the last.
+	// Release removes the Service from the holders of Addr.
 	Release
+	// Replan writes nothing. The Service needs an address, and the plan has no current decision about it.
+	Replan
 )
 
 // Takes says whether an action takes something away. What it rests on has to be read from the API
@@ -43,6 +44,10 @@ type Step struct {
 	Holder    Holder
 	Ports     []Port
 	Addresses []netip.Addr
+	// Requested is set in a Take of an address that the Service names.
+	Requested bool
+	// Reserve is set in a Release after which the address stays reserved for the Service.
+	Reserve bool
 }
 
 // State is what is written about a Service.
@@ -67,25 +72,23 @@ type Serving struct {
 	Announced bool
 }
 
-// Next returns the step that is due, and what keeps the Service from all that it wants. After each
-// step it is asked again.
-func (b Book) Next(s State) (Step, []Problem) {
+// Next returns the next step for a Service, and the parts of its request that are not satisfied.
+// The caller repeats it after each step. It never returns Replan for a plan of the current state.
+func (b Book) Next(s State, plan Plan) (Step, []Problem) {
 	held := b.HeldBy(s.Name)
 	if s.Service == nil {
 		if len(s.Shown) > 0 {
 			return Step{Do: Show}, nil
 		}
-		return takeBack(slices.Concat(held, slices.Collect(maps.Keys(s.Serving))), s.Serving), nil
+		return s.takeBack(slices.Concat(held, slices.Collect(maps.Keys(s.Serving)))), nil
 	}
-	wanted, take, problems := b.wanted(*s.Service, held)
-	if take.IsValid() {
-		return Step{Do: Take, Addr: take, Pool: b.poolOf(*s.Service, take), Holder: b.holder(*s.Service, take)}, problems
+	wanted, step, problems := b.wanted(s.Service, held, plan)
+	if step.Do != Nothing {
+		return step, problems
 	}
 	for _, addr := range wanted {
-		holder := b.holder(*s.Service, addr)
-		if len(holder.Ports) < len(s.Service.Ports) {
-			problems = append(problems, b.taken(*s.Service, addr, holder))
-		}
+		holder := b.holder(s.Service, addr)
+		problems = append(problems, b.review(s.Service, addr, holder)...)
 		if now, _ := b.Claims[addr].of(s.Name); !now.equal(holder) {
 			return Step{Do: Take, Addr: addr, Pool: b.Claims[addr].Pool, Holder: holder}, problems
 		}
@@ -103,87 +106,83 @@ func (b Book) Next(s State) (Step, []Problem) {
 	surplus := slices.DeleteFunc(slices.Concat(held, slices.Collect(maps.Keys(s.Serving))), func(addr netip.Addr) bool {
 		return slices.Contains(wanted, addr) || slices.Contains(shown, addr)
 	})
-	return takeBack(surplus, s.Serving), problems
+	return s.takeBack(surplus), problems
 }
 
-// HeldBy returns, in order, the addresses that a Service has.
-func (b Book) HeldBy(name types.NamespacedName) []netip.Addr {
-	var held []netip.Addr
-	for addr, claim := range b.Claims {
-		if _, holds := claim.of(name); holds {
-			held = append(held, addr)
-		}
-	}
-	return inOrder(held)
-}
-
-// wanted returns, in order, the addresses that a Service is to have, of those that it has. If it
-// is to have another one, that is what to take. It gives nothing up before that is there.
-func (b Book) wanted(s Service, held []netip.Addr) (wanted []netip.Addr, take netip.Addr, problems []Problem) {
+// wanted returns the addresses that a Service keeps, sorted, or else the step by which it gets another.
+// A Service keeps its old address until it has the new one, unless the plan has it yield.
+func (b Book) wanted(s *Service, held []netip.Addr, plan Plan) (wanted []netip.Addr, step Step, problems []Problem) {
 	for _, family := range s.Families {
-		has := slices.DeleteFunc(slices.Clone(held), func(addr netip.Addr) bool { return FamilyOf(addr) != family })
+		has := ofFamily(held, family)
 		if keep := b.fitting(s, family, has); keep.IsValid() {
 			wanted = append(wanted, keep)
 			continue
 		}
-		addr, problem := b.choose(s, family)
-		if problem == nil {
-			return nil, addr, problems
-		}
-		problems = append(problems, *problem)
-		if len(has) > 0 {
-			wanted = append(wanted, has[0])
-		}
-	}
-	return inOrder(wanted), take, problems
-}
-
-// fitting returns the address, of those that a Service has of a family, that is what it asks for.
-// A range that has changed since takes nothing away.
-func (b Book) fitting(s Service, family Family, has []netip.Addr) netip.Addr {
-	asked := s.asksFor(family)
-	for _, addr := range asked {
-		if slices.Contains(has, addr) {
-			return addr
-		}
-	}
-	if len(asked) > 0 || len(has) == 0 {
-		return netip.Addr{}
-	}
-	for _, addr := range has {
-		if b.avoids(s, addr) {
+		if s.Frozen {
 			continue
 		}
-		if now, _ := b.Claims[addr].of(s.Service); s.Range == "" || now.Range == s.Range || b.isNamed(s, addr) {
-			return addr
+		o, current := plan.outcomeFor(b, s, family)
+		if !current {
+			return nil, Step{Do: Replan}, nil
+		}
+		if o.ready {
+			return nil, Step{Do: Take, Addr: o.addr, Pool: b.poolOf(s, o.addr), Holder: b.holder(s, o.addr), Requested: s.names(o.addr)}, problems
+		}
+		problems = append(problems, o.problem)
+		if len(has) > 0 && !o.yield {
+			wanted = append(wanted, s.preferred(has))
 		}
 	}
-	return netip.Addr{}
+	forgiveFamily(s, wanted, problems)
+	return inOrder(wanted), Step{}, problems
 }
 
-// holder returns what is to be in the claim of an address: the Service with all of its ports that
-// nobody else has there.
-func (b Book) holder(s Service, addr netip.Addr) Holder {
-	holder := s.Holder
-	if !b.isNamed(s, addr) {
-		// It stays what it was when the address was given, whatever the Service asks for since.
+// preferred returns the address that clients know, or else the first, of a list that is not empty.
+func (s *Service) preferred(has []netip.Addr) netip.Addr {
+	return has[max(0, slices.IndexFunc(has, func(addr netip.Addr) bool { return slices.Contains(s.Before, addr) }))]
+}
+
+// fitting returns the address that satisfies a Service's request, among those that it has of a family.
+// A range that has changed since the assignment takes nothing away.
+func (b Book) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
+	pinned := s.pinned(family)
+	fits := slices.DeleteFunc(slices.Clone(has), func(addr netip.Addr) bool {
 		now, _ := b.Claims[addr].of(s.Service)
+		switch {
+		case s.Frozen:
+			return false
+		case len(has) > 1 && addr != s.preferred(has) && len(b.Claims[addr].availablePorts(s, b.Now)) == 0:
+			return true // Without a port the address is never announced, so the move would never end.
+		case pinned:
+			return !s.asks(addr)
+		default:
+			return b.avoids(s, addr) || now.Range != s.Range && !b.mayKeep(s, addr)
+		}
+	})
+	if len(fits) == 0 {
+		return netip.Addr{}
+	}
+	return s.preferred(fits)
+}
+
+// holder returns the entry of a Service in the claim of an address.
+func (b Book) holder(s *Service, addr netip.Addr) Holder {
+	holder := s.Holder
+	now, _ := b.Claims[addr].of(s.Service)
+	if !b.isNamed(s, addr) {
 		holder.Range = now.Range
 	}
-	holder.Ports = b.Claims[addr].free(s.Holder)
+	if s.Frozen {
+		holder.Share = now.Share
+	}
+	holder.Ports = b.Claims[addr].availablePorts(s, b.Now)
 	return holder
-}
-
-// taken says which ports others have.
-func (b Book) taken(s Service, addr netip.Addr, has Holder) Problem {
-	missing := slices.DeleteFunc(slices.Clone(s.Ports), func(p Port) bool { return slices.Contains(has.Ports, p) })
-	return Problem{FamilyOf(addr), ReasonPortInUse, fmt.Sprintf("%s on %s is used by %s", missing[0], addr, namesOf(b.Claims[addr].Holders, s.Service))}
 }
 
 // serve returns what makes the VirtualServers of the addresses right.
 func (b Book) serve(s State, wanted []netip.Addr) Step {
 	for _, addr := range wanted {
-		ports := b.holder(*s.Service, addr).Ports
+		ports := b.holder(s.Service, addr).Ports
 		now, there := s.Serving[addr]
 		switch {
 		case len(ports) == 0 && there:
@@ -225,13 +224,13 @@ func (s State) toNote(shown []netip.Addr) []netip.Addr {
 }
 
 // takeBack returns the next step by which a Service gives addresses up.
-func takeBack(addrs []netip.Addr, serving map[netip.Addr]Serving) Step {
+func (s State) takeBack(addrs []netip.Addr) Step {
 	if len(addrs) == 0 {
 		return Step{}
 	}
 	addr := slices.MinFunc(addrs, netip.Addr.Compare)
-	if _, there := serving[addr]; there {
+	if _, there := s.Serving[addr]; there {
 		return Step{Do: Withdraw, Addr: addr}
 	}
-	return Step{Do: Release, Addr: addr}
+	return Step{Do: Release, Addr: addr, Reserve: s.Service.reserves(addr)}
 }

@@ -1,8 +1,6 @@
 package claims
 
 import (
-	"cmp"
-	"fmt"
 	"iter"
 	"net/netip"
 	"slices"
@@ -15,258 +13,139 @@ import (
 type Mode int
 
 const (
-	// Never is for none.
-	Never Mode = iota
-	// OnRequest is for those that ask for one of them, or for the range by its name.
-	OnRequest
-	// Automatic is for those too that ask for nothing.
+	// OnRequest is for Services that request one of the addresses, or the range by its name.
+	OnRequest Mode = iota
+	// Automatic is also for Services that request nothing.
 	Automatic
 )
 
 // Source is an entry of a DirectorPool that has addresses for Services.
 type Source struct {
-	// Pool is the DirectorPool, Name the entry's.
+	// Pool is the name of the DirectorPool, Name that of the entry.
 	Pool, Name string
 	Mode       Mode
-	// Addresses yields those of a family in order. There may be very many.
+	// Addresses yields the addresses of a family in order. There may be too many to visit.
 	Addresses func(Family) iter.Seq[netip.Addr]
-	// Contains says whether an address is among them.
+	// Contains reports whether an address is in the range.
 	Contains func(netip.Addr) bool
-	// Reaches says whether a node is on the network of an address, so that clients can find it
-	// there; nil if all are reached.
+	// Reaches reports whether a node is on the network of an address. Nil means that all are reachable.
 	Reaches func(netip.Addr) bool
-	// Admits says whether the Service's namespace and labels are among those meant.
+	// Admits reports whether the entry selects the Service's namespace and labels.
 	Admits func(types.NamespacedName) bool
 }
 
 func (s Source) reaches(addr netip.Addr) bool { return s.Reaches == nil || s.Reaches(addr) }
 
-// Book is what is known of all addresses.
-type Book struct {
-	Claims map[netip.Addr]Claim
-	// Sources are in the order in which they are used.
-	Sources []Source
-	// Reserved says what an address is that no Service may have, such as a node's; empty for
-	// all others.
-	Reserved func(netip.Addr) string
-	// Occupied are addresses that another host answered for, such as one that a DHCP server gave it to.
-	Occupied map[netip.Addr]bool
-	Now      time.Time
+// offers reports whether a Service that requests no address may get one of the source.
+func (s Source) offers(to *Service) bool {
+	return (to.Range == "" && s.Mode == Automatic || to.Range != "" && to.Range == s.Name) && s.Admits(to.Service)
 }
 
-// avoids says whether a Service is better off with another address. For one that clients know it waits: the
-// other host may be the load balancer that it is moving from, or the cluster that it was restored from.
-func (b Book) avoids(s Service, addr netip.Addr) bool {
+// User is a VirtualServer that names an address and was not created for a Service.
+type User struct {
+	Name    types.NamespacedName
+	Created time.Time
+}
+
+// Book is the state of all addresses.
+type Book struct {
+	Claims map[netip.Addr]Claim
+	// Sources are in order of preference.
+	Sources []Source
+	// Reserved describes an address that no Service may have, such as a node's. It returns "" for all others.
+	Reserved func(netip.Addr) string
+	// Users returns the VirtualServers that are entitled to an address.
+	Users func(netip.Addr) []User
+	// Request returns the request of a Service, or nil if the Service is gone or needs no address.
+	Request func(types.NamespacedName) *Service
+	// HasNamespace reports whether a namespace exists.
+	HasNamespace func(string) bool
+	// Occupied are addresses that directors would not announce, such as those of other hosts.
+	Occupied map[netip.Addr]bool
+	Now      time.Time
+
+	// held indexes Claims by holder while a plan is computed.
+	held map[types.NamespacedName][]netip.Addr
+}
+
+// HeldBy returns the addresses of a Service, sorted.
+func (b Book) HeldBy(name types.NamespacedName) []netip.Addr {
+	if b.held != nil {
+		return inOrder(b.held[name])
+	}
+	var held []netip.Addr
+	for addr, claim := range b.Claims {
+		if _, holds := claim.of(name); holds {
+			held = append(held, addr)
+		}
+	}
+	return inOrder(held)
+}
+
+// avoids reports whether a Service should get another address than an occupied one. It waits for an
+// address that clients know: the other host may be the load balancer or cluster that it is moving from.
+func (b Book) avoids(s *Service, addr netip.Addr) bool {
 	return b.Occupied[addr] && !slices.Contains(s.Before, addr)
 }
 
-// Problem is why a Service has no address of a family. Reason is one of v1alpha1's constants.
-type Problem struct {
-	Family          Family
-	Reason, Message string
-}
-
-// The reasons of problems.
-const (
-	ReasonRangeExhausted    = "RangeExhausted"
-	ReasonRangeUnreachable  = "RangeUnreachable"
-	ReasonNoRange           = "NoRange"
-	ReasonAddressInUse      = "AddressInUse"
-	ReasonAddressNotAllowed = "AddressNotAllowed"
-	ReasonPortInUse         = "PortInUse"
-	// ReasonAnotherLoadBalancer: somebody else gives the Service addresses too, or did.
-	ReasonAnotherLoadBalancer = "AnotherLoadBalancer"
-)
-
-// choose returns an address of a family for a Service that has none.
-func (b Book) choose(s Service, family Family) (netip.Addr, *Problem) {
-	if asked := s.asksFor(family); len(asked) > 0 {
-		return b.askedFor(s, family, asked)
-	}
-	if addr := b.foreign(s, family); addr.IsValid() {
-		return netip.Addr{}, &Problem{family, ReasonAnotherLoadBalancer, fmt.Sprintf(
-			"it has %s of another load balancer, which is in no range: add it to one, or ask for another address", addr)}
-	}
-	admitting := b.admitting(s)
-	if len(admitting) == 0 {
-		return netip.Addr{}, &Problem{family, ReasonNoRange, b.noRange(s)}
-	}
-	if addr := b.known(s, family, admitting); addr.IsValid() {
-		return addr, nil
-	}
-	kept, full, unreachable := netip.Addr{}, "", ""
-	for _, source := range admitting {
-		any := false
-		for addr := range source.Addresses(family) {
-			if !source.reaches(addr) {
-				unreachable += fmt.Sprintf(", %s, which is in %s of DirectorPool %s", addr, source.Name, source.Pool)
-				continue
-			}
-			any = true
-			claim, claimed := b.Claims[addr]
-			switch {
-			case len(claim.Holders) > 0:
-			case isEdge(addr), b.Reserved(addr) != "", b.avoids(s, addr):
-			case !claimed || claim.isFree(b.Now):
-				return addr, nil
-			case !kept.IsValid():
-				kept = addr
-			}
-		}
-		if any {
-			full += fmt.Sprintf(", %s of DirectorPool %s", source.Name, source.Pool)
-		}
-	}
-	switch {
-	case kept.IsValid():
-		return kept, nil // Nobody has it, and there is no other.
-	case full != "" && unreachable != "":
-		return kept, &Problem{family, ReasonRangeExhausted, "all addresses are taken of " + full[2:] + "; no node is on the network of " + unreachable[2:]}
-	case full != "":
-		return kept, &Problem{family, ReasonRangeExhausted, "all addresses are taken of " + full[2:]}
-	case unreachable != "":
-		return kept, &Problem{family, ReasonRangeUnreachable, "no node is on the network of " + unreachable[2:]}
-	default:
-		return kept, &Problem{family, ReasonNoRange, fmt.Sprintf("no range that this Service may use has IPv%d addresses", family)}
-	}
-}
-
-// foreign returns an address that another load balancer gave a Service and no range has: clients may use it,
-// and it is not taken away. A node's is none of these, which load balancers give without any to give.
-func (b Book) foreign(s Service, family Family) netip.Addr {
-	if s.Range != "" || s.Share != "" {
-		return netip.Addr{}
-	}
-	for _, addr := range s.Foreign {
-		held := slices.ContainsFunc(b.Sources, func(source Source) bool { return source.Mode != Never && source.Contains(addr) })
-		if FamilyOf(addr) == family && !held && b.Reserved(addr) == "" {
-			return addr
-		}
-	}
-	return netip.Addr{}
-}
-
-// Outside returns those of a Service's addresses that no range has for it any more. It keeps them.
-func (b Book) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool {
-		return slices.ContainsFunc(b.Sources, func(source Source) bool {
-			return source.Mode != Never && source.Admits(service) && source.Contains(addr)
-		})
-	})
-}
-
-// askedFor returns the first of the addresses that a Service asks for which it may have.
-func (b Book) askedFor(s Service, family Family, asked []netip.Addr) (netip.Addr, *Problem) {
-	var problem *Problem
-	for _, addr := range asked {
-		found := b.refusal(s, addr)
-		if found == nil {
-			return addr, nil
-		}
-		if problem == nil {
-			problem = found
-			problem.Family = family
-		}
-	}
-	return netip.Addr{}, problem
-}
-
-// refusal says why a Service may not have the address that it asks for, nil if it may.
-func (b Book) refusal(s Service, addr netip.Addr) *Problem {
-	claim := b.Claims[addr]
-	what := b.Reserved(addr)
-	allowed, reached := false, false
+// allowed reports whether a range has the address for a Service, and whether clients can reach it.
+func (b Book) allowed(service types.NamespacedName, addr netip.Addr) (allowed, reached bool) {
 	for _, source := range b.Sources {
-		if source.Mode != Never && source.Admits(s.Service) && source.Contains(addr) {
+		if source.Contains(addr) && source.Admits(service) {
 			allowed, reached = true, reached || source.reaches(addr)
 		}
 	}
-	switch {
-	case what != "":
-		return &Problem{Reason: ReasonAddressNotAllowed, Message: fmt.Sprintf("%s is %s", addr, what)}
-	case !allowed:
-		return &Problem{Reason: ReasonAddressNotAllowed, Message: fmt.Sprintf("no DirectorPool has %s for this Service of namespace %s", addr, s.Service.Namespace)}
-	case !reached:
-		return &Problem{Reason: ReasonRangeUnreachable, Message: fmt.Sprintf("no node is on the network of %s", addr)}
-	case !claim.admits(s.Holder, true):
-		return &Problem{Reason: ReasonAddressInUse, Message: fmt.Sprintf("%s is used by %s", addr, namesOf(claim.Holders, s.Service))}
-	default:
-		return nil
-	}
+	return allowed, reached
 }
 
-// known returns an address that the Service had before, or that one of its share key has.
-func (b Book) known(s Service, family Family, admitting []Source) netip.Addr {
-	usable := func(addr netip.Addr) bool {
-		return FamilyOf(addr) == family && b.Reserved(addr) == "" && !b.avoids(s, addr) &&
-			slices.ContainsFunc(admitting, func(source Source) bool { return source.Contains(addr) })
-	}
-	var kept, shared []netip.Addr
-	for addr, claim := range b.Claims {
-		_, before := claim.until(s.Service)
-		switch {
-		case !usable(addr) || !claim.admits(s.Holder, false):
-		case before:
-			kept = append(kept, addr)
-		case len(claim.Holders) > 0 && s.Share != "":
-			shared = append(shared, addr)
-		}
-	}
-	// The one that it had last comes first.
-	slices.SortFunc(kept, func(one, other netip.Addr) int {
-		until, _ := b.Claims[one].until(s.Service)
-		untilOther, _ := b.Claims[other].until(s.Service)
-		return cmp.Or(untilOther.Compare(until), one.Compare(other))
+// Outside returns the addresses of a Service that no range has for it any more. The Service keeps them.
+func (b Book) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool {
+		allowed, _ := b.allowed(service, addr)
+		return allowed
 	})
-	for _, addr := range slices.Concat(kept, s.Before, inOrder(shared)) {
-		claim := b.Claims[addr]
-		// Of two Services that had one address, the one that asks for it may be restored first.
-		returns := slices.Contains(s.Before, addr) && len(claim.free(s.Holder)) == len(s.Ports)
-		if usable(addr) && (len(claim.Holders) == 0 || claim.admits(s.Holder, returns)) {
+}
+
+// foreign returns an address that another load balancer assigned to a Service and that is in none of
+// its ranges. Clients may use it, so it is not replaced. Some load balancers report the addresses of
+// nodes, and those are replaced.
+func (b Book) foreign(s *Service, family Family) netip.Addr {
+	for _, addr := range b.Outside(s.Service, ofFamily(s.Foreign, family)) {
+		if _, holds := b.Claims[addr].of(s.Service); !holds && b.Reserved(addr) == "" {
 			return addr
 		}
 	}
 	return netip.Addr{}
 }
 
-// poolOf returns the DirectorPool whose directors are to announce an address that a Service takes:
-// that of those who have it, or the first that has it for the Service.
-func (b Book) poolOf(s Service, addr netip.Addr) string {
+// poolOf returns the DirectorPool for an address that a Service takes: that of the address's holders,
+// or else the first that has the address for the Service.
+func (b Book) poolOf(s *Service, addr netip.Addr) string {
 	if claim := b.Claims[addr]; len(claim.Holders) > 0 {
 		return claim.Pool
 	}
 	for _, source := range b.Sources {
-		if source.Mode != Never && source.Admits(s.Service) && source.Contains(addr) {
+		if source.Contains(addr) && source.Admits(s.Service) {
 			return source.Pool
 		}
 	}
 	return ""
 }
 
-// admitting returns the sources that a Service gets addresses of which asks for none.
-func (b Book) admitting(s Service) []Source {
-	return slices.DeleteFunc(slices.Clone(b.Sources), func(source Source) bool {
-		named := s.Range != "" && s.Range == source.Name
-		return !source.Admits(s.Service) || !named && (s.Range != "" || source.Mode != Automatic) || source.Mode == Never
-	})
+// isNamed reports whether an address is in a range of the name that a Service requests.
+func (b Book) isNamed(s *Service, addr netip.Addr) bool {
+	return s.Range != "" && slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
 }
 
-// isNamed says whether an address is in a range of the name that a Service asks for.
-func (b Book) isNamed(s Service, addr netip.Addr) bool {
-	return s.Range != "" && slices.ContainsFunc(b.Sources, func(source Source) bool {
-		return source.Name == s.Range && source.Mode != Never && source.Admits(s.Service) && source.Contains(addr)
-	})
+// mayKeep reports whether the requested range lets a Service keep an address that it has or had. A Service
+// that names a pool of another load balancer keeps its address as long as no range has that name.
+func (b Book) mayKeep(s *Service, addr netip.Addr) bool {
+	return s.Range == "" || b.isNamed(s, addr) ||
+		s.ForeignRange && !slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) })
 }
 
-func (b Book) noRange(s Service) string {
-	if s.Range != "" {
-		return fmt.Sprintf("no DirectorPool has addresses named %s for this Service of namespace %s", s.Range, s.Service.Namespace)
-	}
-	return fmt.Sprintf("no DirectorPool gives addresses to this Service of namespace %s, which asks for none", s.Service.Namespace)
-}
-
-// isEdge says whether an IPv4 address ends in 0 or 255, or is the first of an IPv6 network:
-// clients and routers with other ideas of the network do not send there.
+// isEdge reports whether an IPv4 address ends in 0 or 255, or an IPv6 address is the first of its /64.
+// Clients and routers that assume another prefix length do not send there.
 func isEdge(addr netip.Addr) bool {
 	bytes := addr.AsSlice()
 	if addr.Is4() {
@@ -275,16 +154,66 @@ func isEdge(addr netip.Addr) bool {
 	return !slices.ContainsFunc(bytes[8:], func(b byte) bool { return b != 0 })
 }
 
-// namesOf lists the other Services that have an address.
-func namesOf(holders []Holder, besides types.NamespacedName) string {
-	text := ""
-	for _, h := range slices.SortedFunc(slices.Values(holders), func(a, b Holder) int { return compareNames(a.Service, b.Service) }) {
-		if h.Service != besides {
-			text += ", " + h.Service.String()
+// obstacle is why a Service cannot take an address.
+type obstacle int
+
+// The obstacles, in the order of their checks. A Service learns nothing about an address that it may not use.
+const (
+	none obstacle = iota
+	notAllowed
+	reserved
+	unreachable
+	usedByServer
+	keptForAnother
+	notShared
+	full
+	allPortsInUse
+	// somePortsInUse is accepted if the Service can get nothing better.
+	somePortsInUse
+)
+
+// obstacle returns why a Service cannot take an address that has the given claim.
+func (b Book) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
+	allowed, reached := b.allowed(s.Service, addr)
+	_, holds := claim.of(s.Service)
+	_, used := b.userOf(s, addr, claim)
+	switch {
+	case !allowed:
+		return notAllowed
+	case b.Reserved(addr) != "":
+		return reserved
+	case !reached && (s.asks(addr) || !slices.Contains(s.Before, addr)):
+		return unreachable
+	case used:
+		return usedByServer
+	case b.reservedUntil(s, addr, claim).After(b.Now):
+		return keptForAnother
+	case slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service != s.Service && !b.mayJoin(s, addr, claim, h) }):
+		return notShared
+	case !holds && len(claim.Holders) >= maxHolders:
+		return full
+	}
+	switch len(claim.availablePorts(s, b.Now)) {
+	case len(s.Ports):
+		return none
+	case 0:
+		return allPortsInUse
+	default:
+		return somePortsInUse
+	}
+}
+
+// userOf returns a VirtualServer that keeps a Service from an address. Directors refuse a VirtualServer
+// while another namespace holds its address, so such a VirtualServer gains no rights by waiting.
+func (b Book) userOf(s *Service, addr netip.Addr, claim Claim) (User, bool) {
+	former, _ := claim.former(s.Service)
+	for _, user := range b.Users(addr) {
+		namespace := user.Name.Namespace
+		refused := len(claim.Holders) > 0 && !slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service.Namespace == namespace })
+		waited := namespace != s.Service.Namespace && claim.keptFor(s.Service, b.Now) && !user.Created.After(former.Until)
+		if !refused && !waited {
+			return user, true
 		}
 	}
-	if text == "" {
-		return "nobody"
-	}
-	return text[2:]
+	return User{}, false
 }

@@ -1,0 +1,190 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/pager"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/cilium"
+)
+
+const (
+	// pageSize keeps a page of a list small even if each object has the API server's maximum of 1.5 MiB.
+	pageSize = 16
+	// maxNameBytes exceeds every valid name and UID. The API server does not limit them in references.
+	maxNameBytes = 256
+	// stubMarker is the annotation that says why the cache holds only a stub of a Service. The API
+	// server accepts no annotation of this name.
+	stubMarker = "(oversized)"
+)
+
+// Cached returns the options of the manager's cache. Tenants decide the size of their objects, so the
+// cache keeps only the parts that the manager reads. A cached object must never be sent in an update.
+func Cached() cache.Options {
+	byObject := cilium.CacheOptions()
+	byObject[&corev1.Service{}] = cache.ByObject{Transform: transform(trimService)}
+	byObject[&v1alpha1.VirtualServer{}] = cache.ByObject{Transform: transform(trimServer)}
+	byObject[&discoveryv1.EndpointSlice{}] = cache.ByObject{Transform: transform(trimSlice)}
+	byObject[&corev1.Namespace{}] = cache.ByObject{Transform: transform(trimNamespace)}
+	transforms := map[reflect.Type]toolscache.TransformFunc{}
+	for object, options := range byObject {
+		transforms[reflect.TypeOf(object)] = options.Transform
+	}
+	return cache.Options{
+		DefaultTransform: cache.TransformStripManagedFields(), ByObject: byObject,
+		NewInformer: func(from toolscache.ListerWatcher, of runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
+			if trim := transforms[reflect.TypeOf(of)]; trim != nil {
+				from = listInPages(from, trim)
+			}
+			return toolscache.NewSharedIndexInformer(from, of, resync, by)
+		},
+	}
+}
+
+// listInPages trims each page of a list before it requests the next. An informer that cannot stream its
+// list, as on Kubernetes 1.33, would hold all objects in full before it transforms the first.
+func listInPages(from toolscache.ListerWatcher, trim toolscache.TransformFunc) toolscache.ListerWatcher {
+	source := toolscache.ToListerWatcherWithContext(from)
+	pages := &pager.ListPager{PageSize: pageSize, PageFn: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+		page, err := source.ListWithContext(ctx, options)
+		if err != nil {
+			return nil, err
+		}
+		return page, trimList(page, trim)
+	}}
+	return &toolscache.ListWatch{
+		WatchFuncWithContext: source.WatchWithContext,
+		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+			// With a resourceVersion, the API server may ignore the limit.
+			options.ResourceVersion, options.ResourceVersionMatch, options.Limit = "", "", pageSize
+			list, _, err := pages.List(ctx, options)
+			return list, err
+		},
+	}
+}
+
+func trimList(list runtime.Object, trim toolscache.TransformFunc) error {
+	items, err := meta.ExtractList(list)
+	if err != nil {
+		return fmt.Errorf("reading a list: %w", err)
+	}
+	for i, item := range items {
+		trimmed, err := trim(item)
+		if err != nil {
+			return err
+		}
+		items[i], _ = trimmed.(runtime.Object)
+	}
+	return meta.SetList(list, items)
+}
+
+// transform adapts a function that trims an object in place. Trimming twice must change nothing more.
+func transform[T any](trim func(*T)) toolscache.TransformFunc {
+	return func(object any) (any, error) {
+		if typed, is := object.(*T); is {
+			trim(typed)
+		}
+		return object, nil
+	}
+}
+
+// identity returns the metadata of bounded size.
+func identity(from *metav1.ObjectMeta) metav1.ObjectMeta {
+	return metav1.ObjectMeta{
+		Namespace: from.Namespace, Name: from.Name, UID: from.UID, ResourceVersion: from.ResourceVersion, Generation: from.Generation,
+		CreationTimestamp: from.CreationTimestamp, DeletionTimestamp: from.DeletionTimestamp,
+	}
+}
+
+// only returns the named entries of a map, clipped.
+func only(from map[string]string, names ...string) map[string]string {
+	kept := map[string]string{}
+	for _, name := range names {
+		if value, found := from[name]; found {
+			kept[name] = clip(value, maxNameBytes)
+		}
+	}
+	return kept
+}
+
+// isStub reports whether the cache has replaced an oversized Service by the little that is needed to refuse it.
+func isStub(service *corev1.Service) bool { return service.Annotations[stubMarker] != "" }
+
+func trimService(service *corev1.Service) {
+	kept, spec := identity(&service.ObjectMeta), &service.Spec
+	if slices.Contains(service.Finalizers, cleanupFinalizer) {
+		kept.Finalizers = []string{cleanupFinalizer}
+	}
+	if spec.Type != corev1.ServiceTypeLoadBalancer {
+		*spec = corev1.ServiceSpec{Type: spec.Type}
+	} else if excess := oversize(service); excess != "" {
+		kept.Annotations = only(service.Annotations, v1alpha1.AnnotationAssignedAddresses, kubeVIPIgnore)
+		kept.Annotations[stubMarker] = excess
+		*spec = corev1.ServiceSpec{Type: spec.Type, LoadBalancerClass: spec.LoadBalancerClass, IPFamilies: spec.IPFamilies}
+	} else {
+		// A map does not shrink, so the annotations get a new one.
+		kept.Labels, kept.Annotations = service.Labels, map[string]string{}
+		for name, value := range service.Annotations {
+			if isRelevant(name) {
+				kept.Annotations[name] = value
+			}
+		}
+		spec.ExternalIPs, spec.ExternalName = nil, ""
+		for i := range spec.Ports {
+			spec.Ports[i].AppProtocol = nil
+		}
+	}
+	service.ObjectMeta = kept
+}
+
+func trimServer(vs *v1alpha1.VirtualServer) {
+	kept := identity(&vs.ObjectMeta)
+	kept.Labels = only(vs.Labels, v1alpha1.LabelService)
+	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" && len(owner.APIVersion)+len(owner.Name)+len(owner.UID) <= maxNameBytes {
+		kept.OwnerReferences = []metav1.OwnerReference{*owner}
+	}
+	vs.ObjectMeta = kept
+	vs.Spec.HealthChecks, vs.Spec.RealServers, vs.Spec.PodSelector = nil, nil, nil
+	if len(kept.Labels) == 0 && len(kept.OwnerReferences) == 0 {
+		vs.Spec = v1alpha1.VirtualServerSpec{DirectorPoolName: vs.Spec.DirectorPoolName, Addresses: vs.Spec.Addresses}
+		vs.Status = v1alpha1.VirtualServerStatus{Conditions: vs.Status.Conditions}
+	}
+}
+
+func trimSlice(slice *discoveryv1.EndpointSlice) {
+	labels := only(slice.Labels, discoveryv1.LabelServiceName, discoveryv1.LabelManagedBy)
+	slice.ObjectMeta = identity(&slice.ObjectMeta)
+	slice.Labels = labels
+	for i := range slice.Ports {
+		slice.Ports[i].AppProtocol = nil
+	}
+	for i, endpoint := range slice.Endpoints {
+		// Kubernetes gives no meaning to further addresses of an endpoint.
+		kept := discoveryv1.Endpoint{Addresses: slices.Clone(endpoint.Addresses[:min(1, len(endpoint.Addresses))]), Conditions: endpoint.Conditions, NodeName: endpoint.NodeName}
+		if pod := endpoint.TargetRef; pod != nil && pod.Kind == "Pod" {
+			kept.TargetRef = &corev1.ObjectReference{
+				Kind: "Pod", Namespace: clip(pod.Namespace, 64), Name: clip(pod.Name, maxNameBytes), UID: types.UID(clip(string(pod.UID), 64)),
+			}
+		}
+		slice.Endpoints[i] = kept
+	}
+}
+
+func trimNamespace(namespace *corev1.Namespace) {
+	labels := namespace.Labels
+	*namespace = corev1.Namespace{ObjectMeta: identity(&namespace.ObjectMeta)}
+	namespace.Labels = labels
+}

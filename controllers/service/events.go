@@ -1,0 +1,134 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
+	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/claims"
+)
+
+// The handlers in this file return the Services that an event affects directly. They reach the
+// Services that wait for an address by invalidating the plan.
+
+func (c *Controller) serviceChanged(before, after *corev1.Service) []types.NamespacedName {
+	name := client.ObjectKeyFromObject(cmp.Or(after, before))
+	names := []types.NamespacedName{name}
+	request := func(service *corev1.Service) *claims.Service {
+		if service == nil {
+			return nil
+		}
+		return c.planner.parse(service)
+	}
+	was, is := request(before), request(after)
+	if was != nil && is != nil && maps.Equal(before.Labels, after.Labels) {
+		if len(c.ledger.heldBy(name)) > 0 { // The manager's own writes must not cost a plan each.
+			was.Before, was.Current, was.Foreign = is.Before, is.Current, is.Foreign
+		}
+		if reflect.DeepEqual(was, is) {
+			return names
+		}
+	}
+	if was != nil || is != nil {
+		c.planner.invalidate()
+	}
+	if was != nil && was.Share != "" {
+		names = append(names, c.ledger.soleHolders(was.Share)...)
+	}
+	return names
+}
+
+func (c *Controller) namespaceChanged(before, after *corev1.Namespace) []types.NamespacedName {
+	if before == nil || after == nil || !maps.Equal(before.Labels, after.Labels) {
+		c.planner.invalidate()
+	}
+	return nil
+}
+
+// serverChanged finds the Service of a VirtualServer by its owner, which remains when the label is removed.
+func (c *Controller) serverChanged(before, after *v1alpha1.VirtualServer) []types.NamespacedName {
+	if before != nil && len(indexAddresses(before)) > 0 || after != nil && len(indexAddresses(after)) > 0 {
+		c.planner.invalidate()
+	}
+	vs := cmp.Or(after, before)
+	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" {
+		return []types.NamespacedName{{Namespace: vs.Namespace, Name: owner.Name}}
+	}
+	if after != nil {
+		return nil
+	}
+	// A Service may have been waiting for the name.
+	return slices.DeleteFunc(c.ledger.holders(), func(name types.NamespacedName) bool {
+		return name.Namespace != vs.Namespace || !strings.HasPrefix(vs.Name, name.Name+"-")
+	})
+}
+
+// addsHolder reports whether a change of a claim is a Service taking the address, which leaves a plan valid.
+func addsHolder(before, after *v1alpha1.AddressClaim) bool {
+	return after != nil && (before == nil || len(after.Spec.Holders) > len(before.Spec.Holders))
+}
+
+// claimChanged includes the former holders: another manager may have released an address that this one counts on.
+func (c *Controller) claimChanged(before, after *v1alpha1.AddressClaim) []types.NamespacedName {
+	c.ledger.set(cmp.Or(after, before), after != nil)
+	if !addsHolder(before, after) {
+		c.planner.invalidate()
+	}
+	var names []types.NamespacedName
+	keys := map[string]bool{"": true}
+	for _, claim := range []*v1alpha1.AddressClaim{before, after} {
+		if claim == nil {
+			continue
+		}
+		names = append(names, snapshot.HoldersOf(claim)...)
+		for _, holder := range claim.Spec.Holders {
+			if !keys[holder.Share] {
+				keys[holder.Share], names = true, append(names, c.ledger.soleHolders(holder.Share)...)
+			}
+		}
+	}
+	return names
+}
+
+// ciliumChanged requeues all Services with an address, except for a tenant's ConfigMap that has the name of Cilium's.
+func (c *Controller) ciliumChanged(ctx context.Context, object client.Object) []reconcile.Request {
+	if config, is := object.(*corev1.ConfigMap); is && !cilium.IsConfig(ctx, c.Client, config) {
+		return nil
+	}
+	var requests []reconcile.Request
+	for _, name := range c.ledger.holders() {
+		requests = append(requests, reconcile.Request{NamespacedName: name})
+	}
+	return requests
+}
+
+// readdress records the addresses of nodes.
+func readdress[T interface {
+	client.Object
+	comparable
+}](c *Controller) func(before, after T) []types.NamespacedName {
+	return func(before, after T) []types.NamespacedName {
+		reserved, networks := c.Cluster.Reserved(), c.Cluster.AllNetworks()
+		if none := *new(T); after != none {
+			c.Cluster.Set(context.Background(), after)
+		} else {
+			c.Cluster.Delete(context.Background(), before)
+		}
+		if !maps.Equal(reserved, c.Cluster.Reserved()) || !slices.Equal(networks, c.Cluster.AllNetworks()) {
+			c.planner.invalidate()
+		}
+		return nil
+	}
+}

@@ -1,0 +1,147 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/lvs-operator/lvs-operator/internal/claims"
+)
+
+const (
+	// replanDelay collects the events that outdate a plan.
+	replanDelay = 250 * time.Millisecond
+	// provisionalInterval is the lifetime of a plan whose own execution can help a waiting request.
+	provisionalInterval = time.Second
+	// waitingInterval is the lifetime of any other plan. Reservations end without an event.
+	waitingInterval = time.Minute
+)
+
+// replanRequest is the work item that renews the plan. No Service has its name.
+var replanRequest = reconcile.Request{}
+
+// planner keeps the plan for all waiting Services. An event causes one new plan, and wakes only the
+// Services whose outcome has changed. Only invalidate may be called outside the controller's one worker.
+type planner struct {
+	reader client.Reader
+	ledger *ledger
+	// parse returns the request of a Service, or nil if it has none.
+	parse func(*corev1.Service) *claims.Service
+	// queue is nil until the controller starts.
+	queue queue
+
+	plan     claims.Plan
+	outdated atomic.Bool
+	// parsed saves parsing a Service again until it changes.
+	parsed map[types.NamespacedName]parsedRequest
+}
+
+type parsedRequest struct {
+	uid     types.UID
+	version string
+	request *claims.Service
+}
+
+// newQueue creates the controller's work queue, before any event is delivered.
+func (p *planner) newQueue(name string, limiter workqueue.TypedRateLimiter[reconcile.Request]) queue {
+	p.queue = newFairQueue(name, limiter)
+	return p.queue
+}
+
+// invalidate marks the plan as outdated.
+func (p *planner) invalidate() {
+	p.outdated.Store(true)
+	if p.queue != nil {
+		p.queue.AddAfter(replanRequest, replanDelay)
+	}
+}
+
+// next returns the next step of a Service. It computes a new plan if the step depends on an outdated one.
+func (p *planner) next(ctx context.Context, book claims.Book, state claims.State) (decision, []claims.Problem, error) {
+	plan := p.plan
+	if p.outdated.Load() {
+		plan = claims.Plan{}
+	}
+	step, problems := p.ledger.next(book, state, plan)
+	if step.Do != claims.Replan {
+		return step, problems, nil
+	}
+	if err := p.replan(ctx, book, state.Service); err != nil {
+		return decision{}, nil, err
+	}
+	if step, problems = p.ledger.next(book, state, p.plan); step.Do == claims.Replan {
+		return decision{}, nil, errBehind
+	}
+	return step, problems, nil
+}
+
+// refresh computes a new plan if any Service waits.
+func (p *planner) refresh(ctx context.Context, read func(context.Context) (claims.Book, error)) error {
+	if !p.plan.Waiting() {
+		return nil
+	}
+	book, err := read(ctx)
+	if err != nil {
+		return err
+	}
+	return p.replan(ctx, book, nil)
+}
+
+// replan computes a plan from the cached Services. A request that is not nil replaces the cached one of its Service.
+func (p *planner) replan(ctx context.Context, book claims.Book, own *claims.Service) error {
+	p.outdated.Store(false)
+	var services corev1.ServiceList
+	if err := p.reader.List(ctx, &services, client.UnsafeDisableDeepCopy); err != nil {
+		p.outdated.Store(true)
+		return fmt.Errorf("listing Services: %w", err)
+	}
+	var requests []*claims.Service
+	parsed := make(map[types.NamespacedName]parsedRequest, len(p.parsed))
+	for i := range services.Items {
+		if entry := p.lookup(&services.Items[i]); entry.request != nil {
+			parsed[entry.request.Service] = entry
+			requests = append(requests, entry.request)
+		}
+	}
+	if own != nil {
+		requests = append(slices.DeleteFunc(requests, func(s *claims.Service) bool { return s.Service == own.Service }), own)
+	}
+	before := p.plan
+	p.plan, p.parsed = p.ledger.plan(book, requests), parsed
+	if p.queue == nil {
+		return nil
+	}
+	for _, name := range p.plan.Changed(before) {
+		p.queue.Add(reconcile.Request{NamespacedName: name})
+	}
+	if p.plan.Provisional() {
+		p.queue.AddAfter(replanRequest, provisionalInterval)
+	} else if p.plan.Waiting() {
+		p.queue.AddAfter(replanRequest, waitingInterval)
+	}
+	return nil
+}
+
+func (p *planner) lookup(service *corev1.Service) parsedRequest {
+	if known, found := p.parsed[client.ObjectKeyFromObject(service)]; found && known.uid == service.UID && known.version == service.ResourceVersion {
+		return known
+	}
+	return parsedRequest{service.UID, service.ResourceVersion, p.parse(service)}
+}
+
+// request returns the request of a cached Service, or nil if there is none.
+func (p *planner) request(ctx context.Context, name types.NamespacedName) *claims.Service {
+	var service corev1.Service
+	if err := p.reader.Get(ctx, name, &service, client.UnsafeDisableDeepCopy); err != nil {
+		return nil
+	}
+	return p.lookup(&service).request
+}

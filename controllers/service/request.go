@@ -1,0 +1,168 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/claims"
+)
+
+// isOurs reports whether the controller must give a Service addresses.
+func (c *Controller) isOurs(service *corev1.Service) bool {
+	return service.DeletionTimestamp == nil && c.asksUs(service)
+}
+
+// asksUs is isOurs, also while the Service is being deleted.
+func (c *Controller) asksUs(service *corev1.Service) bool {
+	class := service.Spec.LoadBalancerClass
+	switch {
+	case service.Spec.Type != corev1.ServiceTypeLoadBalancer:
+		return false
+	case class != nil && *class == v1alpha1.LoadBalancerClass:
+		return true
+	case service.Annotations[kubeVIPIgnore] == "true" && slices.Contains(c.Read, "kube-vip"):
+		return false
+	case class == nil:
+		return c.WithoutClass
+	default:
+		return slices.Contains(c.ExtraClasses, *class)
+	}
+}
+
+// requestOf returns the request of one of our Services, and the parts of it that are invalid or have no
+// effect. The request is nil if no client may connect.
+func requestOf(service *corev1.Service, enabled []string) (*claims.Service, []claims.Problem) {
+	if problem := refusesAll(service, 1); problem != nil {
+		return nil, []claims.Problem{*problem}
+	}
+	request := baseRequest(service)
+	if excess := cmp.Or(oversize(service), tooManyRules(service, len(service.Spec.Ports))); excess != "" {
+		request.Frozen = true
+		return request, []claims.Problem{{Reason: reasonTooLong, Message: excess + "; the Service keeps the addresses and ports that it has, and gets no others"}}
+	}
+	o := optionsOf(service, enabled)
+	request.Range, request.ForeignRange = o.named.value, o.named.foreign()
+	request.Share, request.ShareWith = o.share.value, o.namespaces()
+	// Only our own annotations are a request to leave an address of another load balancer.
+	if o.named.value != "" && !o.named.foreign() || o.share.value != "" && !o.share.foreign() {
+		request.Foreign = nil
+	}
+	var problems []claims.Problem
+	request.Asked, problems = parseRequested(service, o.addresses, request.Families)
+	if len(request.Share) > maxShareKey {
+		problems = append(problems, claims.Problem{Reason: reasonTooLong, Message: fmt.Sprintf("the sharing key is longer than %d characters", maxShareKey)})
+		request.Share = ""
+	}
+	return request, append(problems, o.warnings(service, enabled)...)
+}
+
+// baseRequest returns the part of a request that does not depend on a Service's own annotations.
+func baseRequest(service *corev1.Service) *claims.Service {
+	policy := service.Spec.IPFamilyPolicy
+	request := &claims.Service{
+		Holder:  claims.Holder{Service: client.ObjectKeyFromObject(service), UID: service.UID},
+		Created: service.CreationTimestamp.UTC(), Current: ingress(service),
+		OneFamilySuffices: policy != nil && *policy == corev1.IPFamilyPolicyPreferDualStack,
+	}
+	for _, family := range service.Spec.IPFamilies {
+		request.Families = append(request.Families, map[corev1.IPFamily]claims.Family{corev1.IPv4Protocol: claims.IPv4, corev1.IPv6Protocol: claims.IPv6}[family])
+	}
+	for _, port := range service.Spec.Ports {
+		request.Ports = append(request.Ports, portOf(port))
+	}
+	slices.Sort(request.Ports)
+	request.Before = slices.Concat(noted(service), request.Current)
+	for _, entry := range service.Status.LoadBalancer.Ingress {
+		if entry.IPMode == nil || *entry.IPMode != corev1.LoadBalancerIPModeProxy {
+			request.Foreign = append(request.Foreign, parseList(entry.IP)...)
+		}
+	}
+	return request
+}
+
+// parseRequested returns the addresses that a Service requests by an annotation, or else by spec.loadBalancerIP.
+// It reports each kind of problem once, however long the list is.
+func parseRequested(service *corev1.Service, from option, families []claims.Family) (addrs []netip.Addr, problems []claims.Problem) {
+	found := map[string]bool{}
+	report := func(kind string, problem claims.Problem) {
+		if !found[kind] {
+			found[kind], problems = true, append(problems, problem)
+		}
+	}
+	field := option{"spec.loadBalancerIP", strings.TrimSpace(service.Spec.LoadBalancerIP)}
+	from = cmp.Or(from, field)
+	for text := range strings.SplitSeq(from.value, ",") {
+		text = strings.TrimSpace(text)
+		addr, err := netip.ParseAddr(text)
+		family := claims.FamilyOf(addr.Unmap())
+		switch {
+		case text == "":
+		case err != nil || addr.Zone() != "":
+			report("invalid", claims.Problem{Reason: claims.ReasonAddressNotAllowed, Message: fmt.Sprintf("%.64q in %s is not an IP address", text, from.annotation)})
+		case addr.IsUnspecified() && from.annotation == v1alpha1.AnnotationAddresses: // Any address will do.
+		case addr.IsUnspecified():
+			report("DHCP", warningf("%s in %s is kube-vip's request for DHCP, which is not supported: the address comes from a range", addr, from.annotation))
+		case !slices.Contains(families, family):
+			report("family", warningf("%s in %s has no effect: spec.ipFamilies lacks IPv%d", addr, from.annotation, family))
+		default:
+			if from.foreign() && slices.ContainsFunc(addrs, func(other netip.Addr) bool { return claims.FamilyOf(other) == family }) {
+				report("several", warningf("%s lists several IPv%d addresses, but a Service gets one address of each family", from.annotation, family))
+			}
+			addrs = append(addrs, addr.Unmap())
+		}
+	}
+	if field.value != "" && field.value != from.value && !slices.ContainsFunc(parseList(field.value), func(addr netip.Addr) bool { return slices.Contains(addrs, addr) }) {
+		problems = append(problems, warningf("spec.loadBalancerIP is overridden by %s", from.annotation))
+	}
+	return addrs, problems
+}
+
+// noted returns the addresses in a Service's annotation of assigned addresses.
+func noted(service *corev1.Service) []netip.Addr {
+	text := service.Annotations[v1alpha1.AnnotationAssignedAddresses]
+	if len(text) > maxNoteBytes {
+		return nil
+	}
+	return parseList(text)
+}
+
+// parseList reads addresses with commas between them; what is none is passed over.
+func parseList(text string) []netip.Addr {
+	var addrs []netip.Addr
+	for part := range strings.SplitSeq(text, ",") {
+		if addr, err := netip.ParseAddr(strings.TrimSpace(part)); err == nil {
+			addrs = append(addrs, addr.Unmap())
+		}
+	}
+	return addrs
+}
+
+// ingress returns the addresses in a Service's status, whoever wrote them.
+func ingress(service *corev1.Service) []netip.Addr {
+	var addrs []netip.Addr
+	for _, of := range service.Status.LoadBalancer.Ingress {
+		addrs = append(addrs, parseList(of.IP)...)
+	}
+	return addrs
+}
+
+// given returns the addresses in a Service's status that the manager wrote, which it marks by their ipMode.
+// What another load balancer wrote stays until directors announce the address.
+func (of *objects) given() []netip.Addr {
+	var addrs []netip.Addr
+	for _, entry := range of.service.Status.LoadBalancer.Ingress {
+		for _, addr := range parseList(entry.IP) {
+			if entry.IPMode != nil && *entry.IPMode == of.ipMode(addr) {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	return addrs
+}
