@@ -66,9 +66,9 @@ func reports(conditions ...metav1.Condition) change {
 	return func(o *observation) { o.servers[0].Status.Conditions = conditions }
 }
 
-func address(status metav1.ConditionStatus, reason string) change {
+func addressFails(reason string) change {
 	return func(o *observation) {
-		meta.SetStatusCondition(&o.service.Status.Conditions, condition(v1alpha1.ConditionAddressReady, status, reason))
+		meta.SetStatusCondition(&o.service.Status.Conditions, condition(v1alpha1.ConditionAddressReady, "False", reason))
 	}
 }
 
@@ -94,7 +94,7 @@ func TestReadyCondition(t *testing.T) {
 		"working":          {nil, "True Ready"},
 		"checks overruled": {[]change{reports(condition("Ready", "True", "ChecksOverruled"))}, "True ChecksOverruled"},
 		"refused": {
-			[]change{address("False", "NotAnnounced"), reports(notReady("NotAccepted"), condition("Accepted", "False", "AddressInUse"))},
+			[]change{addressFails("NotAnnounced"), reports(notReady("NotAccepted"), condition("Accepted", "False", "AddressInUse"))},
 			"False AddressInUse",
 		},
 		"not programmed":   {[]change{reports(notReady("NotProgrammed"), condition("Programmed", "Unknown", "NoDirector"))}, "False NoDirector"},
@@ -102,8 +102,8 @@ func TestReadyCondition(t *testing.T) {
 		"no report":        {[]change{reports()}, "Unknown Pending"},
 		"outdated report":  {[]change{func(o *observation) { o.servers[0].Generation++ }}, "Unknown Pending"},
 		"no VirtualServer": {[]change{noServers}, "Unknown Pending"},
-		"no address":       {[]change{noServers, address("False", "RangeExhausted")}, "False RangeExhausted"},
-		"one port taken":   {[]change{address("False", "PortInUse")}, "False PortInUse"},
+		"no address":       {[]change{noServers, addressFails("RangeExhausted")}, "False RangeExhausted"},
+		"one port taken":   {[]change{addressFails("PortInUse")}, "False PortInUse"},
 		"second address fails": {[]change{func(o *observation) {
 			o.servers = append(working().servers, o.servers...)
 			o.servers[1].Status.Conditions[0] = notReady("AllRealServersDown")
@@ -165,7 +165,7 @@ func TestWritesAndEventsOverTime(t *testing.T) {
 		},
 		"no director ever reports": {map[int]change{0: reports()}, []string{"10 write Pending", "20 Warning Pending"}},
 		"the allocator's event is not repeated": {
-			map[int]change{0: address("False", "PortInUse"), 20: unchanged}, []string{"0 write PortInUse"},
+			map[int]change{0: addressFails("PortInUse"), 20: unchanged}, []string{"0 write PortInUse"},
 		},
 		"the Service is no longer ours": {
 			map[int]change{0: down, 15: func(o *observation) { o.service.Spec.Type = corev1.ServiceTypeClusterIP }, 16: unchanged},
