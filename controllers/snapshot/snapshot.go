@@ -93,15 +93,6 @@ func (c *Cluster) Reserved() map[netip.Addr]string {
 	return c.reserved(&Site{})
 }
 
-// IsInfrastructure reports whether a connection from a site to an address ends at a node, a gateway or the API
-// server. A VIP is a local address of every director.
-func (c *Cluster) IsInfrastructure(site Site, addr netip.Addr) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, reserved := c.reserved(&site)[addr]
-	return reserved || len(c.byAddress[Key{site.Pool, netstate.Key{Addr: addr}}]) > 0
-}
-
 // Pool returns the DirectorPool of that name, nil if there is none.
 func (c *Cluster) Pool(name string) *v1alpha1.DirectorPool {
 	c.mu.Lock()

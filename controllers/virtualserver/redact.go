@@ -1,15 +1,28 @@
 package virtualserver
 
-import "github.com/lvs-operator/lvs-operator/internal/health"
+import (
+	"net/netip"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
 
 // withoutNodeReplies removes the replies of nodes from check results. A tenant can aim a check at any port of a
 // node that it may use, including ports that only other nodes can reach, and reads the result in its status.
 func withoutNodeReplies(report func(health.Probe) health.Report, shared *Workloads) func(health.Probe) health.Report {
 	return func(probe health.Probe) health.Report {
 		found := report(probe)
-		if found.LastError != found.RedactedError && shared.cluster.IsInfrastructure(shared.plans.current(), probe.Target.Addr) {
+		if found.LastError != found.RedactedError && isInfrastructure(shared, probe.Target.Addr) {
 			found.LastError = found.RedactedError
 		}
 		return found
 	}
+}
+
+// isInfrastructure reports whether a connection to the address ends at a node, a gateway or the API server. A VIP
+// is a local address of every director.
+func isInfrastructure(shared *Workloads, addr netip.Addr) bool {
+	site := shared.plans.current()
+	_, reserved := shared.cluster.WithoutWorkloads(site, site.Pool, netstate.Key{}).Reserved[addr]
+	return reserved || len(shared.cluster.Named(site.Pool, netstate.Key{Addr: addr})) > 0
 }
