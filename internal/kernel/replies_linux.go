@@ -243,7 +243,18 @@ func (r *Replies) rules(family int) ([]netlink.Rule, error) {
 	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 		return nil, fmt.Errorf("listing routing rules: %w", err)
 	}
-	return slices.DeleteFunc(all, func(rule netlink.Rule) bool { return rule.Mark != netstate.ReplyMark }), nil
+	return slices.DeleteFunc(all, func(rule netlink.Rule) bool { return !isReplyRule(rule) }), nil
+}
+
+// isReplyRule reports whether a rule is one of the two that makeRules adds. Other programs may
+// use the same mark.
+func isReplyRule(rule netlink.Rule) bool {
+	marked := rule.Mark == netstate.ReplyMark && rule.Mask != nil && *rule.Mask == netstate.ReplyMark
+	if !marked || rule.Protocol != unix.RTPROT_KERNEL {
+		return false
+	}
+	return rule.Priority == repliesRule && rule.Table == repliesTable ||
+		rule.Priority == repliesRule-1 && rule.Table == unix.RT_TABLE_MAIN && rule.SuppressPrefixlen == 0
 }
 
 // makeRules makes the rules of a family that are missing. Only the default route is another one for
