@@ -1,13 +1,8 @@
 package guard
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
-
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
@@ -68,34 +63,17 @@ func (e endings) begun(before *netstate.LastHop, given map[netip.Addr]bool) bool
 	return false
 }
 
-// MatchConntrackFlow implements netlink.CustomConntrackFilter: it matches what is over.
-func (e endings) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
-	vip, _ := netip.AddrFromSlice(flow.Forward.DstIP)
-	pod, _ := netip.AddrFromSlice(flow.Reverse.SrcIP)
-	vip, pod = vip.Unmap(), pod.Unmap()
-	over, has := e[netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.Protocol(flow.Forward.Protocol), Port: flow.Forward.DstPort}]
-	return has && pod != vip && over.pods[pod] != over.others
+// matches reports whether a flow must end.
+func (e endings) matches(f flow) bool {
+	over, has := e[f.service]
+	return has && f.replier != f.service.Key.Addr && over.pods[f.replier] != over.others
 }
 
-// forget has connection tracking forget what is over: who goes on gets another pod by UDP, and
-// a reset by TCP. It reads the whole table.
+// forget deletes the flows that must end from connection tracking. A client that keeps sending
+// gets another pod by UDP, and a reset by TCP.
 func (e endings) forget(ns int) error {
-	at := netns.None()
-	if ns != 0 {
-		at = netns.NsHandle(ns)
+	if err := deleteFlows(ns, e.matches); err != nil {
+		return fmt.Errorf("ending connections to pods: %w", err)
 	}
-	handle, err := netlink.NewHandleAt(at, unix.NETLINK_NETFILTER)
-	if err != nil {
-		return fmt.Errorf("opening connection tracking: %w", err)
-	}
-	defer handle.Close()
-	var all error
-	for _, family := range []netlink.InetFamily{unix.AF_INET, unix.AF_INET6} {
-		_, err := handle.ConntrackDeleteFilters(netlink.ConntrackTable, family, e)
-		// One that ended meanwhile is gone too.
-		if err != nil && !errors.Is(err, unix.ENOENT) {
-			all = errors.Join(all, fmt.Errorf("ending connections to pods: %w", err))
-		}
-	}
-	return all
+	return nil
 }
