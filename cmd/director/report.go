@@ -177,6 +177,7 @@ func failureOf(err error) conditions.Failure {
 	var (
 		scheduler kernel.SchedulerUnavailable
 		claimed   director.AddressClaimed
+		module    kernel.ModuleMissing
 	)
 	switch {
 	case err == nil, errors.Is(err, director.ErrPending), errors.Is(err, programmer.ErrUnconfirmed),
@@ -188,6 +189,10 @@ func failureOf(err error) conditions.Failure {
 		return conditions.Failure{Reason: v1alpha1.ReasonGuardDisabled, Message: err.Error()}
 	case errors.As(err, &claimed):
 		return conditions.Failure{Reason: v1alpha1.ReasonAddressClaimed, Message: err.Error()}
+	case errors.Is(err, programmer.ErrSourceRangesNotEnforced):
+		return conditions.Failure{Reason: v1alpha1.ReasonSourceRangesNotEnforced, Message: err.Error()}
+	case errors.As(err, &module):
+		return conditions.Failure{Reason: v1alpha1.ReasonModuleMissing, Message: err.Error()}
 	case errors.As(err, &scheduler):
 		return conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: scheduler.Error()}
 	default:

@@ -10,7 +10,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 // buildTag marks tests that need a kernel with IPVS: only here are they built.
@@ -22,7 +24,13 @@ type testBinary struct {
 	// dir is the package's folder, file its compiled tests.
 	dir, file string
 	args      []string
+	// ownGuest is set if the tests change the kernel itself.
+	ownGuest bool
 }
+
+// ownGuestSuffix ends the names of test files that change the kernel itself, for example by unloading
+// modules. Their package runs in a guest of its own, and never on the host.
+const ownGuestSuffix = "_guest_test.go"
 
 // listed is what is used of go list's answer.
 type listed struct {
@@ -55,6 +63,9 @@ func compile(ctx context.Context, opts options, scratch string) ([]testBinary, e
 		}
 		binaries = append(binaries, testBinary{
 			importPath: pkg.ImportPath, dir: pkg.Dir, file: file, args: testArgs(opts),
+			ownGuest: slices.ContainsFunc(slices.Concat(pkg.TestGoFiles, pkg.XTestGoFiles), func(name string) bool {
+				return strings.HasSuffix(name, ownGuestSuffix)
+			}),
 		})
 	}
 	if len(binaries) == 0 {

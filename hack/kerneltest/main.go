@@ -112,11 +112,32 @@ func run(ctx context.Context, opts options, out io.Writer) error {
 		return err
 	}
 	results := newResults(binaries, opts, out)
-	if opts.kernel == machine.Stable && useHost(opts.where) {
-		fmt.Fprintln(out, "kerneltest: this machine's kernel has IPVS: running in network namespaces of this machine")
-		err = runHere(ctx, binaries, results)
-	} else {
-		err = runInGuest(ctx, opts, binaries, scratch, results)
+	var failures error
+	for _, batch := range batches(binaries) {
+		if !binaries[batch[0]].ownGuest && opts.kernel == machine.Stable && useHost(opts.where) {
+			fmt.Fprintln(out, "kerneltest: this machine's kernel has IPVS: running in network namespaces of this machine")
+			err = runHere(ctx, batch, results)
+		} else {
+			err = runInGuest(ctx, opts, batch, scratch, results)
+		}
+		failures = errors.Join(failures, err)
 	}
-	return errors.Join(err, results.close())
+	return errors.Join(failures, results.close())
+}
+
+// batches groups the indexes of the binaries by the kernel that they run on.
+func batches(binaries []testBinary) [][]int {
+	var shared []int
+	var all [][]int
+	for i, binary := range binaries {
+		if binary.ownGuest {
+			all = append(all, []int{i})
+		} else {
+			shared = append(shared, i)
+		}
+	}
+	if len(shared) > 0 {
+		all = append(all, shared)
+	}
+	return all
 }

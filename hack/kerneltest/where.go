@@ -41,8 +41,9 @@ func useHost(where string) bool {
 	return err == nil && os.Geteuid() == 0
 }
 
-func runHere(ctx context.Context, binaries []testBinary, results *results) error {
-	for i, binary := range binaries {
+func runHere(ctx context.Context, batch []int, results *results) error {
+	for _, i := range batch {
+		binary := results.binaries[i]
 		var out bytes.Buffer
 		cmd := exec.CommandContext(ctx, binary.file, binary.args...)
 		cmd.Dir, cmd.Env = binary.dir, append(os.Environ(), marker+"=host")
@@ -59,7 +60,11 @@ func runHere(ctx context.Context, binaries []testBinary, results *results) error
 	return ctx.Err()
 }
 
-func runInGuest(ctx context.Context, opts options, binaries []testBinary, scratch string, results *results) error {
+func runInGuest(ctx context.Context, opts options, batch []int, scratch string, results *results) error {
+	var binaries []testBinary
+	for _, i := range batch {
+		binaries = append(binaries, results.binaries[i])
+	}
 	config, err := prepareGuest(ctx, opts, binaries, scratch)
 	if err != nil {
 		return err
@@ -84,16 +89,17 @@ func runInGuest(ctx context.Context, opts options, binaries []testBinary, scratc
 	if err := errors.Join(err, written.Close()); err != nil {
 		return fmt.Errorf("booting the guest: %w", err)
 	}
-	readErr := readEvents(reports, results)
+	readErr := readEvents(reports, batch, results)
 	waitErr := cmd.Wait()
-	if finished(results) {
+	if finished(results, batch) {
 		return nil
 	}
 	return fmt.Errorf("the guest did not finish: %w; the end of its console:\n%s%s",
 		errors.Join(ctx.Err(), readErr, waitErr, errors.New("it ended early")), tail(config.Console), messages.String())
 }
 
-func readEvents(r io.Reader, results *results) error {
+// readEvents passes on the events of a guest, which numbers the binaries of its batch from 0.
+func readEvents(r io.Reader, batch []int, results *results) error {
 	for decoder := json.NewDecoder(r); ; {
 		var event plan.Event
 		err := decoder.Decode(&event)
@@ -103,12 +109,15 @@ func readEvents(r io.Reader, results *results) error {
 		if err != nil {
 			return fmt.Errorf("reading results: %w", err)
 		}
-		results.take(event)
+		if event.Binary >= 0 && event.Binary < len(batch) {
+			event.Binary = batch[event.Binary]
+			results.take(event)
+		}
 	}
 }
 
-func finished(r *results) bool {
-	for i := range r.states {
+func finished(r *results, batch []int) bool {
+	for _, i := range batch {
 		if !r.states[i].done {
 			return false
 		}

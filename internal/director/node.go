@@ -223,10 +223,18 @@ func (s *session) noteNode(facts kernel.Facts, err error) {
 	}
 	s.node.facts, s.node.err = facts, err
 	s.mu.Unlock()
+	s.d.worker.Limit(facts.Missing)
 	s.d.worker.Block(err)
 	failed := fmt.Sprint(before.err) != fmt.Sprint(err)
 	if failed && err != nil {
 		s.d.cfg.Log.Error("The node cannot serve VIPs", "error", err)
+		// If the guard is gone, services with source ranges must stop at once.
+		s.d.worker.Audit()
+	}
+	for _, module := range facts.Missing {
+		if !slices.Contains(before.facts.Missing, module) {
+			s.d.cfg.Log.Warn("The kernel lacks a module", "module", module.Name, "feature", module.Feature)
+		}
 	}
 	if failed || !reflect.DeepEqual(before.facts, facts) {
 		s.d.cfg.Changed(netstate.Key{})

@@ -302,7 +302,8 @@ func hasElement(conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
 		// struct nfgenmsg: family, version, resource id.
 		Data: append([]byte{unix.NFPROTO_INET, unix.NFNETLINK_V0, 0, 0}, data...),
 	})
-	if isErrno(err, unix.ENOENT) || (err != nil && errors.Is(orNoNftables(err), ErrNoNftables)) {
+	// EINVAL is the answer of a kernel without nf_tables.
+	if isErrno(err, unix.ENOENT, unix.EINVAL) || (err != nil && errors.Is(orNoNftables(err), ErrNoNftables)) {
 		return false, nil
 	}
 	// Of intervals the kernel returns the one that has the key in it.

@@ -59,6 +59,8 @@ type Settings struct {
 	Directors *[]net.HardwareAddr
 	Relay     *Relay
 	Sync      *Sync
+	// Missing are the modules that the kernel lacks. The table omits the rules that need them.
+	Missing Modules
 }
 
 // connect opens a connection for one transaction.
@@ -93,22 +95,7 @@ func (g Guard) Ensure(
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	added, err := g.ensure(ctx, describe(want, false), entries)
-	if !errors.Is(err, ErrNoNftables) {
-		return added, err
-	}
-	// An old kernel may hold less of it. It is asked each time:
-	// the same is answered if somebody else changes the tables meanwhile, which must not
-	// disable anything for good.
-	if added, err := g.ensure(ctx, describe(want, true), entries); err == nil {
-		return added, nil
-	}
-	return nil, err
-}
-
-func (g Guard) ensure(
-	ctx context.Context, t table, entries func(context.Context) ([]netstate.GuardKey, error),
-) ([]netstate.GuardKey, error) {
+	t := describe(want)
 	conn, err := g.connect()
 	if err != nil {
 		return nil, err

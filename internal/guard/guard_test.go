@@ -50,7 +50,7 @@ func TestAnotherVIPToHandOnChangesNoRule(t *testing.T) {
 	to := map[netip.Addr]netip.Addr{netip.MustParseAddr("192.0.2.100"): netip.MustParseAddr("192.0.2.3")}
 	comments := func() []string {
 		var list []string
-		for _, c := range describe(Settings{Relay: &Relay{Interface: "eth0", Index: 2, To: to}}, false).chains {
+		for _, c := range describe(Settings{Relay: &Relay{Interface: "eth0", Index: 2, To: to}}).chains {
 			for _, r := range c.rules {
 				list = append(list, c.chain.Table.Name+" "+r.comment)
 			}
@@ -67,7 +67,7 @@ func TestAnotherVIPToHandOnChangesNoRule(t *testing.T) {
 // TestSetsHaveIdentifiersOfTheirOwn: they go into one transaction.
 func TestSetsHaveIdentifiersOfTheirOwn(t *testing.T) {
 	seen := map[uint32]string{}
-	for _, s := range describe(Settings{Relay: &Relay{}}, false).sets {
+	for _, s := range describe(Settings{Relay: &Relay{}}).sets {
 		if other, again := seen[s.set.ID]; again || s.set.ID == 0 {
 			t.Errorf("%s has identifier %d, as %s has", s.set.Name, s.set.ID, other)
 		}

@@ -27,7 +27,7 @@ const (
 //
 // Directors are the MAC addresses of the pool's others. Until it is known which these
 // are, the rules of an earlier process stay, and what it put in.
-func (t *table) schedule(directors *[]net.HardwareAddr, old bool) {
+func (t *table) schedule(directors *[]net.HardwareAddr) {
 	senders := set{
 		set:      &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr},
 		replaced: directors != nil,
@@ -38,10 +38,7 @@ func (t *table) schedule(directors *[]net.HardwareAddr, old bool) {
 		for _, mac := range *directors {
 			senders.elements = append(senders.elements, nftables.SetElement{Key: mac})
 		}
-		if !old {
-			marks.rules = hidingRules()
-		}
-		marks.rules = append(marks.rules, rule{"sent by one of " + digestMACs(*directors), concat(senderIsDirector(), accept())})
+		marks.rules = append(hidingRules(), rule{"sent by one of " + digestMACs(*directors), concat(senderIsDirector(), accept())})
 		for _, f := range families {
 			marks.rules = append(marks.rules, rule{"marked services, IPv" + f.name, concat(f.is(), f.setServiceMark())})
 		}

@@ -26,14 +26,14 @@ const (
 	unknownMax = 1 << 16
 )
 
-// dropMissing adds what drops packets for services that are missing. An old kernel
-// cannot tell what this node is to answer, and does without.
-func (t *table) dropMissing(old bool) {
+// dropMissing adds what drops packets for services that are missing. Without socket lookups
+// those cannot be told from packets that this node must answer, so none is dropped.
+func (t *table) dropMissing(lacking Modules) {
 	waits, drops := waiting.in(inetTable()), missing.in(inetTable())
 	for _, f := range families {
 		seen, young := f.connectionSet("unknown"), f.connectionSet("young")
 		t.sets = append(t.sets, set{set: seen}, set{set: young})
-		if old {
+		if lacking.HasAny(ModuleSocket) {
 			continue
 		}
 		waits.rules = append(waits.rules,

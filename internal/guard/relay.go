@@ -39,13 +39,13 @@ type Relay struct {
 // relayUnknown adds the relay's chain and sets of each family. Its tables are those of
 // one family, since only there can a packet be sent to another host (nft_dup_ipv4,
 // nft_dup_ipv6). Without a relay that has been decided on, what is there stays.
-func (t *table) relayUnknown(r *Relay, old bool) {
+func (t *table) relayUnknown(r *Relay, missing Modules) {
 	for _, f := range families {
 		unknown := relay.in(f.table())
 		unknown.kept = r == nil
 		if r != nil {
 			to, moving := r.sets(f)
-			unknown.rules = r.rules(f, len(to.elements) > 0, old)
+			unknown.rules = r.rules(f, len(to.elements) > 0, missing)
 			t.sets = append(t.sets, to, moving)
 		}
 		t.chains = append(t.chains, unknown)
@@ -77,8 +77,8 @@ func (r Relay) sets(f family) (to, moving set) {
 
 // rules hand on what is no beginning of a connection and comes from no director, as
 // the relay's map says, if it has VIPs of the family.
-func (r Relay) rules(f family, hasVIPs, old bool) []rule {
-	if !hasVIPs || r.Index == 0 {
+func (r Relay) rules(f family, hasVIPs bool, missing Modules) []rule {
+	if !hasVIPs || r.Index == 0 || missing.HasAny(f.dupModule()) {
 		return nil
 	}
 	var rules []rule
@@ -91,18 +91,41 @@ func (r Relay) rules(f family, hasVIPs, old bool) []rule {
 	// do not have each other's MAC addresses a packet would circle for ever.
 	handOn := concat(f.hasHopsLeft(), f.relayed(), counter(), sendOn(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
 	where := fmt.Sprintf("on %s (%d)", r.Interface, r.Index)
-	if !old {
-		rules = append(rules, rule{"young connections of marked services with hops left " + where, concat(
-			interfaceIs(r.Interface), markIsOurs(), isTCPWithoutSYN(), f.isMoving(), socketIsWildcard(), handOn,
-		)})
-	}
 	// IPVS lets through, too, what it has chosen this node for, and nothing tells that
 	// from what it does not know. So no packet of a marked service is handed on whose
-	// port a process here listens on.
+	// port a process here listens on. Without socket lookups that may be any of them.
+	local := rule{"marked services of this node", concat(markIsOurs(), hasSocket(), accept())}
+	if missing.HasAny(ModuleSocket) {
+		local = rule{"marked services", concat(markIsOurs(), accept())}
+	}
 	return append(rules,
-		rule{"marked services of this node", concat(markIsOurs(), hasSocket(), accept())},
+		rule{"young connections of marked services with hops left " + where, concat(
+			interfaceIs(r.Interface), markIsOurs(), isTCPWithoutSYN(), f.isMoving(), socketIsWildcard(), handOn,
+		)},
+		local,
 		rule{"relay what has hops left " + where, concat(interfaceIs(r.Interface), isTCPWithoutSYN(), handOn)},
 	)
+}
+
+func (f family) dupModule() Module {
+	if f.nfproto == unix.NFPROTO_IPV4 {
+		return ModuleDup4
+	}
+	return ModuleDup6
+}
+
+// Blocked returns the missing module because of which no VIP of the relay can be relayed, or "".
+func (r Relay) Blocked(missing Modules) Module {
+	var blocked Module
+	for vip := range r.To {
+		if blocked = familyOf(vip).dupModule(); missing.HasAny(ModuleNFTables) {
+			return ModuleNFTables
+		}
+		if !missing.HasAny(blocked) {
+			return ""
+		}
+	}
+	return blocked
 }
 
 // isMoving says that the destination is a VIP that is moving.

@@ -59,17 +59,17 @@ var (
 	turnEnd = place{name: "turn-end", hook: nftables.ChainHookPostrouting, priority: 101}
 )
 
-// describe returns the whole table. An old kernel (before Linux 5.10, or without the zones
-// of connection tracking) gets one that neither asks for sockets nor tracks own connections.
-func describe(s Settings, old bool) table {
+// describe returns the whole table, as far as the kernel has the modules for it.
+func describe(s Settings) table {
 	var t table
-	t.holdEntries(old)
-	t.track(s.Uplink, s.Links, old)
-	t.schedule(s.Directors, old)
+	t.holdEntries(s.Missing)
+	t.track(s.Uplink, s.Links, s.Missing)
+	t.schedule(s.Directors)
 	t.hide(s.Directors != nil)
-	t.relayUnknown(s.Relay, old)
-	t.dropMissing(old)
+	t.relayUnknown(s.Relay, s.Missing)
+	t.dropMissing(s.Missing)
 	t.protectSync(s.Sync)
+	t.omit(s.Missing)
 	// The library would number the sets by a variable that it does not lock.
 	for i := range t.sets {
 		t.sets[i].set.ID = uint32(i + 1)
@@ -132,11 +132,11 @@ func serviceType(address nftables.SetDatatype) nftables.SetDatatype {
 	return nftables.MustConcatSetType(address, nftables.TypeInetProto, nftables.TypeInetService)
 }
 
-// holdEntries adds the sets of the entries. An old kernel has none for clients, so a service that
-// refuses some is not let through there.
-func (t *table) holdEntries(old bool) {
+// holdEntries adds the sets of the entries. Without sets of intervals, entries that refuse
+// clients cannot be added.
+func (t *table) holdEntries(missing Modules) {
 	names := []string{"vips", "services", "marks", "proxied", "internal", "refused"}
-	if old {
+	if missing.HasAny(ModuleIntervals) {
 		names = names[:len(names)-1]
 	}
 	for _, f := range families {

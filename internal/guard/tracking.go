@@ -12,7 +12,7 @@ import (
 // track adds what keeps connections to VIPs away from connection tracking, and from
 // the ports of VIPs what is no service. Clients come by the uplink; links are others that
 // take in what comes from a VIP.
-func (t *table) track(uplink string, links []string, old bool) {
+func (t *table) track(uplink string, links []string, missing Modules) {
 	protocols := set{set: &nftables.Set{Table: inetTable(), Name: "protocols", KeyType: nftables.TypeInetProto}}
 	for _, p := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		protocols.elements = append(protocols.elements, nftables.SetElement{Key: []byte{byte(p)}})
@@ -23,11 +23,11 @@ func (t *table) track(uplink string, links []string, old bool) {
 		of.elements = append(of.elements, nftables.SetElement{Key: interfaceName(link)})
 	}
 	t.sets = append(t.sets, protocols, of)
-	if old {
-		uplink = ""
-	}
-	t.chains = append(t.chains, prerouting.in(inetTable(), preroutingRules(uplink, links)...), output.in(inetTable(), outputRules(!old)...))
-	if !old {
+	own := !missing.HasAny(ModuleConntrack, ModuleZones, ModuleFib, ModuleNAT, ModuleNATChains)
+	refuses := !missing.HasAny(ModuleIntervals)
+	t.chains = append(t.chains,
+		prerouting.in(inetTable(), preroutingRules(uplink, links, own, refuses)...), output.in(inetTable(), outputRules(own, refuses)...))
+	if own {
 		t.trackOwn()
 	}
 }
@@ -43,8 +43,8 @@ func (t *table) track(uplink string, links []string, old bool) {
 // not tracked either: an error about a connection that is not tracked is INVALID,
 // and firewalls drop it before IPVS.
 //
-// Without an uplink the node's own connections are treated as clients'.
-func preroutingRules(uplink string, links []string) []rule {
+// Unless own is set, the node's own connections are treated as clients'.
+func preroutingRules(uplink string, links []string, own, refuses bool) []rule {
 	rules := []rule{
 		// It is for pods of this node, and LastHop translates it.
 		{"chosen by this node's IPVS", concat(interfaceIs(netstate.OwnPodsEnd), accept())},
@@ -54,7 +54,7 @@ func preroutingRules(uplink string, links []string) []rule {
 	}
 	for _, f := range families {
 		from := rule{"untracked from a VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.source), untracked())}
-		if uplink != "" {
+		if own {
 			from = rule{"untracked from a VIP to others, IPv" + f.name, concat(f.is(), f.isVIP(f.source), destIsNotLocal(), untracked())}
 		}
 		rules = append(rules, from)
@@ -64,13 +64,12 @@ func preroutingRules(uplink string, links []string) []rule {
 		rule{"later fragments, IPv6", concat(ipv6.is(), ipv6.isVIP(ipv6.dest), laterFragment6(), accept())},
 	)
 	for _, f := range families {
-		if uplink != "" {
+		if refuses {
 			rules = append(rules, rule{"clients that are refused, IPv" + f.name, concat(f.is(), f.isRefused(), drop())})
 		}
-		rules = append(rules, f.leaveToProxy())
-		if uplink != "" {
-			rules = append(rules, f.leaveInternal("not by "+uplink, interfaceIsNot(uplink)))
-			rules = append(rules, rule{"sent by a director, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), senderIsDirector(), noteDirector())})
+		rules = append(rules, f.leaveToProxy(), f.leaveInternal("not by "+uplink, interfaceIsNot(uplink)),
+			rule{"sent by a director, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), senderIsDirector(), noteDirector())})
+		if own {
 			rules = append(rules, rule{"services for own pods, not by " + uplink + ", IPv" + f.name, concat(
 				f.is(), interfaceIsNot(uplink), f.isService(), counter(), noteOwn(), untracked(), accept(),
 			)})
@@ -86,21 +85,20 @@ func preroutingRules(uplink string, links []string) []rule {
 
 // outputRules keep what the host itself sends to a VIP, and from one, untracked on its
 // way to IPVS, and have what IPVS sends on for the node tracked.
-func outputRules(own bool) []rule {
+func outputRules(own, refuses bool) []rule {
 	var rules []rule
 	for _, f := range families {
-		if own {
-			rules = append(rules,
-				rule{"sent on for a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isVIP(f.dest), forgetOwn())},
-				// The packet has another header by now, which is nobody's to change.
-				rule{"own sent on in a tunnel, IPv" + f.name, concat(f.is(), isOwn(), f.isNoVIP(f.dest), forgetOwn())},
-				rule{"own that are refused, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isRefused(), drop())},
-			)
+		rules = append(rules,
+			rule{"sent on for a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isVIP(f.dest), forgetOwn())},
+			// The packet has another header by now, which is nobody's to change.
+			rule{"own sent on in a tunnel, IPv" + f.name, concat(f.is(), isOwn(), f.isNoVIP(f.dest), forgetOwn())},
+		)
+		if refuses {
+			rules = append(rules, rule{"own that are refused, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isRefused(), drop())})
 		}
-		rules = append(rules, f.leaveToProxy())
+		rules = append(rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesByLoopback()))
 		if own {
 			rules = append(rules,
-				f.leaveInternal("by lo", leavesByLoopback()),
 				rule{"own to IPVS, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isVIP(f.dest), noteOwn(), untracked(), accept())},
 				rule{"own sent on by IPVS, IPv" + f.name, concat(f.is(), isOwn(), f.isVIP(f.dest), forgetOwn(), trackAgain(), accept())},
 			)

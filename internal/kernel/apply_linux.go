@@ -116,8 +116,10 @@ func (c *Client) applyRun(ctx context.Context, ops []netstate.Op, errs []error) 
 		}
 		if c.applyGuard(ctx, changes...) == nil {
 			c.noteApplied(ops...)
-			return
+		} else {
+			c.applyGuardByService(ctx, changes, errs)
 		}
+		return
 	case kind == ofVIPs:
 		c.applyVIPs(ctx, ops, errs)
 		return

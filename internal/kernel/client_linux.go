@@ -175,6 +175,8 @@ type Facts struct {
 	// can use it. Asking makes the kernel load the module, so it is asked once. A
 	// scheduler is not listed if the kernel could not be asked.
 	Schedulers map[string]bool
+	// Missing are the modules that the kernel lacks, in the order of their names.
+	Missing []ModuleMissing
 	// ConnectionTableSize is the number of buckets that IPVS's connection table may have; 0
 	// without IPVS.
 	ConnectionTableSize int

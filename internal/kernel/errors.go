@@ -55,3 +55,29 @@ type SchedulerUnavailable struct {
 func (e SchedulerUnavailable) Error() string {
 	return fmt.Sprintf("the kernel has no scheduler %q (module ip_vs_%s)", e.Name, e.Name)
 }
+
+// ModuleMissing names a module that the kernel lacks and cannot load.
+type ModuleMissing struct {
+	// Name is the module's, or that of a build option for a part that is never a module.
+	Name string
+	// Feature is what needs the module, and what happens without it.
+	Feature string
+}
+
+// Error names the module and the feature.
+func (e ModuleMissing) Error() string {
+	return fmt.Sprintf("the kernel lacks %s, which is needed for %s", e.Name, e.Feature)
+}
+
+// The modules without which the guard cannot exist, and cannot refuse clients.
+const (
+	GuardModule        = string(guard.ModuleNFTables)
+	SourceRangesModule = string(guard.ModuleIntervals)
+)
+
+// FallbackScheduler replaces DefaultScheduler on a kernel that lacks it. It honors weights too,
+// which draining and the method Node depend on.
+const DefaultScheduler, FallbackScheduler = "wlc", "wrr"
+
+// SchedulerModule returns the name of the module of a scheduler.
+func SchedulerModule(scheduler string) string { return "ip_vs_" + scheduler }

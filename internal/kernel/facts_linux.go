@@ -40,6 +40,9 @@ func (c *Client) facts(ctx context.Context) (Facts, error) {
 		return Facts{}, err
 	}
 	facts.Links = file.Links
+	// Prepare reports a probe that fails, if the guard is wanted.
+	_ = c.modules.probeNFTables(ctx, c.guard())
+	facts.Missing = c.modules.missing(facts)
 	return facts, nil
 }
 
@@ -58,6 +61,7 @@ func (c *Client) ipvsFacts(ctx context.Context, facts *Facts) error {
 	for _, name := range schedulers {
 		usable, err := c.modules.scheduler(name, func() (bool, error) { return c.schedulerUsable(ctx, name) })
 		if errors.Is(err, ErrUnsupported) {
+			c.modules.note(moduleIPVS6, true)
 			continue
 		}
 		if err != nil {

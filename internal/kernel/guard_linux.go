@@ -39,6 +39,12 @@ func (c *Client) prepareGuard(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if settings.Missing, err = c.modules.missingNFTables(ctx, c.guard()); err != nil {
+		return err
+	}
+	if settings.Missing.HasAny(guard.ModuleNFTables) {
+		return nil // Facts reports it, and the caller does without the guard.
+	}
 	adopted, err := c.guard().Ensure(ctx, settings, c.adoptable)
 	if err != nil {
 		return err
@@ -122,6 +128,9 @@ func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 
 // applyGuard changes entries of the guard, all in one transaction.
 func (c *Client) applyGuard(ctx context.Context, changes ...netstate.GuardChange) error {
+	if c.modules.knownNFTables().HasAny(guard.ModuleNFTables) {
+		return missingNFT(guard.ModuleNFTables)
+	}
 	err := c.guard().Change(ctx, changes...)
 	if !errors.Is(err, guard.ErrGone) {
 		return err
@@ -137,6 +146,35 @@ func (c *Client) applyGuard(ctx context.Context, changes ...netstate.GuardChange
 		return err
 	}
 	return c.guard().Change(ctx, changes...)
+}
+
+// applyGuardByService applies the changes of each service in a transaction of its own, after a
+// transaction with all of them has failed. Single changes would leave a gap between the
+// removal of a range of refused clients and the addition of its successor.
+func (c *Client) applyGuardByService(ctx context.Context, changes []netstate.GuardChange, errs []error) {
+	var services []netstate.GuardKey
+	positions := map[netstate.GuardKey][]int{}
+	for i, change := range changes {
+		service := netstate.GuardKey{VIP: change.Entry.VIP, Protocol: change.Entry.Protocol, Port: change.Entry.Port}
+		if positions[service] == nil {
+			services = append(services, service)
+		}
+		positions[service] = append(positions[service], i)
+	}
+	for _, service := range services {
+		var together []netstate.GuardChange
+		for _, i := range positions[service] {
+			together = append(together, changes[i])
+		}
+		err := c.applyGuard(ctx, together...)
+		for _, i := range positions[service] {
+			if err != nil {
+				errs[i] = fmt.Errorf("%s: %w", changes[i], err)
+			} else {
+				c.noteApplied(changes[i])
+			}
+		}
+	}
 }
 
 func (c *Client) listGuard(ctx context.Context) ([]netstate.GuardKey, error) {
@@ -189,13 +227,18 @@ func (c *Client) SetDirectors(ctx context.Context, directors []net.HardwareAddr)
 
 // SetRelay hands on as relay says from now on; its Index is found here. It needs the
 // guard: without one (see Prepare) it does nothing, nor later. A kernel that cannot do
-// it is ErrNoGuard, and then nothing has changed.
+// it for any of the VIPs is a ModuleMissing, and then nothing has changed.
 func (c *Client) SetRelay(ctx context.Context, relay Relay) error {
+	blocked := relay.Blocked(c.modules.knownNFTables())
 	c.mu.Lock()
 	before := c.told.relay
 	if !c.told.guarded() {
 		c.mu.Unlock()
 		return nil
+	}
+	if blocked != "" {
+		c.mu.Unlock()
+		return missingNFT(blocked)
 	}
 	c.told.relay = &relay
 	c.mu.Unlock()

@@ -56,7 +56,7 @@ func (c *Client) commandFor(op netstate.Op) (ipvsCommand, bool) {
 	switch change := op.(type) {
 	case netstate.ServiceChange:
 		numbers := map[netstate.Verb]uint8{netstate.Add: cmdNewService, netstate.Set: cmdSetService, netstate.Del: cmdDelService}
-		simple := change.Verb == netstate.Del || !c.modules.lacks(change.Value.Scheduler)
+		simple := change.Verb == netstate.Del || !c.modules.lacks(change.Value.Scheduler) && !c.modules.lacksProtocol(change.Entry.Protocol)
 		return ipvsCommand{number: numbers[change.Verb], service: c.toService(change.Entry, change.Value)}, simple
 	case netstate.DestinationChange:
 		numbers := map[netstate.Verb]uint8{netstate.Add: cmdNewDest, netstate.Set: cmdSetDest, netstate.Del: cmdDelDest}

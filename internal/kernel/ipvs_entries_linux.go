@@ -32,6 +32,9 @@ func (c *Client) applyService(ctx context.Context, op netstate.ServiceChange) er
 	if op.Verb != netstate.Del && c.modules.lacks(op.Value.Scheduler) {
 		return SchedulerUnavailable{Name: op.Value.Scheduler}
 	}
+	if op.Verb != netstate.Del && c.modules.lacksProtocol(op.Entry.Protocol) {
+		return moduleSCTP
+	}
 	service := c.toService(op.Entry, op.Value)
 	var err error
 	switch op.Verb {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/lvs-operator/lvs-operator/internal/guard"
 )
 
 // modulesDir has a folder for each module that is loaded. It is the same in every
@@ -22,6 +24,11 @@ type modules struct {
 	mu         sync.Mutex
 	schedulers map[string]bool
 	tableSize  int
+	// nftables are the missing modules of nftables, if probed is set.
+	nftables guard.Modules
+	probed   bool
+	// absent are the other modules that were found missing when they were needed.
+	absent map[ModuleMissing]bool
 }
 
 // scheduler says whether there is a scheduler, by what ask found. A missing one is asked

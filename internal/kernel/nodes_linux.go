@@ -154,8 +154,8 @@ func (c *Client) preferNothing() error {
 func (c *Client) prepareOwnPods(ctx context.Context) (int, error) {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.HardwareAddr = netstate.OwnPodsLink, ownPodsLinkMAC
-	err := c.route.LinkAdd(&netlink.Veth{LinkAttrs: attrs, PeerName: netstate.OwnPodsEnd, PeerHardwareAddr: ownPodsEndMAC})
-	if err != nil && !errors.Is(err, unix.EEXIST) {
+	err := c.addLink(&netlink.Veth{LinkAttrs: attrs, PeerName: netstate.OwnPodsEnd, PeerHardwareAddr: ownPodsEndMAC}, moduleVeth)
+	if err != nil {
 		return 0, err
 	}
 	link, err := c.linkByName(netstate.OwnPodsLink)

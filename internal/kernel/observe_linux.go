@@ -135,6 +135,10 @@ func (i *index) replace(fresh map[netstate.Key]*place, since int) {
 		if key.Mark != 0 {
 			fresh[key] = p
 		}
+		// After a flush of the ruleset only the index knows which clients the new guard must refuse.
+		if found := fresh[key]; found != nil && len(found.guard) == 0 {
+			found.guard = p.guard
+		}
 	}
 	i.filled, i.keys = true, fresh
 	for _, op := range i.journal[since:] {

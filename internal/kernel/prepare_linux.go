@@ -104,7 +104,7 @@ func (c *Client) leaveInterface(ctx context.Context, node netstate.Node) error {
 func (c *Client) prepareDummy() error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = netstate.DummyLink
-	if err := c.route.LinkAdd(&netlink.Dummy{LinkAttrs: attrs}); err != nil && !errors.Is(err, unix.EEXIST) {
+	if err := c.addLink(&netlink.Dummy{LinkAttrs: attrs}, moduleDummy); err != nil {
 		return err
 	}
 	link, err := c.linkByName(netstate.DummyLink)

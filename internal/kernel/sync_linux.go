@@ -11,6 +11,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/guard"
 )
 
 // Sync says how the kernel shares its connections with those of the other
@@ -267,6 +269,10 @@ func (c *Client) guardSync(ctx context.Context, sync *Sync) error {
 	c.mu.Unlock()
 	if !guarded {
 		return nil
+	}
+	if sync.Interface != "" && c.modules.knownNFTables().HasAny(guard.ModuleNFTables) {
+		// Any host could write into the table of connections.
+		return missingNFT(guard.ModuleNFTables)
 	}
 	if err := c.prepareGuard(ctx); err != nil {
 		return fmt.Errorf("guarding the synchronisation of connections: %w", err)

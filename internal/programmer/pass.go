@@ -40,6 +40,9 @@ type job struct {
 	// result is how it ended if that was known before anything was changed.
 	result *Outcome
 	due    time.Duration
+	limits *limits
+	// withheld are the services that must not be forwarded.
+	withheld withheld
 }
 
 // pass works on keys and notes how that ended.
@@ -52,6 +55,7 @@ func (w *Worker) pass(ctx context.Context, keys ...netstate.Key) {
 	w.plan(ctx, jobs)
 	w.carryOut(ctx, jobs)
 	for _, j := range jobs {
+		w.failClosed(ctx, j)
 		w.finish(ctx, j, start)
 	}
 }
@@ -73,7 +77,7 @@ func (w *Worker) begin(keys []netstate.Key) []*job {
 			e.await()
 			w.tally.update(key, e)
 		}
-		j := &job{key: key, kept: e, entry: *e, how: w.answers}
+		j := &job{key: key, kept: e, entry: *e, how: w.answers, limits: w.limits}
 		e.tell = false
 		if w.blocked != nil && e.phase == adopted {
 			j.how = Answers{}
@@ -131,6 +135,7 @@ func (w *Worker) planOne(j *job, have netstate.Observation, err error) {
 		return
 	}
 	want, memory, due := w.want(&j.entry, have, j.how)
+	want, j.withheld = j.limits.apply(j.key, want)
 	j.outcome = Outcome{
 		State:    have.State,
 		Draining: memory.Draining, Rising: memory.Rising, QuorumLost: lost(memory), Overruled: memory.Overruled,
@@ -162,7 +167,7 @@ func (j *job) compare(want netstate.State) {
 	if len(ops) > 0 {
 		j.progress.State = j.have.Clone()
 	}
-	j.stages = netstate.Stages(ops)
+	j.stages = refusalsFirst(netstate.Stages(ops))
 }
 
 // carryOut does what is planned for all keys, a stage of each at a time.
@@ -259,6 +264,7 @@ func (w *Worker) finish(ctx context.Context, j *job, start time.Time) {
 			next = j.lookAgain(j.due, outcome.Refused)
 		}
 	}
+	outcome = j.withheld.reportIn(outcome)
 	w.metrics.pass(time.Since(start), outcome.Err)
 	if ctx.Err() != nil {
 		return
@@ -310,7 +316,7 @@ func (w *Worker) settle(j *job, outcome Outcome) {
 	if w.directorsKnown && errors.Is(outcome.Err, ErrDirectorsUnknown) {
 		w.queue.Add(j.key) // They became known while the pass worked.
 	}
-	e.ready = e.ready || outcome.serves
+	e.ready = (e.ready || outcome.serves) && !j.withheld.withdraws(outcome.State)
 	w.tally.update(j.key, e)
 	if e.phase == gone && outcome.Programmed {
 		delete(w.entries, j.key)

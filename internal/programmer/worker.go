@@ -167,6 +167,8 @@ type Worker struct {
 	// interface that it answers on; nil if it may.
 	blocked  error
 	lastPass time.Time
+	// limits is nil until the node has been examined.
+	limits *limits
 	// directorsKnown says that marked services may be added.
 	directorsKnown bool
 }

@@ -1,0 +1,233 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+// Module is a part of nftables that a kernel may lack, by the name that an administrator
+// needs to provide it.
+type Module string
+
+// The modules that the guard and LastHop use.
+const (
+	ModuleNFTables  Module = "nf_tables"
+	ModuleIntervals Module = "nft_set_pipapo"
+	ModuleConntrack Module = "nft_ct"
+	ModuleZones     Module = "CONFIG_NF_CONNTRACK_ZONES"
+	ModuleFib       Module = "nft_fib_inet"
+	ModuleNAT       Module = "nft_nat"
+	ModuleNATChains Module = "nft_chain_nat"
+	ModuleMasq      Module = "nft_masq"
+	ModuleSocket    Module = "nft_socket"
+	ModuleDup4      Module = "nft_dup_ipv4"
+	ModuleDup6      Module = "nft_dup_ipv6"
+	ModuleNumgen    Module = "nft_numgen"
+	ModuleHash      Module = "nft_hash"
+	ModuleReject    Module = "nft_reject_inet"
+)
+
+// Modules is a set of modules.
+type Modules []Module
+
+// HasAny reports whether the set contains at least one of the modules.
+func (m Modules) HasAny(modules ...Module) bool {
+	return slices.ContainsFunc(modules, func(module Module) bool { return slices.Contains(m, module) })
+}
+
+// Feature describes what does not work without the module.
+func (m Module) Feature() string {
+	for _, p := range probes() {
+		if p.module == m {
+			return p.feature
+		}
+	}
+	return ""
+}
+
+// probe is the smallest use of one module.
+type probe struct {
+	module Module
+	// needs is the module without which this one cannot be tried. Only that one is reported then.
+	needs   Module
+	feature string
+	queue   func(*nftables.Conn) error
+}
+
+const (
+	ownClientsFeature = "pods and processes of this node cannot connect to VIPs reliably"
+	lastHopFeature    = "the node forwards nothing to its pods by the method Node"
+)
+
+// probes returns the probe of each module, behind the probe of the module that it needs.
+func probes() []probe {
+	inet := nftables.TableFamilyINet
+	return []probe{
+		{ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
+			"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + lastHopFeature,
+			probeRule(inet, counter())},
+		{ModuleIntervals, ModuleNFTables, "sourceRanges: VirtualServers that have them are not forwarded", probeIntervals},
+		{ModuleConntrack, ModuleNFTables, "untracked forwarding: the node's NAT and firewall rules apply to packets for VIPs, " +
+			ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, untracked())},
+		{ModuleZones, ModuleConntrack, "own clients: " + ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, trackAgain())},
+		{ModuleFib, ModuleNFTables, "route lookups: packets that claim an address of the node as their source are not dropped, " +
+			ownClientsFeature + ", and packets for a pod that is gone return to the director", probeRule(inet, sourceIsLocal())},
+		{ModuleNAT, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, ipv4.keepDestination())},
+		{ModuleNATChains, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + lastHopFeature, probeNATChain},
+		{ModuleMasq, ModuleNFTables, "masquerading: processes of this node must bind an address to connect to an IPv6 VIP, " +
+			"and a pod cannot reach itself through a VIP", probeRule(inet, []expr.Any{&expr.Masq{}})},
+		{ModuleSocket, ModuleNFTables, "socket lookups: connections are reset while another program has deleted their IPVS service, " +
+			"and those of services with firewall marks may not survive a takeover", probeRule(inet, socketIsWildcard())},
+		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(ipv4)},
+		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(ipv6)},
+		{ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: " + lastHopFeature + ", unless the VirtualServer has persistence",
+			probeRule(inet, []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: 2, Type: unix.NFT_NG_INCREMENTAL}})},
+		{ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
+			probeRule(inet, []expr.Any{ipv4.address(ipv4.source), &expr.Hash{
+				SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: ipv4.size, Modulus: 2, Type: expr.HashTypeJenkins,
+			}})},
+		{ModuleReject, ModuleNFTables, "resets: clients of a pod that is gone wait for a timeout",
+			probeRule(inet, []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})},
+	}
+}
+
+// probeTable exists only within the transaction of a probe, so no packet ever meets it.
+func probeTable(family nftables.TableFamily) *nftables.Table {
+	return &nftables.Table{Name: tableName + "-probe", Family: family}
+}
+
+// inProbeTable queues the table, what fill adds to it, and its deletion.
+func inProbeTable(conn *nftables.Conn, family nftables.TableFamily, fill func(*nftables.Table) error) error {
+	table := conn.AddTable(probeTable(family))
+	err := fill(table)
+	conn.DelTable(table)
+	return err
+}
+
+func probeRule(family nftables.TableFamily, exprs []expr.Any) func(*nftables.Conn) error {
+	return func(conn *nftables.Conn) error {
+		return inProbeTable(conn, family, func(table *nftables.Table) error {
+			conn.AddRule(&nftables.Rule{Table: table, Chain: conn.AddChain(&nftables.Chain{Table: table, Name: "probe"}), Exprs: exprs})
+			return nil
+		})
+	}
+}
+
+func probeDup(f family) func(*nftables.Conn) error {
+	return probeRule(f.only, concat([]expr.Any{f.address(f.dest)}, sendOn(1)))
+}
+
+func probeIntervals(conn *nftables.Conn) error {
+	return inProbeTable(conn, nftables.TableFamilyINet, func(table *nftables.Table) error {
+		s := entrySet("refused4")
+		s.Table, s.ID = table, 1
+		return conn.AddSet(s, nil)
+	})
+}
+
+func probeNATChain(conn *nftables.Conn) error {
+	return inProbeTable(conn, nftables.TableFamilyINet, func(table *nftables.Table) error {
+		conn.AddChain(pin.in(table).chain)
+		return nil
+	})
+}
+
+// MissingModules returns the modules that the kernel does not have and cannot load. It
+// changes no table. A kernel that has them all needs one transaction.
+func (g Guard) MissingModules(ctx context.Context) (Modules, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if !g.hasNFTables() {
+		return Modules{ModuleNFTables}, nil
+	}
+	if works, err := g.try(probes()...); works || err != nil {
+		return nil, err
+	}
+	var missing, untried Modules
+	for _, p := range probes() {
+		if missing.HasAny(p.needs) || untried.HasAny(p.needs) {
+			untried = append(untried, p.module)
+			continue
+		}
+		works, err := g.try(p)
+		if err != nil {
+			return nil, err
+		}
+		if !works {
+			missing = append(missing, p.module)
+		}
+	}
+	return missing, nil
+}
+
+// hasNFTables asks outside of a transaction. A kernel without nf_tables answers a whole
+// transaction with one error, and the library waits for the other answers until its deadline.
+func (g Guard) hasNFTables() bool {
+	conn, err := g.connect()
+	if err == nil {
+		_, err = conn.GetSetByName(probeTable(nftables.TableFamilyINet), "probe")
+	}
+	// EINVAL is the answer of nfnetlink.c for a subsystem that it does not have.
+	return !isErrno(err, unix.EINVAL, unix.EPROTONOSUPPORT)
+}
+
+// try reports whether the kernel accepts all of the probes.
+func (g Guard) try(probes ...probe) (bool, error) {
+	conn, err := g.connect()
+	if err != nil {
+		return false, err
+	}
+	for _, p := range probes {
+		if err := p.queue(conn); err != nil {
+			return false, fmt.Errorf("probing for %s: %w", p.module, err)
+		}
+	}
+	err = conn.Flush()
+	// Kernels that are older than a flag of a set refuse it with EINVAL.
+	if err == nil || errors.Is(orNoNftables(err), ErrNoNftables) || isErrno(err, unix.EINVAL) {
+		return err == nil, nil
+	}
+	return false, fmt.Errorf("probing for the modules of nftables: %w", err)
+}
+
+// moduleOf returns the optional module that implements an expression, or "".
+func moduleOf(e expr.Any) Module {
+	switch e.(type) {
+	case *expr.Fib:
+		return ModuleFib
+	case *expr.Masq:
+		return ModuleMasq
+	case *expr.Socket:
+		return ModuleSocket
+	default:
+		return ""
+	}
+}
+
+// omit removes the rules that look up routes or sockets, or masquerade, if the kernel cannot.
+// It also removes notrack statements that the kernel lacks. Where another rule depends on such
+// a rule, the caller has to leave that one out.
+func (t *table) omit(missing Modules) {
+	unsupported := func(e expr.Any) bool { return missing.HasAny(moduleOf(e)) }
+	isNotrack := func(e expr.Any) bool { _, is := e.(*expr.Notrack); return is }
+	for i := range t.chains {
+		var rules []rule
+		for _, r := range t.chains[i].rules {
+			if slices.ContainsFunc(r.exprs, unsupported) {
+				continue
+			}
+			if missing.HasAny(ModuleConntrack) && slices.ContainsFunc(r.exprs, isNotrack) {
+				r = rule{r.comment + ", without notrack", slices.DeleteFunc(slices.Clone(r.exprs), isNotrack)}
+			}
+			rules = append(rules, r)
+		}
+		t.chains[i].rules = rules
+	}
+}

@@ -1,0 +1,203 @@
+package programmer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// ErrSourceRangesNotEnforced means that a service is not forwarded at all, because the guard
+// does not refuse the clients that it must refuse.
+var ErrSourceRangesNotEnforced = errors.New("sourceRanges cannot be enforced, so no client is forwarded")
+
+// errGuardLacksRanges is the cause if no operation has failed.
+var errGuardLacksRanges = errors.New("the guard does not have them yet")
+
+func notEnforced(cause error) error { return fmt.Errorf("%w: %w", ErrSourceRangesNotEnforced, cause) }
+
+// withheld are services that must not be forwarded, by their unmarked keys, each with the reason.
+type withheld map[netstate.ServiceKey]error
+
+// serviceOf returns the unmarked key of the port that an entry of the guard is about.
+func serviceOf(k netstate.GuardKey) netstate.ServiceKey {
+	return netstate.ServiceKey{Key: netstate.Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port}
+}
+
+// anyProxied reports whether the state leaves one of the services to the cluster's proxy.
+func (w withheld) anyProxied(s netstate.State) bool {
+	for k := range s.Guard {
+		if k.Proxied && w[serviceOf(k)] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// removeServices deletes the IPVS services and their destinations from the state.
+func (w withheld) removeServices(s netstate.State) {
+	maps.DeleteFunc(s.Services, func(k netstate.ServiceKey, _ netstate.Service) bool { return w[k.Unmarked()] != nil })
+	maps.DeleteFunc(s.Destinations, func(k netstate.DestinationKey, _ netstate.Destination) bool { return w[k.Service.Unmarked()] != nil })
+}
+
+// addRest adds the other services of the state, which are lost with their VIP.
+func (w withheld) addRest(s netstate.State) {
+	err := fmt.Errorf("another port of the VIP is left to the cluster's proxy: %w", w.first())
+	for k := range s.Services {
+		w[k.Unmarked()] = cmp.Or(w[k.Unmarked()], err)
+	}
+}
+
+// first returns the reason of the service with the lowest port. The set must not be empty.
+func (w withheld) first() error {
+	return w[slices.MinFunc(slices.Collect(maps.Keys(w)), func(a, b netstate.ServiceKey) int {
+		return cmp.Or(cmp.Compare(a.Port, b.Port), cmp.Compare(a.Protocol, b.Protocol))
+	})]
+}
+
+// withdraws reports whether the VIP was removed because of the services. It must not be announced then.
+func (w withheld) withdraws(s netstate.State) bool { return len(w) > 0 && len(s.Addresses) == 0 }
+
+// reportIn returns the outcome with the services as refused ones.
+func (w withheld) reportIn(o Outcome) Outcome {
+	if len(w) == 0 {
+		return o
+	}
+	// An error of the whole key stays one, and so does a wait.
+	if o.Err != nil && len(o.Refused) == 0 {
+		if first := w.first(); errors.Is(first, o.Err) {
+			o.Err = first
+		} else {
+			o.Err = errors.Join(first, o.Err)
+		}
+		return o
+	}
+	refused := map[netstate.ServiceKey]error{}
+	maps.Copy(refused, o.Refused)
+	maps.Copy(refused, w)
+	o.Programmed, o.Err, o.Refused = false, w.first(), refused
+	return o
+}
+
+// refusalsFirst moves changes of refused clients into a stage of their own if the first stage also
+// lets one of their services through. That service then stays closed if the kernel rejects them.
+func refusalsFirst(stages [][]netstate.Op) [][]netstate.Op {
+	if len(stages) == 0 {
+		return stages
+	}
+	var refusals, rest []netstate.Op
+	restricted, opened := map[netstate.ServiceKey]bool{}, map[netstate.ServiceKey]bool{}
+	for _, op := range stages[0] {
+		change, isGuard := op.(netstate.GuardChange)
+		if isGuard && change.Entry.Refused != "" {
+			refusals, restricted[serviceOf(change.Entry)] = append(refusals, op), true
+			continue
+		}
+		if isGuard && change.Verb != netstate.Del {
+			opened[serviceOf(change.Entry)] = true
+		}
+		rest = append(rest, op)
+	}
+	for service := range restricted {
+		if opened[service] {
+			return append([][]netstate.Op{refusals, rest}, stages[1:]...)
+		}
+	}
+	return stages
+}
+
+// failClosed stops forwarding the services of a job whose source ranges the kernel does not enforce
+// after the pass, whatever the cause. It also does so while the worker is blocked: a guard that
+// cannot be rebuilt is one reason for that.
+func (w *Worker) failClosed(ctx context.Context, j *job) {
+	if j.phase != served && j.phase != leaving || ctx.Err() != nil || !restricts(j.desired.State) {
+		return
+	}
+	state, cause := &j.progress.State, cmp.Or(j.progress.Err(), j.unconfirmed, errGuardLacksRanges)
+	switch {
+	case j.blocked != nil:
+		if j.limits == nil {
+			return // The process has just started, and is about to repair the guard.
+		}
+		seen, errs := w.kernel.ObserveAll(ctx, []netstate.Key{j.key})
+		if errs[0] == nil {
+			*state = seen[0].State
+		}
+		cause = j.blocked
+	case j.result != nil:
+		state, cause = &j.result.State, j.result.Err
+	}
+	open := unenforced(j.desired.State, *state, j.progress.Refused(), cause)
+	if len(open) == 0 {
+		return
+	}
+	*state = state.Clone()
+	w.close(ctx, state, open, open.anyProxied(j.desired.State))
+	maps.Copy(open, j.withheld)
+	j.withheld = open
+}
+
+// restricts reports whether the state refuses any client.
+func restricts(s netstate.State) bool {
+	for k := range s.Guard {
+		if k.Refused != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// unenforced returns the services for which the kernel lacks a range of refused clients. The reason is
+// the service's own failure, or else cause.
+func unenforced(want, have netstate.State, failures map[netstate.ServiceKey]error, cause error) withheld {
+	services := withheld{}
+	for k := range want.Guard {
+		service := serviceOf(k)
+		if _, enforced := have.Guard[k]; k.Refused != "" && !enforced && services[service] == nil {
+			services[service] = notEnforced(cmp.Or(failures[service], cause))
+		}
+	}
+	return services
+}
+
+// close stops the services, and updates the state. The guard drops their packets if it can, which
+// lets open connections survive a short failure. Otherwise the IPVS services are deleted, and the VIP
+// too if the cluster's proxy would take the packets.
+func (w *Worker) close(ctx context.Context, state *netstate.State, services withheld, proxied bool) {
+	closed, drops := state.Clone(), false
+	maps.DeleteFunc(closed.Guard, func(k netstate.GuardKey, _ netstate.Present) bool {
+		drops = drops || k == netstate.GuardKey{VIP: k.VIP}
+		return services[serviceOf(k)] != nil && k.Refused == "" && !k.Marked
+	})
+	if drops && w.change(ctx, state, closed) {
+		return
+	}
+	closed = state.Clone()
+	services.removeServices(closed)
+	if proxied {
+		closed.Addresses, closed.Services, closed.Destinations = nil, nil, nil
+	}
+	w.change(ctx, state, closed)
+}
+
+// change applies the difference between the state and want, updates the state, and reports whether
+// all operations succeeded.
+func (w *Worker) change(ctx context.Context, state *netstate.State, want netstate.State) bool {
+	ops := netstate.Diff(*state, want)
+	if len(ops) == 0 {
+		return true
+	}
+	var failure error
+	for i, err := range w.kernel.ApplyAll(ctx, ops) {
+		w.metrics.operation(ops[i], err)
+		if failure = cmp.Or(failure, err); err == nil {
+			state.Perform(ops[i])
+		}
+	}
+	w.log.Warn("Closing services whose sourceRanges are not enforced", "vip", ops[0].Key(), "operations", len(ops), "error", failure)
+	return failure == nil
+}

@@ -1,0 +1,82 @@
+package programmer
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+var (
+	opensWeb   = netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 80}
+	proxiesWeb = netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 80, Proxied: true}
+	refusesWeb = netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 80, Refused: "10.0.0.0-10.0.0.255"}
+)
+
+func withEntries(entries ...netstate.GuardKey) plan.Desired {
+	d := desired(vip1, rs1)
+	for _, entry := range entries {
+		d.State.Guard[entry] = netstate.Present{}
+	}
+	return d
+}
+
+func TestRetriesNeverOpenAServiceWithoutItsSourceRanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, kerneltest.NewFake())
+		b.run(t)
+		b.Program(withEntries(proxiesWeb))
+		synctest.Wait()
+		b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
+			change, isGuard := c.Op.(netstate.GuardChange)
+			switch {
+			case !isGuard || change.Verb == netstate.Del:
+			case change.Entry == refusesWeb:
+				return kerneltest.Fail
+			default:
+				t.Errorf("%s while the source ranges are missing", change)
+			}
+			return kerneltest.None
+		})
+		restricted := withEntries(proxiesWeb, refusesWeb)
+		b.Program(restricted)
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		for _, entry := range []netstate.GuardKey{opensWeb, proxiesWeb} {
+			if _, open := b.fake.State().Guard[entry]; open {
+				t.Errorf("the guard still has %s", entry)
+			}
+		}
+		if refused := b.Refused(); len(refused) != 1 || !errors.Is(refused[0].Err, ErrSourceRangesNotEnforced) || !errors.Is(refused[0].Err, errBroken) {
+			t.Errorf("refused keys are %v, want one with the source ranges and the cause", refused)
+		}
+
+		b.faulty.Script(nil)
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		expect(t, b.fake, restricted.State)
+	})
+}
+
+func TestServicesThatNeedAMissingModuleAreNotForwarded(t *testing.T) {
+	marksWeb := netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 80, Marked: true}
+	for module, entry := range map[string]netstate.GuardKey{kernel.SourceRangesModule: refusesWeb, kernel.GuardModule: marksWeb} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, kerneltest.NewFake())
+			missing := kernel.ModuleMissing{Name: module}
+			b.Limit([]kernel.ModuleMissing{missing})
+			b.run(t)
+			b.Program(withEntries(entry))
+			synctest.Wait()
+			outcome, _ := b.Outcome(vip1)
+			if services := b.fake.State().Services; len(services) > 0 || b.MayAnnounce(vip1) || !errors.Is(outcome.Refused[webOf(vip1)], missing) {
+				t.Errorf("without %s: services %v, may announce %t, error %v", module, services, b.MayAnnounce(vip1), outcome.Err)
+			}
+		})
+	}
+}
