@@ -42,6 +42,6 @@ func loadModules() (err error) {
 	if err != nil {
 		return err
 	}
-	_, err = tunnels.Prepare(context.Background(), []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()})
+	_, err = tunnels.Prepare(context.Background(), []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()}, nil)
 	return errors.Join(err, tunnels.Restore(context.Background()), tunnels.Close())
 }

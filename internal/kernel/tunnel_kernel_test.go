@@ -24,6 +24,11 @@ type remote struct {
 	client, director, router, node, pod *netlab.NS
 	hop                                 *guard.LastHop
 	tunnels                             *kernel.TunnelEnd
+	// far is the node's network, and stateDir has the record of tunnels.
+	far      *netlab.Segment
+	stateDir string
+	// directors are the addresses that the node accepts VIPs from.
+	directors []netip.Addr
 }
 
 // The addresses of the node behind the router.
@@ -57,7 +62,8 @@ func newRemote(t *testing.T) *remote {
 	near, far := netlab.NewSegment(t), netlab.NewSegment(t)
 	r := &remote{
 		client: near.Host(client4+"/24", "2001:db8::10/64"), director: near.Host("192.0.2.2/24", "2001:db8::2/64"),
-		node: far.Host(remoteNode4+"/24", remoteNode6+"/64"),
+		node: far.Host(remoteNode4+"/24", remoteNode6+"/64"), far: far, stateDir: t.TempDir(),
+		directors: []netip.Addr{netip.MustParseAddr(director4), netip.MustParseAddr("2001:db8::2")},
 	}
 	router := near.Host("192.0.2.1/24", "2001:db8::1/64")
 	far.Attach(router, "eth1", "198.51.100.1/24", "2001:db8:2::1/64")
@@ -88,7 +94,7 @@ func newRemote(t *testing.T) *remote {
 		host.Neighbor("eth0", vip6, r.director.MAC("eth0"))
 	}
 
-	tunnels, err := kernel.NewTunnelEnd(kernel.Options{NetNS: r.node.Path(), StateDir: t.TempDir(), Timeout: patience})
+	tunnels, err := kernel.NewTunnelEnd(kernel.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +112,7 @@ func (r *remote) handOn(t *testing.T) {
 	hop.Delivered[dns] = netstate.Present{}
 	hop.Services[dns] = netstate.Backends{Pods: []netstate.Backend{{Addr: netip.MustParseAddr(ip4), Port: 5353, Weight: 1}}}
 	var err error
-	hop.Tunneled, err = r.tunnels.Prepare(t.Context(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)})
+	hop.Tunneled, err = r.tunnels.Prepare(t.Context(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)}, r.directors)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/guard"
 )
 
 // TunnelEnd makes one network namespace take in what directors behind a router send it in IP
@@ -64,66 +66,122 @@ func (e *TunnelEnd) Close() error { return e.client.Close() }
 // Prepare makes the namespace take in tunnels for the families of these VIPs, and returns for
 // each the length of the largest TCP segment that fits into a tunnel in one piece. A family
 // that has no VIP any more is put back as it was found. It repairs, and may be called again at
-// any time.
+// any time. A family that fails does not affect the other one, whose lengths are returned with the error.
+//
+// Packets for the VIPs are accepted only from the addresses of directors. A device that was set up
+// here accepts nothing else, until another program gives it an address.
 //
 // The kernel gives a packet to the device whose addresses fit best, so a device of ours would
 // take away what is for a network plugin's. All that there are are used, and one is set up that
 // takes what is left: the kernel has it as soon as the module is loaded (tunl0, ip6tnl0).
-func (e *TunnelEnd) Prepare(ctx context.Context, vips []netip.Addr) (map[netip.Addr]uint16, error) {
-	sizes := map[netip.Addr]uint16{}
-	for _, kind := range tunnelKinds {
-		its := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return vip.Is4() != kind.is4 })
-		if len(its) == 0 {
-			if err := e.restore(ctx, kind); err != nil {
-				return nil, fmt.Errorf("giving up tunnels (%s): %w", kind.kind, err)
-			}
-			continue
+func (e *TunnelEnd) Prepare(ctx context.Context, vips, directors []netip.Addr) (map[netip.Addr]uint16, error) {
+	var failures error
+	var devices [len(tunnelKinds)][]netlink.Link
+	for i, kind := range tunnelKinds {
+		var err error
+		if slices.ContainsFunc(vips, kind.carries) {
+			devices[i], err = e.create(kind)
+		} else if err = e.restore(ctx, kind); err != nil {
+			// The filter has to stay while the device may be up.
+			return nil, fmt.Errorf("giving up tunnels (%s): %w", kind.kind, err)
 		}
-		if err := e.prepare(ctx, kind); err != nil {
-			return nil, fmt.Errorf("preparing for tunnels (%s): %w", kind.kind, err)
-		}
-		mtu, err := e.mtuTo(its[0])
 		if err != nil {
-			return nil, fmt.Errorf("looking up how long packets to %s may be: %w", its[0], err)
-		}
-		for _, vip := range its {
-			sizes[vip] = uint16(min(max(mtu-kind.overhead, 0), 1<<16-1))
+			failures = errors.Join(failures, fmt.Errorf("preparing for tunnels (%s): %w", kind.kind, err))
 		}
 	}
-	return sizes, nil
+	// No device is set up before the filter covers it.
+	if err := e.filter(ctx, vips, directors, slices.Concat(devices[:]...)); err != nil {
+		return nil, errors.Join(failures, err)
+	}
+	sizes := map[netip.Addr]uint16{}
+	for i, kind := range tunnelKinds {
+		if len(devices[i]) == 0 {
+			continue
+		}
+		its := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return !kind.carries(vip) })
+		size, err := e.openAll(ctx, kind, devices[i], its[0])
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("preparing for tunnels (%s): %w", kind.kind, err))
+			continue
+		}
+		for _, vip := range its {
+			sizes[vip] = size
+		}
+	}
+	return sizes, failures
+}
+
+func (k tunnelKind) carries(vip netip.Addr) bool { return vip.Is4() == k.is4 }
+
+// filter updates the rules for what the devices accept.
+func (e *TunnelEnd) filter(ctx context.Context, vips, directors []netip.Addr, devices []netlink.Link) error {
+	filter := guard.TunnelFilter{NetNS: e.client.netns.fd(), Timeout: e.client.opts.Timeout}
+	if len(vips) == 0 {
+		return filter.Remove(ctx)
+	}
+	file, err := e.client.record.read()
+	if err != nil {
+		return err
+	}
+	rules := guard.TunnelRules{VIPs: vips, Directors: directors}
+	for _, device := range devices {
+		name := device.Attrs().Name
+		_, recorded := file.Settings[linkPrefix+name]
+		own := slices.ContainsFunc(tunnelKinds[:], func(k tunnelKind) bool { return k.own == name })
+		if comesUp := device.Attrs().Flags&unix.IFF_UP == 0 && takesRest(device); !recorded && !own && !comesUp {
+			continue
+		}
+		shared, err := e.usedByOthers(device)
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		if !shared {
+			rules.Exclusive = append(rules.Exclusive, name)
+		}
+	}
+	return filter.Set(ctx, rules)
+}
+
+// usedByOthers reports whether another program has given the device an address, as Calico does.
+func (e *TunnelEnd) usedByOthers(device netlink.Link) (bool, error) {
+	addresses, err := e.client.route.AddrList(device, netlink.FAMILY_ALL)
+	return slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return fromIP(a.IP).IsGlobalUnicast() }), err
 }
 
 // Restore puts everything back as it was found. The kernel keeps a module that it has loaded.
 func (e *TunnelEnd) Restore(ctx context.Context) error {
-	if _, err := e.Prepare(ctx, nil); err != nil {
+	if _, err := e.Prepare(ctx, nil, nil); err != nil {
 		return err
 	}
 	return e.client.record.remove()
 }
 
-func (e *TunnelEnd) prepare(ctx context.Context, kind tunnelKind) error {
+// create returns the devices of a family, after adding one that takes the rest if there is none.
+func (e *TunnelEnd) create(kind tunnelKind) ([]netlink.Link, error) {
 	devices, err := e.devices(kind)
-	if err != nil {
-		return err
+	if err != nil || slices.ContainsFunc(devices, takesRest) {
+		return devices, err
 	}
-	if !slices.ContainsFunc(devices, takesRest) {
-		// That loads the module, and is refused if the kernel has made such a device then.
-		if err := e.client.route.LinkAdd(kind.device()); err != nil && !errors.Is(err, unix.EEXIST) {
-			if isErrno(err, unix.EOPNOTSUPP) {
-				return fmt.Errorf("%w: the kernel has no module %s", ErrUnsupported, kind.module)
-			}
-			return err
-		}
-		if devices, err = e.devices(kind); err != nil {
-			return err
-		}
+	// That loads the module, and is refused if the kernel has made such a device then.
+	module := ModuleMissing{kind.module, "tunnels: the node's pods get no connections from directors behind a router"}
+	if err := e.client.addLink(kind.device(), module); err != nil {
+		return nil, err
 	}
+	return e.devices(kind)
+}
+
+// openAll opens the devices of a family, and returns the length of the largest TCP segment.
+func (e *TunnelEnd) openAll(ctx context.Context, kind tunnelKind, devices []netlink.Link, vip netip.Addr) (uint16, error) {
 	for _, device := range devices {
 		if err := e.open(ctx, kind, device); err != nil {
-			return fmt.Errorf("%s: %w", device.Attrs().Name, err)
+			return 0, fmt.Errorf("%s: %w", device.Attrs().Name, err)
 		}
 	}
-	return nil
+	mtu, err := e.mtuTo(vip)
+	if err != nil {
+		return 0, fmt.Errorf("looking up how long packets to %s may be: %w", vip, err)
+	}
+	return uint16(min(max(mtu-kind.overhead, 0), 1<<16-1)), nil
 }
 
 // open has a device let in what comes from clients that are reached by another one.
@@ -221,11 +279,11 @@ func (e *TunnelEnd) restoreDevice(ctx context.Context, device netlink.Link, file
 
 // close sets a device down that was down, unless somebody uses it by now: it has an address.
 func (e *TunnelEnd) close(device netlink.Link) error {
-	addresses, err := e.client.route.AddrList(device, netlink.FAMILY_ALL)
+	shared, err := e.usedByOthers(device)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return fromIP(a.IP).IsGlobalUnicast() }) {
+	if !shared {
 		if err := e.client.route.LinkSetDown(device); err != nil {
 			return err
 		}

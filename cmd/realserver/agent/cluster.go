@@ -46,7 +46,7 @@ type addresses interface{ Addresses() []netip.Prefix }
 type parts struct {
 	agent       keeper
 	hop         controller.LastHop
-	tunnels     controller.Tunnels
+	tunnels     controller.TunnelEnd
 	replies     controller.Replies
 	connections controller.Connections
 	health      controller.Health
@@ -119,7 +119,8 @@ func (c *cluster) manage(ctx context.Context) error {
 	}
 	reconciler := &controller.Controller{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: c.options.node,
-		Agent: adapter{c.agent}, LastHop: c.hop, Tunnels: c.tunnels, Replies: c.replies,
+		Agent: adapter{c.agent}, LastHop: c.hop, Replies: c.replies,
+		Tunnels:     &controller.DirectorTunnels{End: c.tunnels, Client: mgr.GetClient(), Now: time.Now},
 		Connections: c.connections, Health: c.health, Prepare: plan.Preparations,
 		TracksReplies: func(pod netip.Addr) bool { return kernel.TracksReplies(c.options.sysctls, pod) },
 		Reserved:      reserved(c.config.Host, c.options.apiServer),
