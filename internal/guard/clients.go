@@ -1,7 +1,12 @@
 package guard
 
 import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -11,79 +16,245 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// A service for some clients alone has an entry for each run of addresses that is refused. They
-// are in sets of intervals, of which Linux has those of several fields since 5.6
-// (nft_set_pipapo.c).
+// A service with source ranges has an entry for each range of addresses that is refused. A verdict
+// map leads from the service to a chain with one rule for each range. The chain is named after its
+// ranges, so all ports of a VirtualServer share it.
+//
+// A set of intervals with an element for each port and range would be simpler, but the kernel
+// scans all of such a set to delete one element (nft_pipapo_remove of nft_set_pipapo.c).
 
-// refusedType is that of a client of a service: the service's address, protocol and port, and the
-// client's address.
-func refusedType(address nftables.SetDatatype) nftables.SetDatatype {
-	return nftables.MustConcatSetType(address, nftables.TypeInetProto, nftables.TypeInetService, address)
+// restrictedSet is the name of the verdict maps, without the family.
+const restrictedSet = "restricted"
+
+// restriction is the chain of a service, and the clients that it refuses, in order.
+type restriction struct {
+	chain   string
+	clients []netstate.Clients
 }
 
-// isRefused looks up whether a packet's client is refused its service.
-func (f family) isRefused() []expr.Any {
-	load := f.isService()
-	client := f.address(f.source)
-	client.DestRegister = f.protocolInPort + 2
-	return append(load[:len(load)-1], client, &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: "refused" + f.name})
+// restrictions are keyed by entries with only a VIP, a protocol and a port.
+type restrictions map[netstate.GuardKey]restriction
+
+func serviceOf(k netstate.GuardKey) netstate.GuardKey {
+	return netstate.GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port}
 }
 
-// refusedElement is an entry with clients as an element of its set.
-func refusedElement(k netstate.GuardKey) nftables.SetElement {
-	first, last, _ := k.Refused.Ends()
-	service := elementKey(k)
-	return nftables.SetElement{Key: slices.Concat(service, first.AsSlice()), KeyEnd: slices.Concat(service, last.AsSlice())}
-}
-
-// parseRefused is the reverse; false for an element of another kind.
-func parseRefused(element nftables.SetElement) (netstate.GuardKey, bool) {
-	const portAndProtocol = 8
-	size := (len(element.Key) - portAndProtocol) / 2
-	if len(element.KeyEnd) != len(element.Key) || size != 4 && size != 16 {
-		return netstate.GuardKey{}, false
+// newRestriction returns the zero value if no client is refused. Tenants choose the ranges, so
+// the hash in the name has to resist collisions.
+func newRestriction(clients []netstate.Clients) restriction {
+	if len(clients) == 0 {
+		return restriction{}
 	}
-	service := size + portAndProtocol
-	k, ok := parseElement(element.Key[:service])
-	first, last := addressIn(element.Key[service:]), addressIn(element.KeyEnd[service:])
-	k.Refused = netstate.ClientsFrom(first, last)
-	return k, ok
+	clients = slices.Compact(slices.Sorted(slices.Values(clients)))
+	sum := sha256.Sum256(fmt.Append(nil, clients))
+	return restriction{fmt.Sprintf("refuse-%x", sum[:16]), clients}
 }
 
-// lastIn returns the end of the interval that is the first element of an answer; nil if it has
-// none.
-func lastIn(answer []mdnetlink.Message) []byte {
-	var end []byte
+func (r restriction) refuses(clients netstate.Clients) bool {
+	_, found := slices.BinarySearch(r.clients, clients)
+	return found
+}
+
+// with returns the restrictions of the services that have a change, after the changes.
+func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
+	clients := map[netstate.GuardKey][]netstate.Clients{}
+	for k, wanted := range changes {
+		if k.Refused == "" {
+			continue
+		}
+		service := serviceOf(k)
+		if _, begun := clients[service]; !begun {
+			clients[service] = slices.DeleteFunc(slices.Clone(r[service].clients), func(old netstate.Clients) bool {
+				entry := service
+				entry.Refused = old
+				_, changed := changes[entry]
+				return changed
+			})
+		}
+		if wanted {
+			clients[service] = append(clients[service], k.Refused)
+		}
+	}
+	after := make(restrictions, len(clients))
+	for service, refused := range clients {
+		after[service] = newRestriction(refused)
+	}
+	return after
+}
+
+// queue replaces the restrictions of the services in after. It rewrites a chain that exists, since
+// somebody may have flushed it.
+func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
+	written := map[string]bool{}
+	leave, come := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
+	for service, next := range after {
+		f := familyOf(service.VIP)
+		if r[service].chain != "" {
+			leave[f.name] = append(leave[f.name], nftables.SetElement{Key: elementKey(service)})
+		}
+		if next.chain == "" {
+			continue
+		}
+		come[f.name] = append(come[f.name], nftables.SetElement{
+			Key: elementKey(service), VerdictData: &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain},
+		})
+		if !written[next.chain] {
+			written[next.chain] = true
+			chain := conn.AddChain(&nftables.Chain{Table: inetTable(), Name: next.chain})
+			conn.FlushChain(chain)
+			for _, exprs := range f.refuse(next.clients) {
+				conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: exprs})
+			}
+		}
+	}
+	for _, f := range families {
+		if err := change(conn, entrySet(restrictedSet+f.name), leave[f.name], come[f.name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteUnused deletes the chains that after has replaced. The kernel refuses that while another
+// service uses a chain, and a chain that stays does no harm, so errors are ignored.
+func (r restrictions) deleteUnused(conn *nftables.Conn, after restrictions) {
+	unused := map[string]bool{}
+	for _, old := range r {
+		unused[old.chain] = true
+	}
+	for _, next := range after {
+		delete(unused, next.chain)
+	}
+	delete(unused, "")
+	for name := range unused {
+		conn.DelChain(&nftables.Chain{Table: inetTable(), Name: name})
+		_ = conn.Flush()
+	}
+}
+
+// readRestrictions returns the restrictions of the services that the entries refuse clients of.
+func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey) (restrictions, error) {
+	found := restrictions{}
+	for _, k := range entries {
+		if k.Refused != "" {
+			found[serviceOf(k)] = restriction{}
+		}
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	conn, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: g.NetNS})
+	if err != nil {
+		return nil, fmt.Errorf("opening nftables: %w", err)
+	}
+	defer conn.Close() //nolint:errcheck // nothing was written
+	for service := range found {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if err := conn.SetDeadline(time.Now().Add(g.Timeout)); err != nil {
+			return nil, fmt.Errorf("setting the timeout of nftables: %w", err)
+		}
+		answer, err := getElement(conn, restrictedSet+familyOf(service.VIP).name, elementKey(service))
+		if err != nil {
+			return nil, fmt.Errorf("reading the source ranges of %s: %w", service, err)
+		}
+		found[service] = restriction{chain: chainOfElement(answer)}
+	}
+	return found, g.readChains(found)
+}
+
+// listRestricted returns the entries that the elements of a verdict map stand for.
+func (g Guard) listRestricted(elements []nftables.SetElement) ([]netstate.GuardKey, error) {
+	found := restrictions{}
+	for _, e := range elements {
+		if service, ok := parseElement(e.Key); ok {
+			found[service] = restriction{chain: chainOfVerdict(e.Val)}
+		}
+	}
+	if err := g.readChains(found); err != nil {
+		return nil, err
+	}
+	var entries []netstate.GuardKey
+	for entry, r := range found {
+		for _, entry.Refused = range r.clients {
+			entries = append(entries, entry)
+		}
+	}
+	return entries, nil
+}
+
+// readChains fills in the clients that each chain refuses.
+func (g Guard) readChains(found restrictions) error {
+	conn, err := g.connect()
+	if err != nil {
+		return err
+	}
+	chains := map[string][]netstate.Clients{"": nil}
+	for _, service := range slices.Collect(maps.Keys(found)) {
+		name := found[service].chain
+		if _, read := chains[name]; !read {
+			rules, err := conn.GetRules(inetTable(), &nftables.Chain{Table: inetTable(), Name: name})
+			if err != nil {
+				return fmt.Errorf("reading the guard's chain %s: %w", name, err)
+			}
+			chains[name] = refusedBy(rules)
+		}
+		found[service] = restriction{name, chains[name]}
+	}
+	return nil
+}
+
+// refusedBy is the reverse of refuse. The clients are in order.
+func refusedBy(rules []*nftables.Rule) []netstate.Clients {
+	var clients []netstate.Clients
+	for _, r := range rules {
+		for _, e := range r.Exprs {
+			if within, ok := e.(*expr.Range); ok {
+				clients = append(clients, netstate.ClientsFrom(addressIn(within.FromData), addressIn(within.ToData)))
+			}
+		}
+	}
+	slices.Sort(clients)
+	return clients
+}
+
+// chainOfElement returns the chain of the first element of an answer, or "".
+func chainOfElement(answer []mdnetlink.Message) (chain string) {
 	for _, message := range answer {
 		if len(message.Data) < 4 {
 			continue
 		}
-		attributes, err := mdnetlink.NewAttributeDecoder(message.Data[4:]) // behind struct nfgenmsg
-		if err != nil {
-			return nil
+		data := message.Data[4:] // behind struct nfgenmsg
+		for _, kind := range []uint16{unix.NFTA_SET_ELEM_LIST_ELEMENTS, unix.NFTA_LIST_ELEM, unix.NFTA_SET_ELEM_DATA, unix.NFTA_DATA_VERDICT} {
+			data = attribute(data, kind)
 		}
-		within(attributes, unix.NFTA_SET_ELEM_LIST_ELEMENTS, func(list *mdnetlink.AttributeDecoder) {
-			within(list, unix.NFTA_LIST_ELEM, func(element *mdnetlink.AttributeDecoder) {
-				within(element, nftables.NFTA_SET_ELEM_KEY_END, func(data *mdnetlink.AttributeDecoder) {
-					for data.Next() {
-						if data.Type() == unix.NFTA_DATA_VALUE {
-							end = data.Bytes()
-						}
-					}
-				})
-			})
-		})
+		return chainOfVerdict(data)
 	}
-	return end
+	return ""
 }
 
-// within calls do with what is nested in each attribute of a type.
-func within(attributes *mdnetlink.AttributeDecoder, of uint16, do func(*mdnetlink.AttributeDecoder)) {
-	for attributes.Next() {
-		if attributes.Type() == of {
-			attributes.Nested(func(nested *mdnetlink.AttributeDecoder) error { do(nested); return nil })
+func chainOfVerdict(verdict []byte) string {
+	return unix.ByteSliceToString(attribute(verdict, unix.NFTA_VERDICT_CHAIN))
+}
+
+// attribute returns the value of the first netlink attribute of a type, or nil.
+func attribute(data []byte, kind uint16) []byte {
+	attributes, err := mdnetlink.NewAttributeDecoder(data)
+	for err == nil && attributes.Next() {
+		if attributes.Type() == kind {
+			return attributes.Bytes()
 		}
 	}
+	return nil
+}
+
+// checkClient jumps to the chain of the packet's service, if it has source ranges.
+func (f family) checkClient() []expr.Any {
+	load := f.isService()
+	return append(load[:len(load)-1], &expr.Lookup{
+		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: restrictedSet + f.name,
+	})
 }
 
 // refuse returns rules of a service's own chain that drop what clients send.

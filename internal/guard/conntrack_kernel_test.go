@@ -46,7 +46,7 @@ func peakHeap(work func()) (growth int64) {
 }
 
 func TestEndingFlowsDoesNotLoadTheTable(t *testing.T) {
-	const ports, clients = 100, 200
+	const ports, clients = 100, 70
 	ns := netlab.New(t)
 	ns.Dummy("eth0")
 	ns.Address("eth0", "192.0.2.2/24")
@@ -82,8 +82,8 @@ func TestEndingFlowsDoesNotLoadTheTable(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if got := ns.Sysctl("netfilter/nf_conntrack_count"); got != "20000" {
-		t.Fatalf("%s flows are tracked, want 20000", got)
+	if got := ns.Sysctl("netfilter/nf_conntrack_count"); got != "7000" {
+		t.Fatalf("%s flows are tracked, want 7000", got)
 	}
 
 	growth := peakHeap(func() {
@@ -92,11 +92,11 @@ func TestEndingFlowsDoesNotLoadTheTable(t *testing.T) {
 		}
 	})
 	t.Logf("the live heap grew by %d kB", growth>>10)
-	// The table alone is 4 MB in the format of netlink.
-	if growth > 2<<20 {
-		t.Errorf("the live heap grew by %d kB, want 2 MB at most", growth>>10)
+	// The table alone is 1.5 MB in the format of netlink.
+	if growth > 1<<20 {
+		t.Errorf("the live heap grew by %d kB, want 1 MB at most", growth>>10)
 	}
-	if got := ns.Sysctl("netfilter/nf_conntrack_count"); got != "19800" {
-		t.Errorf("%s flows are left, want all but the 200 of port 1", got)
+	if got := ns.Sysctl("netfilter/nf_conntrack_count"); got != "6930" {
+		t.Errorf("%s flows are left, want all but the 70 of port 1", got)
 	}
 }

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -9,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,7 +36,7 @@ func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) erro
 	for _, c := range changes {
 		wanted[c.Entry] = c.Verb != netstate.Del
 	}
-	err := g.write(wanted)
+	err := g.write(ctx, wanted)
 	if !isErrno(err, unix.ENOENT) {
 		return err
 	}
@@ -49,14 +49,18 @@ func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) erro
 		_, found := there[k]
 		return !wants && !found
 	})
-	if err = g.write(wanted); isErrno(err, unix.ENOENT) {
+	if err = g.write(ctx, wanted); isErrno(err, unix.ENOENT) {
 		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
 	return err
 }
 
 // write makes entries be there (true) or not (false), in one transaction.
-func (g Guard) write(wanted map[netstate.GuardKey]bool) error {
+func (g Guard) write(ctx context.Context, wanted map[netstate.GuardKey]bool) error {
+	before, err := g.readRestrictions(ctx, slices.Collect(maps.Keys(wanted)))
+	if err != nil {
+		return err
+	}
 	type elements struct{ leave, come []nftables.SetElement }
 	of := map[string]*elements{}
 	for k, wants := range wanted {
@@ -80,15 +84,21 @@ func (g Guard) write(wanted map[netstate.GuardKey]bool) error {
 			return err
 		}
 	}
-	return conn.Flush()
+	after := before.with(wanted)
+	if err := before.queue(conn, after); err != nil {
+		return err
+	}
+	if err := conn.Flush(); err != nil {
+		return err
+	}
+	before.deleteUnused(conn, after)
+	return nil
 }
 
 // setOf names the set that holds an entry.
 func setOf(k netstate.GuardKey) string {
 	name := "vips"
 	switch {
-	case k.Refused != "":
-		name = "refused"
 	case k.Marked:
 		name = "marks"
 	case k.Proxied:
@@ -106,9 +116,6 @@ func setOf(k netstate.GuardKey) string {
 
 // element is an entry as an element of its set.
 func (g Guard) element(k netstate.GuardKey) nftables.SetElement {
-	if k.Refused != "" {
-		return refusedElement(k)
-	}
 	element := nftables.SetElement{Key: elementKey(k)}
 	if k.Marked {
 		element.Val = binaryutil.NativeEndian.PutUint32(g.Marks.Mark(k))
@@ -121,9 +128,12 @@ func (g Guard) element(k netstate.GuardKey) nftables.SetElement {
 const furtherComment = "for protocol %d port %d"
 
 // elements yields the elements of an entry by the names of their sets. A further port has two:
-// one marks it, one lets it through.
+// one marks it, one lets it through. Refused clients have none: see restrictions.
 func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetElement] {
 	return func(yield func(string, nftables.SetElement) bool) {
+		if k.Refused != "" {
+			return
+		}
 		element := g.element(k)
 		if k.Further() {
 			element.Comment = fmt.Sprintf(furtherComment, k.For.Protocol, k.For.Number)
@@ -204,20 +214,31 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listing the guard's entries: %w", err)
 		}
-		for _, e := range elements {
-			if k, ok := g.entryOf(s, e); ok {
-				keys = append(keys, k)
-			}
+		entries, err := g.entriesOf(s, elements)
+		if err != nil {
+			return nil, err
 		}
+		keys = append(keys, entries...)
 	}
 	return keys, nil
 }
 
+// entriesOf returns the entries that the elements of a set stand for.
+func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]netstate.GuardKey, error) {
+	if strings.HasPrefix(s.Name, restrictedSet) {
+		return g.listRestricted(elements)
+	}
+	var entries []netstate.GuardKey
+	for _, e := range elements {
+		if k, ok := g.entryOf(s, e); ok {
+			entries = append(entries, k)
+		}
+	}
+	return entries, nil
+}
+
 // entryOf returns the entry that an element of a set is; false if it is none.
 func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKey, bool) {
-	if s.Interval {
-		return parseRefused(e)
-	}
 	k, ok := parseElement(e.Key)
 	k.Proxied, k.Internal = strings.HasPrefix(s.Name, "proxied"), strings.HasPrefix(s.Name, "internal")
 	if k.For = furtherIn(e.Comment); k.Further() && !s.IsMap {
@@ -244,13 +265,24 @@ func furtherIn(comment string) netstate.ServicePort {
 // Read returns those of the entries that the table has. It asks for each by its key:
 // the cost does not depend on the size of the sets.
 func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (map[netstate.GuardKey]netstate.Present, error) {
+	keys := slices.Collect(entries)
+	restricted, err := g.readRestrictions(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
 	conn, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: g.NetNS})
 	if err != nil {
 		return nil, fmt.Errorf("opening nftables: %w", err)
 	}
 	defer conn.Close() //nolint:errcheck // nothing was written
 	there := map[netstate.GuardKey]netstate.Present{}
-	for k := range entries {
+	for _, k := range keys {
+		if k.Refused != "" {
+			if restricted[serviceOf(k)].refuses(k.Refused) {
+				there[k] = netstate.Present{}
+			}
+			continue
+		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -258,10 +290,7 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 		if err := conn.SetDeadline(time.Now().Add(g.Timeout)); err != nil {
 			return nil, fmt.Errorf("limiting nftables' time: %w", err)
 		}
-		found, err := hasElement(conn, k)
-		if found && k.Further() {
-			found, err = hasElement(conn, netstate.GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port})
-		}
+		found, err := hasEntry(conn, k)
 		if err != nil {
 			return nil, fmt.Errorf("reading %s: %w", k, err)
 		}
@@ -272,20 +301,26 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 	return there, nil
 }
 
-// hasElement asks for one element of a set (NFT_MSG_GETSETELEM with a key,
-// linux/netfilter/nf_tables.h), which the nftables library does not do.
-func hasElement(conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
-	wanted := nftables.SetElement{Key: elementKey(k)}
-	if k.Refused != "" {
-		wanted = refusedElement(k)
+// hasEntry reports whether the sets have the elements of an entry.
+func hasEntry(conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
+	answer, err := getElement(conn, setOf(k), elementKey(k))
+	if len(answer) > 0 && k.Further() {
+		answer, err = getElement(conn, setOf(serviceOf(k)), elementKey(k))
 	}
+	return len(answer) > 0, err
+}
+
+// getElement asks for one element of a set (NFT_MSG_GETSETELEM with a key,
+// linux/netfilter/nf_tables.h), which the nftables library does not do. The answer is empty
+// if there is no such element.
+func getElement(conn *mdnetlink.Conn, set string, key []byte) ([]mdnetlink.Message, error) {
 	attributes := mdnetlink.NewAttributeEncoder()
 	attributes.String(unix.NFTA_SET_ELEM_LIST_TABLE, tableName)
-	attributes.String(unix.NFTA_SET_ELEM_LIST_SET, setOf(k))
+	attributes.String(unix.NFTA_SET_ELEM_LIST_SET, set)
 	attributes.Nested(unix.NFTA_SET_ELEM_LIST_ELEMENTS, func(list *mdnetlink.AttributeEncoder) error {
 		list.Nested(unix.NFTA_LIST_ELEM, func(element *mdnetlink.AttributeEncoder) error {
 			element.Nested(unix.NFTA_SET_ELEM_KEY, func(data *mdnetlink.AttributeEncoder) error {
-				data.Bytes(unix.NFTA_DATA_VALUE, wanted.Key)
+				data.Bytes(unix.NFTA_DATA_VALUE, key)
 				return nil
 			})
 			return nil
@@ -294,7 +329,7 @@ func hasElement(conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
 	})
 	data, err := attributes.Encode()
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	const header = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETSETELEM
 	answer, err := conn.Execute(mdnetlink.Message{
@@ -304,8 +339,7 @@ func hasElement(conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
 	})
 	// EINVAL is the answer of a kernel without nf_tables.
 	if isErrno(err, unix.ENOENT, unix.EINVAL) || (err != nil && errors.Is(orNoNftables(err), ErrNoNftables)) {
-		return false, nil
+		return nil, nil
 	}
-	// Of intervals the kernel returns the one that has the key in it.
-	return err == nil && (k.Refused == "" || bytes.Equal(lastIn(answer), wanted.KeyEnd)), err
+	return answer, err
 }

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
@@ -125,10 +126,31 @@ func (g Guard) Ensure(
 	if err := t.build(conn); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
+	if err := queueRestrictions(conn, added, !rules); err != nil {
+		return nil, fmt.Errorf("building the guard: %w", err)
+	}
 	if err := conn.Flush(); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", orNoNftables(err))
 	}
 	return added, nil
+}
+
+// queueRestrictions queues the refused clients among the entries of a new table. If the rules are
+// replaced, it also converts the refused clients of an earlier version.
+func queueRestrictions(conn *nftables.Conn, entries []netstate.GuardKey, replacesRules bool) error {
+	if replacesRules {
+		earlier, err := takeOverRefused(conn)
+		if err != nil {
+			return err
+		}
+		entries = slices.Concat(entries, earlier)
+	}
+	wanted := make(map[netstate.GuardKey]bool, len(entries))
+	for _, k := range entries {
+		wanted[k] = true
+	}
+	var none restrictions
+	return none.queue(conn, none.with(wanted))
 }
 
 // exists says whether there is a guard. A set is asked for because the library keeps no

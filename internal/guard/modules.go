@@ -18,7 +18,6 @@ type Module string
 // The modules that the guard and LastHop use.
 const (
 	ModuleNFTables  Module = "nf_tables"
-	ModuleIntervals Module = "nft_set_pipapo"
 	ModuleConntrack Module = "nft_ct"
 	ModuleZones     Module = "CONFIG_NF_CONNTRACK_ZONES"
 	ModuleFib       Module = "nft_fib_inet"
@@ -72,7 +71,6 @@ func probes() []probe {
 		{ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
 			"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + lastHopFeature,
 			probeRule(inet, counter())},
-		{ModuleIntervals, ModuleNFTables, "sourceRanges: VirtualServers that have them are not forwarded", probeIntervals},
 		{ModuleConntrack, ModuleNFTables, "untracked forwarding: the node's NAT and firewall rules apply to packets for VIPs, " +
 			ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, untracked())},
 		{ModuleZones, ModuleConntrack, "own clients: " + ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, trackAgain())},
@@ -121,14 +119,6 @@ func probeRule(family nftables.TableFamily, exprs []expr.Any) func(*nftables.Con
 
 func probeDup(f family) func(*nftables.Conn) error {
 	return probeRule(f.only, concat([]expr.Any{f.address(f.dest)}, sendOn(1)))
-}
-
-func probeIntervals(conn *nftables.Conn) error {
-	return inProbeTable(conn, nftables.TableFamilyINet, func(table *nftables.Table) error {
-		s := entrySet("refused4")
-		s.Table, s.ID = table, 1
-		return conn.AddSet(s, nil)
-	})
 }
 
 func probeNATChain(conn *nftables.Conn) error {
@@ -190,7 +180,7 @@ func (g Guard) try(probes ...probe) (bool, error) {
 		}
 	}
 	err = conn.Flush()
-	// Kernels that are older than a flag of a set refuse it with EINVAL.
+	// A kernel that is older than an option of an expression may refuse it with EINVAL.
 	if err == nil || errors.Is(orNoNftables(err), ErrNoNftables) || isErrno(err, unix.EINVAL) {
 		return err == nil, nil
 	}

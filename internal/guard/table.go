@@ -62,7 +62,7 @@ var (
 // describe returns the whole table, as far as the kernel has the modules for it.
 func describe(s Settings) table {
 	var t table
-	t.holdEntries(s.Missing)
+	t.holdEntries()
 	t.track(s.Uplink, s.Links, s.Missing)
 	t.schedule(s.Directors)
 	t.hide(s.Directors != nil)
@@ -124,7 +124,7 @@ var entrySets = map[string]nftables.SetDatatype{
 	"vips6": nftables.TypeIP6Addr, "services6": serviceType(nftables.TypeIP6Addr), "marks6": serviceType(nftables.TypeIP6Addr),
 	"proxied4": serviceType(nftables.TypeIPAddr), "proxied6": serviceType(nftables.TypeIP6Addr),
 	"internal4": serviceType(nftables.TypeIPAddr), "internal6": serviceType(nftables.TypeIP6Addr),
-	"refused4": refusedType(nftables.TypeIPAddr), "refused6": refusedType(nftables.TypeIP6Addr),
+	"restricted4": serviceType(nftables.TypeIPAddr), "restricted6": serviceType(nftables.TypeIP6Addr),
 }
 
 // serviceType is that of a service: address, protocol and port.
@@ -132,13 +132,9 @@ func serviceType(address nftables.SetDatatype) nftables.SetDatatype {
 	return nftables.MustConcatSetType(address, nftables.TypeInetProto, nftables.TypeInetService)
 }
 
-// holdEntries adds the sets of the entries. Without sets of intervals, entries that refuse
-// clients cannot be added.
-func (t *table) holdEntries(missing Modules) {
-	names := []string{"vips", "services", "marks", "proxied", "internal", "refused"}
-	if missing.HasAny(ModuleIntervals) {
-		names = names[:len(names)-1]
-	}
+// holdEntries adds the sets of the entries.
+func (t *table) holdEntries() {
+	names := []string{"vips", "services", "marks", "proxied", "internal", restrictedSet}
 	for _, f := range families {
 		for _, name := range names {
 			t.sets = append(t.sets, set{set: entrySet(name + f.name)})
@@ -151,8 +147,8 @@ func entrySet(name string) *nftables.Set {
 	switch name[:len(name)-1] {
 	case "marks":
 		s.IsMap, s.DataType = true, nftables.TypeMark
-	case "refused":
-		s.Interval, s.Concatenation = true, true
+	case restrictedSet:
+		s.IsMap, s.DataType = true, nftables.TypeVerdict
 	}
 	return s
 }

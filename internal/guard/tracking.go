@@ -24,9 +24,8 @@ func (t *table) track(uplink string, links []string, missing Modules) {
 	}
 	t.sets = append(t.sets, protocols, of)
 	own := !missing.HasAny(ModuleConntrack, ModuleZones, ModuleFib, ModuleNAT, ModuleNATChains)
-	refuses := !missing.HasAny(ModuleIntervals)
 	t.chains = append(t.chains,
-		prerouting.in(inetTable(), preroutingRules(uplink, links, own, refuses)...), output.in(inetTable(), outputRules(own, refuses)...))
+		prerouting.in(inetTable(), preroutingRules(uplink, links, own)...), output.in(inetTable(), outputRules(own)...))
 	if own {
 		t.trackOwn()
 	}
@@ -44,7 +43,7 @@ func (t *table) track(uplink string, links []string, missing Modules) {
 // and firewalls drop it before IPVS.
 //
 // Unless own is set, the node's own connections are treated as clients'.
-func preroutingRules(uplink string, links []string, own, refuses bool) []rule {
+func preroutingRules(uplink string, links []string, own bool) []rule {
 	rules := []rule{
 		// It is for pods of this node, and LastHop translates it.
 		{"chosen by this node's IPVS", concat(interfaceIs(netstate.OwnPodsEnd), accept())},
@@ -64,9 +63,7 @@ func preroutingRules(uplink string, links []string, own, refuses bool) []rule {
 		rule{"later fragments, IPv6", concat(ipv6.is(), ipv6.isVIP(ipv6.dest), laterFragment6(), accept())},
 	)
 	for _, f := range families {
-		if refuses {
-			rules = append(rules, rule{"clients that are refused, IPv" + f.name, concat(f.is(), f.isRefused(), drop())})
-		}
+		rules = append(rules, rule{"source ranges, IPv" + f.name, concat(f.is(), f.checkClient())})
 		rules = append(rules, f.leaveToProxy(), f.leaveInternal("not by "+uplink, interfaceIsNot(uplink)),
 			rule{"sent by a director, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), senderIsDirector(), noteDirector())})
 		if own {
@@ -85,17 +82,15 @@ func preroutingRules(uplink string, links []string, own, refuses bool) []rule {
 
 // outputRules keep what the host itself sends to a VIP, and from one, untracked on its
 // way to IPVS, and have what IPVS sends on for the node tracked.
-func outputRules(own, refuses bool) []rule {
+func outputRules(own bool) []rule {
 	var rules []rule
 	for _, f := range families {
 		rules = append(rules,
 			rule{"sent on for a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isVIP(f.dest), forgetOwn())},
 			// The packet has another header by now, which is nobody's to change.
 			rule{"own sent on in a tunnel, IPv" + f.name, concat(f.is(), isOwn(), f.isNoVIP(f.dest), forgetOwn())},
+			rule{"source ranges for own clients, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.checkClient())},
 		)
-		if refuses {
-			rules = append(rules, rule{"own that are refused, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isRefused(), drop())})
-		}
 		rules = append(rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesByLoopback()))
 		if own {
 			rules = append(rules,

@@ -69,11 +69,8 @@ func (e ModuleMissing) Error() string {
 	return fmt.Sprintf("the kernel lacks %s, which is needed for %s", e.Name, e.Feature)
 }
 
-// The modules without which the guard cannot exist, and cannot refuse clients.
-const (
-	GuardModule        = string(guard.ModuleNFTables)
-	SourceRangesModule = string(guard.ModuleIntervals)
-)
+// GuardModule is the module without which there is no guard.
+const GuardModule = string(guard.ModuleNFTables)
 
 // FallbackScheduler replaces DefaultScheduler on a kernel that lacks it. It honors weights too,
 // which draining and the method Node depend on.

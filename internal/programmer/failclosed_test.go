@@ -63,19 +63,19 @@ func TestRetriesNeverOpenAServiceWithoutItsSourceRanges(t *testing.T) {
 	})
 }
 
-func TestServicesThatNeedAMissingModuleAreNotForwarded(t *testing.T) {
+func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 	marksWeb := netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 80, Marked: true}
-	for module, entry := range map[string]netstate.GuardKey{kernel.SourceRangesModule: refusesWeb, kernel.GuardModule: marksWeb} {
+	for _, entry := range []netstate.GuardKey{refusesWeb, marksWeb} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, kerneltest.NewFake())
-			missing := kernel.ModuleMissing{Name: module}
+			missing := kernel.ModuleMissing{Name: kernel.GuardModule}
 			b.Limit([]kernel.ModuleMissing{missing})
 			b.run(t)
 			b.Program(withEntries(entry))
 			synctest.Wait()
-			outcome, _ := b.Outcome(vip1)
-			if services := b.fake.State().Services; len(services) > 0 || b.MayAnnounce(vip1) || !errors.Is(outcome.Refused[webOf(vip1)], missing) {
-				t.Errorf("without %s: services %v, may announce %t, error %v", module, services, b.MayAnnounce(vip1), outcome.Err)
+			expect(t, b.fake)
+			if outcome, _ := b.Outcome(vip1); b.MayAnnounce(vip1) || !errors.Is(outcome.Refused[webOf(vip1)], missing) {
+				t.Errorf("with %s: may announce %t, error %v", entry, b.MayAnnounce(vip1), outcome.Err)
 			}
 		})
 	}

@@ -2,7 +2,6 @@ package programmer
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -54,16 +53,15 @@ func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, w
 			}
 		}
 	}
-	removed := l.unsupported(key, want)
-	proxied := removed.anyProxied(want)
-	removed.removeServices(want)
-	maps.DeleteFunc(want.Guard, func(k netstate.GuardKey, _ netstate.Present) bool { return removed[serviceOf(k)] != nil })
-	if l.lacks(kernel.GuardModule) == nil {
-		return want, removed
+	noGuard := l.lacks(kernel.GuardModule)
+	if noGuard == nil {
+		return want, nil
 	}
+	removed := needGuard(key, want, noGuard)
+	removed.removeServices(want)
 	// Without the guard, the cluster's proxy takes its ports of any VIP that reaches the node. And
 	// a VIP without services would expose nothing but the node's own ports.
-	if proxied || len(removed) > 0 && len(want.Services) == 0 {
+	if len(removed) > 0 && (removed.anyProxied(want) || len(want.Services) == 0) {
 		removed.addRest(want)
 		return netstate.New(), removed
 	}
@@ -71,20 +69,15 @@ func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, w
 	return want, removed
 }
 
-// unsupported returns the services that need a module which the kernel lacks.
-func (l *limits) unsupported(key netstate.Key, want netstate.State) withheld {
+// needGuard returns the services that must not be forwarded without the guard.
+func needGuard(key netstate.Key, want netstate.State, cause error) withheld {
 	services := withheld{}
-	noGuard := l.lacks(kernel.GuardModule)
-	noRanges := noGuard
-	if noRanges == nil {
-		noRanges = l.lacks(kernel.SourceRangesModule)
-	}
 	for k := range want.Guard {
 		switch service := serviceOf(k); {
-		case k.Refused != "" && noRanges != nil:
-			services[service] = notEnforced(noRanges)
-		case k.Marked && noGuard != nil && services[service] == nil:
-			services[service] = fmt.Errorf("%s needs firewall marks: %w", key, noGuard)
+		case k.Refused != "":
+			services[service] = notEnforced(cause)
+		case k.Marked && services[service] == nil:
+			services[service] = fmt.Errorf("%s needs firewall marks: %w", key, cause)
 		}
 	}
 	return services

@@ -74,6 +74,9 @@ func TestAVIPHasAsManyPortsAsTheAPIAllows(t *testing.T) {
 		w.Program(planned)
 		outcome, _ := w.Outcome(vip1)
 		for ; !outcome.Programmed && outcome.Err == nil; outcome, _ = w.Outcome(vip1) {
+			if time.Since(began) > 2*patience {
+				t.Fatal("the director does not finish")
+			}
 			time.Sleep(50 * time.Millisecond)
 		}
 		if outcome.Err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/nftables"
@@ -31,20 +32,21 @@ func (d *director) flushRuleset() {
 	d.changeNFTables(func(conn *nftables.Conn) error { conn.FlushRuleset(); return nil })
 }
 
-// obstructRanges adds an element that overlaps the refused clients of port 80, so that the kernel
-// rejects them. It covers a range of ports, which keeps the director from adopting it.
-func (d *director) obstructRanges() {
+// rangeChains lists the guard's chains that refuse clients.
+func (d *director) rangeChains() (chains []*nftables.Chain) {
 	d.t.Helper()
-	d.changeNFTables(func(conn *nftables.Conn) error {
-		set, err := conn.GetSetByName(&nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}, "refused4")
-		if err != nil {
-			return err
-		}
-		element := func(port byte) []byte {
-			return slices.Concat(key.Addr.AsSlice(), []byte{6, 0, 0, 0, 0, port, 0, 0}, netip.MustParseAddr("255.255.255.255").AsSlice())
-		}
-		return conn.SetAddElements(set, []nftables.SetElement{{Key: element(79), KeyEnd: element(81)}})
+	d.changeNFTables(func(conn *nftables.Conn) (err error) {
+		chains, err = conn.ListChains()
+		return err
 	})
+	return slices.DeleteFunc(chains, func(c *nftables.Chain) bool { return !strings.HasPrefix(c.Name, "refuse-") })
+}
+
+// obstruct creates a base chain with the name of a chain, so that the kernel rejects jumps to it.
+func (d *director) obstruct(chain *nftables.Chain) {
+	d.t.Helper()
+	chain.Type, chain.Hooknum, chain.Priority = nftables.ChainTypeFilter, nftables.ChainHookForward, nftables.ChainPriorityFilter
+	d.changeNFTables(func(conn *nftables.Conn) error { conn.AddChain(chain); return nil })
 }
 
 // proxy translates tracked packets to an address of the node, as kube-proxy does.
@@ -70,10 +72,15 @@ func TestAServiceClosesIfTheKernelRejectsItsSourceRanges(t *testing.T) {
 			l := newLab(t)
 			d := l.director("192.0.2.2").prepare()
 			d.proxy("192.0.2.2")
+			d.mustProgram(base + service + ranges)
+			chains := d.rangeChains()
 			d.mustProgram(base + service)
+			if left := d.rangeChains(); len(chains) != 1 || len(left) != 0 {
+				t.Fatalf("the guard has %d chains with source ranges and %d without, want 1 and 0", len(chains), len(left))
+			}
 			l.wantWeb(true, true)
 
-			d.obstructRanges()
+			d.obstruct(chains[0])
 			if err := d.program(base + service + ranges).Refused[webService]; !errors.Is(err, programmer.ErrSourceRangesNotEnforced) {
 				t.Errorf("port 80 is refused with %v, want ErrSourceRangesNotEnforced", err)
 			}
