@@ -55,6 +55,9 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 		}
 	}
 	slices.Sort(outcome.Schedulers)
+	for _, module := range s.Facts.Missing {
+		outcome.MissingModules = append(outcome.MissingModules, v1alpha1.MissingModule(module))
+	}
 	for _, g := range s.Active {
 		outcome.Groups = append(outcome.Groups, v1alpha1.GroupStatus{Group: int32(g.Group), Epoch: g.Epoch, Since: timeOf(g.Since)})
 	}

@@ -1,0 +1,25 @@
+package director
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+)
+
+func TestAMissingModuleReachesTheWorkerAndTheStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := active(t, &leases{}, t.TempDir())
+		facts := p.Status().Facts
+		facts.Missing = []kernel.ModuleMissing{{Name: kernel.GuardModule}}
+		p.present().noteNode(facts, nil)
+		pass(time.Second)
+		if state := p.node.fake.State(); len(state.Guard) > 0 || len(state.Services) == 0 {
+			t.Errorf("without nftables the kernel has %d entries of the guard and %d services", len(state.Guard), len(state.Services))
+		}
+		if status := p.Status(); len(status.Facts.Missing) != 1 || status.Err != nil || !status.Announcing {
+			t.Errorf("missing %v, error %v, announcing %t", status.Facts.Missing, status.Err, status.Announcing)
+		}
+	})
+}
