@@ -19,7 +19,7 @@ tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/guard
-KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/reachability ./internal/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver
+KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/reachability ./internal/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
 FUZZTIME ?= 10s
 
 # The earliest version whose directors serve beside today's.
