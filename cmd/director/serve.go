@@ -72,6 +72,9 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	if err := (&guard.LastHop{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
 		return fmt.Errorf("cleaning the node up: %w", err)
 	}
+	if err := (guard.TunnelFilter{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
+		return fmt.Errorf("cleaning the node up: %w", err)
+	}
 	if err := director.RemoveCheckpoints(o.stateDir); err != nil {
 		return err
 	}
