@@ -61,3 +61,23 @@ func TestALoneHolderNeverStopsForAChangedLeaseDuration(t *testing.T) {
 		}
 	})
 }
+
+// TestAShortOutageMovesNothingWhileOnlySomeKnowTheLeaseDuration concentrates on a case that
+// TestNobodyLosesAGroupForTheAPIServersAbsence rarely draws: the outage starts when only some
+// directors have learned a change, and ends at about the time when the Lease expires.
+func TestAShortOutageMovesNothingWhileOnlySomeKnowTheLeaseDuration(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		w := newFastWorld(rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 3).Draw(t, "nodes"), 1, 20*time.Millisecond)
+		before := w.settle(t)
+		w.moment(t)
+		for _, n := range w.nodes {
+			n.setting = rapid.SampledFrom(settings).Draw(t, "LeaseDuration")
+		}
+		w.stays(t, before, time.Duration(rapid.IntRange(0, 100).Draw(t, "until the outage"))*time.Millisecond)
+		w.away(true)
+		w.stays(t, before, time.Duration(w.rand.Int64N(int64(2*duration))))
+		w.away(false)
+		w.stays(t, before, 2*duration)
+	})
+}
