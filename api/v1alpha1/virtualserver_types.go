@@ -30,8 +30,8 @@ type VirtualServer struct {
 	// +required
 	Spec VirtualServerSpec `json:"spec,omitzero"`
 
-	// status is what the directors report. Nothing is decided from it:
-	// deleting it changes the display only.
+	// status is what the directors report. It affects forwarding only where
+	// two namespaces name one address: one that was refused stays refused.
 	// +optional
 	Status VirtualServerStatus `json:"status,omitzero"`
 }
