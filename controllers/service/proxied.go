@@ -57,11 +57,7 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 
 // ciliumSettings returns how Cilium is set up; nothing in a cluster without it.
 func (c *Controller) ciliumSettings(ctx context.Context) (map[string]string, error) {
-	var config corev1.ConfigMap
-	if err := c.Client.Get(ctx, cilium.Config, &config); client.IgnoreNotFound(err) != nil {
-		return nil, fmt.Errorf("reading how Cilium is set up: %w", err)
-	}
-	return config.Data, nil
+	return cilium.Settings(ctx, c.Client)
 }
 
 // withoutPods lists, in order, the endpoints of a slice that directors cannot match to a pod. They
