@@ -32,6 +32,8 @@ type LastHop struct {
 	written *netstate.LastHop
 	// old says that the kernel refused to answer with resets.
 	old bool
+	// missing are the modules that the kernel lacked when the table was last written from scratch.
+	missing Modules
 	// stale says that connection tracking may know connections that are over.
 	stale bool
 	// given are the addresses of the pods that this process has given connections to.
@@ -50,6 +52,10 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	}
 	if len(want.Delivered)+len(want.Services) == 0 {
 		return h.remove()
+	}
+	want, err := h.supported(ctx, want)
+	if err != nil {
+		return err
 	}
 	over := endingsOf(want)
 	h.stale = h.stale || over.begun(h.written, h.given)
@@ -85,7 +91,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 	}
 	h.written = nil
 	first := nextStep(netstate.LastHop{}, want)
-	build := func(t *hopWriter) error { return t.build(first, h.old) }
+	build := func(t *hopWriter) error { return t.build(first, h.old, h.missing) }
 	err := h.write(build)
 	if err != nil && !h.old && errors.Is(orNoNftables(err), ErrNoNftables) {
 		h.old = true

@@ -26,12 +26,14 @@ func (t *hopWriter) nextSetID() uint32 {
 
 // build queues the whole table in place of the existing one. Clients with session affinity keep
 // their pods.
-func (t *hopWriter) build(want netstate.LastHop, old bool) error {
+func (t *hopWriter) build(want netstate.LastHop, old bool, missing Modules) error {
 	clients := readAffinity(t.conn, want)
 	t.conn.AddTable(hopTable())
 	t.conn.DelTable(hopTable())
 	t.conn.AddTable(hopTable())
-	if err := hopLayout(old).build(t.conn); err != nil {
+	layout := hopLayout(old)
+	layout.omit(missing)
+	if err := layout.build(t.conn); err != nil {
 		return err
 	}
 	if err := t.change(netstate.LastHop{}, want); err != nil {

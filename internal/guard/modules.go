@@ -84,7 +84,7 @@ func probes() []probe {
 			"and those of services with firewall marks may not survive a takeover", probeRule(inet, socketIsWildcard())},
 		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(ipv4)},
 		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(ipv6)},
-		{ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: " + lastHopFeature + ", unless the VirtualServer has persistence",
+		{ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: a hash of the client's address chooses the pod",
 			probeRule(inet, []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: 2, Type: unix.NFT_NG_INCREMENTAL}})},
 		{ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
 			probeRule(inet, []expr.Any{ipv4.address(ipv4.source), &expr.Hash{
