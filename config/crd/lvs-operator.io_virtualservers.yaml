@@ -1103,8 +1103,8 @@ spec:
                 || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))'
           status:
             description: |-
-              status is what the directors report. Nothing is decided from it:
-              deleting it changes the display only.
+              status is what the directors report. It affects forwarding only where
+              two namespaces name one address: one that was refused stays refused.
             properties:
               addresses:
                 description: |-

@@ -48,6 +48,7 @@ func pair(t *testing.T, s *suite) {
 	s.inTurn(t, slow.wantAllLive, []scenario{
 		{"the active director's pod is deleted", stopsActive, quick},
 		{"the active director's node is cordoned", cordonsActive, quick},
+		{"the active director's node is excluded from load balancers", excludesActive, long},
 		{"the active director's process is killed", killsActive, quick},
 		{"both directors are killed at once", killsBoth, long},
 		{"the DaemonSet is updated", rollsOut, long},
