@@ -71,11 +71,19 @@ func (c *candidates) named(n *need) []netip.Addr {
 	if len(n.asked) == 0 {
 		return slices.Concat(n.previous, c.shared(n))
 	}
+	if !c.spend(4 * len(n.asked)) {
+		return nil
+	}
 	// An address that is free comes before one that its holder is still to release.
-	leaving := func(addr netip.Addr) bool { return len(c.book.Claims[addr].Holders) > len(c.claims[addr].Holders) }
-	asked := slices.Clone(n.asked)
-	slices.SortStableFunc(asked, func(a, b netip.Addr) int { return trueFirst(!leaving(a), !leaving(b)) })
-	return slices.Concat(n.previous, asked)
+	addrs, leaving := slices.Clone(n.previous), []netip.Addr(nil)
+	for _, addr := range n.asked {
+		if len(c.book.Claims[addr].Holders) > len(c.claims[addr].Holders) {
+			leaving = append(leaving, addr)
+		} else {
+			addrs = append(addrs, addr)
+		}
+	}
+	return append(addrs, leaving...)
 }
 
 // shared returns the addresses on which a need would join a Service with its sharing key.

@@ -145,9 +145,13 @@ func FamilyOf(addr netip.Addr) Family {
 	return IPv6
 }
 
-// ofFamily returns the addresses of one family, in their order.
+// ofFamily returns the addresses of one family, in their order. The result may be addrs itself.
 func ofFamily(addrs []netip.Addr, family Family) []netip.Addr {
-	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool { return FamilyOf(addr) != family })
+	other := func(addr netip.Addr) bool { return FamilyOf(addr) != family }
+	if !slices.ContainsFunc(addrs, other) {
+		return addrs
+	}
+	return slices.DeleteFunc(slices.Clone(addrs), other)
 }
 
 // Service is the request of a Service.

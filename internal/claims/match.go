@@ -2,13 +2,12 @@ package claims
 
 import (
 	"cmp"
-	"maps"
 	"net/netip"
 	"slices"
 )
 
-// maxBacktracking limits the work of one exhaustive search, and four times as much that of all
-// exhaustive searches of a namespace.
+// maxBacktracking limits the work of one exhaustive search. A namespace gets four times as much, and
+// all namespaces together get maxWork.
 const maxBacktracking = maxWork / 16
 
 // placement is the state of a need in a matcher.
@@ -141,26 +140,16 @@ func (m *matcher) eachUnplaced(place func(*need)) {
 	}
 }
 
-// backtrack searches exhaustively for the needs that are left, if any Services could share an address.
+// backtrack searches exhaustively for the needs that are left.
 func (m *matcher) backtrack() {
-	type request struct {
-		namespace string
-		addr      netip.Addr
-	}
-	requested, sharing := map[request]bool{}, false
-	for _, n := range m.needs {
-		sharing = sharing || n.request.Share != "" || len(n.previous) > 0
-		for _, addr := range n.asked {
-			at := request{n.request.Service.Namespace, addr}
-			sharing, requested[at] = sharing || requested[at], true
-		}
-	}
-	if !sharing {
-		return
-	}
-	before := maps.Clone(m.work)
+	spent, total := map[string]int{}, 0
 	m.eachUnplaced(func(n *need) {
-		m.place([]*need{n}, search{limit: min(m.work[m.payer]+maxBacktracking, before[m.payer]+4*maxBacktracking)})
+		if spent[m.payer] < 4*maxBacktracking && total < maxWork {
+			before := m.work[m.payer]
+			m.place([]*need{n}, search{limit: before + maxBacktracking})
+			spent[m.payer] += m.work[m.payer] - before
+			total += m.work[m.payer] - before
+		}
 	})
 }
 
