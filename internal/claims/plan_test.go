@@ -106,3 +106,22 @@ func TestATenantCannotPushOutTheReservationOfAnother(t *testing.T) {
 		}
 	}
 }
+
+// TestTwoPairsMakeRoom has two Services displace two others from one address, which no single augmenting path does.
+func TestTwoPairsMakeRoom(t *testing.T) {
+	request := func(namespace, name string, port Port, addrs ...netip.Addr) *Service {
+		s := service(namespace, name, "", port)
+		s.Asked = addrs
+		return &s
+	}
+	plan := largeBook(3, new(int)).Plan([]*Service{
+		request("a", "first-http", "80/TCP", nth(0), nth(1)), request("a", "first-https", "443/TCP", nth(0), nth(1)),
+		request("a", "second-http", "80/TCP", nth(1), nth(2)), request("a", "second-https", "443/TCP", nth(1), nth(2)),
+		request("b", "pinned", "80/TCP", nth(0)),
+	})
+	for at, o := range plan.outcomes {
+		if !o.ready {
+			t.Errorf("%s waits: %s", at.service, o.problem.Message)
+		}
+	}
+}
