@@ -68,9 +68,11 @@ const (
 func probes() []probe {
 	inet := nftables.TableFamilyINet
 	return []probe{
-		{ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
-			"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + lastHopFeature,
-			probeRule(inet, counter())},
+		{
+			ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
+				"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + lastHopFeature,
+			probeRule(inet, counter()),
+		},
 		{ModuleConntrack, ModuleNFTables, "untracked forwarding: the node's NAT and firewall rules apply to packets for VIPs, " +
 			ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, untracked())},
 		{ModuleZones, ModuleConntrack, "own clients: " + ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, trackAgain())},
@@ -84,14 +86,20 @@ func probes() []probe {
 			"and those of services with firewall marks may not survive a takeover", probeRule(inet, socketIsWildcard())},
 		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(ipv4)},
 		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(ipv6)},
-		{ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: a hash of the client's address chooses the pod",
-			probeRule(inet, []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: 2, Type: unix.NFT_NG_INCREMENTAL}})},
-		{ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
+		{
+			ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: a hash of the client's address chooses the pod",
+			probeRule(inet, []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: 2, Type: unix.NFT_NG_INCREMENTAL}}),
+		},
+		{
+			ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
 			probeRule(inet, []expr.Any{ipv4.address(ipv4.source), &expr.Hash{
 				SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: ipv4.size, Modulus: 2, Type: expr.HashTypeJenkins,
-			}})},
-		{ModuleReject, ModuleNFTables, "resets: clients of a pod that is gone wait for a timeout",
-			probeRule(inet, []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}})},
+			}}),
+		},
+		{
+			ModuleReject, ModuleNFTables, "resets: clients of a pod that is gone wait for a timeout",
+			probeRule(inet, []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}),
+		},
 	}
 }
 

@@ -74,7 +74,10 @@ const GuardModule = string(guard.ModuleNFTables)
 
 // FallbackScheduler replaces DefaultScheduler on a kernel that lacks it. It honors weights too,
 // which draining and the method Node depend on.
-const DefaultScheduler, FallbackScheduler = "wlc", "wrr"
+const (
+	DefaultScheduler  = "wlc"
+	FallbackScheduler = "wrr"
+)
 
 // SchedulerModule returns the name of the module of a scheduler.
 func SchedulerModule(scheduler string) string { return "ip_vs_" + scheduler }
