@@ -400,6 +400,9 @@ func TestFacts(t *testing.T) {
 		Gateways:      []netip.Addr{netip.MustParseAddr("192.0.2.1")},
 		KubeProxyIPVS: true,
 	}
+	if !facts.Schedulers["twos"] {
+		want.Missing = []kernel.ModuleMissing{{Name: "ip_vs_twos", Feature: "scheduler twos: VirtualServers that use it are not forwarded"}}
+	}
 	// Link-local addresses are the kernel's own choice.
 	var global []netip.Prefix
 	for _, p := range facts.Addresses {
