@@ -43,6 +43,7 @@ func (t *hopWriter) writeDiversion(service netstate.ServiceKey, backends netstat
 		return nil
 	}
 	backends.Pods = backends.Remote
+	t.addRule(chain, setConnectionMark(masqueradeMark))
 	return t.writeChoice(chain, f, backends, slotsOf(backends))
 }
 
@@ -67,13 +68,15 @@ func (f family) isBridged() []expr.Any {
 	return []expr.Any{f.address(f.source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: f.hopBridged().Name}}
 }
 
+// masqueradeMark is the bit of the connection mark that tells our connections to the pods in
+// hopRemote and hopMasqueraded from kube-proxy's. The original destination would tell too, but the
+// library can encode that match only in a form on which the nft command aborts.
+const masqueradeMark = 0x2000
+
 // masquerades returns the rules that make replies return through the node. A process chose its
 // source address for the route to the VIP, which may not suit the route to a remote pod.
 func (f family) masquerades() []rule {
-	wasForVIP := concat(isTranslated(), []expr.Any{
-		&expr.Ct{Key: expr.CtKeyDST, Register: unix.NFT_REG_1},
-		&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: f.hopVIPs().Name},
-	})
+	wasForVIP := connectionHas(expr.CtKeyMARK, masqueradeMark)
 	goesTo := func(pods *nftables.Set) []expr.Any {
 		return []expr.Any{f.address(f.dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: pods.Name}}
 	}

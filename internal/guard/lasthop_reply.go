@@ -16,37 +16,25 @@ func isReply() []expr.Any {
 	}
 }
 
-func connectionHasReplyMark() []expr.Any {
+// setConnectionMark sets bits in the mark of a connection, and leaves all others unchanged.
+func setConnectionMark(bits uint32) []expr.Any {
 	return []expr.Any{
-		&expr.Ct{Key: expr.CtKeyMARK, Register: unix.NFT_REG_1},
-		&expr.Bitwise{
-			SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: 4,
-			Mask: binaryutil.NativeEndian.PutUint32(netstate.ReplyMark), Xor: make([]byte, 4),
-		},
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: unix.NFT_REG_1, Data: make([]byte, 4)},
-	}
-}
-
-// setConnectionReplyMark sets netstate.ReplyMark in the mark of a connection, and leaves all
-// other bits to those that use them.
-func setConnectionReplyMark() []expr.Any {
-	return []expr.Any{
-		&expr.Ct{Key: expr.CtKeyMARK, Register: unix.NFT_REG_1}, addReplyMark(),
+		&expr.Ct{Key: expr.CtKeyMARK, Register: unix.NFT_REG_1}, addBits(bits),
 		&expr.Ct{Key: expr.CtKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true},
 	}
 }
 
-// setReplyMark does the same with the mark of a packet.
+// setReplyMark sets netstate.ReplyMark in the mark of a packet.
 func setReplyMark() []expr.Any {
 	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1}, addReplyMark(),
+		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1}, addBits(netstate.ReplyMark),
 		&expr.Meta{Key: expr.MetaKeyMARK, Register: unix.NFT_REG_1, SourceRegister: true},
 	}
 }
 
-func addReplyMark() expr.Any {
+func addBits(bits uint32) expr.Any {
 	return &expr.Bitwise{
 		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: 4,
-		Mask: binaryutil.NativeEndian.PutUint32(^uint32(netstate.ReplyMark)), Xor: binaryutil.NativeEndian.PutUint32(netstate.ReplyMark),
+		Mask: binaryutil.NativeEndian.PutUint32(^bits), Xor: binaryutil.NativeEndian.PutUint32(bits),
 	}
 }

@@ -24,6 +24,9 @@ func serviceChain(service netstate.ServiceKey) *nftables.Chain {
 func (t *hopWriter) writeService(service netstate.ServiceKey, backends netstate.Backends) error {
 	f, chain, slots := familyOf(service.Key.Addr), serviceChain(service), slotsOf(backends)
 	t.beginChain(chain, f.refuse(backends.Refused))
+	if len(backends.Masqueraded) > 0 {
+		t.addRule(chain, setConnectionMark(masqueradeMark))
+	}
 	if backends.Persistence > 0 {
 		if err := t.writeAffinity(service, backends, slots); err != nil {
 			return err

@@ -110,7 +110,7 @@ func hopLayout(old bool) table {
 	if old {
 		reset = drop()
 	}
-	leads := hopLeads.in(hopTable(), rule{"answers leave where their connection came in", concat(isReply(), connectionHasReplyMark(), setReplyMark())})
+	leads := hopLeads.in(hopTable(), rule{"answers leave where their connection came in", concat(isReply(), connectionHas(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark())})
 	for _, f := range families {
 		tracks.rules = append(tracks.rules,
 			rule{"sent by a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isServed(), counter(), trackAgain())},
@@ -122,7 +122,7 @@ func hopLayout(old bool) table {
 		// know. The director that sends them looks for who does, so kube-proxy must not have them.
 		begun := rule{"no beginning, IPv" + f.name, concat(f.is(), isTCPWithoutSYN(), f.isDelivered(), f.keepDestination())}
 		toPods := rule{"to the node's pods, IPv" + f.name, concat(f.is(), f.toChain(f.hopChains()))}
-		comes := rule{"comes in where answers leave, IPv" + f.name, concat(f.is(), interfaceIn(hopReturning().Name), f.isServed(), setConnectionReplyMark())}
+		comes := rule{"comes in where answers leave, IPv" + f.name, concat(f.is(), interfaceIn(hopReturning().Name), f.isServed(), setConnectionMark(netstate.ReplyMark))}
 		delivers.rules = slices.Concat(delivers.rules, []rule{begun}, f.divertPods(), []rule{f.givesConnection(), comes, toPods})
 		deliversOut.rules = append(deliversOut.rules, begun, f.divertProcesses(), toPods)
 		// The guard does more with what it has noted, unless that has got where it is going.

@@ -251,6 +251,7 @@ func (c *comparison) unreadyPods(t *testing.T) {
 	defer c.setReady(t, corev1.ConditionTrue, podNames(bothKinds, clusterNodes...)...)
 	c.setReady(t, corev1.ConditionFalse, podNames(bothKinds, lone, other)...)
 	c.compare(t, spare)
+	c.wantRulesListable(t)
 	check("while two nodes' pods are not ready")
 	c.setReady(t, corev1.ConditionFalse, podNames(bothKinds, spare)...)
 	c.compare(t)
@@ -278,6 +279,7 @@ func (c *comparison) sessionAffinity(t *testing.T) {
 	c.setReady(t, corev1.ConditionTrue, names[0])
 	service := loadBalancer("sticky", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "sticky"})
 	service.Spec.SessionAffinity = corev1.ServiceAffinityClientIP
+	service.Spec.LoadBalancerSourceRanges = []string{"10.0.0.0/8", "192.168.0.0/16"}
 	c.mustCreate(t, service)
 	server := "sticky-" + strings.ReplaceAll(c.awaitAddress(t, service), ".", "-")
 	answers := func(from serviceClient) string {
@@ -341,5 +343,16 @@ func (c *comparison) unservedPort(t *testing.T) {
 	got, err := c.request(t.Context(), c.clients[0], []string{fmt.Sprintf("192.168.11.21:%d", kubeletPort), vipOf(service)})
 	if err != nil || got[0] == noAnswer || got[1] != noAnswer {
 		t.Errorf("the node's address and the VIP answer %q (%v), want only the former to answer", got, err)
+	}
+}
+
+// wantRulesListable runs the nft command, which aborts on some rules that the kernel accepts. That
+// would break firewalld and kube-proxy's nftables mode on the node.
+func (c *comparison) wantRulesListable(t *testing.T) {
+	t.Helper()
+	for _, node := range []string{lone, other} {
+		if _, err := c.lab.Output(t.Context(), node, "sh", "-c", "nft list ruleset inet > /tmp/rules && nft --json list ruleset inet > /dev/null"); err != nil {
+			t.Error(err)
+		}
 	}
 }
