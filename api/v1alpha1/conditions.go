@@ -161,6 +161,11 @@ const (
 	// same VIP, port and protocol.
 	ReasonConflict = "Conflict"
 
+	// ReasonTooLarge: addresses times ports times real servers, with their health checks, exceed the
+	// limit for one VirtualServer. Directors refuse it if its realServers alone exceed the limit.
+	// Otherwise they leave out the pods and endpoints that do not fit.
+	ReasonTooLarge = "TooLarge"
+
 	// ReasonRealServerNotAllowed: the DirectorPool does not allow the real
 	// server to the namespace.
 	ReasonRealServerNotAllowed = "RealServerNotAllowed"
@@ -180,6 +185,14 @@ const (
 	// ReasonSchedulerUnavailable: the kernel has no such scheduler and could
 	// not load its module (ip_vs_NAME).
 	ReasonSchedulerUnavailable = "SchedulerUnavailable"
+
+	// ReasonModuleMissing: the kernel lacks a required module. The Director's
+	// status.missingModules names it.
+	ReasonModuleMissing = "ModuleMissing"
+
+	// ReasonSourceRangesNotEnforced: the director cannot enforce sourceRanges, so it
+	// forwards no client to the VirtualServer.
+	ReasonSourceRangesNotEnforced = "SourceRangesNotEnforced"
 
 	// ReasonIPVSUnavailable: the kernel has no IPVS and could not load it
 	// (ip_vs).
