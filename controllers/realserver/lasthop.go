@@ -94,8 +94,11 @@ func (c *Controller) handOn(ctx context.Context, w *world) (again time.Duration,
 	if len(hop.Delivered) > 0 {
 		hop.Bridged = w.bridged()
 	}
-	if failed := errors.Join(c.LastHop.Set(ctx, hop), noTunnels); failed != nil {
-		return 0, failed
+	if failed := c.LastHop.Set(ctx, hop); failed != nil {
+		return 0, errors.Join(failed, noTunnels)
+	}
+	if noTunnels != nil {
+		next.VirtualServers = withTunnels(next, hop, w.servers)
 	}
 	c.handed.last, c.handed.given, c.handed.capabilities = &next, next.Given, w.capabilities
 	first := time.Duration(0)
@@ -111,7 +114,21 @@ func (c *Controller) handOn(ctx context.Context, w *world) (again time.Duration,
 	for _, due := range []time.Duration{expires, next.Next, first} {
 		again = soonest(again, due)
 	}
-	return again, err
+	return again, errors.Join(err, noTunnels)
+}
+
+// withTunnels returns the VirtualServers of next, without those that need a tunnel which could not
+// be opened. Directors must not send these to the node.
+func withTunnels(next plan.HandOn, hop netstate.LastHop, servers []v1alpha1.VirtualServer) map[types.NamespacedName]struct{} {
+	names := maps.Clone(next.VirtualServers)
+	for i := range servers {
+		for _, key := range plan.Keys(&servers[i]) {
+			if _, needed := next.Tunneled[key.Addr]; needed && hop.Tunneled[key.Addr] == 0 {
+				delete(names, nameOf(&servers[i]))
+			}
+		}
+	}
+	return names
 }
 
 // prepareTunnels opens the tunnels that are needed, and notes how much fits into them.

@@ -132,23 +132,22 @@ type tunnels struct {
 
 func (w *tunnels) Prepare(_ context.Context, vips []netip.Addr) (map[netip.Addr]uint16, error) {
 	w.last = vips
+	if w.err != nil {
+		return nil, w.err
+	}
 	sizes := map[netip.Addr]uint16{}
 	for _, vip := range vips {
 		sizes[vip] = 1440
 	}
-	return sizes, w.err
+	return sizes, nil
 }
 
 // TestANodeBehindARouterHasTunnels until directors have forgotten its last pod.
 func TestANodeBehindARouterHasTunnels(t *testing.T) {
 	web := pod("web", "web")
 	s, h := routedSetting(t, web)
-	through := &tunnels{err: errors.New("no module")}
+	through := &tunnels{}
 	s.made.Tunnels = through
-	if _, err := s.made.Reconcile(t.Context(), request); !errors.Is(err, through.err) || len(s.handsOn()) > 0 {
-		t.Errorf("without tunnels the error is %v, and the node tells of %v", err, s.handsOn())
-	}
-	through.err = nil
 	s.pass(time.Second)
 	if len(through.last) > 0 {
 		t.Errorf("a node on the directors' segment has tunnels for %v", through.last)
@@ -168,6 +167,18 @@ func TestANodeBehindARouterHasTunnels(t *testing.T) {
 	s.pass(forgetting)
 	if len(through.last) > 0 {
 		t.Errorf("in the end there are tunnels for %v", through.last)
+	}
+}
+
+func TestAFailedTunnelAffectsOnlyTheVirtualServersThatNeedIt(t *testing.T) {
+	for own, want := range map[string]int{"192.0.2.31/24": 1, "198.51.100.31/24": 0} {
+		s, _ := routedSetting(t, pod("web", "web"))
+		through := &tunnels{err: errors.New("no module")}
+		s.made.Tunnels = through
+		s.made.Addresses = func() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(own)} }
+		if _, err := s.made.Reconcile(t.Context(), request); !errors.Is(err, through.err) || len(s.handsOn()) != want {
+			t.Errorf("on a node with %s the error is %v and the status lists %v, want %d VirtualServers", own, err, s.handsOn(), want)
+		}
 	}
 }
 
