@@ -113,7 +113,7 @@ func hopLayout(old bool) table {
 	leads := hopLeads.in(hopTable(), rule{"answers leave where their connection came in", concat(isReply(), connectionHas(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark())})
 	for _, f := range families {
 		tracks.rules = append(tracks.rules,
-			rule{"sent by a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isServed(), counter(), trackAgain())},
+			rule{"sent by a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isDelivered(), counter(), trackAgain())},
 			rule{"errors from a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isError(), f.isVIP(f.dest), counter(), trackAgain())},
 			rule{"own pods ask, IPv" + f.name, concat(f.is(), isOwn(), f.isServed(), counter(), trackAgain())},
 		)

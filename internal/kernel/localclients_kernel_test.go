@@ -169,3 +169,18 @@ func TestAPodWhoseRepliesBypassItsNodeIsMasqueraded(t *testing.T) {
 		wantCounts(t, count(t, c.client, "tcp", address, 2), map[string]int{"macvlan " + nodeAddresses[worker][family]: 2})
 	}
 }
+
+// TestOpenConnectionsDrainAfterANodesLastPodLeftTheService has a pod that keeps running, as after a
+// change of the selector. The guard of a director must not stop tracking its connections.
+func TestOpenConnectionsDrainAfterANodesLastPodLeftTheService(t *testing.T) {
+	c := newCluster(t)
+	for i := range c.nodes {
+		c.sendOnlyTo(i)
+		open := c.client.Connect("tcp", vip4+":7")
+		open.Echo("hello")
+		c.deliver(i, nil)
+		if _, err := open.Try("still there"); err != nil {
+			t.Errorf("the connection to a pod of node %d ended: %v", i+1, err)
+		}
+	}
+}
