@@ -178,7 +178,8 @@ func (w *Worker) close(ctx context.Context, state *netstate.State, services with
 	}
 	closed = state.Clone()
 	services.removeServices(closed)
-	if proxied {
+	// A guard that does not yet leave the port to the proxy keeps its packets untracked.
+	if services.anyProxied(*state) || proxied && !drops {
 		closed.Addresses, closed.Services, closed.Destinations = nil, nil, nil
 	}
 	w.change(ctx, state, closed)

@@ -182,6 +182,11 @@ func TestWhateverServiceIsRefusedTheOthersAreAsIfItWereNot(t *testing.T) {
 		key := netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}
 		refused := netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: uint16(rapid.IntRange(1, 2).Draw(t, "port"))}
 		plans := []netstate.State{kerneltest.StateGen().Draw(t, "before").Of(key), kerneltest.StateGen().Draw(t, "after").Of(key)}
+		// The one exception: a port that cannot be taken from the cluster's proxy and cannot get its
+		// source ranges closes the whole VIP.
+		if (withheld{refused: errBroken}).anyProxied(plans[0]) && unenforced(plans[1], plans[0], nil, errBroken)[refused] != nil {
+			return
+		}
 		want, got := servedBy(plans, refused, kerneltest.None), servedBy(plans, refused, kerneltest.Fail)
 		if diff := cmp.Diff(want.Services, got.Services, addr); diff != "" {
 			t.Errorf("services (-want +got):\n%s", diff)
