@@ -65,11 +65,16 @@ func vipOf(service *corev1.Service) string {
 }
 
 // proxyAddress returns where kube-proxy serves the Service's first port to a client: at the cluster
-// IP, or for a client outside at the node port of a node.
+// IP, or for a client outside at a node port. That is the port of the given node under
+// externalTrafficPolicy Local, and otherwise a director's: kube-proxy on a node with bridged pods
+// cannot send a connection back out of the bridge port that it came from.
 func (s *suite) proxyAddress(from serviceClient, service *corev1.Service, node string) string {
 	port := service.Spec.Ports[0]
 	if !from.outside {
 		return fmt.Sprintf("%s:%d", service.Spec.ClusterIP, port.Port)
+	}
+	if service.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
+		node = spare
 	}
 	nodes := s.lab.Config().Nodes()
 	at := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.Name == node })
