@@ -18,7 +18,7 @@ CLUSTER := $(GO) run ./hack/lab
 tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
-KERNEL_PACKAGES_1 := ./internal/kernel ./internal/guard
+KERNEL_PACKAGES_1 := ./internal/kernel ./internal/guard ./internal/lasthop
 KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/reachability ./internal/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
 FUZZTIME ?= 10s
 

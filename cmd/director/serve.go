@@ -12,8 +12,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/listen"
 	"github.com/lvs-operator/lvs-operator/internal/logging"
 )
@@ -69,10 +69,10 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	if err := client.Restore(ctx); err != nil {
 		return fmt.Errorf("cleaning the node up: %w", err)
 	}
-	if err := (&guard.LastHop{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
+	if err := (&lasthop.LastHop{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
 		return fmt.Errorf("cleaning the node up: %w", err)
 	}
-	if err := (guard.TunnelFilter{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
+	if err := (lasthop.TunnelFilter{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
 		return fmt.Errorf("cleaning the node up: %w", err)
 	}
 	if err := director.RemoveCheckpoints(o.stateDir); err != nil {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // A service with source ranges has an entry for each range of addresses that is refused. A verdict
@@ -88,27 +89,27 @@ func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 	written := map[string]bool{}
 	leave, come := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
 	for service, next := range after {
-		f := familyOf(service.VIP)
+		f := nft.FamilyOf(service.VIP)
 		if r[service].chain != "" {
-			leave[f.name] = append(leave[f.name], nftables.SetElement{Key: elementKey(service)})
+			leave[f.Name] = append(leave[f.Name], nftables.SetElement{Key: nft.ElementKey(service)})
 		}
 		if next.chain == "" {
 			continue
 		}
-		come[f.name] = append(come[f.name], nftables.SetElement{
-			Key: elementKey(service), VerdictData: &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain},
+		come[f.Name] = append(come[f.Name], nftables.SetElement{
+			Key: nft.ElementKey(service), VerdictData: &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain},
 		})
 		if !written[next.chain] {
 			written[next.chain] = true
 			chain := conn.AddChain(&nftables.Chain{Table: inetTable(), Name: next.chain})
 			conn.FlushChain(chain)
-			for _, exprs := range f.refuse(next.clients) {
+			for _, exprs := range f.Refuse(next.clients) {
 				conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: exprs})
 			}
 		}
 	}
-	for _, f := range families {
-		if err := change(conn, entrySet(restrictedSet+f.name), leave[f.name], come[f.name]); err != nil {
+	for _, f := range nft.Families {
+		if err := nft.Change(conn, entrySet(restrictedSet+f.Name), leave[f.Name], come[f.Name]); err != nil {
 			return err
 		}
 	}
@@ -155,7 +156,7 @@ func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey
 		if err := conn.SetDeadline(time.Now().Add(g.Timeout)); err != nil {
 			return nil, fmt.Errorf("setting the timeout of nftables: %w", err)
 		}
-		answer, err := getElement(conn, restrictedSet+familyOf(service.VIP).name, elementKey(service))
+		answer, err := getElement(conn, restrictedSet+nft.FamilyOf(service.VIP).Name, nft.ElementKey(service))
 		if err != nil {
 			return nil, fmt.Errorf("reading the source ranges of %s: %w", service, err)
 		}
@@ -186,7 +187,7 @@ func (g Guard) listRestricted(elements []nftables.SetElement) ([]netstate.GuardK
 
 // readChains fills in the clients that each chain refuses.
 func (g Guard) readChains(found restrictions) error {
-	conn, err := g.connect()
+	conn, err := g.namespace().Connect()
 	if err != nil {
 		return err
 	}
@@ -211,7 +212,7 @@ func refusedBy(rules []*nftables.Rule) []netstate.Clients {
 	for _, r := range rules {
 		for _, e := range r.Exprs {
 			if within, ok := e.(*expr.Range); ok {
-				clients = append(clients, netstate.ClientsFrom(addressIn(within.FromData), addressIn(within.ToData)))
+				clients = append(clients, netstate.ClientsFrom(nft.AddressIn(within.FromData), nft.AddressIn(within.ToData)))
 			}
 		}
 	}
@@ -250,22 +251,9 @@ func attribute(data []byte, kind uint16) []byte {
 }
 
 // checkClient jumps to the chain of the packet's service, if it has source ranges.
-func (f family) checkClient() []expr.Any {
-	load := f.isService()
+func checkClient(f nft.Family) []expr.Any {
+	load := f.IsService()
 	return append(load[:len(load)-1], &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: restrictedSet + f.name,
+		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: restrictedSet + f.Name,
 	})
-}
-
-// refuse returns rules of a service's own chain that drop what clients send.
-func (f family) refuse(clients []netstate.Clients) [][]expr.Any {
-	rules := make([][]expr.Any, 0, len(clients))
-	for _, refused := range clients {
-		first, last, _ := refused.Ends()
-		rules = append(rules, concat([]expr.Any{
-			f.address(f.source),
-			&expr.Range{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, FromData: first.AsSlice(), ToData: last.AsSlice()},
-		}, drop()))
-	}
-	return rules
 }

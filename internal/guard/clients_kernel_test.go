@@ -40,9 +40,9 @@ func TestTheSourceRangesOfAnEarlierVersionAreConvertedInOneTransaction(t *testin
 		t.Fatal(err)
 	}
 
-	before := generation(t, ns)
+	before := ns.Generation()
 	ensure(t, g, guard.Settings{Uplink: "eth0"})
-	if got := generation(t, ns) - before; got != 1 {
+	if got := ns.Generation() - before; got != 1 {
 		t.Errorf("the conversion takes %d transactions", got)
 	}
 	want := netstate.GuardKey{VIP: netip.MustParseAddr("192.0.2.100"), Protocol: netstate.TCP, Port: 80, Refused: "10.0.0.0-10.0.0.255"}

@@ -6,6 +6,7 @@ import (
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // takeOverRefused returns the entries of the sets of intervals in which earlier versions keep refused
@@ -13,8 +14,8 @@ import (
 // the same transaction.
 func takeOverRefused(conn *nftables.Conn) ([]netstate.GuardKey, error) {
 	var entries []netstate.GuardKey
-	for _, f := range families {
-		old := &nftables.Set{Table: inetTable(), Name: "refused" + f.name}
+	for _, f := range nft.Families {
+		old := &nftables.Set{Table: inetTable(), Name: "refused" + f.Name}
 		if _, err := conn.GetSetByName(old.Table, old.Name); err != nil {
 			continue
 		}
@@ -29,7 +30,7 @@ func takeOverRefused(conn *nftables.Conn) ([]netstate.GuardKey, error) {
 		}
 		conn.DelSet(old)
 		// After a downgrade the map has elements that nobody has maintained.
-		conn.FlushSet(entrySet(restrictedSet + f.name))
+		conn.FlushSet(entrySet(restrictedSet + f.Name))
 	}
 	return entries, nil
 }
@@ -43,7 +44,7 @@ func parseRefused(element nftables.SetElement) (netstate.GuardKey, bool) {
 	}
 	service := size + portAndProtocol
 	k, ok := parseElement(element.Key[:service])
-	first, last := addressIn(element.Key[service:]), addressIn(element.KeyEnd[service:])
+	first, last := nft.AddressIn(element.Key[service:]), nft.AddressIn(element.KeyEnd[service:])
 	k.Refused = netstate.ClientsFrom(first, last)
 	return k, ok
 }

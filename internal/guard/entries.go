@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // ErrGone means that an entry cannot be added because the table is not there, as after
@@ -37,7 +37,7 @@ func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) erro
 		wanted[c.Entry] = c.Verb != netstate.Del
 	}
 	err := g.write(ctx, wanted)
-	if !isErrno(err, unix.ENOENT) {
+	if !nft.IsErrno(err, unix.ENOENT) {
 		return err
 	}
 	// One that is to be deleted is gone, or the whole table.
@@ -49,7 +49,7 @@ func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) erro
 		_, found := there[k]
 		return !wants && !found
 	})
-	if err = g.write(ctx, wanted); isErrno(err, unix.ENOENT) {
+	if err = g.write(ctx, wanted); nft.IsErrno(err, unix.ENOENT) {
 		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
 	return err
@@ -75,12 +75,12 @@ func (g Guard) write(ctx context.Context, wanted map[netstate.GuardKey]bool) err
 			}
 		}
 	}
-	conn, err := g.connect()
+	conn, err := g.namespace().Connect()
 	if err != nil {
 		return err
 	}
 	for name, e := range of {
-		if err := change(conn, entrySet(name), e.leave, e.come); err != nil {
+		if err := nft.Change(conn, entrySet(name), e.leave, e.come); err != nil {
 			return err
 		}
 	}
@@ -116,7 +116,7 @@ func setOf(k netstate.GuardKey) string {
 
 // element is an entry as an element of its set.
 func (g Guard) element(k netstate.GuardKey) nftables.SetElement {
-	element := nftables.SetElement{Key: elementKey(k)}
+	element := nftables.SetElement{Key: nft.ElementKey(k)}
 	if k.Marked {
 		element.Val = binaryutil.NativeEndian.PutUint32(g.Marks.Mark(k))
 	}
@@ -139,30 +139,18 @@ func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetEleme
 			element.Comment = fmt.Sprintf(furtherComment, k.For.Protocol, k.For.Number)
 		}
 		if yield(setOf(k), element) && k.Further() {
-			yield("services"+familyOf(k.VIP).name, nftables.SetElement{Key: element.Key, Comment: element.Comment})
+			yield("services"+nft.FamilyOf(k.VIP).Name, nftables.SetElement{Key: element.Key, Comment: element.Comment})
 		}
 	}
 }
 
 // put adds an element to a set.
-func (t *table) put(name string, element nftables.SetElement) {
-	for i, s := range t.sets {
-		if s.set.Name == name {
-			t.sets[i].elements = append(s.elements, element)
+func put(t *nft.Table, name string, element nftables.SetElement) {
+	for i, s := range t.Sets {
+		if s.Set.Name == name {
+			t.Sets[i].Elements = append(s.Elements, element)
 		}
 	}
-}
-
-// elementKey is an entry in the kernel's form: the address, and for a service
-// protocol and port, each padded to 32 bits. Clients are not in it.
-func elementKey(k netstate.GuardKey) []byte {
-	key := k.VIP.AsSlice()
-	if k.Protocol == 0 && k.Port == 0 {
-		return key
-	}
-	key = append(key, byte(k.Protocol), 0, 0, 0)
-	key = binary.BigEndian.AppendUint16(key, k.Port)
-	return append(key, 0, 0)
 }
 
 // parseElement is the reverse; false for a key of another length.
@@ -174,18 +162,12 @@ func parseElement(key []byte) (netstate.GuardKey, bool) {
 	if len(key) != size && len(key) != size+8 {
 		return netstate.GuardKey{}, false
 	}
-	k := netstate.GuardKey{VIP: addressIn(key[:size])}
+	k := netstate.GuardKey{VIP: nft.AddressIn(key[:size])}
 	if rest := key[size:]; len(rest) > 0 {
 		k.Protocol = netstate.Protocol(rest[0])
 		k.Port = binary.BigEndian.Uint16(rest[4:])
 	}
 	return k, true
-}
-
-// addressIn is the address that a key has in 4 or 16 bytes.
-func addressIn(key []byte) netip.Addr {
-	addr, _ := netip.AddrFromSlice(key)
-	return addr
 }
 
 // List reads all entries; none if there is no table. Marks that it finds are told to
@@ -194,7 +176,7 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := g.connect()
+	conn, err := g.namespace().Connect()
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +186,7 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 		// Asked first because the library keeps no errno of a dump.
 		_, err := conn.GetSetByName(s.Table, s.Name)
 		// EINVAL is what nfnetlink.c says of a subsystem that is not there.
-		if err != nil && (errors.Is(orNoNftables(err), ErrNoNftables) || isErrno(err, unix.EINVAL)) {
+		if err != nil && (errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) || nft.IsErrno(err, unix.EINVAL)) {
 			continue
 		}
 		if err != nil {
@@ -303,9 +285,9 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 
 // hasEntry reports whether the sets have the elements of an entry.
 func hasEntry(conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
-	answer, err := getElement(conn, setOf(k), elementKey(k))
+	answer, err := getElement(conn, setOf(k), nft.ElementKey(k))
 	if len(answer) > 0 && k.Further() {
-		answer, err = getElement(conn, setOf(serviceOf(k)), elementKey(k))
+		answer, err = getElement(conn, setOf(serviceOf(k)), nft.ElementKey(k))
 	}
 	return len(answer) > 0, err
 }
@@ -338,7 +320,7 @@ func getElement(conn *mdnetlink.Conn, set string, key []byte) ([]mdnetlink.Messa
 		Data: append([]byte{unix.NFPROTO_INET, unix.NFNETLINK_V0, 0, 0}, data...),
 	})
 	// EINVAL is the answer of a kernel without nf_tables.
-	if isErrno(err, unix.ENOENT, unix.EINVAL) || (err != nil && errors.Is(orNoNftables(err), ErrNoNftables)) {
+	if nft.IsErrno(err, unix.ENOENT, unix.EINVAL) || (err != nil && errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables)) {
 		return nil, nil
 	}
 	return answer, err

@@ -3,8 +3,8 @@
 //
 // table.go shows all of the table: its sets, and its chains in the order in which a
 // packet meets them. The rules of each purpose are in a file of their own; a new
-// purpose is a file, and a line in table.go. matches.go has what rules are made of,
-// transaction.go writes the table, entries.go changes what is in it.
+// purpose is a file, and a line in table.go. entries.go changes the table's content.
+// Package nft has the building blocks of rules, and writes the table.
 //
 // The package knows nothing of IPVS's services but the entries that it is given, and
 // nothing of what is wanted but its Settings.
@@ -19,15 +19,10 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	mdnetlink "github.com/mdlayher/netlink"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
-
-// ErrNoNftables means that the kernel can't hold the guard: nf_tables or one of its
-// parts is missing.
-var ErrNoNftables = errors.New("the kernel has no nftables for the guard")
 
 // Guard works on the table of one network namespace. It remembers nothing. Calls of
 // Ensure and Remove must take turns; the others may come at any time.
@@ -61,25 +56,14 @@ type Settings struct {
 	Relay     *Relay
 	Sync      *Sync
 	// Missing are the modules that the kernel lacks. The table omits the rules that need them.
-	Missing Modules
+	Missing nft.Modules
 }
 
-// connect opens a connection for one transaction.
-func (g Guard) connect() (*nftables.Conn, error) {
-	conn, err := nftables.New(
-		nftables.WithNetNSFd(g.NetNS),
-		nftables.WithSockOptions(func(conn *mdnetlink.Conn) error {
-			return errors.Join(
-				conn.SetDeadline(time.Now().Add(g.Timeout)), conn.SetWriteBuffer(batchSize), conn.SetReadBuffer(answersSize),
-				// An error would come with the message that it is about, for each of them.
-				conn.SetOption(mdnetlink.CapAcknowledge, true),
-			)
-		}),
-	)
-	if err != nil {
-		return nil, fmt.Errorf("opening nftables: %w", err)
-	}
-	return conn, nil
+func (g Guard) namespace() nft.Namespace { return nft.Namespace{NetNS: g.NetNS, Timeout: g.Timeout} }
+
+// MissingModules returns the modules of nftables that the kernel does not have and cannot load.
+func (g Guard) MissingModules(ctx context.Context) (nft.Modules, error) {
+	return g.namespace().MissingModules(ctx)
 }
 
 // Ensure brings the table about as the settings want it. Rules that are as they should
@@ -97,16 +81,16 @@ func (g Guard) Ensure(
 		return nil, err
 	}
 	t := describe(want)
-	conn, err := g.connect()
+	conn, err := g.namespace().Connect()
 	if err != nil {
 		return nil, err
 	}
-	rules, elements := t.hasRules(conn), t.compare(conn)
+	rules, elements := t.HasRules(conn), t.Compare(conn)
 	if rules && elements {
 		return nil, nil
 	}
 	if rules {
-		t.chains = nil
+		t.Chains = nil
 	}
 	var added []netstate.GuardKey
 	if !exists(conn) {
@@ -115,22 +99,22 @@ func (g Guard) Ensure(
 		}
 		for _, k := range added {
 			for name, element := range g.elements(k) {
-				t.put(name, element)
+				put(&t, name, element)
 			}
 		}
 	}
 	conn.AddTable(inetTable())
-	for _, f := range families {
-		conn.AddTable(f.table())
+	for _, f := range nft.Families {
+		conn.AddTable(familyTable(f))
 	}
-	if err := t.build(conn); err != nil {
+	if err := t.Build(conn); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
 	if err := queueRestrictions(conn, added, !rules); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
 	if err := conn.Flush(); err != nil {
-		return nil, fmt.Errorf("building the guard: %w", orNoNftables(err))
+		return nil, fmt.Errorf("building the guard: %w", nft.OrNoNftables(err))
 	}
 	return added, nil
 }
@@ -160,31 +144,12 @@ func exists(conn *nftables.Conn) bool {
 	return err == nil
 }
 
-// orNoNftables marks the answers of a kernel that lacks nf_tables, the inet family
-// or an expression.
-func orNoNftables(err error) error {
-	if isErrno(err, unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT) {
-		return fmt.Errorf("%w: %w", ErrNoNftables, err)
-	}
-	return err
-}
-
-// isErrno says whether err is one of errnos.
-func isErrno(err error, errnos ...unix.Errno) bool {
-	for _, errno := range errnos {
-		if errors.Is(err, errno) {
-			return true
-		}
-	}
-	return false
-}
-
 // Remove takes the whole table away. That there is none is no error.
 func (g Guard) Remove(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	conn, err := g.connect()
+	conn, err := g.namespace().Connect()
 	if err != nil {
 		return err
 	}
@@ -192,7 +157,7 @@ func (g Guard) Remove(ctx context.Context) error {
 		conn.DelTable(&nftables.Table{Name: tableName, Family: family})
 		err = conn.Flush()
 		// A kernel that has no nftables has no guard either.
-		if err != nil && !errors.Is(orNoNftables(err), ErrNoNftables) {
+		if err != nil && !errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) {
 			return fmt.Errorf("removing the guard: %w", err)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/nftables"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 func TestOnlyElementsThatDifferAreWritten(t *testing.T) {
@@ -25,8 +27,8 @@ func TestOnlyElementsThatDifferAreWritten(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, d := range []struct{ what, got, want any }{
-				{"missing", difference(tc.want, tc.have), tc.missing},
-				{"surplus", difference(tc.have, tc.want), tc.surplus},
+				{"missing", nft.Difference(tc.want, tc.have), tc.missing},
+				{"surplus", nft.Difference(tc.have, tc.want), tc.surplus},
 			} {
 				if diff := cmp.Diff(d.want, d.got, cmpEmpty); diff != "" {
 					t.Errorf("%s (-want +got):\n%s", d.what, diff)
@@ -50,9 +52,9 @@ func TestAnotherVIPToHandOnChangesNoRule(t *testing.T) {
 	to := map[netip.Addr]netip.Addr{netip.MustParseAddr("192.0.2.100"): netip.MustParseAddr("192.0.2.3")}
 	comments := func() []string {
 		var list []string
-		for _, c := range describe(Settings{Relay: &Relay{Interface: "eth0", Index: 2, To: to}}).chains {
-			for _, r := range c.rules {
-				list = append(list, c.chain.Table.Name+" "+r.comment)
+		for _, c := range describe(Settings{Relay: &Relay{Interface: "eth0", Index: 2, To: to}}).Chains {
+			for _, r := range c.Rules {
+				list = append(list, c.Chain.Table.Name+" "+r.Comment)
 			}
 		}
 		return list
@@ -67,10 +69,10 @@ func TestAnotherVIPToHandOnChangesNoRule(t *testing.T) {
 // TestSetsHaveIdentifiersOfTheirOwn: they go into one transaction.
 func TestSetsHaveIdentifiersOfTheirOwn(t *testing.T) {
 	seen := map[uint32]string{}
-	for _, s := range describe(Settings{Relay: &Relay{}}).sets {
-		if other, again := seen[s.set.ID]; again || s.set.ID == 0 {
-			t.Errorf("%s has identifier %d, as %s has", s.set.Name, s.set.ID, other)
+	for _, s := range describe(Settings{Relay: &Relay{}}).Sets {
+		if other, again := seen[s.Set.ID]; again || s.Set.ID == 0 {
+			t.Errorf("%s has identifier %d, as %s has", s.Set.Name, s.Set.ID, other)
 		}
-		seen[s.set.ID] = s.set.Name
+		seen[s.Set.ID] = s.Set.Name
 	}
 }

@@ -1,5 +1,9 @@
 package guard
 
+import (
+	"github.com/lvs-operator/lvs-operator/internal/nft"
+)
+
 // IPVS looks for a connection before it looks for a service, marked or not. An old
 // one here that leads to the director that a packet comes from would send it back,
 // and round it would go. So what another director sends for a marked service, and a
@@ -12,24 +16,24 @@ package guard
 // lists is taken, and breaks off.
 
 // HiddenMark is the mark of packets that are hidden. No service has it.
-const HiddenMark = MarkPrefix
+const HiddenMark = nft.MarkPrefix
 
 // hidden changes the first byte of a destination, and changes it back.
 const hidden = 0xf0
 
 // hide adds what reveals packets behind IPVS. Until the directors are known the rules of an
 // earlier process hide, perhaps in another way, and it is its own that have to reveal.
-func (t *table) hide(known bool) {
-	shown := reveal.in(inetTable())
-	shown.kept = !known
+func hide(t *nft.Table, known bool) {
+	shown := reveal.In(inetTable())
+	shown.Kept = !known
 	if known {
-		for _, f := range families {
-			shown.rules = append(shown.rules, rule{"destination revealed, IPv" + f.name, concat(
-				f.is(), markIs(HiddenMark), f.turnByte(f.dest, 0, hidden),
+		for _, f := range nft.Families {
+			shown.Rules = append(shown.Rules, nft.Rule{Comment: "destination revealed, IPv" + f.Name, Exprs: nft.Concat(
+				f.Is(), markIs(HiddenMark), turnByte(f, f.Dest, 0, hidden),
 			)})
 		}
 	}
-	t.chains = append(t.chains, shown)
+	t.Chains = append(t.Chains, shown)
 }
 
 // hidingRules come before what else is said of packets from directors. Besides what
@@ -38,11 +42,11 @@ func (t *table) hide(known bool) {
 // socket that listens, mostly on all addresses, and pass; open connections have an
 // address, and those that are being opened or have been closed are sockets that
 // the first rule does not match.
-func hidingRules() []rule {
-	rules := []rule{{"sent on by a director", concat(senderIsDirector(), isTCPWithoutSYN(), socketIsWildcard(), accept())}}
-	for _, f := range families {
-		rules = append(rules, rule{"hidden from IPVS by its destination, IPv" + f.name, concat(
-			f.is(), senderIsDirector(), f.isMarked(), hasSocket(), counter(), setMark(HiddenMark), f.turnByte(f.dest, 0, hidden), accept(),
+func hidingRules() []nft.Rule {
+	rules := []nft.Rule{{Comment: "sent on by a director", Exprs: nft.Concat(senderIsDirector(), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}}
+	for _, f := range nft.Families {
+		rules = append(rules, nft.Rule{Comment: "hidden from IPVS by its destination, IPv" + f.Name, Exprs: nft.Concat(
+			f.Is(), senderIsDirector(), isMarked(f), hasSocket(), nft.Counter(), setMark(HiddenMark), turnByte(f, f.Dest, 0, hidden), nft.Accept(),
 		)})
 	}
 	return rules

@@ -8,16 +8,8 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
-)
 
-// Firewall marks of ours have MarkPrefix in the bits of MarkMask; the others tell
-// services apart. IPVS compares a mark as a whole, so no bits can be left to
-// others. They need none: a packet has the mark from just before IPVS looks at it
-// (when kube-proxy, the CNI and routing have read theirs) until IPVS sends it on,
-// where it is taken off before anybody else's rules for sending.
-const (
-	MarkPrefix = 0x4c000000
-	MarkMask   = 0xff000000
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // schedule adds what marks packets that are for a marked service and were not sent by
@@ -27,29 +19,29 @@ const (
 //
 // Directors are the MAC addresses of the pool's others. Until it is known which these
 // are, the rules of an earlier process stay, and what it put in.
-func (t *table) schedule(directors *[]net.HardwareAddr) {
-	senders := set{
-		set:      &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr},
-		replaced: directors != nil,
+func schedule(t *nft.Table, directors *[]net.HardwareAddr) {
+	senders := nft.Set{
+		Set:      &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr},
+		Replaced: directors != nil,
 	}
-	marks := mark.in(inetTable())
-	marks.kept = directors == nil
+	marks := mark.In(inetTable())
+	marks.Kept = directors == nil
 	if directors != nil {
 		for _, mac := range *directors {
-			senders.elements = append(senders.elements, nftables.SetElement{Key: mac})
+			senders.Elements = append(senders.Elements, nftables.SetElement{Key: mac})
 		}
-		marks.rules = append(hidingRules(), rule{"sent by one of " + digestMACs(*directors), concat(senderIsDirector(), accept())})
-		for _, f := range families {
-			marks.rules = append(marks.rules, rule{"marked services, IPv" + f.name, concat(f.is(), f.setServiceMark())})
+		marks.Rules = append(hidingRules(), nft.Rule{Comment: "sent by one of " + digestMACs(*directors), Exprs: nft.Concat(senderIsDirector(), nft.Accept())})
+		for _, f := range nft.Families {
+			marks.Rules = append(marks.Rules, nft.Rule{Comment: "marked services, IPv" + f.Name, Exprs: nft.Concat(f.Is(), setServiceMark(f))})
 		}
 	}
 	// Others have marks with the same bits, Calico for one: only what IPVS sends on had ours.
-	off := unmark.in(inetTable())
-	for _, f := range families {
-		off.rules = append(off.rules, rule{"marks come off what is for a VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), markIsOurs(), setMark(0))})
+	off := unmark.In(inetTable())
+	for _, f := range nft.Families {
+		off.Rules = append(off.Rules, nft.Rule{Comment: "marks come off what is for a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), markIsOurs(), setMark(0))})
 	}
-	t.sets = append(t.sets, senders)
-	t.chains = append(t.chains, marks, off)
+	t.Sets = append(t.Sets, senders)
+	t.Chains = append(t.Chains, marks, off)
 }
 
 // digestMACs tells one set of directors from another.
@@ -64,16 +56,16 @@ func digestMACs(macs []net.HardwareAddr) string {
 
 // isMarked matches packets of marked services; the mark is in the first register
 // then.
-func (f family) isMarked() []expr.Any {
-	find := f.isService()
+func isMarked(f nft.Family) []expr.Any {
+	find := f.IsService()
 	// A map is looked up into a register, or the kernel refuses.
 	find[len(find)-1] = &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: "marks" + f.name,
+		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: "marks" + f.Name,
 	}
 	return find
 }
 
 // setServiceMark gives a packet the mark of its service, and leaves all others alone.
-func (f family) setServiceMark() []expr.Any {
-	return append(f.isMarked(), &expr.Counter{}, &expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: unix.NFT_REG_1})
+func setServiceMark(f nft.Family) []expr.Any {
+	return append(isMarked(f), &expr.Counter{}, &expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: unix.NFT_REG_1})
 }

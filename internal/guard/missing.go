@@ -7,6 +7,8 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // Others delete IPVS's services: kube-proxy does at each start in its nftables mode. Until
@@ -28,58 +30,58 @@ const (
 
 // dropMissing adds what drops packets for services that are missing. Without socket lookups
 // those cannot be told from packets that this node must answer, so none is dropped.
-func (t *table) dropMissing(lacking Modules) {
-	waits, drops := waiting.in(inetTable()), missing.in(inetTable())
-	for _, f := range families {
-		seen, young := f.connectionSet("unknown"), f.connectionSet("young")
-		t.sets = append(t.sets, set{set: seen}, set{set: young})
-		if lacking.HasAny(ModuleSocket) {
+func dropMissing(t *nft.Table, lacking nft.Modules) {
+	waits, drops := waiting.In(inetTable()), missing.In(inetTable())
+	for _, f := range nft.Families {
+		seen, young := connectionSet(f, "unknown"), connectionSet(f, "young")
+		t.Sets = append(t.Sets, nft.Set{Set: seen}, nft.Set{Set: young})
+		if lacking.HasAny(nft.ModuleSocket) {
 			continue
 		}
-		waits.rules = append(waits.rules,
-			rule{"unknown for long enough, IPv" + f.name, concat(f.is(), f.connection(), []expr.Any{
+		waits.Rules = append(waits.Rules,
+			nft.Rule{Comment: "unknown for long enough, IPv" + f.Name, Exprs: nft.Concat(f.Is(), connection(f), []expr.Any{
 				&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: seen.Name},
 				&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: young.Name, Invert: true},
-			}, accept())},
-			rule{"unknown since a moment, IPv" + f.name, concat(f.is(), f.connection(), []expr.Any{
+			}, nft.Accept())},
+			nft.Rule{Comment: "unknown since a moment, IPv" + f.Name, Exprs: nft.Concat(f.Is(), connection(f), []expr.Any{
 				&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: seen.Name, Operation: unix.NFT_DYNSET_OP_ADD, Timeout: forgottenAfter},
 				&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: young.Name, Operation: unix.NFT_DYNSET_OP_ADD, Timeout: resetAfter},
-			}, drop())},
+			}, nft.Drop())},
 		)
-		wait := []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: waits.chain.Name}}
-		drops.rules = append(drops.rules,
+		wait := []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: waits.Chain.Name}}
+		drops.Rules = append(drops.Rules,
 			// A listening socket would reset it. It would also end a handshake with a SYN
 			// cookie, which then takes as long as resetAfter says.
-			rule{"no beginning, for a listening socket, IPv" + f.name, concat(f.is(), f.isService(), isTCPWithoutSYN(), socketIsWildcard(), wait)},
-			rule{"open here, IPv" + f.name, concat(f.is(), f.isService(), isTCPWithoutSYN(), hasSocket(), accept())},
-			rule{"no beginning, IPv" + f.name, concat(f.is(), f.isService(), isTCPWithoutSYN(), wait)},
+			nft.Rule{Comment: "no beginning, for a listening socket, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), wait)},
+			nft.Rule{Comment: "open here, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), nft.IsTCPWithoutSYN(), hasSocket(), nft.Accept())},
+			nft.Rule{Comment: "no beginning, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), nft.IsTCPWithoutSYN(), wait)},
 			// Nothing tells what IPVS chose this node for from what a process here listens for.
-			rule{"chosen by a director, IPv" + f.name, concat(f.is(), f.isService(), senderIsDirector(), accept())},
-			rule{"served here, IPv" + f.name, concat(f.is(), f.isService(), hasSocket(), accept())},
-			rule{"service is missing, IPv" + f.name, concat(f.is(), f.isService(), drop())},
+			nft.Rule{Comment: "chosen by a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), senderIsDirector(), nft.Accept())},
+			nft.Rule{Comment: "served here, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), hasSocket(), nft.Accept())},
+			nft.Rule{Comment: "service is missing, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), nft.Drop())},
 		)
 	}
-	t.chains = append(t.chains, waits, drops)
+	t.Chains = append(t.Chains, waits, drops)
 }
 
 // connectionSet is a set of connections that packets are put into.
-func (f family) connectionSet(name string) *nftables.Set {
+func connectionSet(f nft.Family, name string) *nftables.Set {
 	return &nftables.Set{
-		Table: inetTable(), Name: name + f.name, KeyByteOrder: binaryutil.BigEndian,
-		KeyType: nftables.MustConcatSetType(f.addressType, nftables.TypeInetService, f.addressType, nftables.TypeInetService),
+		Table: inetTable(), Name: name + f.Name, KeyByteOrder: binaryutil.BigEndian,
+		KeyType: nftables.MustConcatSetType(f.AddressType, nftables.TypeInetService, f.AddressType, nftables.TypeInetService),
 		Dynamic: true, HasTimeout: true, Timeout: forgottenAfter, Size: unknownMax,
 	}
 }
 
 // connection loads both ends of a TCP connection into neighbouring registers.
-func (f family) connection() []expr.Any {
+func connection(f nft.Family) []expr.Any {
 	// Registers of 32 bits; the first is where NFT_REG_1 begins.
-	words := f.size / 4
+	words := f.Size / 4
 	source, dest := uint32(unix.NFT_REG32_00), unix.NFT_REG32_00+words+1
 	return []expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.source, Len: f.size, DestRegister: source},
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Source, Len: f.Size, DestRegister: source},
 		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 2, DestRegister: source + words},
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.dest, Len: f.size, DestRegister: dest},
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Dest, Len: f.Size, DestRegister: dest},
 		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: dest + words},
 	}
 }

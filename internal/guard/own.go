@@ -1,9 +1,9 @@
 package guard
 
 import (
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // A node's own pods and processes ask for VIPs too, and the answer has to come back to
@@ -22,78 +22,35 @@ import (
 const behindNetwork = 8
 
 // trackOwn adds what own connections need besides track.
-func (t *table) trackOwn() {
-	in, out := lostIn.in(inetTable()), lostOut.in(inetTable())
-	pinned, sources := pin.in(inetTable()), source.in(inetTable())
-	for _, f := range families {
+func trackOwn(t *nft.Table) {
+	in, out := lostIn.In(inetTable()), lostOut.In(inetTable())
+	pinned, sources := pin.In(inetTable()), source.In(inetTable())
+	for _, f := range nft.Families {
 		// A connection that was open before, or whose answers take another way, is left
 		// untracked. Nobody is to take it for INVALID.
-		lost := func(name string, offset uint32) rule {
-			return rule{name + ", IPv" + f.name, concat(f.is(), stateIs(expr.CtStateBitINVALID), f.isVIP(offset), untracked())}
+		lost := func(name string, offset uint32) nft.Rule {
+			return nft.Rule{Comment: name + ", IPv" + f.Name, Exprs: nft.Concat(f.Is(), stateIs(expr.CtStateBitINVALID), f.IsVIP(offset), nft.Untracked())}
 		}
-		in.rules = append(in.rules, lost("not followed from a VIP", f.source))
-		out.rules = append(out.rules, lost("not followed to a VIP", f.dest))
-		pinned.rules = append(pinned.rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesByLoopback()),
-			rule{"stays for the VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), f.keepDestination())})
+		in.Rules = append(in.Rules, lost("not followed from a VIP", f.Source))
+		out.Rules = append(out.Rules, lost("not followed to a VIP", f.Dest))
+		pinned.Rules = append(pinned.Rules, leaveToProxy(f), leaveInternal(f, "by lo", leavesByLoopback()),
+			nft.Rule{Comment: "stays for the VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), f.KeepDestination())})
 	}
 	// For IPv6 the kernel prefers the destination itself as source if that is an address
 	// of the node (RFC 6724, rule 1), for processes and for masquerading. So processes get
 	// another one, and while it is chosen the destination is one that the node does not have.
-	sources.rules = []rule{{"no VIP asks for itself, IPv6", concat(ipv6.is(), ipv6.isVIP(ipv6.source), []expr.Any{&expr.Masq{}})}}
-	t.chains = append(t.chains, in, out, pinned, sources,
-		turn.in(inetTable(), rule{"while a source is chosen", concat(
-			ipv6.is(), stateIs(expr.CtStateBitNEW), ipv6.isVIP(ipv6.dest), ipv6.turnByte(ipv6.dest, behindNetwork, 0x80), noteOwn(),
+	sources.Rules = []nft.Rule{{Comment: "no VIP asks for itself, IPv6", Exprs: nft.Concat(nft.IPv6.Is(), nft.IPv6.IsVIP(nft.IPv6.Source), []expr.Any{&expr.Masq{}})}}
+	t.Chains = append(t.Chains, in, out, pinned, sources,
+		turn.In(inetTable(), nft.Rule{Comment: "while a source is chosen", Exprs: nft.Concat(
+			nft.IPv6.Is(), stateIs(expr.CtStateBitNEW), nft.IPv6.IsVIP(nft.IPv6.Dest), turnByte(nft.IPv6, nft.IPv6.Dest, behindNetwork, 0x80), noteOwn(),
 		)}),
-		turnEnd.in(inetTable(), rule{"a source was chosen", concat(
-			ipv6.is(), stateIs(expr.CtStateBitNEW), isOwn(), ipv6.turnByte(ipv6.dest, behindNetwork, 0x80), forgetOwn(),
+		turnEnd.In(inetTable(), nft.Rule{Comment: "a source was chosen", Exprs: nft.Concat(
+			nft.IPv6.Is(), stateIs(expr.CtStateBitNEW), nft.IsOwn(), turnByte(nft.IPv6, nft.IPv6.Dest, behindNetwork, 0x80), nft.ForgetOwn(),
 		)}),
 	)
 }
 
 // noteOwn notes that a packet is the node's own.
-func noteOwn() []expr.Any { return setPriority(MarkPrefix) }
+func noteOwn() []expr.Any { return nft.SetPriority(nft.MarkPrefix) }
 
-func forgetOwn() []expr.Any { return setPriority(0) }
-
-// setPriority sets the first byte of a packet's priority.
-func setPriority(first uint32) []expr.Any {
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: unix.NFT_REG_1},
-		&expr.Bitwise{
-			SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: 4,
-			Mask: binaryutil.NativeEndian.PutUint32(^uint32(MarkMask)), Xor: binaryutil.NativeEndian.PutUint32(first),
-		},
-		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: unix.NFT_REG_1},
-	}
-}
-
-func isOwn() []expr.Any { return priorityIs(MarkPrefix) }
-
-// fromDirector is the note that another director sent a packet. LastHop reads it: a node
-// that is no director tells nobody's packets apart.
-const fromDirector = MarkPrefix + 1<<24
-
-func noteDirector() []expr.Any { return setPriority(fromDirector) }
-
-func isFromDirector() []expr.Any { return priorityIs(fromDirector) }
-
-// priorityIs compares the first byte of a packet's priority.
-func priorityIs(first uint32) []expr.Any {
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyPRIORITY, Register: unix.NFT_REG_1},
-		&expr.Bitwise{
-			SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: 4,
-			Mask: binaryutil.NativeEndian.PutUint32(MarkMask), Xor: make([]byte, 4),
-		},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: binaryutil.NativeEndian.PutUint32(first)},
-	}
-}
-
-// trackAgain has a packet tracked that was not: the only statement that does it is that
-// of its zone (nft_ct_set_zone_eval of nft_ct.c), which is the one that all others have.
-func trackAgain() []expr.Any {
-	return []expr.Any{
-		&expr.Immediate{Register: unix.NFT_REG_1, Data: make([]byte, 2)},
-		&expr.Ct{Key: expr.CtKeyZONE, SourceRegister: true, Register: unix.NFT_REG_1},
-	}
-}
+func noteDirector() []expr.Any { return nft.SetPriority(nft.FromDirector) }

@@ -3,31 +3,27 @@ package guard
 import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // kube-proxy, or what stands in for it, translates the VIPs of some services to their endpoints. It can
 // do so with packets that are tracked, and that nothing here has translated.
 
 // leaveToProxy is the rule that passes packets of such services by the chain that it is in.
-func (f family) leaveToProxy() rule {
-	return rule{"left to the cluster's proxy, IPv" + f.name, concat(f.is(), f.isIn(entrySet("proxied"+f.name)), counter(), accept())}
+func leaveToProxy(f nft.Family) nft.Rule {
+	return nft.Rule{Comment: "left to the cluster's proxy, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsIn(entrySet("proxied"+f.Name)), nft.Counter(), nft.Accept())}
 }
 
 // leaveInternal does the same for the node's own clients, which match own. Where says how they are known.
-func (f family) leaveInternal(where string, own []expr.Any) rule {
-	return rule{"own left to the cluster's proxy, " + where + ", IPv" + f.name, concat(f.is(), own, f.isIn(entrySet("internal"+f.name)), counter(), accept())}
-}
-
-// keepDestination translates a destination to itself, so that nobody else translates it.
-func (f family) keepDestination() []expr.Any {
-	return []expr.Any{f.address(f.dest), &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.nfproto), RegAddrMin: unix.NFT_REG_1}}
+func leaveInternal(f nft.Family, where string, own []expr.Any) nft.Rule {
+	return nft.Rule{Comment: "own left to the cluster's proxy, " + where + ", IPv" + f.Name, Exprs: nft.Concat(f.Is(), own, f.IsIn(entrySet("internal"+f.Name)), nft.Counter(), nft.Accept())}
 }
 
 // KubeProxyRules returns iptables or nftables, by the rules of kube-proxy that the node has; empty if none are
 // found. Its ipvs mode has rules of iptables too. Those of the legacy variant of iptables cannot be seen from here.
 func (g Guard) KubeProxyRules() string {
-	conn, err := g.connect()
+	conn, err := g.namespace().Connect()
 	if err != nil {
 		return ""
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // Relay says where packets of TCP connections go that are for a VIP and that
@@ -39,37 +41,37 @@ type Relay struct {
 // relayUnknown adds the relay's chain and sets of each family. Its tables are those of
 // one family, since only there can a packet be sent to another host (nft_dup_ipv4,
 // nft_dup_ipv6). Without a relay that has been decided on, what is there stays.
-func (t *table) relayUnknown(r *Relay, missing Modules) {
-	for _, f := range families {
-		unknown := relay.in(f.table())
-		unknown.kept = r == nil
+func relayUnknown(t *nft.Table, r *Relay, missing nft.Modules) {
+	for _, f := range nft.Families {
+		unknown := relay.In(familyTable(f))
+		unknown.Kept = r == nil
 		if r != nil {
 			to, moving := r.sets(f)
-			unknown.rules = r.rules(f, len(to.elements) > 0, missing)
-			t.sets = append(t.sets, to, moving)
+			unknown.Rules = r.rules(f, len(to.Elements) > 0, missing)
+			t.Sets = append(t.Sets, to, moving)
 		}
-		t.chains = append(t.chains, unknown)
+		t.Chains = append(t.Chains, unknown)
 	}
 }
 
 // sets returns the VIPs of a family of which packets are handed on, each with the
 // address that they go to, and those that are moving.
-func (r Relay) sets(f family) (to, moving set) {
-	to = set{replaced: true, set: &nftables.Set{
-		Table: f.table(), Name: "relay" + f.name, IsMap: true,
-		KeyType: f.addressType, DataType: f.addressType, KeyByteOrder: binaryutil.BigEndian,
+func (r Relay) sets(f nft.Family) (to, moving nft.Set) {
+	to = nft.Set{Replaced: true, Set: &nftables.Set{
+		Table: familyTable(f), Name: "relay" + f.Name, IsMap: true,
+		KeyType: f.AddressType, DataType: f.AddressType, KeyByteOrder: binaryutil.BigEndian,
 	}}
 	for _, vip := range slices.SortedFunc(maps.Keys(r.To), netip.Addr.Compare) {
-		if f.has(vip) && f.has(r.To[vip]) {
-			to.elements = append(to.elements, nftables.SetElement{Key: vip.AsSlice(), Val: r.To[vip].AsSlice()})
+		if f.Has(vip) && f.Has(r.To[vip]) {
+			to.Elements = append(to.Elements, nftables.SetElement{Key: vip.AsSlice(), Val: r.To[vip].AsSlice()})
 		}
 	}
-	moving = set{replaced: true, set: &nftables.Set{
-		Table: f.table(), Name: "moving" + f.name, KeyType: f.addressType, KeyByteOrder: binaryutil.BigEndian,
+	moving = nft.Set{Replaced: true, Set: &nftables.Set{
+		Table: familyTable(f), Name: "moving" + f.Name, KeyType: f.AddressType, KeyByteOrder: binaryutil.BigEndian,
 	}}
 	for _, vip := range slices.SortedFunc(maps.Keys(r.Moving), netip.Addr.Compare) {
-		if f.has(vip) && r.Moving[vip] {
-			moving.elements = append(moving.elements, nftables.SetElement{Key: vip.AsSlice()})
+		if f.Has(vip) && r.Moving[vip] {
+			moving.Elements = append(moving.Elements, nftables.SetElement{Key: vip.AsSlice()})
 		}
 	}
 	return to, moving
@@ -77,49 +79,49 @@ func (r Relay) sets(f family) (to, moving set) {
 
 // rules hand on what is no beginning of a connection and comes from no director, as
 // the relay's map says, if it has VIPs of the family.
-func (r Relay) rules(f family, hasVIPs bool, missing Modules) []rule {
-	if !hasVIPs || r.Index == 0 || missing.HasAny(f.dupModule()) {
+func (r Relay) rules(f nft.Family, hasVIPs bool, missing nft.Modules) []nft.Rule {
+	if !hasVIPs || r.Index == 0 || missing.HasAny(dupModule(f)) {
 		return nil
 	}
-	var rules []rule
+	var rules []nft.Rule
 	for _, mac := range r.Directors {
-		rules = append(rules, rule{"relayed by " + mac.String(), concat(
-			interfaceIs(r.Interface), senderIs(mac), accept(),
+		rules = append(rules, nft.Rule{Comment: "relayed by " + mac.String(), Exprs: nft.Concat(
+			nft.InterfaceIs(r.Interface), senderIs(mac), nft.Accept(),
 		)})
 	}
 	// The copy has one hop less, which nobody compares with zero: between two directors that
 	// do not have each other's MAC addresses a packet would circle for ever.
-	handOn := concat(f.hasHopsLeft(), f.relayed(), counter(), sendOn(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
+	handOn := nft.Concat(hasHopsLeft(f), relayed(f), nft.Counter(), nft.SendOn(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
 	where := fmt.Sprintf("on %s (%d)", r.Interface, r.Index)
 	// IPVS lets through, too, what it has chosen this node for, and nothing tells that
 	// from what it does not know. So no packet of a marked service is handed on whose
 	// port a process here listens on. Without socket lookups that may be any of them.
-	local := rule{"marked services of this node", concat(markIsOurs(), hasSocket(), accept())}
-	if missing.HasAny(ModuleSocket) {
-		local = rule{"marked services", concat(markIsOurs(), accept())}
+	local := nft.Rule{Comment: "marked services of this node", Exprs: nft.Concat(markIsOurs(), hasSocket(), nft.Accept())}
+	if missing.HasAny(nft.ModuleSocket) {
+		local = nft.Rule{Comment: "marked services", Exprs: nft.Concat(markIsOurs(), nft.Accept())}
 	}
 	return append(rules,
-		rule{"young connections of marked services with hops left " + where, concat(
-			interfaceIs(r.Interface), markIsOurs(), isTCPWithoutSYN(), f.isMoving(), socketIsWildcard(), handOn,
+		nft.Rule{Comment: "young connections of marked services with hops left " + where, Exprs: nft.Concat(
+			nft.InterfaceIs(r.Interface), markIsOurs(), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), handOn,
 		)},
 		local,
-		rule{"relay what has hops left " + where, concat(interfaceIs(r.Interface), isTCPWithoutSYN(), handOn)},
+		nft.Rule{Comment: "relay what has hops left " + where, Exprs: nft.Concat(nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), handOn)},
 	)
 }
 
-func (f family) dupModule() Module {
-	if f.nfproto == unix.NFPROTO_IPV4 {
-		return ModuleDup4
+func dupModule(f nft.Family) nft.Module {
+	if f.NFProto == unix.NFPROTO_IPV4 {
+		return nft.ModuleDup4
 	}
-	return ModuleDup6
+	return nft.ModuleDup6
 }
 
 // Blocked returns the missing module because of which no VIP of the relay can be relayed, or "".
-func (r Relay) Blocked(missing Modules) Module {
-	var blocked Module
+func (r Relay) Blocked(missing nft.Modules) nft.Module {
+	var blocked nft.Module
 	for vip := range r.To {
-		if blocked = familyOf(vip).dupModule(); missing.HasAny(ModuleNFTables) {
-			return ModuleNFTables
+		if blocked = dupModule(nft.FamilyOf(vip)); missing.HasAny(nft.ModuleNFTables) {
+			return nft.ModuleNFTables
 		}
 		if !missing.HasAny(blocked) {
 			return ""
@@ -129,32 +131,23 @@ func (r Relay) Blocked(missing Modules) Module {
 }
 
 // isMoving says that the destination is a VIP that is moving.
-func (f family) isMoving() []expr.Any {
-	return []expr.Any{f.address(f.dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: "moving" + f.name}}
+func isMoving(f nft.Family) []expr.Any {
+	return []expr.Any{f.Address(f.Dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: "moving" + f.Name}}
 }
 
 // hasHopsLeft says that a packet may be sent on once more (TTL and hop limit of RFC 791
 // and RFC 8200).
-func (f family) hasHopsLeft() []expr.Any {
+func hasHopsLeft(f nft.Family) []expr.Any {
 	return []expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.hops, Len: 1, DestRegister: unix.NFT_REG_1},
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Hops, Len: 1, DestRegister: unix.NFT_REG_1},
 		&expr.Cmp{Op: expr.CmpOpGt, Register: unix.NFT_REG_1, Data: []byte{1}},
 	}
 }
 
 // relayed looks the destination up in the relay's map; where it goes is in the
 // first register then. What is not there does not match.
-func (f family) relayed() []expr.Any {
-	return []expr.Any{f.address(f.dest), &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: "relay" + f.name,
+func relayed(f nft.Family) []expr.Any {
+	return []expr.Any{f.Address(f.Dest), &expr.Lookup{
+		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: "relay" + f.Name,
 	}}
-}
-
-// sendOn sends a copy out of an interface to the MAC address of the host there
-// whose address is in the first register; the packet itself is as it was.
-func sendOn(link int) []expr.Any {
-	return []expr.Any{
-		&expr.Immediate{Register: unix.NFT_REG_2, Data: binaryutil.NativeEndian.PutUint32(uint32(link))},
-		&expr.Dup{RegAddr: unix.NFT_REG_1, RegDev: unix.NFT_REG_2, IsRegDevSet: true},
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // Sync says whose connections IPVS's synchronisation daemon may be told. The zero Sync
@@ -34,20 +36,20 @@ const syncThreads = 64
 // from but its source, and what it says is entered into the table of connections.
 // Without settings that were decided on, the rules that are there stay: an earlier
 // process may have made them.
-func (t *table) protectSync(s *Sync) {
-	protected := synchronisation.in(inetTable())
-	protected.kept = s == nil
-	members := set{replaced: s != nil, set: &nftables.Set{
+func protectSync(t *nft.Table, s *Sync) {
+	protected := synchronisation.In(inetTable())
+	protected.Kept = s == nil
+	members := nft.Set{Replaced: s != nil, Set: &nftables.Set{
 		Table: inetTable(), Name: syncSet, KeyType: nftables.TypeIPAddr, KeyByteOrder: binaryutil.BigEndian,
 	}}
 	if s != nil && s.Interface != "" {
 		for _, member := range s.ipv4Members() {
-			members.elements = append(members.elements, nftables.SetElement{Key: member.AsSlice()})
+			members.Elements = append(members.Elements, nftables.SetElement{Key: member.AsSlice()})
 		}
-		protected.rules = s.rules()
+		protected.Rules = s.rules()
 	}
-	t.sets = append(t.sets, members)
-	t.chains = append(t.chains, protected)
+	t.Sets = append(t.Sets, members)
+	t.Chains = append(t.Chains, protected)
 }
 
 // ipv4Members are the members that can be: the group is an IPv4 one.
@@ -65,27 +67,27 @@ func (s Sync) ipv4Members() []netip.Addr {
 
 // rules let in what members send to the group and its ports, and drop the rest. A
 // fragment that is not the first has no port, and is nothing without the first.
-func (s Sync) rules() []rule {
+func (s Sync) rules() []nft.Rule {
 	to := fmt.Sprintf("to %s port %d on %s", s.Group, s.Port, s.Interface)
 	h := fnv.New64a()
 	members := s.ipv4Members()
 	for _, member := range members {
 		h.Write(member.AsSlice())
 	}
-	return []rule{
-		{fmt.Sprintf("synchronisation %s, %d members (%x)", to, len(members), h.Sum64()), concat(
-			s.isSync(), []expr.Any{ipv4.address(ipv4.source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: syncSet}},
-			counter(), accept(),
+	return []nft.Rule{
+		{Comment: fmt.Sprintf("synchronisation %s, %d members (%x)", to, len(members), h.Sum64()), Exprs: nft.Concat(
+			s.isSync(), []expr.Any{nft.IPv4.Address(nft.IPv4.Source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: syncSet}},
+			nft.Counter(), nft.Accept(),
 		)},
-		{"no member's synchronisation " + to, concat(s.isSync(), drop())},
+		{Comment: "no member's synchronisation " + to, Exprs: nft.Concat(s.isSync(), nft.Drop())},
 	}
 }
 
 // isSync matches a datagram to the group and to a port of the daemon's threads.
 func (s Sync) isSync() []expr.Any {
 	last := uint16(min(int(s.Port)+syncThreads-1, 65535))
-	return concat(ipv4.is(), interfaceIs(s.Interface), []expr.Any{
-		ipv4.address(ipv4.dest),
+	return nft.Concat(nft.IPv4.Is(), nft.InterfaceIs(s.Interface), []expr.Any{
+		nft.IPv4.Address(nft.IPv4.Dest),
 		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: s.Group.AsSlice()},
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: unix.NFT_REG_1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: []byte{unix.IPPROTO_UDP}},

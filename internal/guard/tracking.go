@@ -7,27 +7,28 @@ import (
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // track adds what keeps connections to VIPs away from connection tracking, and from
 // the ports of VIPs what is no service. Clients come by the uplink; links are others that
 // take in what comes from a VIP.
-func (t *table) track(uplink string, links []string, missing Modules) {
-	protocols := set{set: &nftables.Set{Table: inetTable(), Name: "protocols", KeyType: nftables.TypeInetProto}}
+func track(t *nft.Table, uplink string, links []string, missing nft.Modules) {
+	protocols := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "protocols", KeyType: nftables.TypeInetProto}}
 	for _, p := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-		protocols.elements = append(protocols.elements, nftables.SetElement{Key: []byte{byte(p)}})
+		protocols.Elements = append(protocols.Elements, nftables.SetElement{Key: []byte{byte(p)}})
 	}
 	links = append([]string{uplink}, links...)
-	of := set{set: &nftables.Set{Table: inetTable(), Name: "links", KeyType: nftables.TypeIFName}, replaced: true}
+	of := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "links", KeyType: nftables.TypeIFName}, Replaced: true}
 	for _, link := range links {
-		of.elements = append(of.elements, nftables.SetElement{Key: interfaceName(link)})
+		of.Elements = append(of.Elements, nftables.SetElement{Key: nft.InterfaceName(link)})
 	}
-	t.sets = append(t.sets, protocols, of)
-	own := !missing.HasAny(ModuleConntrack, ModuleZones, ModuleFib, ModuleNAT, ModuleNATChains)
-	t.chains = append(t.chains,
-		prerouting.in(inetTable(), preroutingRules(uplink, links, own)...), output.in(inetTable(), outputRules(own)...))
+	t.Sets = append(t.Sets, protocols, of)
+	own := !missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
+	t.Chains = append(t.Chains,
+		prerouting.In(inetTable(), preroutingRules(uplink, links, own)...), output.In(inetTable(), outputRules(own)...))
 	if own {
-		t.trackOwn()
+		trackOwn(t)
 	}
 }
 
@@ -43,38 +44,38 @@ func (t *table) track(uplink string, links []string, missing Modules) {
 // and firewalls drop it before IPVS.
 //
 // Unless own is set, the node's own connections are treated as clients'.
-func preroutingRules(uplink string, links []string, own bool) []rule {
-	rules := []rule{
+func preroutingRules(uplink string, links []string, own bool) []nft.Rule {
+	rules := []nft.Rule{
 		// It is for pods of this node, and LastHop translates it.
-		{"chosen by this node's IPVS", concat(interfaceIs(netstate.OwnPodsEnd), accept())},
-		{"drop spoofed sources on " + digest(links), concat(
-			ipv4.is(), interfaceIn("links"), ipv4.isNoVIP(ipv4.source), sourceIsLocal(), drop(),
+		{Comment: "chosen by this node's IPVS", Exprs: nft.Concat(nft.InterfaceIs(netstate.OwnPodsEnd), nft.Accept())},
+		{Comment: "drop spoofed sources on " + digest(links), Exprs: nft.Concat(
+			nft.IPv4.Is(), nft.InterfaceIn("links"), nft.IPv4.IsNoVIP(nft.IPv4.Source), nft.SourceIsLocal(), nft.Drop(),
 		)},
 	}
-	for _, f := range families {
-		from := rule{"untracked from a VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.source), untracked())}
+	for _, f := range nft.Families {
+		from := nft.Rule{Comment: "untracked from a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Source), nft.Untracked())}
 		if own {
-			from = rule{"untracked from a VIP to others, IPv" + f.name, concat(f.is(), f.isVIP(f.source), destIsNotLocal(), untracked())}
+			from = nft.Rule{Comment: "untracked from a VIP to others, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Source), destIsNotLocal(), nft.Untracked())}
 		}
 		rules = append(rules, from)
 	}
 	rules = append(rules,
-		rule{"later fragments, IPv4", concat(ipv4.is(), ipv4.isVIP(ipv4.dest), laterFragment4(), accept())},
-		rule{"later fragments, IPv6", concat(ipv6.is(), ipv6.isVIP(ipv6.dest), laterFragment6(), accept())},
+		nft.Rule{Comment: "later fragments, IPv4", Exprs: nft.Concat(nft.IPv4.Is(), nft.IPv4.IsVIP(nft.IPv4.Dest), laterFragment4(), nft.Accept())},
+		nft.Rule{Comment: "later fragments, IPv6", Exprs: nft.Concat(nft.IPv6.Is(), nft.IPv6.IsVIP(nft.IPv6.Dest), laterFragment6(), nft.Accept())},
 	)
-	for _, f := range families {
-		rules = append(rules, rule{"source ranges, IPv" + f.name, concat(f.is(), f.checkClient())})
-		rules = append(rules, f.leaveToProxy(), f.leaveInternal("not by "+uplink, interfaceIsNot(uplink)),
-			rule{"sent by a director, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), senderIsDirector(), noteDirector())})
+	for _, f := range nft.Families {
+		rules = append(rules, nft.Rule{Comment: "source ranges, IPv" + f.Name, Exprs: nft.Concat(f.Is(), checkClient(f))})
+		rules = append(rules, leaveToProxy(f), leaveInternal(f, "not by "+uplink, nft.InterfaceIsNot(uplink)),
+			nft.Rule{Comment: "sent by a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), senderIsDirector(), noteDirector())})
 		if own {
-			rules = append(rules, rule{"services for own pods, not by " + uplink + ", IPv" + f.name, concat(
-				f.is(), interfaceIsNot(uplink), f.isService(), counter(), noteOwn(), untracked(), accept(),
+			rules = append(rules, nft.Rule{Comment: "services for own pods, not by " + uplink + ", IPv" + f.Name, Exprs: nft.Concat(
+				f.Is(), nft.InterfaceIsNot(uplink), f.IsService(), nft.Counter(), noteOwn(), nft.Untracked(), nft.Accept(),
 			)})
 		}
 		rules = append(rules,
-			rule{"services, IPv" + f.name, concat(f.is(), f.isService(), counter(), untracked(), accept())},
-			rule{"no service, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), protocolHasPorts(), drop())},
-			rule{"untracked to a VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), untracked())},
+			nft.Rule{Comment: "services, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), nft.Counter(), nft.Untracked(), nft.Accept())},
+			nft.Rule{Comment: "no service, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), protocolHasPorts(), nft.Drop())},
+			nft.Rule{Comment: "untracked to a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), nft.Untracked())},
 		)
 	}
 	return rules
@@ -82,25 +83,25 @@ func preroutingRules(uplink string, links []string, own bool) []rule {
 
 // outputRules keep what the host itself sends to a VIP, and from one, untracked on its
 // way to IPVS, and have what IPVS sends on for the node tracked.
-func outputRules(own bool) []rule {
-	var rules []rule
-	for _, f := range families {
+func outputRules(own bool) []nft.Rule {
+	var rules []nft.Rule
+	for _, f := range nft.Families {
 		rules = append(rules,
-			rule{"sent on for a director, IPv" + f.name, concat(f.is(), isFromDirector(), f.isVIP(f.dest), forgetOwn())},
+			nft.Rule{Comment: "sent on for a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), f.IsVIP(f.Dest), nft.ForgetOwn())},
 			// The packet has another header by now, which is nobody's to change.
-			rule{"own sent on in a tunnel, IPv" + f.name, concat(f.is(), isOwn(), f.isNoVIP(f.dest), forgetOwn())},
-			rule{"source ranges for own clients, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.checkClient())},
+			nft.Rule{Comment: "own sent on in a tunnel, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), f.IsNoVIP(f.Dest), nft.ForgetOwn())},
+			nft.Rule{Comment: "source ranges for own clients, IPv" + f.Name, Exprs: nft.Concat(f.Is(), leavesByLoopback(), checkClient(f))},
 		)
-		rules = append(rules, f.leaveToProxy(), f.leaveInternal("by lo", leavesByLoopback()))
+		rules = append(rules, leaveToProxy(f), leaveInternal(f, "by lo", leavesByLoopback()))
 		if own {
 			rules = append(rules,
-				rule{"own to IPVS, IPv" + f.name, concat(f.is(), leavesByLoopback(), f.isVIP(f.dest), noteOwn(), untracked(), accept())},
-				rule{"own sent on by IPVS, IPv" + f.name, concat(f.is(), isOwn(), f.isVIP(f.dest), forgetOwn(), trackAgain(), accept())},
+				nft.Rule{Comment: "own to IPVS, IPv" + f.Name, Exprs: nft.Concat(f.Is(), leavesByLoopback(), f.IsVIP(f.Dest), noteOwn(), nft.Untracked(), nft.Accept())},
+				nft.Rule{Comment: "own sent on by IPVS, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), f.IsVIP(f.Dest), nft.ForgetOwn(), nft.TrackAgain(), nft.Accept())},
 			)
 		}
 		rules = append(rules,
-			rule{"untracked to a VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.dest), untracked())},
-			rule{"untracked from a VIP, IPv" + f.name, concat(f.is(), f.isVIP(f.source), untracked())},
+			nft.Rule{Comment: "untracked to a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), nft.Untracked())},
+			nft.Rule{Comment: "untracked from a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Source), nft.Untracked())},
 		)
 	}
 	return rules

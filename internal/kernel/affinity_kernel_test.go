@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -21,7 +21,7 @@ import (
 type affineNode struct {
 	t            *testing.T
 	client, node *netlab.NS
-	hop          *guard.LastHop
+	hop          *lasthop.LastHop
 	// vips has the VIP that each address of the client connects to.
 	vips map[string]string
 }
@@ -47,7 +47,7 @@ func newAffineNode(t *testing.T) *affineNode {
 }
 
 // restart replaces the agent with one that knows nothing of the table.
-func (n *affineNode) restart() { n.hop = &guard.LastHop{NetNS: n.node.FD(), Timeout: patience} }
+func (n *affineNode) restart() { n.hop = &lasthop.LastHop{NetNS: n.node.FD(), Timeout: patience} }
 
 // scale makes these pods ready, and returns the pod that then answers each client.
 func (n *affineNode) scale(timeout time.Duration, numbers ...int) map[string]string {

@@ -12,9 +12,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -73,7 +73,7 @@ func handOnOthers(t *testing.T, node *netlab.NS, pods ...string) {
 		hop.Delivered[service] = netstate.Present{}
 		hop.Services[service] = netstate.Backends{Pods: []netstate.Backend{{Addr: netip.MustParseAddr(pods[i]), Port: 80, Weight: 1}}}
 	}
-	if err := (&guard.LastHop{NetNS: node.FD(), Timeout: patience}).Set(t.Context(), hop); err != nil {
+	if err := (&lasthop.LastHop{NetNS: node.FD(), Timeout: patience}).Set(t.Context(), hop); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // What callers branch on, with errors.Is.
@@ -23,7 +23,7 @@ var (
 	ErrNoIPVS = errors.New("the kernel has no IPVS")
 	// ErrNoGuard means that the guard is wanted and the kernel can't hold it:
 	// nf_tables or one of its parts is missing.
-	ErrNoGuard = guard.ErrNoNftables
+	ErrNoGuard = nft.ErrNoNftables
 	// ErrNoLink means that a network interface does not exist.
 	ErrNoLink = errors.New("no such network interface")
 	// ErrLostReply means that the kernel did not answer in time. Whether the
@@ -70,7 +70,7 @@ func (e ModuleMissing) Error() string {
 }
 
 // GuardModule is the module without which there is no guard.
-const GuardModule = string(guard.ModuleNFTables)
+const GuardModule = string(nft.ModuleNFTables)
 
 // FallbackScheduler replaces DefaultScheduler on a kernel that lacks it. It honors weights too,
 // which draining and the method Node depend on.

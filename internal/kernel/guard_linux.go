@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // Relay says where packets of TCP connections go that this node's IPVS does not know.
@@ -42,7 +43,7 @@ func (c *Client) prepareGuard(ctx context.Context) error {
 	if settings.Missing, err = c.modules.missingNFTables(ctx, c.guard()); err != nil {
 		return err
 	}
-	if settings.Missing.HasAny(guard.ModuleNFTables) {
+	if settings.Missing.HasAny(nft.ModuleNFTables) {
 		return nil // Facts reports it, and the caller does without the guard.
 	}
 	adopted, err := c.guard().Ensure(ctx, settings, c.adoptable)
@@ -128,8 +129,8 @@ func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 
 // applyGuard changes entries of the guard, all in one transaction.
 func (c *Client) applyGuard(ctx context.Context, changes ...netstate.GuardChange) error {
-	if c.modules.knownNFTables().HasAny(guard.ModuleNFTables) {
-		return missingNFT(guard.ModuleNFTables)
+	if c.modules.knownNFTables().HasAny(nft.ModuleNFTables) {
+		return missingNFT(nft.ModuleNFTables)
 	}
 	err := c.guard().Change(ctx, changes...)
 	if !errors.Is(err, guard.ErrGone) {

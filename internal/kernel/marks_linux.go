@@ -7,12 +7,13 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // Firewall marks of ours, by which the guard hands packets to marked services.
 const (
-	markPrefix = guard.MarkPrefix
-	markMask   = guard.MarkMask
+	markPrefix = nft.MarkPrefix
+	markMask   = nft.MarkMask
 )
 
 // marks says which mark each marked service has. It begins with a hash of the

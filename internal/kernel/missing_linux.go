@@ -16,6 +16,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // The modules outside of nftables, apart from schedulers.
@@ -27,7 +28,7 @@ var (
 	moduleVeth  = ModuleMissing{"veth", "the method Node: the director is not ready while a VirtualServer uses it"}
 )
 
-func missingNFT(module guard.Module) ModuleMissing {
+func missingNFT(module nft.Module) ModuleMissing {
 	return ModuleMissing{string(module), module.Feature()}
 }
 
@@ -95,7 +96,7 @@ func (m *modules) probeNFTables(ctx context.Context, g guard.Guard) error {
 
 // missingNFTables returns the result of the last probe, and probes only if there was none. A
 // takeover rewrites the guard, and must not wait for the kernel to run modprobe.
-func (m *modules) missingNFTables(ctx context.Context, g guard.Guard) (guard.Modules, error) {
+func (m *modules) missingNFTables(ctx context.Context, g guard.Guard) (nft.Modules, error) {
 	m.mu.Lock()
 	probed := m.probed
 	m.mu.Unlock()
@@ -108,7 +109,7 @@ func (m *modules) missingNFTables(ctx context.Context, g guard.Guard) (guard.Mod
 }
 
 // knownNFTables returns the result of the last probe, if there was one.
-func (m *modules) knownNFTables() guard.Modules {
+func (m *modules) knownNFTables() nft.Modules {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.nftables

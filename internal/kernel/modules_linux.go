@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // modulesDir has a folder for each module that is loaded. It is the same in every
@@ -25,7 +25,7 @@ type modules struct {
 	schedulers map[string]bool
 	tableSize  int
 	// nftables are the missing modules of nftables, if probed is set.
-	nftables guard.Modules
+	nftables nft.Modules
 	probed   bool
 	// absent are the other modules that were found missing when they were needed.
 	absent map[ModuleMissing]bool

@@ -14,10 +14,10 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -29,7 +29,7 @@ type cluster struct {
 	client  *netlab.NS
 	nodes   [3]*netlab.NS
 	kernels [2]*kernel.Client
-	hops    [3]*guard.LastHop
+	hops    [3]*lasthop.LastHop
 	// pods by name: d1, d2, w1 and w2.
 	pods map[string]*netlab.NS
 }
@@ -62,7 +62,7 @@ func newCluster(t *testing.T) *cluster {
 			c.pods[name] = pod
 		}
 		masquerade(t, node)
-		c.hops[i] = &guard.LastHop{NetNS: node.FD(), Timeout: patience}
+		c.hops[i] = &lasthop.LastHop{NetNS: node.FD(), Timeout: patience}
 		c.deliver(i, podsOf[i])
 	}
 	for i := range c.kernels {
@@ -377,7 +377,7 @@ func TestAUDPClientLeavesAPodThatIsGone(t *testing.T) {
 	client, node := segment.Host(client4+"/24"), segment.Host("192.0.2.31/24")
 	client.Neighbor("eth0", vip4, node.MAC("eth0"))
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip4)}, Protocol: netstate.UDP, Port: 53}
-	hop := &guard.LastHop{NetNS: node.FD(), Timeout: patience}
+	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: patience}
 	give := func(ip4 string) {
 		t.Helper()
 		if err := hop.Set(t.Context(), netstate.LastHop{

@@ -12,10 +12,10 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -23,7 +23,7 @@ import (
 // behind the VIPs' router.
 type twoUplinks struct {
 	client, node *netlab.NS
-	hop          *guard.LastHop
+	hop          *lasthop.LastHop
 	replies      *kernel.Replies
 }
 
@@ -73,7 +73,7 @@ func newTwoUplinks(t *testing.T) *twoUplinks {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = replies.Close() })
-	n.replies, n.hop = replies, &guard.LastHop{NetNS: n.node.FD(), Timeout: patience}
+	n.replies, n.hop = replies, &lasthop.LastHop{NetNS: n.node.FD(), Timeout: patience}
 	return n
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // Sync says how the kernel shares its connections with those of the other
@@ -270,9 +270,9 @@ func (c *Client) guardSync(ctx context.Context, sync *Sync) error {
 	if !guarded {
 		return nil
 	}
-	if sync.Interface != "" && c.modules.knownNFTables().HasAny(guard.ModuleNFTables) {
+	if sync.Interface != "" && c.modules.knownNFTables().HasAny(nft.ModuleNFTables) {
 		// Any host could write into the table of connections.
-		return missingNFT(guard.ModuleNFTables)
+		return missingNFT(nft.ModuleNFTables)
 	}
 	if err := c.prepareGuard(ctx); err != nil {
 		return fmt.Errorf("guarding the synchronisation of connections: %w", err)

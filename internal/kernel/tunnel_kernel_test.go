@@ -12,17 +12,17 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // remote is a director with a client on its segment, and a node with a pod behind a router.
 type remote struct {
 	client, director, router, node, pod *netlab.NS
-	hop                                 *guard.LastHop
+	hop                                 *lasthop.LastHop
 	tunnels                             *kernel.TunnelEnd
 	// far is the node's network, and stateDir has the record of tunnels.
 	far      *netlab.Segment
@@ -99,7 +99,7 @@ func newRemote(t *testing.T) *remote {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = tunnels.Close() })
-	r.tunnels, r.hop = tunnels, &guard.LastHop{NetNS: r.node.FD(), Timeout: patience}
+	r.tunnels, r.hop = tunnels, &lasthop.LastHop{NetNS: r.node.FD(), Timeout: patience}
 	return r
 }
 

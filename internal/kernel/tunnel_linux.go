@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 )
 
 // TunnelEnd makes one network namespace take in what directors behind a router send it in IP
@@ -115,7 +115,7 @@ func (k tunnelKind) carries(vip netip.Addr) bool { return vip.Is4() == k.is4 }
 
 // filter updates the rules for what the devices accept.
 func (e *TunnelEnd) filter(ctx context.Context, vips, directors []netip.Addr, devices []netlink.Link) error {
-	filter := guard.TunnelFilter{NetNS: e.client.netns.fd(), Timeout: e.client.opts.Timeout}
+	filter := lasthop.TunnelFilter{NetNS: e.client.netns.fd(), Timeout: e.client.opts.Timeout}
 	if len(vips) == 0 {
 		return filter.Remove(ctx)
 	}
@@ -123,7 +123,7 @@ func (e *TunnelEnd) filter(ctx context.Context, vips, directors []netip.Addr, de
 	if err != nil {
 		return err
 	}
-	rules := guard.TunnelRules{VIPs: vips, Directors: directors}
+	rules := lasthop.TunnelRules{VIPs: vips, Directors: directors}
 	for _, device := range devices {
 		name := device.Attrs().Name
 		_, recorded := file.Settings[linkPrefix+name]

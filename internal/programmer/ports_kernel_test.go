@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -49,7 +49,7 @@ func TestAVIPHasAsManyPortsAsTheAPIAllows(t *testing.T) {
 	client.Neighbor("eth0", vip1.Addr.String(), director.MAC("eth0"))
 	// The pod is in its node's network.
 	node.ServeTCP(":8080", "pod")
-	hop := &guard.LastHop{NetNS: node.FD(), Timeout: patience}
+	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: patience}
 	w, kernel := works(t, director, desired(vip1))
 	if err := kernel.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
 		t.Fatal(err)

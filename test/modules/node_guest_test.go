@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -38,7 +38,7 @@ func TestANodeForwardsToItsPodsWithoutAnOptionalModule(t *testing.T) {
 			node.ServeTCP(":8080", "first")
 			node.ServeTCP(":8081", "second")
 			l.client.Neighbor("eth0", vip, node.MAC("eth0"))
-			hop := &guard.LastHop{NetNS: node.FD(), Timeout: timeout}
+			hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: timeout}
 			if err := hop.Set(t.Context(), twoPods(netip.MustParseAddr("192.0.2.31"))); err != nil {
 				t.Fatal(err)
 			}
@@ -54,7 +54,7 @@ func TestANodeNamesTheModuleThatItCannotDoWithout(t *testing.T) {
 	for _, module := range []string{"nft_nat", "nf_tables"} {
 		t.Run(module, func(t *testing.T) {
 			block(t, module)
-			hop := &guard.LastHop{NetNS: netlab.New(t).FD(), Timeout: timeout}
+			hop := &lasthop.LastHop{NetNS: netlab.New(t).FD(), Timeout: timeout}
 			if err := hop.Set(t.Context(), twoPods(netip.MustParseAddr("192.0.2.31"))); err == nil || !strings.Contains(err.Error(), module) {
 				t.Errorf("Set = %v, want an error that names the module", err)
 			}

@@ -18,8 +18,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/listen"
 	"github.com/lvs-operator/lvs-operator/internal/logging"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
@@ -112,7 +112,7 @@ const hopRetry = 10 * time.Second
 
 // restoreHop has the last hop's table looked at when somebody deletes one of its name, as
 // `nft flush ruleset` does.
-func restoreHop(ctx context.Context, hop *guard.LastHop, changed *news, log *slog.Logger) {
+func restoreHop(ctx context.Context, hop *lasthop.LastHop, changed *news, log *slog.Logger) {
 	for ctx.Err() == nil {
 		gone, err := hop.Watch(ctx)
 		if err != nil {

@@ -6,13 +6,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 )
 
 // connections are those that the node gives to its pods.
 type connections struct {
-	hop     *guard.LastHop
+	hop     *lasthop.LastHop
 	sysctls string
 }
 

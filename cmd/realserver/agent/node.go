@@ -3,13 +3,13 @@ package agent
 import (
 	"errors"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 )
 
 // node is what the agent changes on its node, outside of pods.
 type node struct {
-	hop     *guard.LastHop
+	hop     *lasthop.LastHop
 	tunnels *kernel.TunnelEnd
 	replies *kernel.Replies
 }
@@ -25,7 +25,7 @@ func openNode(o options) (*node, error) {
 	if err != nil {
 		return nil, errors.Join(err, tunnels.Close())
 	}
-	return &node{&guard.LastHop{Timeout: kernel.DefaultTimeout}, tunnels, replies}, nil
+	return &node{&lasthop.LastHop{Timeout: kernel.DefaultTimeout}, tunnels, replies}, nil
 }
 
 // close gives up the sockets. What is in the kernel stays.

@@ -1,4 +1,4 @@
-package guard
+package nft
 
 import (
 	"context"
@@ -61,7 +61,8 @@ type probe struct {
 
 const (
 	ownClientsFeature = "pods and processes of this node cannot connect to VIPs reliably"
-	lastHopFeature    = "the node forwards nothing to its pods by the method Node"
+	// LastHopFeature describes what a node loses without package lasthop's table.
+	LastHopFeature = "the node forwards nothing to its pods by the method Node"
 )
 
 // probes returns the probe of each module, behind the probe of the module that it needs.
@@ -70,30 +71,30 @@ func probes() []probe {
 	return []probe{
 		{
 			ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
-				"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + lastHopFeature,
-			probeRule(inet, counter()),
+				"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + LastHopFeature,
+			probeRule(inet, Counter()),
 		},
 		{ModuleConntrack, ModuleNFTables, "untracked forwarding: the node's NAT and firewall rules apply to packets for VIPs, " +
-			ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, untracked())},
-		{ModuleZones, ModuleConntrack, "own clients: " + ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, trackAgain())},
+			ownClientsFeature + ", and " + LastHopFeature, probeRule(inet, Untracked())},
+		{ModuleZones, ModuleConntrack, "own clients: " + ownClientsFeature + ", and " + LastHopFeature, probeRule(inet, TrackAgain())},
 		{ModuleFib, ModuleNFTables, "route lookups: packets that claim an address of the node as their source are not dropped, " +
-			ownClientsFeature + ", and packets for a pod that is gone return to the director", probeRule(inet, sourceIsLocal())},
-		{ModuleNAT, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + lastHopFeature, probeRule(inet, ipv4.keepDestination())},
-		{ModuleNATChains, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + lastHopFeature, probeNATChain},
+			ownClientsFeature + ", and packets for a pod that is gone return to the director", probeRule(inet, SourceIsLocal())},
+		{ModuleNAT, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + LastHopFeature, probeRule(inet, IPv4.KeepDestination())},
+		{ModuleNATChains, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + LastHopFeature, probeNATChain},
 		{ModuleMasq, ModuleNFTables, "masquerading: processes of this node must bind an address to connect to an IPv6 VIP, " +
 			"and a pod cannot reach itself through a VIP", probeRule(inet, []expr.Any{&expr.Masq{}})},
 		{ModuleSocket, ModuleNFTables, "socket lookups: connections are reset while another program has deleted their IPVS service, " +
-			"and those of services with firewall marks may not survive a takeover", probeRule(inet, socketIsWildcard())},
-		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(ipv4)},
-		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(ipv6)},
+			"and those of services with firewall marks may not survive a takeover", probeRule(inet, SocketIsWildcard())},
+		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(IPv4)},
+		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(IPv6)},
 		{
 			ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: a hash of the client's address chooses the pod",
 			probeRule(inet, []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: 2, Type: unix.NFT_NG_INCREMENTAL}}),
 		},
 		{
 			ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
-			probeRule(inet, []expr.Any{ipv4.address(ipv4.source), &expr.Hash{
-				SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: ipv4.size, Modulus: 2, Type: expr.HashTypeJenkins,
+			probeRule(inet, []expr.Any{IPv4.Address(IPv4.Source), &expr.Hash{
+				SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: IPv4.Size, Modulus: 2, Type: expr.HashTypeJenkins,
 			}}),
 		},
 		{
@@ -105,7 +106,7 @@ func probes() []probe {
 
 // probeTable exists only within the transaction of a probe, so no packet ever meets it.
 func probeTable(family nftables.TableFamily) *nftables.Table {
-	return &nftables.Table{Name: tableName + "-probe", Family: family}
+	return &nftables.Table{Name: "lvs-operator-probe", Family: family}
 }
 
 // inProbeTable queues the table, what fill adds to it, and its deletion.
@@ -125,27 +126,27 @@ func probeRule(family nftables.TableFamily, exprs []expr.Any) func(*nftables.Con
 	}
 }
 
-func probeDup(f family) func(*nftables.Conn) error {
-	return probeRule(f.only, concat([]expr.Any{f.address(f.dest)}, sendOn(1)))
+func probeDup(f Family) func(*nftables.Conn) error {
+	return probeRule(f.Only, Concat([]expr.Any{f.Address(f.Dest)}, SendOn(1)))
 }
 
 func probeNATChain(conn *nftables.Conn) error {
 	return inProbeTable(conn, nftables.TableFamilyINet, func(table *nftables.Table) error {
-		conn.AddChain(pin.in(table).chain)
+		conn.AddChain(Place{Name: "probe", Hook: nftables.ChainHookOutput, Priority: -110, Kind: nftables.ChainTypeNAT}.In(table).Chain)
 		return nil
 	})
 }
 
 // MissingModules returns the modules that the kernel does not have and cannot load. It
 // changes no table. A kernel that has them all needs one transaction.
-func (g Guard) MissingModules(ctx context.Context) (Modules, error) {
+func (n Namespace) MissingModules(ctx context.Context) (Modules, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if !g.hasNFTables() {
+	if !n.HasNFTables() {
 		return Modules{ModuleNFTables}, nil
 	}
-	if works, err := g.try(probes()...); works || err != nil {
+	if works, err := n.try(probes()...); works || err != nil {
 		return nil, err
 	}
 	var missing, untried Modules
@@ -154,7 +155,7 @@ func (g Guard) MissingModules(ctx context.Context) (Modules, error) {
 			untried = append(untried, p.module)
 			continue
 		}
-		works, err := g.try(p)
+		works, err := n.try(p)
 		if err != nil {
 			return nil, err
 		}
@@ -165,20 +166,20 @@ func (g Guard) MissingModules(ctx context.Context) (Modules, error) {
 	return missing, nil
 }
 
-// hasNFTables asks outside of a transaction. A kernel without nf_tables answers a whole
+// HasNFTables asks outside of a transaction. A kernel without nf_tables answers a whole
 // transaction with one error, and the library waits for the other answers until its deadline.
-func (g Guard) hasNFTables() bool {
-	conn, err := g.connect()
+func (n Namespace) HasNFTables() bool {
+	conn, err := n.Connect()
 	if err == nil {
 		_, err = conn.GetSetByName(probeTable(nftables.TableFamilyINet), "probe")
 	}
 	// EINVAL is the answer of nfnetlink.c for a subsystem that it does not have.
-	return !isErrno(err, unix.EINVAL, unix.EPROTONOSUPPORT)
+	return !IsErrno(err, unix.EINVAL, unix.EPROTONOSUPPORT)
 }
 
 // try reports whether the kernel accepts all of the probes.
-func (g Guard) try(probes ...probe) (bool, error) {
-	conn, err := g.connect()
+func (n Namespace) try(probes ...probe) (bool, error) {
+	conn, err := n.Connect()
 	if err != nil {
 		return false, err
 	}
@@ -189,7 +190,7 @@ func (g Guard) try(probes ...probe) (bool, error) {
 	}
 	err = conn.Flush()
 	// A kernel that is older than an option of an expression may refuse it with EINVAL.
-	if err == nil || errors.Is(orNoNftables(err), ErrNoNftables) || isErrno(err, unix.EINVAL) {
+	if err == nil || errors.Is(OrNoNftables(err), ErrNoNftables) || IsErrno(err, unix.EINVAL) {
 		return err == nil, nil
 	}
 	return false, fmt.Errorf("probing for the modules of nftables: %w", err)
@@ -209,23 +210,23 @@ func moduleOf(e expr.Any) Module {
 	}
 }
 
-// omit removes the rules that look up routes or sockets, or masquerade, if the kernel cannot.
+// Omit removes the rules that look up routes or sockets, or masquerade, if the kernel cannot.
 // It also removes notrack statements that the kernel lacks. Where another rule depends on such
 // a rule, the caller has to leave that one out.
-func (t *table) omit(missing Modules) {
+func (t *Table) Omit(missing Modules) {
 	unsupported := func(e expr.Any) bool { return missing.HasAny(moduleOf(e)) }
 	isNotrack := func(e expr.Any) bool { _, is := e.(*expr.Notrack); return is }
-	for i := range t.chains {
-		var rules []rule
-		for _, r := range t.chains[i].rules {
-			if slices.ContainsFunc(r.exprs, unsupported) {
+	for i := range t.Chains {
+		var rules []Rule
+		for _, r := range t.Chains[i].Rules {
+			if slices.ContainsFunc(r.Exprs, unsupported) {
 				continue
 			}
-			if missing.HasAny(ModuleConntrack) && slices.ContainsFunc(r.exprs, isNotrack) {
-				r = rule{r.comment + ", without notrack", slices.DeleteFunc(slices.Clone(r.exprs), isNotrack)}
+			if missing.HasAny(ModuleConntrack) && slices.ContainsFunc(r.Exprs, isNotrack) {
+				r = Rule{r.Comment + ", without notrack", slices.DeleteFunc(slices.Clone(r.Exprs), isNotrack)}
 			}
 			rules = append(rules, r)
 		}
-		t.chains[i].rules = rules
+		t.Chains[i].Rules = rules
 	}
 }

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // serviceChain is the chain that chooses a pod for a service. Its name is one that nft can parse.
@@ -22,8 +23,8 @@ func serviceChain(service netstate.ServiceKey) *nftables.Chain {
 
 // writeService queues the chains of a service in place of the existing ones.
 func (t *hopWriter) writeService(service netstate.ServiceKey, backends netstate.Backends) error {
-	f, chain, slots := familyOf(service.Key.Addr), serviceChain(service), slotsOf(backends)
-	t.beginChain(chain, f.refuse(backends.Refused))
+	f, chain, slots := nft.FamilyOf(service.Key.Addr), serviceChain(service), slotsOf(backends)
+	t.beginChain(chain, f.Refuse(backends.Refused))
 	if len(backends.Masqueraded) > 0 {
 		t.addRule(chain, setConnectionMark(masqueradeMark))
 	}
@@ -51,14 +52,14 @@ func (t *hopWriter) beginChain(chain *nftables.Chain, rules [][]expr.Any) {
 }
 
 func (t *hopWriter) addRule(chain *nftables.Chain, parts ...[]expr.Any) {
-	t.conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: concat(parts...)})
+	t.conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: nft.Concat(parts...)})
 }
 
 // writeChoice queues the rule that picks one of the slots and translates the destination to it.
-func (t *hopWriter) writeChoice(chain *nftables.Chain, f family, backends netstate.Backends, slots []netstate.Backend) error {
+func (t *hopWriter) writeChoice(chain *nftables.Chain, f nft.Family, backends netstate.Backends, slots []netstate.Backend) error {
 	pods := &nftables.Set{
 		Table: hopTable(), Name: "__map%d", ID: t.nextSetID(), Anonymous: true, Constant: true, IsMap: true,
-		KeyType: nftables.TypeInteger, DataType: nftables.MustConcatSetType(f.addressType, nftables.TypeInetService),
+		KeyType: nftables.TypeInteger, DataType: nftables.MustConcatSetType(f.AddressType, nftables.TypeInetService),
 	}
 	elements := make([]nftables.SetElement, len(slots))
 	for i, pod := range slots {
@@ -67,9 +68,9 @@ func (t *hopWriter) writeChoice(chain *nftables.Chain, f family, backends netsta
 	if err := t.conn.AddSet(pods, elements); err != nil {
 		return err
 	}
-	t.addRule(chain, f.choose(backends, uint32(len(slots))), []expr.Any{
+	t.addRule(chain, choose(f, backends, uint32(len(slots))), []expr.Any{
 		&expr.Lookup{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: pods.Name, SetID: pods.ID},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.nfproto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: f.protocolInPort},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: f.ProtocolInPort},
 	})
 	return nil
 }
@@ -78,23 +79,23 @@ func slotKey(slot int) []byte { return binaryutil.NativeEndian.PutUint32(uint32(
 
 // choose loads the number of a slot into the first register: the next one in turn, or with
 // persistence the hash of the client.
-func (f family) choose(by netstate.Backends, slots uint32) []expr.Any {
+func choose(f nft.Family, by netstate.Backends, slots uint32) []expr.Any {
 	if by.Persistence == 0 {
 		return []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: slots, Type: unix.NFT_NG_INCREMENTAL}}
 	}
-	return append(f.client(by.PersistencePrefix),
-		&expr.Hash{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: f.size, Modulus: slots, Seed: hashSeed, Type: expr.HashTypeJenkins})
+	return append(client(f, by.PersistencePrefix),
+		&expr.Hash{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: f.Size, Modulus: slots, Seed: hashSeed, Type: expr.HashTypeJenkins})
 }
 
 // client loads the first bits of the source address into the first register.
-func (f family) client(bits uint8) []expr.Any {
-	ones, _ := netip.AddrFromSlice(slices.Repeat([]byte{0xff}, int(f.size)))
+func client(f nft.Family, bits uint8) []expr.Any {
+	ones, _ := netip.AddrFromSlice(slices.Repeat([]byte{0xff}, int(f.Size)))
 	mask, _ := ones.Prefix(int(bits))
 	return []expr.Any{
-		f.address(f.source),
+		f.Address(f.Source),
 		&expr.Bitwise{
-			SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: f.size,
-			Mask: mask.Addr().AsSlice(), Xor: make([]byte, f.size),
+			SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Len: f.Size,
+			Mask: mask.Addr().AsSlice(), Xor: make([]byte, f.Size),
 		},
 	}
 }

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"github.com/google/nftables"
@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // A node whose pods are all unready still accepts what directors send, because directors may see
@@ -13,20 +14,20 @@ import (
 // diverted to a second chain of the service.
 
 // hopDiverted leads from such services to their second chains.
-func (f family) hopDiverted() *nftables.Set {
-	s := f.hopSet("diverted", serviceType(f.addressType))
+func hopDiverted(f nft.Family) *nftables.Set {
+	s := hopSet(f, "diverted", nft.ServiceType(f.AddressType))
 	s.IsMap, s.DataType = true, nftables.TypeVerdict
 	return s
 }
 
 // hopRemote holds the pods of other nodes that clients are diverted to.
-func (f family) hopRemote() *nftables.Set { return f.hopSet("remote", f.addressType) }
+func hopRemote(f nft.Family) *nftables.Set { return hopSet(f, "remote", f.AddressType) }
 
 // hopBridged holds netstate.LastHop.Bridged.
-func (f family) hopBridged() *nftables.Set { return f.hopSet("bridged", f.addressType) }
+func hopBridged(f nft.Family) *nftables.Set { return hopSet(f, "bridged", f.AddressType) }
 
 // hopMasqueraded holds netstate.Backends.Masqueraded of all services.
-func (f family) hopMasqueraded() *nftables.Set { return f.hopSet("masqueraded", f.addressType) }
+func hopMasqueraded(f nft.Family) *nftables.Set { return hopSet(f, "masqueraded", f.AddressType) }
 
 func divertChain(service netstate.ServiceKey) *nftables.Chain {
 	chain := serviceChain(service)
@@ -36,10 +37,10 @@ func divertChain(service netstate.ServiceKey) *nftables.Chain {
 
 // writeDiversion queues the chain for the node's own clients.
 func (t *hopWriter) writeDiversion(service netstate.ServiceKey, backends netstate.Backends) error {
-	f, chain := familyOf(service.Key.Addr), divertChain(service)
-	t.beginChain(chain, f.refuse(backends.Refused))
+	f, chain := nft.FamilyOf(service.Key.Addr), divertChain(service)
+	t.beginChain(chain, f.Refuse(backends.Refused))
 	if len(backends.Remote) == 0 {
-		t.addRule(chain, f.keepDestination())
+		t.addRule(chain, f.KeepDestination())
 		return nil
 	}
 	backends.Pods = backends.Remote
@@ -48,24 +49,24 @@ func (t *hopWriter) writeDiversion(service netstate.ServiceKey, backends netstat
 }
 
 // divertPods returns the prerouting rules that divert the node's pods.
-func (f family) divertPods() []rule {
-	divert := f.toChain(f.hopDiverted())
-	return []rule{
-		{"divert bridged pods, IPv" + f.name, concat(f.is(), interfaceIsNot(netstate.OwnPodsEnd), f.isBridged(), divert)},
-		{"divert routed pods, IPv" + f.name, concat(
-			f.is(), interfaceIsNot(netstate.OwnPodsEnd), negate(isFromDirector()), negate(f.comesByTunnel()), negate(leavesWhereItCame()), divert,
+func divertPods(f nft.Family) []nft.Rule {
+	divert := toChain(f, hopDiverted(f))
+	return []nft.Rule{
+		{Comment: "divert bridged pods, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.InterfaceIsNot(netstate.OwnPodsEnd), isBridged(f), divert)},
+		{Comment: "divert routed pods, IPv" + f.Name, Exprs: nft.Concat(
+			f.Is(), nft.InterfaceIsNot(netstate.OwnPodsEnd), negate(nft.IsFromDirector()), negate(comesByTunnel(f)), negate(leavesWhereItCame()), divert,
 		)},
 	}
 }
 
 // divertProcesses returns the output rule that diverts the node's processes.
-func (f family) divertProcesses() rule {
-	return rule{"divert processes, IPv" + f.name, concat(f.is(), f.toChain(f.hopDiverted()))}
+func divertProcesses(f nft.Family) nft.Rule {
+	return nft.Rule{Comment: "divert processes, IPv" + f.Name, Exprs: nft.Concat(f.Is(), toChain(f, hopDiverted(f)))}
 }
 
 // isBridged matches packets from the node's pods on the directors' network.
-func (f family) isBridged() []expr.Any {
-	return []expr.Any{f.address(f.source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: f.hopBridged().Name}}
+func isBridged(f nft.Family) []expr.Any {
+	return []expr.Any{f.Address(f.Source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: hopBridged(f).Name}}
 }
 
 // masqueradeMark is the bit of the connection mark that tells our connections to the pods in
@@ -75,15 +76,15 @@ const masqueradeMark = 0x2000
 
 // masquerades returns the rules that make replies return through the node. A process chose its
 // source address for the route to the VIP, which may not suit the route to a remote pod.
-func (f family) masquerades() []rule {
-	wasForVIP := connectionHas(expr.CtKeyMARK, masqueradeMark)
+func masquerades(f nft.Family) []nft.Rule {
+	wasForVIP := nft.ConnectionHas(expr.CtKeyMARK, masqueradeMark)
 	goesTo := func(pods *nftables.Set) []expr.Any {
-		return []expr.Any{f.address(f.dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: pods.Name}}
+		return []expr.Any{f.Address(f.Dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: pods.Name}}
 	}
 	masquerade := []expr.Any{&expr.Masq{}}
-	return []rule{
-		{"replies would bypass the node, IPv" + f.name, concat(f.is(), goesTo(f.hopMasqueraded()), wasForVIP, masquerade)},
-		{"diverted processes, IPv" + f.name, concat(f.is(), goesTo(f.hopRemote()), wasForVIP, sourceIsLocal(), masquerade)},
+	return []nft.Rule{
+		{Comment: "replies would bypass the node, IPv" + f.Name, Exprs: nft.Concat(f.Is(), goesTo(hopMasqueraded(f)), wasForVIP, masquerade)},
+		{Comment: "diverted processes, IPv" + f.Name, Exprs: nft.Concat(f.Is(), goesTo(hopRemote(f)), wasForVIP, nft.SourceIsLocal(), masquerade)},
 	}
 }
 

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"net/netip"
@@ -9,6 +9,7 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // hopWriter queues one transaction on the table of LastHop.
@@ -26,14 +27,14 @@ func (t *hopWriter) nextSetID() uint32 {
 
 // build queues the whole table in place of the existing one. Clients with session affinity keep
 // their pods.
-func (t *hopWriter) build(want netstate.LastHop, old bool, missing Modules) error {
+func (t *hopWriter) build(want netstate.LastHop, old bool, missing nft.Modules) error {
 	clients := readAffinity(t.conn, want)
 	t.conn.AddTable(hopTable())
 	t.conn.DelTable(hopTable())
 	t.conn.AddTable(hopTable())
 	layout := hopLayout(old)
-	layout.omit(missing)
-	if err := layout.build(t.conn); err != nil {
+	layout.Omit(missing)
+	if err := layout.Build(t.conn); err != nil {
 		return err
 	}
 	if err := t.change(netstate.LastHop{}, want); err != nil {
@@ -72,7 +73,7 @@ func (t *hopWriter) change(have, want netstate.LastHop) error {
 func (t *hopWriter) changeElements(leave, come map[string]map[string]nftables.SetElement, want netstate.LastHop) error {
 	var wanted map[string]map[string]nftables.SetElement
 	for _, s := range hopSets() {
-		name := s.set.Name
+		name := s.Set.Name
 		gone := missingIn(leave[name], come[name])
 		if len(gone) > 0 && wanted == nil {
 			wanted = hopElements(want)
@@ -81,7 +82,7 @@ func (t *hopWriter) changeElements(leave, come map[string]map[string]nftables.Se
 			_, needed := wanted[name][string(e.Key)+string(e.Val)]
 			return needed
 		})
-		if err := change(t.conn, s.set, gone, missingIn(come[name], leave[name])); err != nil {
+		if err := nft.Change(t.conn, s.Set, gone, missingIn(come[name], leave[name])); err != nil {
 			return err
 		}
 	}
@@ -136,34 +137,34 @@ func hopElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 		all[to.Name][string(element.Key)+string(element.Val)] = element
 	}
 	for _, link := range of.Returning {
-		add(hopReturning(), nftables.SetElement{Key: interfaceName(link)})
+		add(hopReturning(), nftables.SetElement{Key: nft.InterfaceName(link)})
 	}
 	for vip, size := range of.Tunneled {
-		add(familyOf(vip).hopSizes(), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})
+		add(hopSizes(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})
 	}
 	for _, pod := range of.Bridged {
-		add(familyOf(pod).hopBridged(), nftables.SetElement{Key: pod.AsSlice()})
+		add(hopBridged(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice()})
 	}
 	for service := range of.Delivered {
-		f := familyOf(service.Key.Addr)
-		add(f.hopVIPs(), nftables.SetElement{Key: service.Key.Addr.AsSlice()})
-		add(f.hopDelivered(), nftables.SetElement{Key: serviceElement(service)})
+		f := nft.FamilyOf(service.Key.Addr)
+		add(hopVIPs(f), nftables.SetElement{Key: service.Key.Addr.AsSlice()})
+		add(hopDelivered(f), nftables.SetElement{Key: serviceElement(service)})
 	}
 	for service, backends := range of.Services {
-		f := familyOf(service.Key.Addr)
-		add(f.hopServed(), nftables.SetElement{Key: serviceElement(service)})
-		add(f.hopChains(), chainElement(service, serviceChain(service)))
+		f := nft.FamilyOf(service.Key.Addr)
+		add(hopServed(f), nftables.SetElement{Key: serviceElement(service)})
+		add(hopChains(f), chainElement(service, serviceChain(service)))
 		if backends.Diverted {
-			add(f.hopDiverted(), chainElement(service, divertChain(service)))
+			add(hopDiverted(f), chainElement(service, divertChain(service)))
 		}
 		for _, pod := range backends.Remote {
-			add(f.hopRemote(), nftables.SetElement{Key: pod.Addr.AsSlice()})
+			add(hopRemote(f), nftables.SetElement{Key: pod.Addr.AsSlice()})
 		}
 		for _, pod := range backends.Masqueraded {
-			add(f.hopMasqueraded(), nftables.SetElement{Key: pod.AsSlice()})
+			add(hopMasqueraded(f), nftables.SetElement{Key: pod.AsSlice()})
 		}
 		for _, pod := range backends.Pods {
-			add(f.hopAskers(), nftables.SetElement{Key: slices.Concat(pod.Addr.AsSlice(), pod.Addr.AsSlice())})
+			add(hopAskers(f), nftables.SetElement{Key: slices.Concat(pod.Addr.AsSlice(), pod.Addr.AsSlice())})
 		}
 	}
 	return all
@@ -180,7 +181,7 @@ func missingIn(from, in map[string]nftables.SetElement) []nftables.SetElement {
 }
 
 func serviceElement(service netstate.ServiceKey) []byte {
-	return elementKey(netstate.GuardKey{VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port})
+	return nft.ElementKey(netstate.GuardKey{VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port})
 }
 
 // chainElement leads from a service to a chain in a verdict map.

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"net/netip"

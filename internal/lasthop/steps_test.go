@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"net/netip"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 func TestALargeServiceIsWrittenInStepsAndAfterSmallOnes(t *testing.T) {
@@ -25,7 +26,7 @@ func TestALargeServiceIsWrittenInStepsAndAfterSmallOnes(t *testing.T) {
 		for _, backends := range differing(next, have).Services {
 			size += sizeOf(backends)
 		}
-		if _, written := next.Services[small]; !written || size == 0 || size > batchSize/4 {
+		if _, written := next.Services[small]; !written || size == 0 || size > nft.BatchSize/4 {
 			t.Fatalf("step %d writes %d bytes; the small service is written: %t", steps, size, written)
 		}
 		have = next

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"github.com/google/nftables/binaryutil"

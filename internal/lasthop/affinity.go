@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // A hash alone would move some clients whenever a pod is added. So each pod of a persistent
@@ -23,7 +24,7 @@ func affinitySet(service netstate.ServiceKey, pod netstate.Backend) *nftables.Se
 	name := fmt.Sprintf("%s-%s-%d", serviceChain(service).Name, pod.Addr, pod.Port)
 	return &nftables.Set{
 		Table: hopTable(), Name: strings.ReplaceAll(name, ":", "-"), Dynamic: true, HasTimeout: true,
-		KeyType: familyOf(pod.Addr).addressType, KeyByteOrder: binaryutil.BigEndian,
+		KeyType: nft.FamilyOf(pod.Addr).AddressType, KeyByteOrder: binaryutil.BigEndian,
 	}
 }
 
@@ -38,8 +39,8 @@ func affinePods(backends netstate.Backends) []netstate.Backend {
 // writeAffinity queues the rules that send known clients to their pods, and then those that record
 // a new client with the pod that the hash is about to choose.
 func (t *hopWriter) writeAffinity(service netstate.ServiceKey, backends netstate.Backends, slots []netstate.Backend) error {
-	f, chain, pods := familyOf(service.Key.Addr), serviceChain(service), affinePods(backends)
-	client := f.client(backends.PersistencePrefix)
+	f, chain, pods := nft.FamilyOf(service.Key.Addr), serviceChain(service), affinePods(backends)
+	client := client(f, backends.PersistencePrefix)
 	record := make([][]expr.Any, len(pods))
 	for i, pod := range pods {
 		clients := affinitySet(service, pod)
@@ -47,11 +48,11 @@ func (t *hopWriter) writeAffinity(service netstate.ServiceKey, backends netstate
 		if err := t.conn.AddSet(clients, nil); err != nil {
 			return err
 		}
-		record[i] = concat(client, []expr.Any{&expr.Dynset{
+		record[i] = nft.Concat(client, []expr.Any{&expr.Dynset{
 			SrcRegKey: unix.NFT_REG_1, SetName: clients.Name, SetID: clients.ID, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: backends.Persistence,
 		}})
 		known := []expr.Any{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: clients.Name, SetID: clients.ID}}
-		t.addRule(chain, client, known, record[i], f.translateTo(pod))
+		t.addRule(chain, client, known, record[i], translateTo(f, pod))
 	}
 	for i, pod := range pods {
 		var own []nftables.SetElement
@@ -68,17 +69,17 @@ func (t *hopWriter) writeAffinity(service netstate.ServiceKey, backends netstate
 			return err
 		}
 		chosen := []expr.Any{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: set.Name, SetID: set.ID}}
-		t.addRule(chain, f.choose(backends, uint32(len(slots))), chosen, record[i])
+		t.addRule(chain, choose(f, backends, uint32(len(slots))), chosen, record[i])
 	}
 	return nil
 }
 
 // translateTo is DNAT to one pod.
-func (f family) translateTo(pod netstate.Backend) []expr.Any {
+func translateTo(f nft.Family, pod netstate.Backend) []expr.Any {
 	return []expr.Any{
 		&expr.Immediate{Register: unix.NFT_REG_1, Data: pod.Addr.AsSlice()},
 		&expr.Immediate{Register: unix.NFT_REG_2, Data: binaryutil.BigEndian.PutUint16(pod.Port)},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.nfproto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: unix.NFT_REG_2},
+		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: unix.NFT_REG_2},
 	}
 }
 
@@ -95,7 +96,7 @@ func (t *hopWriter) deleteAffinity(service netstate.ServiceKey, before, after ne
 const maxRestoredClients = 100_000
 
 // affinity is the content of the affinity sets, saved while the table is replaced.
-type affinity []set
+type affinity []nft.Set
 
 // readAffinity reads the clients of the pods in want from the existing table. A set that is
 // missing or cannot be read is left out: the hash then chooses for its clients.
@@ -104,14 +105,14 @@ func readAffinity(conn *nftables.Conn, want netstate.LastHop) affinity {
 	room := maxRestoredClients
 	for service, backends := range want.Services {
 		for _, pod := range affinePods(backends) {
-			clients := set{set: affinitySet(service, pod)}
-			found, err := conn.GetSetElements(clients.set)
+			clients := nft.Set{Set: affinitySet(service, pod)}
+			found, err := conn.GetSetElements(clients.Set)
 			if err != nil {
 				continue
 			}
 			for _, e := range found {
 				if e.Expires > 0 && room > 0 {
-					clients.elements = append(clients.elements, nftables.SetElement{Key: e.Key, Timeout: e.Expires})
+					clients.Elements = append(clients.Elements, nftables.SetElement{Key: e.Key, Timeout: e.Expires})
 					room--
 				}
 			}
@@ -124,7 +125,7 @@ func readAffinity(conn *nftables.Conn, want netstate.LastHop) affinity {
 // restore queues the saved clients with their remaining time.
 func (a affinity) restore(conn *nftables.Conn) error {
 	for _, clients := range a {
-		if err := change(conn, clients.set, nil, clients.elements); err != nil {
+		if err := nft.Change(conn, clients.Set, nil, clients.Elements); err != nil {
 			return err
 		}
 	}

@@ -1,16 +1,17 @@
-package guard
+package lasthop
 
 import (
 	"hash/fnv"
 	"math"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 const (
 	// mostSlots is how many elements go into one message, which an anonymous map is made by.
 	// A node with more pods of one service leaves the others out.
-	mostSlots = messageSize
+	mostSlots = nft.MessageSize
 	// persistentSlots is how many parts the clients of a persistent service are divided into.
 	// It never changes, so that a client stays in its part whatever pods there are.
 	persistentSlots = 256

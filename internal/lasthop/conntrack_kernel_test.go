@@ -1,6 +1,6 @@
 //go:build kernel
 
-package guard_test
+package lasthop_test
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -62,7 +62,7 @@ func TestEndingFlowsDoesNotLoadTheTable(t *testing.T) {
 		}
 		return hop
 	}
-	hop := &guard.LastHop{NetNS: ns.FD(), Timeout: time.Minute}
+	hop := &lasthop.LastHop{NetNS: ns.FD(), Timeout: time.Minute}
 	if err := hop.Set(t.Context(), with(pod)); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 const (
@@ -56,8 +57,8 @@ func deleteFlows(ns int, match func(flow) bool) error {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	request.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: reader}}
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
-	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(statusDNAT)))
-	request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(statusDNAT)))
+	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(nft.StatusDNAT)))
+	request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(nft.StatusDNAT)))
 	var failure error
 	err = request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
 		if f, ok := parseFlow(message); ok && match(f) {
@@ -66,7 +67,7 @@ func deleteFlows(ns int, match func(flow) bool) error {
 		return true
 	})
 	// EINVAL is the answer of nfnetlink.c for a subsystem that it does not have.
-	if isErrno(err, unix.EINVAL) {
+	if nft.IsErrno(err, unix.EINVAL) {
 		return nil
 	}
 	return cmp.Or(err, failure)
@@ -81,7 +82,7 @@ func deleteFlow(conn *mdnetlink.Conn, message []byte) error {
 		Header: mdnetlink.Header{Type: unix.NFNL_SUBSYS_CTNETLINK<<8 | nl.IPCTNL_MSG_CT_DELETE, Flags: mdnetlink.Request | mdnetlink.Acknowledge},
 		Data:   message,
 	})
-	if isErrno(err, unix.ENOENT) {
+	if nft.IsErrno(err, unix.ENOENT) {
 		return nil // It has ended meanwhile.
 	}
 	return err
@@ -137,9 +138,9 @@ func (t *tuple) decodeAddresses(attributes *mdnetlink.AttributeDecoder) error {
 	for attributes.Next() {
 		switch attributes.Type() {
 		case nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC:
-			t.source = addressIn(attributes.Bytes())
+			t.source = nft.AddressIn(attributes.Bytes())
 		case nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST:
-			t.dest = addressIn(attributes.Bytes())
+			t.dest = nft.AddressIn(attributes.Bytes())
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // lastHopTable is the name of the table of LastHop. It is another one than the guard's:
@@ -33,7 +34,7 @@ type LastHop struct {
 	// old says that the kernel refused to answer with resets.
 	old bool
 	// missing are the modules that the kernel lacked when the table was last written from scratch.
-	missing Modules
+	missing nft.Modules
 	// stale says that connection tracking may know connections that are over.
 	stale bool
 	// given are the addresses of the pods that this process has given connections to.
@@ -93,7 +94,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 	first := nextStep(netstate.LastHop{}, want)
 	build := func(t *hopWriter) error { return t.build(first, h.old, h.missing) }
 	err := h.write(build)
-	if err != nil && !h.old && errors.Is(orNoNftables(err), ErrNoNftables) {
+	if err != nil && !h.old && errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) {
 		h.old = true
 		if err = h.write(build); err != nil {
 			h.old = false
@@ -104,7 +105,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 		err = h.update(want)
 	}
 	if err != nil {
-		return fmt.Errorf("writing the table of the node's pods: %w", orNoNftables(err))
+		return fmt.Errorf("writing the table of the node's pods: %w", nft.OrNoNftables(err))
 	}
 	return nil
 }
@@ -124,11 +125,11 @@ func (h *LastHop) update(want netstate.LastHop) error {
 // exists says whether there is a table. A set is asked for because the library keeps no errno
 // of a dump.
 func (h *LastHop) exists() bool {
-	conn, err := (Guard{NetNS: h.NetNS, Timeout: h.Timeout}).connect()
+	conn, err := (nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}).Connect()
 	if err != nil {
 		return false
 	}
-	_, err = conn.GetSetByName(hopTable(), ipv4.hopVIPs().Name)
+	_, err = conn.GetSetByName(hopTable(), hopVIPs(nft.IPv4).Name)
 	return err == nil
 }
 
@@ -149,7 +150,7 @@ func (h *LastHop) remove() error {
 	}
 	err := h.write(func(t *hopWriter) error { t.conn.DelTable(hopTable()); return nil })
 	// A kernel that has no nftables has no such table either.
-	if err != nil && !errors.Is(orNoNftables(err), ErrNoNftables) {
+	if err != nil && !errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) {
 		return fmt.Errorf("removing the table of the node's pods: %w", err)
 	}
 	return nil
@@ -157,12 +158,12 @@ func (h *LastHop) remove() error {
 
 // Watch is Guard.Watch for this table.
 func (h *LastHop) Watch(ctx context.Context) (<-chan struct{}, error) {
-	return watchTable(ctx, h.NetNS, lastHopTable)
+	return nft.WatchTable(ctx, h.NetNS, lastHopTable)
 }
 
 // write sends what fill queues as one transaction.
 func (h *LastHop) write(fill func(*hopWriter) error) error {
-	conn, err := (Guard{NetNS: h.NetNS, Timeout: h.Timeout}).connect()
+	conn, err := (nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}).Connect()
 	if err != nil {
 		return err
 	}

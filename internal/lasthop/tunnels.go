@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // tunnelTableName is the table of TunnelFilter. The agent writes it, on nodes that may have no guard.
@@ -18,9 +20,9 @@ const tunnelTableName = "lvs-operator-tunnels"
 var (
 	// After IPv4 has reassembled the outer packet, and before a tunnel device takes it. Connection
 	// tracking, which LastHop turns on, has reassembled IPv6 by then.
-	tunnelOuter = place{name: "outer", hook: nftables.ChainHookInput, priority: -300}
+	tunnelOuter = nft.Place{Name: "outer", Hook: nftables.ChainHookInput, Priority: -300}
 	// Before the guard and LastHop see the inner packet.
-	tunnelInner = place{name: "inner", hook: nftables.ChainHookPrerouting, priority: -350}
+	tunnelInner = nft.Place{Name: "inner", Hook: nftables.ChainHookPrerouting, Priority: -350}
 )
 
 // TunnelFilter restricts what one network namespace decapsulates. A tunnel device without a remote
@@ -52,24 +54,24 @@ func (f TunnelFilter) Set(ctx context.Context, rules TunnelRules) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	g := Guard{NetNS: f.NetNS, Timeout: f.Timeout}
-	if !g.hasNFTables() {
-		return fmt.Errorf("filtering tunnels: %w: the module %s is missing", ErrNoNftables, ModuleNFTables)
+	g := nft.Namespace{NetNS: f.NetNS, Timeout: f.Timeout}
+	if !g.HasNFTables() {
+		return fmt.Errorf("filtering tunnels: %w: the module %s is missing", nft.ErrNoNftables, nft.ModuleNFTables)
 	}
-	conn, err := g.connect()
+	conn, err := g.Connect()
 	if err != nil {
 		return err
 	}
 	t := rules.describe()
-	if hasRules, hasElements := t.hasRules(conn), t.compare(conn); hasRules && hasElements {
+	if hasRules, hasElements := t.HasRules(conn), t.Compare(conn); hasRules && hasElements {
 		return nil
 	}
 	conn.AddTable(tunnelTable())
-	if err := t.build(conn); err != nil {
+	if err := t.Build(conn); err != nil {
 		return fmt.Errorf("filtering tunnels: %w", err)
 	}
 	if err := conn.Flush(); err != nil {
-		return fmt.Errorf("filtering tunnels: %w", orNoNftables(err))
+		return fmt.Errorf("filtering tunnels: %w", nft.OrNoNftables(err))
 	}
 	return nil
 }
@@ -79,16 +81,16 @@ func (f TunnelFilter) Remove(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	conn, err := Guard{NetNS: f.NetNS, Timeout: f.Timeout}.connect()
+	conn, err := nft.Namespace{NetNS: f.NetNS, Timeout: f.Timeout}.Connect()
 	if err != nil {
 		return err
 	}
 	// Most nodes never have the table, and a transaction that fails costs a grace period of RCU.
-	if _, err := conn.GetSetByName(tunnelTable(), exclusiveSet); isErrno(err, unix.ENOENT, unix.EINVAL, unix.EPROTONOSUPPORT) {
+	if _, err := conn.GetSetByName(tunnelTable(), exclusiveSet); nft.IsErrno(err, unix.ENOENT, unix.EINVAL, unix.EPROTONOSUPPORT) {
 		return nil
 	}
 	conn.DelTable(tunnelTable())
-	if err := conn.Flush(); err != nil && !isErrno(err, unix.ENOENT) {
+	if err := conn.Flush(); err != nil && !nft.IsErrno(err, unix.ENOENT) {
 		return fmt.Errorf("removing the filter of tunnels: %w", err)
 	}
 	return nil
@@ -96,56 +98,56 @@ func (f TunnelFilter) Remove(ctx context.Context) error {
 
 const exclusiveSet = "exclusive"
 
-func (r TunnelRules) describe() table {
-	exclusive := set{replaced: true, set: &nftables.Set{Table: tunnelTable(), Name: exclusiveSet, KeyType: nftables.TypeIFName}}
+func (r TunnelRules) describe() nft.Table {
+	exclusive := nft.Set{Replaced: true, Set: &nftables.Set{Table: tunnelTable(), Name: exclusiveSet, KeyType: nftables.TypeIFName}}
 	for _, device := range r.Exclusive {
-		exclusive.elements = append(exclusive.elements, nftables.SetElement{Key: interfaceName(device)})
+		exclusive.Elements = append(exclusive.Elements, nftables.SetElement{Key: nft.InterfaceName(device)})
 	}
-	t := table{sets: []set{exclusive}}
-	outer, inner := tunnelOuter.in(tunnelTable()), tunnelInner.in(tunnelTable())
-	for _, f := range families {
-		directors := f.addressSet("directors", r.Directors)
-		directors.replaced = len(r.Directors) > 0
-		t.sets = append(t.sets, f.addressSet("vips", r.VIPs), directors)
-		outer.rules = append(outer.rules, rule{"from a director, IPv" + f.name, concat(
+	t := nft.Table{Sets: []nft.Set{exclusive}}
+	outer, inner := tunnelOuter.In(tunnelTable()), tunnelInner.In(tunnelTable())
+	for _, f := range nft.Families {
+		directors := addressSet(f, "directors", r.Directors)
+		directors.Replaced = len(r.Directors) > 0
+		t.Sets = append(t.Sets, addressSet(f, "vips", r.VIPs), directors)
+		outer.Rules = append(outer.Rules, nft.Rule{Comment: "from a director, IPv" + f.Name, Exprs: nft.Concat(
 			// The source of a packet that was itself encapsulated has passed no router's filter.
-			f.is(), deviceTypeIsNot(unix.ARPHRD_TUNNEL), deviceTypeIsNot(unix.ARPHRD_TUNNEL6),
-			[]expr.Any{f.address(f.source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: directors.set.Name}}, accept(),
+			f.Is(), deviceTypeIsNot(unix.ARPHRD_TUNNEL), deviceTypeIsNot(unix.ARPHRD_TUNNEL6),
+			[]expr.Any{f.Address(f.Source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: directors.Set.Name}}, nft.Accept(),
 		)})
-		inner.rules = append(inner.rules, rule{"no VIP inside, IPv" + f.name, concat(interfaceIn(exclusiveSet), f.is(), f.isNoVIP(f.dest), drop())})
+		inner.Rules = append(inner.Rules, nft.Rule{Comment: "no VIP inside, IPv" + f.Name, Exprs: nft.Concat(nft.InterfaceIn(exclusiveSet), f.Is(), f.IsNoVIP(f.Dest), nft.Drop())})
 	}
-	for _, f := range families {
-		outer.rules = append(outer.rules, rule{"a VIP inside from another sender, IPv" + f.name, concat(f.encapsulatesVIP(), drop())})
+	for _, f := range nft.Families {
+		outer.Rules = append(outer.Rules, nft.Rule{Comment: "a VIP inside from another sender, IPv" + f.Name, Exprs: nft.Concat(encapsulatesVIP(f), nft.Drop())})
 	}
-	t.chains = []chain{outer, inner}
-	for i := range t.sets {
-		t.sets[i].set.ID = uint32(i + 1)
+	t.Chains = []nft.Chain{outer, inner}
+	for i := range t.Sets {
+		t.Sets[i].Set.ID = uint32(i + 1)
 	}
 	return t
 }
 
 // addressSet returns a set of the filter with the addresses of one family.
-func (f family) addressSet(name string, addresses []netip.Addr) set {
-	s := set{replaced: true, set: &nftables.Set{Table: tunnelTable(), Name: name + f.name, KeyType: f.addressType, KeyByteOrder: binaryutil.BigEndian}}
+func addressSet(f nft.Family, name string, addresses []netip.Addr) nft.Set {
+	s := nft.Set{Replaced: true, Set: &nftables.Set{Table: tunnelTable(), Name: name + f.Name, KeyType: f.AddressType, KeyByteOrder: binaryutil.BigEndian}}
 	for _, addr := range addresses {
-		if f.has(addr) {
-			s.elements = append(s.elements, nftables.SetElement{Key: addr.AsSlice()})
+		if f.Has(addr) {
+			s.Elements = append(s.Elements, nftables.SetElement{Key: addr.AsSlice()})
 		}
 	}
 	return s
 }
 
 // encapsulatesVIP matches outer packets of either family whose payload is a packet of this family for a VIP.
-func (f family) encapsulatesVIP() []expr.Any {
+func encapsulatesVIP(f nft.Family) []expr.Any {
 	protocol := byte(unix.IPPROTO_IPIP)
-	if f.nfproto == unix.NFPROTO_IPV6 {
+	if f.NFProto == unix.NFPROTO_IPV6 {
 		protocol = unix.IPPROTO_IPV6
 	}
 	return []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: unix.NFT_REG_1},
 		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: []byte{protocol}},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: f.dest, Len: f.size, DestRegister: unix.NFT_REG_1},
-		&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: "vips" + f.name},
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: f.Dest, Len: f.Size, DestRegister: unix.NFT_REG_1},
+		&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: "vips" + f.Name},
 	}
 }
 

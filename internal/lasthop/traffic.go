@@ -1,4 +1,4 @@
-package guard
+package lasthop
 
 import (
 	"context"
@@ -7,18 +7,20 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
+
+	"github.com/lvs-operator/lvs-operator/internal/nft"
 )
 
 // givesConnection counts the TCP connections that the node gives to its pods: a chain that
 // translates sees the first packet of each.
-func (f family) givesConnection() rule {
-	return rule{"connection for a pod, IPv" + f.name, concat(f.is(), isTCPWithSYN(), f.isServed(), counter())}
+func givesConnection(f nft.Family) nft.Rule {
+	return nft.Rule{Comment: "connection for a pod, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsTCPWithSYN(), isServed(f), nft.Counter())}
 }
 
 // answersConnection counts packets by which pods accept or refuse one, where they leave the
 // node from the VIP.
-func (f family) answersConnection() rule {
-	return rule{"answer of a pod, IPv" + f.name, concat(f.is(), hasFlag(tcpSYN|tcpRST, true), f.isVIP(f.source), counter())}
+func answersConnection(f nft.Family) nft.Rule {
+	return nft.Rule{Comment: "answer of a pod, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.HasFlag(nft.TCPSYN|nft.TCPRST, true), f.IsVIP(f.Source), nft.Counter())}
 }
 
 // Traffic returns how many TCP connections the node has given to its pods since the table was
@@ -29,17 +31,17 @@ func (h *LastHop) Traffic(ctx context.Context) (given, answered uint64, err erro
 	if err := ctx.Err(); err != nil {
 		return 0, 0, err
 	}
-	conn, err := (Guard{NetNS: h.NetNS, Timeout: h.Timeout}).connect()
+	conn, err := (nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}).Connect()
 	if err != nil {
 		return 0, 0, err
 	}
-	for _, f := range families {
+	for _, f := range nft.Families {
 		for _, from := range []struct {
-			place place
-			rule  rule
+			place nft.Place
+			rule  nft.Rule
 			to    *uint64
-		}{{hopDelivers, f.givesConnection(), &given}, {hopFits, f.answersConnection(), &answered}} {
-			packets, err := counted(conn, from.place.in(hopTable()).chain, from.rule.comment)
+		}{{hopDelivers, givesConnection(f), &given}, {hopFits, answersConnection(f), &answered}} {
+			packets, err := counted(conn, from.place.In(hopTable()).Chain, from.rule.Comment)
 			if err != nil {
 				return 0, 0, fmt.Errorf("counting what the node's pods get: %w", err)
 			}

@@ -1,0 +1,7 @@
+// Package lasthop programs a node to forward connections for VIPs to its own pods by DNAT. This is
+// the second half of the forwarding method Node; directors choose the node.
+//
+// Start with LastHop.Set in lasthop.go. table.go lists the fixed chains and sets, and service.go
+// writes the chain of one service. affinity.go and divert.go add session affinity and the path of
+// the node's own clients. tunnels.go is a separate table that filters what tunnels deliver.
+package lasthop
