@@ -1,3 +1,7 @@
+// Memory use and latency mean nothing under the race detector or in an emulated guest.
+
+//go:build !race && !kernel
+
 package health
 
 import (
@@ -10,8 +14,6 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"runtime/debug"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,8 +69,8 @@ func TestHostileChecksFitTheChartsMemoryLimit(t *testing.T) {
 			}
 			peak, _ := strconv.ParseInt(string(found[1]), 10, 64)
 			t.Logf("peak RSS: %d MiB", peak>>10)
-			// The request stands for the rest of the agent. The race detector multiplies memory use.
-			if peak<<10 > limit-request && !raceDetector() {
+			// The request stands for the rest of the agent.
+			if peak<<10 > limit-request {
 				t.Errorf("peak RSS is %d MiB; the limit of %d MiB leaves %d MiB for checks", peak>>10, limit>>20, (limit-request)>>20)
 			}
 		})
@@ -141,9 +143,4 @@ func agentMemory(t *testing.T) (limit, request int64) {
 		t.Fatalf("the agent does not have the lower memory limit: %+v", values)
 	}
 	return agent.Limits.Memory().Value(), agent.Requests.Memory().Value()
-}
-
-func raceDetector() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }

@@ -55,7 +55,7 @@ func (s *server) listen(t *testing.T) {
 	}
 	s.grpc = grpc.NewServer()
 	cri.RegisterRuntimeServiceServer(s.grpc, s)
-	go func() { _ = s.grpc.Serve(listener) }()
+	go func(served *grpc.Server) { _ = served.Serve(listener) }(s.grpc)
 }
 
 func (s *server) client(t *testing.T, change ...func(*podnetns.Options)) *podnetns.Client {
