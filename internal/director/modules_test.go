@@ -23,3 +23,26 @@ func TestAMissingModuleReachesTheWorkerAndTheStatus(t *testing.T) {
 		}
 	})
 }
+
+func TestAModuleThatIsLoadedBetweenTheFactsAndPrepareIsNoticedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := active(t, &leases{}, t.TempDir())
+		setIPVS := func(loaded bool) {
+			p.node.mu.Lock()
+			defer p.node.mu.Unlock()
+			p.node.ipvs = loaded
+		}
+		p.node.Script(func(c kernelCall) kernelFault {
+			if c.Method == "Prepare" {
+				go setIPVS(true)
+			}
+			return kernelWorks
+		})
+		setIPVS(false)
+		p.node.guard <- struct{}{} // makes the director read the facts
+		pass(3 * time.Second)
+		if status := p.Status(); !status.Facts.IPVS || status.Err != nil {
+			t.Errorf("IPVS is reported as available: %t, error %v", status.Facts.IPVS, status.Err)
+		}
+	})
+}

@@ -123,6 +123,10 @@ func (s *session) prepare(ctx context.Context, link string, pool Pool, announcer
 			next = prepareAgain
 		case err != nil:
 			next = prepareRetry
+		case !facts.IPVS:
+			// The module was loaded after the facts were read. Until they are read again the status
+			// says that IPVS is missing, and peers do not count on this director.
+			next = prepareAgain
 		}
 		again, open := s.awaitPrepare(ctx, next, guard)
 		if !open {
