@@ -7,8 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -18,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
 	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
@@ -33,6 +36,7 @@ func followsREADME(t *testing.T, s *suite) {
 		if err := s.deployment.Install(context.Background()); err != nil {
 			t.Error(err)
 		}
+		s.deleteManagerLease(t)
 	})
 	if err := s.deployment.Helm(t.Context(), install...); err != nil {
 		t.Fatal(err)
@@ -87,4 +91,22 @@ func (s *suite) labValues(t *testing.T) []string {
 		}
 	}
 	return []string{"--set", values}
+}
+
+// deleteManagerLease removes what a manager leaves behind when an upgrade turns it off. The suite's
+// release has no manager, and its uninstallation expects no such Lease.
+func (s *suite) deleteManagerLease(t *testing.T) {
+	t.Helper()
+	ctx := context.Background()
+	err := waiting.Until(ctx, 2*time.Minute, "the manager's pod to end", func() (bool, error) {
+		var pods corev1.PodList
+		err := s.api.List(ctx, &pods, client.InNamespace(deploy.Namespace), client.MatchingLabels{"app.kubernetes.io/component": "manager"})
+		return len(pods.Items) == 0, err
+	})
+	if err == nil {
+		err = s.api.Delete(ctx, &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: deploy.Namespace, Name: "lvs-manager"}})
+	}
+	if client.IgnoreNotFound(err) != nil {
+		t.Error(err)
+	}
 }
