@@ -155,20 +155,6 @@ func (c *Cluster) setAgent(object *v1alpha1.RealServerNode, there bool, touched 
 	})
 }
 
-// differing calls each with what only one of two sets has.
-func differing[K comparable](a, b map[K]struct{}, each func(K)) {
-	for key := range a {
-		if _, both := b[key]; !both {
-			each(key)
-		}
-	}
-	for key := range b {
-		if _, both := a[key]; !both {
-			each(key)
-		}
-	}
-}
-
 // havingWorkloads calls each with the VirtualServers that select pods or name a Service.
 func (c *Cluster) havingWorkloads(each func(*server)) {
 	if len(c.selecting)+len(c.byService) == 0 {

@@ -259,3 +259,17 @@ func (c *Cluster) onNode(ctx context.Context, node string, keys Keys) {
 		c.ofPods(ctx, client.MatchingFields{podNodeIndex: node}, func(*corev1.Pod) bool { return true }, keys)
 	}
 }
+
+// differing calls each with what only one of two sets has.
+func differing[K comparable](a, b map[K]struct{}, each func(K)) {
+	for key := range a {
+		if _, both := b[key]; !both {
+			each(key)
+		}
+	}
+	for key := range b {
+		if _, both := a[key]; !both {
+			each(key)
+		}
+	}
+}
