@@ -104,7 +104,7 @@ linters:
             - github.com/lvs-operator/lvs-operator/internal/netstate
             - github.com/lvs-operator/lvs-operator/internal/plan
         claims:
-          files: ["**/internal/claims/*.go", "!$test"]
+          files: ["**/internal/ipam/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd, k8s.io/apimachinery/pkg/types]
         conditions:
@@ -125,7 +125,7 @@ linters:
             - {pkg: sigs.k8s.io, desc: "the kernel client knows no Kubernetes"}
             - {pkg: github.com/lvs-operator/lvs-operator/api, desc: "the kernel client knows no Kubernetes"}
         announce:
-          files: ["**/internal/announce/*.go", "**/internal/checkpoint/*.go", "**/internal/health/*.go", "!$test"]
+          files: ["**/internal/l2/announce/*.go", "**/internal/checkpoint/*.go", "**/internal/health/*.go", "!$test"]
           deny:
             - {pkg: k8s.io/client-go, desc: "no Kubernetes here"}
             - {pkg: sigs.k8s.io/controller-runtime, desc: "no Kubernetes here"}
@@ -150,7 +150,7 @@ linters:
             - {pkg: sigs.k8s.io/controller-runtime, desc: "no Kubernetes client here"}
             - {pkg: k8s.io/client-go/kubernetes, desc: "no Kubernetes client here"}
             - {pkg: github.com/vishvananda/netlink, desc: "kernel contact is internal/kernel's"}
-            - {pkg: github.com/lvs-operator/lvs-operator/internal/announce, desc: "only internal/director joins these"}
+            - {pkg: github.com/lvs-operator/lvs-operator/internal/l2/announce, desc: "only internal/director joins these"}
             - {pkg: github.com/lvs-operator/lvs-operator/internal/checkpoint, desc: "only internal/director joins these"}
         director:
           files: ["**/internal/director/*.go", "!$test"]

@@ -18,8 +18,8 @@ CLUSTER := $(GO) run ./hack/lab
 tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
-KERNEL_PACKAGES_1 := ./internal/kernel ./internal/guard ./internal/lasthop
-KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/reachability ./internal/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
+KERNEL_PACKAGES_1 := ./internal/kernel ./internal/nftables/guard ./internal/nftables/lasthop
+KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
 FUZZTIME ?= 10s
 
 # The earliest version whose directors serve beside today's.

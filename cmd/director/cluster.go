@@ -28,14 +28,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	directorcontroller "github.com/lvs-operator/lvs-operator/controllers/director"
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/notify"
+	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
 
 // cluster joins a director with the API server.

@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/lvs-operator/lvs-operator/internal/director"
-	"github.com/lvs-operator/lvs-operator/internal/notify"
+	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
 
 // notifying records events, and has who the pool names told of them too.

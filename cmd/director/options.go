@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
 // options are the flags of the program.

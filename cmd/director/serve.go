@@ -13,9 +13,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
-	"github.com/lvs-operator/lvs-operator/internal/listen"
-	"github.com/lvs-operator/lvs-operator/internal/logging"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 )
 
 // serve runs the director until ctx ends.

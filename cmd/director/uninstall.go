@@ -15,7 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/uninstall"
-	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
 )
 
 // uninstallAll has all directors and agents leave.

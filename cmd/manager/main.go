@@ -26,9 +26,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/service"
 	"github.com/lvs-operator/lvs-operator/controllers/servicestatus"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
-	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
-	"github.com/lvs-operator/lvs-operator/internal/listen"
-	"github.com/lvs-operator/lvs-operator/internal/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 )
 
 const usage = `manager gives Services of type LoadBalancer addresses of the DirectorPools' entries that have

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
-	"github.com/lvs-operator/lvs-operator/internal/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
 // options are the flags of the program.

@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/controllers/selftest"
-	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
 )
 
 const testUsage = `manager test tries an installation, from inside the cluster: it gives a Service an address, and has it asked

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // annotated sets annotations, given as names and values in turn.
@@ -95,7 +95,7 @@ func TestRequestedAndPreviousAddressesComeFirst(t *testing.T) {
 	s.want("migrated", "192.0.2.2")
 	s.want("restored", "192.0.2.3")
 	s.want("any", "192.0.2.4")
-	s.wantCondition("a/later", metav1.ConditionFalse, claims.ReasonAddressInUse)
+	s.wantCondition("a/later", metav1.ConditionFalse, ipam.ReasonAddressInUse)
 }
 
 func TestServicesSwapAddresses(t *testing.T) {
@@ -106,7 +106,7 @@ func TestServicesSwapAddresses(t *testing.T) {
 	s.edit("one", pinned("192.0.2.2"))
 	s.work("one", "b/two")
 	s.want("one", "192.0.2.1")
-	s.wantCondition("one", metav1.ConditionFalse, claims.ReasonAddressInUse)
+	s.wantCondition("one", metav1.ConditionFalse, ipam.ReasonAddressInUse)
 	s.edit("b/two", pinned("192.0.2.1"))
 	for range 2 {
 		s.work("a/waiting", "a/rival", "one", "a/rival", "b/two")
@@ -160,7 +160,7 @@ func TestAMigratedServiceKeepsItsAddress(t *testing.T) {
 	s.want("web", "192.0.2.77")
 	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	s.wantMessage("web", "home")
-	s.wantCondition("new", metav1.ConditionFalse, claims.ReasonNoRange)
+	s.wantCondition("new", metav1.ConditionFalse, ipam.ReasonNoRange)
 	s.want("outside", "198.51.100.7")
 }
 
@@ -179,8 +179,8 @@ func TestOnlyRequireDualStackNeedsBothFamilies(t *testing.T) {
 		t.Errorf("got the warnings %q", got)
 	}
 	s.work("requires", "requests")
-	s.wantCondition("requires", metav1.ConditionFalse, claims.ReasonNoRange)
-	s.wantCondition("requests", metav1.ConditionFalse, claims.ReasonAddressNotAllowed)
+	s.wantCondition("requires", metav1.ConditionFalse, ipam.ReasonNoRange)
+	s.wantCondition("requests", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
 }
 
 // refuse sets the status that directors write when they refuse a VirtualServer.
@@ -217,6 +217,6 @@ func TestTheGatewayIsSkipped(t *testing.T) {
 	s.work("pinned")
 	s.refuse("pinned-192-0-2-1", v1alpha1.ReasonAddressReserved, "192.0.2.1 is a gateway of node lb-1")
 	s.work("pinned")
-	s.wantCondition("pinned", metav1.ConditionFalse, claims.ReasonAddressNotAllowed)
+	s.wantCondition("pinned", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
 	s.wantMessage("pinned", "gateway")
 }

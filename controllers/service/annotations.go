@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // reasonIgnored is the reason of the warning about a part of a request that has no effect.
@@ -153,15 +153,15 @@ func (o options) honored() []string {
 	return names
 }
 
-func warningf(format string, args ...any) claims.Problem {
-	return claims.Problem{Reason: reasonIgnored, Severity: claims.Warning, Message: fmt.Sprintf(format, args...)}
+func warningf(format string, args ...any) ipam.Problem {
+	return ipam.Problem{Reason: reasonIgnored, Severity: ipam.Warning, Message: fmt.Sprintf(format, args...)}
 }
 
 // maxIgnored limits the annotations of a Service that get a warning of their own.
 const maxIgnored = 10
 
 // warnings returns a warning for each annotation of another load balancer that has no effect.
-func (o options) warnings(service *corev1.Service, enabled []string) []claims.Problem {
+func (o options) warnings(service *corev1.Service, enabled []string) []ipam.Problem {
 	var ignored []string
 	for name, value := range service.Annotations {
 		if why := o.whyIgnored(name, strings.TrimSpace(value), enabled); why != "" {
@@ -175,7 +175,7 @@ func (o options) warnings(service *corev1.Service, enabled []string) []claims.Pr
 	if more := len(ignored) - maxIgnored; more > 0 {
 		ignored = append(ignored[:maxIgnored], fmt.Sprintf("%d more annotations have no effect", more))
 	}
-	warnings := make([]claims.Problem, len(ignored))
+	warnings := make([]ipam.Problem, len(ignored))
 	for i, text := range ignored {
 		warnings[i] = warningf("%s", text)
 	}

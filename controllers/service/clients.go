@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // reasonSourceRanges: loadBalancerSourceRanges cannot be read.
@@ -117,17 +117,17 @@ func sourceRanges(service *corev1.Service, addr netip.Addr) []v1alpha1.AddressRa
 
 // refusesAll returns why the source ranges of a Service cannot be enforced on so many ports, or nil.
 // Such a Service is not forwarded at all, because it would be open to other clients.
-func refusesAll(service *corev1.Service, ports int) *claims.Problem {
+func refusesAll(service *corev1.Service, ports int) *ipam.Problem {
 	const consequence = "so no client can connect"
 	if _, err := clientsOf(service); err != nil {
-		problem := &claims.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf("loadBalancerSourceRanges: %v, %s", err, consequence)}
+		problem := &ipam.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf("loadBalancerSourceRanges: %v, %s", err, consequence)}
 		if errors.Is(err, errTooManyRanges) {
 			problem.Reason = reasonTooLong
 		}
 		return problem
 	}
 	if excess := tooManyRules(service, ports); excess != "" {
-		return &claims.Problem{Reason: reasonTooLong, Message: excess + ", " + consequence}
+		return &ipam.Problem{Reason: reasonTooLong, Message: excess + ", " + consequence}
 	}
 	return nil
 }

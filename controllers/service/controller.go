@@ -1,5 +1,5 @@
 // Package service gives Services of type LoadBalancer their addresses, and has directors serve them:
-// it makes a VirtualServer for each address. internal/claims decides, one write after the other.
+// it makes a VirtualServer for each address. internal/ipam decides, one write after the other.
 package service
 
 import (
@@ -21,7 +21,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // Controller gives Services addresses.
@@ -100,7 +100,7 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 			continue
 		}
 		problems = slices.Concat(of.problems, problems, of.reservedProblems())
-		if step.Do == claims.Nothing {
+		if step.Do == ipam.Nothing {
 			return c.finish(ctx, book, of, problems)
 		}
 		err = c.carryOut(ctx, of, step)
@@ -115,12 +115,12 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 }
 
 // finish does what is left when a Service has the addresses that it can have.
-func (c *Controller) finish(ctx context.Context, book claims.Book, of *objects, problems []claims.Problem) (reconcile.Result, error) {
+func (c *Controller) finish(ctx context.Context, book ipam.Book, of *objects, problems []ipam.Problem) (reconcile.Result, error) {
 	if err := c.tell(ctx, book, of, problems); err != nil || of.service == nil {
 		return reconcile.Result{}, err
 	}
 	c.occupied.forget(of.answered())
-	if slices.ContainsFunc(problems, func(p claims.Problem) bool { return p.Reason == claims.ReasonPortInUse }) {
+	if slices.ContainsFunc(problems, func(p ipam.Problem) bool { return p.Reason == ipam.ReasonPortInUse }) {
 		return reconcile.Result{RequeueAfter: stuck}, nil // No event marks the end of a port's reservation.
 	}
 	return reconcile.Result{}, c.dropFinalizer(ctx, of.service)
@@ -139,7 +139,7 @@ type objects struct {
 	// besideProxy are the pools in which that proxy serves the internal clients alone.
 	besideProxy map[string]bool
 	// problems are what cannot be understood of what the Service asks for.
-	problems []claims.Problem
+	problems []ipam.Problem
 }
 
 // read reads a Service and its VirtualServers, which are those of its namespace that made selects.
@@ -192,8 +192,8 @@ func (c *Controller) readLive(ctx context.Context, name types.NamespacedName) (*
 }
 
 // state is what the decision goes by.
-func (of *objects) state(c *Controller) claims.State {
-	state := claims.State{Name: of.name, Serving: map[netip.Addr]claims.Serving{}}
+func (of *objects) state(c *Controller) ipam.State {
+	state := ipam.State{Name: of.name, Serving: map[netip.Addr]ipam.Serving{}}
 	of.problems = nil
 	held := c.ledger.heldBy(of.name)
 	if of.service != nil {
@@ -206,7 +206,7 @@ func (of *objects) state(c *Controller) claims.State {
 	}
 	if state.Service != nil && state.Service.Frozen {
 		if problem := refusesAll(of.service, c.ledger.portCount(state.Service)); problem != nil {
-			state.Service, of.problems = nil, []claims.Problem{*problem}
+			state.Service, of.problems = nil, []ipam.Problem{*problem}
 		}
 	}
 	if state.Service != nil {

@@ -22,7 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // setting is a controller with an API server in memory, and directors that announce all there is.
@@ -267,9 +267,9 @@ func TestOnlyAddressesOfNodesNetworksAreGiven(t *testing.T) {
 	s.work("any", "far", "network", "broadcast", "last")
 	s.want("any", "192.0.2.66") // .65 is the node's.
 	s.want("last", "192.0.2.126")
-	s.wantCondition("far", metav1.ConditionFalse, claims.ReasonRangeUnreachable)
-	s.wantCondition("network", metav1.ConditionFalse, claims.ReasonAddressNotAllowed)
-	s.wantCondition("broadcast", metav1.ConditionFalse, claims.ReasonAddressNotAllowed)
+	s.wantCondition("far", metav1.ConditionFalse, ipam.ReasonRangeUnreachable)
+	s.wantCondition("network", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
+	s.wantCondition("broadcast", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
 }
 
 // TestARangeOnTheNetworkOfNoNodeIsToldOf by its name.
@@ -281,7 +281,7 @@ func TestARangeOnTheNetworkOfNoNodeIsToldOf(t *testing.T) {
 	s.create(web("web"))
 	s.work("web")
 	s.want("web")
-	s.wantCondition("web", metav1.ConditionFalse, claims.ReasonRangeUnreachable)
+	s.wantCondition("web", metav1.ConditionFalse, ipam.ReasonRangeUnreachable)
 	if event := <-s.events.Events; !strings.Contains(event, "198.51.100.") || !strings.Contains(event, "office") {
 		t.Errorf("the event %q does not name the entry", event)
 	}
@@ -339,7 +339,7 @@ func TestARangeThatIsFullIsToldOf(t *testing.T) {
 	s.work("first", "second")
 	s.want("second")
 	s.wantCondition("first", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
-	s.wantCondition("second", metav1.ConditionFalse, claims.ReasonRangeExhausted)
+	s.wantCondition("second", metav1.ConditionFalse, ipam.ReasonRangeExhausted)
 	told := []string{<-s.events.Events, <-s.events.Events}
 	slices.Sort(told)
 	want := []string{
@@ -395,7 +395,7 @@ func TestAnAddressOfAnotherLoadBalancerIsNotTakenAway(t *testing.T) {
 	}
 	s.work("web")
 	s.want("web", "198.51.100.7")
-	s.wantCondition("web", metav1.ConditionFalse, claims.ReasonAnotherLoadBalancer)
+	s.wantCondition("web", metav1.ConditionFalse, ipam.ReasonAnotherLoadBalancer)
 	if servers := s.servers(); len(servers) > 0 {
 		t.Errorf("directors are to serve %v", servers)
 	}
@@ -430,7 +430,7 @@ func TestTwoLoadBalancersDoNotWriteForEver(t *testing.T) {
 	if writes != 1+mostChanges {
 		t.Errorf("the manager wrote its address %d times, want %d", writes, 1+mostChanges)
 	}
-	s.wantCondition("web", metav1.ConditionFalse, claims.ReasonAnotherLoadBalancer)
+	s.wantCondition("web", metav1.ConditionFalse, ipam.ReasonAnotherLoadBalancer)
 	s.now = s.now.Add(disputeTime + time.Second)
 	s.work("web")
 	s.want("web", "192.0.2.1")

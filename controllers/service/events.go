@@ -17,7 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // The handlers in this file return the Services that an event affects directly. They reach the
@@ -26,7 +26,7 @@ import (
 func (c *Controller) serviceChanged(before, after *corev1.Service) []types.NamespacedName {
 	name := client.ObjectKeyFromObject(cmp.Or(after, before))
 	names := []types.NamespacedName{name}
-	request := func(service *corev1.Service) *claims.Service {
+	request := func(service *corev1.Service) *ipam.Service {
 		if service == nil {
 			return nil
 		}

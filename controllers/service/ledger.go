@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // ledger has the AddressClaims as they were last seen or written, whatever the cache is behind. Its
@@ -18,11 +18,11 @@ import (
 type ledger struct {
 	mu      sync.Mutex
 	objects map[netip.Addr]*v1alpha1.AddressClaim
-	claims  map[netip.Addr]claims.Claim
+	claims  map[netip.Addr]ipam.Claim
 }
 
 func newLedger() *ledger {
-	return &ledger{objects: map[netip.Addr]*v1alpha1.AddressClaim{}, claims: map[netip.Addr]claims.Claim{}}
+	return &ledger{objects: map[netip.Addr]*v1alpha1.AddressClaim{}, claims: map[netip.Addr]ipam.Claim{}}
 }
 
 // set takes in a version of a claim, or that it is gone. An older one than is known changes nothing.
@@ -50,13 +50,13 @@ func (l *ledger) set(object *v1alpha1.AddressClaim, there bool) {
 // decision is a step with the claim of its address as the step knew it; nil if there was none. The
 // write starts from that version: a later one may have another holder, and the API server has to refuse then.
 type decision struct {
-	claims.Step
+	ipam.Step
 
 	claim *v1alpha1.AddressClaim
 }
 
 // next adds the claims to a book and returns the next step of a Service.
-func (l *ledger) next(book claims.Book, state claims.State, plan claims.Plan) (decision, []claims.Problem) {
+func (l *ledger) next(book ipam.Book, state ipam.State, plan ipam.Plan) (decision, []ipam.Problem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	book.Claims = l.claims
@@ -65,7 +65,7 @@ func (l *ledger) next(book claims.Book, state claims.State, plan claims.Plan) (d
 }
 
 // plan adds the claims to a book and plans the requests of all Services.
-func (l *ledger) plan(book claims.Book, requests []*claims.Service) claims.Plan {
+func (l *ledger) plan(book ipam.Book, requests []*ipam.Service) ipam.Plan {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	book.Claims = l.claims
@@ -73,24 +73,24 @@ func (l *ledger) plan(book claims.Book, requests []*claims.Service) claims.Plan 
 }
 
 // portCount returns the largest number of its requested ports that a Service has on one address.
-func (l *ledger) portCount(request *claims.Service) int {
+func (l *ledger) portCount(request *ipam.Service) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return claims.Book{Claims: l.claims}.PortCount(request)
+	return ipam.Book{Claims: l.claims}.PortCount(request)
 }
 
 // soleHolders returns the Services with a sharing key that have an address to themselves.
 func (l *ledger) soleHolders(key string) []types.NamespacedName {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return claims.Book{Claims: l.claims}.SoleHolders(key)
+	return ipam.Book{Claims: l.claims}.SoleHolders(key)
 }
 
 // heldBy says which addresses a Service has.
 func (l *ledger) heldBy(name types.NamespacedName) []netip.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return claims.Book{Claims: l.claims}.HeldBy(name)
+	return ipam.Book{Claims: l.claims}.HeldBy(name)
 }
 
 // holders are the Services that have an address.
@@ -117,23 +117,23 @@ func (l *ledger) holdersOf(addr netip.Addr) []types.NamespacedName {
 	return names
 }
 
-func claimOf(object *v1alpha1.AddressClaim) claims.Claim {
-	claim := claims.Claim{Pool: object.Spec.DirectorPoolName}
+func claimOf(object *v1alpha1.AddressClaim) ipam.Claim {
+	claim := ipam.Claim{Pool: object.Spec.DirectorPoolName}
 	for _, h := range object.Spec.Holders {
-		holder := claims.Holder{Service: types.NamespacedName{Namespace: h.Namespace, Name: h.Service}, UID: types.UID(h.UID), Share: h.Share, Range: h.Range}
-		holder.Ports = sortedAs[claims.Port](h.Ports)
+		holder := ipam.Holder{Service: types.NamespacedName{Namespace: h.Namespace, Name: h.Service}, UID: types.UID(h.UID), Share: h.Share, Range: h.Range}
+		holder.Ports = sortedAs[ipam.Port](h.Ports)
 		claim.Holders = append(claim.Holders, holder)
 	}
 	for _, f := range object.Spec.HeldFor {
-		claim.HeldFor = append(claim.HeldFor, claims.Former{
-			Service: types.NamespacedName{Namespace: f.Namespace, Name: f.Service}, Until: f.Until.Time, Ports: sortedAs[claims.Port](f.Ports),
+		claim.HeldFor = append(claim.HeldFor, ipam.Former{
+			Service: types.NamespacedName{Namespace: f.Namespace, Name: f.Service}, Until: f.Until.Time, Ports: sortedAs[ipam.Port](f.Ports),
 		})
 	}
 	return claim
 }
 
 // specOf is the other way round.
-func specOf(addr netip.Addr, claim claims.Claim) v1alpha1.AddressClaimSpec {
+func specOf(addr netip.Addr, claim ipam.Claim) v1alpha1.AddressClaimSpec {
 	spec := v1alpha1.AddressClaimSpec{Address: v1alpha1.IPAddress(addr.String()), DirectorPoolName: claim.Pool}
 	for _, h := range claim.Holders {
 		holder := v1alpha1.AddressHolder{Namespace: h.Service.Namespace, Service: h.Service.Name, UID: string(h.UID), Share: h.Share, Range: h.Range}

@@ -5,7 +5,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // TestAClaimThatArrivesBetweenDecisionAndWriteIsNotJoined has the ledger learn of another
@@ -22,7 +22,7 @@ func TestAClaimThatArrivesBetweenDecisionAndWriteIsNotJoined(t *testing.T) {
 		t.Fatal(err)
 	}
 	step, _, err := s.made.planner.next(t.Context(), book, of.state(s.made))
-	if err != nil || step.Do != claims.Take {
+	if err != nil || step.Do != ipam.Take {
 		t.Fatalf("the first step is %+v, with error %v", step, err)
 	}
 	s.create(web("fast"))

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
@@ -40,7 +40,7 @@ func (n networks) contains(addr netip.Addr) bool {
 
 // bound leaves out, of the addresses of an entry, those on the network of no node. Of a range without any
 // other the first is kept, to tell of it.
-func (n networks) bound(source *claims.Source, rule *v1alpha1.AllowRule) {
+func (n networks) bound(source *ipam.Source, rule *v1alpha1.AllowRule) {
 	var within plan.Ranges
 	for _, r := range plan.ParseRanges(rule.Addresses) {
 		found := false
@@ -55,5 +55,5 @@ func (n networks) bound(source *claims.Source, rule *v1alpha1.AllowRule) {
 		}
 	}
 	source.Reaches = n.contains
-	source.Addresses = func(family claims.Family) iter.Seq[netip.Addr] { return inFamily(within, family) }
+	source.Addresses = func(family ipam.Family) iter.Seq[netip.Addr] { return inFamily(within, family) }
 }

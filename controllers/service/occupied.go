@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // avoided is for how long new Services pass over an address that another host answered for.
@@ -95,10 +95,10 @@ func (c *Controller) avoidReserved(of *objects) {
 }
 
 // reservedProblems reports the reserved addresses that a Service stays with.
-func (of *objects) reservedProblems() []claims.Problem {
-	var problems []claims.Problem
+func (of *objects) reservedProblems() []ipam.Problem {
+	var problems []ipam.Problem
 	for _, message := range slices.Sorted(maps.Values(of.reserved())) {
-		problems = append(problems, claims.Problem{Reason: claims.ReasonAddressNotAllowed, Message: message})
+		problems = append(problems, ipam.Problem{Reason: ipam.ReasonAddressNotAllowed, Message: message})
 	}
 	return problems
 }

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 const (
@@ -34,11 +34,11 @@ type planner struct {
 	reader client.Reader
 	ledger *ledger
 	// parse returns the request of a Service, or nil if it has none.
-	parse func(*corev1.Service) *claims.Service
+	parse func(*corev1.Service) *ipam.Service
 	// queue is nil until the controller starts.
 	queue queue
 
-	plan     claims.Plan
+	plan     ipam.Plan
 	outdated atomic.Bool
 	// parsed saves parsing a Service again until it changes.
 	parsed map[types.NamespacedName]parsedRequest
@@ -47,7 +47,7 @@ type planner struct {
 type parsedRequest struct {
 	uid     types.UID
 	version string
-	request *claims.Service
+	request *ipam.Service
 }
 
 // newQueue creates the controller's work queue, before any event is delivered.
@@ -65,26 +65,26 @@ func (p *planner) invalidate() {
 }
 
 // next returns the next step of a Service. It computes a new plan if the step depends on an outdated one.
-func (p *planner) next(ctx context.Context, book claims.Book, state claims.State) (decision, []claims.Problem, error) {
+func (p *planner) next(ctx context.Context, book ipam.Book, state ipam.State) (decision, []ipam.Problem, error) {
 	plan := p.plan
 	if p.outdated.Load() {
-		plan = claims.Plan{}
+		plan = ipam.Plan{}
 	}
 	step, problems := p.ledger.next(book, state, plan)
-	if step.Do != claims.Replan {
+	if step.Do != ipam.Replan {
 		return step, problems, nil
 	}
 	if err := p.replan(ctx, book, state.Service); err != nil {
 		return decision{}, nil, err
 	}
-	if step, problems = p.ledger.next(book, state, p.plan); step.Do == claims.Replan {
+	if step, problems = p.ledger.next(book, state, p.plan); step.Do == ipam.Replan {
 		return decision{}, nil, errBehind
 	}
 	return step, problems, nil
 }
 
 // refresh computes a new plan if any Service waits.
-func (p *planner) refresh(ctx context.Context, read func(context.Context) (claims.Book, error)) error {
+func (p *planner) refresh(ctx context.Context, read func(context.Context) (ipam.Book, error)) error {
 	if !p.plan.Waiting() {
 		return nil
 	}
@@ -96,14 +96,14 @@ func (p *planner) refresh(ctx context.Context, read func(context.Context) (claim
 }
 
 // replan computes a plan from the cached Services. A request that is not nil replaces the cached one of its Service.
-func (p *planner) replan(ctx context.Context, book claims.Book, own *claims.Service) error {
+func (p *planner) replan(ctx context.Context, book ipam.Book, own *ipam.Service) error {
 	p.outdated.Store(false)
 	var services corev1.ServiceList
 	if err := p.reader.List(ctx, &services, client.UnsafeDisableDeepCopy); err != nil {
 		p.outdated.Store(true)
 		return fmt.Errorf("listing Services: %w", err)
 	}
-	var requests []*claims.Service
+	var requests []*ipam.Service
 	parsed := make(map[types.NamespacedName]parsedRequest, len(p.parsed))
 	for i := range services.Items {
 		if entry := p.lookup(&services.Items[i]); entry.request != nil {
@@ -112,7 +112,7 @@ func (p *planner) replan(ctx context.Context, book claims.Book, own *claims.Serv
 		}
 	}
 	if own != nil {
-		requests = append(slices.DeleteFunc(requests, func(s *claims.Service) bool { return s.Service == own.Service }), own)
+		requests = append(slices.DeleteFunc(requests, func(s *ipam.Service) bool { return s.Service == own.Service }), own)
 	}
 	before := p.plan
 	p.plan, p.parsed = p.ledger.plan(book, requests), parsed
@@ -138,7 +138,7 @@ func (p *planner) lookup(service *corev1.Service) parsedRequest {
 }
 
 // request returns the request of a cached Service, or nil if there is none.
-func (p *planner) request(ctx context.Context, name types.NamespacedName) *claims.Service {
+func (p *planner) request(ctx context.Context, name types.NamespacedName) *ipam.Service {
 	var service corev1.Service
 	if err := p.reader.Get(ctx, name, &service, client.UnsafeDisableDeepCopy); err != nil {
 		return nil

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // Nodes hand connections on to pods whose answers they see. What else a Service has is left to the cluster's
@@ -108,14 +108,14 @@ func methodOf(service *corev1.Service) (method v1alpha1.ForwardingMethod, is boo
 var methods = []v1alpha1.ForwardingMethod{v1alpha1.ForwardingMethodDR, v1alpha1.ForwardingMethodNode, v1alpha1.ForwardingMethodClusterProxy}
 
 // misdelivery says what of a Service keeps connections from some of its endpoints.
-func (of *objects) misdelivery() []claims.Problem {
+func (of *objects) misdelivery() []ipam.Problem {
 	_, is := methodOf(of.service)
 	switch {
 	case !is:
-		return []claims.Problem{{Reason: v1alpha1.ReasonInvalid, Message: fmt.Sprintf(
+		return []ipam.Problem{{Reason: v1alpha1.ReasonInvalid, Message: fmt.Sprintf(
 			"the annotation %s is %q, and can be DR, Node or ClusterProxy", v1alpha1.AnnotationForwardingMethod, of.service.Annotations[v1alpha1.AnnotationForwardingMethod])}}
 	case of.proxied != "" && of.service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
-		return []claims.Problem{{Reason: reasonLocalOnly, Message: "connections are left to the cluster's own proxy, since " + of.proxied +
+		return []ipam.Problem{{Reason: reasonLocalOnly, Message: "connections are left to the cluster's own proxy, since " + of.proxied +
 			"; with externalTrafficPolicy Local it answers only where an endpoint is on the director's node: set Cluster"}}
 	default:
 		return nil

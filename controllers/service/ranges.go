@@ -15,26 +15,26 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // book returns what is known of addresses, but for the claims: the entries of DirectorPools that have
 // some for Services, in the order of the pools' names and their own.
-func (c *Controller) book(ctx context.Context) (claims.Book, error) {
+func (c *Controller) book(ctx context.Context) (ipam.Book, error) {
 	var pools v1alpha1.DirectorPoolList
 	if err := c.Client.List(ctx, &pools); err != nil {
-		return claims.Book{}, fmt.Errorf("listing DirectorPools: %w", err)
+		return ipam.Book{}, fmt.Errorf("listing DirectorPools: %w", err)
 	}
 	slices.SortFunc(pools.Items, func(a, b v1alpha1.DirectorPool) int { return cmp.Compare(a.Name, b.Name) })
 	nodes, on := c.Cluster.Reserved(), networks(c.Cluster.AllNetworks())
 	namespaces := namespaceLabels(ctx, c.Client)
 	users := &users{reader: c.Client, pools: pools.Items, namespaces: namespaces, now: c.Now()}
-	book := claims.Book{
+	book := ipam.Book{
 		Now:          c.Now(),
 		Reserved:     func(addr netip.Addr) string { return cmp.Or(nodes[addr], on.edge(addr)) },
-		Users:        memoized(func(addr netip.Addr) []claims.User { return users.of(ctx, addr) }),
-		Request:      func(name types.NamespacedName) *claims.Service { return c.planner.request(ctx, name) },
+		Users:        memoized(func(addr netip.Addr) []ipam.User { return users.of(ctx, addr) }),
+		Request:      func(name types.NamespacedName) *ipam.Service { return c.planner.request(ctx, name) },
 		HasNamespace: func(name string) bool { return namespaces(name) != nil },
 	}
 	book.Occupied = c.occupied.at(book.Now)
@@ -80,16 +80,16 @@ func namespaceLabels(ctx context.Context, reader client.Reader) func(string) lab
 	})
 }
 
-func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.AllowRule, namespaces func(string) labels.Labels) claims.Source {
+func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.AllowRule, namespaces func(string) labels.Labels) ipam.Source {
 	inNamespace := memoized(func(name string) bool { return selects(&rule.NamespaceSelector, namespaces(name)) })
 	ranges := plan.ParseRanges(rule.Addresses)
-	mode := claims.OnRequest
+	mode := ipam.OnRequest
 	if rule.Services == v1alpha1.ServicesAutomatic {
-		mode = claims.Automatic
+		mode = ipam.Automatic
 	}
-	return claims.Source{
+	return ipam.Source{
 		Pool: pool, Name: rule.Name, Mode: mode, Contains: ranges.Contains,
-		Addresses: func(family claims.Family) iter.Seq[netip.Addr] { return inFamily(ranges, family) },
+		Addresses: func(family ipam.Family) iter.Seq[netip.Addr] { return inFamily(ranges, family) },
 		Admits: memoized(func(service types.NamespacedName) bool {
 			return inNamespace(service.Namespace) &&
 				(rule.ServiceSelector == nil || selects(rule.ServiceSelector, labelsOf(ctx, c.Client, service, &corev1.Service{})))
@@ -98,10 +98,10 @@ func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.All
 }
 
 // inFamily yields the addresses of a family in the order of their ranges.
-func inFamily(ranges plan.Ranges, family claims.Family) iter.Seq[netip.Addr] {
+func inFamily(ranges plan.Ranges, family ipam.Family) iter.Seq[netip.Addr] {
 	return func(yield func(netip.Addr) bool) {
 		for _, r := range ranges {
-			if claims.FamilyOf(r.First()) != family {
+			if ipam.FamilyOf(r.First()) != family {
 				continue // One of IPv6 has more than can be passed over.
 			}
 			for addr := range r.All() {

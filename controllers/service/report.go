@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // maxMessageBytes is the API's limit for the note of an event. It applies to each problem.
@@ -31,7 +31,7 @@ func clip(text string, bytes int) string {
 }
 
 // warn emits an event for each problem that is new since the last call for the Service.
-func (c *Controller) warn(of *objects, problems []claims.Problem) {
+func (c *Controller) warn(of *objects, problems []ipam.Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := c.warned[of.name]
@@ -41,7 +41,7 @@ func (c *Controller) warn(of *objects, problems []claims.Problem) {
 		return
 	}
 	for _, problem := range problems {
-		if problem.Severity == claims.Notice {
+		if problem.Severity == ipam.Notice {
 			continue
 		}
 		hash := maphash.String(problemSeed, string(of.service.UID)+problem.Reason+problem.Message)
@@ -55,7 +55,7 @@ func (c *Controller) warn(of *objects, problems []claims.Problem) {
 var problemSeed = maphash.MakeSeed()
 
 // tell reports the problems of a Service in its condition and in events.
-func (c *Controller) tell(ctx context.Context, book claims.Book, of *objects, problems []claims.Problem) error {
+func (c *Controller) tell(ctx context.Context, book ipam.Book, of *objects, problems []ipam.Problem) error {
 	c.warn(of, problems)
 	if of.service == nil {
 		return nil
@@ -73,14 +73,14 @@ func (c *Controller) tell(ctx context.Context, book claims.Book, of *objects, pr
 }
 
 // condition says whether a Service has what it asks for.
-func (c *Controller) condition(book claims.Book, of *objects, problems []claims.Problem) metav1.Condition {
+func (c *Controller) condition(book ipam.Book, of *objects, problems []ipam.Problem) metav1.Condition {
 	condition := metav1.Condition{
 		Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, LastTransitionTime: metav1.NewTime(c.Now()),
 		ObservedGeneration: of.service.Generation,
 	}
 	shown, families := of.answered(), len(of.service.Spec.IPFamilies)
 	problems = slices.Clone(problems)
-	slices.SortStableFunc(problems, func(a, b claims.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
+	slices.SortStableFunc(problems, func(a, b ipam.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	var messages []string
 	for _, problem := range problems {
 		messages = append(messages, clip(problem.Message, maxMessageBytes))
@@ -89,7 +89,7 @@ func (c *Controller) condition(book claims.Book, of *objects, problems []claims.
 		}
 	}
 	switch {
-	case len(problems) > 0 && problems[0].Severity == claims.Failure:
+	case len(problems) > 0 && problems[0].Severity == ipam.Failure:
 		condition.Reason = problems[0].Reason
 	case len(shown) >= families:
 		condition.Status, condition.Reason = metav1.ConditionTrue, v1alpha1.ReasonAnnounced

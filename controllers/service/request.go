@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // isOurs reports whether the controller must give a Service addresses.
@@ -38,14 +38,14 @@ func (c *Controller) asksUs(service *corev1.Service) bool {
 
 // requestOf returns the request of one of our Services, and the parts of it that are invalid or have no
 // effect. The request is nil if no client may connect.
-func requestOf(service *corev1.Service, enabled []string) (*claims.Service, []claims.Problem) {
+func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam.Problem) {
 	if problem := refusesAll(service, 1); problem != nil {
-		return nil, []claims.Problem{*problem}
+		return nil, []ipam.Problem{*problem}
 	}
 	request := baseRequest(service)
 	if excess := cmp.Or(oversize(service), tooManyRules(service, len(service.Spec.Ports))); excess != "" {
 		request.Frozen = true
-		return request, []claims.Problem{{Reason: reasonTooLong, Message: excess + "; the Service keeps the addresses and ports that it has, and gets no others"}}
+		return request, []ipam.Problem{{Reason: reasonTooLong, Message: excess + "; the Service keeps the addresses and ports that it has, and gets no others"}}
 	}
 	o := optionsOf(service, enabled)
 	request.Range, request.ForeignRange = o.named.value, o.named.foreign()
@@ -54,25 +54,25 @@ func requestOf(service *corev1.Service, enabled []string) (*claims.Service, []cl
 	if o.named.value != "" && !o.named.foreign() || o.share.value != "" && !o.share.foreign() {
 		request.Foreign = nil
 	}
-	var problems []claims.Problem
+	var problems []ipam.Problem
 	request.Asked, problems = parseRequested(service, o.addresses, request.Families)
 	if len(request.Share) > maxShareKey {
-		problems = append(problems, claims.Problem{Reason: reasonTooLong, Message: fmt.Sprintf("the sharing key is longer than %d characters", maxShareKey)})
+		problems = append(problems, ipam.Problem{Reason: reasonTooLong, Message: fmt.Sprintf("the sharing key is longer than %d characters", maxShareKey)})
 		request.Share = ""
 	}
 	return request, append(problems, o.warnings(service, enabled)...)
 }
 
 // baseRequest returns the part of a request that does not depend on a Service's own annotations.
-func baseRequest(service *corev1.Service) *claims.Service {
+func baseRequest(service *corev1.Service) *ipam.Service {
 	policy := service.Spec.IPFamilyPolicy
-	request := &claims.Service{
-		Holder:  claims.Holder{Service: client.ObjectKeyFromObject(service), UID: service.UID},
+	request := &ipam.Service{
+		Holder:  ipam.Holder{Service: client.ObjectKeyFromObject(service), UID: service.UID},
 		Created: service.CreationTimestamp.UTC(), Current: ingress(service),
 		OneFamilySuffices: policy != nil && *policy == corev1.IPFamilyPolicyPreferDualStack,
 	}
 	for _, family := range service.Spec.IPFamilies {
-		request.Families = append(request.Families, map[corev1.IPFamily]claims.Family{corev1.IPv4Protocol: claims.IPv4, corev1.IPv6Protocol: claims.IPv6}[family])
+		request.Families = append(request.Families, map[corev1.IPFamily]ipam.Family{corev1.IPv4Protocol: ipam.IPv4, corev1.IPv6Protocol: ipam.IPv6}[family])
 	}
 	for _, port := range service.Spec.Ports {
 		request.Ports = append(request.Ports, portOf(port))
@@ -89,9 +89,9 @@ func baseRequest(service *corev1.Service) *claims.Service {
 
 // parseRequested returns the addresses that a Service requests by an annotation, or else by spec.loadBalancerIP.
 // It reports each kind of problem once, however long the list is.
-func parseRequested(service *corev1.Service, from option, families []claims.Family) (addrs []netip.Addr, problems []claims.Problem) {
+func parseRequested(service *corev1.Service, from option, families []ipam.Family) (addrs []netip.Addr, problems []ipam.Problem) {
 	found := map[string]bool{}
-	report := func(kind string, problem claims.Problem) {
+	report := func(kind string, problem ipam.Problem) {
 		if !found[kind] {
 			found[kind], problems = true, append(problems, problem)
 		}
@@ -101,18 +101,18 @@ func parseRequested(service *corev1.Service, from option, families []claims.Fami
 	for text := range strings.SplitSeq(from.value, ",") {
 		text = strings.TrimSpace(text)
 		addr, err := netip.ParseAddr(text)
-		family := claims.FamilyOf(addr.Unmap())
+		family := ipam.FamilyOf(addr.Unmap())
 		switch {
 		case text == "":
 		case err != nil || addr.Zone() != "":
-			report("invalid", claims.Problem{Reason: claims.ReasonAddressNotAllowed, Message: fmt.Sprintf("%.64q in %s is not an IP address", text, from.annotation)})
+			report("invalid", ipam.Problem{Reason: ipam.ReasonAddressNotAllowed, Message: fmt.Sprintf("%.64q in %s is not an IP address", text, from.annotation)})
 		case addr.IsUnspecified() && from.annotation == v1alpha1.AnnotationAddresses: // Any address will do.
 		case addr.IsUnspecified():
 			report("DHCP", warningf("%s in %s is kube-vip's request for DHCP, which is not supported: the address comes from a range", addr, from.annotation))
 		case !slices.Contains(families, family):
 			report("family", warningf("%s in %s has no effect: spec.ipFamilies lacks IPv%d", addr, from.annotation, family))
 		default:
-			if from.foreign() && slices.ContainsFunc(addrs, func(other netip.Addr) bool { return claims.FamilyOf(other) == family }) {
+			if from.foreign() && slices.ContainsFunc(addrs, func(other netip.Addr) bool { return ipam.FamilyOf(other) == family }) {
 				report("several", warningf("%s lists several IPv%d addresses, but a Service gets one address of each family", from.annotation, family))
 			}
 			addrs = append(addrs, addr.Unmap())

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 const (
@@ -30,7 +30,7 @@ type written struct {
 }
 
 // stuckError is why a step cannot be done until a user changes something.
-type stuckError struct{ claims.Problem }
+type stuckError struct{ ipam.Problem }
 
 func (e stuckError) Error() string { return e.Message }
 
@@ -50,7 +50,7 @@ func (c *Controller) checkRival(ctx context.Context, of *objects) error {
 	if err := c.Live.Get(ctx, of.name, &service); client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("reading Service %s: %w", of.name, err)
 	}
-	return stuckError{claims.Problem{Reason: claims.ReasonAnotherLoadBalancer, Message: fmt.Sprintf(
+	return stuckError{ipam.Problem{Reason: ipam.ReasonAnotherLoadBalancer, Message: fmt.Sprintf(
 		"%s gives this Service addresses too: give the Service a loadBalancerClass, or take that load balancer away", writerOf(&service))}}
 }
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // SetupWithManager starts the controller with the manager.
@@ -105,7 +105,7 @@ func indexEndpoints(object client.Object) []string {
 // begin makes what the controller remembers.
 func (c *Controller) begin() {
 	c.ledger, c.warned, c.written = newLedger(), map[types.NamespacedName][]uint64{}, map[types.NamespacedName]*written{}
-	c.planner = &planner{reader: c.Client, ledger: c.ledger, parse: func(service *corev1.Service) *claims.Service {
+	c.planner = &planner{reader: c.Client, ledger: c.ledger, parse: func(service *corev1.Service) *ipam.Service {
 		if !c.isOurs(service) {
 			return nil
 		}

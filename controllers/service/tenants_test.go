@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 func userServer(name, addr string) *v1alpha1.VirtualServer {
@@ -135,7 +135,7 @@ func TestAPortOnASharedAddressIsKeptForADeletedService(t *testing.T) {
 	s.edit("b/other", onPorts(80, 443))
 	s.remove("web")
 	s.work("b/other")
-	s.wantCondition("b/other", metav1.ConditionFalse, claims.ReasonPortInUse)
+	s.wantCondition("b/other", metav1.ConditionFalse, ipam.ReasonPortInUse)
 	s.create(web("web", key))
 	s.work("b/other", "web")
 	s.want("web", "192.0.2.1")

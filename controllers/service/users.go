@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
@@ -38,21 +38,21 @@ type users struct {
 }
 
 // of returns the newest entitled VirtualServer of each namespace that has one for an address.
-func (u *users) of(ctx context.Context, addr netip.Addr) []claims.User {
+func (u *users) of(ctx context.Context, addr netip.Addr) []ipam.User {
 	var servers v1alpha1.VirtualServerList
 	if err := u.reader.List(ctx, &servers, client.MatchingFields{addressIndex: addr.String()}, client.UnsafeDisableDeepCopy); err != nil {
-		return []claims.User{{Created: u.now}} // The address may be in use.
+		return []ipam.User{{Created: u.now}} // The address may be in use.
 	}
-	var found []claims.User
+	var found []ipam.User
 	for i := range servers.Items {
 		if vs := &servers.Items[i]; vs.DeletionTimestamp == nil && u.allowed(vs, addr) && !u.refused(vs) {
-			found = append(found, claims.User{Name: client.ObjectKeyFromObject(vs), Created: vs.CreationTimestamp.Time})
+			found = append(found, ipam.User{Name: client.ObjectKeyFromObject(vs), Created: vs.CreationTimestamp.Time})
 		}
 	}
-	slices.SortFunc(found, func(a, b claims.User) int {
+	slices.SortFunc(found, func(a, b ipam.User) int {
 		return cmp.Or(cmp.Compare(a.Name.Namespace, b.Name.Namespace), b.Created.Compare(a.Created), cmp.Compare(a.Name.Name, b.Name.Name))
 	})
-	return slices.CompactFunc(found, func(a, b claims.User) bool { return a.Name.Namespace == b.Name.Namespace })
+	return slices.CompactFunc(found, func(a, b ipam.User) bool { return a.Name.Namespace == b.Name.Namespace })
 }
 
 // allowed reports whether the DirectorPool of a VirtualServer allows an address to its namespace.
@@ -71,5 +71,5 @@ func (u *users) refused(vs *v1alpha1.VirtualServer) bool {
 		return false
 	}
 	bySpec := []string{v1alpha1.ReasonAddressNotAllowed, v1alpha1.ReasonRealServerNotAllowed, v1alpha1.ReasonInvalid}
-	return slices.Contains(bySpec, accepted.Reason) && (vs.Generation <= 1 || u.now.Sub(accepted.LastTransitionTime.Time) >= claims.GracePeriod)
+	return slices.Contains(bySpec, accepted.Reason) && (vs.Generation <= 1 || u.now.Sub(accepted.LastTransitionTime.Time) >= ipam.GracePeriod)
 }

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // defaultAffinity is what Kubernetes takes for a Service with session affinity that says no time.
@@ -26,7 +26,7 @@ func serverName(service string, addr netip.Addr) string {
 }
 
 // serverOf returns the VirtualServer of a Service for an address, with these of its ports.
-func serverOf(service *corev1.Service, addr netip.Addr, pool string, ports []claims.Port) *v1alpha1.VirtualServer {
+func serverOf(service *corev1.Service, addr netip.Addr, pool string, ports []ipam.Port) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: service.Namespace, Name: serverName(service.Name, addr),
@@ -58,7 +58,7 @@ func serverOf(service *corev1.Service, addr netip.Addr, pool string, ports []cla
 }
 
 // serverOf is serverOf for the Service as it is delivered.
-func (of *objects) serverOf(addr netip.Addr, pool string, ports []claims.Port) *v1alpha1.VirtualServer {
+func (of *objects) serverOf(addr netip.Addr, pool string, ports []ipam.Port) *v1alpha1.VirtualServer {
 	vs := serverOf(of.service, addr, pool, ports)
 	vs.Spec.ForwardingMethod, _ = methodOf(of.service)
 	if of.proxied != "" {
@@ -70,8 +70,8 @@ func (of *objects) serverOf(addr netip.Addr, pool string, ports []claims.Port) *
 }
 
 // portOf is a port of a Service as claims have it.
-func portOf(port corev1.ServicePort) claims.Port {
-	return claims.Port(fmt.Sprintf("%d/%s", port.Port, cmp.Or(port.Protocol, corev1.ProtocolTCP)))
+func portOf(port corev1.ServicePort) ipam.Port {
+	return ipam.Port(fmt.Sprintf("%d/%s", port.Port, cmp.Or(port.Protocol, corev1.ProtocolTCP)))
 }
 
 // update makes a VirtualServer that is there what is wanted, and says whether anything of it was
@@ -90,20 +90,20 @@ func update(vs, wanted *v1alpha1.VirtualServer) (differs bool) {
 }
 
 // serving is what a VirtualServer of a Service serves.
-func serving(vs *v1alpha1.VirtualServer) (netip.Addr, claims.Serving, bool) {
+func serving(vs *v1alpha1.VirtualServer) (netip.Addr, ipam.Serving, bool) {
 	if len(vs.Spec.Addresses) != 1 {
-		return netip.Addr{}, claims.Serving{}, false
+		return netip.Addr{}, ipam.Serving{}, false
 	}
 	addr, err := netip.ParseAddr(string(vs.Spec.Addresses[0]))
 	if err != nil {
-		return netip.Addr{}, claims.Serving{}, false
+		return netip.Addr{}, ipam.Serving{}, false
 	}
-	var of claims.Serving
+	var of ipam.Serving
 	if owner := metav1.GetControllerOf(vs); owner != nil {
 		of.Owner = owner.UID
 	}
 	for _, port := range vs.Spec.Ports {
-		of.Ports = append(of.Ports, claims.Port(fmt.Sprintf("%d/%s", port.Port, port.Protocol)))
+		of.Ports = append(of.Ports, ipam.Port(fmt.Sprintf("%d/%s", port.Port, port.Protocol)))
 	}
 	slices.Sort(of.Ports)
 	of.Announced = announcing(vs, addr) != ""

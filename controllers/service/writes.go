@@ -14,26 +14,26 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/claims"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
 // carryOut makes one write. It starts from the objects as they were read: if one has changed since,
 // the API server refuses it.
 func (c *Controller) carryOut(ctx context.Context, of *objects, step decision) error {
 	switch step.Do {
-	case claims.Take, claims.Release:
+	case ipam.Take, ipam.Release:
 		return c.writeClaim(ctx, of, step)
-	case claims.Note:
+	case ipam.Note:
 		return c.note(ctx, of, step.Addresses)
-	case claims.Serve:
+	case ipam.Serve:
 		err := c.serve(ctx, of, step)
 		if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) { // For example by a quota, or by an older CRD.
-			return stuckError{claims.Problem{Reason: v1alpha1.ReasonInvalid, Message: err.Error()}}
+			return stuckError{ipam.Problem{Reason: v1alpha1.ReasonInvalid, Message: err.Error()}}
 		}
 		return err
-	case claims.Show:
+	case ipam.Show:
 		return c.show(ctx, of, step.Addresses)
-	case claims.Withdraw:
+	case ipam.Withdraw:
 		return c.withdraw(ctx, of, step.Addr)
 	default:
 		return nil
@@ -43,12 +43,12 @@ func (c *Controller) carryOut(ctx context.Context, of *objects, step decision) e
 func (c *Controller) writeClaim(ctx context.Context, of *objects, step decision) error {
 	before := step.claim
 	if before == nil {
-		if step.Do == claims.Release {
+		if step.Do == ipam.Release {
 			return nil
 		}
 		made := &v1alpha1.AddressClaim{
 			ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.AddressClaimName(step.Addr)},
-			Spec:       specOf(step.Addr, claims.Claim{}.After(step.Step, of.name, c.Now())),
+			Spec:       specOf(step.Addr, ipam.Claim{}.After(step.Step, of.name, c.Now())),
 		}
 		if err := c.Client.Create(ctx, made); err != nil {
 			return fmt.Errorf("claiming %s for Service %s: %w", step.Addr, of.name, err)
@@ -167,7 +167,7 @@ func (c *Controller) adopt(ctx context.Context, of *objects, addr netip.Addr, wa
 		of.servers[addr] = &there
 		return nil
 	}
-	return stuckError{claims.Problem{Reason: reasonNameInUse, Message: fmt.Sprintf(
+	return stuckError{ipam.Problem{Reason: reasonNameInUse, Message: fmt.Sprintf(
 		"VirtualServer %s is in the way: it was not made for this Service; rename or delete it", wanted.Name)}}
 }
 

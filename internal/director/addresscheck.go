@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 const (
@@ -50,7 +50,7 @@ func (e AddressClaimed) Error() string {
 
 // prober asks the segment who has an address.
 type prober interface {
-	Probe(ctx context.Context, targets []netip.Addr) (segment.Probed, error)
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
 }
 
 // addressCheck looks whether another host has the address of a VIP that is new to the
@@ -185,7 +185,7 @@ func (c *addressCheck) run(ctx context.Context, network prober) {
 		}
 		var asking errgroup.Group
 		asking.SetLimit(checksAtOnce)
-		for batch := range slices.Chunk(c.due(), segment.Limit) {
+		for batch := range slices.Chunk(c.due(), neighbor.Limit) {
 			asking.Go(func() error { c.ask(ctx, network, batch); return nil })
 		}
 		_ = asking.Wait() // they return no error
@@ -221,7 +221,7 @@ func (c *addressCheck) next() time.Duration {
 // ask asks for some VIPs once, and acts on what it finds.
 func (c *addressCheck) ask(ctx context.Context, network prober, vips []netip.Addr) {
 	found, err := network.Probe(ctx, vips)
-	if errors.Is(err, segment.ErrStalled) {
+	if errors.Is(err, neighbor.ErrStalled) {
 		// The socket keeps the answers while this process stands still. Only when somebody
 		// was silent cannot be told then, which matters to the election alone.
 		err = nil
@@ -282,7 +282,7 @@ func (c *addressCheck) serversOf(key netstate.Key) []netip.Addr {
 	}
 	slices.SortFunc(servers, netip.Addr.Compare)
 	servers = slices.Compact(servers)
-	return servers[:min(len(servers), segment.Limit)]
+	return servers[:min(len(servers), neighbor.Limit)]
 }
 
 // conclude acts on a probe: it found an owner, nobody, or failed.
@@ -328,7 +328,7 @@ func (c *addressCheck) conclude(key netstate.Key, owner ethernet.MAC, err error)
 // down is waited for: nothing can be announced on it. c.mu is held.
 func (c *addressCheck) fail(held *heldPlan, err error) {
 	switch {
-	case errors.Is(err, segment.ErrNotReady):
+	case errors.Is(err, neighbor.ErrNotReady):
 	case held.failing.IsZero():
 		held.failing = time.Now()
 	case time.Since(held.failing) >= checkPatience && held.owner.IsZero():

@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 var rogue = ethernet.MAC{2, 9}
@@ -174,12 +174,12 @@ func TestALoadBalancerOnTheNodeOfAStandbyIsWaitedFor(t *testing.T) {
 // deaf is a segment that cannot be asked.
 type deaf struct{ err error }
 
-func (d deaf) Probe(context.Context, []netip.Addr) (segment.Probed, error) {
-	return segment.Probed{}, d.err
+func (d deaf) Probe(context.Context, []netip.Addr) (neighbor.Probed, error) {
+	return neighbor.Probed{}, d.err
 }
 
 func TestASegmentThatCannotBeAskedKeepsNoVIPForLong(t *testing.T) {
-	for err, want := range map[error]bool{errBroken: true, segment.ErrNotReady: false} {
+	for err, want := range map[error]bool{errBroken: true, neighbor.ErrNotReady: false} {
 		synctest.Test(t, func(t *testing.T) {
 			p := start(t, "lb-1", newNode(11), &leases{}, t.TempDir())
 			p.Join(pool())
@@ -213,7 +213,7 @@ func TestASilentSegmentCountsWhileTheProcessStandsStill(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go c.run(ctx, deaf{segment.ErrStalled})
+		go c.run(ctx, deaf{neighbor.ErrStalled})
 		c.submit(desired(vip1, rs1))
 		if pass(time.Second); !served {
 			t.Error("not served after a second")

@@ -8,9 +8,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 // returned is a director that has just come back: lb-2 has the Lease, was alone, and its

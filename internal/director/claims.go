@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
 
 const (
@@ -86,7 +86,7 @@ func (s *session) attendClaims(ctx context.Context, network prober) {
 func (s *session) verify(ctx context.Context, claim announce.Claim, network prober) {
 	found, err := network.Probe(ctx, []netip.Addr{claim.VIP})
 	if err != nil {
-		if ctx.Err() == nil && !errors.Is(err, segment.ErrStalled) && !errors.Is(err, segment.ErrNotReady) {
+		if ctx.Err() == nil && !errors.Is(err, neighbor.ErrStalled) && !errors.Is(err, neighbor.ErrNotReady) {
 			s.d.cfg.Log.Warn("Asking whether another director answers for a VIP", "vip", claim.VIP, "mac", claim.MAC.String(), "error", err)
 		}
 		return

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
 
 // answerer answers probes for one VIP.
@@ -25,11 +25,11 @@ type answerer struct {
 	asked  []netip.Addr
 }
 
-func (s *answerer) Probe(_ context.Context, targets []netip.Addr) (segment.Probed, error) {
+func (s *answerer) Probe(_ context.Context, targets []netip.Addr) (neighbor.Probed, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked = append(s.asked, targets...)
-	return segment.Probed{Answers: map[netip.Addr][]ethernet.MAC{targets[0]: s.holder}}, s.err
+	return neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{targets[0]: s.holder}}, s.err
 }
 
 // A director that serves alone, and cannot renew, must not fall silent on a
@@ -43,7 +43,7 @@ func TestAPeersClaimCountsOnlyIfItAnswers(t *testing.T) {
 		"it answers":            {&answerer{holder: []ethernet.MAC{{9}, mac}}, true},
 		"nobody answers":        {&answerer{}, false},
 		"somebody else answers": {&answerer{holder: []ethernet.MAC{{9}}}, false},
-		"the probe is void":     {&answerer{holder: []ethernet.MAC{mac}, err: segment.ErrStalled}, false},
+		"the probe is void":     {&answerer{holder: []ethernet.MAC{mac}, err: neighbor.ErrStalled}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestWhoSeemsDeadIsHeardOutIfItGoesOnAnnouncing(t *testing.T) {
 // TestAProbeOfAClaimThatIsVoidIsNoWarning: a director that stood still, or does not speak,
 // asks nobody.
 func TestAProbeOfAClaimThatIsVoidIsNoWarning(t *testing.T) {
-	for err, warns := range map[error]bool{segment.ErrStalled: false, segment.ErrNotReady: false, errBroken: true} {
+	for err, warns := range map[error]bool{neighbor.ErrStalled: false, neighbor.ErrNotReady: false, errBroken: true} {
 		var log bytes.Buffer
 		s := sessionOfTwo(t, time.Now())
 		s.d.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))

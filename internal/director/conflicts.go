@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 const (

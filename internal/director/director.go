@@ -13,16 +13,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/logging"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 // NodeKernel is the kernel of the director's node.
@@ -58,7 +58,7 @@ type Segment interface {
 	prober
 	// SetLink tells how the interface is, SetOwn which addresses the node has on it, VIPs
 	// left out.
-	SetLink(segment.Link)
+	SetLink(neighbor.Link)
 	SetOwn([]netip.Prefix)
 	// Present says whether a host answers for its address, if that is known. Attend asks, until
 	// the context ends.
@@ -177,7 +177,7 @@ func New(cfg Config) *Director {
 		cfg.Clock = announce.Boottime
 	}
 	if cfg.Segment == nil {
-		cfg.Segment = func(link string, clock func() time.Duration) Segment { return segment.New(link, clock) }
+		cfg.Segment = func(link string, clock func() time.Duration) Segment { return neighbor.New(link, clock) }
 	}
 	if cfg.Open == nil {
 		cfg.Open = openService

@@ -20,14 +20,14 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 )
 
 var (

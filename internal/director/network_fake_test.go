@@ -6,23 +6,23 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/firewall"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/reachability"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 )
 
 // wireOf is the segment that a node is on.
 type wireOf struct{ *node }
 
-func (w wireOf) Probe(ctx context.Context, targets []netip.Addr) (segment.Probed, error) {
+func (w wireOf) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error) {
 	if !wait(ctx, 100*time.Millisecond) {
-		return segment.Probed{}, ctx.Err()
+		return neighbor.Probed{}, ctx.Err()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	found := segment.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
+	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
 	for _, target := range targets {
 		if mac, any := w.others[target]; any {
 			found.Answers[target] = []ethernet.MAC{mac}
@@ -33,7 +33,7 @@ func (w wireOf) Probe(ctx context.Context, targets []netip.Addr) (segment.Probed
 
 func (wireOf) Present(netip.Addr) (there, known bool) { return true, true }
 func (wireOf) Attend(ctx context.Context)             { <-ctx.Done() }
-func (wireOf) SetLink(segment.Link)                   {}
+func (wireOf) SetLink(neighbor.Link)                  {}
 func (wireOf) SetOwn(own []netip.Prefix)              {}
 
 // openOn opens services on another director: all are reached but those of directors

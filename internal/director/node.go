@@ -12,12 +12,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 const (
@@ -286,7 +286,7 @@ func (s *session) linkChanged(link kernel.Link, announcer *announce.Announcer, n
 	own := s.d.ownAddresses(link)
 	announcer.SetOwn(own)
 	network.SetOwn(own)
-	network.SetLink(segment.Link{Index: link.Index, MAC: mac, Up: link.Up && link.Running})
+	network.SetLink(neighbor.Link{Index: link.Index, MAC: mac, Up: link.Up && link.Running})
 	s.mu.Lock()
 	before, name, linked := s.node.link, s.node.name, s.node.linked
 	s.node.link, s.node.linked, s.node.refused = link, true, err

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 // presence is whether another director of the pool could take over.

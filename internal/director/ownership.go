@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 const (
@@ -92,7 +92,7 @@ func (s *session) settleOwners(ctx context.Context, network prober, neighbours o
 // then they go on sending to this director, for a minute and more.
 func (s *session) returnAddresses(ctx context.Context, network prober, neighbours owners) {
 	for vips := s.withdrawn.round(); len(vips) > 0; vips = s.withdrawn.round() {
-		for some := range slices.Chunk(vips, segment.Limit) {
+		for some := range slices.Chunk(vips, neighbor.Limit) {
 			s.pointToOwners(ctx, network, neighbours, some)
 		}
 		if !wait(ctx, returnPause) {
@@ -121,7 +121,7 @@ func (s *session) reclaim(ctx context.Context, network prober, neighbours owners
 	if len(vips) == 0 {
 		return nil
 	}
-	vips = vips[:min(len(vips), segment.Limit)]
+	vips = vips[:min(len(vips), neighbor.Limit)]
 	found, err := network.Probe(ctx, vips)
 	if err != nil {
 		return settled

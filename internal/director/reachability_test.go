@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 

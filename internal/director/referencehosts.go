@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/segment"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
 
 const (
@@ -58,7 +58,7 @@ func (s *probeRequests) present(but []netip.Addr) []netip.Addr {
 }
 
 // meet remembers which of them answered.
-func (s *probeRequests) meet(now time.Time, found segment.Probed) {
+func (s *probeRequests) meet(now time.Time, found neighbor.Probed) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, addr := range s.third {

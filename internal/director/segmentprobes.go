@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 )
 
 // probeRequests asks the segment on behalf of the electors.
@@ -99,7 +99,7 @@ func (s *session) suspects() []string {
 func (s *session) ask(ctx context.Context, network prober, node string) {
 	segmentProbes, err := s.look(ctx, network, node)
 	if err != nil {
-		if ctx.Err() == nil && !errors.Is(err, segment.ErrStalled) && !errors.Is(err, segment.ErrNotReady) {
+		if ctx.Err() == nil && !errors.Is(err, neighbor.ErrStalled) && !errors.Is(err, neighbor.ErrNotReady) {
 			s.d.cfg.Log.Warn("Asking the segment for another director", "node", node, "error", err)
 		}
 		return
@@ -165,7 +165,7 @@ func (s *session) concerned(node string) []*group {
 }
 
 // answeredFor counts the addresses that somebody answered for.
-func answeredFor(found segment.Probed, addrs []netip.Addr) int {
+func answeredFor(found neighbor.Probed, addrs []netip.Addr) int {
 	count := 0
 	for _, addr := range addrs {
 		if len(found.Answers[addr]) > 0 {

@@ -18,13 +18,13 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 // fakeSegment is a segment on which some answer.
@@ -40,8 +40,8 @@ type fakeSegment struct {
 	probes int
 }
 
-func (s *fakeSegment) Probe(_ context.Context, targets []netip.Addr) (segment.Probed, error) {
-	found := segment.Probed{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: s.clock()}
+func (s *fakeSegment) Probe(_ context.Context, targets []netip.Addr) (neighbor.Probed, error) {
+	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: s.clock()}
 	time.Sleep(s.takes)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,7 +201,7 @@ func TestThirdMachinesAreAskedOnlyIfTheyAnsweredOfLate(t *testing.T) {
 
 // TestAProbeThatIsVoidIsNoSounding, nor does it say that third machines are silent.
 func TestAProbeThatIsVoidIsNoSounding(t *testing.T) {
-	for _, void := range []error{segment.ErrStalled, segment.ErrNotReady, errors.New("no buffer space available")} {
+	for _, void := range []error{neighbor.ErrStalled, neighbor.ErrNotReady, errors.New("no buffer space available")} {
 		s := sessionOfTwo(t, time.Now())
 		seg := &fakeSegment{clock: func() time.Duration { return time.Hour }, err: void}
 		if segmentProbes, err := s.look(t.Context(), seg, "lb-2"); len(segmentProbes) > 0 || !errors.Is(err, void) {

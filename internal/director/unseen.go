@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/announce"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 )
 
 // lookout is a session that hears that lb-3 announces the first group.

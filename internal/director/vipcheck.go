@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/reachability"
 )
 
 // vipCheck is the check health.VIP: it opens the VIP on one real server, with the frames that

@@ -7,19 +7,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lvs-operator/lvs-operator/internal/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/reachability"
-	"github.com/lvs-operator/lvs-operator/internal/segment"
 )
 
 // hosts answers for addresses as a segment does.
 type hosts map[netip.Addr]ethernet.MAC
 
 // Probe implements prober.
-func (h hosts) Probe(_ context.Context, targets []netip.Addr) (segment.Probed, error) {
-	found := segment.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
+func (h hosts) Probe(_ context.Context, targets []netip.Addr) (neighbor.Probed, error) {
+	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
 	for _, target := range targets {
 		if mac, there := h[target]; there {
 			found.Answers[target] = append(found.Answers[target], mac)

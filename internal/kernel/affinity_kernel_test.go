@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // affineNode is a node with four pods, and a client with 12 addresses of each family.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // masquerade makes the rules by which Flannel gives what its pods send elsewhere an

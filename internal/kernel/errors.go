@@ -12,7 +12,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/lvs-operator/lvs-operator/internal/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // What callers branch on, with errors.Is.

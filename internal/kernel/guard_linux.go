@@ -8,9 +8,9 @@ import (
 	"net"
 	"slices"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // Relay says where packets of TCP connections go that this node's IPVS does not know.

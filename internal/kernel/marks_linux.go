@@ -5,9 +5,9 @@ import (
 	"hash/fnv"
 	"sync"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // Firewall marks of ours, by which the guard hands packets to marked services.

@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
 func markedPort(port uint16) netstate.ServiceKey {

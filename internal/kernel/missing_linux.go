@@ -14,9 +14,9 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/guard"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // The modules outside of nftables, apart from schedulers.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/lvs-operator/lvs-operator/internal/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // modulesDir has a folder for each module that is loaded. It is the same in every

@@ -17,8 +17,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // cluster is three nodes with routed pods that listen on port 8080: two directors with a

@@ -15,8 +15,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // twoUplinks is a node on the VIPs' network whose default route is by another one, and a client

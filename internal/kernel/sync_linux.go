@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // Sync says how the kernel shares its connections with those of the other

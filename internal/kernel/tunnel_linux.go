@@ -10,7 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // TunnelEnd makes one network namespace take in what directors behind a router send it in IP

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 

@@ -26,7 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
-	"github.com/lvs-operator/lvs-operator/internal/notify"
+	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
 
 // healthChecks runs what keepalived's users do by scripts.

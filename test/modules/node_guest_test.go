@@ -11,8 +11,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // twoPods forwards port 80 with persistence and source ranges, and port 81 without, to two ports of the node.

@@ -19,12 +19,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
-	"github.com/lvs-operator/lvs-operator/internal/listen"
-	"github.com/lvs-operator/lvs-operator/internal/logging"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 

@@ -24,8 +24,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/kubeconfig"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // connections are those that the node gives to its pods.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
 // node is what the agent changes on its node, outside of pods.

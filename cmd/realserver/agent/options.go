@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/listen"
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
 
 // defaultStateDir is beside a director's, and beside that of realserver run: a

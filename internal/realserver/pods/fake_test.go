@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 

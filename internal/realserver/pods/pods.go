@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
 
 // Pod is a pod that is to have VIPs.

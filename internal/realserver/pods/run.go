@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/lvs-operator/lvs-operator/internal/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 

@@ -1,0 +1,328 @@
+package ipam
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// maxRounds limits how often a plan is recomputed because a Service that wants to move has to stay.
+const maxRounds = 4
+
+// slot is the place for one address of a Service.
+type slot struct {
+	service types.NamespacedName
+	family  Family
+}
+
+// outcome is the decision about a slot that lacks the address it needs.
+type outcome struct {
+	// request is the request that the decision applies to.
+	request *Service
+	// addr is the address that the Service gets. It is not valid if there is none.
+	addr netip.Addr
+	// ready is set if the Service can take addr now, and partial if it will lack some ports there.
+	ready, partial bool
+	// yield is set if the Service must release its old address first, to break a cycle such as a swap.
+	yield bool
+	// problem explains an outcome that is not ready.
+	problem Problem
+}
+
+// Plan assigns addresses to all waiting requests. It remains valid while Services take the
+// addresses that it assigns. The zero Plan has no assignments.
+type Plan struct {
+	outcomes map[slot]outcome
+}
+
+// Waiting reports whether the plan has any request.
+func (p Plan) Waiting() bool { return len(p.outcomes) > 0 }
+
+// Provisional reports whether carrying out the plan can change the outcome of a request that has to wait.
+func (p Plan) Provisional() bool {
+	ready, waiting := false, false
+	for _, o := range p.outcomes {
+		ready, waiting = ready || o.ready, waiting || !o.ready
+	}
+	return ready && waiting
+}
+
+// Changed returns the Services whose outcome differs from that in an earlier plan. It omits a change
+// from one available address to another, since that Service is already due.
+func (p Plan) Changed(before Plan) []types.NamespacedName {
+	var names []types.NamespacedName
+	for at, now := range p.outcomes {
+		if was, known := before.outcomes[at]; !known || was.ready != now.ready || was.yield != now.yield || was.problem != now.problem {
+			names = append(names, at.service)
+		}
+	}
+	for at, was := range before.outcomes {
+		if _, known := p.outcomes[at]; !known && !was.ready {
+			names = append(names, at.service)
+		}
+	}
+	slices.SortFunc(names, compareNames)
+	return slices.Compact(names)
+}
+
+// outcomeFor returns the decision about a request, unless the request or the address has changed since.
+func (p Plan) outcomeFor(b Book, s *Service, family Family) (outcome, bool) {
+	o, found := p.outcomes[slot{s.Service, family}]
+	return o, found && reflect.DeepEqual(o.request, s) && (!o.ready || b.canTake(s, o))
+}
+
+func (b Book) canTake(s *Service, o outcome) bool {
+	found := b.obstacle(s, o.addr, b.Claims[o.addr])
+	return found == none || o.partial && found == somePortsInUse
+}
+
+// Plan matches the waiting requests among all Services to the addresses that are free or that their
+// holders are giving up. The result does not depend on the order of services.
+func (b Book) Plan(services []*Service) Plan {
+	requests := make(map[types.NamespacedName]*Service, len(services))
+	for _, s := range services {
+		requests[s.Service] = s
+	}
+	b.Request = func(name types.NamespacedName) *Service { return requests[name] }
+	b.held = map[types.NamespacedName][]netip.Addr{}
+	kept := map[types.NamespacedName][]netip.Addr{}
+	for addr, claim := range b.Claims {
+		for _, h := range claim.Holders {
+			b.held[h.Service] = append(b.held[h.Service], addr)
+		}
+		for _, f := range claim.HeldFor {
+			kept[f.Service] = append(kept[f.Service], addr)
+		}
+	}
+	needs, stays := b.needsOf(services, kept)
+	if len(needs) == 0 {
+		return Plan{}
+	}
+	// A Service gives up its address only if it gets another. Assume that all do, and correct the assumption.
+	for round := 1; ; round++ {
+		m := newMatcher(b, b.projected(stays), needs)
+		m.match()
+		if !b.strand(needs, stays, round >= maxRounds) {
+			return m.plan()
+		}
+	}
+}
+
+// needsOf returns the slots that lack an address, in order of priority, and the address that each other slot keeps.
+func (b Book) needsOf(services []*Service, kept map[types.NamespacedName][]netip.Addr) ([]*need, map[slot]netip.Addr) {
+	var needs []*need
+	stays := map[slot]netip.Addr{}
+	for _, s := range services {
+		for _, family := range s.Families {
+			has := ofFamily(b.held[s.Service], family)
+			if addr := b.fitting(s, family, inOrder(has)); addr.IsValid() {
+				stays[slot{s.Service, family}] = addr
+			} else if !s.Frozen {
+				needs = append(needs, b.newNeed(s, family, inOrder(has), ofFamily(kept[s.Service], family)))
+			}
+		}
+	}
+	slices.SortFunc(needs, compareNeeds)
+	return needs, stays
+}
+
+// strand records the Services that must stay because they got no new address, and reports whether
+// there are new ones. With all set, one such Service makes all stay, which ends the computation.
+func (b Book) strand(needs []*need, stays map[slot]netip.Addr, all bool) bool {
+	arriving := map[netip.Addr][]*need{}
+	for _, n := range needs {
+		if len(n.has) == 0 || stays[n.slot()].IsValid() {
+			continue
+		}
+		arriving[n.addr] = append(arriving[n.addr], n)
+	}
+	stranded := arriving[netip.Addr{}]
+	if len(stranded) == 0 {
+		return false
+	}
+	if all {
+		stranded = slices.Concat(slices.Collect(maps.Values(arriving))...)
+	}
+	for i := 0; i < len(stranded); i++ {
+		n := stranded[i]
+		addr := n.request.preferred(n.has)
+		stays[n.slot()] = addr
+		// A Service that can go nowhere else stays too. Following such chains here saves a round for each link.
+		for _, behind := range arriving[addr] {
+			if len(behind.asked) == 1 && !stays[behind.slot()].IsValid() && !b.compatible(behind.request, n.request, addr) {
+				stranded = append(stranded, behind)
+			}
+		}
+		delete(arriving, addr)
+	}
+	return true
+}
+
+// projected returns the claims as they will be when all holders have acted on their current requests.
+func (b Book) projected(stays map[slot]netip.Addr) map[netip.Addr]Claim {
+	claims := make(map[netip.Addr]Claim, len(b.Claims))
+	for addr, claim := range b.Claims {
+		after := Claim{Pool: claim.Pool, HeldFor: slices.Clip(claim.HeldFor)}
+		for _, h := range claim.Holders {
+			s := b.Request(h.Service)
+			switch {
+			case s.reserves(addr):
+				after.HeldFor = append(after.HeldFor, Former{h.Service, b.Now, h.Ports})
+			case stays[slot{h.Service, FamilyOf(addr)}] == addr:
+				after.Holders = append(after.Holders, h)
+			}
+		}
+		for i, h := range after.Holders {
+			s := b.Request(h.Service)
+			if !s.Frozen && !h.equal(s.Holder) {
+				after.Holders[i] = s.Holder
+				after.Holders[i].Ports = Claim{Holders: []Holder{h}, HeldFor: after.HeldFor}.availablePorts(s, b.Now)
+			}
+		}
+		claims[addr] = after
+	}
+	return claims
+}
+
+// reserves reports whether an address stays reserved when the Service releases it. It does not if
+// the Service moves to another address. The receiver is nil for a deleted Service.
+func (s *Service) reserves(addr netip.Addr) bool {
+	return s == nil || !slices.Contains(s.Families, FamilyOf(addr))
+}
+
+// need is a slot that lacks the address that its Service requests.
+type need struct {
+	request *Service
+	family  Family
+	// has are the addresses that the Service will give up.
+	has []netip.Addr
+	// asked are the requested addresses, and previous the acceptable addresses that the Service had.
+	asked, previous []netip.Addr
+	// foreign is valid if the Service is left with the address of another load balancer.
+	foreign netip.Addr
+	// established is set if clients may know the Service by an address of the family.
+	established bool
+
+	placement
+}
+
+func (n *need) slot() slot { return slot{n.request.Service, n.family} }
+
+// newNeed returns the need of a slot. Kept are the addresses whose claims list the Service as a former holder.
+func (b Book) newNeed(s *Service, family Family, has, kept []netip.Addr) *need {
+	n := &need{request: s, family: family, has: has, asked: ofFamily(s.Asked, family)}
+	n.established = len(has)+len(ofFamily(s.Before, family)) > 0
+	slices.SortFunc(kept, func(one, other netip.Addr) int {
+		a, _ := b.Claims[one].former(s.Service)
+		z, _ := b.Claims[other].former(s.Service)
+		return cmp.Or(z.Until.Compare(a.Until), one.Compare(other))
+	})
+	for _, addr := range ofFamily(slices.Concat(s.Current, s.Before, kept), family) {
+		acceptable := s.asks(addr)
+		if len(n.asked) == 0 {
+			// A recreated Service that requests nothing does not return to a range that is given on request.
+			offered := s.Range != "" || slices.Contains(s.Before, addr) || s.Share != "" ||
+				slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
+			acceptable = offered && b.mayKeep(s, addr) && !b.avoids(s, addr)
+		}
+		if acceptable && !slices.Contains(n.previous, addr) {
+			n.previous = append(n.previous, addr)
+		}
+	}
+	if len(n.asked) == 0 {
+		n.foreign = b.foreign(s, family)
+	}
+	return n
+}
+
+// compareNeeds orders needs by who is served when not all can be. A Service that releases its address
+// in a swap stays established, so it keeps its rank.
+func compareNeeds(a, b *need) int {
+	optional := func(n *need) bool { return n.request.OneFamilySuffices && n.family != n.request.Families[0] }
+	return cmp.Or(
+		trueFirst(a.established, b.established),
+		trueFirst(len(a.asked) > 0, len(b.asked) > 0),
+		trueFirst(!optional(a), !optional(b)),
+		trueFirst(a.request.Range != "", b.request.Range != ""),
+		a.request.Created.Compare(b.request.Created),
+		compareNames(a.request.Service, b.request.Service),
+		cmp.Compare(a.family, b.family),
+	)
+}
+
+// plan turns the placements into outcomes.
+func (m *matcher) plan() Plan {
+	p := Plan{outcomes: make(map[slot]outcome, len(m.needs))}
+	yields := m.book.breakCycles(m.needs)
+	for _, n := range m.needs {
+		o := outcome{request: n.request, addr: n.addr, partial: n.partial, yield: yields[n]}
+		o.ready = n.addr.IsValid() && m.book.canTake(n.request, o)
+		if !o.ready {
+			o.problem = m.explain(n)
+			o.problem.Family = n.family
+		}
+		p.outcomes[n.slot()] = o
+	}
+	return p
+}
+
+// explain says why a need cannot take an address now.
+func (m *matcher) explain(n *need) Problem {
+	switch {
+	case n.addr.IsValid():
+		return problemf(ReasonAddressInUse, "the Service gets %s as soon as another Service has released it", n.addr)
+	case n.foreign.IsValid():
+		return problemf(ReasonAnotherLoadBalancer, "it has %s of another load balancer, which is in no range for it: add it to one, or ask for another address", n.foreign)
+	case n.deferred:
+		return problemf(ReasonTooManyRequests, "too many Services of namespace %s are waiting for an address: delete those that cannot get one", n.request.Service.Namespace)
+	case len(n.asked) > 0:
+		return m.book.refusal(n.request, n.asked[0])
+	default:
+		return shortage(n.request, n.family, n.supplies)
+	}
+}
+
+// breakCycles returns the needs that must release their old addresses before they get new ones, because
+// they wait for each other. All other Services keep their old address until the new one is announced.
+func (b Book) breakCycles(needs []*need) map[*need]bool {
+	moving := map[netip.Addr][]*need{}
+	for _, n := range needs {
+		for _, addr := range n.has {
+			if n.addr.IsValid() && n.addr != addr {
+				moving[addr] = append(moving[addr], n)
+			}
+		}
+	}
+	yields, visited, onPath := map[*need]bool{}, map[*need]bool{}, map[*need]bool{}
+	var visit func(n *need)
+	visit = func(n *need) {
+		visited[n], onPath[n] = true, true
+		for _, other := range moving[n.addr] {
+			switch {
+			case yields[other] || !b.blocks(other, n):
+			case onPath[other]:
+				yields[other] = true
+			case !visited[other]:
+				visit(other)
+			}
+		}
+		onPath[n] = false
+	}
+	for _, n := range needs {
+		if !visited[n] {
+			visit(n)
+		}
+	}
+	return yields
+}
+
+// blocks reports whether a moving holder keeps a need from its new address.
+func (b Book) blocks(holder, n *need) bool {
+	claim := b.Claims[n.addr]
+	h, _ := claim.of(holder.request.Service)
+	return !b.mayJoin(n.request, n.addr, claim, h) || commonPort(n.request.Ports, h.Ports) != "" || len(claim.Holders) >= maxHolders
+}

@@ -1,0 +1,219 @@
+package ipam
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Mode says which Services get addresses of a range.
+type Mode int
+
+const (
+	// OnRequest is for Services that request one of the addresses, or the range by its name.
+	OnRequest Mode = iota
+	// Automatic is also for Services that request nothing.
+	Automatic
+)
+
+// Source is an entry of a DirectorPool that has addresses for Services.
+type Source struct {
+	// Pool is the name of the DirectorPool, Name that of the entry.
+	Pool, Name string
+	Mode       Mode
+	// Addresses yields the addresses of a family in order. There may be too many to visit.
+	Addresses func(Family) iter.Seq[netip.Addr]
+	// Contains reports whether an address is in the range.
+	Contains func(netip.Addr) bool
+	// Reaches reports whether a node is on the network of an address. Nil means that all are reachable.
+	Reaches func(netip.Addr) bool
+	// Admits reports whether the entry selects the Service's namespace and labels.
+	Admits func(types.NamespacedName) bool
+}
+
+func (s Source) reaches(addr netip.Addr) bool { return s.Reaches == nil || s.Reaches(addr) }
+
+// offers reports whether a Service that requests no address may get one of the source.
+func (s Source) offers(to *Service) bool {
+	return (to.Range == "" && s.Mode == Automatic || to.Range != "" && to.Range == s.Name) && s.Admits(to.Service)
+}
+
+// User is a VirtualServer that names an address and was not created for a Service.
+type User struct {
+	Name    types.NamespacedName
+	Created time.Time
+}
+
+// Book is the state of all addresses.
+type Book struct {
+	Claims map[netip.Addr]Claim
+	// Sources are in order of preference.
+	Sources []Source
+	// Reserved describes an address that no Service may have, such as a node's. It returns "" for all others.
+	Reserved func(netip.Addr) string
+	// Users returns the VirtualServers that are entitled to an address.
+	Users func(netip.Addr) []User
+	// Request returns the request of a Service, or nil if the Service is gone or needs no address.
+	Request func(types.NamespacedName) *Service
+	// HasNamespace reports whether a namespace exists.
+	HasNamespace func(string) bool
+	// Occupied are addresses that directors would not announce, such as those of other hosts.
+	Occupied map[netip.Addr]bool
+	Now      time.Time
+
+	// held indexes Claims by holder while a plan is computed.
+	held map[types.NamespacedName][]netip.Addr
+}
+
+// HeldBy returns the addresses of a Service, sorted.
+func (b Book) HeldBy(name types.NamespacedName) []netip.Addr {
+	if b.held != nil {
+		return inOrder(b.held[name])
+	}
+	var held []netip.Addr
+	for addr, claim := range b.Claims {
+		if _, holds := claim.of(name); holds {
+			held = append(held, addr)
+		}
+	}
+	return inOrder(held)
+}
+
+// avoids reports whether a Service should get another address than an occupied one. It waits for an
+// address that clients know: the other host may be the load balancer or cluster that it is moving from.
+func (b Book) avoids(s *Service, addr netip.Addr) bool {
+	return b.Occupied[addr] && !slices.Contains(s.Before, addr)
+}
+
+// allowed reports whether a range has the address for a Service, and whether clients can reach it.
+func (b Book) allowed(service types.NamespacedName, addr netip.Addr) (allowed, reached bool) {
+	for _, source := range b.Sources {
+		if source.Contains(addr) && source.Admits(service) {
+			allowed, reached = true, reached || source.reaches(addr)
+		}
+	}
+	return allowed, reached
+}
+
+// Outside returns the addresses of a Service that no range has for it any more. The Service keeps them.
+func (b Book) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool {
+		allowed, _ := b.allowed(service, addr)
+		return allowed
+	})
+}
+
+// foreign returns an address that another load balancer assigned to a Service and that is in none of
+// its ranges. Clients may use it, so it is not replaced. Some load balancers report the addresses of
+// nodes, and those are replaced.
+func (b Book) foreign(s *Service, family Family) netip.Addr {
+	for _, addr := range b.Outside(s.Service, ofFamily(s.Foreign, family)) {
+		if _, holds := b.Claims[addr].of(s.Service); !holds && b.Reserved(addr) == "" {
+			return addr
+		}
+	}
+	return netip.Addr{}
+}
+
+// poolOf returns the DirectorPool for an address that a Service takes: that of the address's holders,
+// or else the first that has the address for the Service.
+func (b Book) poolOf(s *Service, addr netip.Addr) string {
+	if claim := b.Claims[addr]; len(claim.Holders) > 0 {
+		return claim.Pool
+	}
+	for _, source := range b.Sources {
+		if source.Contains(addr) && source.Admits(s.Service) {
+			return source.Pool
+		}
+	}
+	return ""
+}
+
+// isNamed reports whether an address is in a range of the name that a Service requests.
+func (b Book) isNamed(s *Service, addr netip.Addr) bool {
+	return s.Range != "" && slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
+}
+
+// mayKeep reports whether the requested range lets a Service keep an address that it has or had. A Service
+// that names a pool of another load balancer keeps its address as long as no range has that name.
+func (b Book) mayKeep(s *Service, addr netip.Addr) bool {
+	return s.Range == "" || b.isNamed(s, addr) ||
+		s.ForeignRange && !slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) })
+}
+
+// isEdge reports whether an IPv4 address ends in 0 or 255, or an IPv6 address is the first of its /64.
+// Clients and routers that assume another prefix length do not send there.
+func isEdge(addr netip.Addr) bool {
+	bytes := addr.AsSlice()
+	if addr.Is4() {
+		return bytes[3] == 0 || bytes[3] == 255
+	}
+	return !slices.ContainsFunc(bytes[8:], func(b byte) bool { return b != 0 })
+}
+
+// obstacle is why a Service cannot take an address.
+type obstacle int
+
+// The obstacles, in the order of their checks. A Service learns nothing about an address that it may not use.
+const (
+	none obstacle = iota
+	notAllowed
+	reserved
+	unreachable
+	usedByServer
+	keptForAnother
+	notShared
+	full
+	allPortsInUse
+	// somePortsInUse is accepted if the Service can get nothing better.
+	somePortsInUse
+)
+
+// obstacle returns why a Service cannot take an address that has the given claim.
+func (b Book) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
+	allowed, reached := b.allowed(s.Service, addr)
+	_, holds := claim.of(s.Service)
+	_, used := b.userOf(s, addr, claim)
+	switch {
+	case !allowed:
+		return notAllowed
+	case b.Reserved(addr) != "":
+		return reserved
+	case !reached && (s.asks(addr) || !slices.Contains(s.Before, addr)):
+		return unreachable
+	case used:
+		return usedByServer
+	case b.reservedUntil(s, addr, claim).After(b.Now):
+		return keptForAnother
+	case slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service != s.Service && !b.mayJoin(s, addr, claim, h) }):
+		return notShared
+	case !holds && len(claim.Holders) >= maxHolders:
+		return full
+	}
+	switch len(claim.availablePorts(s, b.Now)) {
+	case len(s.Ports):
+		return none
+	case 0:
+		return allPortsInUse
+	default:
+		return somePortsInUse
+	}
+}
+
+// userOf returns a VirtualServer that keeps a Service from an address. Directors refuse a VirtualServer
+// while another namespace holds its address, so such a VirtualServer gains no rights by waiting.
+func (b Book) userOf(s *Service, addr netip.Addr, claim Claim) (User, bool) {
+	former, _ := claim.former(s.Service)
+	for _, user := range b.Users(addr) {
+		namespace := user.Name.Namespace
+		refused := len(claim.Holders) > 0 && !slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service.Namespace == namespace })
+		waited := namespace != s.Service.Namespace && claim.keptFor(s.Service, b.Now) && !user.Created.After(former.Until)
+		if !refused && !waited {
+			return user, true
+		}
+	}
+	return User{}, false
+}

@@ -1,0 +1,158 @@
+package ipam
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// Port is a port of a Service, such as 80/TCP.
+type Port string
+
+// commonPort returns a port that is in both sorted lists, or "".
+func commonPort(a, b []Port) Port {
+	for len(a) > 0 && len(b) > 0 {
+		switch {
+		case a[0] == b[0]:
+			return a[0]
+		case a[0] < b[0]:
+			a = a[1:]
+		default:
+			b = b[1:]
+		}
+	}
+	return ""
+}
+
+func hasPort(sorted []Port, port Port) bool {
+	_, found := slices.BinarySearch(sorted, port)
+	return found
+}
+
+// availablePorts returns the ports that a Service can have on an address: those that it has there,
+// and those that are neither used nor reserved by another Service.
+func (c Claim) availablePorts(s *Service, now time.Time) []Port {
+	own, _ := c.of(s.Service)
+	ports, used := slices.Clone(s.Ports), 0
+	exclude := func(taken []Port) {
+		if commonPort(ports, taken) != "" {
+			ports = slices.DeleteFunc(ports, func(p Port) bool { return hasPort(taken, p) && !hasPort(own.Ports, p) })
+		}
+	}
+	for _, h := range c.Holders {
+		if h.Service != s.Service {
+			exclude(h.Ports)
+			used += len(h.Ports)
+		}
+	}
+	for _, f := range c.HeldFor {
+		if len(c.Holders) > 0 && f.Service.Namespace != s.Service.Namespace && now.Sub(f.Until) < GracePeriod && !c.keptFor(s.Service, now) {
+			exclude(f.Ports)
+		}
+	}
+	if s.Frozen || used+len(ports) > maxAddressPorts {
+		return slices.DeleteFunc(ports, func(p Port) bool { return !hasPort(own.Ports, p) })
+	}
+	return ports
+}
+
+// PortCount returns the largest number of ports that a Service can have on one of its addresses.
+func (b Book) PortCount(s *Service) int {
+	count := 0
+	for _, addr := range b.HeldBy(s.Service) {
+		count = max(count, len(b.Claims[addr].availablePorts(s, b.Now)))
+	}
+	return count
+}
+
+// allows reports whether the Service shares its key with a namespace.
+func (s *Service) allows(namespace string) bool {
+	if s.ShareWith == nil || namespace == s.Service.Namespace {
+		return true
+	}
+	_, listed := slices.BinarySearch(s.ShareWith, namespace)
+	return listed
+}
+
+// sharesKey reports whether two Services have one sharing key, and each allows the other's namespace.
+func (s *Service) sharesKey(other *Service) bool {
+	return other != nil && s.Share != "" && s.Share == other.Share && s.allows(other.Service.Namespace) && other.allows(s.Service.Namespace)
+}
+
+// sharesKeyWith is sharesKey for the holder of an address.
+func (b Book) sharesKeyWith(s *Service, h Holder) bool {
+	return s.Share != "" && s.Share == h.Share && (h.Service.Namespace == s.Service.Namespace || s.sharesKey(b.Request(h.Service)))
+}
+
+// mayJoin reports whether a Service may use an address beside one of its holders, ports aside.
+func (b Book) mayJoin(s *Service, addr netip.Addr, claim Claim, h Holder) bool {
+	return claim.keptFor(s.Service, b.Now) || h.Service.Namespace == s.Service.Namespace && s.names(addr) || b.sharesKeyWith(s, h)
+}
+
+// compatible reports whether two waiting Services can both take an address, in either order.
+func (b Book) compatible(s, other *Service, addr netip.Addr) bool {
+	claim := b.Claims[addr]
+	kept, otherKept := claim.keptFor(s.Service, b.Now), claim.keptFor(other.Service, b.Now)
+	neighbors := s.Service.Namespace == other.Service.Namespace && (kept || s.names(addr)) && (otherKept || other.names(addr))
+	return (neighbors || kept && otherKept || s.sharesKey(other)) && commonPort(s.Ports, other.Ports) == ""
+}
+
+// reservedUntil returns when the reservations that keep a Service from an address without holders
+// end. The result is not after b.Now if there are none.
+func (b Book) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.Time {
+	var end time.Time
+	if len(claim.Holders) > 0 || claim.keptFor(s.Service, b.Now) {
+		return end
+	}
+	for _, f := range claim.HeldFor {
+		until := f.Until.Add(GracePeriod)
+		if s.names(addr) {
+			until = f.Until.Add(Kept)
+		}
+		if f.Service.Namespace != s.Service.Namespace && until.After(b.Now) && until.After(end) && b.mayReturn(f.Service, addr) && !s.sharesKey(b.Request(f.Service)) {
+			end = until
+		}
+	}
+	return end
+}
+
+// mayReturn reports whether a former holder could still need an address.
+func (b Book) mayReturn(service types.NamespacedName, addr netip.Addr) bool {
+	return b.HasNamespace(service.Namespace) && len(ofFamily(b.HeldBy(service), FamilyOf(addr))) == 0
+}
+
+// SoleHolders returns the Services with a sharing key that have an address to themselves. Whether they
+// report ReasonNotShared depends on the other Services with that key.
+func (b Book) SoleHolders(key string) []types.NamespacedName {
+	var names []types.NamespacedName
+	for _, claim := range b.Claims {
+		if len(claim.Holders) == 1 && claim.Holders[0].Share == key {
+			names = append(names, claim.Holders[0].Service)
+		}
+	}
+	return names
+}
+
+// separatedFrom returns a Service that has the sharing key of s but another address, unless both
+// have requested their addresses.
+func (b Book) separatedFrom(s *Service, addr netip.Addr) (mate *Service, at netip.Addr) {
+	if s.Share == "" || len(b.Claims[addr].Holders) > 1 {
+		return nil, at
+	}
+	for other, claim := range b.Claims {
+		if other == addr || FamilyOf(other) != FamilyOf(addr) || at.IsValid() && at.Less(other) {
+			continue
+		}
+		for _, h := range claim.Holders {
+			if h.Share != s.Share || h.Service == s.Service {
+				continue
+			}
+			if request := b.Request(h.Service); s.sharesKey(request) && (!s.asks(addr) || !request.pinned(FamilyOf(addr))) {
+				mate, at = request, other
+			}
+		}
+	}
+	return mate, at
+}

@@ -1,0 +1,50 @@
+package ipam
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// supply lists the addresses of one source and family that a Service can get without requesting them.
+type supply struct {
+	source Source
+	// addrs are in order of preference: free addresses, reserved ones, and those that holders are giving up.
+	addrs []netip.Addr
+	// kept are the reserved addresses among them.
+	kept []netip.Addr
+	// next is an index into addrs. All addresses before it are assigned in the plan.
+	next int
+	// reachable is set if a node is on the network of any address. Unreachable is an address for which none is.
+	reachable   bool
+	unreachable netip.Addr
+}
+
+// newSupply lists the addresses that have no holder in the projected claims. It stops after enough
+// free addresses, because an IPv6 range is too large to list.
+func (b Book) newSupply(source Source, family Family, projected map[netip.Addr]Claim, enough int) *supply {
+	s := &supply{source: source}
+	var leaving []netip.Addr
+	for addr := range source.Addresses(family) {
+		if !source.reaches(addr) {
+			if !s.unreachable.IsValid() {
+				s.unreachable = addr
+			}
+			continue
+		}
+		s.reachable = true
+		switch {
+		case len(projected[addr].Holders) > 0, isEdge(addr), b.Occupied[addr], b.Reserved(addr) != "", len(b.Users(addr)) > 0:
+		case !projected[addr].isFree(b.Now):
+			s.kept = append(s.kept, addr)
+		case len(b.Claims[addr].Holders) > 0:
+			leaving = append(leaving, addr)
+		default:
+			s.addrs = append(s.addrs, addr)
+		}
+		if len(s.addrs) >= enough {
+			break
+		}
+	}
+	s.addrs = slices.Concat(s.addrs, s.kept, leaving)
+	return s
+}

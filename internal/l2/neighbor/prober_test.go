@@ -1,0 +1,387 @@
+package neighbor
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+)
+
+var (
+	own4, own6  = netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("2001:db8::2")
+	ownNetworks = []netip.Prefix{netip.PrefixFrom(own4, 24), netip.PrefixFrom(own6, 64)}
+	stranger    = ethernet.MAC{0x02, 0, 0, 0, 0, 0x66}
+	upLink      = Link{Index: 3, MAC: ours, Up: true}
+)
+
+// socket is a packet socket in memory.
+type socket struct {
+	mu     sync.Mutex
+	queue  [][]byte
+	sent   [][]byte
+	closed bool
+	// refuse is the error of every send.
+	refuse error
+	// reply, if set, gives the answer to a frame that is sent, or nil.
+	reply func(frame []byte) []byte
+}
+
+func (s *socket) Wait() error { panic("a probe waits for no frame") }
+
+func (s *socket) Receive(buf []byte) (int, bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.queue) == 0 {
+		return 0, false, nil
+	}
+	n := copy(buf, s.queue[0])
+	s.queue = s.queue[1:]
+	return n, true, nil
+}
+
+func (s *socket) Send(frame []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sent = append(s.sent, bytes.Clone(frame))
+	if s.reply != nil {
+		if answer := s.reply(frame); answer != nil {
+			s.queue = append(s.queue, answer)
+		}
+	}
+	return s.refuse
+}
+
+func (s *socket) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	return nil
+}
+
+func (s *socket) arrive(frames ...[]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queue = append(s.queue, frames...)
+}
+
+// take returns what was sent since it was last called.
+func (s *socket) take() [][]byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sent := s.sent
+	s.sent = nil
+	return sent
+}
+
+// bench is a Prober on sockets in memory, inside a synctest bubble.
+type bench struct {
+	*Prober
+	t *testing.T
+	// stalled is for how long the clock ran while nothing else did.
+	stalled atomic.Int64
+
+	mu      sync.Mutex
+	sockets map[ethernet.Family][]*socket
+	refuse  error
+	reply   func(frame []byte) []byte
+}
+
+func newBench(t *testing.T) *bench {
+	b := &bench{t: t, sockets: map[ethernet.Family][]*socket{}}
+	begun := time.Now()
+	b.Prober = New("eth0", func() time.Duration { return time.Since(begun) + time.Duration(b.stalled.Load()) })
+	b.listen = func(_ int, f ethernet.Family) (ethernet.Port, error) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		s := &socket{refuse: b.refuse, reply: b.reply}
+		b.sockets[f] = append(b.sockets[f], s)
+		return s, nil
+	}
+	b.SetLink(upLink)
+	b.SetOwn(ownNetworks)
+	return b
+}
+
+// last returns the newest socket of a family.
+func (b *bench) last(f ethernet.Family) *socket {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.sockets[f][len(b.sockets[f])-1]
+}
+
+// probeRun is a Probe that runs beside the test.
+type probeRun struct {
+	found Probed
+	err   error
+	done  chan struct{}
+}
+
+func (b *bench) start(targets ...netip.Addr) *probeRun {
+	r := &probeRun{done: make(chan struct{})}
+	go func() {
+		defer close(r.done)
+		r.found, r.err = b.Probe(b.t.Context(), targets)
+	}()
+	synctest.Wait()
+	return r
+}
+
+func reply(from ethernet.MAC, addr netip.Addr) ethernet.ARP {
+	return ethernet.ARP{
+		Destination: ours, Source: from, Op: ethernet.ARPReply, SenderMAC: from, SenderIP: addr, TargetMAC: ours, TargetIP: own4,
+	}
+}
+
+func TestProbeAsksThreeTimesAndTellsWhoAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		time.Sleep(time.Second)
+		begun := b.clock()
+		r := b.start(vip4, router4, vip6, nobody4)
+		p4, p6 := b.last(ethernet.IPv4), b.last(ethernet.IPv6)
+		if got := len(p4.take()) + len(p6.take()); got != 3 {
+			t.Errorf("%d questions at once, want one for each target", got)
+		}
+		p4.arrive(reply(peer, vip4).Encode(), reply(peer, vip4).Encode(), reply(stranger, vip4).Encode())
+		time.Sleep(90 * time.Millisecond)
+		question := ethernet.Question(ours, own6, vip6)
+		if diff := cmp.Diff([][]byte{question, question}, p6.take()); diff != "" {
+			t.Errorf("IPv6 (-want +got):\n%s", diff)
+		}
+		if got := len(p4.take()); got != 4 {
+			t.Errorf("%d more questions by ARP, want two for each target", got)
+		}
+		p6.arrive(ethernet.Advertisement(peer, vip6, ours, own6, ethernet.Solicited|ethernet.Override))
+		<-r.done
+		if r.err != nil {
+			t.Fatal(r.err)
+		}
+		want := Probed{
+			Answers: map[netip.Addr][]ethernet.MAC{vip4: {peer, stranger}, vip6: {peer}},
+			Begun:   begun, Ended: begun + patience,
+		}
+		if diff := cmp.Diff(want, r.found, compareAddrs); diff != "" {
+			t.Errorf("found (-want +got):\n%s", diff)
+		}
+		if !r.found.Answered(vip4, stranger) || r.found.Answered(router4, peer) {
+			t.Error("Answered says otherwise")
+		}
+		synctest.Wait()
+		if !p4.closed || !p6.closed {
+			t.Error("a socket is left open")
+		}
+	})
+}
+
+func TestOnlyAnswersToUsCount(t *testing.T) {
+	changed := func(change func(*ethernet.ARP)) []byte {
+		p := reply(peer, vip4)
+		change(&p)
+		return p.Encode()
+	}
+	advertised := func(change func(*ethernet.NDP)) []byte {
+		p := ethernet.NDP{
+			Destination: ours, Source: peer, From: vip6, To: own6, Kind: ethernet.NDPAdvertisement,
+			Flags: ethernet.Solicited | ethernet.Override, Target: vip6, LinkLayer: peer,
+		}
+		change(&p)
+		return p.Encode()
+	}
+	for name, tc := range map[string]struct {
+		frame []byte
+		count bool
+	}{
+		"a reply":                       {changed(func(*ethernet.ARP) {}), true},
+		"a reply to all (RFC 5227)":     {changed(func(p *ethernet.ARP) { p.Destination = ethernet.Broadcast }), true},
+		"a reply to another":            {changed(func(p *ethernet.ARP) { p.Destination, p.TargetMAC = ethernet.Broadcast, client }), false},
+		"a request":                     {changed(func(p *ethernet.ARP) { p.Op = ethernet.ARPRequest }), false},
+		"a gratuitous reply":            {ethernet.Gratuitous(peer, vip4)[1], false},
+		"our own reply, reflected":      {changed(func(p *ethernet.ARP) { p.Source, p.SenderMAC = ours, ours }), false},
+		"a reply in our name":           {changed(func(p *ethernet.ARP) { p.SenderMAC = ours }), false},
+		"a reply of another VIP":        {changed(func(p *ethernet.ARP) { p.SenderIP = vip4b }), false},
+		"a reply of a group":            {changed(func(p *ethernet.ARP) { p.SenderMAC = ethernet.Broadcast }), false},
+		"no frame of ARP":               {[]byte("garbage"), false},
+		"an advertisement":              {advertised(func(*ethernet.NDP) {}), true},
+		"an advertisement without MAC":  {advertised(func(p *ethernet.NDP) { p.LinkLayer = ethernet.MAC{} }), true},
+		"an advertisement to all":       {ethernet.Gratuitous(peer, vip6)[0], false},
+		"an advertisement unasked":      {advertised(func(p *ethernet.NDP) { p.Flags = ethernet.Override }), false},
+		"our own advertisement":         {advertised(func(p *ethernet.NDP) { p.Source, p.LinkLayer = ours, ours }), false},
+		"a solicitation":                {ethernet.Question(peer, vip6b, vip6), false},
+		"an advertisement of another's": {advertised(func(p *ethernet.NDP) { p.Target = vip6b }), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t)
+				r := b.start(vip4, vip6)
+				f := ethernet.IPv4
+				if _, err := ethernet.DecodeNDP(tc.frame); err == nil {
+					f = ethernet.IPv6
+				}
+				b.last(f).arrive(tc.frame)
+				<-r.done
+				if got := len(r.found.Answers) == 1; r.err != nil || got != tc.count {
+					t.Errorf("found %v, %v; counts: want %t", r.found.Answers, r.err, tc.count)
+				}
+			})
+		})
+	}
+}
+
+func TestProbeIsSentFromAnAddressNearTheTarget(t *testing.T) {
+	far := netip.MustParsePrefix("10.0.0.1/8")
+	for name, tc := range map[string]struct {
+		own          []netip.Prefix
+		target, want netip.Addr
+	}{
+		"from the network of the target":   {[]netip.Prefix{far, netip.PrefixFrom(own4, 24)}, router4, own4},
+		"from another if there is none":    {[]netip.Prefix{far}, router4, far.Addr()},
+		"not from the target":              {[]netip.Prefix{netip.PrefixFrom(vip4, 32), netip.PrefixFrom(own4, 24)}, vip4, own4},
+		"from none without one, RFC 5227":  {[]netip.Prefix{netip.PrefixFrom(own6, 64)}, router4, netip.Addr{}},
+		"by IPv6":                          {ownNetworks, vip6, own6},
+		"from none by IPv6, RFC 4862":      {ownNetworks[:1], vip6, netip.Addr{}},
+		"from a link-local address to one": {[]netip.Prefix{ownNetworks[1], netip.MustParsePrefix("fe80::1/64")}, router6, netip.MustParseAddr("fe80::1")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t)
+				b.SetOwn(tc.own)
+				r := b.start(tc.target)
+				if diff := cmp.Diff([][]byte{ethernet.Question(ours, tc.want, tc.target)}, b.last(ethernet.FamilyOf(tc.target)).take()); diff != "" {
+					t.Errorf("question (-want +got):\n%s", diff)
+				}
+				<-r.done
+			})
+		})
+	}
+}
+
+func TestAnswerToAllCountsForAQuestionWithoutASender(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		b.SetOwn(nil)
+		r := b.start(vip6)
+		b.last(ethernet.IPv6).arrive(ethernet.Gratuitous(peer, vip6)...)
+		<-r.done
+		if !r.found.Answered(vip6, peer) {
+			t.Errorf("found %v, want the answer to all", r.found.Answers)
+		}
+	})
+}
+
+func TestInterfaceThatIsDownIsNoSilence(t *testing.T) {
+	down, moved := upLink, upLink
+	down.Up, moved.MAC = false, stranger
+	for name, events := range map[string][]Link{
+		"down during the probe":         {down},
+		"gone":                          {{}},
+		"down for a moment":             {down, upLink},
+		"with another MAC for a moment": {moved, upLink},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t)
+				r := b.start(vip4)
+				time.Sleep(70 * time.Millisecond)
+				for _, link := range events {
+					b.SetLink(link)
+				}
+				<-r.done
+				if !errors.Is(r.err, ErrNotReady) {
+					t.Errorf("found %v, %v, want ErrNotReady", r.found, r.err)
+				}
+			})
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		b.SetLink(down)
+		if _, err := b.Probe(t.Context(), []netip.Addr{vip4}); !errors.Is(err, ErrNotReady) {
+			t.Errorf("probed a link that is down: %v, want ErrNotReady", err)
+		}
+		b.SetLink(upLink)
+		b.refuse = errors.New("network is down")
+		if _, err := b.Probe(t.Context(), []netip.Addr{vip4}); !errors.Is(err, b.refuse) {
+			t.Errorf("probed with %v, want the kernel's error", err)
+		}
+	})
+}
+
+func TestProbeDuringAStallIsVoid(t *testing.T) {
+	for name, after := range map[string]time.Duration{
+		"between two questions": 10 * time.Millisecond,
+		"before the last":       50 * time.Millisecond,
+		"while waiting":         80 * time.Millisecond,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := newBench(t)
+				r := b.start(vip4)
+				b.last(ethernet.IPv4).arrive(reply(peer, vip4).Encode())
+				time.Sleep(after)
+				b.stalled.Add(int64(stallLimit + 50*time.Millisecond))
+				<-r.done
+				if !errors.Is(r.err, ErrStalled) || !r.found.Answered(vip4, peer) {
+					t.Errorf("found %v, %v, want ErrStalled, and who answered", r.found, r.err)
+				}
+			})
+		})
+	}
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		r := b.start(vip4)
+		time.Sleep(10 * time.Millisecond)
+		b.stalled.Add(int64(100 * time.Millisecond))
+		<-r.done
+		if r.err != nil || r.found.Ended-r.found.Begun < patience {
+			t.Errorf("found %+v, %v after a short delay", r.found, r.err)
+		}
+	})
+}
+
+func TestSomeProbesRunSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		var runs []*probeRun
+		for range atOnce + 1 {
+			runs = append(runs, b.start(vip4))
+		}
+		for i, r := range runs {
+			<-r.done
+			if late := i == atOnce; r.err != nil || (r.found.Begun > 0) != late {
+				t.Errorf("probe %d found %+v, %v", i, r.found, r.err)
+			}
+		}
+		if len(b.slots) != 0 {
+			t.Errorf("%d slots are left", len(b.slots))
+		}
+	})
+}
+
+func TestProbeRefusesWhatItCannotAsk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t)
+		var many []netip.Addr
+		for addr := vip4; len(many) <= Limit; addr = addr.Next() {
+			many = append(many, addr)
+		}
+		for name, targets := range map[string][]netip.Addr{"nothing": nil, "no station": {nobody4, ethernet.AllNodes}, "too many": many} {
+			if _, err := b.Probe(t.Context(), targets); err == nil {
+				t.Errorf("%s: no error", name)
+			}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, err := b.Probe(ctx, []netip.Addr{vip4}); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want the context's error", err)
+		}
+	})
+}

@@ -1,0 +1,302 @@
+//go:build kernel
+
+package reachability_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
+)
+
+const (
+	vip4, vip6 = "192.0.2.100", "2001:db8::100"
+	patience   = time.Minute
+)
+
+// lab is a director that is probed, another one that probes it, a real server and a
+// client.
+type lab struct {
+	t                                *testing.T
+	director, prober, server, client *netlab.NS
+	kernels                          [2]*kernel.Client
+}
+
+// services are those of the VIPs on port 80: %[1]d is the end of the director's own
+// address, %[2]s is "marked " or nothing, %[3]d the end of the real server's address.
+const services = `
+guard 192.0.2.100
+guard TCP 192.0.2.100:80
+address 192.0.2.100 dev dummy-lvs src 192.0.2.%[1]d
+service %[2]sTCP 192.0.2.100:80 rr
+destination %[2]sTCP 192.0.2.100:80 192.0.2.%[3]d:80 DR weight 1
+guard 2001:db8::100
+guard TCP [2001:db8::100]:80
+address 2001:db8::100 dev dummy-lvs
+service %[2]sTCP [2001:db8::100]:80 rr
+destination %[2]sTCP [2001:db8::100]:80 [2001:db8::%[3]d]:80 DR weight 1
+`
+
+const marks = `
+guard marked TCP 192.0.2.100:80
+guard marked TCP [2001:db8::100]:80
+`
+
+func newLab(t *testing.T, marked string, server int) *lab {
+	t.Helper()
+	segment := netlab.NewSegment(t)
+	l := &lab{t: t, server: segment.Host("192.0.2.21/24", "2001:db8::21/64")}
+	l.director, l.prober = segment.Host("192.0.2.2/24", "2001:db8::2/64"), segment.Host("192.0.2.3/24", "2001:db8::3/64")
+	l.client = segment.Host("192.0.2.10/24", "2001:db8::10/64")
+	for _, vip := range []string{vip4, vip6} {
+		l.client.Neighbor("eth0", vip, l.director.MAC("eth0"))
+	}
+	directors := []*netlab.NS{l.director, l.prober}
+	for i, ns := range directors {
+		k, err := kernel.New(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: patience})
+		l.must("opening the kernel", err)
+		t.Cleanup(func() { _ = k.Close() })
+		l.must("preparing the node", k.Prepare(t.Context(), netstate.Node{Interface: "eth0", Guard: true}))
+		l.must("naming directors", k.SetDirectors(t.Context(), []net.HardwareAddr{directors[1-i].MAC("eth0")}))
+		text := fmt.Sprintf(services, i+2, marked, server)
+		if marked != "" {
+			text += marks
+		}
+		l.kernels[i] = k
+		l.serve(k, text)
+	}
+	server4, err := kernel.NewRealServer(kernel.Options{NetNS: l.server.Path(), StateDir: t.TempDir(), Timeout: patience})
+	l.must("opening the server's kernel", err)
+	t.Cleanup(func() { _ = server4.Close() })
+	l.must("preparing the server", server4.Prepare(t.Context(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)}))
+	return l
+}
+
+// serve adds to what a director serves.
+func (l *lab) serve(k *kernel.Client, text string) {
+	l.t.Helper()
+	for _, op := range netstate.Diff(netstate.New(), kerneltest.Parse(l.t, text)) {
+		l.must("serving", k.Apply(l.t.Context(), op))
+	}
+}
+
+// datagrams sends some from the client to port 80 of a VIP.
+func (l *lab) datagrams(vip string, number int) {
+	l.t.Helper()
+	l.must("sending datagrams", l.client.Do(func() error {
+		for range number {
+			// Each from another port: nobody listens, and a socket is told so.
+			conn, err := net.Dial("udp", net.JoinHostPort(vip, "80"))
+			if err != nil {
+				return err
+			}
+			_, err = conn.Write([]byte("?"))
+			if err := errors.Join(err, conn.Close()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+}
+
+func (l *lab) must(what string, err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// listen opens port 80 of all addresses. The function that it returns says whether a
+// connection came to the process.
+func (l *lab) listen(ns *netlab.NS) func() bool {
+	l.t.Helper()
+	var listener net.Listener
+	l.must("listening", ns.Do(func() error {
+		var err error
+		listener, err = net.Listen("tcp", "[::]:80")
+		return err
+	}))
+	l.t.Cleanup(func() { _ = listener.Close() })
+	return func() bool {
+		_ = listener.(*net.TCPListener).SetDeadline(time.Now().Add(200 * time.Millisecond))
+		_, err := listener.Accept()
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			l.t.Error(err)
+		}
+		return err == nil
+	}
+}
+
+// probe opens the services of both families on the director.
+func (l *lab) probe(marked bool) map[string]reachability.State {
+	l.t.Helper()
+	prober := reachability.Prober{
+		Node: "lb-2", Interface: l.prober.Link("eth0").Attrs().Index, MAC: l.prober.MAC("eth0"),
+		Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.3/24"), netip.MustParsePrefix("2001:db8::3/64")},
+	}
+	director := reachability.Director{Node: "lb-1", MAC: l.director.MAC("eth0")}
+	var asked []netstate.ServiceKey
+	for _, vip := range []string{vip4, vip6} {
+		asked = append(asked, netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip)}, Protocol: netstate.TCP, Port: 80, Marked: marked})
+	}
+	found := map[string]reachability.State{}
+	l.must("probing", l.prober.Do(func() error {
+		results, err := prober.Probe(l.t.Context(), director, asked)
+		for _, r := range results {
+			if r.By != "lb-2" || r.Director != "lb-1" || r.At.IsZero() {
+				l.t.Errorf("the result is %+v", r)
+			}
+			found[r.Service.Key.Addr.String()] = r.State
+		}
+		return err
+	}))
+	return found
+}
+
+func (l *lab) want(state reachability.State, marked bool) {
+	l.t.Helper()
+	if diff := cmp.Diff(map[string]reachability.State{vip4: state, vip6: state}, l.probe(marked)); diff != "" {
+		l.t.Errorf("probing (-want +got):\n%s", diff)
+	}
+}
+
+// blocks lists the chains that drop a packet for each VIP on the director.
+func (l *lab) blocks() map[string][]firewall.Chain {
+	l.t.Helper()
+	found := map[string][]firewall.Chain{}
+	for _, vip := range []string{vip4, vip6} {
+		l.must("looking for firewalls", l.director.Do(func() error {
+			chains, err := firewall.Find(context.Background(), firewall.Packet{Interface: "eth0", VIP: netip.MustParseAddr(vip), Protocol: netstate.TCP, Port: 80})
+			found[vip] = chains
+			return err
+		}))
+	}
+	return found
+}
+
+// protect gives the director a host firewall that accepts established connections and
+// SSH, and does the rest with all others. The function that it returns allows the VIPs.
+func (l *lab) protect(rest ...expr.Any) (allow func()) {
+	l.t.Helper()
+	var conn *nftables.Conn
+	l.must("opening nftables", l.director.Do(func() error {
+		var err error
+		conn, err = nftables.New(nftables.AsLasting())
+		return err
+	}))
+	l.t.Cleanup(func() { _ = conn.CloseLasting() })
+	table := conn.AddTable(&nftables.Table{Name: "filter", Family: nftables.TableFamilyINet})
+	chain := conn.AddChain(&nftables.Chain{
+		Table: table, Name: "input", Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookInput, Priority: nftables.ChainPriorityFilter,
+	})
+	accept := &expr.Verdict{Kind: expr.VerdictAccept}
+	port := func(number uint16) []expr.Any {
+		return []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_TCP}},
+			&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: 1},
+			&expr.Cmp{Register: 1, Data: binaryutil.BigEndian.PutUint16(number)}, accept,
+		}
+	}
+	for _, exprs := range [][]expr.Any{
+		{
+			&expr.Ct{Key: expr.CtKeySTATE, Register: 1},
+			&expr.Bitwise{
+				SourceRegister: 1, DestRegister: 1, Len: 4, Xor: make([]byte, 4),
+				Mask: binaryutil.NativeEndian.PutUint32(expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED),
+			},
+			&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: make([]byte, 4)}, accept,
+		},
+		// Neighbours find each other by ICMPv6, which every firewall lets through.
+		{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_ICMPV6}}, accept},
+		port(22), rest,
+	} {
+		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: exprs})
+	}
+	l.must("setting a firewall up", conn.Flush())
+	return func() {
+		l.t.Helper()
+		conn.InsertRule(&nftables.Rule{Table: table, Chain: chain, Exprs: port(80)})
+		l.must("allowing the VIPs", conn.Flush())
+	}
+}
+
+var (
+	drops = []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}
+	// prohibits is firewalld's way, resets what some administrators write.
+	prohibits = []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_ADMIN_PROHIBITED}}
+	resets    = []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_TCP}},
+		&expr.Reject{Type: unix.NFT_REJECT_TCP_RST},
+	}
+)
+
+func TestAFirewallOnADirectorIsSeenFromOutside(t *testing.T) {
+	for name, c := range map[string]struct {
+		rest []expr.Any
+		want reachability.State
+	}{
+		"it drops": {drops, reachability.Dropped}, "it prohibits": {prohibits, reachability.Dropped}, "it resets": {resets, reachability.Refused},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "", 21)
+			connected := l.listen(l.server)
+			l.want(reachability.Reached, false)
+			if diff := cmp.Diff(map[string][]firewall.Chain{vip4: nil, vip6: nil}, l.blocks()); diff != "" {
+				t.Errorf("chains that drop (-want +got):\n%s", diff)
+			}
+			allow := l.protect(c.rest...)
+			l.want(c.want, false)
+			guilty := []firewall.Chain{{Family: "inet", Table: "filter", Name: "input"}}
+			if diff := cmp.Diff(map[string][]firewall.Chain{vip4: guilty, vip6: guilty}, l.blocks()); diff != "" {
+				t.Errorf("chains that drop (-want +got):\n%s", diff)
+			}
+			allow()
+			l.want(reachability.Reached, false)
+			if got := l.blocks(); len(got[vip4])+len(got[vip6]) > 0 {
+				t.Errorf("%v drop although the port is allowed", got)
+			}
+			if connected() {
+				t.Error("the real server's process was given a connection")
+			}
+		})
+	}
+}
+
+func TestAServerThatRefusesIsNoFirewall(t *testing.T) {
+	l := newLab(t, "", 21)
+	l.want(reachability.Refused, false)
+}
+
+// The prober's node is the only real server: its own guard takes what comes back.
+func TestAServiceWhoseServerIsTheProberIsReached(t *testing.T) {
+	l := newLab(t, "", 3)
+	l.listen(l.prober)
+	l.want(reachability.Reached, false)
+	l.protect(drops...)
+	l.want(reachability.Dropped, false)
+}
+
+func TestMarkedServicesAreReachedWhateverTheDirectorSchedules(t *testing.T) {
+	l := newLab(t, "marked ", 21)
+	l.listen(l.server)
+	l.want(reachability.Reached, true)
+	l.protect(drops...)
+	l.want(reachability.Dropped, true)
+}

@@ -1,0 +1,65 @@
+//go:build kernel
+
+package reachability_test
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// A director opens the VIP on one real server, as IPVS sends to it. Only one that has the VIP and
+// listens there is Reached.
+func TestTheVIPIsOpenedOnARealServer(t *testing.T) {
+	l := newLab(t, "", 21)
+	listening := l.listen(l.server)
+	open := func(server *netlab.NS, port uint16) map[string]reachability.State {
+		t.Helper()
+		prober := reachability.Prober{
+			Node: "lb-2", Interface: l.prober.Link("eth0").Attrs().Index, MAC: l.prober.MAC("eth0"),
+			Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.3/24"), netip.MustParsePrefix("2001:db8::3/64")},
+		}
+		var asked []netstate.ServiceKey
+		for _, vip := range []string{vip4, vip6} {
+			asked = append(asked, netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip)}, Protocol: netstate.TCP, Port: port})
+		}
+		found := map[string]reachability.State{}
+		l.must("opening the VIPs", l.prober.Do(func() error {
+			results, err := prober.Probe(t.Context(), reachability.Director{Node: "rs", MAC: server.MAC("eth0"), IsServer: true}, asked)
+			for _, r := range results {
+				found[r.Service.Key.Addr.String()] = r.State
+			}
+			return err
+		}))
+		return found
+	}
+	want := func(what string, got map[string]reachability.State, states ...reachability.State) {
+		t.Helper()
+		for _, state := range states {
+			if cmp.Equal(map[string]reachability.State{vip4: state, vip6: state}, got) {
+				return
+			}
+		}
+		t.Errorf("%s: %v, want one of %v", what, got, states)
+	}
+	want("a server with the VIP", open(l.server, 80), reachability.Reached)
+	if listening() {
+		t.Error("the server's program was told of a connection that nobody wants")
+	}
+	want("another port", open(l.server, 81), reachability.Refused)
+	// The client's host has no VIP, and a program that listens on all addresses.
+	l.listen(l.client)
+	want("a host without the VIP", open(l.client, 80), reachability.Dropped)
+	l.client.SetSysctl("ipv4/ip_forward", "1")
+	l.client.SetSysctl("ipv6/conf/all/forwarding", "1")
+	for _, vip := range []string{vip4, vip6} {
+		l.client.Neighbor("eth0", vip, net.HardwareAddr(l.prober.MAC("eth0")))
+	}
+	want("a router without the VIP", open(l.client, 80), reachability.Refused, reachability.Dropped)
+}

@@ -1,0 +1,159 @@
+package lasthop
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"net/netip"
+	"time"
+
+	mdnetlink "github.com/mdlayher/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+const (
+	// conntrackTimeout is how long the kernel may take for one part of the table, or one deletion.
+	conntrackTimeout = time.Minute
+	// ctaStatusMask is CTA_STATUS_MASK of linux/netfilter/nfnetlink_conntrack.h. Kernels before
+	// 5.15 ignore it, and send all flows.
+	ctaStatusMask = 26
+)
+
+// flow is an entry of connection tracking.
+type flow struct {
+	// service is the original destination.
+	service netstate.ServiceKey
+	// replier is the source of replies: the pod, if the destination was translated.
+	replier netip.Addr
+}
+
+// deleteFlows deletes the flows that match among those whose destination is translated. It reads the
+// table as a stream and keeps no flow, since a busy node tracks millions. A kernel without
+// nf_conntrack_netlink deletes nothing: its flows end by their timeouts.
+func deleteFlows(ns int, match func(flow) bool) error {
+	at := netns.None()
+	if ns != 0 {
+		at = netns.NsHandle(ns)
+	}
+	reader, err := nl.GetNetlinkSocketAt(at, netns.None(), unix.NETLINK_NETFILTER)
+	if err != nil {
+		return fmt.Errorf("opening connection tracking: %w", err)
+	}
+	defer reader.Close()
+	if err := reader.SetReceiveTimeout(new(unix.NsecToTimeval(conntrackTimeout.Nanoseconds()))); err != nil {
+		return fmt.Errorf("setting the timeout of connection tracking: %w", err)
+	}
+	writer, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: ns})
+	if err != nil {
+		return fmt.Errorf("opening connection tracking: %w", err)
+	}
+	defer writer.Close() //nolint:errcheck // every deletion was acknowledged
+
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
+	request.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: reader}}
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
+	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(nft.StatusDNAT)))
+	request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(nft.StatusDNAT)))
+	var failure error
+	err = request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
+		if f, ok := parseFlow(message); ok && match(f) {
+			failure = cmp.Or(failure, deleteFlow(writer, message))
+		}
+		return true
+	})
+	// EINVAL is the answer of nfnetlink.c for a subsystem that it does not have.
+	if nft.IsErrno(err, unix.EINVAL) {
+		return nil
+	}
+	return cmp.Or(err, failure)
+}
+
+// deleteFlow sends an entry back as it was listed, so that its zone and ID select it too.
+func deleteFlow(conn *mdnetlink.Conn, message []byte) error {
+	if err := conn.SetDeadline(time.Now().Add(conntrackTimeout)); err != nil {
+		return err
+	}
+	_, err := conn.Execute(mdnetlink.Message{
+		Header: mdnetlink.Header{Type: unix.NFNL_SUBSYS_CTNETLINK<<8 | nl.IPCTNL_MSG_CT_DELETE, Flags: mdnetlink.Request | mdnetlink.Acknowledge},
+		Data:   message,
+	})
+	if nft.IsErrno(err, unix.ENOENT) {
+		return nil // It has ended meanwhile.
+	}
+	return err
+}
+
+// parseFlow reads a struct nfgenmsg and the attributes of one entry. It returns false unless both
+// tuples have addresses: a deletion without a tuple would flush the table.
+func parseFlow(message []byte) (flow, bool) {
+	if len(message) < nl.SizeofNfgenmsg {
+		return flow{}, false
+	}
+	attributes, err := mdnetlink.NewAttributeDecoder(message[nl.SizeofNfgenmsg:])
+	if err != nil {
+		return flow{}, false
+	}
+	attributes.ByteOrder = binary.BigEndian
+	var original, reply tuple
+	for attributes.Next() {
+		switch attributes.Type() {
+		case nl.CTA_TUPLE_ORIG:
+			attributes.Nested(original.decode)
+		case nl.CTA_TUPLE_REPLY:
+			attributes.Nested(reply.decode)
+		}
+	}
+	f := flow{
+		service: netstate.ServiceKey{Key: netstate.Key{Addr: original.dest}, Protocol: original.protocol, Port: original.destPort},
+		replier: reply.source,
+	}
+	return f, attributes.Err() == nil && original.dest.IsValid() && reply.source.IsValid()
+}
+
+// tuple is one direction of a flow.
+type tuple struct {
+	source, dest netip.Addr
+	protocol     netstate.Protocol
+	destPort     uint16
+}
+
+func (t *tuple) decode(attributes *mdnetlink.AttributeDecoder) error {
+	for attributes.Next() {
+		switch attributes.Type() {
+		case nl.CTA_TUPLE_IP:
+			attributes.Nested(t.decodeAddresses)
+		case nl.CTA_TUPLE_PROTO:
+			attributes.Nested(t.decodeProtocol)
+		}
+	}
+	return nil
+}
+
+func (t *tuple) decodeAddresses(attributes *mdnetlink.AttributeDecoder) error {
+	for attributes.Next() {
+		switch attributes.Type() {
+		case nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC:
+			t.source = nft.AddressIn(attributes.Bytes())
+		case nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST:
+			t.dest = nft.AddressIn(attributes.Bytes())
+		}
+	}
+	return nil
+}
+
+func (t *tuple) decodeProtocol(attributes *mdnetlink.AttributeDecoder) error {
+	for attributes.Next() {
+		switch attributes.Type() {
+		case nl.CTA_PROTO_NUM:
+			t.protocol = netstate.Protocol(attributes.Uint8())
+		case nl.CTA_PROTO_DST_PORT:
+			t.destPort = attributes.Uint16()
+		}
+	}
+	return nil
+}

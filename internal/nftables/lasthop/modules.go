@@ -1,0 +1,45 @@
+package lasthop
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// supported returns the desired state as far as the kernel has the modules for it. It probes the
+// kernel only when the table has to be written from scratch.
+func (h *LastHop) supported(ctx context.Context, want netstate.LastHop) (netstate.LastHop, error) {
+	if h.written == nil {
+		missing, err := nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}.MissingModules(ctx)
+		if err != nil {
+			return want, err
+		}
+		h.missing = missing
+	}
+	required := nft.Modules{nft.ModuleNFTables, nft.ModuleConntrack, nft.ModuleZones, nft.ModuleNAT, nft.ModuleNATChains}
+	if h.missing.HasAny(nft.ModuleHash) {
+		required = append(required, nft.ModuleNumgen)
+	}
+	if lacking := slices.DeleteFunc(required, func(m nft.Module) bool { return !h.missing.HasAny(m) }); len(lacking) > 0 {
+		return want, fmt.Errorf("%w: it lacks %v, so %s", nft.ErrNoNftables, lacking, nft.LastHopFeature)
+	}
+	if !h.missing.HasAny(nft.ModuleHash, nft.ModuleNumgen) {
+		return want, nil
+	}
+	// Round robin needs nft_numgen and persistence needs nft_hash, so each replaces the other.
+	want.Services = maps.Clone(want.Services)
+	for service, backends := range want.Services {
+		if h.missing.HasAny(nft.ModuleHash) {
+			backends.Persistence = 0
+		} else if backends.Persistence == 0 {
+			backends.Persistence, backends.PersistencePrefix = time.Second, uint8(service.Key.Addr.BitLen())
+		}
+		want.Services[service] = backends
+	}
+	return want, nil
+}

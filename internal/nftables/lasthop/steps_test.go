@@ -1,0 +1,34 @@
+package lasthop
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+func TestALargeServiceIsWrittenInStepsAndAfterSmallOnes(t *testing.T) {
+	port := func(vip string, port uint16) netstate.ServiceKey {
+		return netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip)}, Protocol: netstate.TCP, Port: port}
+	}
+	small, large := port("192.0.2.1", 80), backendsOf(1, 1, 1, 1)
+	large.Persistence = time.Hour
+	want := netstate.LastHop{Services: map[netstate.ServiceKey]netstate.Backends{small: backendsOf(1, 1)}}
+	for number := range uint16(1024) {
+		want.Services[port("192.0.2.2", number+1)] = large
+	}
+	var have netstate.LastHop
+	for steps := 1; !have.Equal(want); steps++ {
+		next := nextStep(have, want)
+		size := 0
+		for _, backends := range differing(next, have).Services {
+			size += sizeOf(backends)
+		}
+		if _, written := next.Services[small]; !written || size == 0 || size > nft.BatchSize/4 {
+			t.Fatalf("step %d writes %d bytes; the small service is written: %t", steps, size, written)
+		}
+		have = next
+	}
+}
