@@ -24,7 +24,7 @@ func keep(ctx context.Context, o options, stderr io.Writer) error {
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: o.logLevel}))
 	return withHost(ctx, o, func(host *kernel.RealServer) error {
 		dir := realserver.StateDir(o.stateDir)
-		keeper := realserver.Keeper{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
+		keeper := realserver.Reconciler{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
 		if err := keeper.SetUp(ctx); err != nil {
 			return err
 		}

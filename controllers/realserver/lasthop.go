@@ -175,7 +175,7 @@ func (c *Controller) checked(w *world) plan.HandOn {
 }
 
 func (c *Controller) seen() plan.Seen {
-	seen := plan.Seen{Verdict: c.verdict, Given: c.handed.given, Now: c.Now(), TracksReplies: c.TracksReplies}
+	seen := plan.Seen{Health: c.verdict, Given: c.handed.given, Now: c.Now(), TracksReplies: c.TracksReplies}
 	if c.Health != nil {
 		seen.Answer = func(probe health.Probe) health.Answer { return c.Health.Report(probe).Answer }
 	}
@@ -185,15 +185,15 @@ func (c *Controller) seen() plan.Seen {
 	return seen
 }
 
-func (c *Controller) verdict(probe health.Probe) health.Verdict {
+func (c *Controller) verdict(probe health.Probe) health.Status {
 	if c.Health == nil {
 		return health.Up
 	}
 	report := c.Health.Report(probe)
-	if _, believed := c.handed.believed[probe]; believed && report.Verdict == health.Unknown && report.LastError == "" {
+	if _, believed := c.handed.believed[probe]; believed && report.Status == health.Unknown && report.LastError == "" {
 		return health.Up
 	}
-	return report.Verdict
+	return report.Status
 }
 
 // handsOn decides what the node hands on.

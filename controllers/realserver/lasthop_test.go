@@ -185,7 +185,7 @@ func TestAFailedTunnelAffectsOnlyTheVirtualServersThatNeedIt(t *testing.T) {
 // checks are the verdicts of pods' checks, by the pod's address.
 type checks struct {
 	asked    []health.Probe
-	verdicts map[string]health.Verdict
+	verdicts map[string]health.Status
 	failed   string
 }
 
@@ -199,7 +199,7 @@ func (c *checks) SetForNamespaces(_ string, probes map[health.Probe]string) {
 }
 
 func (c *checks) Report(probe health.Probe) health.Report {
-	report := health.Report{Verdict: c.verdicts[probe.Target.Addr.String()]}
+	report := health.Report{Status: c.verdicts[probe.Target.Addr.String()]}
 	if probe.Target.Addr.String() == c.failed {
 		report.LastError = "refused"
 	}
@@ -213,7 +213,7 @@ func TestAPodThatFailsItsCheckIsLeftOutByItsNode(t *testing.T) {
 	first, second := pod("first", "web"), pod("second", "web")
 	second.Status.PodIPs = []corev1.PodIP{{IP: "10.1.0.2"}}
 	s, h := routedSettingOf(t, vs, first, second)
-	checks := &checks{verdicts: map[string]health.Verdict{}}
+	checks := &checks{verdicts: map[string]health.Status{}}
 	s.made.Health = checks
 	s.pass(0)
 	if h.pods() != 2 || len(checks.asked) != 2 {
@@ -224,7 +224,7 @@ func TestAPodThatFailsItsCheckIsLeftOutByItsNode(t *testing.T) {
 	if h.pods() != 1 {
 		t.Errorf("%d pods get connections when one has failed its first try", h.pods())
 	}
-	checks.verdicts = map[string]health.Verdict{"10.1.0.1": health.Up, "10.1.0.2": health.Down}
+	checks.verdicts = map[string]health.Status{"10.1.0.1": health.Up, "10.1.0.2": health.Down}
 	s.pass(0)
 	if h.pods() != 1 {
 		t.Errorf("%d pods get connections while one is down", h.pods())

@@ -39,10 +39,10 @@ func BenchmarkPass(b *testing.B) {
 		w.servers = append(w.servers, *vs)
 		w.cluster.Set(b.Context(), vs)
 	}
-	up := func(health.Probe) health.Verdict { return health.Up }
+	up := func(health.Probe) health.Status { return health.Up }
 	for b.Loop() {
 		w.snapshots = nil
-		wanted, hands := wantsOf(w, plan.Preparations), handsOn(w, plan.Seen{Verdict: up})
+		wanted, hands := wantsOf(w, plan.Preparations), handsOn(w, plan.Seen{Health: up})
 		if len(wanted) != pods || len(hands.Services) != servers {
 			b.Fatalf("%d pods are selected, %d services handed on", len(wanted), len(hands.Services))
 		}

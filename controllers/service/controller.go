@@ -115,7 +115,7 @@ func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (
 }
 
 // finish does what is left when a Service has the addresses that it can have.
-func (c *Controller) finish(ctx context.Context, book ipam.Book, of *objects, problems []ipam.Problem) (reconcile.Result, error) {
+func (c *Controller) finish(ctx context.Context, book ipam.Allocator, of *objects, problems []ipam.Problem) (reconcile.Result, error) {
 	if err := c.tell(ctx, book, of, problems); err != nil || of.service == nil {
 		return reconcile.Result{}, err
 	}

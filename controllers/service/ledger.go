@@ -56,7 +56,7 @@ type decision struct {
 }
 
 // next adds the claims to a book and returns the next step of a Service.
-func (l *ledger) next(book ipam.Book, state ipam.State, plan ipam.Plan) (decision, []ipam.Problem) {
+func (l *ledger) next(book ipam.Allocator, state ipam.State, plan ipam.Plan) (decision, []ipam.Problem) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	book.Claims = l.claims
@@ -65,7 +65,7 @@ func (l *ledger) next(book ipam.Book, state ipam.State, plan ipam.Plan) (decisio
 }
 
 // plan adds the claims to a book and plans the requests of all Services.
-func (l *ledger) plan(book ipam.Book, requests []*ipam.Service) ipam.Plan {
+func (l *ledger) plan(book ipam.Allocator, requests []*ipam.Service) ipam.Plan {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	book.Claims = l.claims
@@ -76,21 +76,21 @@ func (l *ledger) plan(book ipam.Book, requests []*ipam.Service) ipam.Plan {
 func (l *ledger) portCount(request *ipam.Service) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return ipam.Book{Claims: l.claims}.PortCount(request)
+	return ipam.Allocator{Claims: l.claims}.PortCount(request)
 }
 
 // soleHolders returns the Services with a sharing key that have an address to themselves.
 func (l *ledger) soleHolders(key string) []types.NamespacedName {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return ipam.Book{Claims: l.claims}.SoleHolders(key)
+	return ipam.Allocator{Claims: l.claims}.SoleHolders(key)
 }
 
 // heldBy says which addresses a Service has.
 func (l *ledger) heldBy(name types.NamespacedName) []netip.Addr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return ipam.Book{Claims: l.claims}.HeldBy(name)
+	return ipam.Allocator{Claims: l.claims}.HeldBy(name)
 }
 
 // holders are the Services that have an address.

@@ -65,7 +65,7 @@ func (p *planner) invalidate() {
 }
 
 // next returns the next step of a Service. It computes a new plan if the step depends on an outdated one.
-func (p *planner) next(ctx context.Context, book ipam.Book, state ipam.State) (decision, []ipam.Problem, error) {
+func (p *planner) next(ctx context.Context, book ipam.Allocator, state ipam.State) (decision, []ipam.Problem, error) {
 	plan := p.plan
 	if p.outdated.Load() {
 		plan = ipam.Plan{}
@@ -84,7 +84,7 @@ func (p *planner) next(ctx context.Context, book ipam.Book, state ipam.State) (d
 }
 
 // refresh computes a new plan if any Service waits.
-func (p *planner) refresh(ctx context.Context, read func(context.Context) (ipam.Book, error)) error {
+func (p *planner) refresh(ctx context.Context, read func(context.Context) (ipam.Allocator, error)) error {
 	if !p.plan.Waiting() {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (p *planner) refresh(ctx context.Context, read func(context.Context) (ipam.
 }
 
 // replan computes a plan from the cached Services. A request that is not nil replaces the cached one of its Service.
-func (p *planner) replan(ctx context.Context, book ipam.Book, own *ipam.Service) error {
+func (p *planner) replan(ctx context.Context, book ipam.Allocator, own *ipam.Service) error {
 	p.outdated.Store(false)
 	var services corev1.ServiceList
 	if err := p.reader.List(ctx, &services, client.UnsafeDisableDeepCopy); err != nil {

@@ -21,16 +21,16 @@ import (
 
 // book returns what is known of addresses, but for the claims: the entries of DirectorPools that have
 // some for Services, in the order of the pools' names and their own.
-func (c *Controller) book(ctx context.Context) (ipam.Book, error) {
+func (c *Controller) book(ctx context.Context) (ipam.Allocator, error) {
 	var pools v1alpha1.DirectorPoolList
 	if err := c.Client.List(ctx, &pools); err != nil {
-		return ipam.Book{}, fmt.Errorf("listing DirectorPools: %w", err)
+		return ipam.Allocator{}, fmt.Errorf("listing DirectorPools: %w", err)
 	}
 	slices.SortFunc(pools.Items, func(a, b v1alpha1.DirectorPool) int { return cmp.Compare(a.Name, b.Name) })
 	nodes, on := c.Cluster.Reserved(), networks(c.Cluster.AllNetworks())
 	namespaces := namespaceLabels(ctx, c.Client)
 	users := &users{reader: c.Client, pools: pools.Items, namespaces: namespaces, now: c.Now()}
-	book := ipam.Book{
+	book := ipam.Allocator{
 		Now:          c.Now(),
 		Reserved:     func(addr netip.Addr) string { return cmp.Or(nodes[addr], on.edge(addr)) },
 		Users:        memoized(func(addr netip.Addr) []ipam.User { return users.of(ctx, addr) }),

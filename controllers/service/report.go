@@ -55,7 +55,7 @@ func (c *Controller) warn(of *objects, problems []ipam.Problem) {
 var problemSeed = maphash.MakeSeed()
 
 // tell reports the problems of a Service in its condition and in events.
-func (c *Controller) tell(ctx context.Context, book ipam.Book, of *objects, problems []ipam.Problem) error {
+func (c *Controller) tell(ctx context.Context, book ipam.Allocator, of *objects, problems []ipam.Problem) error {
 	c.warn(of, problems)
 	if of.service == nil {
 		return nil
@@ -73,7 +73,7 @@ func (c *Controller) tell(ctx context.Context, book ipam.Book, of *objects, prob
 }
 
 // condition says whether a Service has what it asks for.
-func (c *Controller) condition(book ipam.Book, of *objects, problems []ipam.Problem) metav1.Condition {
+func (c *Controller) condition(book ipam.Allocator, of *objects, problems []ipam.Problem) metav1.Condition {
 	condition := metav1.Condition{
 		Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, LastTransitionTime: metav1.NewTime(c.Now()),
 		ObservedGeneration: of.service.Generation,

@@ -65,7 +65,7 @@ func (c *carryingOut) Address(vip netip.Addr) conditions.Address {
 	return conditions.Address{Programmed: true, State: c.programs[netstate.Key{Addr: vip}].State, Director: "lb-1"}
 }
 
-func (*carryingOut) Report(health.Probe) health.Report { return health.Report{Verdict: health.Up} }
+func (*carryingOut) Report(health.Probe) health.Report { return health.Report{Status: health.Up} }
 
 var sizes = []int{500, 2000, 10000}
 

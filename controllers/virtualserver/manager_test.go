@@ -88,7 +88,7 @@ func (p *prompt) Plan(vip netip.Addr) (plan.Desired, bool) {
 func (p *prompt) Address(vip netip.Addr) conditions.Address {
 	d, served := p.Plan(vip)
 	address := conditions.Address{Programmed: served, State: d.State, Director: "lb-1"}
-	if p.Report(health.Probe{}).Verdict == health.Down {
+	if p.Report(health.Probe{}).Status == health.Down {
 		address.State.Destinations = nil
 	}
 	return address
@@ -98,9 +98,9 @@ func (p *prompt) Report(health.Probe) health.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.down {
-		return health.Report{Verdict: health.Down}
+		return health.Report{Status: health.Down}
 	}
-	return health.Report{Verdict: health.Up}
+	return health.Report{Status: health.Up}
 }
 
 // turn has all real servers go down or come up.

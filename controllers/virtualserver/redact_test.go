@@ -20,7 +20,7 @@ import (
 type quoting struct{ incumbent }
 
 func (*quoting) Report(health.Probe) health.Report {
-	return health.Report{Verdict: health.Down, LastError: `its body lacks "x"; it begins "secret"`, RedactedError: `its body lacks "x"`}
+	return health.Report{Status: health.Down, LastError: `its body lacks "x"; it begins "secret"`, RedactedError: `its body lacks "x"`}
 }
 
 func TestStatusQuotesNoNode(t *testing.T) {

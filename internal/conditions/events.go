@@ -51,10 +51,10 @@ func Events(old, wanted v1alpha1.VirtualServerStatus) []Event {
 	programmed, programmedChanged := changed(old, wanted, v1alpha1.ConditionProgrammed)
 	ready, readyChanged := changed(old, wanted, v1alpha1.ConditionReady)
 	if acceptedChanged {
-		events = append(events, Verdict(accepted))
+		events = append(events, ConditionEvent(accepted))
 	}
 	if programmedChanged && programmed.Reason != v1alpha1.ReasonNotAccepted {
-		events = append(events, Verdict(programmed))
+		events = append(events, ConditionEvent(programmed))
 	}
 	servers := serversChanged(old, wanted)
 	events = append(events, servers...)
@@ -63,7 +63,7 @@ func Events(old, wanted v1alpha1.VirtualServerStatus) []Event {
 	case ready.Status == metav1.ConditionTrue && hadLostQuorum(old):
 		events = append(events, QuorumRegained(ready))
 	case len(servers) == 0 || ready.Reason == v1alpha1.ReasonQuorumLost || ready.Reason == v1alpha1.ReasonChecksOverruled:
-		events = append(events, Verdict(ready))
+		events = append(events, ConditionEvent(ready))
 	}
 	if moved := moves(old, wanted); len(moved) > 0 {
 		events = append(events, DirectorChanged(moved))
@@ -91,8 +91,8 @@ func changed(old, wanted v1alpha1.VirtualServerStatus, kind string) (metav1.Cond
 	}
 }
 
-// Verdict tells of a condition that is another now.
-func Verdict(condition metav1.Condition) Event {
+// ConditionEvent tells of a condition that is another now.
+func ConditionEvent(condition metav1.Condition) Event {
 	event := Event{Warning, condition.Reason, shorten(condition.Message, longestNote)}
 	if condition.Status == metav1.ConditionTrue && condition.Reason != v1alpha1.ReasonChecksOverruled {
 		event.Type = Normal

@@ -92,10 +92,10 @@ func TestEventsOfQuorumsAndPods(t *testing.T) {
 		}
 		return VirtualServer(f.out)
 	}
-	pod := func(name string, verdict health.Verdict) member {
+	pod := func(name string, verdict health.Status) member {
 		return member{addr: "10.244.0." + name, pod: "web-" + name, weight: 1, verdict: verdict}
 	}
-	host := func(verdict health.Verdict) member {
+	host := func(verdict health.Status) member {
 		return member{addr: "192.168.11.135", weight: 1, verdict: verdict}
 	}
 	unready := func(name string) member {

@@ -30,7 +30,7 @@ type standing struct {
 	// meant says that the kernel is to have it: it is neither left out nor Disabled.
 	meant bool
 	// verdict and detail are its checks' and its pod's, if it is meant.
-	verdict health.Verdict
+	verdict health.Status
 	detail  finding
 	// weight is what the kernel gives it.
 	weight uint32
@@ -190,7 +190,7 @@ type place struct {
 	// nothing else is wrong.
 	leftOut Failure
 	// verdict and detail are the worst of the services that it is meant for.
-	verdict health.Verdict
+	verdict health.Status
 	detail  finding
 	// meant counts these services, served those which give it new connections.
 	meant, served int
@@ -245,7 +245,7 @@ func withdrawal(state v1alpha1.RealServerState) int {
 }
 
 // worsen makes one verdict of all services that the real server is meant for.
-func (p *place) worsen(verdict health.Verdict, detail finding) {
+func (p *place) worsen(verdict health.Status, detail finding) {
 	switch {
 	case p.meant == 0,
 		verdict == health.Down && p.verdict != health.Down,
@@ -311,7 +311,7 @@ func (f Failure) String() string {
 
 // judge makes one verdict of the checks of a destination, and names the check
 // that decided.
-func judge(in Outcome, checks []plan.Check) (health.Verdict, finding) {
+func judge(in Outcome, checks []plan.Check) (health.Status, finding) {
 	worst, detail := health.Up, finding{}
 	for _, check := range checks {
 		var found health.Report
@@ -319,7 +319,7 @@ func judge(in Outcome, checks []plan.Check) (health.Verdict, finding) {
 			found = in.Report(check.Probe)
 		}
 		what := checkName(check)
-		switch found.Verdict {
+		switch found.Status {
 		case health.Down:
 			reason := what + " fails"
 			if found.LastError != "" {

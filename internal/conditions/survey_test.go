@@ -31,7 +31,7 @@ type member struct {
 	reason  string
 	message string
 	unready string
-	verdict health.Verdict
+	verdict health.Status
 	// kernel is its weight in the kernel, if that is not what follows; absent is
 	// none.
 	kernel   int
@@ -43,7 +43,7 @@ const absent = -1
 // farm is an outcome that is made by hand, one service at a time.
 type farm struct {
 	vs       *v1alpha1.VirtualServer
-	verdicts map[health.Target]health.Verdict
+	verdicts map[health.Target]health.Status
 	asked    int
 	out      Outcome
 }
@@ -61,13 +61,13 @@ func pods(vips ...string) *v1alpha1.VirtualServer {
 }
 
 func newFarm(vs *v1alpha1.VirtualServer) *farm {
-	f := &farm{vs: vs, verdicts: map[health.Target]health.Verdict{}}
+	f := &farm{vs: vs, verdicts: map[health.Target]health.Status{}}
 	f.out = Outcome{
 		VirtualServer: vs, Now: noon, Addresses: map[netip.Addr]Address{},
 		Report: func(probe health.Probe) health.Report {
 			f.asked++
-			report := health.Report{Verdict: f.verdicts[probe.Target]}
-			if report.Verdict != health.Unknown {
+			report := health.Report{Status: f.verdicts[probe.Target]}
+			if report.Status != health.Unknown {
 				report.Since = noon.Add(-time.Minute)
 			}
 			return report
@@ -327,7 +327,7 @@ func TestAThousandEndpoints(t *testing.T) {
 
 func TestAPodOfTwoFamiliesCountsOnce(t *testing.T) {
 	for name, tc := range map[string]struct {
-		second health.Verdict
+		second health.Status
 		want   string
 	}{
 		"both up":        {health.Up, "2/2"},
@@ -394,7 +394,7 @@ func drawMember(t *rapid.T, addr string) member {
 		state:    rapid.SampledFrom([]v1alpha1.RealServerState{"", "Enabled", "Drained", "Disabled"}).Draw(t, "state"),
 		reason:   rapid.SampledFrom([]string{"", "", "NotPrepared", "NotAdjacent"}).Draw(t, "reason"),
 		unready:  rapid.SampledFrom([]string{"", "", "not ready"}).Draw(t, "unready"),
-		verdict:  rapid.SampledFrom([]health.Verdict{health.Unknown, health.Up, health.Down}).Draw(t, "verdict"),
+		verdict:  rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down}).Draw(t, "verdict"),
 		draining: rapid.Bool().Draw(t, "draining"),
 	}
 }

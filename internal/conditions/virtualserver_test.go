@@ -49,10 +49,10 @@ type scene struct {
 	now      time.Time
 }
 
-func up() health.Report   { return health.Report{Verdict: health.Up, Since: noon.Add(-time.Hour)} }
+func up() health.Report   { return health.Report{Status: health.Up, Since: noon.Add(-time.Hour)} }
 func down() health.Report { return downBy("connection refused") }
 func downBy(cause string) health.Report {
-	return health.Report{Verdict: health.Down, Since: noon.Add(-time.Minute), LastError: cause}
+	return health.Report{Status: health.Down, Since: noon.Add(-time.Minute), LastError: cause}
 }
 
 func (s scene) outcome() Outcome {
@@ -72,7 +72,7 @@ func (s scene) outcome() Outcome {
 	for _, key := range plan.Keys(s.vs) {
 		desired, _ := plan.For(plan.Snapshot{Key: key, Pool: pool, VirtualServers: []v1alpha1.VirtualServer{*s.vs}})
 		address := Address{Director: "node-a", Programmed: true, Desired: desired, Draining: map[netstate.DestinationKey]time.Time{}}
-		verdict := func(probe health.Probe) health.Verdict { return out.Report(probe).Verdict }
+		verdict := func(probe health.Probe) health.Status { return out.Report(probe).Status }
 		address.State, _, _ = plan.Want(desired, netstate.Observation{}, verdict, plan.Memory{}, noon)
 		for _, server := range s.draining {
 			leaving := netstate.DestinationKey{
@@ -492,7 +492,7 @@ func TestPodsBehindTheirNodesAreShownOneByOne(t *testing.T) {
 	report := func(probe health.Probe) health.Report {
 		return verdicts[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 	}
-	state, _, _ := plan.Want(desired, netstate.Observation{}, func(p health.Probe) health.Verdict { return report(p).Verdict }, plan.Memory{}, noon)
+	state, _, _ := plan.Want(desired, netstate.Observation{}, func(p health.Probe) health.Status { return report(p).Status }, plan.Memory{}, noon)
 	got := VirtualServer(Outcome{
 		VirtualServer: vs, Now: noon, Report: report,
 		Addresses: map[netip.Addr]Address{vip: {Director: "node-a", Programmed: true, Desired: desired, State: state}},

@@ -63,7 +63,7 @@ type Segment interface {
 	// Present says whether a host answers for its address, if that is known. Attend asks, until
 	// the context ends.
 	Present(netip.Addr) (there, known bool)
-	Attend(context.Context)
+	MonitorLiveness(context.Context)
 }
 
 // Config is what a Director is made of. All fields are required but Segment, Open,
@@ -198,7 +198,7 @@ func New(cfg Config) *Director {
 			}
 		},
 	})
-	d.worker = programmer.New(cfg.Kernel, func(p health.Probe) health.Verdict { return d.health.Report(p).Verdict }, d.keyChanged, cfg.Metrics.forProgrammer(), cfg.Log)
+	d.worker = programmer.New(cfg.Kernel, func(p health.Probe) health.Status { return d.health.Report(p).Status }, d.keyChanged, cfg.Metrics.forProgrammer(), cfg.Log)
 	d.worker.Weigh(func(p health.Probe) health.Answer { return d.health.Report(p).Answer })
 	d.worker.Agree(d.hears)
 	d.removals = newRemovals(cfg.Wanted, d.worker.Served, d.leaveKey, cfg.Log)

@@ -26,8 +26,8 @@ const gossipRetry = time.Second
 type Gossiper interface {
 	Run(context.Context) error
 	Tell(gossip.State)
-	TellVerdicts([]gossip.Verdicts)
-	Verdicts(node string) map[gossip.Service]gossip.Heard
+	PublishHealth([]gossip.HealthReport)
+	HealthReports(node string) map[gossip.Service]gossip.ReceivedReport
 	SetPeers([]gossip.Peer)
 	SetKeys([][]byte) error
 	View() gossip.View
@@ -64,7 +64,7 @@ type gossiping struct {
 	keys  [][]byte
 	state gossip.State
 	// told are the verdicts that others are told.
-	told []gossip.Verdicts
+	told []gossip.HealthReport
 	// stands is how the director was last found to stand in the election.
 	stands election.Standing
 	// peers are known if not nil.
@@ -151,7 +151,7 @@ func (g *gossiping) setRunning(runs Gossiper) {
 		return
 	}
 	runs.Tell(state)
-	runs.TellVerdicts(told)
+	runs.PublishHealth(told)
 	if peers != nil {
 		runs.SetPeers(peers)
 	}
@@ -212,25 +212,25 @@ func (g *gossiping) tell(state gossip.State) {
 }
 
 // tellVerdicts says which verdicts others are told.
-func (g *gossiping) tellVerdicts(told []gossip.Verdicts) {
+func (g *gossiping) tellVerdicts(told []gossip.HealthReport) {
 	g.mu.Lock()
 	g.told = told
 	running := g.running
 	g.mu.Unlock()
 	if running != nil {
-		running.TellVerdicts(told)
+		running.PublishHealth(told)
 	}
 }
 
 // verdicts returns what a peer says of its servers.
-func (g *gossiping) verdicts(node string) map[gossip.Service]gossip.Heard {
+func (g *gossiping) verdicts(node string) map[gossip.Service]gossip.ReceivedReport {
 	g.mu.Lock()
 	running := g.running
 	g.mu.Unlock()
 	if running == nil {
 		return nil
 	}
-	return running.Verdicts(node)
+	return running.HealthReports(node)
 }
 
 // view returns what is known of the others. It is empty while gossip does not run.

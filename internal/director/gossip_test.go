@@ -28,13 +28,13 @@ type wire struct {
 	running bool
 	fails   error
 	state   gossip.State
-	told    []gossip.Verdicts
+	told    []gossip.HealthReport
 	peers   []gossip.Peer
 	keys    [][]byte
 	view    gossip.View
 	// exists is the node whose process answers probes.
 	exists string
-	heard  map[string]map[gossip.Service]gossip.Heard
+	heard  map[string]map[gossip.Service]gossip.ReceivedReport
 }
 
 func (w *wire) make(cfg gossip.Config) (Gossiper, error) {
@@ -65,13 +65,13 @@ func (w *wire) Tell(state gossip.State) {
 	w.state = state
 }
 
-func (w *wire) TellVerdicts(told []gossip.Verdicts) {
+func (w *wire) PublishHealth(told []gossip.HealthReport) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.told = told
 }
 
-func (w *wire) Verdicts(node string) map[gossip.Service]gossip.Heard {
+func (w *wire) HealthReports(node string) map[gossip.Service]gossip.ReceivedReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.heard[node]

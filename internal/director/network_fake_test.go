@@ -32,7 +32,7 @@ func (w wireOf) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probe
 }
 
 func (wireOf) Present(netip.Addr) (there, known bool) { return true, true }
-func (wireOf) Attend(ctx context.Context)             { <-ctx.Done() }
+func (wireOf) MonitorLiveness(ctx context.Context)    { <-ctx.Done() }
 func (wireOf) SetLink(neighbor.Link)                  {}
 func (wireOf) SetOwn(own []netip.Prefix)              {}
 

@@ -20,7 +20,7 @@ type nodeCheck struct {
 func (c *nodeCheck) attend(ctx context.Context, network Segment) {
 	c.use(network)
 	defer c.use(nil)
-	network.Attend(ctx)
+	network.MonitorLiveness(ctx)
 }
 
 func (c *nodeCheck) use(network Segment) {

@@ -114,7 +114,7 @@ func programmed(t *testing.T, plans ...plan.Desired) *programmer.Worker {
 		t.Fatal(err)
 	}
 	passed := make(chan netstate.Key, len(plans))
-	up := func(health.Probe) health.Verdict { return health.Up }
+	up := func(health.Probe) health.Status { return health.Up }
 	w := programmer.New(fake, up, func(key netstate.Key) { passed <- key }, nil, slog.New(slog.DiscardHandler))
 	for _, desired := range plans {
 		w.Program(desired)

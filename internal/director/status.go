@@ -366,17 +366,17 @@ func (d *Director) planned(pool string) bool {
 // has no verdict. Where the scheduler is netstate.Ordered one that waits for its
 // verdict is in the kernel too, at weight 0.
 func (d *Director) verdictsMissing() bool {
-	verdict := func(p health.Probe) health.Verdict { return d.health.Report(p).Verdict }
+	verdict := func(p health.Probe) health.Status { return d.health.Report(p).Status }
 	for _, desired := range d.worker.Plans() {
 		outcome, _ := d.worker.Outcome(desired.Key)
 		desired, have := desired.Single(netstate.Observation{State: outcome.State}, func(key netstate.DestinationKey) bool {
-			judged, _ := desired.Judge(key, verdict)
+			judged, _ := desired.CombinedHealth(key, verdict)
 			return judged == health.Up
 		})
 		for key := range desired.State.Destinations {
 			destination, there := have.Destinations[key]
 			there = there && (destination.Weight > 0 || !desired.State.Services[key.Service].Ordered())
-			if judged, _ := desired.Judge(key, verdict); judged == health.Unknown && !there {
+			if judged, _ := desired.CombinedHealth(key, verdict); judged == health.Unknown && !there {
 				return true
 			}
 		}

@@ -16,12 +16,12 @@ import (
 // word is what the active director last said of a service, and whether this one has
 // taken its place since.
 type word struct {
-	gossip.Heard
+	gossip.ReceivedReport
 	succeeded bool
 }
 
 // fresh says whether a word is still to be gone by.
-func (w word) fresh(now time.Time) bool { return now.Sub(w.At) <= gossip.VerdictsLast }
+func (w word) fresh(now time.Time) bool { return now.Sub(w.At) <= gossip.ReportTTL }
 
 // speaker returns the node of the other director that claims a group best by its own
 // word; empty if none does. It may be dead: until somebody takes over, its last word
@@ -56,7 +56,7 @@ func (s *session) exchangeVerdicts() {
 	s.mu.Unlock()
 	groupOf := func(vip netip.Addr) int { return election.GroupOf(vip, len(announced)) }
 
-	told := slices.DeleteFunc(s.d.worker.Verdicts(), func(v gossip.Verdicts) bool { return !announced[groupOf(v.Service.VIP)] })
+	told := slices.DeleteFunc(s.d.worker.HealthReports(), func(v gossip.HealthReport) bool { return !announced[groupOf(v.Service.VIP)] })
 	s.gossip.tellVerdicts(told)
 
 	view := s.gossip.view()
@@ -66,7 +66,7 @@ func (s *session) exchangeVerdicts() {
 			speakers[i] = speaker(view, i)
 		}
 	}
-	said := map[gossip.Service]gossip.Heard{}
+	said := map[gossip.Service]gossip.ReceivedReport{}
 	for _, node := range slices.Compact(slices.Sorted(slices.Values(speakers))) {
 		for service, heard := range s.gossip.verdicts(node) {
 			if speakers[groupOf(service.VIP)] == node {
@@ -80,23 +80,23 @@ func (s *session) exchangeVerdicts() {
 // takeVerdicts notes what was said, and has those VIPs looked at of which something else is
 // to be believed now. What was said before lasts until something newer is, or until
 // it is too old.
-func (s *session) takeVerdicts(said map[gossip.Service]gossip.Heard, announced func(netip.Addr) bool) {
+func (s *session) takeVerdicts(said map[gossip.Service]gossip.ReceivedReport, announced func(netip.Addr) bool) {
 	now := s.now()
 	s.mu.Lock()
 	next := make(map[gossip.Service]word, len(said))
 	for service, before := range s.words {
 		if before.fresh(now) {
-			next[service] = word{before.Heard, announced(service.VIP)}
+			next[service] = word{before.ReceivedReport, announced(service.VIP)}
 		}
 	}
 	for service, heard := range said {
-		if w := (word{Heard: heard}); w.fresh(now) {
+		if w := (word{ReceivedReport: heard}); w.fresh(now) {
 			next[service] = w
 		}
 	}
 	changed := map[netip.Addr]bool{}
 	for service, w := range next {
-		if before, there := s.words[service]; !there || before.Verdicts != w.Verdicts || before.succeeded != w.succeeded {
+		if before, there := s.words[service]; !there || before.HealthReport != w.HealthReport || before.succeeded != w.succeeded {
 			changed[service.VIP] = true
 		}
 	}
@@ -124,9 +124,9 @@ func (d *Director) hears(desired plan.Desired) programmer.PeerVerdicts {
 	s.mu.Lock()
 	words, announced := s.words, s.of(desired.Key.Addr).decision.Announce
 	s.mu.Unlock()
-	verdicts := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.Verdicts, bool) {
+	verdicts := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.HealthReport, bool) {
 		w, known := words[service]
-		return w.Verdicts, known && w.fresh(now)
+		return w.HealthReport, known && w.fresh(now)
 	})
-	return programmer.PeerVerdicts{Verdicts: verdicts, OwnFirst: announced}
+	return programmer.PeerVerdicts{Statuses: verdicts, OwnFirst: announced}
 }

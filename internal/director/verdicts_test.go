@@ -64,14 +64,14 @@ func riddle(d plan.Desired) plan.Desired {
 // claims has the wire say that lb-2 claims group 0, and that of vip1 it
 // gives new connections to all but those that are down.
 func (w *wire) claims(p *process, d plan.Desired, down string) {
-	said := programmer.VerdictsIn(d, d.State)[0]
+	said := programmer.HealthReportsIn(d, d.State)[0]
 	said.Down = down
 	now := p.present().now()
 	w.set(func(w *wire) {
 		w.view = gossip.View{Members: []gossip.Member{{
 			Node: "lb-2", Alive: true, HeardAt: now, State: gossip.State{Candidate: true, Claims: []gossip.Claim{{Epoch: 1, Confirmed: true}}},
 		}}}
-		w.heard = map[string]map[gossip.Service]gossip.Heard{"lb-2": {said.Service: {Verdicts: said, At: now}}}
+		w.heard = map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {said.Service: {HealthReport: said, At: now}}}
 	})
 	w.cfg.Changed()
 }
@@ -118,7 +118,7 @@ func TestAStandbyGoesByTheActiveDirectorUntilItTakesItsPlace(t *testing.T) {
 		w.claims(p, d, "\x01")
 		pass(time.Second)
 		wantTable(t, "by the active one's word", p.node, rs2)
-		pass(gossip.VerdictsLast - 2*time.Second)
+		pass(gossip.ReportTTL - 2*time.Second)
 		wantTable(t, "by its last word", p.node, rs2)
 		pass(3 * time.Second)
 		wantTable(t, "when the active one says nothing more", p.node, rs1)
@@ -165,7 +165,7 @@ func TestASuccessorWithoutVerdictsGoesByItsPredecessor(t *testing.T) {
 		}
 		wantTable(t, "in its place", p.node, rs2)
 		// The server stays where it was without a verdict, as after a restart.
-		pass(gossip.VerdictsLast)
+		pass(gossip.ReportTTL)
 		wantTable(t, "when the word is too old", p.node, rs2)
 	})
 }
@@ -190,16 +190,16 @@ func TestADirectorSpeaksForItsGroupsAndHearsOfTheOthers(t *testing.T) {
 	settings.Groups = 2
 	s := newSession(d, settings, nil)
 	d.session, s.gossip.running = s, w
-	heard := map[gossip.Service]gossip.Heard{}
+	heard := map[gossip.Service]gossip.ReceivedReport{}
 	d.worker = programmed(t, scheduledBy("mh", keys[0], rs1, rs2), scheduledBy("mh", keys[1], rs1, rs2))
 	for i, key := range keys {
 		plan := scheduledBy("mh", key, rs1, rs2)
-		said := programmer.VerdictsIn(plan, plan.State)[0]
+		said := programmer.HealthReportsIn(plan, plan.State)[0]
 		said.Down = string(rune(i + 1))
-		heard[said.Service] = gossip.Heard{Verdicts: said, At: s.now()}
+		heard[said.Service] = gossip.ReceivedReport{HealthReport: said, At: s.now()}
 	}
 	s.groups[0].decision.Announce = true
-	w.heard = map[string]map[gossip.Service]gossip.Heard{"lb-2": heard}
+	w.heard = map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": heard}
 	w.view = gossip.View{Members: []gossip.Member{{
 		Node: "lb-2", Alive: true, HeardAt: s.now(), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
 	}}}
@@ -207,11 +207,11 @@ func TestADirectorSpeaksForItsGroupsAndHearsOfTheOthers(t *testing.T) {
 	if len(w.told) != 1 || w.told[0].Service.VIP != keys[0].Addr {
 		t.Errorf("it speaks of %+v, want of %s alone", w.told, keys[0])
 	}
-	if got := d.hears(scheduledBy("mh", keys[0], rs1, rs2)); len(got.Verdicts) != 0 {
+	if got := d.hears(scheduledBy("mh", keys[0], rs1, rs2)); len(got.Statuses) != 0 {
 		t.Errorf("of its own group it hears %+v", got)
 	}
-	want := map[netstate.DestinationKey]health.Verdict{destinationOf(keys[1], rs1): health.Up, destinationOf(keys[1], rs2): health.Down}
-	if got := d.hears(scheduledBy("mh", keys[1], rs1, rs2)); !maps.Equal(want, got.Verdicts) || got.OwnFirst {
+	want := map[netstate.DestinationKey]health.Status{destinationOf(keys[1], rs1): health.Up, destinationOf(keys[1], rs2): health.Down}
+	if got := d.hears(scheduledBy("mh", keys[1], rs1, rs2)); !maps.Equal(want, got.Statuses) || got.OwnFirst {
 		t.Errorf("of the other's it hears %+v, want %v", got, want)
 	}
 }

@@ -73,7 +73,7 @@ type verdictsMessage struct {
 	Node     string
 	Started  int64
 	Number   uint64
-	Verdicts []Verdicts
+	Verdicts []HealthReport
 }
 
 // encodeVerdicts makes as many messages as it takes, with numbers from m's on; none
@@ -109,7 +109,7 @@ func (m verdictsMessage) header() []byte {
 	return number(buf, fieldKind, uint64(kindVerdicts))
 }
 
-func (v Verdicts) encode() []byte {
+func (v HealthReport) encode() []byte {
 	buf := text(nil, verdictsVIP, string(v.Service.VIP.AsSlice()))
 	buf = number(buf, verdictsProtocol, uint64(v.Service.Protocol))
 	buf = number(buf, verdictsPort, uint64(v.Service.Port))
@@ -121,7 +121,7 @@ func (v Verdicts) encode() []byte {
 }
 
 // size is about what it takes in a message, and not less.
-func (v Verdicts) size() int {
+func (v HealthReport) size() int {
 	if v.Pods == 0 {
 		return 48 + len(v.Down)
 	}
@@ -148,7 +148,7 @@ func decodeVerdicts(buf []byte) (verdictsMessage, error) {
 		case fieldNumber:
 			m.Number, err = v.number(math.MaxUint64)
 		case fieldVerdicts:
-			var verdicts Verdicts
+			var verdicts HealthReport
 			verdicts, err = v.verdicts()
 			m.Verdicts = append(m.Verdicts, verdicts)
 		default:
@@ -168,8 +168,8 @@ func decodeVerdicts(buf []byte) (verdictsMessage, error) {
 	return m, nil
 }
 
-func (v value) verdicts() (Verdicts, error) {
-	var all Verdicts
+func (v value) verdicts() (HealthReport, error) {
+	var all HealthReport
 	if v.kind != protowire.BytesType {
 		return all, errKind
 	}
@@ -238,7 +238,7 @@ func (m verdictsMessage) validate() error {
 	return nil
 }
 
-func (v Verdicts) validate() error {
+func (v HealthReport) validate() error {
 	switch {
 	case !v.Service.VIP.IsValid() || v.Service.VIP.Zone() != "":
 		return errors.New("a service has no VIP")

@@ -23,9 +23,9 @@ func (s Service) compare(t Service) int {
 	return cmp.Or(s.VIP.Compare(t.VIP), cmp.Compare(s.Protocol, t.Protocol), cmp.Compare(s.Port, t.Port), cmp.Compare(bits(s.Marked), bits(t.Marked)))
 }
 
-// Verdicts say which real servers of a service get new connections from the director
+// HealthReport say which real servers of a service get new connections from the director
 // that says so.
-type Verdicts struct {
+type HealthReport struct {
 	Service Service
 	// Servers is a hash of which servers these are, in which order: it means the
 	// same to those alone who have the same ones.
@@ -40,16 +40,16 @@ type Verdicts struct {
 	PodsDown string
 }
 
-// Heard are Verdicts that a member said itself, and when they came last.
-type Heard struct {
-	Verdicts
+// ReceivedReport are Verdicts that a member said itself, and when they came last.
+type ReceivedReport struct {
+	HealthReport
 	At time.Time
 }
 
 const (
-	// VerdictsLast is how long verdicts are to be gone by after they were last heard:
+	// ReportTTL is how long verdicts are to be gone by after they were last heard:
 	// three rounds that are lost one after the other do no harm.
-	VerdictsLast = 10 * time.Second
+	ReportTTL = 10 * time.Second
 	// MaxServices is how many services a director may tell verdicts of.
 	MaxServices = 4096
 	// MaxServers is how many servers of a service it may tell of.
@@ -64,7 +64,7 @@ const (
 // clock and no lock.
 type recital struct {
 	// list is in the order of the services.
-	list []Verdicts
+	list []HealthReport
 	// fresh is how often what is new is still to be said at once, by service.
 	fresh map[Service]int
 	// next is the first in the list that the present round has yet to say; the round
@@ -75,12 +75,12 @@ type recital struct {
 
 // set says what is to be said from now on, and whether any of it is new. Those
 // beyond MaxServices and MaxServers are not said.
-func (r *recital) set(list []Verdicts) (news bool) {
-	list = slices.DeleteFunc(slices.Clone(list), func(v Verdicts) bool { return v.validate() != nil })
-	slices.SortFunc(list, func(a, b Verdicts) int { return a.Service.compare(b.Service) })
-	list = slices.CompactFunc(list, func(a, b Verdicts) bool { return a.Service == b.Service })
+func (r *recital) set(list []HealthReport) (news bool) {
+	list = slices.DeleteFunc(slices.Clone(list), func(v HealthReport) bool { return v.validate() != nil })
+	slices.SortFunc(list, func(a, b HealthReport) int { return a.Service.compare(b.Service) })
+	list = slices.CompactFunc(list, func(a, b HealthReport) bool { return a.Service == b.Service })
 	list = list[:min(len(list), MaxServices)]
-	before := map[Service]Verdicts{}
+	before := map[Service]HealthReport{}
 	for _, v := range r.list {
 		before[v.Service] = v
 	}
@@ -106,10 +106,10 @@ func (r *recital) again() { r.begun = time.Time{} }
 
 // due returns what is to be said now: what is new, and then more of the round, as
 // much as a beat takes.
-func (r *recital) due(now time.Time) []Verdicts {
-	var say []Verdicts
+func (r *recital) due(now time.Time) []HealthReport {
+	var say []HealthReport
 	size := 0
-	full := func(v Verdicts) bool {
+	full := func(v HealthReport) bool {
 		if size > 0 && size+v.size() > beatBytes {
 			return true
 		}
@@ -144,7 +144,7 @@ type testimony map[Service]statement
 
 // statement is what was said of one service, by which message.
 type statement struct {
-	Heard
+	ReceivedReport
 	started int64
 	number  uint64
 }
@@ -176,34 +176,34 @@ func (b *book) takeVerdicts(m verdictsMessage, now time.Time) (news bool) {
 				continue
 			}
 		}
-		news = news || before.Verdicts != v || now.Sub(before.At) > VerdictsLast
-		r.testimony[v.Service] = statement{Heard{v, now}, m.Started, m.Number}
+		news = news || before.HealthReport != v || now.Sub(before.At) > ReportTTL
+		r.testimony[v.Service] = statement{ReceivedReport{v, now}, m.Started, m.Number}
 	}
 	return news
 }
 
 // forget drops what was said too long ago.
 func (t testimony) forget(now time.Time) {
-	maps.DeleteFunc(t, func(_ Service, s statement) bool { return now.Sub(s.At) > VerdictsLast })
+	maps.DeleteFunc(t, func(_ Service, s statement) bool { return now.Sub(s.At) > ReportTTL })
 }
 
 // verdicts returns what a member said of its services of late.
-func (b *book) verdicts(node string, now time.Time) map[Service]Heard {
+func (b *book) verdicts(node string, now time.Time) map[Service]ReceivedReport {
 	r := b.records[node]
 	if r == nil {
 		return nil
 	}
 	r.testimony.forget(now)
-	all := make(map[Service]Heard, len(r.testimony))
+	all := make(map[Service]ReceivedReport, len(r.testimony))
 	for service, s := range r.testimony {
-		all[service] = s.Heard
+		all[service] = s.ReceivedReport
 	}
 	return all
 }
 
-// TellVerdicts sets what this director says of its services. Whoever is there hears
+// PublishHealth sets what this director says of its services. Whoever is there hears
 // of a change at once, and of all again every 2 s. It does not block.
-func (g *Gossip) TellVerdicts(list []Verdicts) {
+func (g *Gossip) PublishHealth(list []HealthReport) {
 	g.mu.Lock()
 	news := g.recital.set(list)
 	g.mu.Unlock()
@@ -212,9 +212,9 @@ func (g *Gossip) TellVerdicts(list []Verdicts) {
 	}
 }
 
-// Verdicts returns what a member itself said of its services within VerdictsLast,
+// HealthReports returns what a member itself said of its services within VerdictsLast,
 // by Config.Now. Config.Changed is called when there is something new.
-func (g *Gossip) Verdicts(node string) map[Service]Heard {
+func (g *Gossip) HealthReports(node string) map[Service]ReceivedReport {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.book.verdicts(node, g.cfg.Now())

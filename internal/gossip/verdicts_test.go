@@ -27,7 +27,7 @@ func web(i int) Service {
 
 func verdictsExample() verdictsMessage {
 	return verdictsMessage{
-		Node: "lb-1", Started: 1764300000000000000, Number: 12, Verdicts: []Verdicts{
+		Node: "lb-1", Started: 1764300000000000000, Number: 12, Verdicts: []HealthReport{
 			{Service: web(1), Servers: 300, Down: "\x05"},
 			{Service: Service{VIP: netip.MustParseAddr("fd00::1"), Protocol: 132, Port: 5060, Marked: true}},
 		},
@@ -54,15 +54,15 @@ func TestTheFirstVerdictsAreReadAndWritten(t *testing.T) {
 	}
 }
 
-func anyVerdicts() *rapid.Generator[[]Verdicts] {
-	one := rapid.Custom(func(t *rapid.T) Verdicts {
+func anyVerdicts() *rapid.Generator[[]HealthReport] {
+	one := rapid.Custom(func(t *rapid.T) HealthReport {
 		vip := netip.AddrFrom4([4]byte(rapid.SliceOfN(rapid.Byte(), 4, 4).Draw(t, "IPv4")))
 		if rapid.Bool().Draw(t, "six") {
 			vip = netip.AddrFrom16([16]byte(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "IPv6")))
 		}
 		down := rapid.SliceOfN(rapid.Byte(), 0, MaxServers/8).Draw(t, "down")
 		podsDown := rapid.SliceOfN(rapid.Byte(), 0, MaxServers/8-len(down)).Draw(t, "pods down")
-		return Verdicts{
+		return HealthReport{
 			Service: Service{vip, rapid.Uint8Min(1).Draw(t, "protocol"), rapid.Uint16().Draw(t, "port"), rapid.Bool().Draw(t, "marked")},
 			Servers: rapid.Uint64().Draw(t, "servers"), Down: strings.TrimRight(string(down), "\x00"),
 			Pods: rapid.Uint64Min(1).Draw(t, "pods"), PodsDown: strings.TrimRight(string(podsDown), "\x00"),
@@ -78,7 +78,7 @@ func TestVerdictsAreSaidInAsManyPacketsAsItTakes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var got []Verdicts
+		var got []HealthReport
 		for i, encoded := range messages {
 			if about, err := kindOf(encoded); err != nil || about != kindVerdicts {
 				t.Fatalf("kindOf() = %d, %v", about, err)
@@ -170,7 +170,7 @@ func FuzzDecodeVerdicts(f *testing.F) {
 		if err != nil {
 			t.Fatalf("what was read cannot be said: %v", err)
 		}
-		var again []Verdicts
+		var again []HealthReport
 		for _, message := range messages {
 			part, err := decodeVerdicts(message)
 			if err != nil {
@@ -187,13 +187,13 @@ func FuzzDecodeVerdicts(f *testing.F) {
 func TestVerdictsAreSaidAtOnceWhenTheyChangeAndInRounds(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var r recital
-	said := func() []Verdicts { now = now.Add(beatActive); return r.due(now) }
-	up, down := Verdicts{Service: web(1)}, Verdicts{Service: web(1), Down: "\x01"}
-	other := Verdicts{Service: web(2)}
-	if !r.set([]Verdicts{other, up}) || r.set([]Verdicts{up, other}) {
+	said := func() []HealthReport { now = now.Add(beatActive); return r.due(now) }
+	up, down := HealthReport{Service: web(1)}, HealthReport{Service: web(1), Down: "\x01"}
+	other := HealthReport{Service: web(2)}
+	if !r.set([]HealthReport{other, up}) || r.set([]HealthReport{up, other}) {
 		t.Error("it is not news the first time, or it is the second")
 	}
-	want := func(when string, want ...Verdicts) {
+	want := func(when string, want ...HealthReport) {
 		t.Helper()
 		if got := said(); !slices.Equal(want, got) {
 			t.Errorf("%s: %v is said, want %v", when, got, want)
@@ -203,7 +203,7 @@ func TestVerdictsAreSaidAtOnceWhenTheyChangeAndInRounds(t *testing.T) {
 	want("at first, again", up, other)
 	want("at first, a third time", up, other)
 	want("when all is said")
-	if !r.set([]Verdicts{down, other}) {
+	if !r.set([]HealthReport{down, other}) {
 		t.Error("a server that is down is no news")
 	}
 	for range repeats + 1 {
@@ -222,9 +222,9 @@ func TestVerdictsAreSaidAtOnceWhenTheyChangeAndInRounds(t *testing.T) {
 
 func TestARoundIsSpreadOverBeats(t *testing.T) {
 	var r recital
-	var list []Verdicts
+	var list []HealthReport
 	for i := range MaxServices + 10 {
-		list = append(list, Verdicts{Service: web(i), Servers: uint64(i + 1), Down: strings.Repeat("a", 32)})
+		list = append(list, HealthReport{Service: web(i), Servers: uint64(i + 1), Down: strings.Repeat("a", 32)})
 	}
 	r.set(list)
 	now := time.Unix(1000, 0)
@@ -258,7 +258,7 @@ func TestTheNewestVerdictCounts(t *testing.T) {
 	now := time.Unix(1000, 0)
 	say := func(started int64, number uint64, down string) bool {
 		return b.takeVerdicts(verdictsMessage{
-			Node: "lb-1", Started: started, Number: number, Verdicts: []Verdicts{{Service: web(1), Down: down}},
+			Node: "lb-1", Started: started, Number: number, Verdicts: []HealthReport{{Service: web(1), Down: down}},
 		}, now)
 	}
 	want := func(when, want string, there bool) {
@@ -282,14 +282,14 @@ func TestTheNewestVerdictCounts(t *testing.T) {
 	now = now.Add(olderAfter)
 	say(5, 1, "\x05")
 	want("when its clock was set back", "\x05", true)
-	now = now.Add(VerdictsLast)
+	now = now.Add(ReportTTL)
 	want("in time", "\x05", true)
 	now = now.Add(time.Nanosecond)
 	want("too late", "", false)
 	if !say(5, 1, "\x05") {
 		t.Error("what was forgotten is no news")
 	}
-	if b.takeVerdicts(verdictsMessage{Node: "lb-9", Verdicts: []Verdicts{{Service: web(1)}}}, now) || b.verdicts("lb-9", now) != nil {
+	if b.takeVerdicts(verdictsMessage{Node: "lb-9", Verdicts: []HealthReport{{Service: web(1)}}}, now) || b.verdicts("lb-9", now) != nil {
 		t.Error("it listens to itself")
 	}
 }
@@ -300,7 +300,7 @@ func TestNoMemberIsRememberedByMoreThanSoManyServices(t *testing.T) {
 	say := func(from int) {
 		m := verdictsMessage{Node: "lb-1", Started: 1, Number: 1}
 		for i := range MaxServices {
-			m.Verdicts = append(m.Verdicts, Verdicts{Service: web(from + i)})
+			m.Verdicts = append(m.Verdicts, HealthReport{Service: web(from + i)})
 		}
 		b.takeVerdicts(m, now)
 	}
@@ -309,7 +309,7 @@ func TestNoMemberIsRememberedByMoreThanSoManyServices(t *testing.T) {
 	if n := len(b.verdicts("lb-1", now)); n != MaxServices {
 		t.Errorf("it remembers %d services", n)
 	}
-	now = now.Add(VerdictsLast + 1)
+	now = now.Add(ReportTTL + 1)
 	say(5000)
 	if _, there := b.verdicts("lb-1", now)[web(5000)]; !there {
 		t.Error("what is too old keeps what is new out")
@@ -319,16 +319,16 @@ func TestNoMemberIsRememberedByMoreThanSoManyServices(t *testing.T) {
 func TestAllHearTheVerdictsOfOne(t *testing.T) {
 	s := newSegment(t)
 	first, second := s.start(1, 3, nil), s.start(2, 3, nil)
-	var list []Verdicts
+	var list []HealthReport
 	for i := range 100 {
-		list = append(list, Verdicts{Service: web(i), Servers: uint64(i), Down: strings.Repeat("\x01", i%8)})
+		list = append(list, HealthReport{Service: web(i), Servers: uint64(i), Down: strings.Repeat("\x01", i%8)})
 	}
-	first.TellVerdicts(list)
-	heard := func(d *director, want []Verdicts) func(View) bool {
+	first.PublishHealth(list)
+	heard := func(d *director, want []HealthReport) func(View) bool {
 		return func(View) bool {
-			got := d.Verdicts("lb-1")
+			got := d.HealthReports("lb-1")
 			for _, v := range want {
-				if got[v.Service].Verdicts != v {
+				if got[v.Service].HealthReport != v {
 					return false
 				}
 			}
@@ -338,7 +338,7 @@ func TestAllHearTheVerdictsOfOne(t *testing.T) {
 	second.await("it heard of all services", heard(second, list))
 	changed := slices.Clone(list)
 	changed[7].Down = "\x10"
-	first.TellVerdicts(changed)
+	first.PublishHealth(changed)
 	second.await("it heard of the change", heard(second, changed))
 	third := s.start(3, 3, nil)
 	third.await("one that joins heard of all services", heard(third, changed))

@@ -17,7 +17,7 @@ const (
 // State is what the state machine remembers of one probe. The zero State is a
 // target that nobody has looked at.
 type State struct {
-	Verdict Verdict
+	Status Status
 	// Successes and Failures count the results in a row; one of them is
 	// always zero.
 	Successes, Failures int
@@ -54,7 +54,7 @@ func Step(state State, result Result, schedule Schedule) (next State, delay time
 		return succeed(state, schedule), schedule.Interval
 	case Failure:
 		next = fail(state, schedule)
-		if next.Verdict == Down {
+		if next.Status == Down {
 			return next, schedule.Interval
 		}
 		return next, schedule.RetryInterval
@@ -66,7 +66,7 @@ func Step(state State, result Result, schedule Schedule) (next State, delay time
 func succeed(state State, schedule Schedule) State {
 	state.Successes, state.Failures = count(state.Successes), 0
 	if state.Successes >= schedule.SuccessThreshold {
-		state.Verdict = Up
+		state.Status = Up
 	}
 	return state
 }
@@ -74,7 +74,7 @@ func succeed(state State, schedule Schedule) State {
 func fail(state State, schedule Schedule) State {
 	state.Successes, state.Failures = 0, count(state.Failures)
 	if state.Failures >= schedule.FailureThreshold {
-		state.Verdict = Down
+		state.Status = Down
 	}
 	return state
 }

@@ -15,12 +15,12 @@ var schedule = Schedule{
 
 func TestStep(t *testing.T) {
 	type step struct {
-		Verdict Verdict
-		Delay   time.Duration
+		Status Status
+		Delay  time.Duration
 	}
 	const interval, retry = 2 * time.Second, 500 * time.Millisecond
 	cases := map[string]struct {
-		from    Verdict
+		from    Status
 		results []Result
 		want    []step
 	}{
@@ -54,12 +54,12 @@ func TestStep(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			state := State{Verdict: tc.from}
+			state := State{Status: tc.from}
 			var got []step
 			for _, result := range tc.results {
 				var delay time.Duration
 				state, delay = Step(state, result, schedule)
-				got = append(got, step{state.Verdict, delay})
+				got = append(got, step{state.Status, delay})
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("verdicts and delays (-want +got):\n%s", diff)
@@ -95,7 +95,7 @@ func TestVerdictsFollowTheResultsInARow(t *testing.T) {
 			before := state
 			state, _ = Step(state, result, current)
 
-			want := before.Verdict
+			want := before.Status
 			switch result {
 			case Success:
 				successes, failures = successes+1, 0
@@ -112,9 +112,9 @@ func TestVerdictsFollowTheResultsInARow(t *testing.T) {
 					t.Fatalf("an inconclusive try made %+v of %+v", state, before)
 				}
 			}
-			if state.Verdict != want {
+			if state.Status != want {
 				t.Fatalf("after %d successes and %d failures in a row with %+v: %s, want %s",
-					successes, failures, current, state.Verdict, want)
+					successes, failures, current, state.Status, want)
 			}
 		}
 	})
@@ -153,7 +153,7 @@ func timeToNotice(s Schedule, died time.Duration) time.Duration {
 		}
 		var delay time.Duration
 		state, delay = Step(state, result, s)
-		if state.Verdict == Down {
+		if state.Status == Down {
 			return now - died
 		}
 		now += delay
@@ -161,9 +161,9 @@ func timeToNotice(s Schedule, died time.Duration) time.Duration {
 }
 
 func TestCountingDoesNotOverflow(t *testing.T) {
-	state := State{Verdict: Up, Successes: enough}
+	state := State{Status: Up, Successes: enough}
 	state, _ = Step(state, Success, schedule)
-	if state.Successes != enough || state.Verdict != Up {
+	if state.Successes != enough || state.Status != Up {
 		t.Errorf("state is %+v", state)
 	}
 }

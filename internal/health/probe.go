@@ -71,18 +71,18 @@ type Schedule struct {
 	SuccessThreshold int
 }
 
-// Verdict is what is known of a target.
-type Verdict int
+// Status is what is known of a target.
+type Status int
 
 // Unknown is a state of its own: nobody has looked yet, or not often enough.
 const (
-	Unknown Verdict = iota
+	Unknown Status = iota
 	Up
 	Down
 )
 
 // String returns the verdict's name as status shows it.
-func (v Verdict) String() string {
+func (v Status) String() string {
 	switch v {
 	case Up:
 		return "Up"

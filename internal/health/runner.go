@@ -149,20 +149,20 @@ func (s *Scheduler) record(r *runner, started time.Time, answer Answer, err erro
 
 	s.mu.Lock()
 	err = r.void(err, now.Sub(started))
-	before := r.state.Verdict
+	before := r.state.Status
 	state, delay := Step(r.state, resultOf(err), schedule)
 	r.state = state
 	r.report.LastTry, r.report.LastDuration = started, now.Sub(started)
 	r.report.LastError, r.report.RedactedError = "", ""
-	changed := state.Verdict != before
+	changed := state.Status != before
 	if err != nil {
 		r.report.LastError, r.report.RedactedError = err.Error(), redact(r.probe.Target.Type, err)
 	} else {
 		changed = changed || answer != r.report.Answer
 		r.report.Answer = answer
 	}
-	if state.Verdict != before {
-		r.report.Verdict, r.report.Since = state.Verdict, now
+	if state.Status != before {
+		r.report.Status, r.report.Since = state.Status, now
 	}
 	var tell []string
 	if changed {
@@ -179,7 +179,7 @@ func (s *Scheduler) record(r *runner, started time.Time, answer Answer, err erro
 	}
 	// The time between tries after a first failure is not shortened: it is how
 	// long a server may stumble without harm.
-	if state.Failures == 0 || state.Verdict == Down {
+	if state.Failures == 0 || state.Status == Down {
 		delay -= time.Duration(s.options.Jitter() * jitterShare * float64(delay))
 	}
 	return max(delay, shortestDelay)

@@ -8,7 +8,7 @@ import (
 
 // Report is what is known of a probe.
 type Report struct {
-	Verdict Verdict
+	Status Status
 	// Since is when the verdict became what it is; for a probe without a
 	// verdict, when it was first asked for.
 	Since time.Time
@@ -162,7 +162,7 @@ func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 // over to probes of the same target. An owner may give up two of one target: then the one with
 // a verdict is preferred, and the more pessimistic of two verdicts.
 func (r *runner) leaveTo(known map[Target]*runner) {
-	if other := known[r.probe.Target]; other == nil || r.state.Verdict > other.state.Verdict {
+	if other := known[r.probe.Target]; other == nil || r.state.Status > other.state.Status {
 		known[r.probe.Target] = r
 	}
 }
@@ -195,7 +195,7 @@ func (s *Scheduler) Failing() int {
 	defer s.mu.Unlock()
 	failing := 0
 	for _, r := range s.runners {
-		if r.state.Verdict == Down {
+		if r.state.Status == Down {
 			failing++
 		}
 	}

@@ -61,7 +61,7 @@ func noticed(t *testing.T, schedule Schedule, died time.Duration, jitter func() 
 		fail(checker)
 		failed := time.Now()
 		<-told
-		if got := s.Report(probe).Verdict; got != Down {
+		if got := s.Report(probe).Status; got != Down {
 			t.Errorf("verdict %s, want Down", got)
 		}
 		took = time.Since(failed)

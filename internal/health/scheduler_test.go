@@ -127,7 +127,7 @@ func TestIdenticalProbesRunOnce(t *testing.T) {
 		if got := len(checker.startsOf(probe.Target)); got != 4 {
 			t.Errorf("%d tries in 7 s, want 4", got)
 		}
-		if got := s.Report(probe).Verdict; got != Up {
+		if got := s.Report(probe).Status; got != Up {
 			t.Errorf("verdict %s, want Up", got)
 		}
 		if diff := cmp.Diff(map[string]int{"a": 1, "b": 1}, owners.get()); diff != "" {
@@ -149,8 +149,8 @@ func TestOneTargetWithTwoSchedulesRunsTwice(t *testing.T) {
 		s.SetFor("b", []Probe{tolerant})
 		time.Sleep(10 * time.Second)
 
-		want := map[Probe]Verdict{strict: Down, tolerant: Unknown}
-		got := map[Probe]Verdict{strict: s.Report(strict).Verdict, tolerant: s.Report(tolerant).Verdict}
+		want := map[Probe]Status{strict: Down, tolerant: Unknown}
+		got := map[Probe]Status{strict: s.Report(strict).Status, tolerant: s.Report(tolerant).Status}
 		if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
@@ -173,7 +173,7 @@ func TestReportTellsVerdictReasonAndTime(t *testing.T) {
 		checker.set(probe.Target, errRefused)
 		time.Sleep(2100 * time.Millisecond) // Failures at 4, 4.5 and 5 s.
 		want := Report{
-			Verdict: Down, Since: begin.Add(5040 * time.Millisecond), LastError: "connection refused", RedactedError: "connection refused",
+			Status: Down, Since: begin.Add(5040 * time.Millisecond), LastError: "connection refused", RedactedError: "connection refused",
 			LastDuration: 40 * time.Millisecond, LastTry: begin.Add(5 * time.Second),
 		}
 		if diff := cmp.Diff(want, s.Report(probe)); diff != "" {
@@ -201,10 +201,10 @@ func TestAChangedScheduleKeepsTheState(t *testing.T) {
 		slower.Interval, slower.SuccessThreshold = time.Minute, 5
 		after := Probe{target(1), slower}
 		s.SetFor("a", []Probe{after})
-		if got := s.Report(after); got.Verdict != Up || !got.Since.Equal(since) {
+		if got := s.Report(after); got.Status != Up || !got.Since.Equal(since) {
 			t.Errorf("right after the change: %+v, want Up since %s", got, since)
 		}
-		if got := s.Report(before).Verdict; got != Up {
+		if got := s.Report(before).Status; got != Up {
 			t.Errorf("the other owner's probe is %s, want Up", got)
 		}
 		s.SetFor("b", nil)
@@ -255,7 +255,7 @@ func TestATimeoutIsAFailure(t *testing.T) {
 		probe := Probe{target(1), schedule}
 		s.SetFor("a", []Probe{probe})
 		time.Sleep(3100 * time.Millisecond) // Three timeouts of a second, back to back.
-		if got := s.Report(probe); got.Verdict != Down || got.LastError != "timed out" {
+		if got := s.Report(probe); got.Status != Down || got.LastError != "timed out" {
 			t.Errorf("report %+v, want Down, timed out", got)
 		}
 	})
@@ -328,7 +328,7 @@ func TestADirectorThatStoodStillTakesNoServerDown(t *testing.T) {
 		// wakesIn is how long a try takes that has a timeout of a second.
 		wakesIn time.Duration
 		tries   int
-		want    Verdict
+		want    Status
 	}{
 		"stopped once":                  {10 * time.Second, 1, Up},
 		"a timeout in time":             {1001 * time.Millisecond, 1, Down},
@@ -342,7 +342,7 @@ func TestADirectorThatStoodStillTakesNoServerDown(t *testing.T) {
 				probe := Probe{target(1), impatient}
 				s.SetFor("a", []Probe{probe})
 				time.Sleep(4100 * time.Millisecond)
-				if got := s.Report(probe); got.Verdict != Up {
+				if got := s.Report(probe); got.Status != Up {
 					t.Fatalf("report %+v, want Up", got)
 				}
 				checker.set(tc.wakesIn)
@@ -352,7 +352,7 @@ func TestADirectorThatStoodStillTakesNoServerDown(t *testing.T) {
 						time.Sleep(time.Millisecond)
 					}
 				}
-				if got := s.Report(probe); got.Verdict != tc.want || got.LastError == "" {
+				if got := s.Report(probe); got.Status != tc.want || got.LastError == "" {
 					t.Errorf("report %+v, want %s with an error", got, tc.want)
 				}
 			})
@@ -393,7 +393,7 @@ func TestAShortageOfTheDirectorTakesNoServerDown(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		checker.set(probe.Target, fmt.Errorf("%w: too many open files", ErrInconclusive))
 		time.Sleep(time.Minute)
-		if got := s.Report(probe); got.Verdict != Up || got.LastError == "" {
+		if got := s.Report(probe); got.Status != Up || got.LastError == "" {
 			t.Errorf("report %+v, want Up with an error", got)
 		}
 	})
@@ -406,7 +406,7 @@ func TestAnUnknownTypeStaysUnknown(t *testing.T) {
 		probe := Probe{Target{Type: "FTP", Addr: target(1).Addr, Port: 21}, schedule}
 		s.SetFor("a", []Probe{probe})
 		time.Sleep(time.Minute)
-		if got := s.Report(probe); got.Verdict != Unknown || got.LastError != "inconclusive: no check of type FTP" {
+		if got := s.Report(probe); got.Status != Unknown || got.LastError != "inconclusive: no check of type FTP" {
 			t.Errorf("report %+v", got)
 		}
 	})
@@ -430,8 +430,8 @@ func TestTriesAtOnceAreBounded(t *testing.T) {
 			t.Errorf("%d tries at once, want 5", most)
 		}
 		for probe, report := range s.Reports("a") {
-			if report.Verdict != Up {
-				t.Fatalf("%v is %s, want Up", probe.Target, report.Verdict)
+			if report.Status != Up {
+				t.Fatalf("%v is %s, want Up", probe.Target, report.Status)
 			}
 		}
 		if got := owners.get()["a"]; got != 90 {
@@ -466,10 +466,10 @@ func TestNotificationsSeeWhatTheyAnnounce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		checker := newScript()
 		probe := Probe{target(1), schedule}
-		seen := make(chan Verdict, 10)
+		seen := make(chan Status, 10)
 		var s *Scheduler
 		s = NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still, OnChange: func(owner string) {
-			seen <- s.Report(probe).Verdict
+			seen <- s.Report(probe).Status
 			s.SetFor(owner, []Probe{probe})
 		}})
 		s.SetFor("a", []Probe{probe})
@@ -480,11 +480,11 @@ func TestNotificationsSeeWhatTheyAnnounce(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		s.Close() // Nobody sends any more.
 		close(seen)
-		var got []Verdict
+		var got []Status
 		for verdict := range seen {
 			got = append(got, verdict)
 		}
-		if diff := cmp.Diff([]Verdict{Up, Down, Up}, got); diff != "" {
+		if diff := cmp.Diff([]Status{Up, Down, Up}, got); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
 	})

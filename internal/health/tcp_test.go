@@ -160,14 +160,14 @@ func TestStandardCheckersProbeForReal(t *testing.T) {
 	probe := Probe{Target{Type: TCP, Addr: at.Addr(), Port: at.Port()}, quick}
 	s.SetFor("a", []Probe{probe})
 	<-changed
-	if got := s.Report(probe).Verdict; got != Up {
+	if got := s.Report(probe).Status; got != Up {
 		t.Fatalf("verdict %s, want Up", got)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
 	<-changed
-	if got := s.Report(probe); got.Verdict != Down || got.LastError != "connection refused" {
+	if got := s.Report(probe); got.Status != Down || got.LastError != "connection refused" {
 		t.Errorf("report %+v, want Down, connection refused", got)
 	}
 }

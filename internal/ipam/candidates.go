@@ -18,7 +18,7 @@ const (
 // candidates lists the addresses that a need can have beside the holders that stay. It accounts for the
 // work by namespace, so that the requests of one tenant cannot delay those of another for long.
 type candidates struct {
-	book Book
+	book Allocator
 	// claims are the projected claims.
 	claims map[netip.Addr]Claim
 	// planned are the needs that have been placed, by address.

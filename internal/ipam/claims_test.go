@@ -20,7 +20,7 @@ func service(namespace, name, share string, ports ...Port) Service {
 
 // bookOf has the range 192.0.2.1 to 192.0.2.3 for all Services, and 192.0.2.8 for those that ask for
 // it, or for "special".
-func bookOf(claims map[netip.Addr]Claim) Book {
+func bookOf(claims map[netip.Addr]Claim) Allocator {
 	source := func(name string, mode Mode, numbers ...int) Source {
 		var addrs []netip.Addr
 		for _, n := range numbers {
@@ -34,7 +34,7 @@ func bookOf(claims map[netip.Addr]Claim) Book {
 			Reaches:   func(addr netip.Addr) bool { return addr != addressOf(IPv4, 9) },
 		}
 	}
-	return Book{
+	return Allocator{
 		Users: func(netip.Addr) []User { return nil }, HasNamespace: func(string) bool { return true },
 		Request: func(name types.NamespacedName) *Service {
 			for _, claim := range claims {

@@ -62,7 +62,7 @@ func (s search) enter(place any) bool {
 	return first
 }
 
-func newMatcher(b Book, claims map[netip.Addr]Claim, needs []*need) *matcher {
+func newMatcher(b Allocator, claims map[netip.Addr]Claim, needs []*need) *matcher {
 	m := &matcher{needs: needs, candidates: candidates{
 		book: b, claims: claims, planned: map[netip.Addr][]*need{}, byKey: map[string][]netip.Addr{}, work: map[string]int{},
 	}}
@@ -82,7 +82,7 @@ func newMatcher(b Book, claims map[netip.Addr]Claim, needs []*need) *matcher {
 
 // findSupplies resets the placements and gives each need its ranges, which it also returns. Services with
 // a sharing key try the range first that most of them may use.
-func (b Book) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*supply {
+func (b Allocator) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*supply {
 	supplies := map[Family][]*supply{IPv4: make([]*supply, len(b.Sources)), IPv6: make([]*supply, len(b.Sources))}
 	votes := map[string]map[*supply]int{}
 	for _, n := range needs {

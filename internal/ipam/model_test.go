@@ -62,7 +62,7 @@ func addressOf(family Family, n int) netip.Addr {
 }
 
 // book reads what is known of addresses: a range of so many of each family.
-func (c cluster) book() Book {
+func (c cluster) book() Allocator {
 	all := func(family Family) iter.Seq[netip.Addr] {
 		return func(yield func(netip.Addr) bool) {
 			for n := 1; n <= c.ranges && yield(addressOf(family, n)); n++ {
@@ -70,7 +70,7 @@ func (c cluster) book() Book {
 		}
 	}
 	contains := func(addr netip.Addr) bool { return slices.Contains(slices.Collect(all(FamilyOf(addr))), addr) }
-	book := Book{
+	book := Allocator{
 		Now: time.Unix(int64(c.now), 0), Claims: c.claims, Occupied: c.occupied,
 		Users: func(netip.Addr) []User { return nil }, HasNamespace: func(string) bool { return true },
 		Request:  func(name types.NamespacedName) *Service { return c.state(name).Service },

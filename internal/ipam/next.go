@@ -74,7 +74,7 @@ type Serving struct {
 
 // Next returns the next step for a Service, and the parts of its request that are not satisfied.
 // The caller repeats it after each step. It never returns Replan for a plan of the current state.
-func (b Book) Next(s State, plan Plan) (Step, []Problem) {
+func (b Allocator) Next(s State, plan Plan) (Step, []Problem) {
 	held := b.HeldBy(s.Name)
 	if s.Service == nil {
 		if len(s.Shown) > 0 {
@@ -111,7 +111,7 @@ func (b Book) Next(s State, plan Plan) (Step, []Problem) {
 
 // wanted returns the addresses that a Service keeps, sorted, or else the step by which it gets another.
 // A Service keeps its old address until it has the new one, unless the plan has it yield.
-func (b Book) wanted(s *Service, held []netip.Addr, plan Plan) (wanted []netip.Addr, step Step, problems []Problem) {
+func (b Allocator) wanted(s *Service, held []netip.Addr, plan Plan) (wanted []netip.Addr, step Step, problems []Problem) {
 	for _, family := range s.Families {
 		has := ofFamily(held, family)
 		if keep := b.fitting(s, family, has); keep.IsValid() {
@@ -144,7 +144,7 @@ func (s *Service) preferred(has []netip.Addr) netip.Addr {
 
 // fitting returns the address that satisfies a Service's request, among those that it has of a family.
 // A range that has changed since the assignment takes nothing away.
-func (b Book) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
+func (b Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
 	pinned := s.pinned(family)
 	fits := slices.DeleteFunc(slices.Clone(has), func(addr netip.Addr) bool {
 		now, _ := b.Claims[addr].of(s.Service)
@@ -166,7 +166,7 @@ func (b Book) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
 }
 
 // holder returns the entry of a Service in the claim of an address.
-func (b Book) holder(s *Service, addr netip.Addr) Holder {
+func (b Allocator) holder(s *Service, addr netip.Addr) Holder {
 	holder := s.Holder
 	now, _ := b.Claims[addr].of(s.Service)
 	if !b.isNamed(s, addr) {
@@ -180,7 +180,7 @@ func (b Book) holder(s *Service, addr netip.Addr) Holder {
 }
 
 // serve returns what makes the VirtualServers of the addresses right.
-func (b Book) serve(s State, wanted []netip.Addr) Step {
+func (b Allocator) serve(s State, wanted []netip.Addr) Step {
 	for _, addr := range wanted {
 		ports := b.holder(s.Service, addr).Ports
 		now, there := s.Serving[addr]

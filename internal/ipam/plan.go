@@ -70,19 +70,19 @@ func (p Plan) Changed(before Plan) []types.NamespacedName {
 }
 
 // outcomeFor returns the decision about a request, unless the request or the address has changed since.
-func (p Plan) outcomeFor(b Book, s *Service, family Family) (outcome, bool) {
+func (p Plan) outcomeFor(b Allocator, s *Service, family Family) (outcome, bool) {
 	o, found := p.outcomes[slot{s.Service, family}]
 	return o, found && reflect.DeepEqual(o.request, s) && (!o.ready || b.canTake(s, o))
 }
 
-func (b Book) canTake(s *Service, o outcome) bool {
+func (b Allocator) canTake(s *Service, o outcome) bool {
 	found := b.obstacle(s, o.addr, b.Claims[o.addr])
 	return found == none || o.partial && found == somePortsInUse
 }
 
 // Plan matches the waiting requests among all Services to the addresses that are free or that their
 // holders are giving up. The result does not depend on the order of services.
-func (b Book) Plan(services []*Service) Plan {
+func (b Allocator) Plan(services []*Service) Plan {
 	requests := make(map[types.NamespacedName]*Service, len(services))
 	for _, s := range services {
 		requests[s.Service] = s
@@ -113,7 +113,7 @@ func (b Book) Plan(services []*Service) Plan {
 }
 
 // needsOf returns the slots that lack an address, in order of priority, and the address that each other slot keeps.
-func (b Book) needsOf(services []*Service, kept map[types.NamespacedName][]netip.Addr) ([]*need, map[slot]netip.Addr) {
+func (b Allocator) needsOf(services []*Service, kept map[types.NamespacedName][]netip.Addr) ([]*need, map[slot]netip.Addr) {
 	var needs []*need
 	stays := map[slot]netip.Addr{}
 	for _, s := range services {
@@ -132,7 +132,7 @@ func (b Book) needsOf(services []*Service, kept map[types.NamespacedName][]netip
 
 // strand records the Services that must stay because they got no new address, and reports whether
 // there are new ones. With all set, one such Service makes all stay, which ends the computation.
-func (b Book) strand(needs []*need, stays map[slot]netip.Addr, all bool) bool {
+func (b Allocator) strand(needs []*need, stays map[slot]netip.Addr, all bool) bool {
 	arriving := map[netip.Addr][]*need{}
 	for _, n := range needs {
 		if len(n.has) == 0 || stays[n.slot()].IsValid() {
@@ -163,7 +163,7 @@ func (b Book) strand(needs []*need, stays map[slot]netip.Addr, all bool) bool {
 }
 
 // projected returns the claims as they will be when all holders have acted on their current requests.
-func (b Book) projected(stays map[slot]netip.Addr) map[netip.Addr]Claim {
+func (b Allocator) projected(stays map[slot]netip.Addr) map[netip.Addr]Claim {
 	claims := make(map[netip.Addr]Claim, len(b.Claims))
 	for addr, claim := range b.Claims {
 		after := Claim{Pool: claim.Pool, HeldFor: slices.Clip(claim.HeldFor)}
@@ -213,7 +213,7 @@ type need struct {
 func (n *need) slot() slot { return slot{n.request.Service, n.family} }
 
 // newNeed returns the need of a slot. Kept are the addresses whose claims list the Service as a former holder.
-func (b Book) newNeed(s *Service, family Family, has, kept []netip.Addr) *need {
+func (b Allocator) newNeed(s *Service, family Family, has, kept []netip.Addr) *need {
 	n := &need{request: s, family: family, has: has, asked: ofFamily(s.Asked, family)}
 	n.established = len(has)+len(ofFamily(s.Before, family)) > 0
 	slices.SortFunc(kept, func(one, other netip.Addr) int {
@@ -288,7 +288,7 @@ func (m *matcher) explain(n *need) Problem {
 
 // breakCycles returns the needs that must release their old addresses before they get new ones, because
 // they wait for each other. All other Services keep their old address until the new one is announced.
-func (b Book) breakCycles(needs []*need) map[*need]bool {
+func (b Allocator) breakCycles(needs []*need) map[*need]bool {
 	moving := map[netip.Addr][]*need{}
 	for _, n := range needs {
 		for _, addr := range n.has {
@@ -321,7 +321,7 @@ func (b Book) breakCycles(needs []*need) map[*need]bool {
 }
 
 // blocks reports whether a moving holder keeps a need from its new address.
-func (b Book) blocks(holder, n *need) bool {
+func (b Allocator) blocks(holder, n *need) bool {
 	claim := b.Claims[n.addr]
 	h, _ := claim.of(holder.request.Service)
 	return !b.mayJoin(n.request, n.addr, claim, h) || commonPort(n.request.Ports, h.Ports) != "" || len(claim.Holders) >= maxHolders

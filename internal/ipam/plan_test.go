@@ -17,7 +17,7 @@ func nth(n int) netip.Addr {
 }
 
 // largeBook has one range of so many addresses. It counts the lookups, as a measure of work that does not depend on the machine.
-func largeBook(size int, lookups *int) Book {
+func largeBook(size int, lookups *int) Allocator {
 	book := bookOf(map[netip.Addr]Claim{})
 	book.Sources = []Source{{
 		Pool: "default", Name: "large", Mode: Automatic,

@@ -49,7 +49,7 @@ func problemf(reason, format string, args ...any) Problem {
 }
 
 // refusal explains why a Service does not get an address that it requests.
-func (b Book) refusal(s *Service, addr netip.Addr) Problem {
+func (b Allocator) refusal(s *Service, addr netip.Addr) Problem {
 	claim := b.Claims[addr]
 	switch b.obstacle(s, addr, claim) {
 	case notAllowed:
@@ -79,7 +79,7 @@ func (b Book) refusal(s *Service, addr netip.Addr) Problem {
 }
 
 // portProblem explains the first port of a Service that is not among those that it has on an address.
-func (b Book) portProblem(s *Service, addr netip.Addr, has []Port) Problem {
+func (b Allocator) portProblem(s *Service, addr netip.Addr, has []Port) Problem {
 	claim := b.Claims[addr]
 	for _, port := range s.Ports {
 		if hasPort(has, port) {
@@ -144,7 +144,7 @@ func shortage(s *Service, family Family, supplies []*supply) Problem {
 }
 
 // review returns the parts of a request that an assigned address does not satisfy.
-func (b Book) review(s *Service, addr netip.Addr, holder Holder) []Problem {
+func (b Allocator) review(s *Service, addr netip.Addr, holder Holder) []Problem {
 	if s.Frozen {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (b Book) review(s *Service, addr netip.Addr, holder Holder) []Problem {
 
 // separation explains why a Service does not share an address with another of its key. That is a failure
 // only for the later request, which the assigned address of the other Service does not follow.
-func (b Book) separation(s *Service, addr netip.Addr, mate *Service, at netip.Addr) Problem {
+func (b Allocator) separation(s *Service, addr netip.Addr, mate *Service, at netip.Addr) Problem {
 	problem := problemf(ReasonNotShared, "the Service has %s, but %s with the same sharing key has %s", addr, describeHolders([]Holder{mate.Holder}, s), at)
 	problem.Severity = Warning
 	if port := commonPort(s.Ports, mate.Ports); port != "" {

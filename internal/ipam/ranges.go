@@ -47,8 +47,8 @@ type User struct {
 	Created time.Time
 }
 
-// Book is the state of all addresses.
-type Book struct {
+// Allocator is the state of all addresses.
+type Allocator struct {
 	Claims map[netip.Addr]Claim
 	// Sources are in order of preference.
 	Sources []Source
@@ -69,7 +69,7 @@ type Book struct {
 }
 
 // HeldBy returns the addresses of a Service, sorted.
-func (b Book) HeldBy(name types.NamespacedName) []netip.Addr {
+func (b Allocator) HeldBy(name types.NamespacedName) []netip.Addr {
 	if b.held != nil {
 		return inOrder(b.held[name])
 	}
@@ -84,12 +84,12 @@ func (b Book) HeldBy(name types.NamespacedName) []netip.Addr {
 
 // avoids reports whether a Service should get another address than an occupied one. It waits for an
 // address that clients know: the other host may be the load balancer or cluster that it is moving from.
-func (b Book) avoids(s *Service, addr netip.Addr) bool {
+func (b Allocator) avoids(s *Service, addr netip.Addr) bool {
 	return b.Occupied[addr] && !slices.Contains(s.Before, addr)
 }
 
 // allowed reports whether a range has the address for a Service, and whether clients can reach it.
-func (b Book) allowed(service types.NamespacedName, addr netip.Addr) (allowed, reached bool) {
+func (b Allocator) allowed(service types.NamespacedName, addr netip.Addr) (allowed, reached bool) {
 	for _, source := range b.Sources {
 		if source.Contains(addr) && source.Admits(service) {
 			allowed, reached = true, reached || source.reaches(addr)
@@ -99,7 +99,7 @@ func (b Book) allowed(service types.NamespacedName, addr netip.Addr) (allowed, r
 }
 
 // Outside returns the addresses of a Service that no range has for it any more. The Service keeps them.
-func (b Book) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
+func (b Allocator) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool {
 		allowed, _ := b.allowed(service, addr)
 		return allowed
@@ -109,7 +109,7 @@ func (b Book) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.
 // foreign returns an address that another load balancer assigned to a Service and that is in none of
 // its ranges. Clients may use it, so it is not replaced. Some load balancers report the addresses of
 // nodes, and those are replaced.
-func (b Book) foreign(s *Service, family Family) netip.Addr {
+func (b Allocator) foreign(s *Service, family Family) netip.Addr {
 	for _, addr := range b.Outside(s.Service, ofFamily(s.Foreign, family)) {
 		if _, holds := b.Claims[addr].of(s.Service); !holds && b.Reserved(addr) == "" {
 			return addr
@@ -120,7 +120,7 @@ func (b Book) foreign(s *Service, family Family) netip.Addr {
 
 // poolOf returns the DirectorPool for an address that a Service takes: that of the address's holders,
 // or else the first that has the address for the Service.
-func (b Book) poolOf(s *Service, addr netip.Addr) string {
+func (b Allocator) poolOf(s *Service, addr netip.Addr) string {
 	if claim := b.Claims[addr]; len(claim.Holders) > 0 {
 		return claim.Pool
 	}
@@ -133,13 +133,13 @@ func (b Book) poolOf(s *Service, addr netip.Addr) string {
 }
 
 // isNamed reports whether an address is in a range of the name that a Service requests.
-func (b Book) isNamed(s *Service, addr netip.Addr) bool {
+func (b Allocator) isNamed(s *Service, addr netip.Addr) bool {
 	return s.Range != "" && slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
 }
 
 // mayKeep reports whether the requested range lets a Service keep an address that it has or had. A Service
 // that names a pool of another load balancer keeps its address as long as no range has that name.
-func (b Book) mayKeep(s *Service, addr netip.Addr) bool {
+func (b Allocator) mayKeep(s *Service, addr netip.Addr) bool {
 	return s.Range == "" || b.isNamed(s, addr) ||
 		s.ForeignRange && !slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) })
 }
@@ -173,7 +173,7 @@ const (
 )
 
 // obstacle returns why a Service cannot take an address that has the given claim.
-func (b Book) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
+func (b Allocator) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
 	allowed, reached := b.allowed(s.Service, addr)
 	_, holds := claim.of(s.Service)
 	_, used := b.userOf(s, addr, claim)
@@ -205,7 +205,7 @@ func (b Book) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
 
 // userOf returns a VirtualServer that keeps a Service from an address. Directors refuse a VirtualServer
 // while another namespace holds its address, so such a VirtualServer gains no rights by waiting.
-func (b Book) userOf(s *Service, addr netip.Addr, claim Claim) (User, bool) {
+func (b Allocator) userOf(s *Service, addr netip.Addr, claim Claim) (User, bool) {
 	former, _ := claim.former(s.Service)
 	for _, user := range b.Users(addr) {
 		namespace := user.Name.Namespace

@@ -59,7 +59,7 @@ func (c Claim) availablePorts(s *Service, now time.Time) []Port {
 }
 
 // PortCount returns the largest number of ports that a Service can have on one of its addresses.
-func (b Book) PortCount(s *Service) int {
+func (b Allocator) PortCount(s *Service) int {
 	count := 0
 	for _, addr := range b.HeldBy(s.Service) {
 		count = max(count, len(b.Claims[addr].availablePorts(s, b.Now)))
@@ -82,17 +82,17 @@ func (s *Service) sharesKey(other *Service) bool {
 }
 
 // sharesKeyWith is sharesKey for the holder of an address.
-func (b Book) sharesKeyWith(s *Service, h Holder) bool {
+func (b Allocator) sharesKeyWith(s *Service, h Holder) bool {
 	return s.Share != "" && s.Share == h.Share && (h.Service.Namespace == s.Service.Namespace || s.sharesKey(b.Request(h.Service)))
 }
 
 // mayJoin reports whether a Service may use an address beside one of its holders, ports aside.
-func (b Book) mayJoin(s *Service, addr netip.Addr, claim Claim, h Holder) bool {
+func (b Allocator) mayJoin(s *Service, addr netip.Addr, claim Claim, h Holder) bool {
 	return claim.keptFor(s.Service, b.Now) || h.Service.Namespace == s.Service.Namespace && s.names(addr) || b.sharesKeyWith(s, h)
 }
 
 // compatible reports whether two waiting Services can both take an address, in either order.
-func (b Book) compatible(s, other *Service, addr netip.Addr) bool {
+func (b Allocator) compatible(s, other *Service, addr netip.Addr) bool {
 	claim := b.Claims[addr]
 	kept, otherKept := claim.keptFor(s.Service, b.Now), claim.keptFor(other.Service, b.Now)
 	neighbors := s.Service.Namespace == other.Service.Namespace && (kept || s.names(addr)) && (otherKept || other.names(addr))
@@ -101,7 +101,7 @@ func (b Book) compatible(s, other *Service, addr netip.Addr) bool {
 
 // reservedUntil returns when the reservations that keep a Service from an address without holders
 // end. The result is not after b.Now if there are none.
-func (b Book) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.Time {
+func (b Allocator) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.Time {
 	var end time.Time
 	if len(claim.Holders) > 0 || claim.keptFor(s.Service, b.Now) {
 		return end
@@ -119,13 +119,13 @@ func (b Book) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.Time 
 }
 
 // mayReturn reports whether a former holder could still need an address.
-func (b Book) mayReturn(service types.NamespacedName, addr netip.Addr) bool {
+func (b Allocator) mayReturn(service types.NamespacedName, addr netip.Addr) bool {
 	return b.HasNamespace(service.Namespace) && len(ofFamily(b.HeldBy(service), FamilyOf(addr))) == 0
 }
 
 // SoleHolders returns the Services with a sharing key that have an address to themselves. Whether they
 // report ReasonNotShared depends on the other Services with that key.
-func (b Book) SoleHolders(key string) []types.NamespacedName {
+func (b Allocator) SoleHolders(key string) []types.NamespacedName {
 	var names []types.NamespacedName
 	for _, claim := range b.Claims {
 		if len(claim.Holders) == 1 && claim.Holders[0].Share == key {
@@ -137,7 +137,7 @@ func (b Book) SoleHolders(key string) []types.NamespacedName {
 
 // separatedFrom returns a Service that has the sharing key of s but another address, unless both
 // have requested their addresses.
-func (b Book) separatedFrom(s *Service, addr netip.Addr) (mate *Service, at netip.Addr) {
+func (b Allocator) separatedFrom(s *Service, addr netip.Addr) (mate *Service, at netip.Addr) {
 	if s.Share == "" || len(b.Claims[addr].Holders) > 1 {
 		return nil, at
 	}

@@ -21,7 +21,7 @@ type supply struct {
 
 // newSupply lists the addresses that have no holder in the projected claims. It stops after enough
 // free addresses, because an IPv6 range is too large to list.
-func (b Book) newSupply(source Source, family Family, projected map[netip.Addr]Claim, enough int) *supply {
+func (b Allocator) newSupply(source Source, family Family, projected map[netip.Addr]Claim, enough int) *supply {
 	s := &supply{source: source}
 	var leaving []netip.Addr
 	for addr := range source.Addresses(family) {

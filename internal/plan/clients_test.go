@@ -31,7 +31,7 @@ func TestAllButTheClientsOfAVirtualServerAreRefused(t *testing.T) {
 	if !slices.Equal(refused, want) {
 		t.Errorf("directors refuse %v, want %v", refused, want)
 	}
-	if got := HandsOn(s, Seen{Verdict: allUp}).Services[testWeb].Refused; !slices.Equal(got, want) {
+	if got := HandsOn(s, Seen{Health: allUp}).Services[testWeb].Refused; !slices.Equal(got, want) {
 		t.Errorf("nodes refuse %v, want %v", got, want)
 	}
 

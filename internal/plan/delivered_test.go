@@ -144,7 +144,7 @@ func TestWherePodsListen(t *testing.T) {
 			if _, served := desired.State.Destinations[destinationKey(service, "240.168.11.31")]; served != (tc.refused == "") {
 				t.Errorf("served: %t", served)
 			}
-			backends := HandsOn(s, Seen{Verdict: allUp}).Services[service]
+			backends := HandsOn(s, Seen{Health: allUp}).Services[service]
 			if tc.refused == "" && (len(backends.Pods) != 1 || backends.Pods[0].Port != tc.want) {
 				t.Errorf("the node gives them to %v, want port %d", backends.Pods, tc.want)
 			}
@@ -201,7 +201,7 @@ func TestANodeBehindARouterGetsATunnel(t *testing.T) {
 		}
 	}
 	for node, tunnels := range map[string]int{"node-1": 1, "node-2": 0} {
-		got := HandsOn(s, Seen{Verdict: allUp, Addresses: s.Nodes[node].Addresses})
+		got := HandsOn(s, Seen{Health: allUp, Addresses: s.Nodes[node].Addresses})
 		if len(got.Tunneled) != tunnels {
 			t.Errorf("to %s %v come through a tunnel, want %d", node, got.Tunneled, tunnels)
 		}
@@ -258,19 +258,19 @@ func TestANodeCountsForThePodsThatAreUp(t *testing.T) {
 		return mustPlan(t, s)
 	}
 	a, b := on("node-1", makePod("a", "10.244.1.5"), weighing("2")), on("node-1", makePod("b", "10.244.1.6"))
-	verdicts := func(down ...string) func(health.Probe) health.Verdict {
-		return func(probe health.Probe) health.Verdict {
+	verdicts := func(down ...string) func(health.Probe) health.Status {
+		return func(probe health.Probe) health.Status {
 			if slices.Contains(down, probe.Target.Addr.String()) {
 				return health.Down
 			}
 			return health.Up
 		}
 	}
-	unknown := func(health.Probe) health.Verdict { return health.Unknown }
+	unknown := func(health.Probe) health.Status { return health.Unknown }
 	for name, tc := range map[string]struct {
 		desired Desired
 		have    weights
-		verdict func(health.Probe) health.Verdict
+		verdict func(health.Probe) health.Status
 		want    weights
 	}{
 		"both":                                {planOf(a, b), nil, verdicts(), weights{node: 3}},
@@ -300,7 +300,7 @@ func TestANewPodOfANodeWaitsForItsVerdict(t *testing.T) {
 	s := routedSnapshot(a, b)
 	s.VirtualServers[0].Spec.HealthChecks = []v1alpha1.HealthCheck{{Name: "tcp"}}
 	node, old := destinationKey(testWeb, "240.168.11.31"), destinationKey(testWeb, "10.244.1.6")
-	verdict := func(probe health.Probe) health.Verdict {
+	verdict := func(probe health.Probe) health.Status {
 		if probe.Target.Addr == old.Addr {
 			return health.Up
 		}
@@ -318,7 +318,7 @@ func TestSlowStartOfAPodRaisesItsNode(t *testing.T) {
 	s := routedSnapshot(on("node-1", makePod("a", "10.244.1.5")), on("node-1", makePod("b", "10.244.1.6")))
 	s.VirtualServers[0].Spec.SlowStart = &v1alpha1.SlowStart{Duration: metav1.Duration{Duration: time.Minute}}
 	node, old := destinationKey(testWeb, "240.168.11.31"), destinationKey(testWeb, "10.244.1.5")
-	up := func(health.Probe) health.Verdict { return health.Up }
+	up := func(health.Probe) health.Status { return health.Up }
 	memory := Memory{Risen: map[netstate.DestinationKey]netstate.Destination{old: {}}}
 	got, later, next := Want(mustPlan(t, s), observed(weights{node: 100}, 1), up, memory, noon)
 	if diff := cmp.Diff(weights{node: 110}, weightsOf(got), byValue...); diff != "" || next == 0 || len(later.Rising) != 1 {
@@ -344,7 +344,7 @@ func TestWhichPodsANodeGivesConnectionsTo(t *testing.T) {
 		"nobody who is disabled":        {[]Pod{on("node-1", ready, disabled)}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			hands := HandsOn(routedSnapshot(tc.pods...), Seen{Verdict: allUp})
+			hands := HandsOn(routedSnapshot(tc.pods...), Seen{Health: allUp})
 			var got map[string]uint32
 			for _, pod := range hands.Services[testWeb].Pods {
 				if got == nil {
@@ -367,7 +367,7 @@ func TestWhichPodsANodeGivesConnectionsTo(t *testing.T) {
 func TestAPodThatFailsItsCheckGetsNothingFromItsNode(t *testing.T) {
 	first, second := "10.244.1.5", "10.244.1.6"
 	a, b := on("node-1", makePod("a", first), weighing("2")), on("node-1", makePod("b", second))
-	type verdicts map[string]health.Verdict
+	type verdicts map[string]health.Status
 	strict := func(spec *v1alpha1.VirtualServerSpec) { spec.WhenAllFail = v1alpha1.WhenAllFailStop }
 	quiesce := func(spec *v1alpha1.VirtualServerSpec) { spec.OnFailure = v1alpha1.OnFailureQuiesce }
 	early := func(spec *v1alpha1.VirtualServerSpec) {
@@ -404,7 +404,7 @@ func TestAPodThatFailsItsCheckGetsNothingFromItsNode(t *testing.T) {
 			if tc.change != nil {
 				tc.change(spec)
 			}
-			hands := HandsOn(s, Seen{Verdict: func(probe health.Probe) health.Verdict { return tc.verdicts[probe.Target.Addr.String()] }})
+			hands := HandsOn(s, Seen{Health: func(probe health.Probe) health.Status { return tc.verdicts[probe.Target.Addr.String()] }})
 			got := map[string]uint32{}
 			for _, pod := range hands.Services[testWeb].Pods {
 				got[pod.Addr.String()] = pod.Weight
@@ -429,7 +429,7 @@ func TestAPodThatFailsItsCheckGetsNothingFromItsNode(t *testing.T) {
 // TestAPodStartsSlowlyOnItsNodeToo: its node has a second pod, which has its full share.
 func TestAPodStartsSlowlyOnItsNodeToo(t *testing.T) {
 	old, young := on("node-1", makePod("a", "10.244.1.5")), on("node-1", makePod("b", "10.244.1.6"))
-	seen := Seen{Verdict: allUp, Now: noon}
+	seen := Seen{Health: allUp, Now: noon}
 	// shares returns the old pod's and the young one's, and looks later if that is due.
 	shares := func(pods ...Pod) (weights []uint32) {
 		t.Helper()
@@ -478,7 +478,7 @@ func TestSchedulersWithoutWeightsGiveEachPodItsShare(t *testing.T) {
 		if diff := cmp.Diff(map[string]int{"240.168.11.31:80": 2, "240.168.11.32:80": 1}, sent(desired.State)); diff != "" {
 			t.Errorf("%s: destinations (-want +got):\n%s", scheduler, diff)
 		}
-		for _, pod := range HandsOn(s, Seen{Verdict: allUp}).Services[testWeb].Pods {
+		for _, pod := range HandsOn(s, Seen{Health: allUp}).Services[testWeb].Pods {
 			if pod.Weight != 1 {
 				t.Errorf("%s: the node gives %s a weight of %d", scheduler, pod.Addr, pod.Weight)
 			}

@@ -35,8 +35,8 @@ type HandOn struct {
 type Seen struct {
 	// Addresses are the node's own.
 	Addresses []netip.Addr
-	// Verdict says what is known of a pod's health.
-	Verdict func(health.Probe) health.Verdict
+	// Health says what is known of a pod's health.
+	Health func(health.Probe) health.Status
 	// Answer says what a pod asked for when it last passed; nil if nobody knows.
 	Answer func(health.Probe) health.Answer
 	// Given says since when each pod has been given new connections. Without it all have for
@@ -174,7 +174,7 @@ func (h *HandOn) choose(into *netstate.Backends, service netstate.ServiceKey, p 
 			continue
 		}
 		key := netstate.DestinationKey{Service: service, Addr: pod.addr, Port: listening}
-		healthy := h.judge(pod, checksOf(c.checks, key, false), seen.Verdict)
+		healthy := h.judge(pod, checksOf(c.checks, key, false), seen.Health)
 		switch {
 		case !c.ends(service, pod, healthy):
 		case c.policy.overrule && pod.unready == "":
@@ -226,14 +226,14 @@ func (s *Seen) weight(own uint32, checks []Check) uint32 {
 
 // judge notes the checks of a pod, and makes one verdict of them. A pod that is to be in service
 // until it is checked is up, and so is one that is being deleted: it is not asked any more.
-func (h *HandOn) judge(pod *candidate, checks []Check, verdict func(health.Probe) health.Verdict) health.Verdict {
+func (h *HandOn) judge(pod *candidate, checks []Check, verdict func(health.Probe) health.Status) health.Status {
 	if pod.leaving != "" {
 		return health.Up
 	}
 	for _, check := range checks {
 		h.Probes[check.Probe] = pod.pod.Name.Namespace
 	}
-	judged, initiallyUp := Judge(checks, verdict)
+	judged, initiallyUp := CombinedHealth(checks, verdict)
 	if judged == health.Unknown && initiallyUp {
 		return health.Up
 	}
@@ -261,7 +261,7 @@ func (h *HandOn) rise(pod netstate.DestinationKey, weight uint32, over time.Dura
 
 // ends says whether the open connections to a pod end, by the rules for real servers that are
 // destinations of their own: one that is unready counts as down unless it is drained.
-func (c *claim) ends(service netstate.ServiceKey, pod *candidate, healthy health.Verdict) bool {
+func (c *claim) ends(service netstate.ServiceKey, pod *candidate, healthy health.Status) bool {
 	if c.policy.quiesce || c.service.Ordered() && service.Protocol != netstate.UDP || pod.leaving != "" {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 // overrule has servers go on that are down by their health checks alone, where all servers of a
 // service are down and its Policy says so: a check that all fail at once is more likely to be
 // broken than they are.
-func (p *pass) overrule(conditions map[netstate.DestinationKey]condition, verdict func(health.Probe) health.Verdict) {
+func (p *pass) overrule(conditions map[netstate.DestinationKey]condition, verdict func(health.Probe) health.Status) {
 	spared := map[netstate.ServiceKey][]netstate.DestinationKey{}
 	for service := range p.desired.State.Services {
 		if p.desired.Policy(service).Overrule {
@@ -37,7 +37,7 @@ func (p *pass) overrule(conditions map[netstate.DestinationKey]condition, verdic
 }
 
 // failsItsChecksOnly says whether nothing but a user's health check keeps a destination down.
-func (d Desired) failsItsChecksOnly(key netstate.DestinationKey, verdict func(health.Probe) health.Verdict) bool {
+func (d Desired) failsItsChecksOnly(key netstate.DestinationKey, verdict func(health.Probe) health.Status) bool {
 	if _, unready := d.Unready[key]; unready {
 		return false
 	}

@@ -14,7 +14,7 @@ import (
 func TestChecksThatAllFailAreOverruled(t *testing.T) {
 	node := Check{Name: "node", Probe: health.Probe{Target: health.Target{Type: health.Node, Port: 1}}}
 	const one, other = 81, 82
-	type verdicts = map[uint16]health.Verdict
+	type verdicts = map[uint16]health.Status
 	for name, tc := range map[string]struct {
 		policy   Policy
 		drained  bool
@@ -43,7 +43,7 @@ func TestChecksThatAllFailAreOverruled(t *testing.T) {
 				desired.Unready[testWeb1] = "its pod is not ready"
 			}
 			found := byPort(tc.verdicts)
-			got, memory, _ := Want(desired, netstate.Observation{State: netstate.New()}, func(probe health.Probe) health.Verdict {
+			got, memory, _ := Want(desired, netstate.Observation{State: netstate.New()}, func(probe health.Probe) health.Status {
 				if probe.Target.Type == health.Node && tc.verdicts[1] == health.Unknown {
 					return health.Up
 				}

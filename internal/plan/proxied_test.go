@@ -48,14 +48,14 @@ service TCP 192.168.11.200:80 wrr
 	have.Services[service] = netstate.Service{Scheduler: "rr", PersistencePrefix: 32}
 	have.Destinations[theirs] = netstate.Destination{Method: netstate.NAT, Weight: 1}
 	have.Destinations[ours] = netstate.Destination{Method: netstate.DR, Weight: 1}
-	state, memory, _ := Want(desired, have, func(health.Probe) health.Verdict { return health.Up }, Memory{}, birth)
+	state, memory, _ := Want(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, birth)
 	if state.Services[service].Scheduler != "rr" || state.Destinations[theirs].Weight != 1 {
 		t.Errorf("what is kube-proxy's becomes %+v", state)
 	}
 	if memory.Lost[service] {
 		t.Error("the quorum of a service without real servers is lost")
 	}
-	state, _, _ = Want(desired, have, func(health.Probe) health.Verdict { return health.Up }, memory, birth.Add(time.Hour))
+	state, _, _ = Want(desired, have, func(health.Probe) health.Status { return health.Up }, memory, birth.Add(time.Hour))
 	if _, there := state.Destinations[ours]; there || state.Destinations[theirs].Weight != 1 {
 		t.Errorf("an hour later the destinations are %+v, want kube-proxy's alone", state.Destinations)
 	}
@@ -69,7 +69,7 @@ func TestNoPodIsPreparedForTheClustersProxy(t *testing.T) {
 	if vips := Preparations(snapshot)["1"]; len(vips) > 0 {
 		t.Errorf("the pod is to have %v", vips)
 	}
-	if on := HandsOn(snapshot, Seen{Now: birth, Verdict: func(health.Probe) health.Verdict { return health.Up }}); len(on.Services) > 0 {
+	if on := HandsOn(snapshot, Seen{Now: birth, Health: func(health.Probe) health.Status { return health.Up }}); len(on.Services) > 0 {
 		t.Errorf("a node hands on %v", on.Services)
 	}
 }

@@ -165,13 +165,13 @@ func TestSorryServer(t *testing.T) {
 				delete(desired.State.Services, testWeb)
 				delete(desired.Policies, testWeb)
 			}
-			verdict := func(probe health.Probe) health.Verdict {
+			verdict := func(probe health.Probe) health.Status {
 				for _, key := range tc.down {
 					if key.Addr == probe.Target.Addr {
 						return health.Down
 					}
 				}
-				return map[bool]health.Verdict{false: health.Up, true: health.Unknown}[tc.unknown]
+				return map[bool]health.Status{false: health.Up, true: health.Unknown}[tc.unknown]
 			}
 			got, later, _ := Want(desired, observed(tc.have, tc.connections), verdict, tc.memory, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
@@ -199,7 +199,7 @@ func TestUnreadyIsDown(t *testing.T) {
 	for name, tc := range map[string]struct {
 		wanted  uint32
 		quiesce bool
-		verdict health.Verdict
+		verdict health.Status
 		want    weights
 	}{
 		"taken out although checks pass":    {wanted: 2, verdict: health.Up, want: weights{}},
@@ -212,7 +212,7 @@ func TestUnreadyIsDown(t *testing.T) {
 			desired := desiredOf(weights{testWeb1: tc.wanted}, checkOf(80, true))
 			desired.Policies[testWeb] = &Policy{Quiesce: tc.quiesce, Quorum: 1}
 			desired.Unready[testWeb1] = "its pod is not Ready"
-			got, later, _ := Want(desired, observed(weights{testWeb1: 2}, 1), byPort(map[uint16]health.Verdict{80: tc.verdict}), Memory{}, noon)
+			got, later, _ := Want(desired, observed(weights{testWeb1: 2}, 1), byPort(map[uint16]health.Status{80: tc.verdict}), Memory{}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -252,8 +252,8 @@ func TestWhoWasAdoptedIsBackAtOnce(t *testing.T) {
 	policy.Sorry, policy.Quorum = sorryAddr, 200
 	desired.Policies[testWeb] = &policy
 	first := health.Down
-	verdict := func(probe health.Probe) health.Verdict {
-		return map[bool]health.Verdict{true: first, false: health.Unknown}[probe.Target.Addr == testWeb1.Addr]
+	verdict := func(probe health.Probe) health.Status {
+		return map[bool]health.Status{true: first, false: health.Unknown}[probe.Target.Addr == testWeb1.Addr]
 	}
 	state, memory, _ := Want(desired, observed(weights{testWeb1: 100, testWeb2: 100}, 0), verdict, Memory{}, noon)
 	if diff := cmp.Diff(weights{testWeb2: 0, webSorry: 100}, weightsOf(state), byValue...); diff != "" {

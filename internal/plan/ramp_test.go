@@ -20,8 +20,8 @@ func slowly(weights map[netstate.DestinationKey]uint32) Desired {
 }
 
 var (
-	allUp   = byPort(map[uint16]health.Verdict{80: health.Up})
-	allDown = byPort(map[uint16]health.Verdict{80: health.Down})
+	allUp   = byPort(map[uint16]health.Status{80: health.Up})
+	allDown = byPort(map[uint16]health.Status{80: health.Down})
 )
 
 func TestSlowStart(t *testing.T) {
@@ -33,7 +33,7 @@ func TestSlowStart(t *testing.T) {
 		full     uint32
 		have     weights
 		memory   Memory
-		verdict  func(health.Probe) health.Verdict
+		verdict  func(health.Probe) health.Status
 		want     uint32
 		wantNext time.Duration
 	}{
@@ -77,7 +77,7 @@ func TestSlowStartBeginsAnewAfterEachFailure(t *testing.T) {
 			desired.Policies[testWeb] = &policy
 			have, memory := observed(weights{testWeb1: 100}, 1), Memory{}
 			var got []uint32
-			for second, verdict := range []func(health.Probe) health.Verdict{allUp, allDown, allUp, allUp, allDown, allUp} {
+			for second, verdict := range []func(health.Probe) health.Status{allUp, allDown, allUp, allUp, allDown, allUp} {
 				state, later, _ := Want(desired, have, verdict, memory, noon.Add(time.Duration(second)*time.Second))
 				got = append(got, state.Destinations[testWeb1].Weight)
 				have, memory = observed(weightsOf(state), 1), later

@@ -33,16 +33,16 @@ func (p *player) restarted() *player {
 // world is what directors have in common.
 type world struct {
 	desired     Desired
-	verdicts    map[netip.Addr]health.Verdict
+	verdicts    map[netip.Addr]health.Status
 	connections map[netstate.DestinationKey]netstate.Connections
 	now         time.Time
 }
 
-func (w *world) verdict(probe health.Probe) health.Verdict { return w.verdicts[probe.Target.Addr] }
+func (w *world) verdict(probe health.Probe) health.Status { return w.verdicts[probe.Target.Addr] }
 
 // isUp says whether a destination is to get connections, as far as it alone goes.
 func (w *world) isUp(key netstate.DestinationKey) bool {
-	judged, _ := w.desired.Judge(key, w.verdict)
+	judged, _ := w.desired.CombinedHealth(key, w.verdict)
 	return judged == health.Up && w.desired.State.Destinations[key].Weight > 0
 }
 
@@ -132,7 +132,7 @@ var replayServers = []string{"192.168.11.135", "192.168.11.138", "192.168.11.140
 func drawWorld(t *rapid.T) *world {
 	w := &world{
 		desired:  newDesired(testWeb.Key),
-		verdicts: map[netip.Addr]health.Verdict{}, connections: map[netstate.DestinationKey]netstate.Connections{}, now: noon,
+		verdicts: map[netip.Addr]health.Status{}, connections: map[netstate.DestinationKey]netstate.Connections{}, now: noon,
 	}
 	for _, service := range []netstate.ServiceKey{testWeb, testDNS} {
 		scheduler := rapid.SampledFrom([]string{"wrr", "wrr", "sh"}).Draw(t, "scheduler")
@@ -154,7 +154,7 @@ func drawWorld(t *rapid.T) *world {
 }
 
 // change lets time pass, and something happen.
-func (w *world) change(t *rapid.T, verdicts ...health.Verdict) {
+func (w *world) change(t *rapid.T, verdicts ...health.Status) {
 	w.now = w.now.Add(time.Duration(rapid.IntRange(0, 9000).Draw(t, "milliseconds")) * time.Millisecond)
 	server := netip.MustParseAddr(rapid.SampledFrom(replayServers).Draw(t, "server"))
 	w.verdicts[server] = rapid.SampledFrom(verdicts).Draw(t, "verdict")
@@ -205,7 +205,7 @@ func TestHistoriesEndAlike(t *testing.T) {
 		for _, server := range replayServers {
 			addr := netip.MustParseAddr(server)
 			if w.verdicts[addr] == health.Unknown {
-				w.verdicts[addr] = rapid.SampledFrom([]health.Verdict{health.Down, health.Up}).Draw(t, "first verdict")
+				w.verdicts[addr] = rapid.SampledFrom([]health.Status{health.Down, health.Up}).Draw(t, "first verdict")
 			}
 		}
 		stayed.settle(t, w)
@@ -227,7 +227,7 @@ func checkEnd(t *rapid.T, w *world, p *player) {
 			t.Fatalf("the sorry server of %s is there: %t", key.Service, sorry)
 		}
 		got, there := p.state.Destinations[key]
-		judged, _ := w.desired.Judge(key, w.verdict)
+		judged, _ := w.desired.CombinedHealth(key, w.verdict)
 		switch {
 		case sorry && (got.Weight > 0 || there && (key.Service.Protocol == netstate.UDP || w.desired.State.Services[key.Service].Scheduler == "sh")):
 			t.Fatalf("%s is %+v beside the sorry server", key, got)

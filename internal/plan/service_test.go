@@ -88,7 +88,7 @@ func TestAServicesPodOnTheDirectorsNetworkGetsDNATWhereDirectRoutingMisses(t *te
 				t.Errorf("the director's destinations (-want +got):\n%s", diff)
 			}
 			s.Nodes = nil // as on the agent
-			if got := addrPorts(HandsOn(s, Seen{Verdict: allUp}).Services[testWeb].Pods); got != tc.dnatTo {
+			if got := addrPorts(HandsOn(s, Seen{Health: allUp}).Services[testWeb].Pods); got != tc.dnatTo {
 				t.Errorf("the node translates to %q, want %q", got, tc.dnatTo)
 			}
 			if vips := Preparations(s)[tc.pod.UID]; (len(vips) > 0) != (tc.dnatTo == "") {
@@ -102,7 +102,7 @@ func TestOnlyPodsWhoseRepliesBypassTheNodeAreMasqueraded(t *testing.T) {
 	s := loadBalancerSnapshot(8082,
 		on("node-1", makePod("bridged", "192.168.11.110")), on("node-1", makePod("macvlan", "192.168.11.111")),
 		on("node-1", makePod("hosted", "192.168.11.31"), inHostNetwork), on("node-1", makePod("routed", "10.244.1.5")))
-	seen := Seen{Verdict: allUp, TracksReplies: func(pod netip.Addr) bool { return pod.String() == "192.168.11.110" }}
+	seen := Seen{Health: allUp, TracksReplies: func(pod netip.Addr) bool { return pod.String() == "192.168.11.110" }}
 	if got := fmt.Sprint(HandsOn(s, seen).Services[testWeb].Masqueraded); got != "[192.168.11.111]" {
 		t.Errorf("the node masquerades %s, want only the macvlan pod", got)
 	}
@@ -116,7 +116,7 @@ func TestAServicesPodKeepsOpenConnectionsWhileItIsUnreadyOrTerminating(t *testin
 			if diff := cmp.Diff(map[string]int{destination: 0, "240.168.11.32:80": 1}, programmed(t, s)); diff != "" {
 				t.Errorf("%s is %s: destinations (-want +got):\n%s", addr, state, diff)
 			}
-			if failed := HandsOn(s, Seen{Verdict: allUp}).Services[testWeb].Failed; len(failed) > 0 {
+			if failed := HandsOn(s, Seen{Health: allUp}).Services[testWeb].Failed; len(failed) > 0 {
 				t.Errorf("%s is %s: the node resets the connections of %v", addr, state, failed)
 			}
 		}
@@ -168,7 +168,7 @@ func TestWhereANodesOwnClientsConnect(t *testing.T) {
 		"remote pods have health checks":       {pods: []Pod{first(unready)}, readyElsewhere: true, change: checked, want: directors},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, seen := loadBalancerSnapshot(8080, tc.pods...), Seen{Verdict: allUp}
+			s, seen := loadBalancerSnapshot(8080, tc.pods...), Seen{Health: allUp}
 			if tc.change != nil {
 				tc.change(&s)
 			}

@@ -37,7 +37,7 @@ func TestServersOfMHStayInTheTable(t *testing.T) {
 	for name, tc := range map[string]struct {
 		desired Desired
 		have    weights
-		verdict health.Verdict
+		verdict health.Status
 		want    table
 	}{
 		"up":                  {hashed(weights{testWeb1: 5}, check), nil, health.Up, table{testWeb1: {5, 0}}},
@@ -52,7 +52,7 @@ func TestServersOfMHStayInTheTable(t *testing.T) {
 		"of weight 0 for wrr": {desiredOf(weights{testWeb1: 0}), weights{testWeb1: 5}, health.Up, table{testWeb1: {0, 0}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, _, _ := Want(tc.desired, observed(tc.have, 1), byPort(map[uint16]health.Verdict{80: tc.verdict}), Memory{}, noon)
+			got, _, _ := Want(tc.desired, observed(tc.have, 1), byPort(map[uint16]health.Status{80: tc.verdict}), Memory{}, noon)
 			if diff := cmp.Diff(tc.want, countedOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -68,8 +68,8 @@ func TestADeadServerOfUDPIsNotInTheTableOfMH(t *testing.T) {
 	server := destinationKey(service, "192.168.11.135")
 	desired := hashed(weights{server: 5}, checkOf(80, false))
 	desired.State.Services[service] = desired.State.Services[testWeb]
-	for verdict, have := range map[health.Verdict]weights{health.Down: {server: 5}, health.Unknown: nil} {
-		got, _, _ := Want(desired, observed(have, 1), byPort(map[uint16]health.Verdict{80: verdict}), Memory{}, noon)
+	for verdict, have := range map[health.Status]weights{health.Down: {server: 5}, health.Unknown: nil} {
+		got, _, _ := Want(desired, observed(have, 1), byPort(map[uint16]health.Status{80: verdict}), Memory{}, noon)
 		if len(got.Destinations) > 0 {
 			t.Errorf("%v: the kernel is to have %v, want no server", verdict, countedOf(got))
 		}
@@ -114,7 +114,7 @@ func TestMHFallsBackAndStartsAtOnce(t *testing.T) {
 // TestTablesAreTheSameWhateverWasSeen has two directors that saw different things
 // and then the same verdicts.
 func TestTablesAreTheSameWhateverWasSeen(t *testing.T) {
-	verdicts := rapid.SampledFrom([]health.Verdict{health.Unknown, health.Up, health.Down})
+	verdicts := rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down})
 	rapid.Check(t, func(t *rapid.T) {
 		desired := hashed(weights{
 			testWeb1: rapid.Uint32Range(0, 3).Draw(t, "weight"), testWeb2: rapid.Uint32Range(0, 3).Draw(t, "weight"),
@@ -123,14 +123,14 @@ func TestTablesAreTheSameWhateverWasSeen(t *testing.T) {
 		in := func(which string) (netstate.Observation, Memory) {
 			have, memory := observed(nil, 0), Memory{}
 			for range rapid.IntRange(0, 4).Draw(t, which+" passes") {
-				seen := map[uint16]health.Verdict{81: verdicts.Draw(t, "first"), 82: verdicts.Draw(t, "second")}
+				seen := map[uint16]health.Status{81: verdicts.Draw(t, "first"), 82: verdicts.Draw(t, "second")}
 				have.State, memory, _ = Want(desired, have, byPort(seen), memory, noon)
 			}
 			return have, memory
 		}
-		final := map[uint16]health.Verdict{
-			81: rapid.SampledFrom([]health.Verdict{health.Up, health.Down}).Draw(t, "first"),
-			82: rapid.SampledFrom([]health.Verdict{health.Up, health.Down}).Draw(t, "second"),
+		final := map[uint16]health.Status{
+			81: rapid.SampledFrom([]health.Status{health.Up, health.Down}).Draw(t, "first"),
+			82: rapid.SampledFrom([]health.Status{health.Up, health.Down}).Draw(t, "second"),
 		}
 		var tables []netstate.State
 		for _, which := range []string{"one", "other"} {

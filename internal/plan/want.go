@@ -64,7 +64,7 @@ type Memory struct {
 func Want(
 	desired Desired,
 	have netstate.Observation,
-	verdict func(health.Probe) health.Verdict,
+	verdict func(health.Probe) health.Status,
 	memory Memory,
 	now time.Time,
 ) (netstate.State, Memory, time.Duration) {
@@ -78,7 +78,7 @@ func Want(
 func want(
 	desired Desired,
 	have netstate.Observation,
-	verdict func(health.Probe) health.Verdict,
+	verdict func(health.Probe) health.Status,
 	memory Memory,
 	now time.Time,
 ) (netstate.State, Memory, time.Duration) {
@@ -146,10 +146,10 @@ const (
 	up
 )
 
-func (p *pass) judge(verdict func(health.Probe) health.Verdict) map[netstate.DestinationKey]condition {
+func (p *pass) judge(verdict func(health.Probe) health.Status) map[netstate.DestinationKey]condition {
 	conditions := make(map[netstate.DestinationKey]condition, len(p.desired.State.Destinations))
 	for key := range p.desired.State.Destinations {
-		judged, initiallyUp := p.desired.Judge(key, verdict)
+		judged, initiallyUp := p.desired.CombinedHealth(key, verdict)
 		_, there := p.have.Destinations[key]
 		switch {
 		case judged == health.Down:
@@ -189,20 +189,20 @@ func (p *pass) weigh(key netstate.DestinationKey, condition condition) {
 	p.want.Destinations[key] = destination
 }
 
-// Judge makes one verdict of all that is known of a destination: Judge of its
+// CombinedHealth makes one verdict of all that is known of a destination: Judge of its
 // checks, but one that is Unready is down unless it is drained.
-func (d Desired) Judge(key netstate.DestinationKey, verdict func(health.Probe) health.Verdict) (judged health.Verdict, initiallyUp bool) {
+func (d Desired) CombinedHealth(key netstate.DestinationKey, verdict func(health.Probe) health.Status) (judged health.Status, initiallyUp bool) {
 	if _, unready := d.Unready[key]; unready && d.State.Destinations[key].Weight > 0 {
 		return health.Down, false
 	}
-	return Judge(d.Checks[key], verdict)
+	return CombinedHealth(d.Checks[key], verdict)
 }
 
-// Judge makes one verdict of the checks of a server: it is down if one check
+// CombinedHealth makes one verdict of the checks of a server: it is down if one check
 // says so, else unknown if one check is, else up; so it is up without any.
 // InitiallyUp tells of an unknown one whether all that is unknown of it lets
 // it into service meanwhile.
-func Judge(checks []Check, verdict func(health.Probe) health.Verdict) (judged health.Verdict, initiallyUp bool) {
+func CombinedHealth(checks []Check, verdict func(health.Probe) health.Status) (judged health.Status, initiallyUp bool) {
 	judged, initiallyUp = health.Up, true
 	for _, check := range checks {
 		switch verdict(check.Probe) {

@@ -64,8 +64,8 @@ func checkOf(port uint16, initiallyUp bool) Check {
 }
 
 // byPort returns verdicts that depend on the target's port alone.
-func byPort(verdicts map[uint16]health.Verdict) func(health.Probe) health.Verdict {
-	return func(probe health.Probe) health.Verdict { return verdicts[probe.Target.Port] }
+func byPort(verdicts map[uint16]health.Status) func(health.Probe) health.Status {
+	return func(probe health.Probe) health.Status { return verdicts[probe.Target.Port] }
 }
 
 type weights = map[netstate.DestinationKey]uint32
@@ -76,19 +76,19 @@ func TestWantGoesByVerdicts(t *testing.T) {
 		wanted   uint32
 		checks   []Check
 		have     weights
-		verdicts map[uint16]health.Verdict
+		verdicts map[uint16]health.Status
 		want     weights
 	}{
 		"without checks a server is up": {wanted: 2, want: weights{testWeb1: 2}},
-		"up":                            {wanted: 2, checks: []Check{strict}, verdicts: map[uint16]health.Verdict{80: health.Up}, want: weights{testWeb1: 2}},
-		"up, from another weight":       {wanted: 2, checks: []Check{strict}, have: weights{testWeb1: 0}, verdicts: map[uint16]health.Verdict{80: health.Up}, want: weights{testWeb1: 2}},
-		"down":                          {wanted: 2, checks: []Check{lax}, have: weights{testWeb1: 2}, verdicts: map[uint16]health.Verdict{80: health.Down}, want: weights{}},
-		"down by one check of two":      {wanted: 2, checks: []Check{lax, other}, verdicts: map[uint16]health.Verdict{80: health.Up, 81: health.Down}, want: weights{}},
-		"down beats unknown":            {wanted: 2, checks: []Check{lax, other}, have: weights{testWeb1: 2}, verdicts: map[uint16]health.Verdict{81: health.Down}, want: weights{}},
+		"up":                            {wanted: 2, checks: []Check{strict}, verdicts: map[uint16]health.Status{80: health.Up}, want: weights{testWeb1: 2}},
+		"up, from another weight":       {wanted: 2, checks: []Check{strict}, have: weights{testWeb1: 0}, verdicts: map[uint16]health.Status{80: health.Up}, want: weights{testWeb1: 2}},
+		"down":                          {wanted: 2, checks: []Check{lax}, have: weights{testWeb1: 2}, verdicts: map[uint16]health.Status{80: health.Down}, want: weights{}},
+		"down by one check of two":      {wanted: 2, checks: []Check{lax, other}, verdicts: map[uint16]health.Status{80: health.Up, 81: health.Down}, want: weights{}},
+		"down beats unknown":            {wanted: 2, checks: []Check{lax, other}, have: weights{testWeb1: 2}, verdicts: map[uint16]health.Status{81: health.Down}, want: weights{}},
 		"unknown and new":               {wanted: 2, checks: []Check{strict}, want: weights{}},
 		"unknown and new, initially up": {wanted: 2, checks: []Check{lax}, want: weights{testWeb1: 2}},
 		"one unknown check of two is not initially": {wanted: 2, checks: []Check{lax, other}, want: weights{}},
-		"a check that passed does not keep one out": {wanted: 2, checks: []Check{other, lax}, verdicts: map[uint16]health.Verdict{81: health.Up}, want: weights{testWeb1: 2}},
+		"a check that passed does not keep one out": {wanted: 2, checks: []Check{other, lax}, verdicts: map[uint16]health.Status{81: health.Up}, want: weights{testWeb1: 2}},
 		"adopted keeps its weight":                  {wanted: 2, checks: []Check{strict}, have: weights{testWeb1: 1}, want: weights{testWeb1: 1}},
 		"adopted while it drained keeps 0":          {wanted: 2, checks: []Check{strict}, have: weights{testWeb1: 0}, want: weights{testWeb1: 0}},
 		"adopted and drained by its spec":           {wanted: 0, checks: []Check{strict}, have: weights{testWeb1: 2}, want: weights{testWeb1: 0}},
@@ -190,7 +190,7 @@ func TestDrain(t *testing.T) {
 
 func TestWantRemovesAServerThatIsDownAtOnce(t *testing.T) {
 	desired := desiredOf(weights{testWeb1: 1, testWeb2: 2}, checkOf(80, false))
-	down := func(probe health.Probe) health.Verdict {
+	down := func(probe health.Probe) health.Status {
 		if probe.Target.Addr == testWeb1.Addr {
 			return health.Down
 		}

@@ -38,7 +38,7 @@ func works(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *
 		t.Fatal(err)
 	}
 	passed := make(chan netstate.Key, 10*len(plans))
-	w := New(client, func(health.Probe) health.Verdict { return health.Up },
+	w := New(client, func(health.Probe) health.Status { return health.Up },
 		func(key netstate.Key) { passed <- key }, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	for _, desired := range plans {
 		w.Program(desired)

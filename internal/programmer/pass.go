@@ -293,7 +293,7 @@ func (w *Worker) requeue(key netstate.Key, err error, next time.Duration) {
 // began before the plan changed only tells what the kernel holds: the key is queued
 // again for its new plan.
 func (w *Worker) settle(j *job, outcome Outcome) {
-	verdicts := withPodHealth(VerdictsIn(j.desired, outcome.State), j.desired, outcome.State, j.memory)
+	verdicts := withPodHealth(HealthReportsIn(j.desired, outcome.State), j.desired, outcome.State, j.memory)
 	w.mu.Lock()
 	w.lastPass = time.Now()
 	e := j.kept

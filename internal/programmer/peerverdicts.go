@@ -11,7 +11,7 @@ import (
 // PeerVerdicts is what another director says of the servers of a plan. A server of which
 // it says nothing is not in it.
 type PeerVerdicts struct {
-	Verdicts map[netstate.DestinationKey]health.Verdict
+	Statuses map[netstate.DestinationKey]health.Status
 	// OwnFirst says that this director's own verdict counts where it has one.
 	OwnFirst bool
 }
@@ -37,17 +37,17 @@ func (w *Worker) agreed(desired plan.Desired) plan.Desired {
 		return desired
 	}
 	said := heard(desired)
-	if len(said.Verdicts) == 0 {
+	if len(said.Statuses) == 0 {
 		return desired
 	}
 	checks, unready := maps.Clone(desired.Checks), map[netstate.DestinationKey]string{}
 	maps.Copy(unready, desired.Unready)
 	// Judge needs the weights of pods, which State holds only as sums per node.
 	single, _ := desired.Single(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
-	reported := podHealthByNode(single, said.Verdicts, w.verdicts)
-	maps.Copy(reported, said.Verdicts)
+	reported := podHealthByNode(single, said.Statuses, w.verdicts)
+	maps.Copy(reported, said.Statuses)
 	for key, verdict := range reported {
-		if own, _ := single.Judge(key, w.verdicts); said.OwnFirst && own != health.Unknown {
+		if own, _ := single.CombinedHealth(key, w.verdicts); said.OwnFirst && own != health.Unknown {
 			continue
 		}
 		// A server without checks is up.

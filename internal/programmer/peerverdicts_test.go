@@ -32,9 +32,9 @@ func TestServersOfMHAreDownForAllWhenTheActiveDirectorSaysSo(t *testing.T) {
 			}
 		}
 		wantWeight("on its own", vip1, 1)
-		says := func(rs1Is health.Verdict, doubted bool) {
+		says := func(rs1Is health.Status, doubted bool) {
 			b.Agree(func(d plan.Desired) PeerVerdicts {
-				return PeerVerdicts{map[netstate.DestinationKey]health.Verdict{destinationOf(d.Key, rs1): rs1Is}, doubted}
+				return PeerVerdicts{map[netstate.DestinationKey]health.Status{destinationOf(d.Key, rs1): rs1Is}, doubted}
 			})
 		}
 		says(health.Down, false)

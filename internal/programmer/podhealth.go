@@ -34,7 +34,7 @@ func podRosters(desired plan.Desired) map[netstate.ServiceKey]roster {
 
 // withPodHealth adds to the result of VerdictsIn which pods have no share of their node's weight
 // in the kernel. It leaves out services whose report would exceed gossip.MaxServers.
-func withPodHealth(reports []gossip.Verdicts, desired plan.Desired, have netstate.State, memory plan.Memory) []gossip.Verdicts {
+func withPodHealth(reports []gossip.HealthReport, desired plan.Desired, have netstate.State, memory plan.Memory) []gossip.HealthReport {
 	if len(reports) == 0 || len(desired.Delivered) == 0 {
 		return reports
 	}
@@ -64,7 +64,7 @@ func withPodHealth(reports []gossip.Verdicts, desired plan.Desired, have netstat
 
 // PeerHealth returns the health of a plan's destinations and pods according to another
 // director's reports. Pods are included only if that director has the same pods.
-func PeerHealth(desired plan.Desired, report func(gossip.Service) (gossip.Verdicts, bool)) map[netstate.DestinationKey]health.Verdict {
+func PeerHealth(desired plan.Desired, report func(gossip.Service) (gossip.HealthReport, bool)) map[netstate.DestinationKey]health.Status {
 	all := Understand(desired, report)
 	for service, pods := range podRosters(desired) {
 		r, known := report(gossiped(service))
@@ -85,8 +85,8 @@ func PeerHealth(desired plan.Desired, report func(gossip.Service) (gossip.Verdic
 // nodes. All pods of a node that is down are down. A node that is up has at least one healthy
 // pod: the own results stay if they agree with that, and otherwise all its pods are up.
 func podHealthByNode(
-	desired plan.Desired, reported map[netstate.DestinationKey]health.Verdict, own func(health.Probe) health.Verdict,
-) map[netstate.DestinationKey]health.Verdict {
+	desired plan.Desired, reported map[netstate.DestinationKey]health.Status, own func(health.Probe) health.Status,
+) map[netstate.DestinationKey]health.Status {
 	byNode := map[netstate.DestinationKey][]netstate.DestinationKey{}
 	for key, pod := range desired.Delivered {
 		if _, listed := reported[key]; !listed {
@@ -95,10 +95,10 @@ func podHealthByNode(
 		}
 	}
 	upHere := func(pod netstate.DestinationKey) bool {
-		result, _ := desired.Judge(pod, own)
+		result, _ := desired.CombinedHealth(pod, own)
 		return result == health.Up && desired.Delivered[pod].Destination.Weight > 0
 	}
-	derived := map[netstate.DestinationKey]health.Verdict{}
+	derived := map[netstate.DestinationKey]health.Status{}
 	for node, pods := range byNode {
 		result, listed := reported[node]
 		if !listed || result == health.Up && slices.ContainsFunc(pods, upHere) {

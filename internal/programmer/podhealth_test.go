@@ -44,36 +44,36 @@ func podsOnNodes(nodes ...[]uint32) plan.Desired {
 
 // podDirector is a director's IPVS table, with the results of its own checks.
 type podDirector struct {
-	results map[netip.Addr]health.Verdict
+	results map[netip.Addr]health.Status
 	table   netstate.State
 	memory  plan.Memory
 }
 
 // sync programs the plan by the reports of the active director, and returns its own reports.
-func (p *podDirector) sync(d plan.Desired, reports []gossip.Verdicts) []gossip.Verdicts {
+func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []gossip.HealthReport {
 	w := &Worker{
-		verdicts: func(probe health.Probe) health.Verdict { return p.results[probe.Target.Addr] },
+		verdicts: func(probe health.Probe) health.Status { return p.results[probe.Target.Addr] },
 		heard: func(d plan.Desired) PeerVerdicts {
-			return PeerVerdicts{Verdicts: PeerHealth(d, func(gossip.Service) (gossip.Verdicts, bool) {
+			return PeerVerdicts{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) {
 				if len(reports) == 0 {
-					return gossip.Verdicts{}, false
+					return gossip.HealthReport{}, false
 				}
 				return reports[0], true
 			})}
 		},
 	}
 	p.table, p.memory, _ = plan.Want(w.agreed(d), netstate.Observation{State: p.table}, w.verdicts, p.memory, time.Unix(1000, 0))
-	return withPodHealth(VerdictsIn(d, p.table), d, p.table, p.memory)
+	return withPodHealth(HealthReportsIn(d, p.table), d, p.table, p.memory)
 }
 
 func TestAStandbyHasTheActiveDirectorsTableForPodsReachedByNode(t *testing.T) {
-	result := rapid.SampledFrom([]health.Verdict{health.Unknown, health.Up, health.Down})
+	result := rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down})
 	rapid.Check(t, func(t *rapid.T) {
 		d := podsOnNodes(rapid.SliceOfN(rapid.SliceOfN(rapid.Uint32Range(0, 3), 1, 4), 1, 4).Draw(t, "weights")...)
 		var active, standby podDirector
 		for range rapid.IntRange(1, 4).Draw(t, "rounds") {
 			for _, p := range []*podDirector{&active, &standby} {
-				p.results = map[netip.Addr]health.Verdict{}
+				p.results = map[netip.Addr]health.Status{}
 				for _, pod := range podRosters(d)[webOf(vip1)] {
 					p.results[pod.Addr] = result.Draw(t, "result")
 				}
@@ -87,13 +87,13 @@ func TestAStandbyHasTheActiveDirectorsTableForPodsReachedByNode(t *testing.T) {
 }
 
 func TestAStandbyFollowsWholeNodesWithoutUsablePodHealth(t *testing.T) {
-	for name, change := range map[string]func(*gossip.Verdicts){
-		"the active director is of an earlier version": func(v *gossip.Verdicts) { v.Pods, v.PodsDown = 0, "" },
-		"the active director has other pods":           func(v *gossip.Verdicts) { v.Pods++ },
+	for name, change := range map[string]func(*gossip.HealthReport){
+		"the active director is of an earlier version": func(v *gossip.HealthReport) { v.Pods, v.PodsDown = 0, "" },
+		"the active director has other pods":           func(v *gossip.HealthReport) { v.Pods++ },
 	} {
 		d := podsOnNodes([]uint32{1, 1}, []uint32{1, 1}, []uint32{1, 1})
-		results := func(all ...health.Verdict) map[netip.Addr]health.Verdict {
-			byPod := map[netip.Addr]health.Verdict{}
+		results := func(all ...health.Status) map[netip.Addr]health.Status {
+			byPod := map[netip.Addr]health.Status{}
 			for i, result := range all {
 				byPod[podAddr(i/2, i%2)] = result
 			}
@@ -119,7 +119,7 @@ func TestTheWorkerReportsWhichPodsAreDown(t *testing.T) {
 		b.judge(podAddr(0, 1), health.Up)
 		b.Program(podsOnNodes([]uint32{1, 1}))
 		synctest.Wait()
-		if got := b.Verdicts(); len(got) != 1 || got[0].Down != "" || got[0].PodsDown != "\x01" {
+		if got := b.HealthReports(); len(got) != 1 || got[0].Down != "" || got[0].PodsDown != "\x01" {
 			t.Errorf("the worker reports %+v, want the node up and its first pod down", got)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 )
 
 // verdict changes what is known of a server, and tells the worker.
-func (b *bench) verdict(server netip.Addr, verdict health.Verdict) {
+func (b *bench) verdict(server netip.Addr, verdict health.Status) {
 	b.judge(server, verdict)
 	b.Enqueue(vip1)
 	synctest.Wait()

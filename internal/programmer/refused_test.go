@@ -155,7 +155,7 @@ func servedBy(plans []netstate.State, but netstate.ServiceKey, refuses kerneltes
 	if err := faulty.Prepare(context.Background(), kerneltest.ContractNode); err != nil {
 		panic(err)
 	}
-	up := func(health.Probe) health.Verdict { return health.Up }
+	up := func(health.Probe) health.Status { return health.Up }
 	w := New(faulty, up, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
 	defer w.queue.ShutDown()
 	w.DirectorsKnown(true)

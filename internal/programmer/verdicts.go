@@ -43,14 +43,14 @@ func (r roster) hash() uint64 {
 	return h.Sum64()
 }
 
-// VerdictsIn returns what the kernel holds of the Ordered services of a plan, for the
+// HealthReportsIn returns what the kernel holds of the Ordered services of a plan, for the
 // other directors: the servers that get no new connections there are down, why ever
 // that is. Of a service that is not in the kernel it says nothing.
-func VerdictsIn(desired plan.Desired, have netstate.State) []gossip.Verdicts {
+func HealthReportsIn(desired plan.Desired, have netstate.State) []gossip.HealthReport {
 	if !hasOrdered(desired) {
 		return nil
 	}
-	var all []gossip.Verdicts
+	var all []gossip.HealthReport
 	for key, servers := range rosters(desired) {
 		if _, there := have.Services[key]; !there {
 			continue
@@ -61,7 +61,7 @@ func VerdictsIn(desired plan.Desired, have netstate.State) []gossip.Verdicts {
 				down[i/8] |= 1 << (i % 8)
 			}
 		}
-		all = append(all, gossip.Verdicts{
+		all = append(all, gossip.HealthReport{
 			Service: gossiped(key), Servers: servers.hash(), Down: strings.TrimRight(string(down), "\x00"),
 		})
 	}
@@ -76,8 +76,8 @@ func gossiped(key netstate.ServiceKey) gossip.Service {
 // Understand returns what heard tells of the servers of a plan. Of a service that has
 // other servers there it tells nothing: the tables differ anyway until both
 // directors have the same plan.
-func Understand(desired plan.Desired, heard func(gossip.Service) (gossip.Verdicts, bool)) map[netstate.DestinationKey]health.Verdict {
-	all := map[netstate.DestinationKey]health.Verdict{}
+func Understand(desired plan.Desired, heard func(gossip.Service) (gossip.HealthReport, bool)) map[netstate.DestinationKey]health.Status {
+	all := map[netstate.DestinationKey]health.Status{}
 	for key, servers := range rosters(desired) {
 		said, known := heard(gossiped(key))
 		if !known || said.Servers != servers.hash() {
@@ -93,12 +93,12 @@ func Understand(desired plan.Desired, heard func(gossip.Service) (gossip.Verdict
 	return all
 }
 
-// Verdicts returns what this director's kernel holds of the services whose scheduler
+// HealthReports returns what this director's kernel holds of the services whose scheduler
 // is netstate.Ordered, of all VIPs that are served.
-func (w *Worker) Verdicts() []gossip.Verdicts {
+func (w *Worker) HealthReports() []gossip.HealthReport {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var all []gossip.Verdicts
+	var all []gossip.HealthReport
 	for _, key := range w.tally.with[hasVerdicts].list() {
 		all = append(all, w.entries[key].verdicts...)
 	}

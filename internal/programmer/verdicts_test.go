@@ -18,12 +18,12 @@ import (
 // table is what a kernel holds of a plan, and what one director found.
 type table struct {
 	have     netstate.Observation
-	verdicts map[netip.Addr]health.Verdict
+	verdicts map[netip.Addr]health.Status
 }
 
 // pass has the director bring the kernel to the plan, as a Worker does.
 func (k *table) pass(desired plan.Desired, heard func(plan.Desired) PeerVerdicts) {
-	w := &Worker{verdicts: func(p health.Probe) health.Verdict { return k.verdicts[p.Target.Addr] }, heard: heard}
+	w := &Worker{verdicts: func(p health.Probe) health.Status { return k.verdicts[p.Target.Addr] }, heard: heard}
 	want, _, _ := plan.Want(w.agreed(desired), k.have, w.verdicts, plan.Memory{}, time.Unix(1000, 0))
 	k.have = netstate.Observation{State: want}
 }
@@ -31,7 +31,7 @@ func (k *table) pass(desired plan.Desired, heard func(plan.Desired) PeerVerdicts
 // TestTablesAgreeWhateverEachDirectorFinds has an active director tell a standby of
 // its servers again and again, while each finds what it finds.
 func TestTablesAgreeWhateverEachDirectorFinds(t *testing.T) {
-	verdict := rapid.SampledFrom([]health.Verdict{health.Unknown, health.Up, health.Down})
+	verdict := rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down})
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 20).Draw(t, "servers")
 		var servers []netip.Addr
@@ -49,18 +49,18 @@ func TestTablesAgreeWhateverEachDirectorFinds(t *testing.T) {
 		var active, standby table
 		for range rapid.IntRange(1, 5).Draw(t, "turns") {
 			for _, k := range []*table{&active, &standby} {
-				k.verdicts = map[netip.Addr]health.Verdict{}
+				k.verdicts = map[netip.Addr]health.Status{}
 				for _, server := range servers {
 					k.verdicts[server] = verdict.Draw(t, "verdict")
 				}
 			}
 			active.pass(d, nil)
-			said := map[gossip.Service]gossip.Verdicts{}
-			for _, v := range VerdictsIn(d, active.have.State) {
+			said := map[gossip.Service]gossip.HealthReport{}
+			for _, v := range HealthReportsIn(d, active.have.State) {
 				said[v.Service] = v
 			}
 			standby.pass(d, func(d plan.Desired) PeerVerdicts {
-				return PeerVerdicts{Verdicts: Understand(d, func(s gossip.Service) (gossip.Verdicts, bool) { v, ok := said[s]; return v, ok })}
+				return PeerVerdicts{Statuses: Understand(d, func(s gossip.Service) (gossip.HealthReport, bool) { v, ok := said[s]; return v, ok })}
 			})
 			if diff := cmp.Diff(active.have.Destinations, standby.have.Destinations, addr); diff != "" {
 				t.Fatalf("the tables (-active +standby):\n%s", diff)
@@ -70,12 +70,12 @@ func TestTablesAgreeWhateverEachDirectorFinds(t *testing.T) {
 }
 
 func TestWhatIsSaidOfOtherServersIsNotUnderstood(t *testing.T) {
-	said := VerdictsIn(scheduledBy("mh", vip1, rs1, rs2), scheduledBy("mh", vip1, rs1).State)
+	said := HealthReportsIn(scheduledBy("mh", vip1, rs1, rs2), scheduledBy("mh", vip1, rs1).State)
 	if len(said) != 1 || said[0].Down != "\x02" {
 		t.Fatalf("it says %+v, want that the second is down", said)
 	}
-	hear := func(gossip.Service) (gossip.Verdicts, bool) { return said[0], true }
-	want := map[netstate.DestinationKey]health.Verdict{destinationOf(vip1, rs1): health.Up, destinationOf(vip1, rs2): health.Down}
+	hear := func(gossip.Service) (gossip.HealthReport, bool) { return said[0], true }
+	want := map[netstate.DestinationKey]health.Status{destinationOf(vip1, rs1): health.Up, destinationOf(vip1, rs2): health.Down}
 	if got := Understand(scheduledBy("mh", vip1, rs2, rs1), hear); !maps.Equal(want, got) {
 		t.Errorf("%v is understood, want %v", got, want)
 	}
@@ -89,10 +89,10 @@ func TestWhatIsSaidOfOtherServersIsNotUnderstood(t *testing.T) {
 			t.Errorf("%s: %v is understood", name, got)
 		}
 	}
-	if got := VerdictsIn(scheduledBy("wrr", vip1, rs1), scheduledBy("wrr", vip1, rs1).State); got != nil {
+	if got := HealthReportsIn(scheduledBy("wrr", vip1, rs1), scheduledBy("wrr", vip1, rs1).State); got != nil {
 		t.Errorf("%+v is said of a table that nobody has to share", got)
 	}
-	if got := VerdictsIn(scheduledBy("mh", vip1, rs1), netstate.New()); got != nil {
+	if got := HealthReportsIn(scheduledBy("mh", vip1, rs1), netstate.New()); got != nil {
 		t.Errorf("%+v is said of a service that is not there", got)
 	}
 }

@@ -98,7 +98,7 @@ type entry struct {
 	memory  plan.Memory
 	outcome Outcome
 	// verdicts are what the outcome says of servers to other directors.
-	verdicts []gossip.Verdicts
+	verdicts []gossip.HealthReport
 	// ready says that the key was in the kernel at least once as it should be, or all
 	// but services of it that the kernel refuses.
 	ready bool
@@ -135,7 +135,7 @@ func (o Outcome) undone(err error) Outcome {
 // reads the API, so it goes on without it.
 type Worker struct {
 	kernel   Kernel
-	verdicts func(health.Probe) health.Verdict
+	verdicts func(health.Probe) health.Status
 	said     func(health.Probe) health.Answer
 	changed  func(netstate.Key)
 	log      *slog.Logger
@@ -184,7 +184,7 @@ const (
 // New returns a worker that programs kernel. Verdicts tells what is
 // known of a target; changed is called, without locks held, after each pass
 // that changed an outcome, and must not block.
-func New(kernel Kernel, verdicts func(health.Probe) health.Verdict, changed func(netstate.Key), metrics *Metrics, log *slog.Logger) *Worker {
+func New(kernel Kernel, verdicts func(health.Probe) health.Status, changed func(netstate.Key), metrics *Metrics, log *slog.Logger) *Worker {
 	return &Worker{
 		kernel:   kernel,
 		verdicts: verdicts,

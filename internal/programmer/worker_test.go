@@ -29,7 +29,7 @@ type bench struct {
 	faulty *kerneltest.Faulty
 
 	mu       sync.Mutex
-	verdicts map[netip.Addr]health.Verdict
+	verdicts map[netip.Addr]health.Status
 	told     []netstate.Key
 }
 
@@ -40,8 +40,8 @@ func newBench(t *testing.T, fake *kerneltest.Fake) *bench {
 	if err := fake.Prepare(t.Context(), kerneltest.ContractNode); err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), verdicts: map[netip.Addr]health.Verdict{}}
-	b.Worker = New(b.faulty, func(p health.Probe) health.Verdict {
+	b := &bench{fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), verdicts: map[netip.Addr]health.Status{}}
+	b.Worker = New(b.faulty, func(p health.Probe) health.Status {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		return b.verdicts[p.Target.Addr]
@@ -63,7 +63,7 @@ func (b *bench) run(t *testing.T) {
 	synctest.Wait()
 }
 
-func (b *bench) judge(server netip.Addr, verdict health.Verdict) {
+func (b *bench) judge(server netip.Addr, verdict health.Status) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.verdicts[server] = verdict

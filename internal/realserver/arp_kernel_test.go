@@ -160,7 +160,7 @@ func TestHostAnswersNoARPForItsVIP(t *testing.T) {
 		t.Fatal("without the sysctls the host does not answer: this test could not fail")
 	}
 	host := l.open(t)
-	keeper := realserver.Keeper{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
+	keeper := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
 	if err := keeper.SetUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func TestSetUpRefusesAnInterfaceThatWouldAnswer(t *testing.T) {
 	l := newLab(t)
 	l.host.SetSysctl("ipv4/conf/eth0/arp_ignore", "3")
 	host := l.open(t)
-	keeper := realserver.Keeper{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
+	keeper := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
 	if err := keeper.SetUp(t.Context()); err == nil {
 		t.Error("it is set up")
 	}
@@ -224,7 +224,7 @@ func TestSetUpPutsNoVIPOnLoIfTheSysctlsCannotBeSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = host.Close() }()
-	keeper := realserver.Keeper{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
+	keeper := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
 	if err := keeper.SetUp(t.Context()); !errors.Is(err, unix.EACCES) {
 		t.Fatalf("SetUp() = %v, want permission denied", err)
 	}

@@ -57,9 +57,9 @@ type Wanted struct {
 	Until time.Time
 }
 
-// Keeper makes a host the real server of VIPs and keeps it so. Its methods may
+// Reconciler makes a host the real server of VIPs and keeps it so. Its methods may
 // be called one at a time.
-type Keeper struct {
+type Reconciler struct {
 	Host Host
 	// VIPs are wanted, if there is no Plan.
 	VIPs []netip.Addr
@@ -78,7 +78,7 @@ type Keeper struct {
 // SetUp makes the host a real server: the sysctls are set before a VIP is on lo,
 // else the host would answer ARP for it. What cannot be is refused before
 // anything is changed; what fails later is undone.
-func (k *Keeper) SetUp(ctx context.Context) error {
+func (k *Reconciler) SetUp(ctx context.Context) error {
 	state, err := k.Host.Observe(ctx)
 	if err != nil {
 		return fmt.Errorf("looking at the host: %w", err)
@@ -97,7 +97,7 @@ func (k *Keeper) SetUp(ctx context.Context) error {
 // are checked as soon as the kernel reports a change, everything at once and at
 // each interval. What can't be repaired is logged and tried again. When Run
 // returns nothing uses the host any more.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Reconciler) Run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	ticker := time.NewTicker(k.Interval)
 	defer ticker.Stop()
@@ -139,7 +139,7 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // watch returns nil, which never sends, if there is nothing to watch.
-func (k *Keeper) watch(ctx context.Context) <-chan kernel.Link {
+func (k *Reconciler) watch(ctx context.Context) <-chan kernel.Link {
 	changes, err := k.Host.Watch(ctx)
 	if err != nil {
 		k.Log.Warn("changes of addresses are noticed at the next check only", "error", err)
@@ -148,7 +148,7 @@ func (k *Keeper) watch(ctx context.Context) <-chan kernel.Link {
 	return changes
 }
 
-func (k *Keeper) wanted() Wanted {
+func (k *Reconciler) wanted() Wanted {
 	if k.Plan == nil {
 		return Wanted{VIPs: k.VIPs}
 	}
@@ -156,7 +156,7 @@ func (k *Keeper) wanted() Wanted {
 }
 
 // planChanged returns nil, which never sends, if there is no plan.
-func (k *Keeper) planChanged() <-chan struct{} {
+func (k *Reconciler) planChanged() <-chan struct{} {
 	if k.Plan == nil {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (k *Keeper) planChanged() <-chan struct{} {
 
 // due sends when the next check is due before the interval has passed: nil if
 // it is not.
-func (k *Keeper) due(wanted Wanted) (due <-chan time.Time, cancel func()) {
+func (k *Reconciler) due(wanted Wanted) (due <-chan time.Time, cancel func()) {
 	var wait time.Duration
 	switch {
 	case k.retry > 0:
@@ -181,7 +181,7 @@ func (k *Keeper) due(wanted Wanted) (due <-chan time.Time, cancel func()) {
 
 // check repairs what deviates and says whether anything did. It is over if a
 // plan has nothing for this host.
-func (k *Keeper) check(ctx context.Context, wanted Wanted) (deviated, over bool) {
+func (k *Reconciler) check(ctx context.Context, wanted Wanted) (deviated, over bool) {
 	state, err := k.Host.Observe(ctx)
 	if err == nil {
 		vips := k.keepable(wanted, state)
@@ -207,7 +207,7 @@ func (k *Keeper) check(ctx context.Context, wanted Wanted) (deviated, over bool)
 
 // keepable is what the host is to have of a plan: what it can, and what it has
 // already.
-func (k *Keeper) keepable(wanted Wanted, state kernel.RealServerState) []netip.Addr {
+func (k *Reconciler) keepable(wanted Wanted, state kernel.RealServerState) []netip.Addr {
 	if k.Plan == nil {
 		return wanted.VIPs
 	}
@@ -227,7 +227,7 @@ func (k *Keeper) keepable(wanted Wanted, state kernel.RealServerState) []netip.A
 
 // report logs obstacles that came up while the host serves, each once: they are
 // somebody's own settings, which are not ours to change.
-func (k *Keeper) report(obstacles []string) {
+func (k *Reconciler) report(obstacles []string) {
 	for _, o := range obstacles {
 		if !slices.Contains(k.obstacles, o) {
 			k.Log.Warn("this keeps the host from being a real server", "what", o)
@@ -237,7 +237,7 @@ func (k *Keeper) report(obstacles []string) {
 }
 
 // complain logs why a check failed, the same once, and sees to the next one.
-func (k *Keeper) complain(err error) {
+func (k *Reconciler) complain(err error) {
 	if err == nil {
 		k.complaint, k.retry = "", 0
 		return
@@ -251,7 +251,7 @@ func (k *Keeper) complain(err error) {
 
 // bring does what deviates, looks whether it is done, and logs it. It returns
 // what the host is like then, also if something failed.
-func (k *Keeper) bring(
+func (k *Reconciler) bring(
 	ctx context.Context, vips []netip.Addr, state kernel.RealServerState, done string,
 ) (kernel.RealServerState, error) {
 	err := k.Host.Configure(ctx, Settings(state))

@@ -123,9 +123,9 @@ func (h *fakeHost) Restore(context.Context) error {
 	return h.called("restore")
 }
 
-func keeperOf(h *fakeHost) (*realserver.Keeper, *bytes.Buffer) {
+func keeperOf(h *fakeHost) (*realserver.Reconciler, *bytes.Buffer) {
 	var log bytes.Buffer
-	return &realserver.Keeper{
+	return &realserver.Reconciler{
 		Host: h, VIPs: addrs("192.0.2.1"), Interval: 10 * time.Second,
 		Log: slog.New(slog.NewTextHandler(&log, nil)),
 	}, &log

@@ -65,7 +65,7 @@ func (p *plan) last() realserver.Outcome {
 func follow(t *testing.T, host *fakeHost, w realserver.Wanted, steps func(p *plan, done <-chan struct{})) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &plan{wanted: w, changed: make(chan struct{}, 1)}
-		keeper := realserver.Keeper{
+		keeper := realserver.Reconciler{
 			Host: host, Plan: p, Interval: 10 * time.Second, Log: slog.New(slog.NewTextHandler(&bytes.Buffer{}, nil)),
 		}
 		ctx, stop := context.WithCancel(t.Context())

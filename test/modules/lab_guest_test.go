@@ -92,7 +92,7 @@ func (l *lab) director(address string) *director {
 	if d.kernel, err = kernel.New(kernel.Options{NetNS: d.ns.Path(), StateDir: t.TempDir(), Timeout: timeout}); err != nil {
 		t.Fatal(err)
 	}
-	d.worker = programmer.New(d.kernel, func(health.Probe) health.Verdict { return health.Up }, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
+	d.worker = programmer.New(d.kernel, func(health.Probe) health.Status { return health.Up }, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
 	d.worker.DirectorsKnown(true)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	var running sync.WaitGroup

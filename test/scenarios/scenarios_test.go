@@ -72,7 +72,7 @@ type scenario struct {
 	// weighed says that the kernel and verdicts count.
 	weighed  bool
 	have     netstate.State
-	verdicts map[string]health.Verdict
+	verdicts map[string]health.Status
 }
 
 func TestScenarios(t *testing.T) {
@@ -108,7 +108,7 @@ func read(t *testing.T, a *archive) scenario {
 	t.Helper()
 	s := scenario{
 		namespaces: map[string]map[string]string{}, workload: newWorkload(),
-		have: netstate.New(), verdicts: map[string]health.Verdict{},
+		have: netstate.New(), verdicts: map[string]health.Status{},
 	}
 	if text, ok := a.file(siteFile); ok {
 		decode(t, text, &s.site)
@@ -127,7 +127,7 @@ func read(t *testing.T, a *archive) scenario {
 		s.weighed = true
 		for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
 			target, verdict, _ := strings.Cut(line, " ")
-			s.verdicts[target] = map[string]health.Verdict{"Up": health.Up, "Down": health.Down}[verdict]
+			s.verdicts[target] = map[string]health.Status{"Up": health.Up, "Down": health.Down}[verdict]
 		}
 	}
 	return s
@@ -260,7 +260,7 @@ func (s *scenario) want(desired plan.Desired) (netstate.State, map[netstate.Dest
 		have.Connections[key] = netstate.Connections{Active: s.site.Connections}
 		since[key] = now.Add(-s.site.DrainingFor.Duration)
 	}
-	state, later, _ := plan.Want(desired, have, func(probe health.Probe) health.Verdict {
+	state, later, _ := plan.Want(desired, have, func(probe health.Probe) health.Status {
 		return s.verdicts[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 	}, plan.Memory{Draining: since}, now)
 	return state, later.Draining

@@ -66,10 +66,10 @@ func (p *Prober) Present(addr netip.Addr) (there, known bool) {
 	return !h.silent, h.silent || !h.mac.IsZero()
 }
 
-// Attend asks the hosts of Present until ctx ends, each by itself: only one that is silent, or
+// MonitorLiveness asks the hosts of Present until ctx ends, each by itself: only one that is silent, or
 // not known yet, costs a broadcast. It opens its sockets in the network namespace of its
 // caller's thread.
-func (p *Prober) Attend(ctx context.Context) {
+func (p *Prober) MonitorLiveness(ctx context.Context) {
 	ticker := time.NewTicker(round)
 	defer ticker.Stop()
 	var asking *run

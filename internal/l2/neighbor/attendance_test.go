@@ -46,7 +46,7 @@ func TestAHostThatDiesIsMissedWithinASecondAndAHalf(t *testing.T) {
 		host := &neighbour{}
 		host.alive.Store(true)
 		b.reply = host.reply
-		go b.Attend(ctx)
+		go b.MonitorLiveness(ctx)
 		if _, known := b.Present(target); known {
 			t.Error("it is known before anybody asked")
 		}
@@ -93,7 +93,7 @@ func TestSilenceSaysNothingWithoutALink(t *testing.T) {
 		defer end()
 		b := newBench(t)
 		target := own4.Next().Next()
-		go b.Attend(ctx)
+		go b.MonitorLiveness(ctx)
 		b.Present(target)
 		b.SetLink(Link{Index: 3, MAC: ours})
 		time.Sleep(3 * time.Second)

@@ -22,7 +22,7 @@ const (
 )
 
 // keeper keeps one network namespace, in a goroutine of its own. It is the Plan of
-// its realserver.Keeper.
+// its realserver.Reconciler.
 type keeper struct {
 	podUID          string
 	netns, stateDir string
@@ -78,7 +78,7 @@ func (k *keeper) attend(ctx context.Context) (err error) {
 		return fmt.Errorf("looking at the network namespace: %w", err)
 	}
 	k.adopt(state.Recorded)
-	inner := realserver.Keeper{Host: host, Plan: k, Interval: k.interval, Log: k.log}
+	inner := realserver.Reconciler{Host: host, Plan: k, Interval: k.interval, Log: k.log}
 	inner.Run(ctx)
 	if ctx.Err() != nil {
 		return ctx.Err()
