@@ -20,7 +20,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -29,6 +28,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
 const (
@@ -87,7 +87,7 @@ type Controller struct {
 	// nil before it was.
 	last    wants
 	started time.Time
-	losses  heldLosses
+	losses  removal.Guard
 	handed  handing
 	plugin  plugin
 	tracks  tracking
@@ -228,11 +228,13 @@ func (c *Controller) handOver(ctx context.Context, next wants, found map[types.U
 	if unknown == nil {
 		last = last.thatHave(found)
 	}
-	waiting := !c.losses.since.IsZero()
-	give, again, err := c.losses.confirm(ctx, c.Now(), last, next, c.look)
-	if losers, of := losing(last, next); !waiting && !c.losses.since.IsZero() && 2*losers > of {
-		log.FromContext(ctx).Info("Holding back the removal of VIPs from pods", "pods", losers, "of", of)
+	removed := last.removals(next)
+	removed.listLive = func() (func(podVIP) bool, error) {
+		live, err := c.look(ctx)
+		return func(entry podVIP) bool { return live.has(entry.pod, entry.vip.Addr) }, err
 	}
+	retained, again, err := removed.retained(ctx, &c.losses, c.Now())
+	give := next.with(last, retained)
 	if c.last == nil || !reflect.DeepEqual(give.pods(), c.last.pods()) {
 		c.Agent.Want(give.pods())
 	}

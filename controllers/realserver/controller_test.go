@@ -1,7 +1,6 @@
 package realserver
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
 var request = reconcile.Request{NamespacedName: types.NamespacedName{Name: "node-a"}}
@@ -301,11 +301,12 @@ func TestAMassLossThatTheAPIServerDeniesDoesNotHappen(t *testing.T) {
 		uid := types.UID(fmt.Sprint("uid", i))
 		all[uid] = Pod{UID: uid, VIPs: []VIP{{Addr: netip.MustParseAddr("192.0.2.1")}}}
 	}
-	var d heldLosses
-	look := func(context.Context) (wants, error) { return all, nil }
+	var guard removal.Guard
 	for now := range 40 {
-		give, again, err := d.confirm(t.Context(), time.Unix(int64(now), 0), all, wants{}, look)
-		if err != nil || again <= 0 || len(give) != 4 {
+		removed := all.removals(wants{})
+		removed.listLive = func() (func(podVIP) bool, error) { return func(podVIP) bool { return true }, nil }
+		retained, again, err := removed.retained(t.Context(), &guard, time.Unix(int64(now), 0))
+		if give := (wants{}).with(all, retained); err != nil || again <= 0 || len(give) != 4 {
 			t.Fatalf("after %d s: %v, again in %v, error %v", now, give, again, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
 // LastHop gives what directors send to the node to its pods.
@@ -59,7 +60,7 @@ type handing struct {
 	// known of each VirtualServer that had one.
 	left    map[netstate.ServiceKey]time.Time
 	leaving map[types.NamespacedName]time.Time
-	losses  heldLosses
+	losses  removal.Guard
 	// tunneled are the VIPs that come through a tunnel.
 	tunneled map[netip.Addr]struct{}
 	// probes are the checks that run, and believed those of pods that were there at the start:
@@ -217,39 +218,32 @@ func (c *Controller) lookForHandOn(ctx context.Context) (plan.HandOn, error) {
 // withDoubt returns next with what is not believed yet to be served no more, by the rules for
 // VIPs of pods: a service stands for a pod there.
 func (c *Controller) withDoubt(ctx context.Context, last, next plan.HandOn) (plan.HandOn, time.Duration, error) {
-	waiting := !c.handed.losses.since.IsZero()
-	give, again, err := c.handed.losses.confirm(ctx, c.Now(), asWants(last), asWants(next), func(ctx context.Context) (wants, error) {
-		sure, err := c.lookForHandOn(ctx)
-		return asWants(sure), err
-	})
-	if losers, of := losing(asWants(last), asWants(next)); !waiting && !c.handed.losses.since.IsZero() && 2*losers > of {
-		log.FromContext(ctx).Info("Holding back that services have no pods here", "services", losers, "of", of)
+	removed := pendingRemovals[netstate.ServiceKey]{kind: "services", total: len(last.Services)}
+	for service := range last.Services {
+		if _, stays := next.Services[service]; !stays {
+			removed.entries, removed.affected = append(removed.entries, service), removed.affected+1
+		}
 	}
-	if len(give) == len(next.Services) {
+	removed.listLive = func() (func(netstate.ServiceKey) bool, error) {
+		live, err := c.lookForHandOn(ctx)
+		return func(service netstate.ServiceKey) bool { _, ok := live.Services[service]; return ok }, err
+	}
+	retained, again, err := removed.retained(ctx, &c.handed.losses, c.Now())
+	if len(retained) == 0 {
 		return next, again, err
 	}
 	held := next
 	held.Services, held.VirtualServers, held.Tunneled = maps.Clone(next.Services), maps.Clone(next.VirtualServers), maps.Clone(next.Tunneled)
-	for service, backends := range last.Services {
-		if _, stays := held.Services[service]; !stays && give.has(types.UID(service.String()), service.Key.Addr) {
-			held.Services[service] = backends
-			if _, tunneled := last.Tunneled[service.Key.Addr]; tunneled {
-				held.Tunneled[service.Key.Addr] = struct{}{}
-			}
+	for _, service := range retained {
+		held.Services[service] = last.Services[service]
+		if _, tunneled := last.Tunneled[service.Key.Addr]; tunneled {
+			held.Tunneled[service.Key.Addr] = struct{}{}
 		}
 	}
 	maps.Copy(held.VirtualServers, last.VirtualServers)
 	held.Pods = maps.Clone(next.Pods)
 	maps.Copy(held.Pods, last.Pods)
 	return held, again, err
-}
-
-func asWants(of plan.HandOn) wants {
-	all := wants{}
-	for service := range of.Services {
-		all[types.UID(service.String())] = Pod{VIPs: []VIP{{Addr: service.Key.Addr}}}
-	}
-	return all
 }
 
 // hop returns what the node does, and when the first of what it keeps in mind expires. A

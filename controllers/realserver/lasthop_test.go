@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
 // hop remembers what the node is to hand on.
@@ -86,8 +87,8 @@ func TestRoutedPodsGetConnectionsByTheirNode(t *testing.T) {
 	if h.pods() != 1 {
 		t.Error("that all pods are gone at once is believed at once")
 	}
-	s.pass(lossGather)
-	s.pass(lossDoubt)
+	s.pass(removal.BatchWindow)
+	s.pass(removal.ConfirmDelay)
 	if h.pods() != 0 || len(h.last.Delivered) != 1 || len(s.handsOn()) != 1 {
 		t.Errorf("%d pods get connections, %d services are remembered, and the node tells of %v", h.pods(), len(h.last.Delivered), s.handsOn())
 	}
@@ -158,7 +159,7 @@ func TestANodeBehindARouterHasTunnels(t *testing.T) {
 		t.Errorf("there are tunnels for %v, and segments are limited by %v", through.last, h.last.Tunneled)
 	}
 	s.delete(web)
-	for _, after := range []time.Duration{0, lossGather, lossDoubt} {
+	for _, after := range []time.Duration{0, removal.BatchWindow, removal.ConfirmDelay} {
 		s.pass(after)
 	}
 	if len(through.last) != 1 || h.pods() > 0 {

@@ -143,18 +143,19 @@ func (all wants) has(uid types.UID, vip netip.Addr) bool {
 	return slices.ContainsFunc(all[uid].VIPs, func(v VIP) bool { return v.Addr == vip })
 }
 
-// with returns all and those VIPs of others that keep is true of.
-func (all wants) with(others wants, keep func(types.UID, netip.Addr) bool) wants {
+// podVIP is one VIP of one pod.
+type podVIP struct {
+	pod types.UID
+	vip VIP
+}
+
+// with returns a copy of all with some entries of previous added.
+func (all wants) with(previous wants, entries []podVIP) wants {
 	union := maps.Clone(all)
-	for uid, other := range others {
-		for _, vip := range other.VIPs {
-			if all.has(uid, vip.Addr) || !keep(uid, vip.Addr) {
-				continue
-			}
-			more := other
-			more.VIPs = []VIP{vip}
-			union[uid] = merge(union[uid], more)
-		}
+	for _, entry := range entries {
+		pod := previous[entry.pod]
+		pod.VIPs = []VIP{entry.vip}
+		union[entry.pod] = merge(union[entry.pod], pod)
 	}
 	return union
 }
@@ -183,16 +184,22 @@ func (all wants) pods() []Pod {
 	return pods
 }
 
-// losing counts the pods that lose a VIP from one to the other, of how many that
-// have any.
-func losing(from, to wants) (losers, of int) {
-	for uid, pod := range from {
-		if len(pod.VIPs) > 0 {
-			of++
+// removals returns the VIPs that next lacks. The size of the removal is measured in pods.
+func (all wants) removals(next wants) pendingRemovals[podVIP] {
+	removed := pendingRemovals[podVIP]{kind: "pods"}
+	for uid, pod := range all {
+		before := len(removed.entries)
+		for _, vip := range pod.VIPs {
+			if !next.has(uid, vip.Addr) {
+				removed.entries = append(removed.entries, podVIP{uid, vip})
+			}
 		}
-		if slices.ContainsFunc(pod.VIPs, func(vip VIP) bool { return !to.has(uid, vip.Addr) }) {
-			losers++
+		if len(pod.VIPs) > 0 {
+			removed.total++
+		}
+		if len(removed.entries) > before {
+			removed.affected++
 		}
 	}
-	return losers, of
+	return removed
 }
