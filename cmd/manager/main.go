@@ -1,5 +1,6 @@
-// Command manager gives Services of type LoadBalancer their addresses. Directors serve them: it
-// works by the API server alone, and nothing that is served depends on it.
+// Command manager allocates addresses to Services of type LoadBalancer and creates their
+// VirtualServers. It talks only to the API server, and forwarding continues while it is down.
+// addControllers lists its controllers; test.go implements "manager test".
 package main
 
 import (
@@ -15,36 +16,32 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apimachinery/pkg/runtime"
-	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
-	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/directornodes"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
 	"github.com/lvs-operator/lvs-operator/controllers/servicestatus"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
-	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 )
 
-const usage = `manager gives Services of type LoadBalancer addresses of the DirectorPools' entries that have
-some for Services, and makes the VirtualServers by which directors serve them. It can choose the nodes
-that directors run on.
+const usage = `manager allocates addresses to Services of type LoadBalancer from the Service ranges of
+DirectorPools, and creates a VirtualServer for each Service. It can also choose the nodes that run
+directors.
 
 Usage:
   manager [flags]
   manager test --help
 
-Exit status: 0 done; 1 failure; 2 misuse.
+Exit status: 0 success; 1 failure; 2 usage error.
 
 Flags:
 `
 
-// electionID names the Lease of the manager that works; others wait.
+// electionID is the name of the leader election Lease.
 const electionID = "lvs-manager"
 
 func main() {
@@ -55,7 +52,7 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	if code, is := runPart(ctx, args, stdout, stderr); is {
+	if code, handled := runSubcommand(ctx, args, stdout, stderr); handled {
 		return code
 	}
 	o, err := parse(args)
@@ -67,33 +64,28 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "manager: %v\n", err)
 		return 2
 	}
-	if err := serve(ctx, o, stderr); err != nil {
+	if err := runManager(ctx, o, stderr); err != nil {
 		fmt.Fprintf(stderr, "manager: %v\n", err)
 		return 1
 	}
 	return 0
 }
 
-// serve works until ctx ends, or another manager has taken over.
-func serve(ctx context.Context, o options, stderr io.Writer) error {
+// runManager runs the controllers until ctx is canceled or the Lease is lost.
+func runManager(ctx context.Context, o options, stderr io.Writer) error {
 	logging.Start(stderr, o.logLevel)
-	config, err := kubeconfig.Load(o.kubeconfig)
+	api, err := ctrlmanager.Load(o.kubeconfig)
 	if err != nil {
 		return err
 	}
-	// The API server bounds by its own fairness what that costs others.
-	config.QPS = -1
-	scheme := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
-		return fmt.Errorf("setting up the types of the API: %w", err)
-	}
-	mgr, err := manager.New(config, manager.Options{
-		Scheme: scheme, Metrics: server.Options{BindAddress: "0"},
+	// API Priority and Fairness limits the load, so client-side throttling is off.
+	api.Config.QPS = -1
+	mgr, err := api.NewManager(manager.Options{
 		LeaderElection: true, LeaderElectionID: electionID, LeaderElectionNamespace: o.namespace, LeaderElectionReleaseOnCancel: true,
 		Cache: service.Cached(),
 	})
 	if err != nil {
-		return fmt.Errorf("making the manager: %w", err)
+		return err
 	}
 	if err := addControllers(mgr, o); err != nil {
 		return err
@@ -103,8 +95,8 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
 	})
-	fine := func() error { return nil }
-	group.Go(func() error { return listen.Serve(ctx, o.health, listen.Health(fine, fine)) })
+	healthy := func() error { return nil }
+	group.Go(func() error { return listen.Serve(ctx, o.health, listen.Health(healthy, healthy)) })
 	return group.Wait()
 }
 

@@ -35,19 +35,19 @@ func parse(args []string) (options, error) {
 	f := pflag.NewFlagSet("manager", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.Usage = func() {}
-	f.StringVar(&o.namespace, "namespace", "lvs-operator-system", "namespace of the operator, where the Lease of managers is")
+	f.StringVar(&o.namespace, "namespace", "lvs-operator-system", "namespace of the operator; it holds the leader election Lease")
 	f.BoolVar(&o.withoutClass, "services-without-class", false,
-		"give addresses to Services that name no class, too, and not only to those of the class "+v1alpha1.LoadBalancerClass)
+		"also allocate addresses to Services without a loadBalancerClass, not only to those of class "+v1alpha1.LoadBalancerClass)
 	f.StringSliceVar(&o.extraClasses, "extra-classes", nil,
-		"further values of loadBalancerClass to serve, such as the class of a load balancer that this one replaces")
+		"additional loadBalancerClass values to handle, such as the class of a load balancer that this one replaces")
 	f.StringSliceVar(&o.read, "read-annotations", service.Dialects(),
-		"load balancers whose annotations of Services are heeded too, where there is none of ours")
+		"other load balancers whose Service annotations apply when the equivalent lvs-operator annotation is absent")
 	f.IntVar(&o.directors, "directors", 0,
-		"nodes to label so that directors run there, as long as nobody else has labelled any; 0 leaves that to you")
-	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels of the nodes that directors run on")
+		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
+	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels that mark director nodes")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
-	f.StringVar(&o.metrics, "metrics-bind-address", ":7962", "address and port to serve /metrics on; 0 serves none")
-	f.StringVar(&o.health, "health-bind-address", ":7963", "address and port to serve /healthz and /readyz on; 0 serves none")
+	f.StringVar(&o.metrics, "metrics-bind-address", ":7962", "address and port for /metrics; 0 disables it")
+	f.StringVar(&o.health, "health-bind-address", ":7963", "address and port for /healthz and /readyz; 0 disables them")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {
@@ -57,7 +57,7 @@ func parse(args []string) (options, error) {
 		return o, fmt.Errorf("unknown argument %q; see --help", rest[0])
 	}
 	if err := o.logLevel.UnmarshalText([]byte(level)); err != nil {
-		return o, fmt.Errorf("--log-level %q is none of debug, info, warn, error", level)
+		return o, fmt.Errorf("--log-level %q must be one of debug, info, warn, error", level)
 	}
 	return o, o.validate()
 }
@@ -70,7 +70,7 @@ func (o options) validate() error {
 	}
 	for _, name := range o.read {
 		if !slices.Contains(service.Dialects(), name) {
-			return fmt.Errorf("--read-annotations: %q is none of %s", name, strings.Join(service.Dialects(), ", "))
+			return fmt.Errorf("--read-annotations: %q must be one of %s", name, strings.Join(service.Dialects(), ", "))
 		}
 	}
 	if o.directors < 0 {
@@ -83,7 +83,7 @@ func (o options) validate() error {
 		return fmt.Errorf("--director-labels: want KEY=VALUE: %w", errs.ToAggregate())
 	}
 	if errs := validation.IsDNS1123Label(o.namespace); len(errs) > 0 {
-		return fmt.Errorf("--namespace %q is no name of a namespace: %s", o.namespace, strings.Join(errs, "; "))
+		return fmt.Errorf("--namespace %q is not a valid namespace name: %s", o.namespace, strings.Join(errs, "; "))
 	}
 	for flag, address := range map[string]string{"metrics-bind-address": o.metrics, "health-bind-address": o.health} {
 		if _, err := listen.Address(address); err != nil {

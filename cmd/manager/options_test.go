@@ -11,6 +11,6 @@ func TestExtraClasses(t *testing.T) {
 		t.Errorf("got %v and error %v, want %v", o.extraClasses, err, want)
 	}
 	if _, err := parse([]string{"--extra-classes=two words"}); err == nil {
-		t.Error("a class that no Service can have was accepted")
+		t.Error("an invalid class was accepted")
 	}
 }

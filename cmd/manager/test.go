@@ -11,17 +11,14 @@ import (
 
 	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/controllers/selftest"
-	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
 
-const testUsage = `manager test tries an installation, from inside the cluster: it gives a Service an address, and has it asked
-by a pod on each node and answered by a pod on each node. helm test runs it.
+const testUsage = `manager test checks an installation from inside the cluster. It creates a Service of type LoadBalancer
+with a server pod on each node, and connects to it from a client pod on each node. helm test runs it.
 
 Usage:
   manager test --namespace NAMESPACE --pod POD [flags]
@@ -30,28 +27,28 @@ Flags:
 `
 
 const (
-	// answerAddress is where the pods of a test listen.
-	answerAddress = ":8080"
-	// askFor is how long a pod tries: directors may not know the pods that answer yet.
-	askFor = time.Minute
-	// terminationLog is where a container leaves its last words.
+	// serverAddress is where the server pods of the test listen.
+	serverAddress = ":8080"
+	// clientTimeout is how long a client pod retries. Directors may not know the server pods yet.
+	clientTimeout = time.Minute
+	// terminationLog is the file that the kubelet copies into the container's status.
 	terminationLog = "/dev/termination-log"
 )
 
-// runPart runs what the arguments name beside the manager; false if they name nothing.
-func runPart(ctx context.Context, args []string, stdout, stderr io.Writer) (code int, is bool) {
+// runSubcommand runs the subcommand that args name, and reports whether they name one.
+func runSubcommand(ctx context.Context, args []string, stdout, stderr io.Writer) (code int, handled bool) {
 	if len(args) == 0 {
 		return 0, false
 	}
 	var err error
 	switch args[0] {
 	case "test":
-		return test(ctx, args[1:], stdout, stderr), true
+		return testCommand(ctx, args[1:], stdout, stderr), true
 	case selftest.ArgAnswer:
-		err = selftest.Answer(ctx, answerAddress)
+		err = selftest.Answer(ctx, serverAddress)
 	case selftest.ArgAsk:
-		ctx, done := context.WithTimeout(ctx, askFor)
-		defer done()
+		ctx, cancel := context.WithTimeout(ctx, clientTimeout)
+		defer cancel()
 		missing := selftest.Ask(ctx, args[1:])
 		err = os.WriteFile(terminationLog, []byte(strings.Join(missing, "\n")), 0o644)
 	default:
@@ -64,14 +61,14 @@ func runPart(ctx context.Context, args []string, stdout, stderr io.Writer) (code
 	return 0, true
 }
 
-func test(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	var own types.NamespacedName
+func testCommand(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	var self types.NamespacedName
 	f := pflag.NewFlagSet("manager test", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.Usage = func() {}
-	f.StringVar(&own.Namespace, "namespace", "", "namespace of the pod that this runs in")
-	f.StringVar(&own.Name, "pod", "", "name of that pod. What the test makes is deleted with it")
-	timeout := f.Duration("timeout", 4*time.Minute, "how long the test may take")
+	f.StringVar(&self.Namespace, "namespace", "", "namespace of the pod that runs this command")
+	f.StringVar(&self.Name, "pod", "", "name of that pod; it owns the objects that the test creates")
+	timeout := f.Duration("timeout", 4*time.Minute, "time limit for the test")
 	config := f.String("kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	switch err := f.Parse(args); {
 	case errors.Is(err, pflag.ErrHelp):
@@ -80,35 +77,31 @@ func test(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case err != nil:
 		fmt.Fprintf(stderr, "manager test: %v\n", err)
 		return 2
-	case len(f.Args()) > 0 || own.Namespace == "" || own.Name == "" || *timeout <= 0:
-		fmt.Fprintln(stderr, "manager test: want --namespace and --pod, a --timeout above 0, and nothing else; see --help")
+	case len(f.Args()) > 0 || self.Namespace == "" || self.Name == "" || *timeout <= 0:
+		fmt.Fprintln(stderr, "manager test: --namespace and --pod are required, --timeout must be positive, and no arguments are allowed; see --help")
 		return 2
 	}
-	ctx, done := context.WithTimeout(ctx, *timeout)
-	defer done()
-	if err := try(ctx, own, *config, stdout); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, *timeout)
+	defer cancel()
+	if err := runTest(ctx, self, *config, stdout); err != nil {
 		fmt.Fprintf(stderr, "manager test: %v\n", err)
 		return 1
 	}
 	return 0
 }
 
-func try(ctx context.Context, own types.NamespacedName, kubeconfigFile string, stdout io.Writer) error {
-	config, err := kubeconfig.Load(kubeconfigFile)
+func runTest(ctx context.Context, self types.NamespacedName, kubeconfigFile string, stdout io.Writer) error {
+	api, err := ctrlmanager.Load(kubeconfigFile)
 	if err != nil {
 		return err
 	}
-	scheme := runtime.NewScheme()
-	if err := clientgoscheme.AddToScheme(scheme); err != nil {
-		return fmt.Errorf("setting up the types of the API: %w", err)
-	}
-	api, err := client.NewWithWatch(config, client.Options{Scheme: scheme})
+	c, err := api.NewClient()
 	if err != nil {
-		return fmt.Errorf("making the client: %w", err)
+		return err
 	}
 	var pod corev1.Pod
-	if err := api.Get(ctx, own, &pod); err != nil {
+	if err := c.Get(ctx, self, &pod); err != nil {
 		return fmt.Errorf("reading the test's own pod: %w", err)
 	}
-	return selftest.Test{Client: api, Pod: &pod, Out: stdout}.Run(ctx)
+	return selftest.Test{Client: c, Pod: &pod, Out: stdout}.Run(ctx)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// identity is what is kept of every object's metadata.
+// identity returns the metadata that is cached for every kind.
 func identity(from metav1.ObjectMeta) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Namespace: from.Namespace, Name: from.Name, UID: from.UID, ResourceVersion: from.ResourceVersion,
@@ -20,49 +20,54 @@ func identity(from metav1.ObjectMeta) metav1.ObjectMeta {
 	}
 }
 
-// maxAnnotation is how many bytes of a pod's annotation are kept. Every valid value is shorter.
-const maxAnnotation = 64
+// maxAnnotationBytes exceeds every valid weight and state. The API server allows 256 KiB.
+const maxAnnotationBytes = 64
 
-// podAnnotations returns the annotations of a pod that plans read; nil if it has none.
+// podAnnotations returns the pod annotations that plans read, or nil.
 func podAnnotations(pod *corev1.Pod) map[string]string {
 	var kept metav1.ObjectMeta
 	for _, name := range []string{v1alpha1.AnnotationWeight, v1alpha1.AnnotationState} {
 		if value, set := pod.Annotations[name]; set {
-			metav1.SetMetaDataAnnotation(&kept, name, strings.Clone(value[:min(len(value), maxAnnotation)]))
+			metav1.SetMetaDataAnnotation(&kept, name, strings.Clone(value[:min(len(value), maxAnnotationBytes)]))
 		}
 	}
 	return kept.Annotations
 }
 
-// slimPod keeps of a pod what plans depend on.
-func slimPod(object any) (any, error) {
-	pod, ok := object.(*corev1.Pod)
-	if !ok {
-		return object, nil
-	}
+// SlimPod returns a copy of pod with only the fields that directors and agents read: those that
+// plans depend on, the readiness gate of lvs-operator with its condition, and the owner of a
+// DaemonSet's pod, from which a director identifies its installation.
+func SlimPod(pod *corev1.Pod) *corev1.Pod {
 	slim := &corev1.Pod{ObjectMeta: identity(pod.ObjectMeta)}
-	slim.Labels = pod.Labels
-	slim.Annotations = podAnnotations(pod)
+	slim.Labels, slim.Annotations = pod.Labels, podAnnotations(pod)
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "DaemonSet" {
+		slim.OwnerReferences = []metav1.OwnerReference{*owner}
+	}
 	slim.Spec.NodeName, slim.Spec.HostNetwork = pod.Spec.NodeName, pod.Spec.HostNetwork
 	slim.Spec.Containers = NamedPorts(pod)
+	if gate := (corev1.PodReadinessGate{ConditionType: v1alpha1.PodConditionRealServerReady}); slices.Contains(pod.Spec.ReadinessGates, gate) {
+		slim.Spec.ReadinessGates = []corev1.PodReadinessGate{gate}
+	}
 	slim.Status.Phase, slim.Status.PodIPs = pod.Status.Phase, pod.Status.PodIPs
 	for _, condition := range pod.Status.Conditions {
 		if condition.Type == corev1.PodReady {
-			slim.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: condition.Status}}
+			slim.Status.Conditions = append(slim.Status.Conditions, corev1.PodCondition{Type: corev1.PodReady, Status: condition.Status})
+		}
+		if condition.Type == v1alpha1.PodConditionRealServerReady {
+			slim.Status.Conditions = append(slim.Status.Conditions, condition)
 		}
 	}
-	return slim, nil
+	return slim
 }
 
-// NamedPorts returns the containers of a pod that have ports with names, and of them no more
-// than that.
+// NamedPorts returns the containers of a pod that have named ports, reduced to those ports.
 func NamedPorts(pod *corev1.Pod) []corev1.Container {
 	var containers []corev1.Container
 	for i := range pod.Spec.Containers {
 		var ports []corev1.ContainerPort
 		for _, port := range pod.Spec.Containers[i].Ports {
 			if port.Name != "" {
-				ports = append(ports, corev1.ContainerPort{Name: share(port.Name), ContainerPort: port.ContainerPort, Protocol: share(port.Protocol)})
+				ports = append(ports, corev1.ContainerPort{Name: intern(port.Name), ContainerPort: port.ContainerPort, Protocol: intern(port.Protocol)})
 			}
 		}
 		if len(ports) > 0 {
@@ -72,12 +77,8 @@ func NamedPorts(pod *corev1.Pod) []corev1.Container {
 	return containers
 }
 
-// slimSlice keeps of an EndpointSlice what plans depend on.
-func slimSlice(object any) (any, error) {
-	slice, ok := object.(*discoveryv1.EndpointSlice)
-	if !ok {
-		return object, nil
-	}
+// slimSlice keeps the fields of an EndpointSlice that plans depend on.
+func slimSlice(slice *discoveryv1.EndpointSlice) *discoveryv1.EndpointSlice {
 	slim := &discoveryv1.EndpointSlice{ObjectMeta: identity(slice.ObjectMeta), AddressType: slice.AddressType}
 	if service := slice.Labels[discoveryv1.LabelServiceName]; service != "" {
 		slim.Labels = map[string]string{discoveryv1.LabelServiceName: service}
@@ -92,10 +93,10 @@ func slimSlice(object any) (any, error) {
 		}
 		slim.Endpoints = append(slim.Endpoints, kept)
 	}
-	return slim, nil
+	return slim
 }
 
-// podOf returns the pod that an endpoint says it is, with no name if none.
+// podOf returns the pod that an endpoint refers to. The name is empty if it refers to none.
 func podOf(endpoint discoveryv1.Endpoint) corev1.ObjectReference {
 	if endpoint.TargetRef == nil || endpoint.TargetRef.Kind != "Pod" {
 		return corev1.ObjectReference{}
@@ -103,12 +104,8 @@ func podOf(endpoint discoveryv1.Endpoint) corev1.ObjectReference {
 	return corev1.ObjectReference{Kind: "Pod", Name: endpoint.TargetRef.Name, UID: endpoint.TargetRef.UID}
 }
 
-// slimRealServerNode keeps of a RealServerNode its addresses, and which pods have which VIPs.
-func slimRealServerNode(object any) (any, error) {
-	node, ok := object.(*v1alpha1.RealServerNode)
-	if !ok {
-		return object, nil
-	}
+// slimRealServerNode keeps the fields of a RealServerNode that plans depend on.
+func slimRealServerNode(node *v1alpha1.RealServerNode) *v1alpha1.RealServerNode {
 	slim := &v1alpha1.RealServerNode{ObjectMeta: identity(node.ObjectMeta), Spec: node.Spec}
 	slim.Status.Addresses, slim.Status.VirtualServers = node.Status.Addresses, node.Status.VirtualServers
 	slim.Status.HandedOnPods, slim.Status.HandOnProblem = node.Status.HandedOnPods, node.Status.HandOnProblem
@@ -118,22 +115,18 @@ func slimRealServerNode(object any) (any, error) {
 			UID: pod.UID, PodAddresses: pod.PodAddresses, Addresses: pod.Addresses, Reason: pod.Reason,
 		})
 	}
-	return slim, nil
+	return slim
 }
 
-// slimVirtualServer keeps of a VirtualServer what plans depend on, and the status, which
-// is compared with what is to be written. Of the managed fields it keeps whose they are. What
-// many have in common, such as the addresses of real servers, is there once.
-func slimVirtualServer(object any) (any, error) {
-	vs, ok := object.(*v1alpha1.VirtualServer)
-	if !ok {
-		return object, nil
-	}
+// slimVirtualServer keeps the fields that plans depend on, plus the status and the names of its
+// field managers, from which the reporter decides whether to write. Strings that many objects
+// repeat, such as real server addresses, are interned.
+func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	slim := &v1alpha1.VirtualServer{ObjectMeta: identity(vs.ObjectMeta), Spec: vs.Spec, Status: vs.Status}
-	slim.Namespace, slim.Generation, slim.CreationTimestamp = share(vs.Namespace), vs.Generation, vs.CreationTimestamp
+	slim.Namespace, slim.Generation, slim.CreationTimestamp = intern(vs.Namespace), vs.Generation, vs.CreationTimestamp
 	for _, entry := range vs.ManagedFields {
 		if entry.Subresource == "status" {
-			slim.ManagedFields = append(slim.ManagedFields, metav1.ManagedFieldsEntry{Manager: share(entry.Manager)})
+			slim.ManagedFields = append(slim.ManagedFields, metav1.ManagedFieldsEntry{Manager: intern(entry.Manager)})
 		}
 	}
 	if service := vs.Labels[v1alpha1.LabelService]; service != "" {
@@ -142,24 +135,24 @@ func slimVirtualServer(object any) (any, error) {
 	if drained, set := vs.Annotations[v1alpha1.AnnotationDrainedServers]; set {
 		slim.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: drained}
 	}
-	// Those that were decoded have room for more.
+	// Cloning drops the spare capacity that the decoder left.
 	slim.Spec.RealServers, slim.Status.RealServers = slices.Clone(vs.Spec.RealServers), slices.Clone(vs.Status.RealServers)
-	slim.Spec.DirectorPoolName, slim.Spec.Scheduler = share(vs.Spec.DirectorPoolName), share(vs.Spec.Scheduler)
+	slim.Spec.DirectorPoolName, slim.Spec.Scheduler = intern(vs.Spec.DirectorPoolName), intern(vs.Spec.Scheduler)
 	for i := range slim.Spec.RealServers {
 		server := &slim.Spec.RealServers[i]
-		server.Address, server.State = share(server.Address), share(server.State)
+		server.Address, server.State = intern(server.Address), intern(server.State)
 	}
 	for i := range slim.Status.RealServers {
 		server := &slim.Status.RealServers[i]
-		server.Address, server.State, server.Reason = share(server.Address), share(server.State), share(server.Reason)
+		server.Address, server.State, server.Reason = intern(server.Address), intern(server.State), intern(server.Reason)
 	}
 	for i := range slim.Status.Conditions {
 		condition := &slim.Status.Conditions[i]
-		condition.Type, condition.Status = share(condition.Type), share(condition.Status)
-		condition.Reason, condition.Message = share(condition.Reason), share(condition.Message)
+		condition.Type, condition.Status = intern(condition.Type), intern(condition.Status)
+		condition.Reason, condition.Message = intern(condition.Reason), intern(condition.Message)
 	}
-	return slim, nil
+	return slim
 }
 
-// share returns the text in the memory of an equal one, if there is any.
-func share[T ~string](text T) T { return unique.Make(text).Value() }
+// intern returns a string equal to text that shares its memory with earlier equal strings.
+func intern[T ~string](text T) T { return unique.Make(text).Value() }

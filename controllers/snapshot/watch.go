@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
 
 // OfManager returns the Cluster that a manager's controllers share. It has VirtualServers
@@ -33,10 +34,10 @@ func OfManager(mgr manager.Manager) (*Cluster, error) {
 		Mapper:      mgr.GetRESTMapper(),
 		NewInformer: stream.newInformer,
 		ByObject: map[client.Object]cache.ByObject{
-			&v1alpha1.VirtualServer{}:    {Transform: slimVirtualServer},
-			&corev1.Pod{}:                {Transform: slimPod},
-			&discoveryv1.EndpointSlice{}: {Transform: slimSlice},
-			&v1alpha1.RealServerNode{}:   {Transform: slimRealServerNode},
+			&v1alpha1.VirtualServer{}:    {Transform: ctrlmanager.Transform(slimVirtualServer)},
+			&corev1.Pod{}:                {Transform: ctrlmanager.Transform(SlimPod)},
+			&discoveryv1.EndpointSlice{}: {Transform: ctrlmanager.Transform(slimSlice)},
+			&v1alpha1.RealServerNode{}:   {Transform: ctrlmanager.Transform(slimRealServerNode)},
 		},
 		DefaultUnsafeDisableDeepCopy: &shared,
 		// Whoever reads too early gets an error, and does not start a watch.

@@ -153,11 +153,7 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	pod := snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1")
 	pod.Spec.HostNetwork, pod.ManagedFields, pod.DeletionTimestamp = true, []metav1.ManagedFieldsEntry{{Manager: "m"}}, new(metav1.Now())
 	pod.Annotations["lvs-operator.io/unknown"] = "a tenant's ballast"
-	kept, err := slimPod(pod.DeepCopy())
-	slim, ok := kept.(*corev1.Pod)
-	if err != nil || !ok {
-		t.Fatal(kept, err)
-	}
+	slim := SlimPod(pod.DeepCopy())
 	if diff := cmp.Diff(PlanPod(pod), PlanPod(slim), addresses); diff != "" {
 		t.Errorf("pod (-want +got):\n%s", diff)
 	}
@@ -166,11 +162,7 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	}
 
 	slice := snapshottest.Slice("web-1", "web", snapshottest.EndpointOf(pod), discoveryv1.Endpoint{Addresses: []string{"10.0.0.2"}})
-	kept, err = slimSlice(slice.DeepCopy())
-	slimmed, ok := kept.(*discoveryv1.EndpointSlice)
-	if err != nil || !ok {
-		t.Fatal(kept, err)
-	}
+	slimmed := slimSlice(slice.DeepCopy())
 	if diff := cmp.Diff(PlanEndpoints(slice), PlanEndpoints(slimmed), addresses); diff != "" {
 		t.Errorf("slice (-want +got):\n%s", diff)
 	}
@@ -186,11 +178,7 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	agent := snapshottest.Agent("node-1", snapshottest.PreparedWith(pod, "192.168.11.200"))
 	agent.Status.VirtualServers, agent.Status.HandedOnPods = []string{"shop/web"}, []string{"uid-web-1"}
 	agent.Status.HandOnProblem = "Cilium routes past the node"
-	kept, err = slimRealServerNode(agent.DeepCopy())
-	node, ok := kept.(*v1alpha1.RealServerNode)
-	if err != nil || !ok {
-		t.Fatal(kept, err)
-	}
+	node := slimRealServerNode(agent.DeepCopy())
 	if diff := cmp.Diff(preparations(agent), preparations(node), addresses); diff != "" {
 		t.Errorf("RealServerNode (-want +got):\n%s", diff)
 	}
@@ -202,6 +190,27 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	}
 	if len(node.Status.Conditions) > 0 || node.Status.Pods[0].Sandbox != "" {
 		t.Errorf("kept %+v", node)
+	}
+}
+
+func TestSlimPodKeepsGateAndDaemonSetOwner(t *testing.T) {
+	gate := corev1.PodReadinessGate{ConditionType: v1alpha1.PodConditionRealServerReady}
+	condition := corev1.PodCondition{Type: gate.ConditionType, Status: corev1.ConditionFalse, Reason: "r", Message: "m", LastTransitionTime: metav1.Now()}
+	owner := metav1.OwnerReference{Kind: "DaemonSet", Name: "director", UID: "uid", Controller: new(true)}
+	want := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{owner}},
+		Spec:       corev1.PodSpec{ReadinessGates: []corev1.PodReadinessGate{gate}},
+		Status:     corev1.PodStatus{Conditions: []corev1.PodCondition{condition}},
+	}
+	pod := want.DeepCopy()
+	pod.Spec.ReadinessGates = append(pod.Spec.ReadinessGates, corev1.PodReadinessGate{ConditionType: "other.example/gate"})
+	pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{Type: "other.example/gate"})
+	if diff := cmp.Diff(want, SlimPod(pod)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	pod.OwnerReferences[0].Kind = "ReplicaSet"
+	if owners := SlimPod(pod).OwnerReferences; owners != nil {
+		t.Errorf("kept owners %v, want none", owners)
 	}
 }
 
