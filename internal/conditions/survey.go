@@ -86,7 +86,7 @@ func single(in Outcome, address Address) Address {
 		return !unready && verdict == health.Up
 	}
 	if in.Report != nil {
-		address.Desired = address.Desired.Weighed(func(probe health.Probe) health.Answer { return in.Report(probe).Answer })
+		address.Desired = address.Desired.WithReportedWeights(func(probe health.Probe) health.Answer { return in.Report(probe).Answer })
 	}
 	desired, have := address.Desired.Single(netstate.Observation{State: address.State}, up)
 	for key, pod := range desired.Delivered {

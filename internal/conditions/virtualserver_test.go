@@ -73,7 +73,7 @@ func (s scene) outcome() Outcome {
 		desired, _ := plan.For(plan.Snapshot{Key: key, Pool: pool, VirtualServers: []v1alpha1.VirtualServer{*s.vs}})
 		address := Address{Director: "node-a", Programmed: true, Desired: desired, Draining: map[netstate.DestinationKey]time.Time{}}
 		verdict := func(probe health.Probe) health.Status { return out.Report(probe).Status }
-		address.State, _, _ = plan.Want(desired, netstate.Observation{}, verdict, plan.Memory{}, noon)
+		address.State, _, _ = plan.Evaluate(desired, netstate.Observation{}, verdict, plan.Memory{}, noon)
 		for _, server := range s.draining {
 			leaving := netstate.DestinationKey{
 				Service: netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80},
@@ -492,7 +492,7 @@ func TestPodsBehindTheirNodesAreShownOneByOne(t *testing.T) {
 	report := func(probe health.Probe) health.Report {
 		return verdicts[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 	}
-	state, _, _ := plan.Want(desired, netstate.Observation{}, func(p health.Probe) health.Status { return report(p).Status }, plan.Memory{}, noon)
+	state, _, _ := plan.Evaluate(desired, netstate.Observation{}, func(p health.Probe) health.Status { return report(p).Status }, plan.Memory{}, noon)
 	got := VirtualServer(Outcome{
 		VirtualServer: vs, Now: noon, Report: report,
 		Addresses: map[netip.Addr]Address{vip: {Director: "node-a", Programmed: true, Desired: desired, State: state}},

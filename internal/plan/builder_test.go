@@ -5,17 +5,18 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Addresses of the tests: 192.168.11.200-220 are the pool's VIPs,
-// 192.168.11.0/24 its real servers; 192.168.11.1 is the gateway, .2 and .3 are
-// the directors, .135 and .138 the web servers. fd00:11::/64 is the same in
-// IPv6.
+// birth is the creation time of a VirtualServer with age 0.
 var birth = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
+// testPool allows the VIPs 192.168.11.200-220 and real servers in 192.168.11.0/24, and likewise in
+// fd00:11::/64. In the tests .1 is the gateway, .2 and .3 are directors, and .135 and .138 are web
+// servers.
 func testPool() *v1alpha1.DirectorPool {
 	return &v1alpha1.DirectorPool{
 		ObjectMeta: metav1.ObjectMeta{Name: "default"},
@@ -46,8 +47,8 @@ func testSnapshot(vip string, all ...v1alpha1.VirtualServer) Snapshot {
 
 type server struct{ v1alpha1.VirtualServer }
 
-// makeServer returns the classic web server pair on 192.168.11.200, born age
-// seconds after the first.
+// makeServer returns a VirtualServer on 192.168.11.200:80 with two real servers, created age
+// seconds after birth.
 func makeServer(namespace, name string, age int) *server {
 	weight := int32(2)
 	return &server{v1alpha1.VirtualServer{
@@ -89,11 +90,53 @@ func (s *server) spec(change func(*v1alpha1.VirtualServerSpec)) *server {
 
 func (s *server) obj() v1alpha1.VirtualServer { return *s.DeepCopy() }
 
-// service and destination are keys of the classic service.
 func serviceKey(vip string, port uint16, protocol netstate.Protocol) netstate.ServiceKey {
 	return netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip)}, Protocol: protocol, Port: port}
 }
 
 func destinationKey(service netstate.ServiceKey, addr string) netstate.DestinationKey {
 	return netstate.DestinationKey{Service: service, Addr: netip.MustParseAddr(addr), Port: service.Port}
+}
+
+// rejected is a Rejection without its message.
+type rejectedAs struct{ name, reason string }
+
+func summarize(rejections []Rejection) []rejectedAs {
+	var short []rejectedAs
+	for _, r := range rejections {
+		short = append(short, rejectedAs{r.VirtualServer.String(), r.Reason})
+	}
+	return short
+}
+
+func persistFor(timeout time.Duration) func(*v1alpha1.VirtualServerSpec) {
+	return func(s *v1alpha1.VirtualServerSpec) {
+		s.Persistence = &v1alpha1.Persistence{Timeout: metav1.Duration{Duration: timeout}}
+	}
+}
+
+func deleting(s *server) *server {
+	now := metav1.NewTime(birth.Add(time.Hour))
+	s.DeletionTimestamp = &now
+	return s
+}
+
+func quorumOf(minimum intstr.IntOrString, hysteresis int32) func(*v1alpha1.VirtualServerSpec) {
+	return func(s *v1alpha1.VirtualServerSpec) {
+		s.Quorum = &v1alpha1.Quorum{MinimumWeight: minimum, Hysteresis: hysteresis}
+	}
+}
+
+func slowStart(duration time.Duration) func(*v1alpha1.VirtualServerSpec) {
+	return func(s *v1alpha1.VirtualServerSpec) {
+		s.SlowStart = &v1alpha1.SlowStart{Duration: metav1.Duration{Duration: duration}}
+	}
+}
+
+func drainFor(timeout *metav1.Duration) func(*v1alpha1.VirtualServerSpec) {
+	return func(s *v1alpha1.VirtualServerSpec) { s.Drain = &v1alpha1.Drain{Timeout: timeout} }
+}
+
+func sorryAt(address v1alpha1.IPAddress) func(*v1alpha1.VirtualServerSpec) {
+	return func(s *v1alpha1.VirtualServerSpec) { s.SorryServer = &v1alpha1.SorryServer{Address: address} }
 }

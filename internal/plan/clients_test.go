@@ -9,9 +9,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// TestAllButTheClientsOfAVirtualServerAreRefused by directors, and by the nodes of its pods. The
-// directors of these tests are 192.168.11.2 and .3.
-func TestAllButTheClientsOfAVirtualServerAreRefused(t *testing.T) {
+// The directors, 192.168.11.2 and .3, are always allowed.
+func TestSourceRangesApplyOnDirectorsAndNodes(t *testing.T) {
 	s := routedSnapshot(on("node-1", makePod("a", "10.244.1.5")))
 	s.VirtualServers[0].Spec.SourceRanges = []v1alpha1.AddressRange{"10.0.0.0/8", "2001:db8::/32"}
 	want := []netstate.Clients{"0.0.0.0-9.255.255.255", "11.0.0.0-192.168.11.1", "192.168.11.4-255.255.255.255"}
@@ -31,7 +30,7 @@ func TestAllButTheClientsOfAVirtualServerAreRefused(t *testing.T) {
 	if !slices.Equal(refused, want) {
 		t.Errorf("directors refuse %v, want %v", refused, want)
 	}
-	if got := HandsOn(s, Seen{Health: allUp}).Services[testWeb].Refused; !slices.Equal(got, want) {
+	if got := ForNode(s, AgentView{Health: allUp}).Services[testWeb].Refused; !slices.Equal(got, want) {
 		t.Errorf("nodes refuse %v, want %v", got, want)
 	}
 

@@ -4,58 +4,58 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// keepCounterparts keeps, beside a service that became marked or is no longer, the one
-// that the kernel had instead, as long as drain keeps destinations: a connection
-// ends with the destination that it was made with, and to the kernel those of
-// the two services are different ones. What is kept gets no new connections, but
-// for those that other directors send here, which carry no mark: they are given to
-// this node itself if it is a real server, and to nobody else.
-func (p *pass) keepCounterparts() {
+// keepCounterparts drains the old IPVS service when a service changes between marked and unmarked.
+// IPVS ties a connection to a destination of one service, so deleting the old service would end its
+// connections.
+//
+// The old service gets no new connections, except those that other directors forward here. These
+// carry no mark, and go to this node if it is a real server.
+func (e *evaluation) keepCounterparts() {
 	kept := map[netstate.ServiceKey]bool{}
-	for key, destination := range p.have.Destinations {
-		if !p.isCounterpart(key.Service) || key.Service.Protocol == netstate.UDP || p.isIdle(key) {
+	for key, destination := range e.have.Destinations {
+		if !e.isCounterpart(key.Service) || key.Service.Protocol == netstate.UDP || e.isIdle(key) {
 			continue
 		}
-		since, known := p.memory.Draining[key]
+		since, known := e.memory.Draining[key]
 		if !known {
-			since = p.now
+			since = e.now
 		}
-		p.later.Draining[key] = since
-		if p.now.Sub(since) < p.desired.Policy(counterpart(key.Service)).DrainTimeout {
+		e.later.Draining[key] = since
+		if e.now.Sub(since) < e.desired.Policy(counterpart(key.Service)).DrainTimeout {
 			destination.Weight = 0
-			p.want.Destinations[key] = destination
+			e.want.Destinations[key] = destination
 			kept[key.Service] = true
 		}
 	}
 	for service := range kept {
-		p.want.Services[service] = p.have.Services[service]
+		e.want.Services[service] = e.have.Services[service]
 		if !service.Marked {
-			p.serveItself(service)
+			e.addLocalDestination(service)
 		}
 	}
 }
 
-// serveItself makes the node's own address the only destination of an unmarked
-// service that takes connections, if the node is a real server.
-func (p *pass) serveItself(service netstate.ServiceKey) {
-	for _, own := range p.desired.Local {
+// addLocalDestination makes this node, if it is a real server, the only destination of an unmarked
+// service that accepts new connections.
+func (e *evaluation) addLocalDestination(service netstate.ServiceKey) {
+	for _, own := range e.desired.Local {
 		key := netstate.DestinationKey{Service: service, Addr: own, Port: service.Port}
 		key.Service.Marked = true
-		if _, serves := p.desired.State.Destinations[key]; serves {
+		if destination, serves := e.desired.State.Destinations[key]; serves {
 			key.Service = service
-			p.want.Destinations[key] = netstate.Destination{Method: directRouting.method, Weight: 1}
+			e.want.Destinations[key] = netstate.Destination{Method: destination.Method, Weight: 1}
 		}
 	}
 }
 
-// isCounterpart says whether a service is not wanted, and the other of its name is.
-func (p *pass) isCounterpart(service netstate.ServiceKey) bool {
-	_, desired := p.desired.State.Services[service]
-	_, other := p.desired.State.Services[counterpart(service)]
+// isCounterpart reports whether the plan has replaced the service with its counterpart.
+func (e *evaluation) isCounterpart(service netstate.ServiceKey) bool {
+	_, desired := e.desired.State.Services[service]
+	_, other := e.desired.State.Services[counterpart(service)]
 	return !desired && other
 }
 
-// counterpart is the service of the same name that is marked if this one is not.
+// counterpart returns the same service with Marked inverted.
 func counterpart(service netstate.ServiceKey) netstate.ServiceKey {
 	service.Marked = !service.Marked
 	return service

@@ -10,13 +10,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// marked returns a destination of the marked service of its name.
 func marked(key netstate.DestinationKey) netstate.DestinationKey {
 	key.Service.Marked = true
 	return key
 }
 
-func TestWantKeepsWhatAServiceWasBeforeItsMarks(t *testing.T) {
+func TestEvaluateDrainsTheOldServiceWhenMarkingChanges(t *testing.T) {
 	own := destinationKey(testWeb, "192.168.11.2")
 	udp := destinationKey(serviceKey("192.168.11.200", 53, netstate.UDP), "192.168.11.135")
 	for name, tc := range map[string]struct {
@@ -30,26 +29,26 @@ func TestWantKeepsWhatAServiceWasBeforeItsMarks(t *testing.T) {
 			desired: weights{marked(testWeb1): 2, marked(testWeb2): 1}, have: weights{testWeb1: 2, testWeb2: 1}, connections: 1,
 			want: weights{marked(testWeb1): 2, marked(testWeb2): 1, testWeb1: 0, testWeb2: 0},
 		},
-		"a service is marked no more": {
+		"a service becomes unmarked": {
 			desired: weights{testWeb1: 2}, have: weights{marked(testWeb1): 2, marked(own): 1}, connections: 1, local: "192.168.11.2",
 			want: weights{testWeb1: 2, marked(testWeb1): 0, marked(own): 0},
 		},
-		"it becomes marked where the director is a real server: what others send stays here": {
+		"the director is a real server and keeps connections from other directors": {
 			desired: weights{marked(testWeb1): 2, marked(own): 1}, have: weights{testWeb1: 2}, connections: 1, local: "192.168.11.2",
 			want: weights{marked(testWeb1): 2, marked(own): 1, testWeb1: 0, own: 1},
 		},
-		"nothing is kept without connections": {
+		"removed without connections": {
 			desired: weights{marked(testWeb1): 2, marked(own): 1}, have: weights{testWeb1: 2}, local: "192.168.11.2",
 			want: weights{marked(testWeb1): 2, marked(own): 1},
 		},
-		"nor when its time is up": {
+		"removed after the drain timeout": {
 			desired: weights{marked(testWeb1): 2}, have: weights{testWeb1: 0}, connections: 1, since: testTimeout,
 			want: weights{marked(testWeb1): 2},
 		},
-		"nor of UDP": {
+		"removed for UDP": {
 			desired: weights{marked(udp): 1}, have: weights{udp: 1}, connections: 1, want: weights{marked(udp): 1},
 		},
-		"nor of a service that goes": {
+		"removed with the service": {
 			desired: weights{marked(udp): 1}, have: weights{testWeb1: 1}, connections: 1, want: weights{marked(udp): 1},
 		},
 	} {
@@ -68,7 +67,7 @@ func TestWantKeepsWhatAServiceWasBeforeItsMarks(t *testing.T) {
 					memory.Draining[key] = noon.Add(-tc.since)
 				}
 			}
-			got, later, _ := Want(desired, observed(tc.have, tc.connections), byPort(nil), memory, noon)
+			got, later, _ := Evaluate(desired, observed(tc.have, tc.connections), byPort(nil), memory, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -78,8 +77,8 @@ func TestWantKeepsWhatAServiceWasBeforeItsMarks(t *testing.T) {
 				}
 				_, desired := tc.desired[key]
 				_, drains := later.Draining[key]
-				if _, there := tc.have[key]; there && !desired && !drains {
-					t.Errorf("%s is not remembered", key)
+				if _, present := tc.have[key]; present && !desired && !drains {
+					t.Errorf("%s is missing from Memory.Draining", key)
 				}
 			}
 		})

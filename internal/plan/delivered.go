@@ -8,33 +8,33 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// node returns the destination that stands for a pod's node.
+// node returns the destination of the pod's node.
 func (p Delivered) node(pod netstate.DestinationKey) netstate.DestinationKey {
 	return netstate.DestinationKey{Service: pod.Service, Addr: p.By, Port: pod.Service.Port}
 }
 
-// gather puts in the destinations of the nodes that the pods among servers are on.
-func (d *Desired) gather(service netstate.ServiceKey, servers []netstate.DestinationKey) {
+// addNodeDestinations adds the nodes of those servers that are delivered pods.
+func (d *Desired) addNodeDestinations(service netstate.ServiceKey, servers []netstate.DestinationKey) {
 	for _, key := range servers {
-		if pod, is := d.Delivered[key]; is && key.Service == service {
-			add(d.State, pod.node(key), pod.Destination)
+		if pod, ok := d.Delivered[key]; ok && key.Service == service {
+			addToNode(d.State, pod.node(key), pod.Destination)
 		}
 	}
 }
 
-// gatherIn puts nodes in the place of their pods.
-func (d *Desired) gatherIn(want netstate.State) {
+// collapsePods replaces each delivered pod in want with its node. It reverses ExpandPods.
+func (d *Desired) collapsePods(want netstate.State) {
 	for key, pod := range d.Delivered {
-		if destination, there := want.Destinations[key]; there {
+		if destination, present := want.Destinations[key]; present {
 			delete(want.Destinations, key)
-			add(want, pod.node(key), destination)
+			addToNode(want, pod.node(key), destination)
 		}
 	}
 }
 
-// add adds a pod to the destination of its node. A scheduler that is netstate.Ordered goes
-// on counting a node without new connections by what its pods had.
-func add(to netstate.State, node netstate.DestinationKey, pod netstate.Destination) {
+// addToNode adds a pod's weight to its node's destination. LastWeight is summed too, since a
+// netstate.Ordered scheduler uses it while the node has weight 0.
+func addToNode(to netstate.State, node netstate.DestinationKey, pod netstate.Destination) {
 	sum := to.Destinations[node]
 	sum.Method = pod.Method
 	sum.Weight += pod.Weight
@@ -45,15 +45,16 @@ func add(to netstate.State, node netstate.DestinationKey, pod netstate.Destinati
 	to.Destinations[node] = sum
 }
 
-// Single returns the plan and what the kernel holds as if each pod that is reached through its
-// node were a destination. What the kernel gives a node is its pods', those first that prefer
-// is true of. A pod without a part of it is not in the kernel, unless it is to have none.
+// ExpandPods returns the plan and the observation with each node destination replaced by one
+// destination for each of its delivered pods. The node's observed weight is distributed among its
+// pods, starting with those for which prefer is true. A pod that receives no share counts as absent
+// from the kernel, unless its desired weight is 0.
 func (d Desired) Single(have netstate.Observation, prefer func(netstate.DestinationKey) bool) (Desired, netstate.Observation) {
 	if len(d.Delivered) == 0 {
 		return d, have
 	}
-	single, seen := d, have
-	single.State.Destinations, seen.Destinations = maps.Clone(d.State.Destinations), maps.Clone(have.Destinations)
+	expanded, seen := d, have
+	expanded.State.Destinations, seen.Destinations = maps.Clone(d.State.Destinations), maps.Clone(have.Destinations)
 	if seen.Destinations == nil {
 		seen.Destinations = map[netstate.DestinationKey]netstate.Destination{}
 	}
@@ -63,26 +64,26 @@ func (d Desired) Single(have netstate.Observation, prefer func(netstate.Destinat
 	for _, key := range pods {
 		pod := d.Delivered[key]
 		node := pod.node(key)
-		single.State.Destinations[key] = pod.Destination
-		delete(single.State.Destinations, node)
+		expanded.State.Destinations[key] = pod.Destination
+		delete(expanded.State.Destinations, node)
 		delete(seen.Destinations, node)
 	}
-	left := map[netstate.DestinationKey]uint32{}
+	excluded := map[netstate.DestinationKey]uint32{}
 	for _, key := range pods {
 		pod := d.Delivered[key]
 		node := pod.node(key)
-		of, there := have.Destinations[node]
-		if !there {
+		of, present := have.Destinations[node]
+		if !present {
 			continue
 		}
-		if _, begun := left[node]; !begun {
-			left[node] = of.Weight
+		if _, begun := excluded[node]; !begun {
+			excluded[node] = of.Weight
 		}
-		part := min(left[node], pod.Destination.Weight)
-		left[node] -= part
+		part := min(excluded[node], pod.Destination.Weight)
+		excluded[node] -= part
 		if part > 0 || pod.Destination.Weight == 0 {
 			seen.Destinations[key] = netstate.Destination{Method: of.Method, Weight: part}
 		}
 	}
-	return single, seen
+	return expanded, seen
 }

@@ -5,72 +5,60 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
-// guarded says whether the pool's directors have the guard.
+// guarded reports whether the pool enables the guard.
 func (s *Snapshot) guarded() bool {
 	return s.Pool != nil && s.Pool.Spec.Guard != v1alpha1.GuardDisabled
 }
 
-// checkDirector says why a director may not be sent to, if so: what says as what.
-// Both it and whoever sends schedule new connections, and only the guard tells
-// those that another director has scheduled already from those of clients.
-func (c *admission) checkDirector(director, what string) *refusal {
-	if c.snapshot.guarded() {
-		return nil
-	}
-	return refuse(v1alpha1.ReasonRealServerIsDirector,
-		"%s director %s of the same DirectorPool, whose directors cannot be real servers without the guard", what, director)
-}
-
-// marked says whether the services of a claim have to be marked: if all have, or if a director
-// may be one of its real servers. Pods in their node's network may come to any
-// node, and connections end when services become marked, so with any such pod
-// they are.
-func (s *sources) marked(c *claim) bool {
-	if !s.snapshot.guarded() || c.proxied() {
+// marked reports whether the VirtualServer needs firewall-mark services: if the snapshot requires
+// marks everywhere, or a director may be a real server. Any host-network pod counts, because it may
+// be rescheduled to a director, and changing the marking later ends connections.
+func (r *resolver) marked(vs *parsed.VirtualServer) bool {
+	if !r.snapshot.guarded() || vs.Proxied() {
 		return false
 	}
-	if s.snapshot.Marked || s.isDirector(c.policy.sorry) {
+	if r.snapshot.Marked || r.isDirector(vs.Policy.Sorry) {
 		return true
 	}
-	for _, server := range c.realServers {
-		if s.isDirector(server.addr) {
+	for _, server := range vs.RealServers {
+		if r.isDirector(server.Addr) {
 			return true
 		}
 	}
-	for _, pod := range s.pods.byNamespace[c.name.Namespace] {
-		if c.selection.selects(pod) && s.mayBeDirector(pod, c) {
+	for _, pod := range r.pods.byNamespace[vs.Name.Namespace] {
+		if vs.Selection.Selects(pod.Labels) && r.mayBeDirector(pod, vs) {
 			return true
 		}
 	}
-	for _, e := range s.serviceEndpoints(c) {
-		pod, believed := s.pods.behind(&e, c.name.Namespace)
-		if !believed && s.isDirector(e.Addr) || believed && s.mayBeDirector(pod, c) {
+	for _, e := range r.serviceEndpoints(vs) {
+		pod, isPod := r.pods.podOf(&e, vs.Name.Namespace)
+		if !isPod && r.isDirector(e.Addr) || isPod && r.mayBeDirector(pod, vs) {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *sources) mayBeDirector(pod *Pod, c *claim) bool {
-	if c.method == v1alpha1.ForwardingMethodNode {
+func (r *resolver) mayBeDirector(pod *Pod, vs *parsed.VirtualServer) bool {
+	if vs.Method == v1alpha1.ForwardingMethodNode {
 		return false
 	}
-	return pod.HostNetwork || slices.ContainsFunc(pod.Addresses, s.isDirector)
+	return pod.HostNetwork || slices.ContainsFunc(pod.Addresses, r.isDirector)
 }
 
-func (s *sources) isDirector(addr netip.Addr) bool {
-	_, found := s.snapshot.Directors[addr]
+func (r *resolver) isDirector(addr netip.Addr) bool {
+	_, found := r.snapshot.Directors[addr]
 	return found
 }
 
-// local returns, in order, which of the addresses that were asked for are those of
-// the director itself.
-func (s *sources) local() []netip.Addr {
+// localAddresses returns the real server addresses that belong to this director, sorted.
+func (r *resolver) localAddresses() []netip.Addr {
 	var local []netip.Addr
-	for addr, reach := range s.reached {
-		if reach.Local && s.isDirector(addr) {
+	for addr, reach := range r.routes {
+		if reach.Local && r.isDirector(addr) {
 			local = append(local, addr)
 		}
 	}
@@ -78,13 +66,13 @@ func (s *sources) local() []netip.Addr {
 	return local
 }
 
-// unready says why a real server that is another director gets no new connections,
-// if so: until it serves it would send them back. It rests: it may serve what it has,
-// as while its process starts again. Of its own the director need not be told.
-func (s *sources) unready(addr netip.Addr) (why string, rests bool) {
-	director := s.snapshot.Directors[addr]
-	why, starting := s.snapshot.Starting[director]
-	if director == "" || !starting || s.reach(addr).Local {
+// unreadyDirector returns why a real server that is another director must not get new connections
+// yet: it would forward them back. Such a server is quiesced rather than removed, since it still
+// handles open connections, for example while its process restarts.
+func (r *resolver) unreadyDirector(addr netip.Addr) (why string, rests bool) {
+	director := r.snapshot.Directors[addr]
+	why, starting := r.snapshot.Starting[director]
+	if director == "" || !starting || r.reach(addr).Local {
 		return "", false
 	}
 	return "director " + director + " is not ready: " + why, true

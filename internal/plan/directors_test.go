@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// unmarked returns the plan as if no service were marked.
+// unmarked returns a copy of the plan with all marks removed.
 func unmarked(d Desired) Desired {
 	plain := newDesired(d.Key)
 	plain.Links, plain.Local, plain.State.Addresses = d.Links, d.Local, d.State.Addresses
@@ -41,8 +41,8 @@ func unmarked(d Desired) Desired {
 	return plain
 }
 
-func rename[K comparable, V any](into, from map[K]V, name func(K) K) {
-	for k, v := range from {
+func rename[K comparable, V any](into, res map[K]V, name func(K) K) {
+	for k, v := range res {
 		into[name(k)] = v
 	}
 }
@@ -53,27 +53,27 @@ func TestForMarksServicesThatADirectorMayServe(t *testing.T) {
 		change func(*Snapshot)
 		want   bool
 	}{
-		"none is a director": {change: func(*Snapshot) {}},
-		"one that is written down is": {
+		"no director": {change: func(*Snapshot) {}},
+		"a listed real server is a director": {
 			change: func(s *Snapshot) {
 				*s = testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.3").obj())
 			},
 			want: true,
 		},
-		"one that is written down is the director itself": {
+		"a listed real server is this director": {
 			change: func(s *Snapshot) {
 				*s = testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.2").obj())
 			},
 			want: true,
 		},
-		"the sorry server is": {change: func(s *Snapshot) {
+		"the sorry server is a director": {change: func(s *Snapshot) {
 			s.VirtualServers[0].Spec.SorryServer = &v1alpha1.SorryServer{Address: "192.168.11.3"}
 		}, want: true},
-		"an endpoint is": {change: func(s *Snapshot) {
+		"an endpoint is a director": {change: func(s *Snapshot) {
 			*s = serviceSnapshot(nil, endpointAt("192.168.11.3", http))
 		}, want: true},
-		"a pod that may come to a director's node": {change: hostNetwork, want: true},
-		"an endpoint that may": {change: func(s *Snapshot) {
+		"a host-network pod": {change: hostNetwork, want: true},
+		"a host-network endpoint": {change: func(s *Snapshot) {
 			pod := makePod("web-1", "192.168.11.31")
 			pod.HostNetwork = true
 			*s = serviceSnapshot([]Pod{pod}, endpointOf(&pod, http))
@@ -112,7 +112,7 @@ func TestForMarksServicesThatADirectorMayServe(t *testing.T) {
 	}
 }
 
-func TestForMarksNoServiceOfAnother(t *testing.T) {
+func TestForMarksOnlyTheAffectedVirtualServer(t *testing.T) {
 	s := testSnapshot("192.168.11.200",
 		makeServer("shop", "web", 0).realServers("192.168.11.3").obj(),
 		makeServer("shop", "alt", 1).port(8080, v1alpha1.ProtocolTCP).obj())
@@ -129,7 +129,7 @@ func TestForMarksNoServiceOfAnother(t *testing.T) {
 	}
 }
 
-func TestForSendsToDirectorsByTheAnnouncementInterfaceAlone(t *testing.T) {
+func TestForReachesDirectorsOnlyThroughTheAnnouncementInterface(t *testing.T) {
 	for name, tc := range map[string]struct {
 		reach  Reach
 		reason string
@@ -152,9 +152,8 @@ func TestForSendsToDirectorsByTheAnnouncementInterfaceAlone(t *testing.T) {
 	}
 }
 
-// TestForGivesNoConnectionsToAnotherDirectorThatStarts, and leaves it those that it has:
-// at weight 0, and not taken out, which would end them.
-func TestForGivesNoConnectionsToAnotherDirectorThatStarts(t *testing.T) {
+// Removing the destination would end its connections.
+func TestForQuiescesAnUnreadyDirector(t *testing.T) {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.2", "192.168.11.3").obj())
 	s.Starting = map[string]string{"lb-1": "Starting", "lb-2": "Starting"}
 	s.Reach = func(addr netip.Addr) (Reach, bool) {
@@ -174,7 +173,7 @@ func TestForGivesNoConnectionsToAnotherDirectorThatStarts(t *testing.T) {
 	}
 	have := netstate.Observation{State: desired.State.Clone()}
 	weights := map[string]uint32{}
-	state, _, _ := Want(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, time.Now())
+	state, _, _ := Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, time.Now())
 	for key, destination := range state.Destinations {
 		weights[key.Addr.String()] = destination.Weight
 	}
@@ -183,9 +182,7 @@ func TestForGivesNoConnectionsToAnotherDirectorThatStarts(t *testing.T) {
 	}
 }
 
-// TestAllServicesAreMarkedBesideKubeProxyInIPVSMode, which deletes others, if the guard marks
-// packets for them.
-func TestAllServicesAreMarkedBesideKubeProxyInIPVSMode(t *testing.T) {
+func TestSnapshotMarkedRequiresTheGuard(t *testing.T) {
 	for guard, want := range map[v1alpha1.GuardMode]bool{v1alpha1.GuardEnabled: true, v1alpha1.GuardDisabled: false} {
 		s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj())
 		s.Marked, s.Pool.Spec.Guard = true, guard

@@ -1,34 +1,33 @@
 package plan
 
 import (
-	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
-// endpointKey tells endpoints apart. While a Service changes, one may be in two
-// of its slices.
+// endpointKey identifies an endpoint, which can appear in two slices while a Service changes.
 type endpointKey struct {
 	addr netip.Addr
 	pod  types.UID
 }
 
-// endpoint is what all entries of one say together.
+// endpoint combines all entries of one endpoint.
 type endpoint struct {
 	Endpoint
-	// ports are those of each entry's slice.
+	// ports has one list for each slice that contains the endpoint.
 	ports [][]EndpointPort
 }
 
-// merged returns each endpoint once: with the ports of all its entries, as ready
-// as the least ready of them and terminating if one says so.
-func merged(all []Endpoint) map[endpointKey]*endpoint {
+// mergeEndpoints deduplicates endpoints. A merged endpoint is ready or serving only if all its
+// entries are, and terminating if any is.
+func mergeEndpoints(all []Endpoint) map[endpointKey]*endpoint {
 	once := make(map[endpointKey]*endpoint, len(all))
 	for _, e := range all {
 		key := endpointKey{e.Addr, e.Pod}
@@ -44,65 +43,64 @@ func merged(all []Endpoint) map[endpointKey]*endpoint {
 	return once
 }
 
-// endpoints offers the endpoints of the Service. A pod that the podSelector
-// selects too is a pod that it selects: its own word counts, and the Service's
-// port does not.
-func (s *sources) endpoints(c *claim, offer func(*candidate)) {
-	if c.selection.service == "" {
+// addEndpoints adds the endpoints of the Service. It skips pods that podSelector also selects: for
+// them the pod's own readiness counts, and the Service's ports do not apply.
+func (r *resolver) addEndpoints(vs *parsed.VirtualServer, add func(*candidate)) {
+	if vs.Selection.Service == "" {
 		return
 	}
-	for _, e := range merged(s.serviceEndpoints(c)) {
-		if !s.ofFamily(e.Addr) {
+	for _, e := range mergeEndpoints(r.serviceEndpoints(vs)) {
+		if !r.ofFamily(e.Addr) {
 			continue
 		}
 		var next *candidate
-		switch pod, believed := s.pods.behind(&e.Endpoint, c.name.Namespace); {
-		case believed && c.selection.selects(pod):
+		switch pod, isPod := r.pods.podOf(&e.Endpoint, vs.Name.Namespace); {
+		case isPod && vs.Selection.Selects(pod.Labels):
 			continue
-		case believed:
-			next = s.podCandidate(e.Addr, pod, c, e.ports)
+		case isPod:
+			next = r.podCandidate(e.Addr, pod, vs, e.ports)
 		default:
-			next = s.bareCandidate(&e.Endpoint, c)
+			next = r.hostCandidate(&e.Endpoint, vs)
 		}
 		// With publishNotReadyAddresses an endpoint is ready although it is not serving.
 		next.ports, next.serving = e.ports, e.Serving || e.Ready
-		next.keepsOpen = c.forService() && !refusesAtZero(c.service)
-		if e.Terminating && next.leaving == "" {
-			next.leaving = "the Service says that it is being deleted"
+		next.keepsOpen = vs.ForService() && !refusesAtZero(vs.Service)
+		if e.Terminating && next.terminating == "" {
+			next.terminating = "its Service endpoint is terminating"
 		}
 		// A terminating endpoint is never ready. Its readiness is in the condition serving.
 		if !e.Ready && (!e.Terminating || !e.Serving) {
-			next.unready, next.rests = "the Service says that it is not ready", false
+			next.unready, next.quiesced = "its Service endpoint is not ready", false
 		}
-		offer(next)
+		add(next)
 	}
 }
 
-// keepLastPods has a Service's pods serve on that are being deleted and still ready, while no other server
-// can. kube-proxy does the same (KEP-1669). In a rolling update the old pod is deleted as soon as the new
-// one is ready, which its node may tell a moment later.
-func (c *claim) keepLastPods(candidates []*candidate) {
-	if c.policy.sorry.IsValid() || slices.ContainsFunc(candidates, func(of *candidate) bool { return of.eagerness() == eager }) {
+// keepLastPods keeps terminating pods in service while they are still serving and no other server
+// can take new connections, as kube-proxy does (KEP-1669). In a rolling update the old pod is
+// deleted as soon as the new one is ready, which can be before the new pod's agent reports it.
+func keepLastPods(vs *parsed.VirtualServer, candidates []*candidate) {
+	if vs.Policy.Sorry.IsValid() || slices.ContainsFunc(candidates, func(c *candidate) bool { return c.rank() == nodeplan.Serving }) {
 		return
 	}
-	for _, of := range candidates {
-		if of.serving && of.terminates() {
-			of.leaving, of.unready = "", ""
+	for _, c := range candidates {
+		if c.serving && c.keepsConnections() {
+			c.terminating, c.unready = "", ""
 		}
 	}
 }
 
-// serviceEndpoints returns what the Service's slices list, if the claim names one.
-func (s *sources) serviceEndpoints(c *claim) []Endpoint {
-	if c.selection.service == "" {
+// serviceEndpoints returns the endpoints of the VirtualServer's Service, if it has one.
+func (r *resolver) serviceEndpoints(vs *parsed.VirtualServer) []Endpoint {
+	if vs.Selection.Service == "" {
 		return nil
 	}
-	return s.snapshot.Endpoints[types.NamespacedName{Namespace: c.name.Namespace, Name: c.selection.service}]
+	return r.snapshot.Endpoints[types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Selection.Service}]
 }
 
-// behind returns the pod that the endpoint says it is, if that is true. Whoever
-// may write EndpointSlices could name any.
-func (i *podIndex) behind(e *Endpoint, namespace string) (*Pod, bool) {
+// podOf returns the pod that an endpoint refers to, provided that the pod is in the namespace and
+// has the endpoint's address. Any user who can write EndpointSlices can forge the reference.
+func (i *podIndex) podOf(e *Endpoint, namespace string) (*Pod, bool) {
 	pod, known := i.byUID[e.Pod]
 	if !known || pod.Name.Namespace != namespace || !slices.Contains(pod.Addresses, e.Addr) {
 		return nil, false
@@ -110,142 +108,26 @@ func (i *podIndex) behind(e *Endpoint, namespace string) (*Pod, bool) {
 	return pod, true
 }
 
-// bareCandidate returns an endpoint that is no pod as a real server. It is judged
-// as those that are written down are, but only it is left out: a Service's
-// endpoints must not be able to take a VirtualServer down.
+// hostCandidate returns the candidate for an endpoint without a known pod. It is validated like a
+// real server in the spec, but a failure excludes only the endpoint: a Service's endpoints must not
+// be able to get a VirtualServer rejected.
 //
-// One that says it is a pod and is not found to be one is left out whatever the
-// DirectorPool allows. It need not be a lie: the pod may be gone already, or not
-// be heard of yet, and then it is not known to have the VIP.
-func (s *sources) bareCandidate(e *Endpoint, c *claim) *candidate {
-	next := &candidate{addr: e.Addr, source: bare, uid: e.Pod, weight: defaultWeight, standing: newStanding(), by: directRouting}
-	next.unready, next.rests = s.unready(e.Addr)
-	c.drained.apply(e.Addr, &next.standing)
+// An endpoint that refers to an unknown pod is always excluded. The pod may be deleted or not
+// cached yet, and is not known to have the VIP.
+func (r *resolver) hostCandidate(e *Endpoint, vs *parsed.VirtualServer) *candidate {
+	next := &candidate{addr: e.Addr, source: fromEndpoint, uid: e.Pod, weight: parsed.DefaultWeight, adminState: newAdminState(), method: vs.HostMethod}
+	next.unready, next.quiesced = r.unreadyDirector(e.Addr)
+	next.applyDrained(e.Addr, &vs.Drained)
 	switch {
 	case e.Pod != "":
-		next.left = refuse(v1alpha1.ReasonPodNotUsable, "the Service says that it is a pod, and no such pod runs in the namespace with the address %s", e.Addr)
-	case e.Addr == c.policy.sorry:
-		next.left = refuse(v1alpha1.ReasonRealServerNotAllowed, "endpoint %s is the sorry server", e.Addr)
+		next.excluded = admission.Deny(v1alpha1.ReasonPodNotUsable, "endpoint %s refers to a pod, but no such pod with that address is running in the namespace", e.Addr)
+	case e.Addr == vs.Policy.Sorry:
+		next.excluded = admission.Deny(v1alpha1.ReasonRealServerNotAllowed, "endpoint %s is also the sorry server", e.Addr)
 	default:
-		next.left = s.admission.checkRealServer("endpoint", e.Addr, c)
+		next.excluded = r.admitter.CheckRealServer("endpoint", e.Addr, vs)
 	}
-	if next.left == nil {
-		next.left = s.reachable(e.Addr, directRouting)
+	if next.excluded == nil {
+		next.excluded = r.checkReachable(e.Addr, next.method)
 	}
 	return next
-}
-
-// listens returns where the candidate answers for a port that clients connect to, or why it
-// does not. Only says that clients connect to no other port of the protocol.
-func (c *candidate) listens(p port, only bool) (uint16, *refusal) {
-	if !c.by.changesPorts {
-		return cmp.Or(c.port, p.number), c.keepsPort(p)
-	}
-	switch {
-	case p.target != 0:
-		return p.target, nil
-	case p.targetName != "":
-		return c.named(p)
-	case c.anyPort:
-		return p.number, nil
-	}
-	ports := c.meant(p)
-	if len(ports) == 0 && only {
-		ports = c.portsOf(p, func(EndpointPort) bool { return true })
-	}
-	switch numbers := numbersOf(ports); {
-	case len(numbers) == 1:
-		return cmp.Or(numbers[0], p.number), nil
-	case len(numbers) == 0:
-		return 0, refuse(v1alpha1.ReasonServicePortMismatch, "the Service has no port that is named or numbered as %s is; set its targetPort", p)
-	default:
-		return 0, refuse(v1alpha1.ReasonServicePortMismatch, "the Service sends to port %s, and %s is none of them; set its targetPort", describePorts(ports), p)
-	}
-}
-
-// keepsPort says why the candidate does not serve the port that clients connect to, if so.
-func (c *candidate) keepsPort(p port) *refusal {
-	if c.pod != nil && (p.targetName != "" || p.target != 0 && p.target != p.number) {
-		return refuse(v1alpha1.ReasonServicePortMismatch,
-			"the targetPort of %s is another one, and the pod is on the directors' own network, where direct routing reaches it and changes no port", p)
-	}
-	if c.anyPort {
-		return nil
-	}
-	ports := c.portsOf(p, func(e EndpointPort) bool { return p.name != "" && e.Name == p.name })
-	if len(ports) == 0 {
-		ports = c.portsOf(p, func(EndpointPort) bool { return true })
-	}
-	switch {
-	case slices.ContainsFunc(ports, func(e EndpointPort) bool { return e.Number == p.number || e.Number == 0 }):
-		return nil
-	case len(ports) == 0:
-		return refuse(v1alpha1.ReasonServicePortMismatch, "the Service has no %s port, and clients connect to %s", p.protocol, p)
-	default:
-		return refuse(v1alpha1.ReasonServicePortMismatch, "the Service sends to port %s, and clients connect to %s, which direct routing does not change",
-			describePorts(ports), p)
-	}
-}
-
-// meant returns the ports of the Service that have the port's name, or else its number.
-func (c *candidate) meant(p port) []EndpointPort {
-	if ports := c.portsOf(p, func(e EndpointPort) bool { return p.name != "" && e.Name == p.name }); len(ports) > 0 {
-		return ports
-	}
-	return c.portsOf(p, func(e EndpointPort) bool { return e.Number == p.number || e.Number == 0 })
-}
-
-// named returns the port of the name that targetPort says: the Service's, or a container's.
-func (c *candidate) named(p port) (uint16, *refusal) {
-	ports := c.portsOf(p, func(e EndpointPort) bool { return e.Name == p.targetName })
-	if c.pod != nil && len(ports) == 0 {
-		for _, e := range c.pod.Ports {
-			if e.Protocol == p.protocol && e.Name == p.targetName {
-				ports = append(ports, e)
-			}
-		}
-	}
-	if numbers := numbersOf(ports); len(numbers) > 0 {
-		return cmp.Or(numbers[0], p.number), nil
-	}
-	return 0, refuse(v1alpha1.ReasonServicePortMismatch, "it has no %s port with the name %q, which is the targetPort of %s", p.protocol, p.targetName, p)
-}
-
-// numbersOf returns the numbers of ports, each once and in order.
-func numbersOf(ports []EndpointPort) []uint16 {
-	numbers := make([]uint16, 0, len(ports))
-	for _, e := range ports {
-		numbers = append(numbers, e.Number)
-	}
-	slices.Sort(numbers)
-	return slices.Compact(numbers)
-}
-
-// portsOf returns those of the port's protocol that match.
-func (c *candidate) portsOf(p port, match func(EndpointPort) bool) []EndpointPort {
-	var found []EndpointPort
-	for _, of := range c.ports {
-		for _, e := range of {
-			if match(e) && p.mayUse(e) {
-				found = append(found, e)
-			}
-		}
-	}
-	return found
-}
-
-// describePorts returns ports as people write them, in order: 8080/TCP (http).
-func describePorts(ports []EndpointPort) string {
-	slices.SortFunc(ports, func(a, b EndpointPort) int {
-		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Name, b.Name))
-	})
-	var texts []string
-	for _, p := range slices.Compact(ports) {
-		text := port{protocol: p.Protocol, number: p.Number}.String()
-		if p.Name != "" {
-			text += fmt.Sprintf(" (%s)", p.Name)
-		}
-		texts = append(texts, text)
-	}
-	return strings.Join(texts, " or ")
 }

@@ -15,7 +15,7 @@ import (
 func TestForEndpointsThatArePods(t *testing.T) {
 	serving := plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled"}, Destination: 1}
 	leaving := plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled"}, Destination: -1}
-	lie := plannedServer{Server: Server{Weight: 1, State: "Enabled", Reason: "PodNotUsable"}, Destination: -1}
+	unknownPod := plannedServer{Server: Server{Weight: 1, State: "Enabled", Reason: "PodNotUsable"}, Destination: -1}
 	endpoint := func(change func(*Endpoint)) func(*Snapshot) {
 		return func(s *Snapshot) { change(&s.Endpoints[webService][0]) }
 	}
@@ -24,25 +24,25 @@ func TestForEndpointsThatArePods(t *testing.T) {
 		want    plannedServer
 		wantWhy string
 	}{
-		"a pod serves": {want: serving},
-		"whether it is ready the slice says": {
+		"ready": {want: serving},
+		"the slice decides readiness": {
 			change: func(s *Snapshot) { s.Pods[0].Ready = false }, want: serving,
 		},
 		"not ready": {
 			change: endpoint(func(e *Endpoint) { e.Ready = false }),
-			want:   plannedServer{Server: serving.Server, Destination: 1, Unready: "the Service says that it is not ready"},
+			want:   plannedServer{Server: serving.Server, Destination: 1, Unready: "its Service endpoint is not ready"},
 		},
 		"terminating, and not ready, and serving": {
 			change: endpoint(func(e *Endpoint) { e.Ready, e.Terminating = false, true }),
-			want:   leaving, wantWhy: "the Service says that it is being deleted",
+			want:   leaving, wantWhy: "its Service endpoint is terminating",
 		},
 		"terminating and published as ready": {
 			change: endpoint(func(e *Endpoint) { e.Terminating = true }),
-			want:   leaving, wantWhy: "the Service says that it is being deleted",
+			want:   leaving, wantWhy: "its Service endpoint is terminating",
 		},
 		"its pod is terminating": {
 			change: func(s *Snapshot) { s.Pods[0].Terminating = true },
-			want:   leaving, wantWhy: "its pod is being deleted",
+			want:   leaving, wantWhy: "its pod is terminating",
 		},
 		"it has the pod's weight": {
 			change: func(s *Snapshot) { s.Pods[0].Annotations["lvs-operator.io/weight"] = "7" },
@@ -50,9 +50,9 @@ func TestForEndpointsThatArePods(t *testing.T) {
 		},
 		"it is drained with its node": {
 			change: func(s *Snapshot) { s.NodeStates = map[string]string{"node-1": "Drained"} },
-			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained"}}, wantWhy: "drained by an annotation of node node-1",
+			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained"}}, wantWhy: "drained by an annotation on node node-1",
 		},
-		"it needs no entry of the pool": {
+		"it needs no allow rule": {
 			change: func(s *Snapshot) { s.Pool.Spec.Allow[0].RealServers = nil }, want: serving,
 		},
 		"it waits for the agent": {
@@ -60,39 +60,39 @@ func TestForEndpointsThatArePods(t *testing.T) {
 			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled", Reason: "NotPrepared"}, Destination: -1},
 		},
 		"no pod has that UID": {
-			change: endpoint(func(e *Endpoint) { e.Pod = "web-0" }), want: lie,
+			change: endpoint(func(e *Endpoint) { e.Pod = "web-0" }), want: unknownPod,
 		},
-		"the pod has finished":           {change: func(s *Snapshot) { s.Pods[0].Finished = true }, want: lie},
-		"the pod has another address":    {change: func(s *Snapshot) { s.Pods[0].Addresses[0] = netip.MustParseAddr("192.168.11.109") }, want: lie},
-		"the pod is another namespace's": {change: func(s *Snapshot) { s.Pods[0].Name.Namespace = "blog" }, want: lie},
-		"said twice, it is one": {
+		"the pod has finished":            {change: func(s *Snapshot) { s.Pods[0].Finished = true }, want: unknownPod},
+		"the pod has another address":     {change: func(s *Snapshot) { s.Pods[0].Addresses[0] = netip.MustParseAddr("192.168.11.109") }, want: unknownPod},
+		"the pod is in another namespace": {change: func(s *Snapshot) { s.Pods[0].Name.Namespace = "blog" }, want: unknownPod},
+		"duplicate entries are merged": {
 			change: func(s *Snapshot) {
 				s.Endpoints[webService] = append(s.Endpoints[webService], s.Endpoints[webService][0])
 			}, want: serving,
 		},
-		"said twice, once as not ready": {
+		"duplicate entries, one not ready": {
 			change: func(s *Snapshot) {
 				again := s.Endpoints[webService][0]
 				again.Ready = false
 				s.Endpoints[webService] = append(s.Endpoints[webService], again)
 			},
-			want: plannedServer{Server: serving.Server, Destination: 1, Unready: "the Service says that it is not ready"},
+			want: plannedServer{Server: serving.Server, Destination: 1, Unready: "its Service endpoint is not ready"},
 		},
-		"said twice, once as terminating": {
+		"duplicate entries, one terminating": {
 			change: func(s *Snapshot) {
 				again := s.Endpoints[webService][0]
 				again.Terminating = true
 				s.Endpoints[webService] = append([]Endpoint{again}, s.Endpoints[webService]...)
 			},
-			want: leaving, wantWhy: "the Service says that it is being deleted",
+			want: leaving, wantWhy: "its Service endpoint is terminating",
 		},
-		"selected too, its own word counts: it is not ready": {
+		"also selected: the pod's readiness counts": {
 			change: func(s *Snapshot) {
 				selectWeb(&s.VirtualServers[0].Spec)
 				s.Pods[0].Ready = false
 			}, want: plannedServer{Server: serving.Server, Destination: 1, Unready: "its pod is not ready"},
 		},
-		"selected too, its own word counts": {
+		"also selected: the slice is ignored": {
 			change: func(s *Snapshot) {
 				selectWeb(&s.VirtualServers[0].Spec)
 				s.Endpoints[webService][0].Ready = false
@@ -118,15 +118,15 @@ func TestForEndpointsThatArePods(t *testing.T) {
 				return
 			}
 			if other, _ := planned(desired, "192.168.11.102"); other.Destination != 1 {
-				t.Errorf("web-2 = %+v, want it to serve whatever is wrong with web-1", other)
+				t.Errorf("web-2 = %+v, want it unaffected by web-1", other)
 			}
 		})
 	}
 }
 
-func TestForBareEndpoints(t *testing.T) {
+func TestForEndpointsWithoutPods(t *testing.T) {
 	serving := plannedServer{Server: Server{Weight: 1, State: "Enabled"}, Destination: 1}
-	left := func(reason string) plannedServer {
+	excluded := func(reason string) plannedServer {
 		return plannedServer{Server: Server{Weight: 1, State: "Enabled", Reason: reason}, Destination: -1}
 	}
 	for name, tc := range map[string]struct {
@@ -135,50 +135,50 @@ func TestForBareEndpoints(t *testing.T) {
 		want        plannedServer
 		wantMessage string
 	}{
-		"one that the pool allows, with no agent": {address: "192.168.11.150", want: serving},
-		"one that the pool does not allow": {
-			address: "10.0.0.5", want: left("RealServerNotAllowed"),
-			wantMessage: `DirectorPool "default" does not allow endpoint 10.0.0.5 to namespace shop`,
+		"allowed by the pool, without an agent": {address: "192.168.11.150", want: serving},
+		"not allowed by the pool": {
+			address: "10.0.0.5", want: excluded("RealServerNotAllowed"),
+			wantMessage: `DirectorPool "default" does not allow endpoint 10.0.0.5 in namespace shop`,
 		},
 		"a director": {address: "192.168.11.3", want: serving},
 		"a director, without the guard": {
 			address: "192.168.11.3", change: func(s *Snapshot) { s.Pool.Spec.Guard = v1alpha1.GuardDisabled },
-			want: left("RealServerIsDirector"), wantMessage: "endpoint 192.168.11.3 is director lb-2",
+			want: excluded("RealServerIsDirector"), wantMessage: "endpoint 192.168.11.3 is director lb-2",
 		},
-		"a VIP":          {address: "192.168.11.200", want: left("RealServerNotAllowed"), wantMessage: "endpoint 192.168.11.200 is a VIP of this VirtualServer"},
-		"a loopback one": {address: "127.0.0.1", want: left("RealServerNotAllowed"), wantMessage: "no ordinary unicast address"},
+		"a VIP":              {address: "192.168.11.200", want: excluded("RealServerNotAllowed"), wantMessage: "endpoint 192.168.11.200 is a VIP of this VirtualServer"},
+		"a loopback address": {address: "127.0.0.1", want: excluded("RealServerNotAllowed"), wantMessage: "not a global unicast address"},
 		"the sorry server": {
 			address: "192.168.11.150",
 			change: func(s *Snapshot) {
 				s.VirtualServers[0].Spec.SorryServer = &v1alpha1.SorryServer{Address: "192.168.11.150"}
 			},
-			want: left("RealServerNotAllowed"), wantMessage: "endpoint 192.168.11.150 is the sorry server",
+			want: excluded("RealServerNotAllowed"), wantMessage: "endpoint 192.168.11.150 is also the sorry server",
 		},
-		"an address of the node's own": {
+		"the node's own address": {
 			address: "192.168.11.4", change: func(s *Snapshot) { s.Reach = routed },
-			want: left("RealServerIsDirector"), wantMessage: "192.168.11.4 is an address of the director's own node",
+			want: excluded("RealServerIsDirector"), wantMessage: "192.168.11.4 is an address of the director's own node",
 		},
 		"not ready": {
 			address: "192.168.11.150", change: func(s *Snapshot) { s.Endpoints[webService][0].Ready = false },
-			want: plannedServer{Server: serving.Server, Destination: 1, Unready: "the Service says that it is not ready"},
+			want: plannedServer{Server: serving.Server, Destination: 1, Unready: "its Service endpoint is not ready"},
 		},
 		"drained by the VirtualServer": {
 			address: "192.168.11.150",
 			change: func(s *Snapshot) {
 				s.VirtualServers[0].Annotations = map[string]string{"lvs-operator.io/drained-servers": "192.168.11.150"}
 			},
-			want: plannedServer{Server: Server{Weight: 1, State: "Drained", Why: "drained by an annotation of the VirtualServer"}},
+			want: plannedServer{Server: Server{Weight: 1, State: "Drained", Why: "drained by an annotation on the VirtualServer"}},
 		},
-		"one that is a pod too is held to what the pod is": {
+		"a selected pod with the address takes precedence": {
 			address: "192.168.11.101",
 			change: func(s *Snapshot) {
 				selectWeb(&s.VirtualServers[0].Spec)
 				s.VirtualServers[0].Spec.ServiceName = "web"
 				s.Pods = []Pod{makePod("web-1", "192.168.11.101")}
 			},
-			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled", Reason: "NotPrepared"}, Destination: -1}, wantMessage: "no agent",
+			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled", Reason: "NotPrepared"}, Destination: -1}, wantMessage: "has not reported this pod",
 		},
-		"one that is written down too is as it is written down": {
+		"the spec takes precedence over an endpoint": {
 			address: "192.168.11.135",
 			change: func(s *Snapshot) {
 				weight := int32(9)
@@ -188,7 +188,7 @@ func TestForBareEndpoints(t *testing.T) {
 			},
 			want: plannedServer{Server: Server{Weight: 9, State: "Enabled"}, Destination: 9},
 		},
-		"a pod that is written down too is as it is written down": {
+		"the spec takes precedence over a pod": {
 			address: "192.168.11.135",
 			change: func(s *Snapshot) {
 				s.VirtualServers[0].Spec.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135"}}
@@ -208,14 +208,14 @@ func TestForBareEndpoints(t *testing.T) {
 			desired := mustPlan(t, s)
 			got, _ := planned(desired, tc.address)
 			if !strings.Contains(got.Message, tc.wantMessage) || (got.Message == "") != (tc.want.Reason == "") {
-				t.Errorf("message %q, want one with %q", got.Message, tc.wantMessage)
+				t.Errorf("message = %q, want it to contain %q", got.Message, tc.wantMessage)
 			}
 			got.Message = ""
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("the endpoint (-want +got):\n%s", diff)
 			}
 			if other, _ := planned(desired, "192.168.11.151"); other.Destination != 1 {
-				t.Errorf("the other endpoint = %+v, want it to serve", other)
+				t.Errorf("the other endpoint = %+v, want it in service", other)
 			}
 		})
 	}
@@ -238,34 +238,34 @@ func TestForServicePorts(t *testing.T) {
 	for name, tc := range map[string]struct {
 		port  v1alpha1.Port
 		ports []EndpointPort
-		// wantMessage is empty if the endpoint serves.
+		// wantMessage is empty if the endpoint is a destination.
 		wantMessage string
 	}{
-		"by number":                              {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("", 80)}},
-		"by number, though it has a name":        {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("metrics", 9090), tcp("http", 80)}},
-		"by name":                                {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("http", 80), tcp("alt", 8080)}},
-		"by number, for want of the name":        {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("web", 80)}},
-		"all ports":                              {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("", 0)}},
-		"all ports, by name":                     {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("http", 0)}},
-		"by number, the name is of another kind": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{{Name: "http", Protocol: netstate.UDP, Number: 81}, tcp("web", 80)}},
+		"by number":                        {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("", 80)}},
+		"by number, though it has a name":  {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("metrics", 9090), tcp("http", 80)}},
+		"by name":                          {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("http", 80), tcp("alt", 8080)}},
+		"by number if the name is missing": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("web", 80)}},
+		"all ports":                        {port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("", 0)}},
+		"all ports, by name":               {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("http", 0)}},
+		"by number if the name has another protocol": {port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{{Name: "http", Protocol: netstate.UDP, Number: 81}, tcp("web", 80)}},
 		"another number": {
 			port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("http", 8080)},
-			wantMessage: "the Service sends to port 8080/TCP (http), and clients connect to 80/TCP",
+			wantMessage: "the Service targets port 8080/TCP (http), but clients connect to 80/TCP",
 		},
-		"the name has another number, whoever has the number": {
+		"the name takes precedence over the number": {
 			port: v1alpha1.Port{Port: 80, Name: "http"}, ports: []EndpointPort{tcp("alt", 80), tcp("http", 8080)},
-			wantMessage: "the Service sends to port 8080/TCP (http), and",
+			wantMessage: "the Service targets port 8080/TCP (http), but",
 		},
 		"several others, in order": {
 			port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{tcp("b", 8081), tcp("a", 8080), tcp("b", 8081)},
-			wantMessage: "port 8080/TCP (a) or 8081/TCP (b), and clients",
+			wantMessage: "port 8080/TCP (a) or 8081/TCP (b), but clients",
 		},
 		"another protocol": {
 			port: v1alpha1.Port{Port: 80}, ports: []EndpointPort{udp},
-			wantMessage: "the Service has no TCP port, and clients connect to 80/TCP",
+			wantMessage: "the Service has no TCP port, but clients connect to 80/TCP",
 		},
-		"of its protocol": {port: v1alpha1.Port{Port: 80, Protocol: "UDP"}, ports: []EndpointPort{tcp("", 81), udp}},
-		"none":            {port: v1alpha1.Port{Port: 80}, wantMessage: "the Service has no TCP port"},
+		"matching protocol": {port: v1alpha1.Port{Port: 80, Protocol: "UDP"}, ports: []EndpointPort{tcp("", 81), udp}},
+		"none":              {port: v1alpha1.Port{Port: 80}, wantMessage: "the Service has no TCP port"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serviceSnapshot(nil, endpointAt("192.168.11.150", tc.ports...))
@@ -273,21 +273,21 @@ func TestForServicePorts(t *testing.T) {
 			s.VirtualServers[0].Spec.HealthChecks = []v1alpha1.HealthCheck{{}}
 			s.Endpoints[webService][0].Ready = false
 			desired := mustPlan(t, s)
-			protocol, _ := protocolOf(tc.port.Protocol)
+			protocol := map[bool]netstate.Protocol{false: netstate.TCP, true: netstate.UDP}[tc.port.Protocol == v1alpha1.ProtocolUDP]
 			key := destinationKey(serviceKey("192.168.11.200", 80, protocol), "192.168.11.150")
 			server := desired.Servers[key]
 			_, serves := desired.State.Destinations[key]
 			if serves != (tc.wantMessage == "") || !strings.Contains(server.Message, tc.wantMessage) {
-				t.Errorf("serves: %t, %+v, want message %q", serves, server, tc.wantMessage)
+				t.Errorf("is a destination: %t, %+v, want message %q", serves, server, tc.wantMessage)
 			}
 			if !serves && (server.Reason != "ServicePortMismatch" || len(desired.Checks) > 0 || len(desired.Unready) > 0) {
-				t.Errorf("%+v with %d checks, %d unready, want it left out of all", server, len(desired.Checks), len(desired.Unready))
+				t.Errorf("%+v with %d checks and %d unready, want it fully excluded", server, len(desired.Checks), len(desired.Unready))
 			}
 		})
 	}
 }
 
-func TestForServicePortsAreJudgedOneByOne(t *testing.T) {
+func TestForMatchesServicePortsIndependently(t *testing.T) {
 	s := serviceSnapshot(nil, endpointAt("192.168.11.150", http), endpointAt("192.168.11.150", EndpointPort{Name: "tls", Protocol: netstate.TCP, Number: 8443}))
 	s.VirtualServers[0].Spec.Ports = []v1alpha1.Port{{Name: "http", Port: 80}, {Name: "tls", Port: 443}}
 	desired := mustPlan(t, s)
@@ -308,9 +308,9 @@ func TestForAdjacency(t *testing.T) {
 	spec := &s.VirtualServers[0].Spec
 	spec.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135"}, {Address: "10.9.0.1"}, {Address: "192.168.11.4"}}
 	s.Pool.Spec.Allow[0].RealServers = append(s.Pool.Spec.Allow[0].RealServers, "10.9.0.0/16")
-	asked := map[netip.Addr]int{}
+	requested := map[netip.Addr]int{}
 	s.Reach = func(addr netip.Addr) (Reach, bool) {
-		asked[addr]++
+		requested[addr]++
 		return routed(addr)
 	}
 	spec.Ports = append(spec.Ports, v1alpha1.Port{Port: 443})
@@ -318,8 +318,8 @@ func TestForAdjacency(t *testing.T) {
 	desired := mustPlan(t, s)
 	for address, want := range map[string]string{
 		"192.168.11.135": "", "192.168.11.110": "", "192.168.11.101": "",
-		"10.244.31.5":  "NotAdjacent 10.244.31.5 is reached by gateway 192.168.11.31; direct routing needs it on a network of the director's own; forwardingMethod Node reaches it through its node",
-		"10.9.0.1":     "NotAdjacent the director has no route to 10.9.0.1; direct routing needs it on a network of the director's own",
+		"10.244.31.5":  "NotAdjacent 10.244.31.5 is behind gateway 192.168.11.31, but direct routing requires a directly connected network; use forwardingMethod Node to reach the pod through its node",
+		"10.9.0.1":     "NotAdjacent the director has no route to 10.9.0.1; direct routing requires a directly connected network",
 		"192.168.11.4": "RealServerIsDirector 192.168.11.4 is an address of the director's own node",
 	} {
 		got, shown := planned(desired, address)
@@ -330,16 +330,14 @@ func TestForAdjacency(t *testing.T) {
 	if diff := cmp.Diff([]string{"veth101"}, desired.Links); diff != "" {
 		t.Errorf("links (-want +got):\n%s", diff)
 	}
-	for addr, times := range asked {
+	for addr, times := range requested {
 		if times > 1 {
-			t.Errorf("asked %d times for %s", times, addr)
+			t.Errorf("%d route lookups for %s, want 1", times, addr)
 		}
 	}
 }
 
-// TestForKeepsTheLinksOfThoseThatWaitOrLeave: their connections are to begin at
-// once, or go on.
-func TestForKeepsTheLinksOfThoseThatWaitOrLeave(t *testing.T) {
+func TestForKeepsTheLinksOfPendingAndRemovedPods(t *testing.T) {
 	s := podSnapshot(makePod("b", "192.168.11.102"), makePod("a", "192.168.11.101"), makePod("c", "192.168.11.103"))
 	s.Pods[0].Terminating = true
 	s.Pods[2].Annotations["lvs-operator.io/state"] = "Disabled"

@@ -8,42 +8,39 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/plan/slowstart"
 )
 
-// For returns what the snapshot's key is to be like, and a Rejection for each
-// VirtualServer of the snapshot that is refused, ordered by namespace and name;
-// every other one is accepted. With nothing to serve the state is empty. That
-// is so too while there is no DirectorPool: whoever asks decides how long what
-// was served before stays.
+// For returns the desired state of the snapshot's VIP, and a Rejection for each VirtualServer that
+// admission rejects, sorted by namespace and name. VirtualServers that are being deleted are
+// ignored.
 //
-// One bad VirtualServer never keeps another from being served. One with any
-// refused claim is refused whole, and then claims nothing itself. A VIP belongs
-// to the namespace of the oldest accepted VirtualServer that names it, and of
-// two that claim one VIP, port and protocol the older serves, so that nobody
-// takes over running traffic by creating an object. Those that are being
-// deleted are as good as gone: they are neither served nor rejected.
+// The state is empty if no accepted VirtualServer uses the VIP or the DirectorPool does not exist.
+// The caller decides how long the previous state then stays in the kernel.
 func For(s Snapshot) (Desired, []Rejection) {
 	desired := newDesired(s.Key)
 	var rejections []Rejection
-	admission := newAdmission(&s)
-	sources := newSources(&s, admission)
-	for _, vs := range oldestFirst(s.VirtualServers) {
-		accepted, refused := admission.admit(vs)
+	admitter := s.admitter()
+	sources := newResolver(&s, admitter)
+	for _, vs := range admission.OldestFirst(s.VirtualServers) {
+		accepted, refused := admitter.Admit(vs)
 		if refused != nil {
 			rejections = append(rejections, Rejection{
 				VirtualServer: types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name},
-				Reason:        refused.reason,
-				Message:       refused.message,
+				Reason:        refused.Reason,
+				Message:       refused.Message,
 			})
 			continue
 		}
-		if slices.Contains(accepted.addresses, s.Key.Addr) {
+		if slices.Contains(accepted.Addresses, s.Key.Addr) {
 			desired.add(accepted, sources)
 		}
 	}
-	desired.Links, desired.Local = sources.links(), sources.local()
+	desired.Links, desired.Local = sources.links(), sources.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections
 }
@@ -63,107 +60,107 @@ func newDesired(key netstate.Key) Desired {
 	}
 }
 
-// add puts in what the claim serves on the key's address.
-func (d *Desired) add(c *claim, from *sources) {
-	s := from.snapshot
-	vip := s.Key.Addr
+// add adds the VirtualServer's services on the snapshot's VIP.
+func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
+	r := res.snapshot
+	vip := r.Key.Addr
 	address := netstate.Address{}
-	if vip.Is4() && s.Source.Is4() {
-		address.Source = s.Source
+	if vip.Is4() && r.Source.Is4() {
+		address.Source = r.Source
 	}
 	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: vip}] = address
-	guarded, marked := s.guarded(), from.marked(c)
+	guarded, marked := r.guarded(), res.marked(vs)
 	if guarded {
 		d.State.Guard[netstate.GuardKey{VIP: vip}] = netstate.Present{}
 	}
-	service := c.service
-	service.PersistencePrefix = c.prefix6
-	if vip.Is4() {
-		service.PersistencePrefix = c.prefix4
-	}
-	from.findEndpoints(c)
-	candidates := from.of(c)
-	c.keepLastPods(candidates)
-	if weighted, levels := c.forNodes(candidates); levels {
+	service := vs.Service
+	service.PersistencePrefix = vs.PersistencePrefix(vip)
+	res.resolveCheckEndpoints(vs)
+	candidates := res.candidates(vs)
+	keepLastPods(vs, candidates)
+	if weighted, equalWeights := schedulerFor(vs, candidates); equalWeights {
 		service.Scheduler = weighted
 	}
-	sorry, problem := from.sorry(c)
-	refused := c.refused(s)
-	for _, p := range c.ports {
-		key := netstate.ServiceKey{Key: s.Key, Protocol: p.protocol, Port: p.number, Marked: marked}
+	sorry, problem := res.sorryServer(vs)
+	refused := r.refusedClients(vs)
+	for _, p := range vs.Ports {
+		key := netstate.ServiceKey{Key: r.Key, Protocol: p.Protocol, Port: p.Number, Marked: marked}
 		d.State.Services[key] = service
-		d.Owners[key] = c.name
+		d.Owners[key] = vs.Name
 		if guarded {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number}] = netstate.Present{}
+			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number}] = netstate.Present{}
 		}
-		if guarded && (c.proxied() || c.proxiesInternal) {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number, Proxied: c.proxied(), Internal: !c.proxied()}] = netstate.Present{}
+		if guarded && (vs.Proxied() || vs.ProxiesInternal) {
+			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number, Proxied: vs.Proxied(), Internal: !vs.Proxied()}] = netstate.Present{}
 		}
 		for _, clients := range refused {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number, Refused: clients}] = netstate.Present{}
+			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number, Refused: clients}] = netstate.Present{}
 		}
 		if marked {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.protocol, Port: p.number, Marked: true}] = netstate.Present{}
+			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number, Marked: true}] = netstate.Present{}
 		}
-		servers, weights := d.addDestinations(key, p, c, candidates, from)
-		policy := c.policy.resolve(weights)
-		policy.Sorry, policy.SorryProblem, policy.Proxied = sorry, problem, c.proxied()
+		servers, weights := d.addDestinations(key, p, vs, candidates, res)
+		policy := resolvePolicy(&vs.Policy, weights)
+		policy.Sorry, policy.SorryProblem, policy.Proxied = sorry, problem, vs.Proxied()
+		if vs.HostMethod != forwarding.Direct {
+			policy.SorryMethod = vs.HostMethod.Kernel
+		}
 		d.Policies[key] = &policy
 		d.scale(servers, policy.Scale)
-		d.gather(key, servers)
+		d.addNodeDestinations(key, servers)
 	}
 }
 
-// addDestinations puts in the real servers of a service, and returns those that are
-// destinations, or are reached through one, with their weights.
+// addDestinations adds the real servers of one service. It returns those that are destinations or
+// delivered pods, and the weights that count toward the quorum.
 func (d *Desired) addDestinations(
-	service netstate.ServiceKey, p port, c *claim, candidates []*candidate, from *sources,
+	service netstate.ServiceKey, p parsed.Port, vs *parsed.VirtualServer, candidates []*candidate, res *resolver,
 ) (servers []netstate.DestinationKey, weights []uint32) {
-	only := c.countOf(p.protocol) == 1
-	_, levels := c.forNodes(candidates)
+	only := vs.CountPorts(p.Protocol) == 1
+	_, equalWeights := schedulerFor(vs, candidates)
 	for _, candidate := range candidates {
-		listening, mismatch := candidate.listens(p, only)
-		key := netstate.DestinationKey{Service: service, Addr: candidate.addr, Port: cmp.Or(listening, service.Port)}
+		targetPort, mismatch := candidate.targetPort(p, only)
+		key := netstate.DestinationKey{Service: service, Addr: candidate.addr, Port: cmp.Or(targetPort, service.Port)}
 		server := candidate.server()
-		leaves := candidate.terminates() && service.Protocol != netstate.UDP
+		leaves := candidate.keepsConnections() && service.Protocol != netstate.UDP
 		if candidate.out() && !leaves {
 			d.Servers[key] = server
 			continue
 		}
 		if mismatch != nil {
-			server.Reason, server.Message = mismatch.reason, mismatch.message
+			server.Reason, server.Message = mismatch.Reason, mismatch.Message
 			d.Servers[key] = server
 			continue
 		}
-		if server != candidate.written() {
+		if server != candidate.implied() {
 			d.Servers[key] = server
 		}
 		// A UDP flow would never leave a server at weight 0.
 		paused := candidate.keepsOpen && candidate.unready != "" && service.Protocol != netstate.UDP
-		d.put(key, candidate.destination(c.service, levels, leaves || paused), candidate, leaves)
+		d.put(key, candidate.destination(vs.Service, equalWeights, leaves || paused), candidate, leaves)
 		servers = append(servers, key)
 		if leaves {
 			continue
 		}
-		weights = append(weights, candidate.destination(c.service, levels, false).Weight)
+		weights = append(weights, candidate.destination(vs.Service, equalWeights, false).Weight)
 		if candidate.unready != "" {
 			d.Unready[key] = candidate.unready
 		}
-		if checks := append(checksOf(c.checks, key, from.opens(candidate, p)), candidate.nodeChecks()...); len(checks) > 0 {
+		if checks := append(checksOf(vs.Checks, key, res.canProbeVIP(candidate, p)), candidate.nodeChecks()...); len(checks) > 0 {
 			d.Checks[key] = checks
 		}
 	}
 	return servers, weights
 }
 
-// destination returns what the kernel is to have of a real server that is up. Levels says that
-// all weigh the same, quiet that it gets no new connections whatever its state.
-func (c *candidate) destination(of netstate.Service, levels, quiet bool) netstate.Destination {
-	destination := netstate.Destination{Method: c.by.method, Weight: c.weight}
-	if levels {
+// destination returns the IPVS destination of a healthy candidate. If equalWeights is set, the
+// weight is at most 1; if quiesced is set, it is 0.
+func (c *candidate) destination(of netstate.Service, equalWeights, quiesced bool) netstate.Destination {
+	destination := netstate.Destination{Method: c.method.Kernel, Weight: c.weight}
+	if equalWeights {
 		destination.Weight = min(destination.Weight, 1)
 	}
-	if quiet || c.rests || c.state == v1alpha1.RealServerDrained {
+	if quiesced || c.quiesced || c.state == v1alpha1.RealServerDrained {
 		destination.Weight = 0
 		if of.Ordered() {
 			destination.LastWeight = c.weight
@@ -172,102 +169,63 @@ func (c *candidate) destination(of netstate.Service, levels, quiet bool) netstat
 	return destination
 }
 
-// put puts in a destination, or a pod that is reached through its node.
-func (d *Desired) put(key netstate.DestinationKey, destination netstate.Destination, of *candidate, leaving bool) {
-	if !of.by.byNode {
+// put records a candidate as a destination, or as a delivered pod.
+func (d *Desired) put(key netstate.DestinationKey, destination netstate.Destination, c *candidate, leaving bool) {
+	if !c.method.ViaNode {
 		d.State.Destinations[key] = destination
 		return
 	}
-	by := of.node
-	if by.IsValid() && of.by.method == netstate.DR {
-		by = netstate.DeliveryAddress(of.node)
-		d.Nodes[by] = of.node
+	method := c.node
+	if method.IsValid() && c.method.Kernel == netstate.DR {
+		method = netstate.DeliveryAddress(c.node)
+		d.Nodes[method] = c.node
 	}
-	d.Delivered[key] = Delivered{By: by, Destination: destination, Leaving: leaving}
-}
-
-// countOf counts the ports of a protocol.
-func (c *claim) countOf(protocol netstate.Protocol) int {
-	count := 0
-	for _, p := range c.ports {
-		if p.protocol == protocol {
-			count++
-		}
-	}
-	return count
+	d.Delivered[key] = Delivered{By: method, Destination: destination, Leaving: leaving}
 }
 
 // scale multiplies the weights of a service's real servers.
-func (d *Desired) scale(servers []netstate.DestinationKey, by uint32) {
-	if by == 1 {
+func (d *Desired) scale(servers []netstate.DestinationKey, method uint32) {
+	if method == 1 {
 		return
 	}
 	for _, key := range servers {
 		if destination, ok := d.State.Destinations[key]; ok {
-			destination.Weight *= by
+			destination.Weight *= method
 			d.State.Destinations[key] = destination
 		} else if pod, ok := d.Delivered[key]; ok {
-			pod.Destination.Weight *= by
+			pod.Destination.Weight *= method
 			d.Delivered[key] = pod
 		}
 	}
 }
 
-// checksOf returns the probes of a destination. Direct says that the director itself sends to it by
-// direct routing, so that a VIP can be opened on it: others are asked at their own address.
-func checksOf(checks []check, key netstate.DestinationKey, direct bool) []Check {
-	of := make([]Check, 0, len(checks))
-	for _, check := range checks {
-		target := health.Target{Type: check.kind, Addr: key.Addr, Port: cmp.Or(check.port, key.Port), Question: check.question}
-		if check.kind.AsksHost() {
-			target.Port = 0
-		}
-		switch {
-		case check.kind == health.VIP && direct:
-			target.Addr, target.Port, target.Server = key.Service.Key.Addr, key.Service.Port, netip.AddrPortFrom(key.Addr, key.Port)
-		case check.kind == health.VIP:
-			target.Type = health.TCP
-		case check.at.IsValid():
-			target.Addr, target.Server = check.at, netip.AddrPortFrom(key.Addr, key.Port)
-		}
-		of = append(of, Check{
-			Name: check.name, Probe: health.Probe{Target: target, Schedule: check.schedule},
-			InitiallyUp: check.initiallyUp, Weighs: check.weighs,
-		})
-	}
-	return of
-}
-
-// Keys returns, in order, the keys that a VirtualServer has a part in, whether
-// it is accepted or not. What is no address is left out.
+// Keys returns the VIPs of a VirtualServer, sorted, whether or not it is accepted. It skips invalid
+// addresses.
 func Keys(vs *v1alpha1.VirtualServer) []netstate.Key {
-	keys := make([]netstate.Key, 0, len(vs.Spec.Addresses))
-	for _, text := range vs.Spec.Addresses {
-		if addr, err := parseAddr(string(text)); err == nil {
-			keys = append(keys, netstate.Key{Addr: addr})
-		}
+	addresses := parsed.Addresses(vs)
+	keys := make([]netstate.Key, len(addresses))
+	for i, addr := range addresses {
+		keys[i].Addr = addr
 	}
-	slices.SortFunc(keys, netstate.Key.Compare)
-	return slices.Compact(keys)
+	return keys
 }
 
-// Component returns, ordered by namespace and name, the VirtualServers that a
-// key's plan depends on: those that name its address, those that name another
-// address of one of them, and so on. Naming returns those that name an
-// address; it is asked once for each address of the component and for no
-// other, so what a plan costs does not grow with what else there is.
-func Component(key netstate.Key, naming func(netip.Addr) []v1alpha1.VirtualServer) []v1alpha1.VirtualServer {
+// Component returns the VirtualServers that the plan of a VIP depends on, sorted by namespace and
+// name: those that use the VIP and, transitively, those that share another address with them.
+// lookup returns the VirtualServers that use an address. It is called once for each address in the
+// component, so the cost does not depend on the size of the cluster.
+func Component(key netstate.Key, lookup func(netip.Addr) []v1alpha1.VirtualServer) []v1alpha1.VirtualServer {
 	var found []v1alpha1.VirtualServer
 	known := map[types.NamespacedName]struct{}{}
-	asked := map[netstate.Key]struct{}{}
+	requested := map[netstate.Key]struct{}{}
 	for next := []netstate.Key{key}; len(next) > 0; {
 		current := next[0]
 		next = next[1:]
-		if _, done := asked[current]; done || !current.Addr.IsValid() {
+		if _, done := requested[current]; done || !current.Addr.IsValid() {
 			continue
 		}
-		asked[current] = struct{}{}
-		for _, vs := range naming(current.Addr) {
+		requested[current] = struct{}{}
+		for _, vs := range lookup(current.Addr) {
 			name := types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}
 			if _, done := known[name]; done {
 				continue
@@ -285,4 +243,38 @@ func Component(key netstate.Key, naming func(netip.Addr) []v1alpha1.VirtualServe
 
 func compareNames(a, b types.NamespacedName) int {
 	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+}
+
+// resolvePolicy returns the Policy of a service whose real servers have the given unscaled weights.
+func resolvePolicy(p *parsed.Policy, weights []uint32) Policy {
+	resolved := Policy{
+		Quiesce:      p.Quiesce,
+		DrainTimeout: p.DrainTimeout,
+		SlowStart:    p.SlowStart,
+		Scale:        1,
+		Overrule:     p.Overrule,
+	}
+	var sum uint64
+	largest := max(p.MaxReportedWeight, 1)
+	for _, weight := range weights {
+		sum += uint64(weight)
+		largest = max(largest, weight)
+	}
+	if p.SlowStart > 0 {
+		resolved.Scale = max(1, min(slowstart.Scale, parsed.MaxWeight/largest))
+	}
+	scale := uint64(resolved.Scale)
+	resolved.Quorum = p.MinWeight * scale
+	if p.Percent {
+		resolved.Quorum = max(1, (sum*scale*p.MinWeight+99)/100)
+	}
+	resolved.Hysteresis = min(p.Hysteresis*scale, resolved.Quorum-1)
+	return resolved
+}
+
+func (s *Snapshot) admitter() *admission.Admitter {
+	return admission.New(admission.Input{
+		VirtualServers: s.VirtualServers, Pool: s.Pool, NamespaceLabels: s.NamespaceLabels,
+		Reserved: s.Reserved, Directors: s.Directors, AddressClaims: s.AddressClaims,
+	})
 }

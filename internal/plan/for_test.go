@@ -21,7 +21,7 @@ var byValue = []cmp.Option{
 	cmpopts.EquateEmpty(),
 }
 
-func TestForServesTheClassicPair(t *testing.T) {
+func TestForBasicVirtualServer(t *testing.T) {
 	desired, rejections := For(testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj()))
 	web := serviceKey("192.168.11.200", 80, netstate.TCP)
 	vip := netip.MustParseAddr("192.168.11.200")
@@ -162,7 +162,7 @@ func TestForWithoutGuardHasNoGuardEntries(t *testing.T) {
 	}
 }
 
-func TestForSourceIsOfTheVIPsFamily(t *testing.T) {
+func TestForSourceMatchesTheVIPsFamily(t *testing.T) {
 	vs := makeServer("shop", "web", 0).addresses("192.168.11.200", "fd00:11::200").obj()
 	for name, tc := range map[string]struct {
 		vip    string
@@ -183,5 +183,18 @@ func TestForSourceIsOfTheVIPsFamily(t *testing.T) {
 				t.Errorf("source = %v (present %t), want %v", address.Source, ok, tc.want)
 			}
 		})
+	}
+}
+
+func TestForWithoutPoolServesNothing(t *testing.T) {
+	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj(), makeServer("shop", "alt", 1).port(8080, "TCP").obj())
+	s.Pool = nil
+	desired, rejections := For(s)
+	want := []rejectedAs{{"shop/alt", "NoDirectorPool"}, {"shop/web", "NoDirectorPool"}}
+	if diff := cmp.Diff(want, summarize(rejections), cmp.AllowUnexported(rejectedAs{})); diff != "" {
+		t.Errorf("rejections (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(newDesired(s.Key), desired, byValue...); diff != "" {
+		t.Errorf("desired (-want +got):\n%s", diff)
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-func TestAServicesPodThatEndsServesWhileNoOtherCan(t *testing.T) {
+func TestTerminatingPodStaysInServiceWhileItIsTheLast(t *testing.T) {
 	web := types.NamespacedName{Namespace: "shop", Name: "web"}
 	for name, tc := range map[string]struct {
 		change func(*Snapshot)
 		weight int
 	}{
-		"the new pod serves":              {func(*Snapshot) {}, 0},
+		"the new pod is ready":            {func(*Snapshot) {}, 0},
 		"the new pod is not ready":        {func(s *Snapshot) { s.Endpoints[web][1].Ready = false }, 1},
-		"its node has not told of it yet": {func(s *Snapshot) { delete(s.Nodes["node-2"].Pods, "new") }, 1},
+		"the new pod is not reported yet": {func(s *Snapshot) { delete(s.Nodes["node-2"].Pods, "new") }, 1},
 		"neither is ready":                {func(s *Snapshot) { s.Endpoints[web][0].Serving, s.Endpoints[web][1].Ready = false, false }, 0},
 		"there is a sorry server": {func(s *Snapshot) {
 			s.Endpoints[web][1].Ready, s.VirtualServers[0].Spec.SorryServer = false, &v1alpha1.SorryServer{Address: "192.168.11.135"}
@@ -29,7 +29,7 @@ func TestAServicesPodThatEndsServesWhileNoOtherCan(t *testing.T) {
 		s.VirtualServers[0].Spec.PodSelector, s.VirtualServers[0].Spec.ServiceName = nil, web.Name
 		s.Endpoints = map[types.NamespacedName][]Endpoint{web: {ending, endpointOf(&young, http)}}
 		tc.change(&s)
-		if got := sent(mustPlan(t, s).State)["240.168.11.31:80"]; got != tc.weight {
+		if got := weightsByAddress(mustPlan(t, s).State)["240.168.11.31:80"]; got != tc.weight {
 			t.Errorf("%s: the old pod's node has the weight %d, want %d", name, got, tc.weight)
 		}
 	}

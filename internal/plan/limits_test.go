@@ -2,13 +2,17 @@ package plan
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
 // sized returns a VirtualServer with that many addresses, ports, real servers and checks.
-func sized(addresses, ports, servers, checks int, page *v1alpha1.HTTPCheck) *server {
+func sized(addresses, ports, servers, checks int, httpCheck *v1alpha1.HTTPCheck) *server {
 	return makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
 		s.Addresses, s.Ports, s.RealServers = nil, nil, nil
 		for i := range addresses {
@@ -21,12 +25,12 @@ func sized(addresses, ports, servers, checks int, page *v1alpha1.HTTPCheck) *ser
 			s.RealServers = append(s.RealServers, v1alpha1.RealServer{Address: v1alpha1.IPAddress(fmt.Sprintf("fd00:11::1:%x", i))})
 		}
 		for i := range checks {
-			s.HealthChecks = append(s.HealthChecks, v1alpha1.HealthCheck{Name: fmt.Sprint(i), Type: v1alpha1.HealthCheckHTTP, HTTP: page})
+			s.HealthChecks = append(s.HealthChecks, v1alpha1.HealthCheck{Name: fmt.Sprint(i), Type: v1alpha1.HealthCheckHTTP, HTTP: httpCheck})
 		}
 	})
 }
 
-func TestTheProductOfAVirtualServersListsIsLimited(t *testing.T) {
+func TestVirtualServerSizeLimit(t *testing.T) {
 	long := &v1alpha1.HTTPCheck{}
 	for range 16 {
 		long.Headers = append(long.Headers, v1alpha1.HTTPHeader{Name: "X", Value: fmt.Sprintf("%01024d", 0)})
@@ -45,23 +49,37 @@ func TestTheProductOfAVirtualServersListsIsLimited(t *testing.T) {
 	} {
 		s := testSnapshot("192.168.11.200", test.vs.obj())
 		if _, rejections := For(s); (len(rejections) > 0) != test.refused || test.refused && rejections[0].Reason != v1alpha1.ReasonTooLarge {
-			t.Errorf("%s: refused: %v", name, rejections)
+			t.Errorf("%s: rejections = %v", name, rejections)
 		}
 	}
 }
 
-func TestPodsBeyondTheLimitAreLeftOut(t *testing.T) {
-	c, err := parse(new(sized(16, 1024, 0, 0, nil).obj()))
+func TestPodsBeyondTheLimitAreExcluded(t *testing.T) {
+	c, err := parsed.Parse(new(sized(16, 1024, 0, 0, nil).obj()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all []*candidate
 	for i := range 1000 {
-		all = append(all, &candidate{source: ofPod, port: uint16(i), weight: 1, standing: newStanding()})
+		all = append(all, &candidate{source: fromPod, port: uint16(i), weight: 1, adminState: newAdminState()})
 	}
 	all[0].unready = "its pod is not ready"
 	kept := limitServers(&c, all)
-	if len(kept) != 17 || kept[0].port != 1 || kept[15].left != nil || kept[16].server().Reason != v1alpha1.ReasonTooLarge {
+	if len(kept) != 17 || kept[0].port != 1 || kept[15].excluded != nil || kept[16].server().Reason != v1alpha1.ReasonTooLarge {
 		t.Errorf("%d pods are kept, from %+v to %+v", len(kept), kept[0], kept[len(kept)-1])
+	}
+}
+
+func TestPlanDoesNotGrowWithEndpointsBeyondTheLimit(t *testing.T) {
+	vs := sized(16, 1024, 0, 0, nil)
+	vs.Spec.ServiceName = "web"
+	var endpoints []Endpoint
+	for addr := netip.MustParseAddr("fd00:11::1:0"); len(endpoints) < 200; addr = addr.Next() {
+		endpoints = append(endpoints, Endpoint{Addr: addr, Ready: true})
+	}
+	s := testSnapshot("fd00:11::200", vs.obj())
+	s.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: endpoints}
+	if desired, _ := For(s); len(desired.Servers) != 17*1024 {
+		t.Errorf("the plan has %d real servers for each port, want 17", len(desired.Servers)/1024)
 	}
 }

@@ -1,6 +1,14 @@
-// Package plan turns API objects into the state that a director is to bring
-// about. It is pure: equal snapshots give equal plans, whatever the order of
-// their lists, and it knows no client, no clock and no log.
+// Package plan computes the desired state of directors and node agents from API objects. It is
+// pure: it uses no client, clock or logger, and the result does not depend on the order of the
+// input lists.
+//
+// Start with For, which turns the Snapshot of one VIP into a Desired that assumes all real servers
+// are healthy. Evaluate then applies health, quorum, slow start and draining, and returns the state
+// to program. For the agent, Preparations returns the VIPs that pods need for direct routing, and
+// ForNode returns what the node forwards to its pods.
+//
+// The subpackages parse a VirtualServer (parsed), accept or reject it (admission), describe the
+// forwarding methods (forwarding) and choose among a node's pods (nodeplan).
 package plan
 
 import (
@@ -14,155 +22,147 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Snapshot is all that the plan of one key depends on.
+// Snapshot is the complete input for the plan of one VIP.
 type Snapshot struct {
 	Key netstate.Key
-	// VirtualServers are those of the pool that name the key's address, and
-	// whoever shares an address with one of them, and so on: a claim is judged
-	// with all that it touches.
+	// VirtualServers is the Component of Key within the pool.
 	VirtualServers []v1alpha1.VirtualServer
-	// Pool is nil if there is no such DirectorPool.
+	// Pool is nil if the DirectorPool does not exist.
 	Pool *v1alpha1.DirectorPool
-	// NamespaceLabels of every namespace that a VirtualServer above is in.
+	// NamespaceLabels covers the namespaces of VirtualServers.
 	NamespaceLabels map[string]map[string]string
-	// Reserved are addresses that no VIP may be, with what they are ("an address
-	// of node web-3", "the API server's address", "a gateway of node lb-1").
+	// Reserved maps addresses that cannot be VIPs to a description, such as "the API server's
+	// address".
 	Reserved map[netip.Addr]string
-	// Directors are the addresses of the directors of the pool on their announcement
-	// interfaces: a real server that is one of them needs the guard.
+	// Directors maps the pool's directors' addresses on their announcement interfaces to their node
+	// names.
 	Directors map[netip.Addr]string
-	// Starting are those of them that cannot serve yet, or no more, with why.
+	// UnreadyDirectors maps the names of directors that cannot forward to the reason.
 	Starting map[string]string
-	// Segment are the networks that the directors announce on. Pods there are reached by
-	// direct routing if the spec leaves that open. None is known: all are taken to be there.
+	// Networks are the L2 networks on which the directors announce. Pods on them default to direct
+	// routing. If it is empty, all pods are assumed to be on them.
 	Segment []netip.Prefix
-	// Marked says that all services have to be marked: kube-proxy in ipvs mode on the node of
-	// one of the directors deletes others, and directors share connections by them.
+	// Marked requires firewall-mark services throughout. It is set if kube-proxy runs in ipvs mode
+	// on any director: kube-proxy deletes unmarked services, and connection sync needs the same
+	// services on all directors.
 	Marked bool
-	// Nodes are those of the cluster by their names. Nil knows nothing of them, and takes
-	// each for one that hands everything on.
+	// Nodes is keyed by node name. If it is nil, every node is assumed to forward to all its pods.
 	Nodes map[string]Node
 	// ServiceDNAT is Node.ServiceDNAT for the agent's own node. It applies only while Nodes is nil.
 	ServiceDNAT bool
-	// Interface is the announcement interface; Source the node's address on it,
-	// from which the node's own packets to an IPv4 VIP are sent.
+	// Interface is the announcement interface. Source is the node's address on it, used for the
+	// node's own connections to an IPv4 VIP.
 	Interface string
 	Source    netip.Addr
-	// Pods are those that a VirtualServer above selects, and those that an
-	// endpoint of its Service says it is; others do no harm.
-	Pods []Pod
-	// Endpoints of each Service that a VirtualServer above names.
-	Endpoints map[types.NamespacedName][]Endpoint
-	// NodeStates is the annotation v1alpha1.AnnotationState of each node that has
-	// it, by the node's name.
+	// NodeStates maps node names to the value of v1alpha1.AnnotationState, where it is set.
 	NodeStates map[string]string
-	// AddressClaims say which Services hold an address. They are shared with the cache and must not be modified.
+	// AddressClaims are shared with the cache and must not be modified.
 	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
-	// Prepared is what the agents say of the pods above.
-	Prepared map[types.UID]Preparation
-	// Reach tells how the node gets to a real server; false says that this is not
-	// known, which counts as adjacent. Nil knows nothing. It is called once for
-	// each address at most.
+	Workloads
+	// Reach looks up the route to a real server, at most once for each address. If it is nil or
+	// returns false, the server is assumed to be adjacent.
 	Reach func(netip.Addr) (Reach, bool)
 }
 
-// Desired is what one key is to be like. It holds all that a director needs to
-// go on without the API server, so it is what a checkpoint keeps.
+// Workloads are the pods and endpoints that the VirtualServers of a Snapshot refer to.
+type Workloads struct {
+	// Pods must include those that are selected or referenced by an endpoint. Others are ignored.
+	Pods []Pod
+	// Endpoints is keyed by Service.
+	Endpoints map[types.NamespacedName][]Endpoint
+	// Prepared holds the agents' reports about Pods.
+	Prepared map[types.UID]Preparation
+}
+
+// Desired is the plan of one VIP. It holds everything that a director needs to keep working without
+// the API server, and the checkpoint stores it.
 type Desired struct {
 	Key netstate.Key
-	// State has every enabled real server with its full weight; Weigh makes of
-	// it what the kernel is to hold. Pods that are reached through their nodes are in
-	// Delivered instead, and State has one destination for each node, with the sum of
-	// their weights.
+	// State has every enabled real server at its full weight. For pods that are reached through
+	// their node it has one destination for each node, with the sum of the pods' weights.
 	State netstate.State
-	// Delivered are these pods, by the names that they would have as destinations. So are
-	// they named in Checks, Unready and Servers.
+	// Delivered holds the pods that are reached through their node, keyed as if they were
+	// destinations. Checks, Unready and Servers use the same keys.
 	Delivered map[netstate.DestinationKey]Delivered
-	// Nodes are the addresses of nodes by those that stand for them in State.
+	// Nodes maps each netstate.DeliveryAddress in State to the node's real address.
 	Nodes map[netip.Addr]netip.Addr
-	// Checks of each destination; one without any is always up.
+	// Checks are the health checks of each destination. A destination without checks is always up.
 	Checks map[netstate.DestinationKey][]Check
-	// Owners says which VirtualServer each service is of.
+	// Owners maps each service to its VirtualServer.
 	Owners map[netstate.ServiceKey]types.NamespacedName
-	// Policies of each service. Whoever changes one puts another in its place.
+	// Policies are immutable; replace an entry instead of modifying it.
 	Policies map[netstate.ServiceKey]*Policy
-	// Unready are destinations that are to get no new connections although
-	// their checks may pass, since their pod is not ready, with why. A director that is
-	// not ready is one of them too, at weight 0.
+	// Unready holds the reason for each destination that must not get new connections whatever its
+	// health: an unready pod, or an unready director, which also has weight 0.
 	Unready map[netstate.DestinationKey]string
-	// Links are, in order, the interfaces other than the announcement interface
-	// by which the node gets to real servers: those of its own pods. Real servers
-	// that wait or drain count too.
+	// Links are the interfaces, other than the announcement interface, that lead to real servers,
+	// sorted. They belong to the node's own pods, including pending and draining ones.
 	Links []string
-	// Local are, in order, the addresses of the director itself that are among its
-	// real servers. A checkpoint does not keep them: without the API no service changes.
+	// Local are the director's own addresses among the real servers, sorted. The checkpoint omits
+	// them, because services do not change without the API server.
 	Local []netip.Addr
-	// Servers are the real servers of each service, those too that are not in State, with what
-	// there is to tell of them. Those of the spec that are in State just as it says are left out:
-	// they are most of thousands. What is served is not decided from it and a checkpoint does
-	// not keep it: it is nil then.
+	// Servers describes real servers for the status, including those that are not in State. To save
+	// memory it omits servers that are in State exactly as the spec lists them; use the Server
+	// method. It does not affect forwarding, and is nil in a plan restored from the checkpoint.
 	Servers map[netstate.DestinationKey]Server
 }
 
-// Policy is how a service deals with real servers that are down, come up or
-// leave.
+// Policy controls how a service treats real servers that fail, recover or are removed.
 type Policy struct {
 	// Quiesce keeps a server that is down at weight 0 instead of removing it.
 	Quiesce bool
-	// DrainTimeout is how long a server that leaves keeps its connections.
+	// DrainTimeout is how long a removed server keeps its connections.
 	DrainTimeout time.Duration
-	// SlowStart is how long a server that comes up takes to get to its weight; 0
-	// is at once. Where it is set the weights in State are Scale times those of
-	// the spec.
+	// SlowStart is how long a server takes to reach its full weight; 0 disables slow start. The
+	// weights in State are Scale times those of the spec.
 	SlowStart time.Duration
 	Scale     uint32
-	// Quorum is what must be up for the service to be in order, Hysteresis by how
-	// much less it is lost and by how much more it is there again. They are sums of
-	// weights as State has them; Quorum is at least 1.
+	// The quorum is lost when the healthy weight falls below Quorum-Hysteresis, and regained at
+	// Quorum+Hysteresis. Both use the scaled weights of State. Quorum is at least 1.
 	Quorum, Hysteresis uint64
-	// Sorry is the address of the server that answers while the quorum is lost;
-	// not valid if there is none. It is not in State.
+	// Sorry is the address of the sorry server, or the zero Addr. The server is not in State.
 	Sorry netip.Addr
-	// SorryProblem says why there is none although the spec names one; empty else.
+	// SorryMethod is the sorry server's forwarding method. Zero means direct routing.
+	SorryMethod netstate.Method `json:",omitempty"`
+	// SorryProblem explains why the sorry server in the spec cannot be used.
 	SorryProblem string `json:",omitempty"`
-	// Proxied says that the cluster's own proxy serves on the director's node. The service has no real
-	// servers here, and cannot lose its quorum.
+	// Proxied means that the cluster's service proxy handles the connections on the director's
+	// node. The service then has no real servers and cannot lose its quorum.
 	Proxied bool `json:",omitempty"`
-	// Overrule has servers that are down by their health checks alone go on while all are down.
+	// Overrule ignores failed health checks while all servers are down.
 	Overrule bool `json:",omitempty"`
 }
 
-// Server is a real server of a service as status shows it.
+// Server describes a real server of one service for the status.
 type Server struct {
-	// Pod is the name of the pod that it is; empty if it is none.
+	// Pod is the pod's name, or empty for a host.
 	Pod string
-	// Weight is that of the spec or the pod's annotation, whatever its state.
+	// Weight is the configured weight, regardless of State.
 	Weight uint32
-	// State is what is wanted of it, Why who wants it: "drained by an annotation
-	// of node web-3". A pod that is being deleted is Disabled.
+	// State is the requested state, and Why its origin, such as "drained by an annotation on node
+	// web-3". A terminating pod is Disabled.
 	State v1alpha1.RealServerState
 	Why   string
-	// Reason is one of the constants of v1alpha1 for a server that is left
-	// out, Message says more; both are empty for all others.
+	// Reason, a constant of v1alpha1, and Message are set only for an excluded server.
 	Reason, Message string
 }
 
-// Server returns what there is to tell of a real server; false if it is in no service of the plan.
+// Server describes a real server. It returns false if the plan does not contain it.
 func (d Desired) Server(key netstate.DestinationKey) (Server, bool) {
-	if server, told := d.Servers[key]; told {
+	if server, found := d.Servers[key]; found {
 		return server, true
 	}
-	destination, there := d.State.Destinations[key]
-	return Server{Weight: destination.Weight / max(1, d.Policy(key.Service).Scale), State: v1alpha1.RealServerEnabled}, there
+	destination, present := d.State.Destinations[key]
+	return Server{Weight: destination.Weight / max(1, d.Policy(key.Service).Scale), State: v1alpha1.RealServerEnabled}, present
 }
 
 // Delivered is a pod that is reached through its node.
 type Delivered struct {
-	// By is the destination that stands for the node.
+	// By is the address of the node's destination.
 	By netip.Addr
-	// Destination is what the pod would be like as a destination.
+	// Destination is the pod's contribution to the node's destination.
 	Destination netstate.Destination
-	// Leaving says that the pod is being deleted, and its connections go on.
+	// Leaving means that the pod is terminating and keeps its open connections.
 	Leaving bool
 }
 
@@ -170,15 +170,13 @@ type Delivered struct {
 type Check struct {
 	Name  string
 	Probe health.Probe
-	// InitiallyUp says that a server that is not in the kernel yet is put into
-	// service before its first verdict.
+	// InitiallyUp puts a new server in service before the first check result.
 	InitiallyUp bool
-	// Weighs says that its answer has the server's weight.
+	// Weighs means that the response carries the server's weight.
 	Weighs bool `json:",omitempty"`
 }
 
-// Rejection says why a VirtualServer is refused. Reason is a constant of
-// v1alpha1, Message names the other object or the address.
+// Rejection explains why a VirtualServer was not accepted. Reason is a constant of v1alpha1.
 type Rejection struct {
 	VirtualServer types.NamespacedName
 	Reason        string

@@ -6,56 +6,20 @@ import (
 	"slices"
 	"strconv"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
-// selection is what a VirtualServer names real servers by that it does not write
-// down.
-type selection struct {
-	// selector is nil if there is none.
-	selector labels.Selector
-	// service is empty if there is none.
-	service string
-}
-
-func readSelection(c *claim, spec *v1alpha1.VirtualServerSpec) error {
-	selected, err := selectionOf(spec)
-	c.selection = selected
-	return err
-}
-
-// selectionOf returns what can be read, with an error if that is not all.
-func selectionOf(spec *v1alpha1.VirtualServerSpec) (selection, error) {
-	selected := selection{service: spec.ServiceName}
-	if spec.PodSelector == nil {
-		return selected, nil
-	}
-	selector, err := metav1.LabelSelectorAsSelector(spec.PodSelector)
-	if err != nil {
-		return selected, fmt.Errorf("podSelector: %w", err)
-	}
-	selected.selector = selector
-	return selected, nil
-}
-
-// selects says whether the podSelector selects a pod of its namespace.
-func (s *selection) selects(pod *Pod) bool {
-	return s.selector != nil && s.selector.Matches(labels.Set(pod.Labels))
-}
-
-// podIndex finds pods.
 type podIndex struct {
 	byUID       map[types.UID]*Pod
 	byNamespace map[string][]*Pod
 }
 
-// indexPods leaves out those that have finished: they answer nothing, and their
-// addresses may be others' by now.
+// indexPods skips finished pods, whose addresses may have been reused.
 func indexPods(all []Pod) podIndex {
 	index := podIndex{byUID: make(map[types.UID]*Pod, len(all)), byNamespace: map[string][]*Pod{}}
 	for i := range all {
@@ -69,125 +33,130 @@ func indexPods(all []Pod) podIndex {
 	return index
 }
 
-// selected offers the pods that the podSelector selects.
-func (s *sources) selected(c *claim, offer func(*candidate)) {
-	if c.selection.selector == nil {
+// addSelected adds the pods that the podSelector selects.
+func (r *resolver) addSelected(vs *parsed.VirtualServer, add func(*candidate)) {
+	if vs.Selection.Selector == nil {
 		return
 	}
-	for _, pod := range s.pods.byNamespace[c.name.Namespace] {
-		if !c.selection.selects(pod) {
+	for _, pod := range r.pods.byNamespace[vs.Name.Namespace] {
+		if !vs.Selection.Selects(pod.Labels) {
 			continue
 		}
 		for _, addr := range pod.Addresses {
-			if !s.ofFamily(addr) {
+			if !r.ofFamily(addr) {
 				continue
 			}
-			next := s.podCandidate(addr, pod, c, nil)
+			next := r.podCandidate(addr, pod, vs, nil)
 			next.anyPort = true
 			if !pod.Ready {
-				next.unready, next.rests = "its pod is not ready", false
+				next.unready, next.quiesced = "its pod is not ready", false
 			}
-			offer(next)
+			add(next)
 		}
 	}
 }
 
-// podCandidate returns a pod as a real server. Ports are those of its EndpointSlices, if any.
-func (s *sources) podCandidate(addr netip.Addr, pod *Pod, c *claim, ports [][]EndpointPort) *candidate {
-	next := &candidate{addr: addr, source: ofPod, pod: pod, uid: pod.UID, standing: newStanding(), by: s.snapshot.toPod(c, pod, addr, ports)}
-	if !next.by.byNode {
-		next.unready, next.rests = s.unready(addr)
+// podCandidate returns the candidate for one address of a pod. ports are those of its
+// EndpointSlices, if any.
+func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualServer, ports [][]EndpointPort) *candidate {
+	next := &candidate{addr: addr, source: fromPod, pod: pod, uid: pod.UID, adminState: newAdminState(), method: r.snapshot.methodForPod(vs, pod, addr, ports)}
+	if !next.method.ViaNode {
+		next.unready, next.quiesced = r.unreadyDirector(addr)
 	}
 	if pod.Terminating {
-		next.leaving = "its pod is being deleted"
+		next.terminating = "its pod is terminating"
 	}
-	unread := next.readAnnotations(pod)
-	s.readNodeState(pod.Node, &next.standing)
-	c.drained.apply(addr, &next.standing)
-	next.left = s.admission.checkPod(addr, pod, c, next.by)
-	if next.left == nil && addr == c.policy.sorry {
-		next.left = refuse(v1alpha1.ReasonPodNotUsable, "its address %s is the sorry server's", addr)
+	invalid := next.readAnnotations(pod)
+	r.readNodeState(pod.Node, &next.adminState)
+	next.applyDrained(addr, &vs.Drained)
+	next.excluded = r.admitter.CheckPod(addr, pod.placement(), vs, next.method)
+	if next.excluded == nil && addr == vs.Policy.Sorry {
+		next.excluded = admission.Deny(v1alpha1.ReasonPodNotUsable, "pod address %s is also the sorry server", addr)
 	}
-	if next.left == nil {
-		next.left = s.reachable(addr, next.by)
-		if next.left != nil && next.left.reason == v1alpha1.ReasonNotAdjacent {
-			next.left.message += c.wayOut()
+	if next.excluded == nil {
+		next.excluded = r.checkReachable(addr, next.method)
+		if next.excluded != nil && next.excluded.Reason == v1alpha1.ReasonNotAdjacent {
+			next.excluded.Message += adjacencyHint(vs)
 		}
 	}
-	if next.left == nil {
-		next.left = unread
+	if next.excluded == nil {
+		next.excluded = invalid
 	}
-	if next.left == nil && next.by.keepsVIP {
-		next.left = s.prepared(addr, pod)
+	if next.excluded == nil && next.method.KeepsVIP {
+		next.excluded = r.checkPrepared(addr, pod)
 	}
-	if next.left == nil && next.by.byNode {
-		next.node, next.by, next.left = s.nodeOf(pod, c)
-		if next.by.method == netstate.TUN {
-			s.answersBy(addr)
+	if next.excluded == nil && next.method.ViaNode {
+		next.node, next.method, next.excluded = r.nodeOf(pod, vs)
+		if next.method.Kernel == netstate.TUN {
+			r.addReplyLink(addr)
 		}
 	}
 	return next
 }
 
-// readAnnotations reads the pod's weight and state. A value that cannot be read
-// is not guessed at: a weight nobody asked for, or a server that somebody
-// thinks drained, is worse than one server less, which status tells of.
-func (c *candidate) readAnnotations(pod *Pod) *refusal {
-	c.weight = defaultWeight
+// readAnnotations applies the pod's weight and state annotations. An invalid value excludes the
+// pod: one server less, reported in the status, is safer than a guessed weight or traffic to a pod
+// that the user meant to drain.
+func (c *candidate) readAnnotations(pod *Pod) *admission.Denial {
+	c.weight = parsed.DefaultWeight
 	if text, ok := pod.Annotations[v1alpha1.AnnotationWeight]; ok {
 		weight, err := strconv.ParseUint(text, 10, 16)
 		if err != nil {
-			return refuse(v1alpha1.ReasonPodNotUsable, "annotation %s of pod %s is %.40q: it must be a number from 0 to 65535",
+			return admission.Deny(v1alpha1.ReasonPodNotUsable, "annotation %s on pod %s is %.40q; it must be a number from 0 to 65535",
 				v1alpha1.AnnotationWeight, pod.Name.Name, text)
 		}
 		c.weight = uint32(weight)
 	}
 	if text, ok := pod.Annotations[v1alpha1.AnnotationState]; ok {
 		state := v1alpha1.RealServerState(text)
-		if !isState(state) {
-			return refuse(v1alpha1.ReasonPodNotUsable, "annotation %s of pod %s is %.40q: it must be Enabled, Drained or Disabled",
+		if !parsed.IsState(state) {
+			return admission.Deny(v1alpha1.ReasonPodNotUsable, "annotation %s on pod %s is %.40q; it must be Enabled, Drained or Disabled",
 				v1alpha1.AnnotationState, pod.Name.Name, text)
 		}
-		c.add(state, "an annotation of the pod")
+		c.request(state, "an annotation on the pod")
 	}
 	return nil
 }
 
-// readNodeState adds what the annotation of the pod's node wants. One that cannot
-// be read is told of and no more, since all pods of the node would go with it.
-func (s *sources) readNodeState(node string, to *standing) {
-	text, ok := s.snapshot.NodeStates[node]
+// readNodeState applies the state annotation of the pod's node. An invalid value is only reported,
+// since it would otherwise exclude all pods on the node.
+func (r *resolver) readNodeState(node string, to *adminState) {
+	text, ok := r.snapshot.NodeStates[node]
 	if !ok {
 		return
 	}
 	state := v1alpha1.RealServerState(text)
-	if !isState(state) {
-		to.notes = append(to.notes, fmt.Sprintf("annotation %s of node %s is %.40q, and means nothing: it must be Enabled, Drained or Disabled",
+	if !parsed.IsState(state) {
+		to.notes = append(to.notes, fmt.Sprintf("annotation %s on node %s is %.40q and is ignored; it must be Enabled, Drained or Disabled",
 			v1alpha1.AnnotationState, node, text))
 		return
 	}
-	to.add(state, "an annotation of node "+node)
+	to.request(state, "an annotation on node "+node)
 }
 
-// prepared says why the pod is not ready to be sent packets for the VIP, if so.
-// Without the VIP it would drop them; with it and without the sysctls it would
-// answer for it. In the network of a director it is prepared as that director is.
-func (s *sources) prepared(addr netip.Addr, pod *Pod) *refusal {
-	if s.admission.directorOf(addr, pod) != "" {
+// checkPrepared excludes a pod until its agent has configured the VIP. Without the VIP the pod
+// would drop packets, and without the ARP sysctls it would answer ARP for the VIP. A pod in a
+// director's host network needs no preparation.
+func (r *resolver) checkPrepared(addr netip.Addr, pod *Pod) *admission.Denial {
+	if r.admitter.DirectorOf(addr, pod.placement()) != "" {
 		return nil
 	}
-	vip := s.snapshot.Key.Addr
-	preparation, told := s.snapshot.Prepared[pod.UID]
+	vip := r.snapshot.Key.Addr
+	preparation, found := r.snapshot.Prepared[pod.UID]
 	switch {
-	case !told:
-		return refuse(v1alpha1.ReasonNotPrepared, "no agent on node %s tells of it", pod.Node)
+	case !found:
+		return admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s has not reported this pod; check that the agent is running", pod.Node)
 	case preparation.Reason == v1alpha1.ReasonOwnNetworkStack:
-		return refuse(v1alpha1.ReasonOwnNetworkStack, "the container runtime of pod %s gives it a network stack of its own, which never sees a VIP", pod.Name.Name)
+		return admission.Deny(v1alpha1.ReasonOwnNetworkStack, "the container runtime gives pod %s its own network stack, where a VIP cannot be configured; use forwardingMethod Node", pod.Name.Name)
 	case !slices.Contains(preparation.PodAddresses, addr):
-		return refuse(v1alpha1.ReasonNotPrepared, "the agent of node %s has not yet prepared the network namespace that has %s", pod.Node, addr)
+		return admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s has not prepared the network namespace of %s yet", pod.Node, addr)
 	case !slices.Contains(preparation.VIPs, vip):
-		return refuse(v1alpha1.ReasonNotPrepared, "the agent of node %s has not yet given it %s", pod.Node, vip)
+		return admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s has not added %s to the pod yet", pod.Node, vip)
 	default:
 		return nil
 	}
+}
+
+func (p *Pod) placement() admission.Pod {
+	return admission.Pod{Name: p.Name.Name, Node: p.Node, HostNetwork: p.HostNetwork}
 }

@@ -20,16 +20,16 @@ func TestForPods(t *testing.T) {
 		return func(s *Snapshot) { s.NodeStates = map[string]string{"node-1": value, "node-2": "Disabled"} }
 	}
 	serving := plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled"}, Destination: 1}
-	left := func(reason string) plannedServer {
+	excluded := func(reason string) plannedServer {
 		return plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled", Reason: reason}, Destination: -1}
 	}
 	for name, tc := range map[string]struct {
 		change func(*Snapshot)
-		// want leaves out the message, of which wantMessage is a part.
+		// want omits the message; wantMessage is a substring of it.
 		want        plannedServer
 		wantMessage string
 	}{
-		"a ready pod serves with weight 1": {want: serving},
+		"a ready pod has weight 1": {want: serving},
 		"a weight": {
 			change: annotate("lvs-operator.io/weight", "65535"),
 			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 65535, State: "Enabled"}, Destination: 65535},
@@ -39,60 +39,60 @@ func TestForPods(t *testing.T) {
 			want:   plannedServer{Server: Server{Pod: "web-1", State: "Enabled"}},
 		},
 		"a weight that is too large": {
-			change: annotate("lvs-operator.io/weight", "65536"), want: left("PodNotUsable"),
-			wantMessage: `annotation lvs-operator.io/weight of pod web-1 is "65536"`,
+			change: annotate("lvs-operator.io/weight", "65536"), want: excluded("PodNotUsable"),
+			wantMessage: `annotation lvs-operator.io/weight on pod web-1 is "65536"`,
 		},
-		"a weight that is none": {
-			change: annotate("lvs-operator.io/weight", "two"), want: left("PodNotUsable"), wantMessage: `"two"`,
+		"a non-numeric weight": {
+			change: annotate("lvs-operator.io/weight", "two"), want: excluded("PodNotUsable"), wantMessage: `"two"`,
 		},
 		"a negative weight": {
-			change: annotate("lvs-operator.io/weight", "-1"), want: left("PodNotUsable"), wantMessage: `"-1"`,
+			change: annotate("lvs-operator.io/weight", "-1"), want: excluded("PodNotUsable"), wantMessage: `"-1"`,
 		},
 		"an empty weight": {
-			change: annotate("lvs-operator.io/weight", ""), want: left("PodNotUsable"), wantMessage: `""`,
+			change: annotate("lvs-operator.io/weight", ""), want: excluded("PodNotUsable"), wantMessage: `""`,
 		},
-		"a value of any length is cut short": {
-			change: annotate("lvs-operator.io/weight", strings.Repeat("9", 5000)), want: left("PodNotUsable"), wantMessage: `9999": it must be`,
+		"a long value is truncated": {
+			change: annotate("lvs-operator.io/weight", strings.Repeat("9", 5000)), want: excluded("PodNotUsable"), wantMessage: `9999"; it must be`,
 		},
 		"drained by its annotation": {
 			change: annotate("lvs-operator.io/state", "Drained"),
-			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained", Why: "drained by an annotation of the pod"}},
+			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained", Why: "drained by an annotation on the pod"}},
 		},
 		"disabled by its annotation": {
 			change: annotate("lvs-operator.io/state", "Disabled"),
-			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "disabled by an annotation of the pod"}, Destination: -1},
+			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "disabled by an annotation on the pod"}, Destination: -1},
 		},
 		"enabled by its annotation": {change: annotate("lvs-operator.io/state", "Enabled"), want: serving},
 		"an unknown state": {
-			change: annotate("lvs-operator.io/state", "drained"), want: left("PodNotUsable"),
-			wantMessage: `annotation lvs-operator.io/state of pod web-1 is "drained": it must be Enabled, Drained or Disabled`,
+			change: annotate("lvs-operator.io/state", "drained"), want: excluded("PodNotUsable"),
+			wantMessage: `annotation lvs-operator.io/state on pod web-1 is "drained"; it must be Enabled, Drained or Disabled`,
 		},
 		"drained by its node": {
 			change: onNode("Drained"),
-			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained", Why: "drained by an annotation of node node-1"}},
+			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained", Why: "drained by an annotation on node node-1"}},
 		},
-		"the stricter of pod and node counts": {
+		"the node's stricter state wins": {
 			change: func(s *Snapshot) {
 				onNode("Disabled")(s)
 				annotate("lvs-operator.io/state", "Drained")(s)
 			},
-			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "disabled by an annotation of node node-1"}, Destination: -1},
+			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "disabled by an annotation on node node-1"}, Destination: -1},
 		},
-		"and not the last": {
+		"the pod's stricter state wins": {
 			change: func(s *Snapshot) {
 				onNode("Drained")(s)
 				annotate("lvs-operator.io/state", "Disabled")(s)
 			},
-			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "disabled by an annotation of the pod"}, Destination: -1},
+			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "disabled by an annotation on the pod"}, Destination: -1},
 		},
-		"one that asks for nothing changes nothing": {
+		"Enabled overrides nothing": {
 			change: func(s *Snapshot) {
 				onNode("Enabled")(s)
 				annotate("lvs-operator.io/state", "Drained")(s)
 			},
-			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained", Why: "drained by an annotation of the pod"}},
+			want: plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained", Why: "drained by an annotation on the pod"}},
 		},
-		"all who drain it are named": {
+		"all origins of the state are listed": {
 			change: func(s *Snapshot) {
 				onNode("Drained")(s)
 				annotate("lvs-operator.io/state", "Drained")(s)
@@ -100,23 +100,23 @@ func TestForPods(t *testing.T) {
 			},
 			want: plannedServer{Server: Server{
 				Pod: "web-1", Weight: 1, State: "Drained",
-				Why: "drained by an annotation of the pod and an annotation of node node-1 and an annotation of the VirtualServer",
+				Why: "drained by an annotation on the pod and an annotation on node node-1 and an annotation on the VirtualServer",
 			}},
 		},
-		"an unknown state of a node takes nothing out and is told of": {
+		"an invalid node state is reported and ignored": {
 			change: onNode("drain"),
 			want: plannedServer{Server: Server{
 				Pod: "web-1", Weight: 1, State: "Enabled",
-				Why: `annotation lvs-operator.io/state of node node-1 is "drain", and means nothing: it must be Enabled, Drained or Disabled`,
+				Why: `annotation lvs-operator.io/state on node node-1 is "drain" and is ignored; it must be Enabled, Drained or Disabled`,
 			}, Destination: 1},
 		},
-		"not ready: it stays, and gets no new connections": {
+		"an unready pod stays in the plan": {
 			change: func(s *Snapshot) { s.Pods[0].Ready = false },
 			want:   plannedServer{Server: serving.Server, Destination: 1, Unready: "its pod is not ready"},
 		},
-		"being deleted: it leaves, however ready": {
+		"a terminating pod is removed even if ready": {
 			change: func(s *Snapshot) { s.Pods[0].Terminating = true },
-			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "its pod is being deleted"}, Destination: -1},
+			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Disabled", Why: "its pod is terminating"}, Destination: -1},
 		},
 		"in the network of a director, without an agent": {
 			change: func(s *Snapshot) {
@@ -125,7 +125,7 @@ func TestForPods(t *testing.T) {
 			},
 			want: serving,
 		},
-		"in the network of a director that starts": {
+		"in the network of a starting director": {
 			change: func(s *Snapshot) {
 				s.Directors[netip.MustParseAddr("192.168.11.101")] = "lb-3"
 				s.Starting = map[string]string{"lb-3": "Starting"}
@@ -137,23 +137,23 @@ func TestForPods(t *testing.T) {
 				s.Directors[netip.MustParseAddr("192.168.11.101")] = "lb-3"
 				s.Pool.Spec.Guard = v1alpha1.GuardDisabled
 			},
-			want: left("RealServerIsDirector"), wantMessage: "pod web-1 has the addresses of director lb-3",
+			want: excluded("RealServerIsDirector"), wantMessage: "pod web-1 uses the address of director lb-3",
 		},
-		"in the network of a director by another of its addresses": {
+		"on another address of a director": {
 			change: func(s *Snapshot) { s.Pods[0].HostNetwork, s.Pods[0].Node = true, "lb-2" },
-			want:   left("RealServerIsDirector"), wantMessage: "lb-2",
+			want:   excluded("RealServerIsDirector"), wantMessage: "lb-2",
 		},
-		"in the network of another node":            {change: func(s *Snapshot) { s.Pods[0].HostNetwork = true }, want: serving},
-		"on a director's node, in its own network":  {change: func(s *Snapshot) { s.Pods[0].Node = "lb-2" }, want: serving},
-		"outside of what the pool allows to others": {change: func(s *Snapshot) { s.Pool.Spec.Allow[0].RealServers = nil }, want: serving},
-		"its address is a VIP of another": {
+		"in the network of another node":           {change: func(s *Snapshot) { s.Pods[0].HostNetwork = true }, want: serving},
+		"on a director's node, in its own network": {change: func(s *Snapshot) { s.Pods[0].Node = "lb-2" }, want: serving},
+		"outside the pool's allow list":            {change: func(s *Snapshot) { s.Pool.Spec.Allow[0].RealServers = nil }, want: serving},
+		"its address is an older VIP": {
 			change: func(s *Snapshot) {
 				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", -1).port(81, "TCP").addresses("192.168.11.200", "192.168.11.101").obj())
 				s.Pool.Spec.Allow[0].Addresses = append(s.Pool.Spec.Allow[0].Addresses, "192.168.11.101")
 			},
-			want: left("PodNotUsable"), wantMessage: "its address 192.168.11.101 is a VIP of shop/alt",
+			want: excluded("PodNotUsable"), wantMessage: "pod address 192.168.11.101 is a VIP of shop/alt",
 		},
-		"its address is a VIP that came later": {
+		"its address is a newer VIP": {
 			change: func(s *Snapshot) {
 				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(81, "TCP").addresses("192.168.11.200", "192.168.11.101").obj())
 				s.Pool.Spec.Allow[0].Addresses = append(s.Pool.Spec.Allow[0].Addresses, "192.168.11.101")
@@ -164,29 +164,29 @@ func TestForPods(t *testing.T) {
 			change: func(s *Snapshot) {
 				s.VirtualServers[0].Spec.SorryServer = &v1alpha1.SorryServer{Address: "192.168.11.101"}
 			},
-			want: left("PodNotUsable"), wantMessage: "the sorry server's",
+			want: excluded("PodNotUsable"), wantMessage: "also the sorry server",
 		},
-		"no agent tells of it": {
+		"not reported by an agent": {
 			change: func(s *Snapshot) { delete(s.Prepared, "web-1") },
-			want:   left("NotPrepared"), wantMessage: "no agent on node node-1 tells of it",
+			want:   excluded("NotPrepared"), wantMessage: "the agent on node node-1 has not reported this pod",
 		},
-		"the agent has given it another VIP only": {
+		"prepared only with another VIP": {
 			change: func(s *Snapshot) {
 				s.Prepared["web-1"] = Preparation{PodAddresses: s.Pods[0].Addresses, VIPs: []netip.Addr{netip.MustParseAddr("192.168.11.201")}}
 			},
-			want: left("NotPrepared"), wantMessage: "the agent of node node-1 has not yet given it 192.168.11.200",
+			want: excluded("NotPrepared"), wantMessage: "the agent on node node-1 has not added 192.168.11.200",
 		},
-		"its container runtime is one that VIPs never reach": {
+		"its runtime has its own network stack": {
 			change: func(s *Snapshot) {
 				s.Prepared["web-1"] = Preparation{PodAddresses: s.Pods[0].Addresses, Reason: v1alpha1.ReasonOwnNetworkStack}
 			},
-			want: left("OwnNetworkStack"), wantMessage: "the container runtime of pod web-1",
+			want: excluded("OwnNetworkStack"), wantMessage: "the container runtime gives pod web-1",
 		},
 		"the agent has prepared another network namespace": {
 			change: func(s *Snapshot) {
 				s.Prepared["web-1"] = Preparation{PodAddresses: []netip.Addr{netip.MustParseAddr("192.168.11.109")}, VIPs: []netip.Addr{s.Key.Addr}}
 			},
-			want: left("NotPrepared"), wantMessage: "the network namespace that has 192.168.11.101",
+			want: excluded("NotPrepared"), wantMessage: "the network namespace of 192.168.11.101",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -198,20 +198,20 @@ func TestForPods(t *testing.T) {
 			desired := mustPlan(t, s)
 			got, shown := planned(desired, "192.168.11.101")
 			if message := got.Message; !shown || (message == "") != (tc.want.Reason == "") || !strings.Contains(message, tc.wantMessage) || len(message) > 200 {
-				t.Errorf("message %q, want one with %q", message, tc.wantMessage)
+				t.Errorf("message = %q, want it to contain %q", message, tc.wantMessage)
 			}
 			got.Message = ""
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("web-1 (-want +got):\n%s", diff)
 			}
 			if other, _ := planned(desired, "192.168.11.102"); other.Destination != 1 || other.Unready != "" {
-				t.Errorf("web-2 = %+v, want it to serve whatever is wrong with web-1", other)
+				t.Errorf("web-2 = %+v, want it unaffected by web-1", other)
 			}
 		})
 	}
 }
 
-func TestForPodsThatAreNone(t *testing.T) {
+func TestForIgnoresIrrelevantPods(t *testing.T) {
 	for name, change := range map[string]func(*Pod){
 		"of another namespace":  func(p *Pod) { p.Name.Namespace = "blog" },
 		"without the label":     func(p *Pod) { p.Labels = nil },
@@ -230,7 +230,7 @@ func TestForPodsThatAreNone(t *testing.T) {
 	}
 }
 
-func TestForPodAddressesThatCannotServe(t *testing.T) {
+func TestForExcludesUnusablePodAddresses(t *testing.T) {
 	for address, vip := range map[string]string{
 		"127.0.0.1":             "192.168.11.200",
 		"169.254.169.254":       "192.168.11.200",
@@ -248,7 +248,7 @@ func TestForPodAddressesThatCannotServe(t *testing.T) {
 			desired := mustPlan(t, s)
 			server := desired.Servers[destinationKey(serviceKey(vip, 80, netstate.TCP), address)]
 			if server.Reason != "PodNotUsable" || !strings.Contains(server.Message, address) || len(desired.State.Destinations) > 0 {
-				t.Errorf("server = %+v with %d destinations, want it left out as PodNotUsable", server, len(desired.State.Destinations))
+				t.Errorf("server = %+v with %d destinations, want it excluded as PodNotUsable", server, len(desired.State.Destinations))
 			}
 		})
 	}
@@ -260,12 +260,12 @@ func TestForPodSelectors(t *testing.T) {
 		want       int
 		wantReason string
 	}{
-		"an empty one selects all":   {want: 2},
-		"labels":                     {selector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}, want: 1},
-		"expressions":                {selector: metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "app", Operator: "DoesNotExist"}}}, want: 1},
-		"one that selects nothing":   {selector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
-		"one that cannot be read":    {selector: metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "app", Operator: "Like"}}}, wantReason: "Invalid"},
-		"a label that cannot be one": {selector: metav1.LabelSelector{MatchLabels: map[string]string{"a b": "c"}}, wantReason: "Invalid"},
+		"an empty selector matches all": {want: 2},
+		"labels":                        {selector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}, want: 1},
+		"expressions":                   {selector: metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "app", Operator: "DoesNotExist"}}}, want: 1},
+		"no match":                      {selector: metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
+		"an invalid operator":           {selector: metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: "app", Operator: "Like"}}}, wantReason: "Invalid"},
+		"an invalid label key":          {selector: metav1.LabelSelector{MatchLabels: map[string]string{"a b": "c"}}, wantReason: "Invalid"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			other := makePod("other", "192.168.11.102")
@@ -287,16 +287,14 @@ func TestForPodSelectors(t *testing.T) {
 	}
 }
 
-// TestForPodsOfOneAddress: whichever comes first in the list, the pod that can
-// serve is the one that counts.
-func TestForPodsOfOneAddress(t *testing.T) {
+func TestForPrefersTheUsablePodOfAnAddress(t *testing.T) {
 	for name, spoil := range map[string]func(*Snapshot, *Pod){
-		"one is being deleted": func(_ *Snapshot, p *Pod) { p.Terminating = true },
-		"one is not ready":     func(_ *Snapshot, p *Pod) { p.Ready = false },
-		"one is disabled":      func(_ *Snapshot, p *Pod) { p.Annotations["lvs-operator.io/state"] = "Disabled" },
-		"one is not usable":    func(_ *Snapshot, p *Pod) { p.Annotations["lvs-operator.io/weight"] = "x" },
-		"one is not prepared":  func(s *Snapshot, p *Pod) { delete(s.Prepared, p.UID) },
-		"one has finished":     func(_ *Snapshot, p *Pod) { p.Finished = true },
+		"one is terminating":  func(_ *Snapshot, p *Pod) { p.Terminating = true },
+		"one is not ready":    func(_ *Snapshot, p *Pod) { p.Ready = false },
+		"one is disabled":     func(_ *Snapshot, p *Pod) { p.Annotations["lvs-operator.io/state"] = "Disabled" },
+		"one is not usable":   func(_ *Snapshot, p *Pod) { p.Annotations["lvs-operator.io/weight"] = "x" },
+		"one is not prepared": func(s *Snapshot, p *Pod) { delete(s.Prepared, p.UID) },
+		"one has finished":    func(_ *Snapshot, p *Pod) { p.Finished = true },
 	} {
 		for _, bad := range []int{0, 1} {
 			t.Run(name, func(t *testing.T) {
@@ -312,8 +310,8 @@ func TestForPodsOfOneAddress(t *testing.T) {
 	}
 }
 
-func TestForDrainedServersOfTheVirtualServer(t *testing.T) {
-	const note = `annotation lvs-operator.io/drained-servers names `
+func TestDrainedServersAnnotation(t *testing.T) {
+	const note = `annotation lvs-operator.io/drained-servers contains `
 	for text, tc := range map[string]struct {
 		drained bool
 		note    string
@@ -323,8 +321,8 @@ func TestForDrainedServersOfTheVirtualServer(t *testing.T) {
 		"::ffff:192.168.11.135":            {drained: true},
 		"192.168.11.138":                   {},
 		"":                                 {},
-		"web-1,192.168.11.135":             {drained: true, note: note + `"web-1", which is no address`},
-		"fe80::1%eth0,192.168.11.135:80,10.0.0.0/8": {note: note + `"fe80::1%eth0", which is no address, and 2 more`},
+		"web-1,192.168.11.135":             {drained: true, note: note + `"web-1", which is not an IP address`},
+		"fe80::1%eth0,192.168.11.135:80,10.0.0.0/8": {note: note + `"fe80::1%eth0", which is not an IP address, and 2 more`},
 	} {
 		t.Run(text, func(t *testing.T) {
 			vs := makeServer("shop", "web", 0).obj()
@@ -332,7 +330,7 @@ func TestForDrainedServersOfTheVirtualServer(t *testing.T) {
 			got, _ := planned(mustPlan(t, testSnapshot("192.168.11.200", vs)), "192.168.11.135")
 			want := plannedServer{Server: Server{Weight: 1, State: "Enabled", Why: tc.note}, Destination: 1}
 			if tc.drained {
-				want.State, want.Destination, want.Why = "Drained", 0, "drained by an annotation of the VirtualServer"
+				want.State, want.Destination, want.Why = "Drained", 0, "drained by an annotation on the VirtualServer"
 				if tc.note != "" {
 					want.Why += "; " + tc.note
 				}
@@ -344,7 +342,7 @@ func TestForDrainedServersOfTheVirtualServer(t *testing.T) {
 	}
 }
 
-func TestForShowsStaticServers(t *testing.T) {
+func TestForDescribesDrainedAndDisabledServers(t *testing.T) {
 	vs := makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
 		s.RealServers[0].State = v1alpha1.RealServerDrained
 		s.RealServers[1].State = v1alpha1.RealServerDisabled

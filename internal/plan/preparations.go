@@ -7,90 +7,91 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
-// Preparations returns which VIPs each pod of the snapshot is to have on its lo,
-// in order: those of its family of every VirtualServer that is accepted and
-// that selects it or names a Service that it is an endpoint of. A pod that has no
-// address yet may be of either family, and is to have all of them. Whether the pod
-// is ready makes no difference, since being prepared is what it may wait for, nor
-// whether it is being deleted, since its connections are to end in peace. Pods
-// that no VirtualServer wants are not in it; those that only refused ones want,
-// or that are in the network of a director, have an empty list. Those that have
-// finished are not in it. The snapshot's Key, Source, Prepared and Reach do not
-// matter.
+// Preparations returns the sorted VIPs that each pod needs on its loopback interface for direct
+// routing: those of its IP family, from every accepted VirtualServer that selects it or uses its
+// Service. A pod without an address gets both families.
+//
+// Unready pods are included because readiness may depend on the VIP, and terminating pods because
+// they still have connections. Finished and unselected pods are omitted. A selected pod that needs
+// no VIP has an empty list. The snapshot's Key, Source, Prepared and Reach are ignored.
 func Preparations(s Snapshot) map[types.UID][]netip.Addr {
-	p := preparing{
-		admission: newAdmission(&s),
-		pods:      indexPods(s.Pods),
-		wanted:    map[types.UID][]netip.Addr{},
+	p := preparer{
+		snapshot: &s,
+		admitter: s.admitter(),
+		pods:     indexPods(s.Pods),
+		vips:     map[types.UID][]netip.Addr{},
 	}
-	for _, vs := range oldestFirst(s.VirtualServers) {
-		if accepted, refused := p.admission.admit(vs); refused == nil {
-			p.want(vs.Namespace, &accepted.selection, accepted)
+	for _, vs := range admission.OldestFirst(s.VirtualServers) {
+		if accepted, refused := p.admitter.Admit(vs); refused == nil {
+			p.addSelection(vs.Namespace, &accepted.Selection, accepted)
 			continue
 		}
-		// What can't be read of a refused one selects nothing.
-		selected, _ := selectionOf(&vs.Spec)
-		p.want(vs.Namespace, &selected, nil)
+		// An invalid podSelector selects nothing.
+		selected, _ := parsed.SelectionOf(&vs.Spec)
+		p.addSelection(vs.Namespace, &selected, nil)
 	}
-	for uid, vips := range p.wanted {
+	for uid, vips := range p.vips {
 		slices.SortFunc(vips, netip.Addr.Compare)
-		p.wanted[uid] = slices.Compact(vips)
+		p.vips[uid] = slices.Compact(vips)
 	}
-	return p.wanted
+	return p.vips
 }
 
-// preparing collects what pods are to have.
-type preparing struct {
-	admission *admission
-	pods      podIndex
-	wanted    map[types.UID][]netip.Addr
+// preparer collects the result of Preparations.
+type preparer struct {
+	snapshot *Snapshot
+	admitter *admission.Admitter
+	pods     podIndex
+	vips     map[types.UID][]netip.Addr
 }
 
-// want enters the pods of a selection; the claim is nil if it is refused.
-func (p *preparing) want(namespace string, of *selection, accepted *claim) {
+// addSelection adds the selected pods. accepted is nil for a rejected VirtualServer.
+func (p *preparer) addSelection(namespace string, of *parsed.Selection, accepted *parsed.VirtualServer) {
 	for _, pod := range p.pods.byNamespace[namespace] {
-		if of.selects(pod) {
-			p.give(pod, accepted, nil)
+		if of.Selects(pod.Labels) {
+			p.addPod(pod, accepted, nil)
 		}
 	}
-	if of.service == "" {
+	if of.Service == "" {
 		return
 	}
-	for _, e := range p.admission.snapshot.Endpoints[types.NamespacedName{Namespace: namespace, Name: of.service}] {
-		if pod, believed := p.pods.behind(&e, namespace); believed {
-			p.give(pod, accepted, [][]EndpointPort{e.Ports})
+	for _, e := range p.snapshot.Endpoints[types.NamespacedName{Namespace: namespace, Name: of.Service}] {
+		if pod, isPod := p.pods.podOf(&e, namespace); isPod {
+			p.addPod(pod, accepted, [][]EndpointPort{e.Ports})
 		}
 	}
 }
 
-// give enters the VIPs of a claim that a pod can serve.
-func (p *preparing) give(pod *Pod, accepted *claim, ports [][]EndpointPort) {
-	vips := p.wanted[pod.UID]
+// addPod adds the VIPs that the pod needs for one VirtualServer.
+func (p *preparer) addPod(pod *Pod, accepted *parsed.VirtualServer, ports [][]EndpointPort) {
+	vips := p.vips[pod.UID]
 	if accepted != nil {
-		for _, vip := range accepted.addresses {
-			if p.canServe(pod, vip, accepted, ports) {
+		for _, vip := range accepted.Addresses {
+			if p.needsVIP(pod, vip, accepted, ports) {
 				vips = append(vips, vip)
 			}
 		}
 	}
-	p.wanted[pod.UID] = vips
+	p.vips[pod.UID] = vips
 }
 
-// canServe says whether the pod has an address of the VIP's family that
-// a director may send to, or may still get one.
-func (p *preparing) canServe(pod *Pod, vip netip.Addr, accepted *claim, ports [][]EndpointPort) bool {
-	if accepted.proxied() || p.admission.directorOf(netip.Addr{}, pod) != "" {
-		return false // It needs none, or the director has it.
+// needsVIP reports whether the pod has, or may still get, an address of the VIP's family that
+// directors reach by direct routing.
+func (p *preparer) needsVIP(pod *Pod, vip netip.Addr, accepted *parsed.VirtualServer, ports [][]EndpointPort) bool {
+	if accepted.Proxied() || p.admitter.DirectorOf(netip.Addr{}, pod.placement()) != "" {
+		return false // The cluster proxy needs no VIP on the pod, and a director already has it.
 	}
 	if len(pod.Addresses) == 0 {
-		// Its addresses may be what says whether it needs any.
-		return accepted.method == v1alpha1.ForwardingMethodDR || len(p.admission.snapshot.Segment) == 0 && accepted.method == ""
+		// With automatic method selection, the decision has to wait for the pod's address.
+		return accepted.Method == v1alpha1.ForwardingMethodDR || len(p.snapshot.Segment) == 0 && accepted.Method == ""
 	}
 	return slices.ContainsFunc(pod.Addresses, func(addr netip.Addr) bool {
-		by := p.admission.snapshot.toPod(accepted, pod, addr, ports)
-		return by.keepsVIP && addr.BitLen() == vip.BitLen() && p.admission.directorOf(addr, pod) == "" &&
-			p.admission.checkPod(addr, pod, accepted, by) == nil
+		method := p.snapshot.methodForPod(accepted, pod, addr, ports)
+		return method.KeepsVIP && addr.BitLen() == vip.BitLen() && p.admitter.DirectorOf(addr, pod.placement()) == "" &&
+			p.admitter.CheckPod(addr, pod.placement(), accepted, method) == nil
 	})
 }

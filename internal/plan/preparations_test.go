@@ -15,45 +15,45 @@ func TestPreparations(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*Snapshot)
 		pod    Pod
-		// want are the VIPs of the pod; nil is that nothing is said of it.
+		// want is nil if the result must omit the pod.
 		want []string
 	}{
-		"of its family": {pod: makePod("p", "192.168.11.101"), want: []string{"192.168.11.200"}},
-		"of both":       {pod: makePod("p", "fd00:11::101", "192.168.11.101"), want: []string{"192.168.11.200", "fd00:11::200"}},
-		"of either family while it has no address": {pod: makePod("p"), want: []string{"192.168.11.200", "fd00:11::200"}},
-		"whether or not it is ready": {
+		"one family":                            {pod: makePod("p", "192.168.11.101"), want: []string{"192.168.11.200"}},
+		"both families":                         {pod: makePod("p", "fd00:11::101", "192.168.11.101"), want: []string{"192.168.11.200", "fd00:11::200"}},
+		"both families while it has no address": {pod: makePod("p"), want: []string{"192.168.11.200", "fd00:11::200"}},
+		"unready": {
 			pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Ready = false }, want: []string{"192.168.11.200"},
 		},
-		"also while it is being deleted": {
+		"terminating": {
 			pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Terminating = true }, want: []string{"192.168.11.200"},
 		},
-		"whatever its annotations": {
+		"invalid annotation": {
 			pod:    makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) { s.Pods[0].Annotations["lvs-operator.io/weight"] = "x" }, want: []string{"192.168.11.200"},
 		},
-		"not once it has finished": {pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Finished = true }},
-		"not if nobody selects it": {pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Labels = nil }},
-		"not in another namespace": {pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Name.Namespace = "blog" }},
-		"none in a director's network": {
+		"finished":             {pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Finished = true }},
+		"not selected":         {pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Labels = nil }},
+		"in another namespace": {pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].Name.Namespace = "blog" }},
+		"in a director's host network": {
 			pod: makePod("p", "192.168.11.3"), change: func(s *Snapshot) { s.Pods[0].HostNetwork = true }, want: []string{},
 		},
-		"none in the network of a director's node, without an address yet": {
+		"in a director's host network, without an address yet": {
 			pod: makePod("p"), change: func(s *Snapshot) { s.Pods[0].HostNetwork, s.Pods[0].Node = true, "lb-2" }, want: []string{},
 		},
 		"in the network of another node": {
 			pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pods[0].HostNetwork = true }, want: []string{"192.168.11.200"},
 		},
-		"none of a refused VirtualServer": {
+		"rejected VirtualServer": {
 			pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.VirtualServers[0].Spec.Scheduler = "best" }, want: []string{},
 		},
-		"none without a pool": {
+		"missing pool": {
 			pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pool = nil }, want: []string{},
 		},
-		"not of one that is being deleted": {
+		"terminating VirtualServer": {
 			pod:    makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) { s.VirtualServers[0] = deleting(makeServer("shop", "web", 0).spec(selectWeb)).obj() },
 		},
-		"of all that select it, each once": {
+		"several VirtualServers": {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
 				s.VirtualServers = append(
@@ -65,25 +65,25 @@ func TestPreparations(t *testing.T) {
 			},
 			want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202"},
 		},
-		"as an endpoint, ready or not": {
+		"unready endpoint": {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
-				nameOnly(s)
+				useServiceOnly(s)
 				s.Endpoints[webService] = []Endpoint{{Addr: s.Pods[0].Addresses[0], Pod: "p"}}
 			},
 			want: []string{"192.168.11.200"},
 		},
-		"not by an endpoint with another address": {
+		"endpoint with another address": {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
-				nameOnly(s)
+				useServiceOnly(s)
 				s.Endpoints[webService] = []Endpoint{{Addr: netip.MustParseAddr("192.168.11.102"), Pod: "p"}}
 			},
 		},
-		"not by an endpoint of another namespace": {
+		"endpoint in another namespace": {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
-				nameOnly(s)
+				useServiceOnly(s)
 				s.Pods[0].Name.Namespace = "blog"
 				s.Endpoints[webService] = []Endpoint{{Addr: s.Pods[0].Addresses[0], Pod: "p"}}
 			},
@@ -95,31 +95,29 @@ func TestPreparations(t *testing.T) {
 			if tc.change != nil {
 				tc.change(&s)
 			}
-			vips, told := Preparations(s)["p"]
-			if told != (tc.want != nil) {
-				t.Fatalf("told of: %t, want %t", told, tc.want != nil)
+			vips, found := Preparations(s)["p"]
+			if found != (tc.want != nil) {
+				t.Fatalf("pod is in the result: %t, want %t", found, tc.want != nil)
 			}
 			got := []string{}
 			for _, vip := range vips {
 				got = append(got, vip.String())
 			}
-			if diff := cmp.Diff(tc.want, got); told && diff != "" {
+			if diff := cmp.Diff(tc.want, got); found && diff != "" {
 				t.Errorf("VIPs (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// nameOnly has the first VirtualServer name Service web, and select nothing.
-func nameOnly(s *Snapshot) {
+// useServiceOnly replaces the first VirtualServer's podSelector with Service web.
+func useServiceOnly(s *Snapshot) {
 	spec := &s.VirtualServers[0].Spec
 	spec.PodSelector, spec.ServiceName = nil, "web"
 	s.Endpoints = map[types.NamespacedName][]Endpoint{}
 }
 
-// TestPreparationsAreWhatPlansWaitFor: a pod that has what Preparations says is
-// served on every VIP that it can be.
-func TestPreparationsAreWhatPlansWaitFor(t *testing.T) {
+func TestPreparationsSatisfyTheDirectorsPlan(t *testing.T) {
 	pod := makePod("p", "192.168.11.101")
 	s := testSnapshot("192.168.11.200",
 		makeServer("shop", "a", 0).addresses("192.168.11.200", "192.168.11.201").spec(selectWeb).obj(),

@@ -15,8 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// drawServers draws VirtualServers of two namespaces that get into each
-// other's way often, and some that are bad by themselves.
+// drawServers draws VirtualServers in two namespaces. They often conflict, and some are invalid.
 func drawServers(t *rapid.T) []v1alpha1.VirtualServer {
 	names := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "b", "c", "d", "e", "f"}), 1, 6, rapid.ID[string]).Draw(t, "names")
 	vips := []v1alpha1.IPAddress{"192.168.11.200", "192.168.11.201", "192.168.11.202", "192.168.11.1", "10.0.0.1"}
@@ -39,14 +38,13 @@ func drawServers(t *rapid.T) []v1alpha1.VirtualServer {
 	return all
 }
 
-// drawMostlyFirst draws up to most of the choices, rarely one behind the first
-// good ones.
-func drawMostlyFirst(t *rapid.T, choices []v1alpha1.IPAddress, good, most int) []v1alpha1.IPAddress {
+// drawMostlyFirst draws up to limit addresses, usually from the first good choices.
+func drawMostlyFirst(t *rapid.T, choices []v1alpha1.IPAddress, good, limit int) []v1alpha1.IPAddress {
 	of := choices[:good]
 	if rapid.IntRange(0, 5).Draw(t, "all choices") == 0 {
 		of = choices
 	}
-	return rapid.SliceOfNDistinct(rapid.SampledFrom(of), 1, most, rapid.ID[v1alpha1.IPAddress]).Draw(t, "addresses")
+	return rapid.SliceOfNDistinct(rapid.SampledFrom(of), 1, limit, rapid.ID[v1alpha1.IPAddress]).Draw(t, "addresses")
 }
 
 func drawSnapshot(t *rapid.T) Snapshot {
@@ -96,7 +94,7 @@ func TestForDoesNotDependOnOrder(t *testing.T) {
 	})
 }
 
-func TestForIsNotDisturbedByWhatItRefuses(t *testing.T) {
+func TestRejectedVirtualServersDoNotAffectThePlan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
 		desired, rejections := For(s)
@@ -107,17 +105,17 @@ func TestForIsNotDisturbedByWhatItRefuses(t *testing.T) {
 		})
 		again, rejectionsAgain := For(without)
 		if diff := cmp.Diff(desired, again, byValue...); diff != "" {
-			t.Fatalf("desired changes when refused ones go:\n%s", diff)
+			t.Fatalf("removing rejected VirtualServers changed the plan:\n%s", diff)
 		}
 		for name := range rejected(rejectionsAgain) {
 			if !refused[name] {
-				t.Fatalf("%s is refused only when others that are refused too go", name)
+				t.Fatalf("%s is rejected only after other rejected VirtualServers are removed", name)
 			}
 		}
 	})
 }
 
-func TestForNewcomersChangeNothingForTheOlder(t *testing.T) {
+func TestNewVirtualServerDoesNotAffectOlderOnes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
 		_, before := For(s)
@@ -127,7 +125,7 @@ func TestForNewcomersChangeNothingForTheOlder(t *testing.T) {
 		_, after := For(s)
 		after = slices.DeleteFunc(after, func(r Rejection) bool { return r.VirtualServer == nameOf(&newcomer) })
 		if diff := cmp.Diff(before, after, byValue...); diff != "" {
-			t.Fatalf("the verdicts of older ones change:\n%s", diff)
+			t.Fatalf("rejections of older VirtualServers changed:\n%s", diff)
 		}
 	})
 }
@@ -139,7 +137,7 @@ func TestForIsConsistent(t *testing.T) {
 		refused := rejected(rejections)
 		for service, owner := range desired.Owners {
 			if _, ok := desired.State.Services[service]; !ok || refused[owner] || service.Key != s.Key {
-				t.Errorf("service %v is of %s (refused: %t)", service, owner, refused[owner])
+				t.Errorf("service %v belongs to %s (rejected: %t)", service, owner, refused[owner])
 			}
 			guard := netstate.GuardKey{VIP: s.Key.Addr, Protocol: service.Protocol, Port: service.Port}
 			if _, guarded := desired.State.Guard[guard]; guarded != (s.Pool.Spec.Guard != v1alpha1.GuardDisabled) {
@@ -163,7 +161,7 @@ func TestForIsConsistent(t *testing.T) {
 		}
 		for destination := range desired.Checks {
 			if _, ok := desired.State.Destinations[destination]; !ok {
-				t.Errorf("%v is checked and is no destination", destination)
+				t.Errorf("%v has checks but is not a destination", destination)
 			}
 		}
 		served := len(desired.State.Services) > 0
@@ -174,7 +172,7 @@ func TestForIsConsistent(t *testing.T) {
 	})
 }
 
-func TestForServesEveryAcceptedServiceOnEveryAddress(t *testing.T) {
+func TestForPlansEveryAcceptedService(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
 		_, rejections := For(s)
@@ -194,7 +192,7 @@ func TestForServesEveryAcceptedServiceOnEveryAddress(t *testing.T) {
 				for _, p := range vs.Spec.Ports {
 					service := netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: uint16(p.Port)}
 					if other, taken := owners[service]; taken {
-						t.Fatalf("%v is of %s and of %s", service, other, nameOf(vs))
+						t.Fatalf("%v belongs to both %s and %s", service, other, nameOf(vs))
 					}
 					owners[service] = nameOf(vs)
 				}
@@ -207,44 +205,43 @@ func TestForServesEveryAcceptedServiceOnEveryAddress(t *testing.T) {
 			maps.Copy(served, unmarked(desired).Owners)
 		}
 		if diff := cmp.Diff(owners, served, byValue...); diff != "" {
-			t.Fatalf("owners of all services (-accepted +served):\n%s", diff)
+			t.Fatalf("owners of all services (-accepted +planned):\n%s", diff)
 		}
 	})
 }
 
-// TestVerdictsDoNotDependOnTheKey holds because a component is closed: a
-// VirtualServer is judged the same whichever of its addresses it is met by.
-func TestVerdictsDoNotDependOnTheKey(t *testing.T) {
+// A component is closed, so every VIP of a VirtualServer gives the same admission result.
+func TestAdmissionDoesNotDependOnTheKey(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := drawServers(t)
-		verdicts := map[types.NamespacedName]bool{}
+		statuses := map[types.NamespacedName]bool{}
 		for i := range all {
 			for _, key := range Keys(&all[i]) {
-				s := testSnapshot(key.String(), Component(key, namingOf(all))...)
+				s := testSnapshot(key.String(), Component(key, lookupIn(all))...)
 				_, rejections := For(s)
 				refused := rejected(rejections)
 				for j := range s.VirtualServers {
 					name := nameOf(&s.VirtualServers[j])
-					if before, judged := verdicts[name]; judged && before != refused[name] {
-						t.Fatalf("%s is refused by the snapshot of one key only", name)
+					if before, status := statuses[name]; status && before != refused[name] {
+						t.Fatalf("%s is rejected for only some of its VIPs", name)
 					}
-					verdicts[name] = refused[name]
+					statuses[name] = refused[name]
 				}
 			}
 		}
 	})
 }
 
-// namingOf looks addresses up in a list.
-func namingOf(all []v1alpha1.VirtualServer) func(netip.Addr) []v1alpha1.VirtualServer {
+// lookupIn returns a lookup function for Component.
+func lookupIn(all []v1alpha1.VirtualServer) func(netip.Addr) []v1alpha1.VirtualServer {
 	return func(addr netip.Addr) []v1alpha1.VirtualServer {
-		var naming []v1alpha1.VirtualServer
+		var lookup []v1alpha1.VirtualServer
 		for _, vs := range all {
 			if slices.Contains(vs.Spec.Addresses, v1alpha1.IPAddress(addr.String())) {
-				naming = append(naming, vs)
+				lookup = append(lookup, vs)
 			}
 		}
-		return naming
+		return lookup
 	}
 }
 
@@ -263,11 +260,11 @@ func TestComponent(t *testing.T) {
 		"192.168.11.211": nil,
 	} {
 		t.Run(vip, func(t *testing.T) {
-			asked := map[netip.Addr]int{}
-			naming := namingOf(all)
+			requested := map[netip.Addr]int{}
+			lookup := lookupIn(all)
 			found := Component(netstate.Key{Addr: netip.MustParseAddr(vip)}, func(addr netip.Addr) []v1alpha1.VirtualServer {
-				asked[addr]++
-				return naming(addr)
+				requested[addr]++
+				return lookup(addr)
 			})
 			var names []string
 			for i := range found {
@@ -276,15 +273,15 @@ func TestComponent(t *testing.T) {
 			if diff := cmp.Diff(want, names, byValue...); diff != "" {
 				t.Errorf("component (-want +got):\n%s", diff)
 			}
-			for addr, times := range asked {
-				if times != 1 || (len(asked) > 3) {
-					t.Errorf("asked for %s %d times, %d addresses in all", addr, times, len(asked))
+			for addr, times := range requested {
+				if times != 1 || (len(requested) > 3) {
+					t.Errorf("%d lookups of %s, %d addresses in total", addr, times, len(requested))
 				}
 			}
 		})
 	}
-	if found := Component(netstate.Key{Mark: 1}, namingOf(all)); len(found) > 0 {
-		t.Errorf("a firewall mark has the component %v, want none", found)
+	if found := Component(netstate.Key{}, lookupIn(all)); len(found) > 0 {
+		t.Errorf("component of the zero Key = %v, want none", found)
 	}
 }
 
@@ -296,8 +293,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// FuzzFor feeds what no validation has seen: For never panics, and refuses or
-// serves as TestForIsConsistent says.
+// FuzzFor checks that unvalidated input causes no panic and yields a consistent plan.
 func FuzzFor(f *testing.F) {
 	for _, vs := range []v1alpha1.VirtualServer{
 		makeServer("shop", "web", 0).obj(),
@@ -339,7 +335,7 @@ func FuzzFor(f *testing.F) {
 			}
 			for _, r := range rejections {
 				if r.Reason == "" || r.Message == "" {
-					t.Errorf("rejection %+v says nothing", r)
+					t.Errorf("rejection %+v lacks a reason or message", r)
 				}
 			}
 		}

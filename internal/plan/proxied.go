@@ -2,18 +2,18 @@ package plan
 
 import "github.com/lvs-operator/lvs-operator/internal/netstate"
 
-// leaveToProxy keeps services that are left to the cluster's own proxy as the kernel has them. kube-proxy, in
-// its ipvs mode, serves them by the same names, and alone sends by NAT.
-func (p *pass) leaveToProxy() {
-	for key, service := range p.have.Services {
-		if p.desired.Policy(key).Proxied {
-			p.want.Services[key] = service
+// leaveToProxy preserves the kernel's state of proxied services. kube-proxy in ipvs mode programs
+// the same IPVS services, and its destinations are recognized by their NAT method.
+func (e *evaluation) leaveToProxy() {
+	for key, service := range e.have.Services {
+		if e.desired.Policy(key).Proxied {
+			e.want.Services[key] = service
 		}
 	}
-	for key, destination := range p.have.Destinations {
-		if destination.Method == netstate.NAT && p.desired.Policy(key.Service).Proxied {
-			p.want.Destinations[key] = destination
-			delete(p.later.Draining, key)
+	for key, destination := range e.have.Destinations {
+		if destination.Method == netstate.NAT && e.desired.Policy(key.Service).Proxied {
+			e.want.Destinations[key] = destination
+			delete(e.later.Draining, key)
 		}
 	}
 }

@@ -1,65 +1,66 @@
 package plan
 
 import (
+	"cmp"
+
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 )
 
-// tally sums up the weights of a service's destinations as the desired state has
-// them: one that rises counts with all of its weight.
-type tally struct {
+// weightSum holds the healthy and total weight of a service. A server in slow start counts with its
+// full weight.
+type weightSum struct {
 	up, all uint64
 }
 
-// quorums returns of each service whether its quorum is lost. A destination that
-// nobody knows of yet counts as up if it gets connections. One that is put in
-// without a verdict does not while a sorry server answers: that one is not given
-// up for a hope.
-func (p *pass) quorums(conditions map[netstate.DestinationKey]condition) map[netstate.ServiceKey]bool {
-	tallies := map[netstate.ServiceKey]tally{}
+// quorums reports for each service whether its quorum is lost. An unchecked destination counts as
+// up if it already receives connections. One that is assumed up does not count while the sorry
+// server is active, so that an unverified server does not displace it.
+func (e *evaluation) quorums(conditions map[netstate.DestinationKey]condition) map[netstate.ServiceKey]bool {
+	sums := map[netstate.ServiceKey]weightSum{}
 	for key, condition := range conditions {
-		t := tallies[key.Service]
-		weight := uint64(p.desired.State.Destinations[key].Weight)
+		t := sums[key.Service]
+		weight := uint64(e.desired.State.Destinations[key].Weight)
 		t.all += weight
-		if p.counts(key, condition) {
+		if e.counts(key, condition) {
 			t.up += weight
 		}
-		tallies[key.Service] = t
+		sums[key.Service] = t
 	}
-	lost := make(map[netstate.ServiceKey]bool, len(p.desired.State.Services))
-	for service := range p.desired.State.Services {
-		was, known := p.wasLost(service)
-		policy := p.desired.Policy(service)
-		lost[service] = !policy.Proxied && isLost(tallies[service], policy, was, known)
+	lost := make(map[netstate.ServiceKey]bool, len(e.desired.State.Services))
+	for service := range e.desired.State.Services {
+		was, known := e.wasLost(service)
+		policy := e.desired.Policy(service)
+		lost[service] = !policy.Proxied && isLost(sums[service], policy, was, known)
 	}
 	return lost
 }
 
-func (p *pass) counts(key netstate.DestinationKey, condition condition) bool {
+func (e *evaluation) counts(key netstate.DestinationKey, condition condition) bool {
 	switch condition {
 	case up:
 		return true
 	case adopted:
-		return p.have.Destinations[key].Weight > 0
+		return e.have.Destinations[key].Weight > 0
 	case assumedUp:
-		lost, _ := p.wasLost(key.Service)
-		_, _, relieved := p.desired.sorryServer(key.Service)
-		return !lost || !relieved
+		lost, _ := e.wasLost(key.Service)
+		_, _, hasSorry := e.desired.sorryServer(key.Service)
+		return !lost || !hasSorry
 	default:
 		return false
 	}
 }
 
-// wasLost returns whether the quorum of a service was lost before, if that is
-// known: remembered, or seen by who gets connections in the kernel.
-func (p *pass) wasLost(service netstate.ServiceKey) (lost, known bool) {
-	if lost, known = p.memory.Lost[service]; known {
+// wasLost returns the previous quorum state, from memory or else from the weights in the kernel.
+func (e *evaluation) wasLost(service netstate.ServiceKey) (lost, known bool) {
+	if lost, known = e.memory.QuorumLost[service]; known {
 		return lost, true
 	}
-	sorry, _, there := p.desired.sorryServer(service)
-	if !there {
+	sorry, _, present := e.desired.sorryServer(service)
+	if !present {
 		return false, false
 	}
-	for key, destination := range p.have.Destinations {
+	for key, destination := range e.have.Destinations {
 		if key.Service != service || destination.Weight == 0 {
 			continue
 		}
@@ -71,11 +72,10 @@ func (p *pass) wasLost(service netstate.ServiceKey) (lost, known bool) {
 	return false, known
 }
 
-// isLost decides about a quorum: it is lost below Quorum-Hysteresis or without
-// anybody, and there again from Quorum+Hysteresis on; in between it is as it was.
-// Where all servers together do not make so much, all of them are enough to get it
-// back, if they are enough to keep it. Equal tallies never make it come and go.
-func isLost(t tally, policy Policy, was, known bool) bool {
+// isLost applies the hysteresis. The quorum is lost below Quorum-Hysteresis or with no server up,
+// and regained at Quorum+Hysteresis. If the total weight is less than that, all servers together
+// regain it, provided that they could keep it. The result is stable for unchanged input.
+func isLost(t weightSum, policy Policy, was, known bool) bool {
 	quorum := max(policy.Quorum, 1)
 	keep := max(quorum-min(policy.Hysteresis, quorum), 1)
 	regain := max(min(quorum+policy.Hysteresis, t.all), keep)
@@ -89,46 +89,46 @@ func isLost(t tally, policy Policy, was, known bool) bool {
 	}
 }
 
-// sorryServer returns the destination that a service's sorry server is; false if
-// it has none. One that is also a real server is none: it would be taken out in
-// favour of itself.
+// sorryServer returns the destination of a service's sorry server. It returns false if there is
+// none, or if the address is also a real server.
 func (d Desired) sorryServer(service netstate.ServiceKey) (netstate.DestinationKey, netstate.Destination, bool) {
 	policy := d.Policy(service)
 	key := netstate.DestinationKey{Service: service, Addr: policy.Sorry, Port: service.Port}
 	_, serves := d.State.Destinations[key]
-	return key, netstate.Destination{Method: directRouting.method, Weight: max(policy.Scale, 1)}, policy.Sorry.IsValid() && !serves
+	destination := netstate.Destination{Method: cmp.Or(policy.SorryMethod, forwarding.Direct.Kernel), Weight: max(policy.Scale, 1)}
+	return key, destination, policy.Sorry.IsValid() && !serves
 }
 
-// relieve has sorry servers step in where the quorum is lost.
-func (p *pass) relieve() {
-	for service, lost := range p.later.Lost {
-		sorry, destination, there := p.desired.sorryServer(service)
-		if !lost || !there {
+// activateSorryServers moves new connections to the sorry server where the quorum is lost.
+func (e *evaluation) activateSorryServers() {
+	for service, lost := range e.later.QuorumLost {
+		sorry, destination, present := e.desired.sorryServer(service)
+		if !lost || !present {
 			continue
 		}
-		p.quiet(service)
-		p.want.Destinations[sorry] = destination
+		e.quiesce(service)
+		e.want.Destinations[sorry] = destination
 	}
 }
 
-// quiet takes new connections from all destinations of a service.
-func (p *pass) quiet(service netstate.ServiceKey) {
-	gone := service.Protocol == netstate.UDP || refusesAtZero(p.want.Services[service])
-	for key, destination := range p.want.Destinations {
+// quiesce stops new connections to all destinations of a service.
+func (e *evaluation) quiesce(service netstate.ServiceKey) {
+	gone := service.Protocol == netstate.UDP || refusesAtZero(e.want.Services[service])
+	for key, destination := range e.want.Destinations {
 		switch {
 		case key.Service != service:
 		case gone:
-			delete(p.want.Destinations, key)
+			delete(e.want.Destinations, key)
 		default:
 			destination.Weight = 0
-			p.want.Destinations[key] = destination
+			e.want.Destinations[key] = destination
 		}
 	}
 }
 
-// refusesAtZero says whether a service's scheduler refuses clients whose hash is
-// that of a destination at weight 0, instead of sending them to another one
-// (is_unavailable in the kernel's ip_vs_sh.c and ip_vs_mh.c; dh has no flags).
+// refusesAtZero reports whether the scheduler refuses a client that hashes to a destination at
+// weight 0, instead of choosing another (is_unavailable in the kernel's ip_vs_sh.c and ip_vs_mh.c;
+// dh has no fallback flag).
 func refusesAtZero(service netstate.Service) bool {
 	switch service.Scheduler {
 	case "sh", "mh":

@@ -46,8 +46,8 @@ func inHostNetwork(pod *Pod) { pod.HostNetwork = true }
 // programmed returns the weights that a director writes to an empty kernel.
 func programmed(t *testing.T, s Snapshot) map[string]int {
 	t.Helper()
-	state, _, _ := Want(mustPlan(t, s), netstate.Observation{State: netstate.New()}, allUp, Memory{}, birth)
-	return sent(state)
+	state, _, _ := Evaluate(mustPlan(t, s), netstate.Observation{State: netstate.New()}, allUp, Memory{}, birth)
+	return weightsByAddress(state)
 }
 
 func addrPorts(backends []netstate.Backend) string {
@@ -58,7 +58,7 @@ func addrPorts(backends []netstate.Backend) string {
 	return strings.Join(texts, " ")
 }
 
-func TestAServicesPodOnTheDirectorsNetworkGetsDNATWhereDirectRoutingMisses(t *testing.T) {
+func TestAdjacentServicePodUsesDNATWhereDirectRoutingFails(t *testing.T) {
 	hosted, bridged := on("node-1", makePod("a", "192.168.11.31"), inHostNetwork), on("node-1", makePod("a", "192.168.11.110"))
 	const node = "240.168.11.31:80"
 	for name, tc := range map[string]struct {
@@ -88,7 +88,7 @@ func TestAServicesPodOnTheDirectorsNetworkGetsDNATWhereDirectRoutingMisses(t *te
 				t.Errorf("the director's destinations (-want +got):\n%s", diff)
 			}
 			s.Nodes = nil // as on the agent
-			if got := addrPorts(HandsOn(s, Seen{Health: allUp}).Services[testWeb].Pods); got != tc.dnatTo {
+			if got := addrPorts(ForNode(s, AgentView{Health: allUp}).Services[testWeb].Pods); got != tc.dnatTo {
 				t.Errorf("the node translates to %q, want %q", got, tc.dnatTo)
 			}
 			if vips := Preparations(s)[tc.pod.UID]; (len(vips) > 0) != (tc.dnatTo == "") {
@@ -102,13 +102,13 @@ func TestOnlyPodsWhoseRepliesBypassTheNodeAreMasqueraded(t *testing.T) {
 	s := loadBalancerSnapshot(8082,
 		on("node-1", makePod("bridged", "192.168.11.110")), on("node-1", makePod("macvlan", "192.168.11.111")),
 		on("node-1", makePod("hosted", "192.168.11.31"), inHostNetwork), on("node-1", makePod("routed", "10.244.1.5")))
-	seen := Seen{Health: allUp, TracksReplies: func(pod netip.Addr) bool { return pod.String() == "192.168.11.110" }}
-	if got := fmt.Sprint(HandsOn(s, seen).Services[testWeb].Masqueraded); got != "[192.168.11.111]" {
+	seen := AgentView{Health: allUp, TracksReplies: func(pod netip.Addr) bool { return pod.String() == "192.168.11.110" }}
+	if got := fmt.Sprint(ForNode(s, seen).Services[testWeb].Masqueraded); got != "[192.168.11.111]" {
 		t.Errorf("the node masquerades %s, want only the macvlan pod", got)
 	}
 }
 
-func TestAServicesPodKeepsOpenConnectionsWhileItIsUnreadyOrTerminating(t *testing.T) {
+func TestServicePodKeepsConnectionsWhileUnreadyOrTerminating(t *testing.T) {
 	ready := on("node-2", makePod("ready", "10.244.2.5"))
 	for addr, destination := range map[string]string{"10.244.1.5": "240.168.11.31:80", "192.168.11.110": "192.168.11.110:80"} {
 		for state, change := range map[string]func(*Pod){"unready": unready, "terminating": terminating} {
@@ -116,7 +116,7 @@ func TestAServicesPodKeepsOpenConnectionsWhileItIsUnreadyOrTerminating(t *testin
 			if diff := cmp.Diff(map[string]int{destination: 0, "240.168.11.32:80": 1}, programmed(t, s)); diff != "" {
 				t.Errorf("%s is %s: destinations (-want +got):\n%s", addr, state, diff)
 			}
-			if failed := HandsOn(s, Seen{Health: allUp}).Services[testWeb].Failed; len(failed) > 0 {
+			if failed := ForNode(s, AgentView{Health: allUp}).Services[testWeb].Failed; len(failed) > 0 {
 				t.Errorf("%s is %s: the node resets the connections of %v", addr, state, failed)
 			}
 		}
@@ -127,7 +127,7 @@ func TestAServicesPodKeepsOpenConnectionsWhileItIsUnreadyOrTerminating(t *testin
 	}
 }
 
-func TestUDPFlowsLeaveAServicesUnreadyPod(t *testing.T) {
+func TestUDPFlowsLeaveAnUnreadyServicePod(t *testing.T) {
 	s := loadBalancerSnapshot(80, on("node-1", makePod("a", "10.244.1.5"), unready), on("node-2", makePod("b", "10.244.2.5")))
 	s.VirtualServers[0].Spec.Ports[0].Protocol = v1alpha1.ProtocolUDP
 	for _, e := range s.Endpoints[webService] {
@@ -138,9 +138,8 @@ func TestUDPFlowsLeaveAServicesUnreadyPod(t *testing.T) {
 	}
 }
 
-// TestAPodWithoutANamedTargetPortDoesNotGetThatPort has a second Service port whose target has the
-// first one's number.
-func TestAPodWithoutANamedTargetPortDoesNotGetThatPort(t *testing.T) {
+// The second Service port's target has the first port's number.
+func TestPodWithoutTheNamedTargetPortIsSkipped(t *testing.T) {
 	s := loadBalancerSnapshot(80, on("node-1", makePod("a", "10.244.1.5")))
 	s.VirtualServers[0].Spec.Ports = []v1alpha1.Port{{Name: "named", Port: 80}, {Name: "http", Port: 8080}}
 	if diff := cmp.Diff(map[string]int{"240.168.11.31:8080": 1}, programmed(t, s)); diff != "" {
@@ -148,7 +147,7 @@ func TestAPodWithoutANamedTargetPortDoesNotGetThatPort(t *testing.T) {
 	}
 }
 
-func TestWhereANodesOwnClientsConnect(t *testing.T) {
+func TestBackendsOfNodeLocalClients(t *testing.T) {
 	const local, remote, directors = "10.244.1.5:8080", "10.244.2.5:8080", ""
 	checked := func(s *Snapshot) {
 		s.VirtualServers[0].Spec.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckTCP}}
@@ -168,14 +167,14 @@ func TestWhereANodesOwnClientsConnect(t *testing.T) {
 		"remote pods have health checks":       {pods: []Pod{first(unready)}, readyElsewhere: true, change: checked, want: directors},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, seen := loadBalancerSnapshot(8080, tc.pods...), Seen{Health: allUp}
+			s, seen := loadBalancerSnapshot(8080, tc.pods...), AgentView{Health: allUp}
 			if tc.change != nil {
 				tc.change(&s)
 			}
 			if tc.readyElsewhere {
 				seen.Remote = loadBalancerSnapshot(8080, makePod("remote", "10.244.2.5"), makePod("IPv6", "fd00:10::5")).Endpoints
 			}
-			backends := HandsOn(s, seen).Services[testWeb]
+			backends := ForNode(s, seen).Services[testWeb]
 			if got := addrPorts(backends.Preferred()); got != tc.want {
 				t.Errorf("its clients connect to %q, want %q", got, tc.want)
 			}

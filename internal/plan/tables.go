@@ -2,41 +2,39 @@ package plan
 
 import "github.com/lvs-operator/lvs-operator/internal/netstate"
 
-// ordered says whether the scheduler of a service that is wanted goes by what its
-// destinations were before, so that they have to be the same on every director.
-func (p *pass) ordered(service netstate.ServiceKey) bool {
-	return p.desired.State.Services[service].Ordered()
+// ordered reports whether the service's hash table depends on the history of its destinations,
+// which must then be the same on every director.
+func (e *evaluation) ordered(service netstate.ServiceKey) bool {
+	return e.desired.State.Services[service].Ordered()
 }
 
-// keepsPlace says whether a server that is down stays in the table of an Ordered
-// scheduler, at weight 0. Of UDP it does not: a client that goes on from one port, as
-// those of syslog and RADIUS do, would renew its entry with each datagram and stay with
-// the dead server, since nothing begins a new connection there.
-func (p *pass) keepsPlace(service netstate.ServiceKey) bool {
-	return p.ordered(service) && service.Protocol != netstate.UDP
+// keepsPlace reports whether a failed server stays in the hash table at weight 0. For UDP it does
+// not: a client with a fixed source port, such as syslog or RADIUS, refreshes its entry with each
+// datagram and would never leave the failed server.
+func (e *evaluation) keepsPlace(service netstate.ServiceKey) bool {
+	return e.ordered(service) && service.Protocol != netstate.UDP
 }
 
-// keepTables gives what is at weight 0 the weight by which an Ordered scheduler
-// goes on counting it: that of the spec. One that is at weight 0 in the spec counts
-// as 1 on every director, whatever it had before; one that is leaving counts as
-// it did, as far as that is known.
-func (p *pass) keepTables() {
-	for key, destination := range p.want.Destinations {
-		if !p.ordered(key.Service) {
+// keepTables sets LastWeight, which an Ordered scheduler uses for destinations at weight 0. It is
+// the configured weight, or 1 if that is 0, so that all directors agree. A draining destination
+// keeps its previous value.
+func (e *evaluation) keepTables() {
+	for key, destination := range e.want.Destinations {
+		if !e.ordered(key.Service) {
 			continue
 		}
 		destination.LastWeight = 0
 		if destination.Weight == 0 {
-			destination.LastWeight = p.lastWeight(key)
+			destination.LastWeight = e.lastWeight(key)
 		}
-		p.want.Destinations[key] = destination
+		e.want.Destinations[key] = destination
 	}
 }
 
-func (p *pass) lastWeight(key netstate.DestinationKey) uint32 {
-	if desired, ok := p.desired.State.Destinations[key]; ok {
+func (e *evaluation) lastWeight(key netstate.DestinationKey) uint32 {
+	if desired, ok := e.desired.State.Destinations[key]; ok {
 		return max(desired.Weight, desired.LastWeight, 1)
 	}
-	before := p.have.Destinations[key]
+	before := e.have.Destinations[key]
 	return max(before.Weight, before.LastWeight)
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// hashed is a plan of one mh service.
+// hashed returns a plan with one mh service.
 func hashed(weights weights, checks ...Check) Desired {
 	desired := desiredOf(weights, checks...)
 	desired.State.Services[testWeb] = netstate.Service{Scheduler: "mh", Flags: netstate.Fallback, PersistencePrefix: 32}
 	return desired
 }
 
-// counted is a weight and the one by which it goes on counting.
+// counted holds the Weight and LastWeight of a destination.
 type counted struct{ Weight, Last uint32 }
 
 func countedOf(s netstate.State) map[netstate.DestinationKey]counted {
@@ -31,28 +31,28 @@ func countedOf(s netstate.State) map[netstate.DestinationKey]counted {
 	return all
 }
 
-func TestServersOfMHStayInTheTable(t *testing.T) {
+func TestMHKeepsServersInTheTable(t *testing.T) {
 	check := checkOf(80, false)
 	type table = map[netstate.DestinationKey]counted
 	for name, tc := range map[string]struct {
-		desired Desired
-		have    weights
-		verdict health.Status
-		want    table
+		desired  Desired
+		have     weights
+		statusOf health.Status
+		want     table
 	}{
-		"up":                  {hashed(weights{testWeb1: 5}, check), nil, health.Up, table{testWeb1: {5, 0}}},
-		"down, and never in":  {hashed(weights{testWeb1: 5}, check), nil, health.Down, table{testWeb1: {0, 5}}},
-		"down, and was in":    {hashed(weights{testWeb1: 5}, check), weights{testWeb1: 3}, health.Down, table{testWeb1: {0, 5}}},
-		"no verdict yet":      {hashed(weights{testWeb1: 5}, check), nil, health.Unknown, table{testWeb1: {0, 5}}},
-		"adopted":             {hashed(weights{testWeb1: 5}, check), weights{testWeb1: 3}, health.Unknown, table{testWeb1: {3, 0}}},
-		"adopted at 0":        {hashed(weights{testWeb1: 5}, check), weights{testWeb1: 0}, health.Unknown, table{testWeb1: {0, 5}}},
-		"of weight 0":         {hashed(weights{testWeb1: 0}), weights{testWeb1: 5}, health.Up, table{testWeb1: {0, 1}}},
-		"removed, was at 5":   {hashed(weights{testWeb2: 1}), weights{testWeb1: 5, testWeb2: 1}, health.Up, table{testWeb1: {0, 5}, testWeb2: {1, 0}}},
-		"down, for wrr":       {desiredOf(weights{testWeb1: 5}, check), nil, health.Down, table{}},
-		"of weight 0 for wrr": {desiredOf(weights{testWeb1: 0}), weights{testWeb1: 5}, health.Up, table{testWeb1: {0, 0}}},
+		"up":                         {hashed(weights{testWeb1: 5}, check), nil, health.Up, table{testWeb1: {5, 0}}},
+		"down and not in the kernel": {hashed(weights{testWeb1: 5}, check), nil, health.Down, table{testWeb1: {0, 5}}},
+		"down and in the kernel":     {hashed(weights{testWeb1: 5}, check), weights{testWeb1: 3}, health.Down, table{testWeb1: {0, 5}}},
+		"no check result yet":        {hashed(weights{testWeb1: 5}, check), nil, health.Unknown, table{testWeb1: {0, 5}}},
+		"adopted":                    {hashed(weights{testWeb1: 5}, check), weights{testWeb1: 3}, health.Unknown, table{testWeb1: {3, 0}}},
+		"adopted at 0":               {hashed(weights{testWeb1: 5}, check), weights{testWeb1: 0}, health.Unknown, table{testWeb1: {0, 5}}},
+		"weight 0":                   {hashed(weights{testWeb1: 0}), weights{testWeb1: 5}, health.Up, table{testWeb1: {0, 1}}},
+		"removed, was at 5":          {hashed(weights{testWeb2: 1}), weights{testWeb1: 5, testWeb2: 1}, health.Up, table{testWeb1: {0, 5}, testWeb2: {1, 0}}},
+		"down, for wrr":              {desiredOf(weights{testWeb1: 5}, check), nil, health.Down, table{}},
+		"weight 0, for wrr":          {desiredOf(weights{testWeb1: 0}), weights{testWeb1: 5}, health.Up, table{testWeb1: {0, 0}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, _, _ := Want(tc.desired, observed(tc.have, 1), byPort(map[uint16]health.Status{80: tc.verdict}), Memory{}, noon)
+			got, _, _ := Evaluate(tc.desired, observed(tc.have, 1), byPort(map[uint16]health.Status{80: tc.statusOf}), Memory{}, noon)
 			if diff := cmp.Diff(tc.want, countedOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -60,36 +60,36 @@ func TestServersOfMHStayInTheTable(t *testing.T) {
 	}
 }
 
-// A client that goes on from one port would stay with the dead server. One that a
-// director does not know yet, and that is out, may be dead.
-func TestADeadServerOfUDPIsNotInTheTableOfMH(t *testing.T) {
+// A client with a fixed source port would never leave the server. An unchecked server may also be
+// down.
+func TestMHRemovesFailedUDPServers(t *testing.T) {
 	service := testWeb
 	service.Protocol = netstate.UDP
 	server := destinationKey(service, "192.168.11.135")
 	desired := hashed(weights{server: 5}, checkOf(80, false))
 	desired.State.Services[service] = desired.State.Services[testWeb]
-	for verdict, have := range map[health.Status]weights{health.Down: {server: 5}, health.Unknown: nil} {
-		got, _, _ := Want(desired, observed(have, 1), byPort(map[uint16]health.Status{80: verdict}), Memory{}, noon)
+	for statusOf, have := range map[health.Status]weights{health.Down: {server: 5}, health.Unknown: nil} {
+		got, _, _ := Evaluate(desired, observed(have, 1), byPort(map[uint16]health.Status{80: statusOf}), Memory{}, noon)
 		if len(got.Destinations) > 0 {
-			t.Errorf("%v: the kernel is to have %v, want no server", verdict, countedOf(got))
+			t.Errorf("%v: destinations = %v, want none", statusOf, countedOf(got))
 		}
 	}
 }
 
-func TestAServerThatLeavesMHStaysAsLongWhetherItHasConnectionsOrNot(t *testing.T) {
+func TestMHDrainsIdleServersForTheFullTimeout(t *testing.T) {
 	desired := hashed(weights{testWeb2: 1})
 	have := observed(weights{testWeb1: 1, testWeb2: 1}, 0)
-	got, memory, _ := Want(desired, have, byPort(nil), Memory{}, noon)
+	got, memory, _ := Evaluate(desired, have, byPort(nil), Memory{}, noon)
 	if _, stays := got.Destinations[testWeb1]; !stays {
-		t.Fatal("a server without connections went at once: a director that has some keeps it")
+		t.Fatal("an idle server was removed immediately, but a director with connections would keep it")
 	}
-	got, _, _ = Want(desired, have, byPort(nil), memory, noon.Add(testTimeout))
+	got, _, _ = Evaluate(desired, have, byPort(nil), memory, noon.Add(testTimeout))
 	if _, stays := got.Destinations[testWeb1]; stays {
-		t.Error("it is still there when its time is up")
+		t.Error("the server is still present after the drain timeout")
 	}
 }
 
-func TestMHFallsBackAndStartsAtOnce(t *testing.T) {
+func TestMHEnablesFallbackAndDisablesSlowStart(t *testing.T) {
 	vs := makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
 		s.Scheduler = v1alpha1.SchedulerMaglevHashing
 		s.SlowStart = &v1alpha1.SlowStart{Duration: metav1.Duration{Duration: time.Minute}}
@@ -111,10 +111,9 @@ func TestMHFallsBackAndStartsAtOnce(t *testing.T) {
 	}
 }
 
-// TestTablesAreTheSameWhateverWasSeen has two directors that saw different things
-// and then the same verdicts.
-func TestTablesAreTheSameWhateverWasSeen(t *testing.T) {
-	verdicts := rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down})
+// Two directors see different check results, and then the same ones.
+func TestMHTableDoesNotDependOnHistory(t *testing.T) {
+	statuses := rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down})
 	rapid.Check(t, func(t *rapid.T) {
 		desired := hashed(weights{
 			testWeb1: rapid.Uint32Range(0, 3).Draw(t, "weight"), testWeb2: rapid.Uint32Range(0, 3).Draw(t, "weight"),
@@ -122,9 +121,9 @@ func TestTablesAreTheSameWhateverWasSeen(t *testing.T) {
 		desired.Checks[testWeb1], desired.Checks[testWeb2] = []Check{checkOf(81, false)}, []Check{checkOf(82, false)}
 		in := func(which string) (netstate.Observation, Memory) {
 			have, memory := observed(nil, 0), Memory{}
-			for range rapid.IntRange(0, 4).Draw(t, which+" passes") {
-				seen := map[uint16]health.Status{81: verdicts.Draw(t, "first"), 82: verdicts.Draw(t, "second")}
-				have.State, memory, _ = Want(desired, have, byPort(seen), memory, noon)
+			for range rapid.IntRange(0, 4).Draw(t, which+" reconciles") {
+				seen := map[uint16]health.Status{81: statuses.Draw(t, "first"), 82: statuses.Draw(t, "second")}
+				have.State, memory, _ = Evaluate(desired, have, byPort(seen), memory, noon)
 			}
 			return have, memory
 		}
@@ -135,7 +134,7 @@ func TestTablesAreTheSameWhateverWasSeen(t *testing.T) {
 		var tables []netstate.State
 		for _, which := range []string{"one", "other"} {
 			have, memory := in(which)
-			state, _, _ := Want(desired, have, byPort(final), memory, noon)
+			state, _, _ := Evaluate(desired, have, byPort(final), memory, noon)
 			tables = append(tables, state)
 		}
 		if diff := cmp.Diff(tables[0].Destinations, tables[1].Destinations, byValue...); diff != "" {

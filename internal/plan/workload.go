@@ -8,38 +8,34 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Pod is a pod that may be a real server, with what decides about that.
+// Pod holds the fields of a pod that plans depend on.
 type Pod struct {
 	Name types.NamespacedName
 	UID  types.UID
-	// Node is the name of its node; empty while it has none.
+	// Node is empty until the pod is scheduled.
 	Node string
 	// Labels are matched by podSelector; Annotations hold its weight and state.
 	Labels, Annotations map[string]string
-	// Addresses of all families; for a pod in its node's network those of the
-	// node.
-	Addresses []netip.Addr
-	// HostNetwork says that it is in its node's network.
+	// Addresses has both families. A host-network pod has the node's addresses.
+	Addresses   []netip.Addr
 	HostNetwork bool
-	// Ready is its condition of that name, Terminating that it is being deleted,
-	// Finished that its phase is Succeeded or Failed.
+	// Ready is the pod's Ready condition. Finished means phase Succeeded or Failed.
 	Ready, Terminating, Finished bool
-	// Ports are those of its containers that have a name.
+	// Ports are the named container ports.
 	Ports []EndpointPort
 }
 
-// Node is what plans need to know of a node that hands connections on to its pods.
+// Node is the agent's report about a node that forwards connections to its pods.
 type Node struct {
-	// Addresses are its own, in order.
+	// Addresses are the node's own addresses, sorted.
 	Addresses []netip.Addr
-	// Internal are those that the other nodes know it by.
+	// Internal are the InternalIP addresses of the Node object.
 	Internal []netip.Addr
-	// HandsOn are the VirtualServers whose connections it gives to its pods, by the word of
-	// its agent.
+	// Forwards is the set of VirtualServers whose connections the node forwards.
 	HandsOn map[types.NamespacedName]struct{}
-	// Pods are those of its pods that its agent knows for them.
+	// Pods is the set of pods that the agent has found for those VirtualServers.
 	Pods map[types.UID]struct{}
-	// Problem is why it gives them to none; empty if nothing keeps it from that.
+	// Problem is why the node cannot forward at all, or empty.
 	Problem string
 	// ServiceDNAT means that its agent has enabled v1alpha1.CapabilityServiceDNAT.
 	ServiceDNAT bool
@@ -48,14 +44,12 @@ type Node struct {
 // Endpoint is one address of an EndpointSlice.
 type Endpoint struct {
 	Addr netip.Addr
-	// Ports of its slice.
+	// Ports are the ports of the slice.
 	Ports []EndpointPort
-	// Ready, Serving and Terminating are its conditions, with the defaults of
-	// discovery.k8s.io/v1 where the slice says nothing.
+	// Ready, Serving and Terminating are the conditions, with the defaults of discovery.k8s.io/v1.
 	Ready, Serving, Terminating bool
-	// Pod is the UID of the pod that it is; empty if it says that it is none. It
-	// is believed only if Snapshot.Pods has that pod, in the Service's namespace
-	// and with that address, and left out else.
+	// Pod is the UID of the referenced pod, if any. The endpoint is excluded unless Workloads.Pods
+	// has that pod in the Service's namespace with this address.
 	Pod types.UID
 }
 
@@ -64,25 +58,23 @@ type EndpointPort struct {
 	// Name is empty if the Service has only one port.
 	Name     string
 	Protocol netstate.Protocol
-	// Number is 0 if the slice says none, which means all ports.
+	// Number is 0 if the slice specifies none, which means all ports.
 	Number uint16
 }
 
-// Preparation is what the agent of a pod's node says of the pod: the VIPs that it
-// has, in the network namespace that has these addresses.
+// Preparation is an agent's report that the network namespace with PodAddresses has the VIPs.
 type Preparation struct {
 	PodAddresses, VIPs []netip.Addr
 	// Reason is v1alpha1.ReasonOwnNetworkStack for a pod that can never have a VIP.
 	Reason string
 }
 
-// Reach is how a node gets to an address, by its routes.
+// Reach is a node's route to an address.
 type Reach struct {
-	// Link is the interface; empty if there is no route.
+	// Link is the outgoing interface, or empty if there is no route.
 	Link string
-	// Gateway is not valid if the address is on a network that the node is
-	// directly connected to, which is where direct routing reaches.
+	// Gateway is the zero Addr for a directly connected network.
 	Gateway netip.Addr
-	// Local says that the address is the node's own.
+	// Local means that the address belongs to the node.
 	Local bool
 }

@@ -11,12 +11,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Pods of the tests have addresses from 192.168.11.100 on, in the directors' own
-// network, or in 10.244.0.0/16, which the directors reach by a gateway; the pool
-// allows none of the latter to anybody.
-
-// makePod returns a ready pod of namespace shop, labelled app=web, on node node-1.
-// Its UID is its name.
+// makePod returns a ready pod in namespace shop with the label app=web, on node-1. Its UID is its
+// name.
 func makePod(name string, addresses ...string) Pod {
 	pod := Pod{
 		Name: types.NamespacedName{Namespace: "shop", Name: name}, UID: types.UID(name), Node: "node-1",
@@ -28,12 +24,12 @@ func makePod(name string, addresses ...string) Pod {
 	return pod
 }
 
-// endpointOf returns a ready endpoint that says it is the pod, on ports.
+// endpointOf returns a ready endpoint that refers to the pod.
 func endpointOf(pod *Pod, ports ...EndpointPort) Endpoint {
 	return Endpoint{Addr: pod.Addresses[0], Pod: pod.UID, Ports: ports, Ready: true, Serving: true}
 }
 
-// endpointAt returns a ready endpoint that is no pod, on ports.
+// endpointAt returns a ready endpoint without a pod.
 func endpointAt(address string, ports ...EndpointPort) Endpoint {
 	return Endpoint{Addr: netip.MustParseAddr(address), Ports: ports, Ready: true, Serving: true}
 }
@@ -42,7 +38,7 @@ var http = EndpointPort{Name: "http", Protocol: netstate.TCP, Number: 80}
 
 var webService = types.NamespacedName{Namespace: "shop", Name: "web"}
 
-// prepareAll has the agents say that each pod has the VIPs of the tests.
+// prepareAll reports all VIPs of the tests as configured in every pod.
 func prepareAll(s *Snapshot) {
 	s.Prepared = map[types.UID]Preparation{}
 	for _, pod := range s.Pods {
@@ -53,8 +49,7 @@ func prepareAll(s *Snapshot) {
 	}
 }
 
-// podSnapshot is the snapshot of a VirtualServer that selects app=web, with these
-// pods prepared.
+// podSnapshot has a VirtualServer that selects app=web, and the prepared pods.
 func podSnapshot(pods ...Pod) Snapshot {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(selectWeb).obj())
 	s.Pods = pods
@@ -67,8 +62,7 @@ func selectWeb(s *v1alpha1.VirtualServerSpec) {
 	s.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}
 }
 
-// serviceSnapshot is the snapshot of a VirtualServer that names Service web with
-// these endpoints, and the pods prepared.
+// serviceSnapshot has a VirtualServer for Service web, its endpoints, and the prepared pods.
 func serviceSnapshot(pods []Pod, endpoints ...Endpoint) Snapshot {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(nameWeb).obj())
 	s.Pods = pods
@@ -82,10 +76,10 @@ func nameWeb(s *v1alpha1.VirtualServerSpec) {
 	s.ServiceName = "web"
 }
 
-// plannedServer is what a plan has of one address on 192.168.11.200:80/TCP.
+// plannedServer summarizes one real server of 192.168.11.200:80/TCP.
 type plannedServer struct {
 	Server
-	// Weight in the state; -1 if it is no destination.
+	// Destination is the weight in Desired.State, or -1 if the server is not there.
 	Destination int
 	Unready     string
 }
@@ -107,7 +101,7 @@ func planned(desired Desired, addr string) (plannedServer, bool) {
 	return p, shown
 }
 
-// mustPlan returns the plan of a snapshot that refuses nothing.
+// mustPlan returns the plan and fails the test on any rejection.
 func mustPlan(t *testing.T, s Snapshot) Desired {
 	t.Helper()
 	desired, rejections := For(s)
@@ -117,9 +111,8 @@ func mustPlan(t *testing.T, s Snapshot) Desired {
 	return desired
 }
 
-// routed reaches 10.244.0.0/16 by a gateway, 192.168.11.10x by the veth of the
-// node's own pod, 10.9.0.0/16 not at all, 192.168.11.2 as its own and all else
-// by eth0. IPv6 it does not know.
+// routed is a Snapshot.Reach: 10.244.0.0/16 is behind a gateway, 192.168.11.100/30 on veths,
+// 10.9.0.0/16 unreachable, 192.168.11.4 local, IPv6 unknown, and everything else on eth0.
 func routed(addr netip.Addr) (Reach, bool) {
 	switch {
 	case addr.Is6():

@@ -17,18 +17,17 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
-// workloadAddresses are few, so that they meet often: pods' own, one that is
-// written down, a director's, two VIPs, one behind a gateway, one of the node's
-// own and one of the other family.
+// workloadAddresses is short so that collisions are frequent. It has pod addresses, a listed real
+// server, a director, a VIP, a routed address, a local address and an IPv6 address.
 var workloadAddresses = []string{
 	"192.168.11.100", "192.168.11.101", "192.168.11.110", "192.168.11.135", "192.168.11.3", "192.168.11.201",
 	"10.244.0.5", "192.168.11.4", "fd00:11::110",
 }
 
-// drawWorkload has some VirtualServers select pods or name a Service, and draws
-// both.
+// drawWorkload adds random pods and endpoints, and lets some VirtualServers use them.
 func drawWorkload(t *rapid.T, s *Snapshot) {
 	s.Reach = routed
 	for i := range s.VirtualServers {
@@ -79,13 +78,13 @@ func drawSources(t *rapid.T, vs *v1alpha1.VirtualServer) {
 }
 
 func drawPod(t *rapid.T, name string) Pod {
-	sometimes := func(what string) bool { return rapid.IntRange(0, 5).Draw(t, what) == 0 }
+	sometimes := func(role string) bool { return rapid.IntRange(0, 5).Draw(t, role) == 0 }
 	pod := makePod(name, rapid.SliceOfNDistinct(rapid.SampledFrom(workloadAddresses), 0, 2, rapid.ID[string]).Draw(t, "addresses")...)
 	pod.Name.Namespace = rapid.SampledFrom([]string{"shop", "blog"}).Draw(t, "namespace")
 	pod.Node = rapid.SampledFrom([]string{"node-1", "node-2", "lb-1"}).Draw(t, "node")
 	pod.Ready = !sometimes("not ready")
 	pod.Terminating, pod.Finished, pod.HostNetwork = sometimes("terminating"), sometimes("finished"), sometimes("host network")
-	if sometimes("not labelled") {
+	if sometimes("not labeled") {
 		pod.Labels = nil
 	}
 	if sometimes("weighted") {
@@ -102,10 +101,10 @@ func drawEndpoint(t *rapid.T, pods []Pod) Endpoint {
 	if len(pods) > 0 && rapid.Bool().Draw(t, "is a pod") {
 		pod := rapid.SampledFrom(pods).Draw(t, "pod")
 		e.Pod = pod.UID
-		if len(pod.Addresses) > 0 && rapid.IntRange(0, 5).Draw(t, "lies") > 0 {
+		if len(pod.Addresses) > 0 && rapid.IntRange(0, 5).Draw(t, "honest reference") > 0 {
 			e.Addr = pod.Addresses[0]
 		}
-	} else if rapid.IntRange(0, 5).Draw(t, "names nobody") == 0 {
+	} else if rapid.IntRange(0, 5).Draw(t, "unknown pod") == 0 {
 		e.Pod = "nobody"
 	}
 	if !e.Addr.IsValid() {
@@ -122,7 +121,7 @@ func drawEndpoint(t *rapid.T, pods []Pod) Endpoint {
 	return e
 }
 
-// shuffleWorkload changes the order of all that has one.
+// shuffleWorkload permutes every list of the workloads.
 func shuffleWorkload(t *rapid.T, s *Snapshot) {
 	s.Pods = rapid.Permutation(s.Pods).Draw(t, "order of pods")
 	for i := range s.Pods {
@@ -138,13 +137,13 @@ func shuffleWorkload(t *rapid.T, s *Snapshot) {
 	}
 }
 
-// failer is what assertServers tells of faults.
+// failer is implemented by testing.T and rapid.T.
 type failer interface {
 	Helper()
 	Errorf(format string, args ...any)
 }
 
-// assertServers checks what holds of every plan's real servers.
+// assertServers checks the invariants of a plan's real servers.
 func assertServers(t failer, s *Snapshot, desired *Desired) {
 	t.Helper()
 	prepare := Preparations(*s)
@@ -163,7 +162,6 @@ func assertServers(t failer, s *Snapshot, desired *Desired) {
 			assertPrepared(t, s, prepare, desired.Owners[key.Service].Namespace, server.Pod, key)
 		}
 	}
-	allowed := newAdmission(s)
 	for key, destination := range desired.State.Destinations {
 		if destination.Weight > 65535 {
 			t.Errorf("%v has weight %d", key, destination.Weight)
@@ -172,8 +170,8 @@ func assertServers(t failer, s *Snapshot, desired *Desired) {
 		if _, director := s.Directors[key.Addr]; director && (!s.guarded() || !key.Service.Marked) || !shown || key.Addr == s.Key.Addr || key.Addr.BitLen() != s.Key.Addr.BitLen() {
 			t.Errorf("%v is a destination (shown %t, a director: %t)", key, shown, director)
 		}
-		if server.Pod == "" && !allowed.allowance(desired.Owners[key.Service].Namespace).realServers.Contains(key.Addr) {
-			t.Errorf("%v is no pod, a destination, and not allowed", key)
+		if server.Pod == "" && !iprange.ParseAll(s.Pool.Spec.Allow[0].RealServers).Contains(key.Addr) {
+			t.Errorf("%v is a destination, but neither a pod nor allowed", key)
 		}
 		if reach, known := routed(key.Addr); known && s.Reach != nil && (reach.Gateway.IsValid() || reach.Local || reach.Link == "") {
 			t.Errorf("%v is a destination and reached by %+v", key, reach)
@@ -184,13 +182,13 @@ func assertServers(t failer, s *Snapshot, desired *Desired) {
 	}
 	for key := range desired.Unready {
 		if _, ok := desired.State.Destinations[key]; !ok {
-			t.Errorf("%v is not ready and is no destination", key)
+			t.Errorf("%v is unready but not a destination", key)
 		}
 	}
 	assertPolicies(t, s, desired)
 }
 
-// assertPrepared checks that a pod has the VIP, and is to keep it.
+// assertPrepared checks that a pod has the VIP and that Preparations keeps it there.
 func assertPrepared(t failer, s *Snapshot, prepare map[types.UID][]netip.Addr, namespace, name string, key netstate.DestinationKey) {
 	t.Helper()
 	for _, pod := range s.Pods {
@@ -198,7 +196,7 @@ func assertPrepared(t failer, s *Snapshot, prepare map[types.UID][]netip.Addr, n
 			continue
 		}
 		if _, director := s.Directors[key.Addr]; director {
-			return // it has the VIP as that director
+			return // the director has the VIP
 		}
 		preparation := s.Prepared[pod.UID]
 		if !slices.Contains(preparation.VIPs, s.Key.Addr) || !slices.Contains(preparation.PodAddresses, key.Addr) ||
@@ -206,7 +204,7 @@ func assertPrepared(t failer, s *Snapshot, prepare map[types.UID][]netip.Addr, n
 			t.Errorf("%v is a destination, pod %+v has %+v", key, pod, preparation)
 		}
 		if !slices.Contains(prepare[pod.UID], s.Key.Addr) {
-			t.Errorf("%v is a destination, and the agents are to give its pod only %v", key, prepare[pod.UID])
+			t.Errorf("%v is a destination, but Preparations gives its pod only %v", key, prepare[pod.UID])
 		}
 		return
 	}
@@ -228,7 +226,7 @@ func assertPolicies(t failer, s *Snapshot, desired *Desired) {
 	}
 }
 
-func TestForTakesWhatIsWrittenDownAsItIs(t *testing.T) {
+func TestListedRealServersTakePrecedence(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
 		desired, _ := For(s)
@@ -241,7 +239,7 @@ func TestForTakesWhatIsWrittenDownAsItIs(t *testing.T) {
 				for _, static := range vs.Spec.RealServers {
 					server, _ := desired.Server(destinationKey(service, string(static.Address)))
 					if server.Pod != "" || server.Weight != 1 || server.Reason != "" || server.State == v1alpha1.RealServerDisabled {
-						t.Errorf("%s on %v is %+v, and is written down", static.Address, service, server)
+						t.Errorf("%s on %v is %+v, want it as listed in the spec", static.Address, service, server)
 					}
 				}
 			}
@@ -249,9 +247,7 @@ func TestForTakesWhatIsWrittenDownAsItIs(t *testing.T) {
 	})
 }
 
-// TestForOneBadServerChangesNothingForTheOthers adds a pod and an endpoint with
-// something wrong to every namespace.
-func TestForOneBadServerChangesNothingForTheOthers(t *testing.T) {
+func TestInvalidPodOrEndpointDoesNotAffectOthers(t *testing.T) {
 	spoils := map[string]func(*Snapshot, *Pod, *Endpoint){
 		"weight":       func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Annotations[v1alpha1.AnnotationWeight] = "1e3" },
 		"state":        func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Annotations[v1alpha1.AnnotationState] = "Down" },
@@ -262,7 +258,7 @@ func TestForOneBadServerChangesNothingForTheOthers(t *testing.T) {
 			p.Finished = true
 			e.Addr, e.Pod = netip.MustParseAddr("10.0.0.99"), ""
 		},
-		"a lie": func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Addresses = nil },
+		"forged reference": func(_ *Snapshot, p *Pod, _ *Endpoint) { p.Addresses = nil },
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
@@ -280,7 +276,7 @@ func TestForOneBadServerChangesNothingForTheOthers(t *testing.T) {
 			s.Endpoints[name] = append(slices.Clone(s.Endpoints[name]), e)
 		}
 		after, rejectionsAfter := For(s)
-		// Whether services are marked depends on what may be a director.
+		// A host-network pod changes the marking.
 		desired, after = unmarked(desired), unmarked(after)
 		maps.DeleteFunc(after.Servers, func(key netstate.DestinationKey, server Server) bool {
 			if _, known := desired.Servers[key]; known {
@@ -289,7 +285,7 @@ func TestForOneBadServerChangesNothingForTheOthers(t *testing.T) {
 			return server.Reason != "" || server.State == v1alpha1.RealServerDisabled
 		})
 		if diff := cmp.Diff(desired, after, byValue...); diff != "" {
-			t.Fatalf("the plan of the others (-before +after):\n%s", diff)
+			t.Fatalf("plan of the other servers (-before +after):\n%s", diff)
 		}
 		if diff := cmp.Diff(rejections, rejectionsAfter); diff != "" {
 			t.Fatalf("rejections (-before +after):\n%s", diff)
@@ -297,7 +293,7 @@ func TestForOneBadServerChangesNothingForTheOthers(t *testing.T) {
 	})
 }
 
-// fuzzed is what FuzzForWorkload reads.
+// fuzzed is the input of FuzzForWorkload.
 type fuzzed struct {
 	VirtualServer v1alpha1.VirtualServer
 	Pods          []Pod
@@ -306,8 +302,8 @@ type fuzzed struct {
 	Prepared      map[types.UID]Preparation
 }
 
-// FuzzForWorkload feeds what no validation has seen: For never panics, and what
-// it plans is as TestForIsConsistent says.
+// FuzzForWorkload checks that unvalidated pods and endpoints cause no panic and yield a consistent
+// plan.
 func FuzzForWorkload(f *testing.F) {
 	pod := makePod("web-1", "192.168.11.101")
 	vs := makeServer("shop", "web", 0).spec(selectWeb).spec(func(s *v1alpha1.VirtualServerSpec) {
@@ -349,7 +345,7 @@ func FuzzForWorkload(f *testing.F) {
 	})
 }
 
-// uniquePods leaves out pods whose UID or name another has.
+// uniquePods drops pods with a duplicate UID or name.
 func uniquePods(all []Pod) []Pod {
 	seen := map[any]bool{}
 	return slices.DeleteFunc(all, func(p Pod) bool {
@@ -359,8 +355,7 @@ func uniquePods(all []Pod) []Pod {
 	})
 }
 
-// BenchmarkForEndpoints plans one Service with that many endpoints that are pods
-// and have a check each.
+// BenchmarkForEndpoints plans one Service whose endpoints are pods with one check each.
 func BenchmarkForEndpoints(b *testing.B) {
 	for _, count := range []int{100, 1000, 4000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {

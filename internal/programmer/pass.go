@@ -138,7 +138,7 @@ func (w *Worker) planOne(j *job, have netstate.Observation, err error) {
 	want, j.withheld = j.limits.apply(j.key, want)
 	j.outcome = Outcome{
 		State:    have.State,
-		Draining: memory.Draining, Rising: memory.Rising, QuorumLost: lost(memory), Overruled: memory.Overruled,
+		Draining: memory.Draining, Rising: memory.Ramping, QuorumLost: lost(memory), Overruled: memory.Overruled,
 	}
 	if j.outcome.Err = w.awaitsDirectors(have.State, want); j.outcome.Err != nil {
 		j.result = &j.outcome
@@ -349,7 +349,7 @@ func sameText(a, b error) bool {
 
 func lost(memory plan.Memory) map[netstate.ServiceKey]struct{} {
 	var services map[netstate.ServiceKey]struct{}
-	for service, lost := range memory.Lost {
+	for service, lost := range memory.QuorumLost {
 		if lost {
 			if services == nil {
 				services = map[netstate.ServiceKey]struct{}{}

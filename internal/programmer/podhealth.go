@@ -39,7 +39,7 @@ func withPodHealth(reports []gossip.HealthReport, desired plan.Desired, have net
 		return reports
 	}
 	_, shares := desired.Single(netstate.Observation{State: have}, func(pod netstate.DestinationKey) bool {
-		_, up := memory.Risen[pod]
+		_, up := memory.FullWeight[pod]
 		return up
 	})
 	byService := map[gossip.Service]roster{}

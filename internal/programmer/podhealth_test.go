@@ -62,7 +62,7 @@ func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []goss
 			})}
 		},
 	}
-	p.table, p.memory, _ = plan.Want(w.agreed(d), netstate.Observation{State: p.table}, w.verdicts, p.memory, time.Unix(1000, 0))
+	p.table, p.memory, _ = plan.Evaluate(w.agreed(d), netstate.Observation{State: p.table}, w.verdicts, p.memory, time.Unix(1000, 0))
 	return withPodHealth(HealthReportsIn(d, p.table), d, p.table, p.memory)
 }
 

@@ -24,7 +24,7 @@ type table struct {
 // pass has the director bring the kernel to the plan, as a Worker does.
 func (k *table) pass(desired plan.Desired, heard func(plan.Desired) PeerVerdicts) {
 	w := &Worker{verdicts: func(p health.Probe) health.Status { return k.verdicts[p.Target.Addr] }, heard: heard}
-	want, _, _ := plan.Want(w.agreed(desired), k.have, w.verdicts, plan.Memory{}, time.Unix(1000, 0))
+	want, _, _ := plan.Evaluate(w.agreed(desired), k.have, w.verdicts, plan.Memory{}, time.Unix(1000, 0))
 	k.have = netstate.Observation{State: want}
 }
 

@@ -103,9 +103,9 @@ func (w *Worker) want(job *entry, have netstate.Observation, how Answers) (netst
 	}
 	desired := w.agreed(job.desired)
 	if w.said != nil {
-		desired = desired.Weighed(w.said)
+		desired = desired.WithReportedWeights(w.said)
 	}
-	want, memory, next := plan.Want(desired, have, w.verdicts, job.memory, time.Now())
+	want, memory, next := plan.Evaluate(desired, have, w.verdicts, job.memory, time.Now())
 	if job.phase == served {
 		want = how.in(want, have.State)
 	}

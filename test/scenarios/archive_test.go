@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// archive is a text file that holds others, each after a line "-- name --" (the
-// txtar format). What comes before the first is a comment.
+// archive is a file in txtar format: a comment, then files that each start with a line "-- name
+// --".
 type archive struct {
 	comment string
 	files   []file
@@ -38,7 +38,6 @@ func marker(line string) (string, bool) {
 	return name, ok && name != ""
 }
 
-// file returns the text of the file of that name.
 func (a *archive) file(name string) (string, bool) {
 	for _, f := range a.files {
 		if f.name == name {
@@ -48,8 +47,7 @@ func (a *archive) file(name string) (string, bool) {
 	return "", false
 }
 
-// set replaces the file of that name, or adds it at the end. One that is empty
-// is removed.
+// set replaces or appends a file. Empty text removes it.
 func (a *archive) set(name, text string) {
 	var kept []file
 	found := false

@@ -1,5 +1,4 @@
-// Package scenarios holds what users write beside what directors make of it:
-// each file of testdata has Kubernetes objects as YAML, and the state, checks
-// and rejections that are planned for them as text. It has no code but its
-// test, which says how the files are read.
+// Package scenarios holds golden tests for package plan. Each file in testdata has Kubernetes
+// objects as YAML, and the planned state, checks and rejections as text. scenarios_test.go
+// describes the format; run the test with -update to rewrite the expected output.
 package scenarios

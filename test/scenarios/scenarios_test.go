@@ -22,57 +22,53 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-var update = flag.Bool("update", false, "write what is planned into the scenarios")
+var update = flag.Bool("update", false, "rewrite the expected output in testdata")
 
-// The files of a scenario. The last five are what is expected; with none of
-// them in it a scenario promises that nothing is served and nothing refused.
+// The files of a scenario. The last five are the expected output; a missing one must be empty.
 const (
-	// objectsFile has VirtualServers, one DirectorPool at most, Namespaces for their
-	// labels, and what real servers are found by: Pods, EndpointSlices,
-	// RealServerNodes and Nodes for their annotations.
+	// objectsFile has VirtualServers, at most one DirectorPool, Namespaces, Pods, EndpointSlices,
+	// RealServerNodes and Nodes.
 	objectsFile = "objects.yaml"
-	// siteFile is a site.
+	// siteFile is a site in YAML.
 	siteFile = "site.yaml"
-	// haveFile is what the kernel holds, and verdictsFile has lines such as
-	// "192.168.11.135:80 Up", each for one target; all others are unknown. With
-	// either of them in it a scenario is about what the kernel is to hold now,
-	// and else about the plan.
-	haveFile     = "have"
-	verdictsFile = "verdicts"
+	// haveFile is the kernel's state. healthFile has lines such as "192.168.11.135:80 Up"; other
+	// targets are unknown. With either file, wantFile holds the result of plan.Evaluate instead of
+	// plan.For.
+	haveFile   = "have"
+	healthFile = "health"
 
 	wantFile       = "want"
 	checksFile     = "checks"
 	drainingFile   = "draining"
 	rejectionsFile = "rejections"
-	// serversFile has the real servers of which there is something to tell.
+	// serversFile lists the real servers that have a note or are excluded.
 	serversFile = "servers"
 )
 
-// site is what is round the director.
+// site describes the director's environment.
 type site struct {
 	Source    string            `json:"source,omitempty"`
 	Reserved  map[string]string `json:"reserved,omitempty"`
 	Directors map[string]string `json:"directors,omitempty"`
-	// Connections of every destination in the kernel.
+	// Connections is the number of connections of each destination in the kernel.
 	Connections uint32 `json:"connections,omitempty"`
-	// DrainingFor is how long ago everything that drains began to.
+	// DrainingFor is the age of all drains.
 	DrainingFor metav1.Duration `json:"drainingFor,omitzero"`
-	// Gateways are those by which the director reaches networks; it is on all
-	// others itself.
+	// Gateways maps networks to their gateway. All other addresses are directly connected.
 	Gateways map[string]string `json:"gateways,omitempty"`
 }
 
-// scenario is the input of one, read.
+// scenario is the parsed input of one file.
 type scenario struct {
 	site       site
 	servers    []v1alpha1.VirtualServer
 	pool       *v1alpha1.DirectorPool
 	namespaces map[string]map[string]string
 	workload   workload
-	// weighed says that the kernel and verdicts count.
-	weighed  bool
+	// evaluate means that the scenario has a haveFile or a healthFile.
+	evaluate bool
 	have     netstate.State
-	verdicts map[string]health.Status
+	statuses map[string]health.Status
 }
 
 func TestScenarios(t *testing.T) {
@@ -108,7 +104,7 @@ func read(t *testing.T, a *archive) scenario {
 	t.Helper()
 	s := scenario{
 		namespaces: map[string]map[string]string{}, workload: newWorkload(),
-		have: netstate.New(), verdicts: map[string]health.Status{},
+		have: netstate.New(), statuses: map[string]health.Status{},
 	}
 	if text, ok := a.file(siteFile); ok {
 		decode(t, text, &s.site)
@@ -118,16 +114,16 @@ func read(t *testing.T, a *archive) scenario {
 		s.readObject(t, document)
 	}
 	if text, ok := a.file(haveFile); ok {
-		s.weighed = true
+		s.evaluate = true
 		if err := s.have.UnmarshalText([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if text, ok := a.file(verdictsFile); ok {
-		s.weighed = true
+	if text, ok := a.file(healthFile); ok {
+		s.evaluate = true
 		for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
-			target, verdict, _ := strings.Cut(line, " ")
-			s.verdicts[target] = map[string]health.Status{"Up": health.Up, "Down": health.Down}[verdict]
+			target, status, _ := strings.Cut(line, " ")
+			s.statuses[target] = map[string]health.Status{"Up": health.Up, "Down": health.Down}[status]
 		}
 	}
 	return s
@@ -156,7 +152,7 @@ func (s *scenario) readObject(t *testing.T, document string) {
 		s.namespaces[namespace.Name] = namespace.Labels
 	default:
 		if !s.workload.readObject(t, kind.Kind, document) {
-			t.Fatalf("an object of kind %q", kind.Kind)
+			t.Fatalf("unsupported kind %q", kind.Kind)
 		}
 	}
 }
@@ -168,16 +164,15 @@ func decode(t *testing.T, text string, into any) {
 	}
 }
 
-// play plans every key that a VirtualServer names, as a director does, and
-// returns the files of what came out.
+// play plans every VIP as a director does, and returns the output files.
 func play(t *testing.T, s scenario) map[string]string {
 	t.Helper()
 	all := netstate.New()
 	checks, draining, rejections := map[string]struct{}{}, map[string]struct{}{}, map[string]struct{}{}
 	servers := map[string]struct{}{}
 	for _, key := range s.keys() {
-		desired, refused := plan.For(s.snapshot(key))
-		for _, r := range refused {
+		desired, rejected := plan.For(s.snapshot(key))
+		for _, r := range rejected {
 			rejections[fmt.Sprintf("%s %s: %s", r.VirtualServer, r.Reason, r.Message)] = struct{}{}
 		}
 		for destination, of := range desired.Checks {
@@ -185,11 +180,11 @@ func play(t *testing.T, s scenario) map[string]string {
 				checks[describe(destination, check)] = struct{}{}
 			}
 		}
-		tell(servers, desired)
+		describeServers(servers, desired)
 		state := desired.State
-		if s.weighed {
+		if s.evaluate {
 			var leaving map[netstate.DestinationKey]time.Time
-			state, leaving = s.want(desired)
+			state, leaving = s.target(desired)
 			for destination := range leaving {
 				draining[destination.String()] = struct{}{}
 			}
@@ -223,17 +218,17 @@ func (s *scenario) snapshot(key netstate.Key) plan.Snapshot {
 		Key:             key,
 		Pool:            s.pool,
 		NamespaceLabels: s.namespaces,
-		Reserved:        parsed(s.site.Reserved),
-		Directors:       parsed(s.site.Directors),
+		Reserved:        byAddress(s.site.Reserved),
+		Directors:       byAddress(s.site.Directors),
 	}
 	snapshot.VirtualServers = plan.Component(key, func(addr netip.Addr) []v1alpha1.VirtualServer {
-		var naming []v1alpha1.VirtualServer
+		var found []v1alpha1.VirtualServer
 		for _, vs := range s.servers {
 			if slices.Contains(vs.Spec.Addresses, v1alpha1.IPAddress(addr.String())) {
-				naming = append(naming, vs)
+				found = append(found, vs)
 			}
 		}
-		return naming
+		return found
 	})
 	if s.site.Source != "" {
 		snapshot.Source = netip.MustParseAddr(s.site.Source)
@@ -243,7 +238,7 @@ func (s *scenario) snapshot(key netstate.Key) plan.Snapshot {
 	return snapshot
 }
 
-func parsed(texts map[string]string) map[netip.Addr]string {
+func byAddress(texts map[string]string) map[netip.Addr]string {
 	addresses := map[netip.Addr]string{}
 	for text, what := range texts {
 		addresses[netip.MustParseAddr(text)] = what
@@ -251,8 +246,8 @@ func parsed(texts map[string]string) map[netip.Addr]string {
 	return addresses
 }
 
-// want returns what the kernel is to hold now.
-func (s *scenario) want(desired plan.Desired) (netstate.State, map[netstate.DestinationKey]time.Time) {
+// target returns the state to program and the draining destinations.
+func (s *scenario) target(desired plan.Desired) (netstate.State, map[netstate.DestinationKey]time.Time) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	have := netstate.Observation{State: s.have, Connections: map[netstate.DestinationKey]netstate.Connections{}}
 	since := map[netstate.DestinationKey]time.Time{}
@@ -260,8 +255,8 @@ func (s *scenario) want(desired plan.Desired) (netstate.State, map[netstate.Dest
 		have.Connections[key] = netstate.Connections{Active: s.site.Connections}
 		since[key] = now.Add(-s.site.DrainingFor.Duration)
 	}
-	state, later, _ := plan.Want(desired, have, func(probe health.Probe) health.Status {
-		return s.verdicts[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
+	state, later, _ := plan.Evaluate(desired, have, func(probe health.Probe) health.Status {
+		return s.statuses[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 	}, plan.Memory{Draining: since}, now)
 	return state, later.Draining
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// workload is what real servers are found by.
+// workload holds the pods, endpoints and node states of a scenario.
 type workload struct {
 	pods       []plan.Pod
 	endpoints  map[types.NamespacedName][]plan.Endpoint
@@ -37,8 +37,7 @@ func (w *workload) addTo(s *plan.Snapshot) {
 	s.Pods, s.Endpoints, s.NodeStates, s.Prepared = w.pods, w.endpoints, w.nodeStates, w.prepared
 }
 
-// readObject takes up an object of one of the kinds that real servers are found
-// by, and says whether it is one.
+// readObject adds an object to the workload. It returns false for other kinds.
 func (w *workload) readObject(t *testing.T, kind, document string) bool {
 	t.Helper()
 	switch kind {
@@ -69,7 +68,7 @@ func (w *workload) readObject(t *testing.T, kind, document string) bool {
 	return true
 }
 
-// podOf returns the pod, whose UID is its name if it says none.
+// podOf converts a pod. The UID defaults to the name.
 func podOf(pod *corev1.Pod) plan.Pod {
 	p := plan.Pod{
 		Name:        types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name},
@@ -146,27 +145,27 @@ func (s *site) reach(addr netip.Addr) (plan.Reach, bool) {
 	return plan.Reach{Link: "eth0"}, true
 }
 
-// tell adds a line for each real server of which there is something to tell.
-func tell(lines map[string]struct{}, desired plan.Desired) {
+// describeServers adds a line for each real server that has a note or is excluded.
+func describeServers(lines map[string]struct{}, desired plan.Desired) {
 	for key, server := range desired.Servers {
 		parts := []string{server.Why, desired.Unready[key]}
 		if server.Reason != "" {
 			parts = append(parts, server.Reason+": "+server.Message)
 		}
-		var told []string
+		var notes []string
 		for _, part := range parts {
 			if part != "" {
-				told = append(told, part)
+				notes = append(notes, part)
 			}
 		}
-		if len(told) == 0 {
+		if len(notes) == 0 {
 			continue
 		}
 		pod := ""
 		if server.Pod != "" {
 			pod = " (pod " + server.Pod + ")"
 		}
-		lines[fmt.Sprintf("%s%s: %s", key, pod, strings.Join(told, "; "))] = struct{}{}
+		lines[fmt.Sprintf("%s%s: %s", key, pod, strings.Join(notes, "; "))] = struct{}{}
 	}
 	for key, policy := range desired.Policies {
 		if policy.SorryProblem != "" {

@@ -1,0 +1,134 @@
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+)
+
+// WithReportedWeights returns the plan with the weights that real servers reported in their health
+// check responses. A server at weight 0 stays at 0. Services with a netstate.Ordered scheduler keep
+// their configured weights, because each director probes independently and all must build the same
+// hash table.
+func (d Desired) WithReportedWeights(answer func(health.Probe) health.Answer) Desired {
+	requested := map[netstate.DestinationKey]uint32{}
+	for key, checks := range d.Checks {
+		if weight, reported := reportedWeight(checks, answer); reported && !d.State.Services[key.Service].Ordered() {
+			requested[key] = weight
+		}
+	}
+	if len(requested) == 0 {
+		return d
+	}
+	d.State.Destinations, d.Delivered, d.Servers = maps.Clone(d.State.Destinations), maps.Clone(d.Delivered), maps.Clone(d.Servers)
+	for key, weight := range requested {
+		scaled := min(weight*max(d.Policy(key.Service).Scale, 1), parsed.MaxWeight)
+		if destination, ok := d.State.Destinations[key]; ok && destination.Weight > 0 {
+			destination.Weight = scaled
+			d.State.Destinations[key] = destination
+		} else if pod, ok := d.Delivered[key]; ok && pod.Destination.Weight > 0 {
+			pod.Destination.Weight = scaled
+			d.Delivered[key] = pod
+		} else {
+			continue
+		}
+		if d.Servers != nil {
+			server := d.Servers[key]
+			server.State, server.Weight = cmp.Or(server.State, v1alpha1.RealServerEnabled), weight
+			d.Servers[key] = server
+		}
+	}
+	return d
+}
+
+// reportedWeight returns the lowest weight that the checks reported, if any did.
+func reportedWeight(checks []Check, answer func(health.Probe) health.Answer) (weight uint32, reported bool) {
+	for _, check := range checks {
+		if !check.Weighs {
+			continue
+		}
+		if found := answer(check.Probe); found.Weighed && (!reported || found.Weight < weight) {
+			weight, reported = found.Weight, true
+		}
+	}
+	return weight, reported
+}
+
+// resolveCheckEndpoints sets the address of each check that probes a Service instead of the real
+// server. It picks the ready endpoint with the lowest address. Without one the address is 0.0.0.0,
+// which is never probed.
+func (r *resolver) resolveCheckEndpoints(vs *parsed.VirtualServer) {
+	for i := range vs.Checks {
+		if vs.Checks[i].Service == "" {
+			continue
+		}
+		vs.Checks[i].Endpoint = netip.IPv4Unspecified()
+		name := types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Checks[i].Service}
+		var ready []netip.Addr
+		for _, e := range mergeEndpoints(r.snapshot.Endpoints[name]) {
+			if e.Ready && !e.Terminating && r.mayProbe(&e.Endpoint, vs) {
+				ready = append(ready, e.Addr)
+			}
+		}
+		if len(ready) > 0 {
+			vs.Checks[i].Endpoint = slices.MinFunc(ready, netip.Addr.Compare)
+		}
+	}
+}
+
+// mayProbe reports whether a director may probe an endpoint. Directors run in the host network, and
+// any user who can write EndpointSlices can list any address.
+func (r *resolver) mayProbe(e *Endpoint, vs *parsed.VirtualServer) bool {
+	if _, isPod := r.pods.podOf(e, vs.Name.Namespace); isPod {
+		return true
+	}
+	return e.Pod == "" && r.admitter.CheckRealServer("endpoint", e.Addr, vs) == nil
+}
+
+// Services returns the Services, in the VirtualServer's namespace, whose endpoints its plan depends
+// on: the source of its real servers, and the endpoints of its HTTP checks.
+func Services(spec *v1alpha1.VirtualServerSpec) []string {
+	var names []string
+	if spec.ServiceName != "" {
+		names = append(names, spec.ServiceName)
+	}
+	for i := range spec.HealthChecks {
+		if httpCheck := spec.HealthChecks[i].HTTP; httpCheck != nil && httpCheck.Endpoint != nil && httpCheck.Endpoint.ServiceName != "" {
+			names = append(names, httpCheck.Endpoint.ServiceName)
+		}
+	}
+	return names
+}
+
+// checksOf returns the health checks of a destination. Unless direct is set, a check of type VIP
+// falls back to a TCP check of the server's own address.
+func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) []Check {
+	of := make([]Check, 0, len(checks))
+	for _, check := range checks {
+		target := health.Target{Type: check.Type, Addr: key.Addr, Port: cmp.Or(check.Port, key.Port), Question: check.Question}
+		if check.Type.AsksHost() {
+			target.Port = 0
+		}
+		switch {
+		case check.Type == health.VIP && direct:
+			target.Addr, target.Port, target.Server = key.Service.Key.Addr, key.Service.Port, netip.AddrPortFrom(key.Addr, key.Port)
+		case check.Type == health.VIP:
+			target.Type = health.TCP
+		case check.Endpoint.IsValid():
+			target.Addr, target.Server = check.Endpoint, netip.AddrPortFrom(key.Addr, key.Port)
+		}
+		of = append(of, Check{
+			Name: check.Name, Probe: health.Probe{Target: target, Schedule: check.Schedule},
+			InitiallyUp: check.InitiallyUp, Weighs: check.ReportsWeight,
+		})
+	}
+	return of
+}

@@ -1,0 +1,206 @@
+package plan
+
+import (
+	"maps"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+)
+
+// Memory is the state that one Evaluate call passes to the next for the same VIP. With the zero
+// Memory, as after a restart, Evaluate infers what it can from the kernel.
+type Memory struct {
+	// Draining holds the start time of each drain.
+	Draining map[netstate.DestinationKey]time.Time
+	// Ramping holds the start time of each slow start in progress.
+	Ramping map[netstate.DestinationKey]time.Time
+	// FullWeight is the set of destinations that have finished slow start; weight changes apply to
+	// them immediately. The values are unused. If it covers all destinations, it shares the plan's
+	// map to save memory.
+	FullWeight map[netstate.DestinationKey]netstate.Destination
+	// QuorumLost has an entry for each service that has been evaluated.
+	QuorumLost map[netstate.ServiceKey]bool
+	// Overruled is the set of services whose failed health checks are being ignored.
+	Overruled map[netstate.ServiceKey]struct{}
+}
+
+// Evaluate returns the state to program for one VIP, the Memory for the next call, and the delay
+// until a slow start needs that call (0 if none does). It does not modify its arguments.
+//
+// Each destination's weight follows its CombinedHealth. A desired weight of 0 always holds.
+//
+//   - Up: the full weight, limited by slow start.
+//   - Down: removed, or weight 0 if the Policy says Quiesce. This does not depend on the kernel's
+//     state, so all directors agree. If all servers are down, the Policy may overrule their checks.
+//   - Unknown: the weight in the kernel, so that a restart takes no server out of service. A new
+//     server is added only if its pending checks are InitiallyUp.
+//
+// While the quorum is lost, the sorry server takes all new connections. The other servers get
+// weight 0, or are removed if the service is UDP or its scheduler would refuse their clients.
+//
+// A delivered pod is evaluated like a destination, and its node gets the sum of the weights. With a
+// netstate.Ordered scheduler, down and unchecked servers of a TCP service stay at weight 0, so that
+// all directors have the same hash table. See also drain, keepCounterparts and leaveToProxy.
+func Evaluate(
+	desired Desired,
+	have netstate.Observation,
+	statusOf func(health.Probe) health.Status,
+	memory Memory,
+	now time.Time,
+) (netstate.State, Memory, time.Duration) {
+	expanded, seen := desired.Single(have, memory.wasUp)
+	want, later, next := evaluate(expanded, seen, statusOf, memory, now)
+	desired.collapsePods(want)
+	return want, later, next
+}
+
+// evaluate is Evaluate after ExpandPods.
+func evaluate(
+	desired Desired,
+	have netstate.Observation,
+	statusOf func(health.Probe) health.Status,
+	memory Memory,
+	now time.Time,
+) (netstate.State, Memory, time.Duration) {
+	e := evaluation{
+		desired: desired, have: have, memory: memory, now: now,
+		want: netstate.New(),
+		later: Memory{
+			Ramping:    map[netstate.DestinationKey]time.Time{},
+			FullWeight: map[netstate.DestinationKey]netstate.Destination{},
+			QuorumLost: map[netstate.ServiceKey]bool{},
+
+			Overruled: map[netstate.ServiceKey]struct{}{},
+		},
+	}
+	maps.Copy(e.want.Guard, desired.State.Guard)
+	maps.Copy(e.want.Addresses, desired.State.Addresses)
+	maps.Copy(e.want.Services, desired.State.Services)
+	conditions := e.conditions(statusOf)
+	e.overrule(conditions, statusOf)
+	e.later.QuorumLost = e.quorums(conditions)
+	for key, condition := range conditions {
+		e.setWeight(key, condition)
+	}
+	if len(e.later.FullWeight) == len(desired.State.Destinations) {
+		e.later.FullWeight = desired.State.Destinations
+	}
+	e.activateSorryServers()
+	e.drain()
+	e.keepTables()
+	e.keepCounterparts()
+	e.leaveToProxy()
+	return e.want, e.later, e.next
+}
+
+// wasUp reports whether the destination was up in the previous evaluation.
+func (m Memory) wasUp(key netstate.DestinationKey) bool {
+	_, ramping := m.Ramping[key]
+	_, finished := m.FullWeight[key]
+	return ramping || finished
+}
+
+// evaluation holds the state of one Evaluate call.
+type evaluation struct {
+	desired Desired
+	have    netstate.Observation
+	memory  Memory
+	now     time.Time
+	// want, later and next are the results.
+	want  netstate.State
+	later Memory
+	next  time.Duration
+}
+
+// condition is a destination's health combined with its presence in the kernel.
+type condition uint8
+
+const (
+	// unchecked has no check result and is not in the kernel.
+	unchecked condition = iota
+	// adopted has no check result but is already in the kernel.
+	adopted
+	// assumedUp has no check result, and is added because of InitiallyUp.
+	assumedUp
+	down
+	up
+)
+
+func (e *evaluation) conditions(statusOf func(health.Probe) health.Status) map[netstate.DestinationKey]condition {
+	conditions := make(map[netstate.DestinationKey]condition, len(e.desired.State.Destinations))
+	for key := range e.desired.State.Destinations {
+		status, initiallyUp := e.desired.CombinedHealth(key, statusOf)
+		_, present := e.have.Destinations[key]
+		switch {
+		case status == health.Down:
+			conditions[key] = down
+		case status == health.Up:
+			conditions[key] = up
+		case present:
+			conditions[key] = adopted
+		case initiallyUp:
+			conditions[key] = assumedUp
+		default:
+			conditions[key] = unchecked
+		}
+	}
+	return conditions
+}
+
+// setWeight adds a destination to the result, ignoring the sorry server.
+func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition) {
+	destination := e.desired.State.Destinations[key]
+	switch condition {
+	case up, assumedUp:
+		destination.Weight = e.rampWeight(key, destination.Weight)
+	case adopted:
+		destination.Weight = e.adoptedWeight(key, destination.Weight)
+	case down:
+		if !e.desired.Policy(key.Service).Quiesce && !e.keepsPlace(key.Service) {
+			return
+		}
+		destination.Weight = 0
+	case unchecked:
+		if !e.keepsPlace(key.Service) {
+			return
+		}
+		destination.Weight = 0
+	}
+	e.want.Destinations[key] = destination
+}
+
+// CombinedHealth returns the combined status of a destination's checks. An Unready destination is
+// down, unless its desired weight is 0.
+func (d Desired) CombinedHealth(key netstate.DestinationKey, statusOf func(health.Probe) health.Status) (status health.Status, initiallyUp bool) {
+	if _, unready := d.Unready[key]; unready && d.State.Destinations[key].Weight > 0 {
+		return health.Down, false
+	}
+	return CombinedHealth(d.Checks[key], statusOf)
+}
+
+// CombinedHealth returns Down if any check is down, otherwise Unknown if any is unknown, otherwise
+// Up. For Unknown, initiallyUp reports whether all pending checks are InitiallyUp.
+func CombinedHealth(checks []Check, statusOf func(health.Probe) health.Status) (status health.Status, initiallyUp bool) {
+	status, initiallyUp = health.Up, true
+	for _, check := range checks {
+		switch statusOf(check.Probe) {
+		case health.Up:
+		case health.Down:
+			return health.Down, false
+		case health.Unknown:
+			status = health.Unknown
+			initiallyUp = initiallyUp && check.InitiallyUp
+		}
+	}
+	return status, initiallyUp
+}
+
+// Policy returns the policy of a service, or the API defaults if the plan has none.
+func (d Desired) Policy(service netstate.ServiceKey) Policy {
+	if policy, ok := d.Policies[service]; ok {
+		return *policy
+	}
+	return Policy{DrainTimeout: parsed.DefaultDrainTimeout, Scale: 1, Quorum: 1}
+}

@@ -1,0 +1,138 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+)
+
+// AgentView is what an agent observes on its node, in addition to the Snapshot.
+type AgentView struct {
+	// Addresses are the node's own addresses.
+	Addresses []netip.Addr
+	Health    func(health.Probe) health.Status
+	// Answer returns the last successful response to a check. It may be nil.
+	Answer func(health.Probe) health.Answer
+	// Given is that of the previous nodeplan.Plan, or nil after a restart.
+	Given map[netstate.DestinationKey]time.Time
+	Now   time.Time
+	// Remote are ready endpoints on other nodes, by Service. The list may be incomplete.
+	Remote map[types.NamespacedName][]Endpoint
+	// TracksReplies reports whether the replies of a pod on the directors' network pass through the
+	// node's connection tracking. Nil means that they do not.
+	TracksReplies func(pod netip.Addr) bool
+}
+
+// ForNode returns what a node forwards to its pods. The snapshot must contain only that node's
+// pods; its Key, Source, Prepared, Nodes and Reach are ignored.
+func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
+	result := nodeplan.New()
+	s.Nodes, s.Reach = nil, nil
+	admitter := s.admitter()
+	for _, obj := range admission.OldestFirst(s.VirtualServers) {
+		vs, denial := admitter.Admit(obj)
+		if denial != nil {
+			continue
+		}
+		for _, vip := range vs.Addresses {
+			s.Key = netstate.Key{Addr: vip}
+			pods := slices.DeleteFunc(newResolver(&s, admitter).candidates(vs), func(c *candidate) bool { return !c.method.ViaNode })
+			if len(pods) > 0 {
+				view.addServices(&result, &s, vs, pods)
+			}
+		}
+	}
+	return result
+}
+
+// addServices adds the VirtualServer's ports on the snapshot's VIP. pods are sorted by address.
+func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.VirtualServer, pods []*candidate) {
+	service := nodeplan.Service{
+		VirtualServer: vs, Refused: s.refusedClients(vs),
+		Tunneled: len(v.Addresses) > 0 && len(s.Segment) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
+	}
+	for _, c := range pods {
+		result.Pods[c.uid] = struct{}{}
+		// If replies bypass the node, it cannot reverse the DNAT unless it also masquerades.
+		if !c.pod.HostNetwork && s.onNetwork(c.addr) && (v.TracksReplies == nil || !v.TracksReplies(c.addr)) {
+			service.Masqueraded = append(service.Masqueraded, c.addr)
+		}
+	}
+	_, equalWeights := schedulerFor(vs, pods)
+	for _, p := range vs.Ports {
+		only := vs.CountPorts(p.Protocol) == 1
+		service.Key, service.Pods = netstate.ServiceKey{Key: s.Key, Protocol: p.Protocol, Port: p.Number}, nil
+		service.Remote = func() []netstate.Backend { return v.remote(vs, p, s.Key.Addr) }
+		for _, c := range pods {
+			port, mismatch := c.targetPort(p, only)
+			if mismatch != nil || c.rank() == nodeplan.Excluded {
+				continue
+			}
+			checks := checksOf(vs.Checks, netstate.DestinationKey{Service: service.Key, Addr: c.addr, Port: port}, false)
+			pod := nodeplan.Pod{
+				Backend: netstate.Backend{Addr: c.addr, Port: port, Weight: 1},
+				Rank:    c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
+				KeepsOpen: c.keepsOpen || c.weight == 0 || c.state == v1alpha1.RealServerDrained,
+			}
+			if !equalWeights {
+				pod.Weight = v.weight(c.weight, checks)
+			}
+			service.Pods = append(service.Pods, pod)
+		}
+		result.AddService(service, v.Given, v.Now)
+	}
+}
+
+// watch adds a pod's checks to the plan and returns their combined status. A terminating pod is
+// not checked and counts as up, as does an unchecked pod whose checks are InitiallyUp.
+func (v *AgentView) watch(result *nodeplan.Plan, c *candidate, checks []Check) health.Status {
+	if c.terminating != "" {
+		return health.Up
+	}
+	for _, check := range checks {
+		result.Probes[check.Probe] = c.pod.Name.Namespace
+	}
+	status, initiallyUp := CombinedHealth(checks, v.Health)
+	if status == health.Unknown && initiallyUp {
+		return health.Up
+	}
+	return status
+}
+
+// weight returns the weight that a pod reported, or else the configured one. A reported 0 becomes
+// 1, since directors already reduce the node's weight.
+func (v *AgentView) weight(configured uint32, checks []Check) uint32 {
+	if v.Answer != nil {
+		if weight, ok := reportedWeight(checks, v.Answer); ok {
+			return max(weight, 1)
+		}
+	}
+	return configured
+}
+
+// remote returns the sorted ready endpoints on other nodes for one port of a VIP.
+func (v *AgentView) remote(vs *parsed.VirtualServer, p parsed.Port, vip netip.Addr) []netstate.Backend {
+	var remote []netstate.Backend
+	only := vs.CountPorts(p.Protocol) == 1
+	for _, e := range v.Remote[types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Selection.Service}] {
+		if _, drained := vs.Drained.Addresses[e.Addr]; drained || e.Addr.BitLen() != vip.BitLen() || !admission.IsUnicast(e.Addr) {
+			continue
+		}
+		pod := candidate{method: forwarding.Node, ports: [][]EndpointPort{e.Ports}}
+		if port, mismatch := pod.targetPort(p, only); mismatch == nil {
+			remote = append(remote, netstate.Backend{Addr: e.Addr, Port: port, Weight: 1})
+		}
+	}
+	slices.SortFunc(remote, netstate.Backend.Compare)
+	return slices.Compact(remote)
+}

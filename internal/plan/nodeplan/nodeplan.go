@@ -1,0 +1,205 @@
+// Package nodeplan decides the last hop: which of a node's own pods receive the connections that
+// directors send to the node, with which weights, and whose connections are reset. It applies the
+// same health and slow start rules as the directors. Start with Plan.AddService, which
+// plan.ForNode calls for each port of each VIP.
+package nodeplan
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/plan/slowstart"
+)
+
+// Plan is the desired forwarding state of one node.
+type Plan struct {
+	// Services are those with at least one usable pod on the node, and VirtualServers their owners.
+	Services       map[netstate.ServiceKey]netstate.Backends
+	VirtualServers map[types.NamespacedName]struct{}
+	// Pods is the set of pods that are reached through the node, even if they get no connections.
+	Pods map[types.UID]struct{}
+	// Tunneled is the set of VIPs whose packets arrive through a tunnel.
+	Tunneled map[netip.Addr]struct{}
+	// Probes maps each health check to the namespace whose budget it uses.
+	Probes map[health.Probe]string
+	// Given holds the time at which each serving pod first got new connections.
+	Given map[netstate.DestinationKey]time.Time
+	// Next is the delay until the next slow start step, or 0.
+	Next time.Duration
+}
+
+// New returns an empty Plan.
+func New() Plan {
+	return Plan{
+		Services:       map[netstate.ServiceKey]netstate.Backends{},
+		VirtualServers: map[types.NamespacedName]struct{}{},
+		Pods:           map[types.UID]struct{}{},
+		Tunneled:       map[netip.Addr]struct{}{},
+		Probes:         map[health.Probe]string{},
+		Given:          map[netstate.DestinationKey]time.Time{},
+	}
+}
+
+// Add merges the plan of other VirtualServers into p.
+func (p *Plan) Add(other Plan) {
+	maps.Copy(p.Services, other.Services)
+	maps.Copy(p.VirtualServers, other.VirtualServers)
+	maps.Copy(p.Pods, other.Pods)
+	maps.Copy(p.Tunneled, other.Tunneled)
+	maps.Copy(p.Probes, other.Probes)
+	maps.Copy(p.Given, other.Given)
+	p.replanAfter(other.Next)
+}
+
+func (p *Plan) replanAfter(delay time.Duration) {
+	if delay > 0 && (p.Next == 0 || delay < p.Next) {
+		p.Next = delay
+	}
+}
+
+// Rank orders pods by their suitability for new connections, best first. A node uses the best rank
+// that it has, because directors may keep sending for a moment after its last good pod is gone.
+type Rank int
+
+// The ranks.
+const (
+	Serving     Rank = iota // ready, enabled and healthy
+	Terminating             // being deleted, but still ready
+	Unchecked               // waiting for its first health check result
+	Idle                    // unready, drained or down
+	Excluded                // never gets connections
+)
+
+// Pod is a pod of the node, for one port.
+type Pod struct {
+	netstate.Backend
+	// Rank ignores health checks and must be better than Excluded.
+	Rank   Rank
+	Health health.Status
+	// Unready and Terminating are the pod's Kubernetes state.
+	Unready, Terminating bool
+	// KeepsOpen means that an unready pod keeps its open connections.
+	KeepsOpen bool
+}
+
+// Service is the input for one port of one VIP.
+type Service struct {
+	Key           netstate.ServiceKey
+	VirtualServer *parsed.VirtualServer
+	Pods          []Pod
+	// Refused and Masqueraded are copied to the netstate.Backends.
+	Refused     []netstate.Clients
+	Masqueraded []netip.Addr
+	Tunneled    bool
+	// Remote returns the ready endpoints on other nodes. It is called only if they may be needed.
+	Remote func() []netstate.Backend
+}
+
+// AddService adds a service to the plan, unless it has no pods. previous is the InServiceSince of
+// the last plan; if it is nil, as after a restart, no pod goes through slow start.
+func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.Time, now time.Time) {
+	if len(s.Pods) == 0 {
+		return
+	}
+	vs := s.VirtualServer
+	best := Excluded
+	for _, pod := range s.Pods {
+		best = min(best, pod.effectiveRank())
+	}
+	backends := netstate.Backends{
+		Persistence: vs.Service.Persistence, PersistencePrefix: vs.PersistencePrefix(s.Key.Key.Addr),
+		Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best),
+	}
+	for _, pod := range s.Pods {
+		switch {
+		case pod.effectiveRank() != best:
+			continue
+		case best == Serving:
+			key := netstate.DestinationKey{Service: s.Key, Addr: pod.Addr, Port: pod.Port}
+			since, ok := previous[key]
+			if !ok && previous != nil {
+				since = now
+			}
+			p.Given[key] = since
+			pod.Weight = p.rampWeight(pod.Weight, vs.Policy.SlowStart, max(now.Sub(since), 0))
+		case best != Unchecked:
+			pod.Weight = 1
+		}
+		backends.Pods = append(backends.Pods, pod.Backend)
+	}
+	slices.SortFunc(backends.Pods, netstate.Backend.Compare)
+	backends.Diverted, backends.Remote = s.divert(best)
+	p.Services[s.Key] = backends
+	p.VirtualServers[vs.Name] = struct{}{}
+	if s.Tunneled {
+		p.Tunneled[s.Key.Key.Addr] = struct{}{}
+	}
+}
+
+func (p Pod) effectiveRank() Rank {
+	switch p.Health {
+	case health.Down:
+		return max(p.Rank, Idle)
+	case health.Unknown:
+		return max(p.Rank, Unchecked)
+	default:
+		return p.Rank
+	}
+}
+
+func (p *Plan) rampWeight(weight uint32, duration, elapsed time.Duration) uint32 {
+	if duration == 0 {
+		return weight
+	}
+	ramp := slowstart.Ramp{Full: slowstart.Scale * weight, Duration: duration}
+	if elapsed < duration {
+		p.replanAfter(max(ramp.Until(elapsed), slowstart.MinStep))
+	}
+	return ramp.Weight(elapsed)
+}
+
+// failed returns the sorted pods whose open connections must be reset.
+func (s *Service) failed(best Rank) []netip.Addr {
+	vs := s.VirtualServer
+	if vs.Policy.Quiesce || vs.Service.Ordered() && s.Key.Protocol != netstate.UDP {
+		return nil
+	}
+	var failed []netip.Addr
+	for _, pod := range s.Pods {
+		down := pod.Health == health.Down || pod.Unready && !pod.KeepsOpen
+		// While the node has no better pod, directors may be overruling the failed checks.
+		overruled := vs.Policy.Overrule && !pod.Unready && best >= Idle
+		if down && !pod.Terminating && !overruled {
+			failed = append(failed, pod.Addr)
+		}
+	}
+	slices.SortFunc(failed, netip.Addr.Compare)
+	return failed
+}
+
+// divert decides whether the node's own pods and processes must avoid the node's pods, and returns
+// the endpoints on other nodes that they use instead. Without such endpoints they connect through
+// the directors.
+//
+// Remote endpoints are preferred because a connection that a director sends back to the client's
+// own node fails, and a director can see a pod become ready before the agent does.
+func (s *Service) divert(best Rank) (diverted bool, remote []netstate.Backend) {
+	if best == Serving || best == Unchecked {
+		return false, nil
+	}
+	remote = s.Remote()
+	if best == Terminating && s.VirtualServer.Selection.Service != "" && len(remote) == 0 {
+		return false, nil // Directors also keep a Service's last terminating pods in service.
+	}
+	if len(s.VirtualServer.Checks) > 0 {
+		return true, nil // Only the directors know the health of remote pods.
+	}
+	return true, remote
+}

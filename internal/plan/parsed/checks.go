@@ -1,0 +1,99 @@
+package parsed
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+)
+
+// Check is one entry of spec.healthChecks.
+type Check struct {
+	Name     string
+	Type     health.Type
+	Question health.Question
+	// Port is 0 for the real server's port.
+	Port        uint16
+	Schedule    health.Schedule
+	InitiallyUp bool
+	// ReportsWeight means that the response carries the server's weight.
+	ReportsWeight bool
+	// Endpoint is the address to probe instead of the real server, if valid. If service is set, the
+	// planner fills it in from that Service's endpoints.
+	Endpoint netip.Addr
+	Service  string
+}
+
+func readChecks(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
+	for i := range spec.HealthChecks {
+		check, err := readCheck(&spec.HealthChecks[i])
+		if err != nil {
+			return err
+		}
+		vs.Checks = append(vs.Checks, check)
+	}
+	slices.SortFunc(vs.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
+	for i := 1; i < len(vs.Checks); i++ {
+		if vs.Checks[i].Name == vs.Checks[i-1].Name {
+			return fmt.Errorf("two health checks are named %q", vs.Checks[i].Name)
+		}
+	}
+	return nil
+}
+
+func readCheck(h *v1alpha1.HealthCheck) (Check, error) {
+	c := Check{
+		Name: cmp.Or(h.Name, defaultCheckName),
+		Schedule: health.Schedule{
+			Interval:         cmp.Or(h.Interval.Duration, defaultInterval),
+			Timeout:          cmp.Or(h.Timeout.Duration, defaultTimeout),
+			RetryInterval:    cmp.Or(h.RetryInterval.Duration, defaultRetryInterval),
+			FailureThreshold: int(cmp.Or(h.FailureThreshold, defaultFailureThreshold)),
+			SuccessThreshold: int(cmp.Or(h.SuccessThreshold, defaultSuccessThreshold)),
+		},
+		InitiallyUp: h.InitialState == v1alpha1.InitialStateUp,
+	}
+	s := c.Schedule
+	switch {
+	case h.Port < 0 || h.Port > maxPort:
+		return Check{}, fmt.Errorf("port %d of health check %q is out of range", h.Port, c.Name)
+	case min(s.Interval, s.Timeout, s.RetryInterval) <= 0:
+		return Check{}, fmt.Errorf("health check %q has a negative duration", c.Name)
+	case min(s.FailureThreshold, s.SuccessThreshold) < 1:
+		return Check{}, fmt.Errorf("health check %q has a negative threshold", c.Name)
+	}
+	c.Port = uint16(h.Port)
+	var err error
+	if c.Type, c.Question, err = health.Read(h); err != nil {
+		return Check{}, fmt.Errorf("health check %q: %w", c.Name, err)
+	}
+	return c, c.readHTTP(h.HTTP)
+}
+
+// readHTTP parses the settings of an HTTP check that are not part of health.Question.
+func (c *Check) readHTTP(httpCheck *v1alpha1.HTTPCheck) error {
+	if httpCheck == nil {
+		return nil
+	}
+	c.ReportsWeight = httpCheck.Weight != nil
+	if httpCheck.Endpoint == nil {
+		return nil
+	}
+	if c.Port == 0 {
+		return fmt.Errorf("health check %q has an endpoint, so it requires a port", c.Name)
+	}
+	c.Service = httpCheck.Endpoint.ServiceName
+	if c.Service != "" {
+		return nil
+	}
+	at, err := iprange.ParseAddr(string(httpCheck.Endpoint.Address))
+	if err != nil {
+		return fmt.Errorf("health check %q: endpoint: %w", c.Name, err)
+	}
+	c.Endpoint = at
+	return nil
+}

@@ -1,0 +1,44 @@
+package parsed
+
+import (
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// Selection identifies the real servers that the spec does not list by address.
+type Selection struct {
+	// Selector is nil without a podSelector.
+	Selector labels.Selector
+	// Service is the serviceName, if any.
+	Service string
+}
+
+func readSelection(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
+	selected, err := SelectionOf(spec)
+	vs.Selection = selected
+	return err
+}
+
+// SelectionOf parses the selection of a spec. If the podSelector is invalid, it returns the Service
+// name together with the error.
+func SelectionOf(spec *v1alpha1.VirtualServerSpec) (Selection, error) {
+	selected := Selection{Service: spec.ServiceName}
+	if spec.PodSelector == nil {
+		return selected, nil
+	}
+	selector, err := metav1.LabelSelectorAsSelector(spec.PodSelector)
+	if err != nil {
+		return selected, fmt.Errorf("podSelector: %w", err)
+	}
+	selected.Selector = selector
+	return selected, nil
+}
+
+// Selects reports whether the podSelector matches the labels. The caller checks the namespace.
+func (s *Selection) Selects(podLabels map[string]string) bool {
+	return s.Selector != nil && s.Selector.Matches(labels.Set(podLabels))
+}

@@ -1,0 +1,44 @@
+package plan
+
+import (
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/slowstart"
+)
+
+// rampWeight returns the current weight of a healthy destination during slow start. A destination
+// that has reached its full weight since it came up keeps it. After a restart the ramp resumes from
+// the weight in the kernel.
+func (e *evaluation) rampWeight(key netstate.DestinationKey, full uint32) uint32 {
+	if full == 0 {
+		return 0
+	}
+	ramp := slowstart.Ramp{Full: full, Duration: e.desired.Policy(key.Service).SlowStart}
+	since, ramping := e.memory.Ramping[key]
+	if !ramping {
+		since = e.now.Add(-ramp.At(e.have.Destinations[key].Weight))
+	}
+	_, finished := e.memory.FullWeight[key]
+	elapsed := max(e.now.Sub(since), 0)
+	if finished || elapsed >= ramp.Duration {
+		e.later.FullWeight[key] = netstate.Destination{}
+		return full
+	}
+	e.later.Ramping[key] = since
+	if next := max(ramp.Until(elapsed), slowstart.MinStep); e.next == 0 || next < e.next {
+		e.next = next
+	}
+	return ramp.Weight(elapsed)
+}
+
+// adoptedWeight returns the kernel's weight of a destination that has no check result yet. It
+// remembers a full weight, since activating the sorry server would erase that information.
+func (e *evaluation) adoptedWeight(key netstate.DestinationKey, full uint32) uint32 {
+	if full == 0 {
+		return 0
+	}
+	current := e.have.Destinations[key].Weight
+	if _, finished := e.memory.FullWeight[key]; finished || current >= full {
+		e.later.FullWeight[key] = netstate.Destination{}
+	}
+	return current
+}
