@@ -1,0 +1,51 @@
+// Package peers tracks the other directors of a pool. Peer describes one of them. Registry holds
+// the list from the API server or the checkpoint, and Gossip runs the pool's gossip. Start with
+// Set, the immutable value that merges these sources.
+package peers
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Peer is another director of the pool. Its JSON keys are part of the checkpoint format.
+type Peer struct {
+	Node string `json:"node"`
+	// Address and IPv6Address are the node's addresses on its announcement interface.
+	Address     netip.Addr `json:"addr"`
+	IPv6Address netip.Addr `json:"ipv6Addr,omitzero"`
+	// SyncAddress is the source address of its connection sync, if that is running.
+	SyncAddress netip.Addr `json:"syncAddr,omitzero"`
+	// MAC is the address of its announcement interface, or empty if unknown.
+	MAC string `json:"mac,omitempty"`
+	// Live is true if its pod and node are ready and it has not reported that it cannot forward.
+	Live bool `json:"live,omitempty"`
+
+	// Candidate is true if it could become active now.
+	Candidate bool `json:"candidate,omitempty"`
+	// Impaired is true if its kernel rejects some VIPs.
+	Impaired bool `json:"impaired,omitempty"`
+	// Cold is true if it may not have received all connections of the other directors yet.
+	Cold bool `json:"cold,omitempty"`
+	// KernelAnswers is true if its kernel answers ARP and NDP for the VIPs.
+	KernelAnswers bool `json:"kernelAnswers,omitempty"`
+	Rank          Rank `json:"rank,omitzero"`
+}
+
+// Rank holds the properties of a node that order the directors in an election.
+type Rank struct {
+	Priority int32
+	Cordoned bool
+	// Excluded is true if the node has the label node.kubernetes.io/exclude-from-external-load-balancers.
+	Excluded bool
+}
+
+// Durable returns the peer without the fields that would be stale after a restart.
+func (p Peer) Durable() Peer {
+	return Peer{Node: p.Node, Address: p.Address, IPv6Address: p.IPv6Address, SyncAddress: p.SyncAddress, MAC: p.MAC, Live: p.Live}
+}
+
+// Addresses returns the peer's distinct, valid addresses on its announcement interface.
+func (p Peer) Addresses() []netip.Addr {
+	return slices.Compact(slices.DeleteFunc([]netip.Addr{p.Address, p.IPv6Address}, func(a netip.Addr) bool { return !a.IsValid() }))
+}
