@@ -2,7 +2,6 @@ package announce
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -12,54 +11,41 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// neighbourLimit is how many neighbours that asked for a VIP are remembered.
-const neighbourLimit = 1024
+// roleBatchSize is how many VIPs change their role per lock acquisition, so that requests for the
+// first of many VIPs are answered before the last one has changed.
+const roleBatchSize = 256
 
-// Announcer announces VIPs on one interface. All methods are safe for
-// concurrent use and none but Run waits for the network. What is set holds
-// whether or not Run is running yet.
+// Announcer announces VIPs on one interface. All methods are safe for concurrent use, may be
+// called before Run, and, except for Run, never wait for the network.
 type Announcer struct {
-	cfg     Config
-	network ethernet.Network
-	claims  chan Claim
-	// changed wakes Run; it holds one wake-up.
-	changed chan struct{}
-	ran     atomic.Bool
+	cfg       Config
+	network   ethernet.Network
+	wake      wakeup.Signal
+	started   atomic.Bool
+	neighbors *neighborCache
+	conflicts *conflictMonitor
 
-	// mu is held while a frame is taken from a socket and dealt with, and from
-	// the last look at roles and fence until a frame has been sent. So nobody
-	// has a frame in hand that is older than what they see, and what has been
-	// withdrawn is not sent any more. Nothing waits under it.
-	mu    sync.Mutex
-	roles roles
-	// count is how many VIPs there are of each family.
-	count    map[ethernet.Family]int
-	gateways []netip.Addr
-	link     LinkState
-	refused  bool // The link's bond mode is.
-	// layout counts the changes after which other sockets or groups may be
-	// needed; failures are what made sockets be closed.
-	layout   uint64
-	failures []error
-	ports    map[ethernet.Family]ethernet.Port
-	// gaps is the fence's count up to which the sockets have been emptied.
-	gaps      uint64
-	timetable *timetable
-	askers    *recent[asker, ethernet.MAC]
-	watch     *watch
-	stats     Stats
-
+	// mu is held from reading a frame until it has been handled, and from checking a VIP's role
+	// until its frame has been sent. As a result, no frame is sent for a VIP after it was withdrawn,
+	// and no request from before a stall is answered. Nothing blocks while mu is held.
+	mu       sync.Mutex
+	vips     *vipTable
+	link     *fencedLink
+	schedule *schedule
 	// own are the node's addresses on the interface.
 	own []netip.Prefix
+	// socketsOutdated is set when different sockets or multicast groups may be needed.
+	socketsOutdated bool
+	stats           Stats
 }
 
-// New returns an Announcer that is silent until it has been told its VIPs,
-// those of them to announce, and the link, and Run runs.
+// New returns an Announcer. It sends nothing until Advertise, LinkChanged and Run have been called.
 func New(cfg Config) (*Announcer, error) {
 	if cfg.Interface == "" || cfg.Fence == nil {
-		return nil, errors.New("an announcer needs an interface and a fence")
+		return nil, errors.New("an announcer requires an interface and a fence")
 	}
 	if cfg.Refresh < 0 || cfg.Spacing < 0 {
 		return nil, fmt.Errorf("announcing on %s: negative refresh or spacing", cfg.Interface)
@@ -75,180 +61,149 @@ func New(cfg Config) (*Announcer, error) {
 	return &Announcer{
 		cfg:       cfg,
 		network:   ethernet.Sockets{},
-		claims:    make(chan Claim, claimBacklog),
-		changed:   make(chan struct{}, 1),
-		roles:     roles{held: map[netip.Addr]struct{}{}, announced: map[netip.Addr]struct{}{}},
-		count:     map[ethernet.Family]int{},
-		ports:     map[ethernet.Family]ethernet.Port{},
-		timetable: newTimetable(cfg.Refresh),
-		askers:    newRecent[asker, ethernet.MAC](neighbourLimit),
-		watch:     newWatch(),
+		wake:      wakeup.NewSignal(),
+		neighbors: newNeighborCache(),
+		conflicts: newConflictMonitor(),
+		vips:      newVIPTable(),
+		link:      newFencedLink(cfg.Fence),
+		schedule:  newSchedule(cfg.Refresh),
 	}, nil
 }
 
-// Run opens the sockets and serves them until ctx ends. When it returns they
-// are closed, and with them the multicast groups left. It opens them in the
-// Network namespace of its caller's thread. It can run once; the error is nil
-// unless it has run before.
-func (a *Announcer) Run(ctx context.Context) error {
-	if a.ran.Swap(true) {
-		return fmt.Errorf("announcing on %s: has run before", a.cfg.Interface)
+// Hold makes this director a standby for the VIPs: it joins their multicast groups, reports claims
+// and records who requests them, but does not answer. No frame is sent for them after Hold returns.
+func (a *Announcer) Hold(vips ...netip.Addr) { a.setRole(standby, vips) }
+
+// Advertise makes this director answer for the VIPs. Those that were not advertised before are
+// announced immediately, in the given order, and then repeatedly.
+func (a *Announcer) Advertise(vips ...netip.Addr) { a.setRole(active, vips) }
+
+// Drop removes the VIPs. No frame is sent for them after Drop returns.
+func (a *Announcer) Drop(vips ...netip.Addr) { a.setRole(absent, vips) }
+
+func (a *Announcer) setRole(to role, vips []netip.Addr) {
+	for batch := range slices.Chunk(vips, roleBatchSize) {
+		a.setRoleBatch(to, ethernet.NormalizeAll(batch))
 	}
-	s := newSession(a)
-	defer s.close()
-	s.run(ctx)
-	return nil
 }
 
-// begin starts the schedules of VIPs, in the order of their addresses.
-func (a *Announcer) begin(vips []netip.Addr) {
-	slices.SortFunc(vips, netip.Addr.Compare)
-	now := a.cfg.Now()
+func (a *Announcer) setRoleBatch(to role, vips []netip.Addr) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	for _, vip := range vips {
-		a.timetable.start(vip, now)
-	}
-}
-
-// beginAll starts the schedules of all announced VIPs for which the condition
-// holds.
-func (a *Announcer) beginAll(condition func(netip.Addr) bool) {
-	var vips []netip.Addr
-	for vip := range a.roles.announced {
-		if condition(vip) {
-			vips = append(vips, vip)
+		if to != active {
+			a.schedule.stop(vip)
+		} else if !a.vips.announces(vip) {
+			a.schedule.start(vip, a.cfg.Now())
+		}
+		if a.vips.set(vip, to) {
+			a.socketsOutdated = true
 		}
 	}
-	a.begin(vips)
-	a.wake()
+	if to == absent {
+		a.neighbors.retain(a.vips.holds)
+		a.conflicts.retain(a.vips.holds)
+	}
+	a.wake.Notify()
 }
 
-// SetGateways says who is told about each announcement in person, whether it
-// asked or not: the gateways of the segment, by their addresses on it. A
-// gateway is told of the VIPs of its own family.
-func (a *Announcer) SetGateways(gateways []netip.Addr) {
-	normalized := make([]netip.Addr, 0, len(gateways))
-	for _, g := range gateways {
-		if g, ok := ethernet.Normalize(g); ok {
-			normalized = append(normalized, g)
-		}
-	}
+// SetGateways sets the routers that get a directed copy of every announcement of their address
+// family, even if they never requested the VIP.
+func (a *Announcer) SetGateways(gateways []netip.Addr) { a.neighbors.setGateways(gateways) }
+
+// SetOwn sets the node's own addresses on the interface. Conflict probes are sent from one of them,
+// never from a VIP.
+func (a *Announcer) SetOwn(own []netip.Prefix) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.gateways = normalized
+	a.own = slices.Clone(own)
 }
 
-// LinkChanged tells the state of the interface, again whenever it changes. All
-// active VIPs are announced anew when carrier came back, the MAC or a bond's active
-// Port changed, or the interface is another. An error wraps ErrBondMode; the announcer then is
-// silent until it is told of a better state.
+// LinkChanged sets the state of the interface. All advertised VIPs are announced again when the
+// carrier returns or the index, MAC address or active bond port changes. An error wraps ErrBondMode;
+// the Announcer then sends nothing until the mode is supported.
 func (a *Announcer) LinkChanged(link LinkState) error {
-	err := CheckBondMode(link.BondMode)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	before, ready := a.link, a.ready()
-	a.link, a.refused = link, err != nil
-	if link.Index != before.Index {
-		a.layout++
+	if link.Index != a.link.state.Index {
+		a.socketsOutdated = true
 	}
-	if a.ready() && (!ready || link.MAC != before.MAC || link.Index != before.Index || link.ActivePort != before.ActivePort) {
-		a.beginAll(func(netip.Addr) bool { return true })
+	reannounce, err := a.link.update(link)
+	if reannounce {
+		a.restartSchedules(a.vips.advertised())
 	}
-	a.wake()
+	a.wake.Notify()
 	if err != nil {
 		return fmt.Errorf("announcing on %s: %w", a.cfg.Interface, err)
 	}
 	return nil
 }
 
-// ready says whether the link can carry announcements.
-func (a *Announcer) ready() bool { return a.canSpeak() && a.link.Up }
-
-// canSpeak says whether there is an interface that is fit to send from.
-func (a *Announcer) canSpeak() bool {
-	return a.link.Index != 0 && a.link.MAC.IsStation() && !a.refused
-}
-
-// Repeat starts the schedule of those among vips again that are announced. It is for
-// what LinkChanged does not see: a bridge port that moved, a neighbour that learned from
-// another host where a VIP is.
+// Repeat restarts the announcements of those VIPs that are advertised. Use it for changes that
+// LinkChanged cannot detect, such as a moved bridge port or an announcement by another host.
 func (a *Announcer) Repeat(vips ...netip.Addr) {
-	named := setOf(vips)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.beginAll(func(vip netip.Addr) bool {
-		_, ok := named[vip]
-		return ok
-	})
+	a.restartSchedules(ethernet.NormalizeAll(vips))
 }
 
-// Defend announces an active VIP once, outside its schedule, at most once in
-// DefendInterval. It returns nil, ErrRateLimited, ErrSilent if the VIP is not
-// active or the interface not ready, ErrStale, or the kernel's error.
+// restartSchedules sorts vips and restarts the schedules of the advertised ones. The caller holds mu.
+func (a *Announcer) restartSchedules(vips []netip.Addr) {
+	slices.SortFunc(vips, netip.Addr.Compare)
+	now := a.cfg.Now()
+	for _, vip := range vips {
+		if a.vips.announces(vip) {
+			a.schedule.start(vip, now)
+		}
+	}
+	a.wake.Notify()
+}
+
+// Defend announces an advertised VIP once, outside its schedule and at most once per DefendInterval.
+// The error is ErrSilent, ErrStale, ErrRateLimited or a socket error.
 func (a *Announcer) Defend(vip netip.Addr) error {
 	vip, _ = ethernet.Normalize(vip)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.roles.announces(vip) {
+	switch {
+	case !a.vips.announces(vip) || !a.link.canSend(vip):
 		return ErrSilent
-	}
-	if err := a.maySpeak(vip); err != nil {
-		return err
-	}
-	if !a.watch.defends(vip, a.cfg.Now()) {
+	case !a.link.checkFence(a.handleStaleFrame):
+		return ErrStale
+	case !a.conflicts.allowDefense(vip, a.cfg.Now()):
 		return ErrRateLimited
+	default:
+		return a.sendGratuitous(vip)
 	}
-	return a.sayGratuitous(vip)
 }
 
-// PointTo tells everybody once that a VIP which is not announced here is at another
-// station: neighbours that learned it from this director would go on sending here for a
-// minute and more. It returns nil, ErrSilent if the VIP is announced here or the
-// interface not ready, ErrStale, or the kernel's error.
-func (a *Announcer) PointTo(vip netip.Addr, station ethernet.MAC) error {
+// PointTo announces once that a VIP belongs to another host. Without it, neighbors would keep
+// sending to this director for a minute or more. The error is ErrSilent if this director advertises
+// the VIP or the interface is not ready, ErrStale, or a socket error.
+func (a *Announcer) PointTo(vip netip.Addr, owner ethernet.MAC) error {
 	vip, ok := ethernet.Normalize(vip)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !ok || a.roles.announces(vip) || !a.ready() {
+	switch {
+	case !ok || a.vips.announces(vip) || !a.link.ready() || !a.link.canSend(vip):
 		return ErrSilent
+	case !a.link.checkFence(a.handleStaleFrame):
+		return ErrStale
+	default:
+		return a.link.send(vip, ethernet.GratuitousFor(a.link.state.MAC, owner, vip)...)
 	}
-	if err := a.maySpeak(vip); err != nil {
-		return err
-	}
-	for _, frame := range ethernet.GratuitousFor(a.link.MAC, station, vip) {
-		if err := a.send(vip, frame); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
-// Claims returns the channel of claims. It holds a few hundred; those that
-// nobody reads in time are dropped and counted. It is never closed.
-func (a *Announcer) Claims() <-chan Claim { return a.claims }
+// Claims returns the claims of held VIPs by other hosts. The channel is never closed. It buffers a
+// few hundred claims; further ones are dropped and counted.
+func (a *Announcer) Claims() <-chan Claim { return a.conflicts.claims }
 
-// Stats returns the counts so far.
+// Stats returns a snapshot of the counters.
 func (a *Announcer) Stats() Stats {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.stats
-}
-
-// wake makes Run look again at what there is to do.
-func (a *Announcer) wake() {
-	select {
-	case a.changed <- struct{}{}:
-	default:
-	}
-}
-
-// setOf returns the addresses, normalized. Those that no VIP can have are left
-// out: nobody can be asked for them.
-func setOf(addrs []netip.Addr) map[netip.Addr]struct{} {
-	set := make(map[netip.Addr]struct{}, len(addrs))
-	for _, addr := range addrs {
-		if addr, ok := ethernet.Normalize(addr); ok {
-			set[addr] = struct{}{}
-		}
-	}
-	return set
+	stats := a.stats
+	stats.SendErrors = a.link.sendErrors
+	stats.Claims, stats.ClaimsLimited, stats.ClaimsDropped = a.conflicts.counts()
+	return stats
 }

@@ -19,21 +19,21 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// director is a station that runs an Announcer.
+// director is a host that runs an Announcer.
 type director struct {
-	*station
+	*host
 	*Announcer
 	fence   *Fence
 	reports chan error
-	// stall stops the decisions, resume goes on with them.
+	// stall and resume stop and restart the fence's beats.
 	stall, resume func()
 	stop          func()
 }
 
-// newDirector makes a station run an Announcer that holds vip4 and vip6.
-func newDirector(st *station, change func(*Config)) *director {
+// newDirector runs an Announcer on a host, as a standby for vip4 and vip6.
+func newDirector(st *host, change func(*Config)) *director {
 	st.t.Helper()
-	d := &director{station: st, fence: NewFence(nil), reports: make(chan error, 100)}
+	d := &director{host: st, fence: NewFence(nil), reports: make(chan error, 100)}
 	cfg := Config{Interface: "eth0", Fence: d.fence, Report: func(err error) { d.reports <- err }}
 	if change != nil {
 		change(&cfg)
@@ -43,7 +43,7 @@ func newDirector(st *station, change func(*Config)) *director {
 	d.Announcer = a
 	a.SetVIPs([]netip.Addr{vip4, vip6})
 	must(st.t, a.LinkChanged(st.linkState()))
-	d.decide()
+	d.startBeating()
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -69,8 +69,8 @@ func newDirector(st *station, change func(*Config)) *director {
 	return d
 }
 
-// decide beats the fence, until the test ends or the director stalls.
-func (d *director) decide() {
+// startBeating keeps the fence fresh until the test ends or the director stalls.
+func (d *director) startBeating() {
 	var mu sync.Mutex
 	stalled := false
 	d.stall = func() { mu.Lock(); stalled = true; mu.Unlock() }
@@ -102,8 +102,8 @@ const (
 	clientAddrs   = "192.0.2.100/24 2001:db8::64/64"
 )
 
-// families runs a test for a VIP of each.
-func families(t *testing.T, f func(t *testing.T, vip netip.Addr)) {
+// forEachFamily runs a subtest for an IPv4 and an IPv6 VIP.
+func forEachFamily(t *testing.T, f func(t *testing.T, vip netip.Addr)) {
 	for _, vip := range []netip.Addr{vip4, vip6} {
 		name := "IPv4"
 		if vip.Is6() {
@@ -113,64 +113,64 @@ func families(t *testing.T, f func(t *testing.T, vip netip.Addr)) {
 	}
 }
 
-func directorAndClient(t *testing.T, change func(*Config)) (*lan, *director, *station) {
-	s := newSegment(t)
-	d := newDirector(s.station("director", ours, strings.Fields(directorAddrs)...), change)
-	return s, d, s.station("client", client, strings.Fields(clientAddrs)...)
+func directorAndClient(t *testing.T, change func(*Config)) (*lan, *director, *host) {
+	s := newLAN(t)
+	d := newDirector(s.addHost("director", ownMAC, strings.Fields(directorAddrs)...), change)
+	return s, d, s.addHost("client", client, strings.Fields(clientAddrs)...)
 }
 
-func TestLinuxClientFindsTheActiveAndNotTheStandby(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+func TestLinuxClientResolvesOnlyActiveDirector(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
-		if mac, ok := c.finds(vip); ok {
-			t.Fatalf("found %s on a standby", mac)
+		if mac, ok := c.resolve(vip); ok {
+			t.Fatalf("resolved to %s on a standby", mac)
 		}
 		d.SetActive([]netip.Addr{vip})
-		c.mustFind(vip, ours)
+		c.mustResolve(vip, ownMAC)
 		d.SetActive(nil)
-		c.forget(vip)
-		if mac, ok := c.finds(vip); ok {
-			t.Fatalf("found %s after it is standby again", mac)
+		c.deleteNeighbor(vip)
+		if mac, ok := c.resolve(vip); ok {
+			t.Fatalf("resolved to %s after the return to standby", mac)
 		}
 		if got := d.Stats(); got.Answered == 0 || got.Malformed != 0 || got.SendErrors != 0 || got.Claims != 0 {
-			t.Errorf("counted %+v", got)
+			t.Errorf("stats %+v", got)
 		}
 	})
 }
 
-func TestAnnouncementMovesAClient(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+func TestAnnouncementUpdatesClientCache(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
-		c.setNeighbour(vip, peer, netlink.NUD_REACHABLE)
+		c.setNeighbor(vip, peer, netlink.NUD_REACHABLE)
 		d.SetActive([]netip.Addr{vip})
 		eventually(t, "the client's entry to move", func() bool {
-			mac, _ := c.neighbour(vip)
-			return mac == ours
+			mac, _ := c.neighborEntry(vip)
+			return mac == ownMAC
 		})
 		if got := d.Stats(); got.Answered != 0 {
-			t.Errorf("moved by an answer: %+v", got)
+			t.Errorf("the entry was updated by a reply: %+v", got)
 		}
 	})
 }
 
-// A gratuitous announcement changes an entry but makes none; so a client that
-// has one was told in person.
-func TestGatewayIsToldInPerson(t *testing.T) {
-	for name, neighbours := range map[string]table{
-		"its MAC known":     {netip.MustParseAddr("192.0.2.100"): client, netip.MustParseAddr("2001:db8::64"): client},
-		"its MAC not known": nil,
+// A gratuitous announcement updates a neighbor entry but does not create one, so a new entry proves
+// a directed announcement.
+func TestGatewayGetsDirectedAnnouncement(t *testing.T) {
+	for name, neighbors := range map[string]neighborTable{
+		"known MAC":   {netip.MustParseAddr("192.0.2.100"): client, netip.MustParseAddr("2001:db8::64"): client},
+		"unknown MAC": nil,
 	} {
 		t.Run(name, func(t *testing.T) {
-			families(t, func(t *testing.T, vip netip.Addr) {
-				_, d, c := directorAndClient(t, func(c *Config) { c.Neighbors = neighbours })
+			forEachFamily(t, func(t *testing.T, vip netip.Addr) {
+				_, d, c := directorAndClient(t, func(c *Config) { c.Neighbors = neighbors })
 				d.SetGateways([]netip.Addr{netip.MustParseAddr("192.0.2.100"), netip.MustParseAddr("2001:db8::64")})
 				d.SetActive([]netip.Addr{vip})
 				eventually(t, "the gateway to learn the VIP", func() bool {
-					mac, _ := c.neighbour(vip)
-					return mac == ours
+					mac, _ := c.neighborEntry(vip)
+					return mac == ownMAC
 				})
 				if got := d.Stats(); got.Answered != 0 {
-					t.Errorf("learnt from an answer: %+v", got)
+					t.Errorf("the entry was created by a reply: %+v", got)
 				}
 			})
 		})
@@ -178,87 +178,86 @@ func TestGatewayIsToldInPerson(t *testing.T) {
 }
 
 func TestUnicastProbeIsAnswered(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
 		d.SetActive([]netip.Addr{vip})
-		c.setNeighbour(vip, ours, netlink.NUD_PROBE)
+		c.setNeighbor(vip, ownMAC, netlink.NUD_PROBE)
 		eventually(t, "the client's entry to be confirmed", func() bool {
-			_, state := c.neighbour(vip)
+			_, state := c.neighborEntry(vip)
 			if state&(netlink.NUD_STALE|netlink.NUD_FAILED) != 0 {
-				// An announcement came between; only an answer confirms.
-				c.setNeighbour(vip, ours, netlink.NUD_PROBE)
+				// An announcement interfered; only a reply confirms the entry.
+				c.setNeighbor(vip, ownMAC, netlink.NUD_PROBE)
 			}
 			return state == netlink.NUD_REACHABLE
 		})
 	})
 }
 
-// Without the group membership a snooping bridge keeps solicitations from the
-// director; here it does so with those for an address that nobody holds.
-func TestSolicitationsReachTheResponderThroughASnoopingBridge(t *testing.T) {
+// A snooping bridge forwards solicitations only to members of their group. The test first checks
+// this with an unused address.
+func TestSolicitationsPassSnoopingBridge(t *testing.T) {
 	s, d, c := directorAndClient(t, nil)
 	d.SetActive([]netip.Addr{vip6})
 	s.snoop()
-	ears := d.listen(ethernet.IPv6)
-	buf := make([]byte, ethernet.FrameLimit)
-	hears := func(addr netip.Addr) bool {
-		for ok := true; ok; _, ok, _ = ears.Receive(buf) {
+	capture := d.listen(ethernet.IPv6)
+	buf := make([]byte, ethernet.MaxFrameLen)
+	receivesSolicitation := func(addr netip.Addr) bool {
+		for ok := true; ok; _, ok, _ = capture.Receive(buf) {
 		}
-		c.knock(addr)
-		eventually(t, "verdict on "+addr.String(), func() bool {
-			_, state := c.neighbour(addr)
+		c.sendDatagram(addr)
+		eventually(t, "resolution of "+addr.String(), func() bool {
+			_, state := c.neighborEntry(addr)
 			return state&(netlink.NUD_REACHABLE|netlink.NUD_FAILED) != 0
 		})
-		heard := false
+		received := false
 		for {
-			n, ok, err := ears.Receive(buf)
+			n, ok, err := capture.Receive(buf)
 			must(t, err)
 			if !ok {
-				return heard
+				return received
 			}
 			p, err := ethernet.DecodeNDP(buf[:n])
-			heard = heard || err == nil && p.Target == addr && p.Kind == ethernet.NDPSolicitation
+			received = received || err == nil && p.Target == addr && p.Kind == ethernet.NDPSolicitation
 		}
 	}
-	// Each try asks for another address, as one that was not found is not asked
-	// for again at once.
-	nobody := netip.MustParseAddr("2001:db8::dead:0")
+	// Each attempt uses a new address, because the kernel does not immediately retry a failed one.
+	unused := netip.MustParseAddr("2001:db8::dead:0")
 	eventually(t, "the bridge to snoop", func() bool {
-		nobody = nobody.Next()
-		return !hears(nobody)
+		unused = unused.Next()
+		return !receivesSolicitation(unused)
 	})
-	if _, state := c.neighbour(vip6); state != netlink.NUD_NONE {
-		c.forget(vip6)
+	if _, state := c.neighborEntry(vip6); state != netlink.NUD_NONE {
+		c.deleteNeighbor(vip6)
 	}
-	if !hears(vip6) {
-		t.Error("the director did not hear the solicitation for its VIP")
+	if !receivesSolicitation(vip6) {
+		t.Error("the director did not receive the solicitation for its VIP")
 	}
-	c.mustFind(vip6, ours)
+	c.mustResolve(vip6, ownMAC)
 }
 
-func TestStandbyIsInTheGroupsAndLeavesThem(t *testing.T) {
-	s := newSegment(t)
-	d := newDirector(s.station("director", ours, strings.Fields(directorAddrs)...), nil)
-	const count = 450 // More than one socket takes.
+func TestStandbyJoinsAndLeavesGroups(t *testing.T) {
+	s := newLAN(t)
+	d := newDirector(s.addHost("director", ownMAC, strings.Fields(directorAddrs)...), nil)
+	const count = 450 // Needs several sockets.
 	vips := []netip.Addr{vip4}
 	for addr := netip.MustParseAddr("2001:db8:1::1:0"); len(vips) <= count; addr = addr.Next() {
 		vips = append(vips, addr)
 	}
 	d.SetVIPs(vips)
-	eventually(t, "all groups", func() bool { return joined(t, d.station, vips[1:]) == count })
+	eventually(t, "all groups", func() bool { return joined(t, d.host, vips[1:]) == count })
 	d.SetVIPs(vips[:11])
-	eventually(t, "ten groups", func() bool { return joined(t, d.station, vips[1:]) == 10 })
+	eventually(t, "ten groups", func() bool { return joined(t, d.host, vips[1:]) == 10 })
 	d.stop()
-	if got := joined(t, d.station, vips[1:]); got != 0 {
-		t.Errorf("in %d groups after the end", got)
+	if got := joined(t, d.host, vips[1:]); got != 0 {
+		t.Errorf("still in %d groups after Run returned", got)
 	}
 }
 
-// joined counts the solicited-node groups of these VIPs that a station is in.
-func joined(t *testing.T, st *station, vips []netip.Addr) int {
+// joined counts the solicited-node groups of the VIPs that a host has joined.
+func joined(t *testing.T, st *host, vips []netip.Addr) int {
 	t.Helper()
 	groups := map[string]bool{}
-	in(t, st.ns, func() error {
+	inNamespace(t, st.ns, func() error {
 		file, err := os.Open("/proc/thread-self/net/igmp6")
 		if err != nil {
 			return err
@@ -281,59 +280,59 @@ func joined(t *testing.T, st *station, vips []netip.Addr) int {
 	return count
 }
 
-func TestStalledDirectorAnswersNobody(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+func TestStalledDirectorDoesNotAnswer(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
 		d.SetActive([]netip.Addr{vip})
-		c.mustFind(vip, ours)
+		c.mustResolve(vip, ownMAC)
 		d.stall()
-		eventually(t, "the decision to be old", func() bool { return !d.fence.Fresh() })
+		eventually(t, "the fence to expire", func() bool { return !d.fence.Fresh() })
 		answered := d.Stats().Answered
-		c.forget(vip)
-		if mac, ok := c.finds(vip); ok {
-			t.Fatalf("found %s on a stalled director", mac)
+		c.deleteNeighbor(vip)
+		if mac, ok := c.resolve(vip); ok {
+			t.Fatalf("resolved to %s on a stalled director", mac)
 		}
 		if got := d.Stats(); got.Answered != answered || got.StaleDrops == 0 {
-			t.Errorf("counted %+v, want %d answers and some stale drops", got, answered)
+			t.Errorf("stats %+v, want %d answers and some stale drops", got, answered)
 		}
 		d.resume()
-		eventually(t, "a decision", d.fence.Fresh)
-		c.mustFind(vip, ours)
+		eventually(t, "a fresh fence", d.fence.Fresh)
+		c.mustResolve(vip, ownMAC)
 	})
 }
 
-// Questions wait in the sockets of an agent that does not run at all. When it
-// does again, and even is to announce as before, they are thrown away.
-func TestQueuedQuestionsAreThrownAway(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+// Requests queue up while the process is paused. They are discarded when it resumes, even if it is
+// still the active director.
+func TestQueuedRequestsAreDiscarded(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
 		d.SetActive([]netip.Addr{vip})
-		c.mustFind(vip, ours)
+		c.mustResolve(vip, ownMAC)
 		d.stall()
-		// Nothing of the announcer moves while this is held.
+		// Holding the lock pauses the Announcer.
 		d.mu.Lock()
 		answered := d.stats.Answered
-		// An announcement would make the client ask anew.
-		d.timetable.stop(vip)
-		eventually(t, "the decision to be old", func() bool { return !d.fence.Fresh() })
-		c.forget(vip)
-		_, found := c.finds(vip)
+		// An announcement would trigger a new request from the client.
+		d.schedule.stop(vip)
+		eventually(t, "the fence to expire", func() bool { return !d.fence.Fresh() })
+		c.deleteNeighbor(vip)
+		_, found := c.resolve(vip)
 		d.fence.Beat(d.fence.Now())
 		d.mu.Unlock()
 		if found {
-			t.Fatal("found while nobody answered")
+			t.Fatal("resolved while the Announcer was paused")
 		}
-		eventually(t, "the sockets to be emptied", func() bool { return d.Stats().StaleDrops >= 3 })
+		eventually(t, "the sockets to be drained", func() bool { return d.Stats().StaleDrops >= 3 })
 		if got := d.Stats(); got.Answered != answered {
-			t.Errorf("counted %+v, want %d answers as before", got, answered)
+			t.Errorf("stats %+v, want %d answers as before", got, answered)
 		}
 	})
 }
 
-// expectClaim waits for a claim and ignores what else is claimed.
+// expectClaim waits for a matching claim and ignores others.
 func (d *director) expectClaim(vip netip.Addr, mac ethernet.MAC, kinds ...Kind) {
 	d.t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitTimeout)
 	for {
 		select {
 		case c := <-d.Claims():
@@ -342,79 +341,78 @@ func (d *director) expectClaim(vip netip.Addr, mac ethernet.MAC, kinds ...Kind) 
 					return
 				}
 			}
-			d.t.Logf("also %v", c)
+			d.t.Logf("ignoring claim %v", c)
 		case <-deadline:
 			d.t.Fatalf("no claim of %s by %s, %v; counted %+v", vip, mac, kinds, d.Stats())
 		}
 	}
 }
 
-func TestForeignClaimIsSeen(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+func TestForeignClaimIsReported(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		s, d, _ := directorAndClient(t, nil)
-		p := s.station("peer", peer, "192.0.2.3/24", "2001:db8::3/64")
+		p := s.addHost("peer", peer, "192.0.2.3/24", "2001:db8::3/64")
 		for _, frame := range ethernet.Gratuitous(peer, vip) {
 			must(t, p.listen(ethernet.FamilyOf(vip)).Send(frame))
 		}
 		d.expectClaim(vip, peer, Gratuitous)
 
-		// The peer's kernel answers for it; only our question brings that to
-		// light.
+		// The peer's kernel answers for the VIP, which only a probe reveals.
 		p.addAddress(netip.PrefixFrom(vip, vip.BitLen()).String())
 		if vip.Is6() {
 			eventually(t, "the peer to listen", func() bool { return joined(t, p, []netip.Addr{vip}) == 1 })
 		}
-		// Twice: an answer right after an announcement is like it, and not reported.
+		// Probe twice, because a reply right after an announcement is rate-limited.
 		d.probe(vip)
 		d.probe(vip)
 		d.expectClaim(vip, peer, Answer)
 	})
 }
 
-// A director that is alone lets its kernel answer as well.
-func TestOwnKernelThatAnswersIsNoClaim(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+// A pool's only director also lets its kernel answer.
+func TestReplyFromOwnKernelIsNotAClaim(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
 		d.addAddress(netip.PrefixFrom(vip, vip.BitLen()).String())
-		c.mustFind(vip, ours)
+		c.mustResolve(vip, ownMAC)
 		d.SetActive([]netip.Addr{vip})
-		c.forget(vip)
-		c.mustFind(vip, ours)
+		c.deleteNeighbor(vip)
+		c.mustResolve(vip, ownMAC)
 		d.probe(vip)
 		answered := d.Stats().Answered
-		c.setNeighbour(vip, ours, netlink.NUD_PROBE)
+		c.setNeighbor(vip, ownMAC, netlink.NUD_PROBE)
 		eventually(t, "an answer", func() bool { return d.Stats().Answered > answered })
 		if got := d.Stats(); got.Claims != 0 {
-			t.Errorf("counted %d claims of our own", got.Claims)
+			t.Errorf("counted %d claims from the director's own kernel", got.Claims)
 		}
 	})
 }
 
-func TestInterfaceThatComesBackIsServed(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+func TestAnnouncerRecoversWithInterface(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		s, d, c := directorAndClient(t, nil)
 		d.SetActive([]netip.Addr{vip})
-		c.mustFind(vip, ours)
+		c.mustResolve(vip, ownMAC)
 
-		must(t, d.nl.LinkSetDown(d.station.link))
+		must(t, d.nl.LinkSetDown(d.host.link))
 		must(t, d.LinkChanged(d.linkState()))
-		must(t, d.nl.LinkSetUp(d.station.link))
+		must(t, d.nl.LinkSetUp(d.host.link))
 		eventually(t, "carrier", func() bool { return d.linkState().Up })
 		must(t, d.LinkChanged(d.linkState()))
-		c.forget(vip)
-		c.mustFind(vip, ours)
+		c.deleteNeighbor(vip)
+		c.mustResolve(vip, ownMAC)
 
 		before := d.portOf(ethernet.FamilyOf(vip))
 		must(t, s.nl.LinkDel(linkOf(t, s.nl, "director")))
 		must(t, d.LinkChanged(LinkState{}))
-		s.plugIn(d.station, "director2")
-		d.mac = ours
+		s.plugIn(d.host, "director2")
+		d.mac = ownMAC
 		must(t, d.LinkChanged(d.linkState()))
-		eventually(t, "a socket on it", func() bool {
+		eventually(t, "a socket on the new interface", func() bool {
 			p := d.portOf(ethernet.FamilyOf(vip))
 			return p != nil && p != before
 		})
-		c.forget(vip)
-		c.mustFind(vip, ours)
+		c.deleteNeighbor(vip)
+		c.mustResolve(vip, ownMAC)
 	})
 }

@@ -6,13 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Boottime is CLOCK_BOOTTIME: monotonic, and unlike Go's own monotonic clock
-// it counts the time that the machine was suspended.
+// Boottime returns CLOCK_BOOTTIME. Unlike Go's monotonic clock, it includes the time during which
+// the host was suspended.
 func Boottime() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
-		// Every kernel that Go runs on has this clock. Without one nothing may
-		// seem fresh, and a clock that is before any beat would make it so.
+		// Every kernel that Go supports has this clock. Returning zero would make every fence
+		// appear fresh.
 		panic("announce: no CLOCK_BOOTTIME: " + err.Error())
 	}
 	return time.Duration(ts.Nano())

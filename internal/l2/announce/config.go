@@ -9,39 +9,32 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// Neighbors looks addresses up in the neighbour table of the announcement
-// interface.
+// Neighbors is the kernel's neighbor table for the announcement interface.
 type Neighbors interface {
-	// Lookup returns the MAC that the kernel has for addr. False is unknown,
-	// for whatever reason. It is called from Run, before directed frames and at
-	// most once a second for each address, and holds them up while it lasts.
+	// Lookup returns the MAC address of addr, or false if it is unknown. Run calls it at most once
+	// per second and address, and sends no announcements while it waits.
 	Lookup(ctx context.Context, addr netip.Addr) (ethernet.MAC, bool)
 }
 
-// Config is what an Announcer is made of. Only Interface and Fence are
-// required.
+// Config configures an Announcer. Only Interface and Fence are required.
 type Config struct {
-	// Interface is the announcement interface's name. It is only written into
-	// claims and errors: which interface it is says LinkChanged.
+	// Interface is the name used in claims and errors. LinkChanged selects the actual interface.
 	Interface string
-	// Fence is beaten by whoever calls Advertise and Hold.
+	// Fence must be kept fresh by the caller of Advertise and Hold.
 	Fence *Fence
-	// Refresh is the time between two announcements of a VIP that has been
-	// active for a while. It belongs under the time after which switches forget
-	// a station. Zero is DefaultRefresh.
+	// Refresh is the interval between announcements of a VIP after the initial burst. It should be
+	// shorter than the MAC aging time of the switches. Zero means DefaultRefresh.
 	Refresh time.Duration
-	// Spacing is the mean time between two repeated announcements. Those of a few VIPs
-	// go out together; those of many are spread, so that neither a switch's ARP
-	// policer nor a neighbour's queue drops them. The first announcement of a VIP waits
-	// for no other. Zero is DefaultSpacing.
+	// Spacing is the mean interval between repeated announcements of all VIPs, so that a switch's
+	// ARP rate limit or a neighbor's queue does not drop them. Short bursts and the first
+	// announcement of a VIP are not delayed. Zero means DefaultSpacing.
 	Spacing time.Duration
-	// Neighbors finds the gateways' MACs. Without it, or where it does not know
-	// one, a gateway is told by a broadcast that asks for it.
+	// Neighbors provides the gateways' MAC addresses. If it is nil or has no entry, the
+	// announcement for a gateway is broadcast.
 	Neighbors Neighbors
-	// Report is told what went wrong with the sockets, from Run; each is tried
-	// again after a second. It may be nil.
+	// Report, if not nil, is called from Run with socket errors. Run retries after a second.
 	Report func(error)
-	// Now is the wall clock; nil is time.Now.
+	// Now is the wall clock. Nil means time.Now.
 	Now func() time.Time
 }
 
@@ -51,55 +44,44 @@ const (
 	DefaultSpacing = time.Millisecond
 )
 
-// LinkState is the state of the announcement interface. The zero value is an
-// interface that does not exist.
+// LinkState is the state of the announcement interface.
 type LinkState struct {
-	// Index is the interface's number; 0 says that there is no such interface.
+	// Index is the interface index, or 0 if the interface does not exist.
 	Index int
-	// MAC is its Ethernet address.
-	MAC ethernet.MAC
-	// Up says that it is up and has carrier.
+	MAC   ethernet.MAC
+	// Up is true if the interface is up and has carrier.
 	Up bool
-	// BondMode is the kernel's name of its mode if it is a bond.
+	// BondMode is the kernel's name for the mode of a bond.
 	BondMode string
-	// ActivePort is the number of the interface that a bond sends by; 0 if it is none, or
-	// has no single one.
+	// ActivePort is the index of a bond's single active port, or 0.
 	ActivePort int
 }
 
-// Stats are counts since New.
+// Stats are the counters of an Announcer since New.
 type Stats struct {
-	// Answered requests and solicitations.
+	// Answered counts replies to ARP requests and neighbor solicitations.
 	Answered uint64
-	// Announced counts the gratuitous announcements sent, each of which is two
-	// frames for an IPv4 VIP; Directed the frames to gateways and neighbours.
+	// Announced counts gratuitous announcements, which are two frames each for IPv4. Directed
+	// counts frames to individual neighbors.
 	Announced, Directed uint64
-	// StaleDrops counts the frames that arrived while the fence was not fresh
-	// and went unanswered for that.
+	// StaleDrops counts requests that were not answered because of the fence.
 	StaleDrops uint64
-	// Claims of our VIPs that were heard. ClaimsLimited of them were like one
-	// reported just before, ClaimsDropped were not read by anybody.
+	// Claims counts all received claims. Of these, ClaimsLimited were rate-limited and
+	// ClaimsDropped found the channel full.
 	Claims, ClaimsLimited, ClaimsDropped uint64
-	// Asked counts the questions who else has a VIP.
+	// Asked counts conflict probes.
 	Asked uint64
-	// SendErrors counts the frames that the kernel refused.
+	// SendErrors counts frames that the kernel rejected.
 	SendErrors uint64
-	// Malformed counts the frames that are neither ARP nor neighbour discovery
-	// as their RFCs have it.
+	// Malformed counts frames that are not valid ARP or NDP.
 	Malformed uint64
 }
 
 var (
-	// ErrSilent says that nothing was sent because the VIP is not announced
-	// here, or the interface is not ready.
+	// ErrSilent means that nothing was sent because of the VIP's role or the interface's state.
 	ErrSilent = errors.New("not announcing")
-	// ErrStale says that nothing was sent because the fence is not fresh.
-	ErrStale = errors.New("no fresh decision")
-	// ErrRateLimited says that nothing was sent because the VIP was defended
-	// less than DefendInterval ago.
-	ErrRateLimited = errors.New("defended just before")
+	// ErrStale means that nothing was sent because the fence is not fresh.
+	ErrStale = errors.New("the last election decision is too old")
+	// ErrRateLimited means that the VIP was defended less than DefendInterval ago.
+	ErrRateLimited = errors.New("the VIP was defended recently")
 )
-
-// DefendInterval is the least time between two defences of one VIP
-// (DEFEND_INTERVAL of RFC 5227).
-const DefendInterval = 10 * time.Second

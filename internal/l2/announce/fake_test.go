@@ -12,22 +12,22 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// fakeNetwork is a network without a kernel.
+// fakeNetwork implements ethernet.Network in memory.
 type fakeNetwork struct {
 	mu      sync.Mutex
 	ports   []*fakePort
 	members []*fakeMember
-	// broken, if set, is the error of every listen and join.
-	broken error
-	// capacity is how many groups one socket takes; 0 is any number.
+	// err, if set, is returned by Listen and Join.
+	err error
+	// capacity limits the groups per socket; 0 means unlimited.
 	capacity int
 }
 
 func (n *fakeNetwork) Listen(index int, f ethernet.Family) (ethernet.Port, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.broken != nil {
-		return nil, n.broken
+	if n.err != nil {
+		return nil, n.err
 	}
 	p := &fakePort{index: index, family: f}
 	p.arrived = sync.NewCond(&p.mu)
@@ -43,10 +43,10 @@ func (n *fakeNetwork) Member(index int) (ethernet.Member, error) {
 	return m, nil
 }
 
-func (n *fakeNetwork) setBroken(err error) {
+func (n *fakeNetwork) setError(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.broken = err
+	n.err = err
 }
 
 // open returns the open port of a family, or nil.
@@ -61,7 +61,7 @@ func (n *fakeNetwork) open(f ethernet.Family) *fakePort {
 	return nil
 }
 
-// groups returns all groups that an interface is in.
+// groups returns the groups that an interface has joined.
 func (n *fakeNetwork) groups(index int) []netip.Addr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -85,20 +85,19 @@ type fakePort struct {
 	sent    [][]byte
 	closed  bool
 	failed  error
-	// refuse is the error of every send; onReceive is called with each frame
-	// that is taken, without the lock.
-	refuse    error
+	// sendErr is returned by Send. onReceive is called for each received frame, without the lock.
+	sendErr   error
 	onReceive func()
-	// room is how many frames are taken before the next setRoom, if limited.
-	room    int
-	limited bool
+	// capacity is the number of frames that Send still accepts, if limited is set.
+	capacity int
+	limited  bool
 }
 
-// setRoom has so many more frames taken.
-func (p *fakePort) setRoom(frames int) {
+// setCapacity makes Send accept only this many more frames.
+func (p *fakePort) setCapacity(frames int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.room, p.limited = frames, true
+	p.capacity, p.limited = frames, true
 }
 
 func (p *fakePort) Wait() error {
@@ -136,13 +135,13 @@ func (p *fakePort) Receive(buf []byte) (int, bool, error) {
 func (p *fakePort) Send(frame []byte) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.refuse != nil {
-		return p.refuse
+	if p.sendErr != nil {
+		return p.sendErr
 	}
-	if p.limited && p.room == 0 {
-		return ethernet.ErrNoRoom
+	if p.limited && p.capacity == 0 {
+		return ethernet.ErrQueueFull
 	}
-	p.room--
+	p.capacity--
 	p.sent = append(p.sent, bytes.Clone(frame))
 	return nil
 }
@@ -164,15 +163,15 @@ func (p *fakePort) isClosed() bool {
 	return p.closed
 }
 
-// arrive puts frames into the socket.
-func (p *fakePort) arrive(frames ...[]byte) {
+// deliver queues frames for Receive.
+func (p *fakePort) deliver(frames ...[]byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.queue = append(p.queue, frames...)
 	p.arrived.Broadcast()
 }
 
-// fail makes the socket unreadable.
+// fail makes Receive return err.
 func (p *fakePort) fail(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,7 +179,7 @@ func (p *fakePort) fail(err error) {
 	p.arrived.Broadcast()
 }
 
-// take returns what was sent since it was last called.
+// take returns the frames sent since the previous call.
 func (p *fakePort) take() [][]byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -201,8 +200,8 @@ func (m *fakeMember) Join(group netip.Addr) error {
 	m.network.mu.Lock()
 	defer m.network.mu.Unlock()
 	switch {
-	case m.network.broken != nil:
-		return m.network.broken
+	case m.network.err != nil:
+		return m.network.err
 	case m.groups[group]:
 		return errors.New("joined twice")
 	case m.network.capacity > 0 && len(m.groups) >= m.network.capacity:

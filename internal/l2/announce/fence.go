@@ -6,26 +6,25 @@ import (
 	"time"
 )
 
-// StallLimit is the age up to which a decision may be acted upon. An agent
-// that was stopped for longer (by the scheduler, a paused guest, a signal)
-// must decide afresh before it speaks: a peer may have taken its VIPs over,
-// and answers to requests from that time would bring clients back to it.
+// StallLimit is the maximum age of the election decision on which an Announcer acts. A director
+// that was paused for longer (by the scheduler, a hypervisor or a signal) must decide again before
+// it sends: a peer may have taken over, and late replies would pull clients away from it.
 const StallLimit = 150 * time.Millisecond
 
-// Clock tells the time since a fixed point in the past. It must go on while
-// the machine is suspended.
+// Clock returns the time since a fixed point in the past. It must advance while the host is
+// suspended.
 type Clock func() time.Duration
 
-// Fence keeps a director that stopped deciding from announcing. The loop that
-// decides calls Beat, an Announcer looks before each frame. One Fence may serve
-// many Announcers. All methods are safe for concurrent use.
+// Fence stops a stalled director from announcing. The election loop calls Beat, and an Announcer
+// checks the Fence before each frame. Several Announcers can share a Fence. All methods are safe
+// for concurrent use.
 type Fence struct {
 	clock Clock
-	// last is when the newest decision was begun, on clock; never is none yet.
+	// last is the clock value at the start of the latest decision, or never.
 	last atomic.Int64
-	// gaps counts the beats that came too late. It is written before last, so
-	// whoever sees a beat that ended a gap sees the gap too.
-	gaps atomic.Uint64
+	// stalls counts late beats. It is written before last, so a reader that sees a late beat also
+	// sees the stall.
+	stalls atomic.Uint64
 
 	mu      sync.Mutex
 	resumed chan struct{}
@@ -33,8 +32,7 @@ type Fence struct {
 
 const never = int64(-1) << 62
 
-// NewFence returns a fence that is not fresh until its first Beat. A nil
-// clock is Boottime.
+// NewFence returns a Fence that is not fresh until the first Beat. A nil clock means Boottime.
 func NewFence(clock Clock) *Fence {
 	if clock == nil {
 		clock = Boottime
@@ -44,22 +42,21 @@ func NewFence(clock Clock) *Fence {
 	return f
 }
 
-// Now returns the fence's time. Whoever decides takes it before reading what
-// the decision is based on, and hands it to Beat afterwards.
+// Now returns the fence's time. Call it before reading the inputs of a decision, and pass the
+// result to Beat.
 func (f *Fence) Now() time.Duration { return f.clock() }
 
-// Beat says that a decision was made, on facts read no earlier than since,
-// and carried out (Advertise or Hold was called). It takes the time of the facts and
-// not its own, so that a process that is stopped between deciding and beating
-// does not pass an old decision off as a new one. Call it at least every third
-// of StallLimit.
+// Beat records that a decision was made and applied (by Advertise or Hold), based on inputs read no
+// earlier than since. Using that time instead of the current one keeps a process that stalls just
+// before Beat from passing off an old decision as new. Call Beat at least three times per
+// StallLimit.
 func (f *Fence) Beat(since time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	last := f.last.Load()
 	late := f.clock()-time.Duration(last) > StallLimit
 	if late {
-		f.gaps.Add(1)
+		f.stalls.Add(1)
 	}
 	f.last.Store(max(last, int64(since)))
 	if late {
@@ -68,23 +65,22 @@ func (f *Fence) Beat(since time.Duration) {
 	}
 }
 
-// Fresh says whether the newest decision is at most StallLimit old.
+// Fresh reports whether the latest decision is at most StallLimit old.
 func (f *Fence) Fresh() bool {
 	fresh, _ := f.state()
 	return fresh
 }
 
-// state returns whether the fence is fresh, and how many gaps there have been.
-// A count that differs from an earlier one says that what has been waiting may
-// be older than the decision, even though the fence is fresh again.
-func (f *Fence) state() (fresh bool, gaps uint64) {
+// state returns whether the fence is fresh, and the number of stalls. If that number has changed,
+// queued frames may be older than the latest decision.
+func (f *Fence) state() (fresh bool, stalls uint64) {
 	last := time.Duration(f.last.Load())
-	return f.clock()-last <= StallLimit, f.gaps.Load()
+	return f.clock()-last <= StallLimit, f.stalls.Load()
 }
 
-// afterGap returns a channel that is closed by the next Beat that ends a gap.
-// Get it before looking at the state, or that Beat can be missed.
-func (f *Fence) afterGap() <-chan struct{} {
+// nextResume returns a channel that is closed when a Beat ends a stall. Call it before state, or
+// that Beat can be missed.
+func (f *Fence) nextResume() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.resumed

@@ -8,53 +8,50 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// groupsPerSocket bounds the groups joined on one socket. The kernel takes
-// their memory from the socket's option memory (net.core.optmem_max), of which
-// the usual 20 KiB are full after 365.
+// groupsPerSocket limits the groups joined on one socket. The kernel charges them to the socket's
+// option memory (net.core.optmem_max), and the usual 20 KiB hold 365.
 const groupsPerSocket = 200
 
-// memberships keeps an interface in multicast groups, with as many sockets as
-// it takes.
+// memberships keeps an interface in a set of multicast groups, using as many sockets as needed.
 type memberships struct {
-	open    func() (ethernet.Member, error)
-	sockets []*memberSocket
-	in      map[netip.Addr]*memberSocket
+	open     func() (ethernet.Member, error)
+	sockets  []*memberSocket
+	socketOf map[netip.Addr]*memberSocket
 }
 
 type memberSocket struct {
 	ethernet.Member
 	groups int
-	// full says that the kernel took no more, at fewer than groupsPerSocket.
+	// full is set if the kernel rejected a group before groupsPerSocket was reached.
 	full bool
 }
 
 func newMemberships(open func() (ethernet.Member, error)) *memberships {
-	return &memberships{open: open, in: map[netip.Addr]*memberSocket{}}
+	return &memberships{open: open, socketOf: map[netip.Addr]*memberSocket{}}
 }
 
-// set makes the interface be in the wanted groups and no others. After an
-// error it is in some of them, and set can be called again.
+// set joins the groups in want and leaves all others. After an error, call it again to finish.
 func (m *memberships) set(want map[netip.Addr]struct{}) error {
-	var failed error
-	for group, s := range m.in {
+	var errs error
+	for group, s := range m.socketOf {
 		if _, ok := want[group]; !ok {
-			failed = errors.Join(failed, m.leave(group, s))
+			errs = errors.Join(errs, m.leave(group, s))
 		}
 	}
 	for group := range want {
-		if m.in[group] != nil {
+		if m.socketOf[group] != nil {
 			continue
 		}
 		if err := m.join(group); err != nil {
-			// The next one would hardly fare better.
-			return errors.Join(failed, fmt.Errorf("joining %s: %w", group, err))
+			// The remaining groups would most likely fail too.
+			return errors.Join(errs, fmt.Errorf("joining %s: %w", group, err))
 		}
 	}
-	return failed
+	return errs
 }
 
 func (m *memberships) leave(group netip.Addr, s *memberSocket) error {
-	delete(m.in, group)
+	delete(m.socketOf, group)
 	s.groups--
 	s.full = false
 	if err := s.Leave(group); err != nil {
@@ -65,26 +62,25 @@ func (m *memberships) leave(group netip.Addr, s *memberSocket) error {
 
 func (m *memberships) join(group netip.Addr) error {
 	for {
-		s, err := m.roomy()
+		s, err := m.socketWithSpace()
 		if err != nil {
 			return err
 		}
 		err = s.Join(group)
 		if err == nil {
 			s.groups++
-			m.in[group] = s
+			m.socketOf[group] = s
 			return nil
 		}
 		if s.groups == 0 {
 			return err
 		}
-		// The socket may be full before its time; an empty one can't be.
+		// The socket was not empty, so it may have run out of option memory.
 		s.full = true
 	}
 }
 
-// roomy returns a socket that can take one more group.
-func (m *memberships) roomy() (*memberSocket, error) {
+func (m *memberships) socketWithSpace() (*memberSocket, error) {
 	for _, s := range m.sockets {
 		if s.groups < groupsPerSocket && !s.full {
 			return s, nil
@@ -101,11 +97,11 @@ func (m *memberships) roomy() (*memberSocket, error) {
 
 // close leaves all groups.
 func (m *memberships) close() error {
-	var failed error
+	var errs error
 	for _, s := range m.sockets {
-		failed = errors.Join(failed, s.Close())
+		errs = errors.Join(errs, s.Close())
 	}
 	m.sockets = nil
-	clear(m.in)
-	return failed
+	clear(m.socketOf)
+	return errs
 }

@@ -2,31 +2,28 @@ package announce
 
 import "time"
 
-// pacerBurst is how many announcements may go out together before spacing
-// counts: enough for a usual pool to move at once.
+// pacerBurst is the size of the token bucket: enough for all VIPs of a typical pool.
 const pacerBurst = 32
 
-// pacer spreads announcements: a token bucket that is full at first. It is
-// pure: the time is handed in.
+// pacer is a token bucket that spaces out announcements. It starts full.
 type pacer struct {
 	spacing time.Duration
-	// emptied is when the bucket would have been empty, were it not bounded:
-	// each token moves it on by spacing.
-	emptied time.Time
+	// emptyAt is the last time at which the bucket was empty. Each token moves it forward by
+	// spacing.
+	emptyAt time.Time
 }
 
 // delay returns how long to wait before the next announcement.
 func (p *pacer) delay(now time.Time) time.Duration {
-	return max(0, p.spacing-now.Sub(p.floor(now)))
+	return max(0, p.spacing-now.Sub(p.clampedEmptyAt(now)))
 }
 
-// spend takes a token.
-func (p *pacer) spend(now time.Time) { p.emptied = p.floor(now).Add(p.spacing) }
+func (p *pacer) take(now time.Time) { p.emptyAt = p.clampedEmptyAt(now).Add(p.spacing) }
 
-// floor is emptied, with no more than a full bucket since.
-func (p *pacer) floor(now time.Time) time.Time {
-	if full := now.Add(-pacerBurst * p.spacing); p.emptied.Before(full) {
+// clampedEmptyAt returns emptyAt, adjusted so that the bucket holds at most pacerBurst tokens.
+func (p *pacer) clampedEmptyAt(now time.Time) time.Time {
+	if full := now.Add(-pacerBurst * p.spacing); p.emptyAt.Before(full) {
 		return full
 	}
-	return p.emptied
+	return p.emptyAt
 }

@@ -8,16 +8,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
-
-	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const refresh = time.Minute
 
-// moments takes all that is due until the end, each the moment it is.
-func moments(t *timetable, end time.Time) map[netip.Addr][]time.Duration {
+// dueTimes takes each announcement before end when it is due, and returns the times by VIP.
+func dueTimes(t *schedule, end time.Time) map[netip.Addr][]time.Duration {
 	out := map[netip.Addr][]time.Duration{}
 	for due, ok := t.next(); ok && due.Before(end); due, ok = t.next() {
 		vip, _ := t.take(due)
@@ -27,7 +25,7 @@ func moments(t *timetable, end time.Time) map[netip.Addr][]time.Duration {
 }
 
 func TestVIPIsAnnouncedInABurstAndThenRefreshed(t *testing.T) {
-	table := newTimetable(refresh)
+	table := newSchedule(refresh)
 	table.start(vip4, epoch)
 	table.start(vip6, epoch.Add(30*time.Millisecond))
 
@@ -39,19 +37,19 @@ func TestVIPIsAnnouncedInABurstAndThenRefreshed(t *testing.T) {
 	for _, at := range want {
 		later = append(later, at+30*ms)
 	}
-	got := moments(table, epoch.Add(200*s))
+	got := dueTimes(table, epoch.Add(200*s))
 	if diff := cmp.Diff(map[netip.Addr][]time.Duration{vip4: want, vip6: later}, got, compareAddrs); diff != "" {
 		t.Errorf("announcements (-want +got):\n%s", diff)
 	}
 }
 
-func TestRestartBeginsTheScheduleAgain(t *testing.T) {
-	table := newTimetable(refresh)
+func TestStartRestartsSchedule(t *testing.T) {
+	table := newSchedule(refresh)
 	table.start(vip4, epoch)
-	moments(table, epoch.Add(time.Hour))
+	dueTimes(table, epoch.Add(time.Hour))
 	now := epoch.Add(time.Hour)
 	table.start(vip4, now)
-	got := moments(table, now.Add(100*time.Millisecond))[vip4]
+	got := dueTimes(table, now.Add(100*time.Millisecond))[vip4]
 	want := []time.Duration{time.Hour, time.Hour + 50*time.Millisecond}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("announcements (-want +got):\n%s", diff)
@@ -59,18 +57,18 @@ func TestRestartBeginsTheScheduleAgain(t *testing.T) {
 }
 
 func TestStoppedVIPIsNotAnnounced(t *testing.T) {
-	table := newTimetable(refresh)
+	table := newSchedule(refresh)
 	table.start(vip4, epoch)
 	table.start(vip4b, epoch)
 	table.stop(vip4)
 	table.stop(vip6)
-	if got := moments(table, epoch.Add(time.Hour)); len(got) != 1 || len(got[vip4b]) == 0 {
-		t.Errorf("announced %v, want %s alone", got, vip4b)
+	if got := dueTimes(table, epoch.Add(time.Hour)); len(got) != 1 || len(got[vip4b]) == 0 {
+		t.Errorf("announced %v, want only %s", got, vip4b)
 	}
 }
 
-func TestOverdueAnnouncementsAreMadeUpForByOne(t *testing.T) {
-	table := newTimetable(refresh)
+func TestOverdueAnnouncementsCollapse(t *testing.T) {
+	table := newSchedule(refresh)
 	table.start(vip4, epoch)
 	table.take(epoch)
 	late := epoch.Add(1200 * time.Millisecond)
@@ -85,10 +83,9 @@ func TestOverdueAnnouncementsAreMadeUpForByOne(t *testing.T) {
 	}
 }
 
-// With thousands of VIPs the first round takes longer than the repetitions of
-// the first VIPs wait.
-func TestFirstAnnouncementsGoBeforeRepetitions(t *testing.T) {
-	table := newTimetable(refresh)
+// With thousands of VIPs, the first repetitions are due before the first round has finished.
+func TestFirstAnnouncementsPrecedeRepetitions(t *testing.T) {
+	table := newSchedule(refresh)
 	const count = 1000
 	first := netip.MustParseAddr("198.51.100.0")
 	for range count {
@@ -105,16 +102,16 @@ func TestFirstAnnouncementsGoBeforeRepetitions(t *testing.T) {
 		seen[vip] = true
 		now = now.Add(time.Millisecond)
 	}
-	// All that have a schedule are overdue by now.
+	// All scheduled VIPs are overdue by now.
 	table.start(vip6, now)
 	if vip, _ := table.take(now); vip != vip6 {
-		t.Errorf("%s goes before a VIP that was never announced", vip)
+		t.Errorf("%s precedes a VIP that was never announced", vip)
 	}
 }
 
-func TestTimetableNeverForgetsAVIP(t *testing.T) {
+func TestScheduleNeverLosesAVIP(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		table, now := newTimetable(refresh), epoch
+		table, now := newSchedule(refresh), epoch
 		last := map[netip.Addr]time.Time{} // The last announcement or start.
 		addr := rapid.SampledFrom([]netip.Addr{vip4, vip4b, vip6, vip6b})
 		t.Repeat(map[string]func(*rapid.T){
@@ -139,11 +136,11 @@ func TestTimetableNeverForgetsAVIP(t *testing.T) {
 				}
 			},
 			"": func(t *rapid.T) {
-				if len(table.slots) != len(last) || len(table.queue) != len(last) {
-					t.Fatalf("%d slots, %d queued, want %d", len(table.slots), len(table.queue), len(last))
+				if len(table.entries) != len(last) || len(table.queue) != len(last) {
+					t.Fatalf("%d entries, %d queued, want %d", len(table.entries), len(table.queue), len(last))
 				}
 				for vip, at := range last {
-					if due := table.slots[vip].due; due.Sub(at) > refresh {
+					if due := table.entries[vip].due; due.Sub(at) > refresh {
 						t.Fatalf("%s waits until %s, last announced %s", vip, due, at)
 					}
 				}
@@ -152,13 +149,13 @@ func TestTimetableNeverForgetsAVIP(t *testing.T) {
 	})
 }
 
-func TestPacerLetsAFewPassAndSpreadsMany(t *testing.T) {
+func TestPacerAllowsBurstThenSpaces(t *testing.T) {
 	p := pacer{spacing: time.Millisecond}
 	now := epoch
 	send := func(count int) {
 		for range count {
 			now = now.Add(p.delay(now))
-			p.spend(now)
+			p.take(now)
 		}
 	}
 	send(pacerBurst)
@@ -177,10 +174,10 @@ func TestPacerLetsAFewPassAndSpreadsMany(t *testing.T) {
 	}
 }
 
-func TestRecentKeepsTheNewest(t *testing.T) {
+func TestLRUMapKeepsNewest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const limit = 4
-		r := newRecent[int, string](limit)
+		r := newLRUMap[int, string](limit)
 		var model []int // Oldest first.
 		values := map[int]string{}
 		t.Repeat(map[string]func(*rapid.T){
@@ -193,9 +190,9 @@ func TestRecentKeepsTheNewest(t *testing.T) {
 			},
 			"remove": func(t *rapid.T) {
 				below := rapid.IntRange(0, 7).Draw(t, "below")
-				gone := func(k int) bool { return k < below }
-				r.removeFunc(gone)
-				model = slices.DeleteFunc(model, gone)
+				match := func(k int) bool { return k < below }
+				r.removeFunc(match)
+				model = slices.DeleteFunc(model, match)
 			},
 			"": func(t *rapid.T) {
 				var keys []int
@@ -212,84 +209,4 @@ func TestRecentKeepsTheNewest(t *testing.T) {
 			},
 		})
 	})
-}
-
-func TestClaimsOfOnePairAreBounded(t *testing.T) {
-	w := newWatch()
-	steps := []struct {
-		after time.Duration
-		vip   netip.Addr
-		mac   ethernet.MAC
-		want  bool
-	}{
-		{0, vip4, peer, true},
-		{0, vip4, peer, false},
-		{0, vip4, client, true},
-		{0, vip6, peer, true},
-		{99 * time.Millisecond, vip4, peer, false},
-		{100 * time.Millisecond, vip4, peer, true},
-	}
-	for i, step := range steps {
-		if got := w.reports(step.vip, step.mac, epoch.Add(step.after)); got != step.want {
-			t.Errorf("step %d: reported %v, want %v", i, got, step.want)
-		}
-	}
-}
-
-func TestFence(t *testing.T) {
-	const ms = time.Millisecond
-	type beat struct{ now, since time.Duration }
-	tests := map[string]struct {
-		beats     []beat
-		now       time.Duration
-		wantFresh bool
-		wantGaps  uint64
-	}{
-		"before the first decision":           {nil, 0, false, 0},
-		"right after it":                      {[]beat{{0, 0}}, 0, true, 1},
-		"at the limit":                        {[]beat{{0, 0}}, 150 * ms, true, 1},
-		"past the limit":                      {[]beat{{0, 0}}, 151 * ms, false, 1},
-		"kept up":                             {[]beat{{0, 0}, {100 * ms, 100 * ms}, {250 * ms, 250 * ms}}, 300 * ms, true, 1},
-		"decided again after a stall":         {[]beat{{0, 0}, {5000 * ms, 5000 * ms}}, 5001 * ms, true, 2},
-		"stalled between deciding and beat":   {[]beat{{0, 0}, {5000 * ms, 50 * ms}}, 5000 * ms, false, 2},
-		"an older beat does not turn it back": {[]beat{{0, 0}, {100 * ms, 100 * ms}, {110 * ms, 20 * ms}}, 240 * ms, true, 1},
-		// Beats in time whose decisions took long: nothing was decided for more
-		// than the limit at one moment, and whoever waits must hear of the end.
-		"slow decisions": {[]beat{{0, 0}, {100 * ms, 0}, {160 * ms, 100 * ms}}, 170 * ms, true, 2},
-	}
-	for name, tc := range tests {
-		t.Run(name, func(t *testing.T) {
-			var now time.Duration
-			f := NewFence(func() time.Duration { return now })
-			for _, b := range tc.beats {
-				now = b.now
-				gap := f.afterGap()
-				_, before := f.state()
-				f.Beat(b.since)
-				select {
-				case <-gap:
-					if _, after := f.state(); after == before {
-						t.Errorf("beat at %s told of a gap that it did not count", b.now)
-					}
-				default:
-					if _, after := f.state(); after != before {
-						t.Errorf("beat at %s did not tell of a gap", b.now)
-					}
-				}
-			}
-			now = tc.now
-			if fresh, gaps := f.state(); fresh != tc.wantFresh || gaps != tc.wantGaps || f.Fresh() != fresh {
-				t.Errorf("fresh %v after %d gaps, want %v after %d", fresh, gaps, tc.wantFresh, tc.wantGaps)
-			}
-		})
-	}
-}
-
-func TestBoottimeGoesForward(t *testing.T) {
-	f := NewFence(nil)
-	before := f.Now()
-	f.Beat(before)
-	if before <= 0 || f.Now() < before || !f.Fresh() {
-		t.Errorf("at %s, then %s, fresh %v", before, f.Now(), f.Fresh())
-	}
 }

@@ -12,23 +12,22 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// Who learned from a director where a VIP is learns from it that it is elsewhere.
-func TestNeighboursLearnOfAnotherOwner(t *testing.T) {
-	families(t, func(t *testing.T, vip netip.Addr) {
+func TestPointToUpdatesClientCache(t *testing.T) {
+	forEachFamily(t, func(t *testing.T, vip netip.Addr) {
 		_, d, c := directorAndClient(t, nil)
-		c.setNeighbour(vip, ours, netlink.NUD_REACHABLE)
+		c.setNeighbor(vip, ownMAC, netlink.NUD_REACHABLE)
 		eventually(t, "the client's entry to move", func() bool {
 			if err := d.PointTo(vip, peer); err != nil {
 				t.Fatal(err)
 			}
-			mac, _ := c.neighbour(vip)
+			mac, _ := c.neighborEntry(vip)
 			return mac == peer
 		})
 	})
 }
 
-// BenchmarkTakeover measures how long it takes to announce 10,000 VIPs that this
-// director was a standby for, and how many times as long as to send the bare frames that is.
+// BenchmarkTakeover measures the time to announce 10,000 standby VIPs, and compares it with sending
+// the same frames directly.
 //
 //	go test -tags kernel -run - -bench Takeover ./internal/l2/announce
 func BenchmarkTakeover(b *testing.B) {
@@ -39,19 +38,19 @@ func BenchmarkTakeover(b *testing.B) {
 	}
 	var bare, first, all time.Duration
 	for range b.N {
-		s := newSegment(b)
-		d := newDirector(s.station("director", ours, "192.0.2.2/24"), nil)
+		s := newLAN(b)
+		d := newDirector(s.addHost("director", ownMAC, "192.0.2.2/24"), nil)
 		d.Hold(vips...)
 		socket := d.listen(ethernet.IPv4)
-		begun := time.Now()
+		start := time.Now()
 		for _, vip := range vips {
-			for _, frame := range ethernet.Gratuitous(ours, vip) {
+			for _, frame := range ethernet.Gratuitous(ownMAC, vip) {
 				must(b, socket.Send(frame))
 			}
 		}
-		bare += time.Since(begun)
+		bare += time.Since(start)
 		before := d.Stats().Announced
-		begun = time.Now()
+		start = time.Now()
 		d.Advertise(vips...)
 		announced := func(count uint64) time.Duration {
 			for range time.Tick(100 * time.Microsecond) {
@@ -59,7 +58,7 @@ func BenchmarkTakeover(b *testing.B) {
 					break
 				}
 			}
-			return time.Since(begun)
+			return time.Since(start)
 		}
 		first += announced(1)
 		all += announced(count)

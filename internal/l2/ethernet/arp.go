@@ -7,17 +7,16 @@ import (
 	"net/netip"
 )
 
-// ARPOp is what an ARP packet is.
+// ARPOp is the operation code of an ARP packet.
 type ARPOp uint16
 
-// The ARP packets that say where an address is.
+// The supported operations.
 const (
 	ARPRequest ARPOp = 1
 	ARPReply   ARPOp = 2
 )
 
-// ARP is an ARP packet for IPv4 over Ethernet (RFC 826), with the
-// Ethernet addresses of its frame.
+// ARP is an ARP packet for IPv4 over Ethernet (RFC 826), with the addresses of its frame.
 type ARP struct {
 	Destination, Source  MAC
 	Op                   ARPOp
@@ -25,20 +24,17 @@ type ARP struct {
 	SenderIP, TargetIP   netip.Addr
 }
 
-// arpLen is the length of an ARP packet for IPv4 over Ethernet. Frames are at
-// least 46 bytes of payload on the wire: what follows is padding.
+// arpLen is the length of the packet. Any bytes after it are Ethernet padding.
 const arpLen = 28
 
-// arpHead is hardware type Ethernet, protocol IPv4, and the lengths of their
-// addresses.
+// arpHead encodes hardware type Ethernet, protocol IPv4, and their address lengths.
 const arpHead = 0x0001_0800_0604
 
 var errNotIPv4Ethernet = errors.New("not IPv4 over Ethernet")
 
-// DecodeARP reads an Ethernet frame. It takes any padding, and nothing but
-// requests and replies.
+// DecodeARP parses an Ethernet frame that contains an ARP request or reply. It ignores padding.
 func DecodeARP(frame []byte) (ARP, error) {
-	destination, source, b, err := cutEthernet(frame, etherTypeARP)
+	destination, source, b, err := cutHeader(frame, etherTypeARP)
 	if err != nil {
 		return ARP{}, err
 	}
@@ -50,7 +46,7 @@ func DecodeARP(frame []byte) (ARP, error) {
 	}
 	op := ARPOp(binary.BigEndian.Uint16(b[6:]))
 	if op != ARPRequest && op != ARPReply {
-		return ARP{}, fmt.Errorf("ARP operation %d", op)
+		return ARP{}, fmt.Errorf("unsupported ARP operation %d", op)
 	}
 	return ARP{
 		Destination: destination,
@@ -65,8 +61,8 @@ func DecodeARP(frame []byte) (ARP, error) {
 
 // Encode returns the packet as an Ethernet frame. Both IPs must be IPv4.
 func (p ARP) Encode() []byte {
-	frame := make([]byte, 0, ethernetLen+arpLen)
-	frame = appendEthernet(frame, p.Destination, p.Source, etherTypeARP)
+	frame := make([]byte, 0, HeaderLen+arpLen)
+	frame = AppendHeader(frame, p.Destination, p.Source, etherTypeARP)
 	frame = binary.BigEndian.AppendUint64(frame, arpHead<<16|uint64(p.Op))
 	frame = append(frame, p.SenderMAC[:]...)
 	frame = append(frame, p.SenderIP.AsSlice()...)

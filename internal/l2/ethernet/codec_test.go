@@ -22,7 +22,7 @@ func unhex(t testing.TB, s string) []byte {
 	return b
 }
 
-func TestARPFramesAreAsRFC826HasThem(t *testing.T) {
+func TestARPWireFormat(t *testing.T) {
 	tests := map[string]struct {
 		packet ARP
 		frame  string
@@ -36,8 +36,8 @@ func TestARPFramesAreAsRFC826HasThem(t *testing.T) {
 		},
 		"a reply": {
 			packet: ARP{
-				Destination: client, Source: ours, Op: ARPReply,
-				SenderMAC: ours, SenderIP: vip4, TargetMAC: client, TargetIP: client4,
+				Destination: client, Source: ownMAC, Op: ARPReply,
+				SenderMAC: ownMAC, SenderIP: vip4, TargetMAC: client, TargetIP: client4,
 			},
 			frame: "02000000000c 020000000001 0806 0001 0800 06 04 0002 020000000001 c000020a 02000000000c c0000264",
 		},
@@ -62,20 +62,19 @@ func TestARPFramesAreAsRFC826HasThem(t *testing.T) {
 	}
 }
 
-func TestGratuitousFramesTellTheWholeSegment(t *testing.T) {
+func TestGratuitousWireFormat(t *testing.T) {
 	tests := map[string]struct {
 		vip  netip.Addr
 		want []string
 	}{
-		"IPv4 in both forms, the reply with its own MAC as target": {
+		"IPv4 request and reply": {
 			vip: vip4,
 			want: []string{
 				"ffffffffffff 020000000001 0806 0001 0800 06 04 0001 020000000001 c000020a 000000000000 c000020a",
 				"ffffffffffff 020000000001 0806 0001 0800 06 04 0002 020000000001 c000020a 020000000001 c000020a",
 			},
 		},
-		// Override, neither solicited nor router. The checksum was worked out
-		// apart from this code.
+		// Only the override flag is set. The checksum was computed independently of this code.
 		"IPv6 to all nodes": {
 			vip: vip6,
 			want: []string{
@@ -86,7 +85,7 @@ func TestGratuitousFramesTellTheWholeSegment(t *testing.T) {
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
-			got := Gratuitous(ours, tc.vip)
+			got := Gratuitous(ownMAC, tc.vip)
 			var want [][]byte
 			for _, frame := range tc.want {
 				want = append(want, unhex(t, frame))
@@ -98,11 +97,11 @@ func TestGratuitousFramesTellTheWholeSegment(t *testing.T) {
 	}
 }
 
-// A solicitation as Linux sends it.
+// solicitationFrame is a neighbor solicitation as Linux sends it.
 const solicitationFrame = "3333ff000010 02000000000c 86dd 60000000 0020 3a ff fe80000000000000000000000000000c ff0200000000000000000001ff000010" +
 	"87 00 4b2d 00000000 20010db8000000000000000000000010 01 01 02000000000c"
 
-func TestSolicitationIsDecodedAndChecked(t *testing.T) {
+func TestDecodeNDPValidates(t *testing.T) {
 	good := unhex(t, solicitationFrame)
 	want := NDP{
 		Destination: GroupMAC(SolicitedNode(vip6)), Source: client, From: client6, To: SolicitedNode(vip6),
@@ -123,26 +122,26 @@ func TestSolicitationIsDecodedAndChecked(t *testing.T) {
 		change func(b []byte) []byte
 		want   error
 	}{
-		"one that came through a router": {func(b []byte) []byte { b[21] = 254; return b }, errHopLimit},
-		"a broken one":                   {func(b []byte) []byte { b[70] ^= 1; return b }, errChecksum},
-		"one cut off":                    {func(b []byte) []byte { return b[:len(b)-1] }, errShort},
-		"an option of length 0":          {func(b []byte) []byte { b[79] = 0; return sum(b) }, errInvalid},
-		"an option that is too long":     {func(b []byte) []byte { b[79] = 2; return sum(b) }, errShort},
-		"a code":                         {func(b []byte) []byte { b[55] = 1; return sum(b) }, errInvalid},
-		"a group as target":              {func(b []byte) []byte { b[62] = 0xff; return sum(b) }, errInvalid},
-		"a probe with a sender's MAC": {func(b []byte) []byte {
+		"a routed packet":            {func(b []byte) []byte { b[21] = 254; return b }, errHopLimit},
+		"a corrupt packet":           {func(b []byte) []byte { b[70] ^= 1; return b }, errChecksum},
+		"a truncated packet":         {func(b []byte) []byte { return b[:len(b)-1] }, errShort},
+		"an option of length 0":      {func(b []byte) []byte { b[79] = 0; return fixChecksum(b) }, errInvalid},
+		"an option that is too long": {func(b []byte) []byte { b[79] = 2; return fixChecksum(b) }, errShort},
+		"a nonzero code":             {func(b []byte) []byte { b[55] = 1; return fixChecksum(b) }, errInvalid},
+		"a multicast target":         {func(b []byte) []byte { b[62] = 0xff; return fixChecksum(b) }, errInvalid},
+		"duplicate address detection with a source MAC": {func(b []byte) []byte {
 			copy(b[22:38], make([]byte, 16))
-			return sum(b)
+			return fixChecksum(b)
 		}, errInvalid},
-		"an advertisement that is solicited by all": {func(b []byte) []byte {
+		"a solicited multicast advertisement": {func(b []byte) []byte {
 			b[54], b[58], b[78] = byte(NDPAdvertisement), byte(Solicited), optionTargetLinkLayer
-			return sum(b)
+			return fixChecksum(b)
 		}, errInvalid},
-		"an echo request": {func(b []byte) []byte { b[54] = 128; return sum(b) }, errType},
+		"an echo request": {func(b []byte) []byte { b[54] = 128; return fixChecksum(b) }, errType},
 		"IPv4":            {func(b []byte) []byte { b[12], b[13] = 8, 0; return b }, errType},
 	}
 	for name, tc := range tests {
-		t.Run(name+" is refused", func(t *testing.T) {
+		t.Run(name+" is rejected", func(t *testing.T) {
 			if _, err := DecodeNDP(tc.change(bytes.Clone(good))); !errors.Is(err, tc.want) {
 				t.Errorf("got error %v, want %v", err, tc.want)
 			}
@@ -150,9 +149,9 @@ func TestSolicitationIsDecodedAndChecked(t *testing.T) {
 	}
 }
 
-// sum sets the checksum of a frame right.
-func sum(frame []byte) []byte {
-	icmp := frame[ethernetLen+ip6Len:]
+// fixChecksum recomputes the ICMPv6 checksum of a frame.
+func fixChecksum(frame []byte) []byte {
+	icmp := frame[HeaderLen+ip6Len:]
 	icmp[2], icmp[3] = 0, 0
 	from, to := netip.AddrFrom16([16]byte(frame[22:38])), netip.AddrFrom16([16]byte(frame[38:54]))
 	c := checksum(from, to, icmp)
@@ -172,7 +171,7 @@ func draw6(t *rapid.T, name string) netip.Addr {
 	return netip.AddrFrom16([16]byte(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, name)))
 }
 
-func TestARPDecodesWhatItEncodes(t *testing.T) {
+func TestARPRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := ARP{
 			Destination: drawMAC(t, "destination"), Source: drawMAC(t, "source"),
@@ -201,7 +200,7 @@ func drawNDP(t *rapid.T) NDP {
 	return p
 }
 
-func TestNDPDecodesWhatItEncodes(t *testing.T) {
+func TestNDPRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.Custom(drawNDP).Filter(func(p NDP) bool { return p.validate() == nil }).Draw(t, "packet")
 		got, err := DecodeNDP(want.Encode())
@@ -212,9 +211,9 @@ func TestNDPDecodesWhatItEncodes(t *testing.T) {
 }
 
 func FuzzDecodeARP(f *testing.F) {
-	f.Add(Gratuitous(ours, vip4)[0])
-	f.Add(Gratuitous(ours, vip4)[1])
-	f.Add(Question(ours, netip.Addr{}, vip4)[:30])
+	f.Add(Gratuitous(ownMAC, vip4)[0])
+	f.Add(Gratuitous(ownMAC, vip4)[1])
+	f.Add(Request(ownMAC, netip.Addr{}, vip4)[:30])
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		p, err := DecodeARP(frame)
@@ -228,15 +227,15 @@ func FuzzDecodeARP(f *testing.F) {
 }
 
 func FuzzDecodeNDP(f *testing.F) {
-	f.Add(Gratuitous(ours, vip6)[0])
+	f.Add(Gratuitous(ownMAC, vip6)[0])
 	f.Add(unhex(f, solicitationFrame))
-	f.Add(Question(ours, netip.Addr{}, vip6))
-	f.Add(Directed(ours, vip6, router6, router))
+	f.Add(Request(ownMAC, netip.Addr{}, vip6))
+	f.Add(Directed(ownMAC, vip6, router6, router))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		if len(frame) > ethernetLen+ip6Len+ndpLen {
-			// Without a right checksum nothing gets past it.
-			frame = sum(frame)
+		if len(frame) > HeaderLen+ip6Len+ndpLen {
+			// With a wrong checksum, the fuzzer would never reach the remaining checks.
+			frame = fixChecksum(frame)
 		}
 		p, err := DecodeNDP(frame)
 		if err != nil {
@@ -248,44 +247,29 @@ func FuzzDecodeNDP(f *testing.F) {
 	})
 }
 
-func FuzzParseMAC(f *testing.F) {
-	for _, seed := range []string{"02:00:00:00:00:01", "0200.0000.0001", "", "00:00:00:00:fe:80:00:00:00:00:00:00:02:00:5e:10:00:00:00:01"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		mac, err := ParseMAC(s)
-		if err != nil {
-			return
-		}
-		if again, err := ParseMAC(mac.String()); err != nil || again != mac {
-			t.Errorf("%q is %s, which is %s, %v", s, mac, again, err)
-		}
-	})
-}
-
-// The packet type is the kernel's knowledge, so the first two instructions are
-// tested where there is one.
-func TestFiltersPassWhatTheDecodersTake(t *testing.T) {
-	echo := sum(func() []byte { b := unhex(t, solicitationFrame); b[54] = 128; return b }())
+// The first two instructions read the packet type from the kernel, so only the kernel tests cover
+// them.
+func TestSocketFilters(t *testing.T) {
+	echo := fixChecksum(func() []byte { b := unhex(t, solicitationFrame); b[54] = 128; return b }())
 	routed := unhex(t, solicitationFrame)
 	routed[21] = 64
-	other := Gratuitous(ours, vip4)[0]
+	other := Gratuitous(ownMAC, vip4)[0]
 	other[21] = 8 // InARP
 	tests := map[string]struct {
 		filter []bpf.Instruction
 		frame  []byte
 		want   bool
 	}{
-		"a request":                       {arpFilter(), Gratuitous(ours, vip4)[0], true},
-		"a reply":                         {arpFilter(), Gratuitous(ours, vip4)[1], true},
-		"another ARP operation":           {arpFilter(), other, false},
-		"IPv6 on the ARP socket":          {arpFilter(), unhex(t, solicitationFrame), false},
-		"a solicitation":                  {ndpFilter(), unhex(t, solicitationFrame), true},
-		"an advertisement":                {ndpFilter(), Gratuitous(ours, vip6)[0], true},
-		"an echo request":                 {ndpFilter(), echo, false},
-		"a solicitation from elsewhere":   {ndpFilter(), routed, false},
-		"ARP on the neighbours' socket":   {ndpFilter(), Gratuitous(ours, vip4)[0], false},
-		"a frame too short for the field": {ndpFilter(), unhex(t, solicitationFrame)[:54], false},
+		"a request":              {arpFilter(), Gratuitous(ownMAC, vip4)[0], true},
+		"a reply":                {arpFilter(), Gratuitous(ownMAC, vip4)[1], true},
+		"another ARP operation":  {arpFilter(), other, false},
+		"IPv6 on the ARP socket": {arpFilter(), unhex(t, solicitationFrame), false},
+		"a solicitation":         {ndpFilter(), unhex(t, solicitationFrame), true},
+		"an advertisement":       {ndpFilter(), Gratuitous(ownMAC, vip6)[0], true},
+		"an echo request":        {ndpFilter(), echo, false},
+		"a routed solicitation":  {ndpFilter(), routed, false},
+		"ARP on the NDP socket":  {ndpFilter(), Gratuitous(ownMAC, vip4)[0], false},
+		"a truncated frame":      {ndpFilter(), unhex(t, solicitationFrame)[:54], false},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -1,5 +1,6 @@
-// Package ethernet knows the frames by which stations of an Ethernet segment find each
-// other, those of ARP and of neighbour discovery, and the sockets that carry them.
+// Package ethernet encodes and decodes ARP and IPv6 neighbor discovery (NDP) frames, and provides
+// the packet sockets that carry them. The decoders reject frames that violate the RFCs.
 //
-// Decoders take nothing that breaks a rule of its RFC. Nothing is decided here.
+// Start with frames.go, which builds the frames that directors send, and the Port interface in
+// network.go.
 package ethernet

@@ -2,14 +2,13 @@ package ethernet
 
 import "net/netip"
 
-// Gratuitous returns the frames that tell everybody on the segment that vip is
-// at mac. Of ARP's two forms some stacks take only one, so IPv4 sends both
-// (RFC 5227, 3, and RFC 5944, 4.6: a reply must repeat the sender's MAC as the
-// target's, and Linux checks that).
+// Gratuitous returns the frames that announce to all hosts that vip is at mac. For IPv4 it returns
+// a request and a reply, because some stacks accept only one of them (RFC 5227, 3). The reply
+// repeats the sender's MAC address as the target's, which Linux checks (RFC 5944, 4.6).
 func Gratuitous(mac MAC, vip netip.Addr) [][]byte { return GratuitousFor(mac, mac, vip) }
 
-// GratuitousFor returns the same frames about another station, sent by source: switches
-// learn nothing from them, and neighbours where vip is.
+// GratuitousFor is like Gratuitous, but sends from source on behalf of mac. Neighbors update their
+// caches, while switches learn nothing about mac.
 func GratuitousFor(source, mac MAC, vip netip.Addr) [][]byte {
 	if vip.Is4() {
 		p := ARP{
@@ -26,8 +25,8 @@ func GratuitousFor(source, mac MAC, vip netip.Addr) [][]byte {
 	}.Encode()}
 }
 
-// Advertisement returns a neighbour advertisement for vip. The router flag is
-// never set: a neighbour would take a director for a default router.
+// Advertisement returns a neighbor advertisement for vip. It never sets the router flag, so that no
+// neighbor uses a director as its default router.
 func Advertisement(mac MAC, vip netip.Addr, destination MAC, to netip.Addr, flags NDPFlags) []byte {
 	return NDP{
 		Destination: destination, Source: mac, From: vip, To: to,
@@ -35,36 +34,34 @@ func Advertisement(mac MAC, vip netip.Addr, destination MAC, to netip.Addr, flag
 	}.Encode()
 }
 
-// Directed returns a frame that asks one neighbour for its own address on
-// behalf of vip, which makes it learn where vip is (RFC 826; RFC 4861, 7.2.3).
-// Neighbours that ignore what they did not ask for still heed a question. A
-// zero neighbourMAC is not known: then everybody is asked.
-func Directed(mac MAC, vip, neighbour netip.Addr, neighbourMAC MAC) []byte {
+// Directed returns a request from vip for a neighbor's own address. The neighbor caches vip as a
+// side effect (RFC 826; RFC 4861, 7.2.3), even if it ignores gratuitous announcements. If
+// neighborMAC is zero, the request is broadcast or multicast.
+func Directed(mac MAC, vip, neighbor netip.Addr, neighborMAC MAC) []byte {
 	if vip.Is4() {
 		p := ARP{
-			Destination: neighbourMAC, Source: mac, Op: ARPRequest,
-			SenderMAC: mac, SenderIP: vip, TargetIP: neighbour,
+			Destination: neighborMAC, Source: mac, Op: ARPRequest,
+			SenderMAC: mac, SenderIP: vip, TargetIP: neighbor,
 		}
-		if neighbourMAC.IsZero() {
+		if neighborMAC.IsZero() {
 			p.Destination = Broadcast
 		}
 		return p.Encode()
 	}
 	p := NDP{
-		Destination: neighbourMAC, Source: mac, From: vip, To: neighbour,
-		Kind: NDPSolicitation, Target: neighbour, LinkLayer: mac,
+		Destination: neighborMAC, Source: mac, From: vip, To: neighbor,
+		Kind: NDPSolicitation, Target: neighbor, LinkLayer: mac,
 	}
-	if neighbourMAC.IsZero() {
-		p.To = SolicitedNode(neighbour)
+	if neighborMAC.IsZero() {
+		p.To = SolicitedNode(neighbor)
 		p.Destination = GroupMAC(p.To)
 	}
 	return p.Encode()
 }
 
-// Question returns a frame that asks everybody for target, on behalf of the
-// node's own address from. If that is the zero Addr it names no sender, so that
-// nobody learns from it.
-func Question(mac MAC, from, target netip.Addr) []byte {
+// Request returns a broadcast ARP request or a multicast neighbor solicitation for target. If from
+// is the zero Addr, the request has no sender address and updates no cache.
+func Request(mac MAC, from, target netip.Addr) []byte {
 	if target.Is4() {
 		if !from.IsValid() {
 			from = netip.IPv4Unspecified()
@@ -76,7 +73,7 @@ func Question(mac MAC, from, target netip.Addr) []byte {
 	}
 	group := SolicitedNode(target)
 	p := NDP{
-		Destination: GroupMAC(group), Source: mac, From: NoAddress6, To: group,
+		Destination: GroupMAC(group), Source: mac, From: Unspecified6, To: group,
 		Kind: NDPSolicitation, Target: target,
 	}
 	if from.IsValid() {
@@ -85,8 +82,8 @@ func Question(mac MAC, from, target netip.Addr) []byte {
 	return p.Encode()
 }
 
-// SourceFor returns which of a node's own addresses to ask for a target from: one of a
-// network that the target is in, else any of its family, else the zero Addr.
+// SourceFor selects the source address of a request for target: an address in the target's subnet,
+// else any of its family, else the zero Addr.
 func SourceFor(target netip.Addr, own []netip.Prefix) netip.Addr {
 	var source netip.Addr
 	for _, prefix := range own {

@@ -1,23 +1,23 @@
 package ethernet
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/netip"
 )
 
-// NDPType is an ICMPv6 type of neighbour discovery.
+// NDPType is the ICMPv6 type of an NDP message.
 type NDPType uint8
 
-// The messages of neighbour discovery that say where an address is.
+// The supported message types.
 const (
 	NDPSolicitation  NDPType = 135
 	NDPAdvertisement NDPType = 136
 )
 
-// NDPFlags are the flags of a neighbour advertisement, as the first byte after
-// the checksum has them.
+// NDPFlags is the flags byte of a neighbor advertisement.
 type NDPFlags uint8
 
 // The flags of an advertisement.
@@ -27,17 +27,17 @@ const (
 	Override  NDPFlags = 0x20
 )
 
-// NDP is a neighbour solicitation or advertisement (RFC 4861, 4.3 and
-// 4.4) with the addresses of its frame and IPv6 header.
+// NDP is a neighbor solicitation or advertisement (RFC 4861, 4.3 and 4.4), with the addresses of
+// its frame and IPv6 header.
 type NDP struct {
 	Destination, Source MAC
 	From, To            netip.Addr
 	Kind                NDPType
-	// flags are of advertisements only.
+	// Flags is set only in advertisements.
 	Flags  NDPFlags
 	Target netip.Addr
-	// linkLayer is the sender's address in a solicitation (option 1), the
-	// target's in an advertisement (option 2); zero is no such option.
+	// LinkLayer is the source link-layer address option of a solicitation, or the target link-layer
+	// address option of an advertisement. It is zero if the option is absent.
 	LinkLayer MAC
 }
 
@@ -46,7 +46,7 @@ const (
 	ndpLen         = 24
 	ndpOptionLen   = 8
 	protocolICMPv6 = 58
-	// ndpHopLimit shows that no router has passed the packet on.
+	// ndpHopLimit proves that no router has forwarded the packet.
 	ndpHopLimit = 255
 
 	optionSourceLinkLayer = 1
@@ -54,18 +54,17 @@ const (
 )
 
 var (
-	// AllNodes is the group of all stations.
+	// AllNodes is the link-local all-nodes multicast group.
 	AllNodes = netip.MustParseAddr("ff02::1")
-	// NoAddress6 is the sender of who has no address yet.
-	NoAddress6 = netip.IPv6Unspecified()
+	// Unspecified6 is the source address during duplicate address detection.
+	Unspecified6 = netip.IPv6Unspecified()
 
 	errHopLimit = errors.New("hop limit is not 255")
 	errChecksum = errors.New("wrong checksum")
-	errInvalid  = errors.New("breaks a rule of RFC 4861, 7.1")
+	errInvalid  = errors.New("invalid according to RFC 4861, 7.1")
 )
 
-// SolicitedNode returns the multicast group in which an address is asked for
-// (RFC 4291, 2.7.1).
+// SolicitedNode returns the solicited-node multicast group of an address (RFC 4291, 2.7.1).
 func SolicitedNode(addr netip.Addr) netip.Addr {
 	group := netip.MustParseAddr("ff02::1:ff00:0").As16()
 	low := addr.As16()
@@ -73,18 +72,20 @@ func SolicitedNode(addr netip.Addr) netip.Addr {
 	return netip.AddrFrom16(group)
 }
 
-// GroupMAC returns the Ethernet address of an IPv6 multicast group (RFC 2464,
-// 7).
+// GroupMAC returns the Ethernet address of an IPv6 multicast group (RFC 2464, 7).
 func GroupMAC(group netip.Addr) MAC {
 	a := group.As16()
 	return MAC{0x33, 0x33, a[12], a[13], a[14], a[15]}
 }
 
-// DecodeNDP reads an Ethernet frame and checks it as RFC 4861, 7.1, demands:
-// what it returns was sent on this link, whole, and contradicts itself nowhere.
-// Packets with extension headers are not for it: hosts send none here.
+// SenderMAC returns the link-layer address option, or the frame's source if the option is absent, as
+// it may be in unicast packets.
+func (p NDP) SenderMAC() MAC { return cmp.Or(p.LinkLayer, p.Source) }
+
+// DecodeNDP parses an Ethernet frame and validates it according to RFC 4861, 7.1. It rejects IPv6
+// extension headers, which hosts do not use for NDP.
 func DecodeNDP(frame []byte) (NDP, error) {
-	destination, source, b, err := cutEthernet(frame, etherTypeIP6)
+	destination, source, b, err := cutHeader(frame, etherTypeIP6)
 	if err != nil {
 		return NDP{}, err
 	}
@@ -122,7 +123,6 @@ func (p *NDP) cutIP(b []byte) ([]byte, error) {
 	return b[ip6Len : ip6Len+length], nil
 }
 
-// readICMP reads the ICMPv6 message.
 func (p *NDP) readICMP(b []byte) error {
 	if len(b) < ndpLen {
 		return errShort
@@ -144,8 +144,7 @@ func (p *NDP) readICMP(b []byte) error {
 	return p.readOptions(b[ndpLen:])
 }
 
-// readOptions takes the link-layer address from the options. Unknown ones are
-// passed over, and so is an address that is not Ethernet's.
+// readOptions extracts the link-layer address. It skips unknown options and non-Ethernet addresses.
 func (p *NDP) readOptions(b []byte) error {
 	for len(b) > 0 {
 		if len(b) < 2 {
@@ -166,7 +165,7 @@ func (p *NDP) readOptions(b []byte) error {
 	return nil
 }
 
-// option returns the type of the option that holds linkLayer.
+// option returns the type of the option that holds LinkLayer.
 func (p *NDP) option() uint8 {
 	if p.Kind == NDPAdvertisement {
 		return optionTargetLinkLayer
@@ -174,17 +173,17 @@ func (p *NDP) option() uint8 {
 	return optionSourceLinkLayer
 }
 
-// validate checks what the parts of a packet say about each other.
+// validate checks that the fields are consistent.
 func (p *NDP) validate() error {
 	switch {
 	case p.Target.IsMulticast():
-		return fmt.Errorf("target is a group: %w", errInvalid)
+		return fmt.Errorf("multicast target: %w", errInvalid)
 	case p.Kind == NDPAdvertisement && p.To.IsMulticast() && p.Flags&Solicited != 0:
-		return fmt.Errorf("solicited, but to a group: %w", errInvalid)
-	case p.Kind == NDPSolicitation && p.From == NoAddress6 && (p.To != SolicitedNode(p.Target) || !p.LinkLayer.IsZero()):
-		return fmt.Errorf("not how an address is probed: %w", errInvalid)
+		return fmt.Errorf("solicited advertisement to a multicast group: %w", errInvalid)
+	case p.Kind == NDPSolicitation && p.From == Unspecified6 && (p.To != SolicitedNode(p.Target) || !p.LinkLayer.IsZero()):
+		return fmt.Errorf("malformed duplicate address detection: %w", errInvalid)
 	case p.From.IsMulticast():
-		return fmt.Errorf("sender is a group: %w", errInvalid)
+		return fmt.Errorf("multicast source: %w", errInvalid)
 	default:
 		return nil
 	}
@@ -197,8 +196,8 @@ func (p NDP) Encode() []byte {
 	if !p.LinkLayer.IsZero() {
 		length += ndpOptionLen
 	}
-	frame := make([]byte, 0, ethernetLen+ip6Len+length)
-	frame = appendEthernet(frame, p.Destination, p.Source, etherTypeIP6)
+	frame := make([]byte, 0, HeaderLen+ip6Len+length)
+	frame = AppendHeader(frame, p.Destination, p.Source, etherTypeIP6)
 	frame = append(frame, 6<<4, 0, 0, 0)
 	frame = binary.BigEndian.AppendUint16(frame, uint16(length))
 	frame = append(frame, protocolICMPv6, ndpHopLimit)
@@ -216,26 +215,8 @@ func (p NDP) Encode() []byte {
 	return frame
 }
 
-// checksum returns the ICMPv6 checksum of a message and its pseudo-header (RFC
-// 8200, 8.1): what belongs into the message's field if that is zero, and 0 if
-// the field is right.
+// checksum returns the ICMPv6 checksum of a message and its pseudo-header (RFC 8200, 8.1).
 func checksum(from, to netip.Addr, message []byte) uint16 {
-	var sum uint32
-	add := func(b []byte) {
-		for ; len(b) >= 2; b = b[2:] {
-			sum += uint32(binary.BigEndian.Uint16(b))
-		}
-		if len(b) == 1 {
-			sum += uint32(b[0]) << 8
-		}
-	}
 	source, destination := from.As16(), to.As16()
-	add(source[:])
-	add(destination[:])
-	add(message)
-	sum += uint32(len(message)) + protocolICMPv6
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
+	return Checksum(source[:], destination[:], []byte{byte(len(message) >> 8), byte(len(message)), 0, protocolICMPv6}, message)
 }

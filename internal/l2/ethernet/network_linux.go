@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"github.com/mdlayher/packet"
@@ -14,28 +15,52 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// receiveBuffer is asked for each packet socket. It bounds what is waiting
-// there after a stall, see drainLimit.
+// receiveBuffer bounds the frames that queue up during a stall. See maxDrainFrames.
 const receiveBuffer = 1 << 20
 
-// sendBuffer is room for the announcements of some thousand VIPs that move at once.
+// sendBuffer holds the announcements for a takeover of several thousand VIPs.
 const sendBuffer = 4 << 20
 
-// Sockets opens sockets in the network namespace of the calling thread.
+// Sockets implements Network in the network namespace of the calling thread.
 type Sockets struct{}
 
-// Listen opens a packet socket on the interface with this index. It receives
-// the family's address resolution alone: ARP, or neighbour discovery.
+// Listen implements Network.
 func (Sockets) Listen(index int, f Family) (Port, error) {
 	protocol, program := unix.ETH_P_ARP, arpFilter()
 	if f == IPv6 {
 		protocol, program = unix.ETH_P_IPV6, ndpFilter()
 	}
+	p, err := OpenPacketPort(index, protocol, program)
+	if err != nil {
+		return nil, err
+	}
+	err = p.control(func(fd int) error {
+		// Without CAP_NET_ADMIN, net.core.wmem_max caps the buffer.
+		if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, sendBuffer) != nil {
+			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, sendBuffer)
+		}
+		return os.NewSyscallError("setsockopt", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer))
+	})
+	if err != nil {
+		return nil, errors.Join(err, p.Close())
+	}
+	return p, nil
+}
+
+// PacketPort implements Port. It bypasses the methods of packet.Conn, which block.
+type PacketPort struct {
+	conn *packet.Conn
+	raw  syscall.RawConn
+}
+
+// OpenPacketPort opens a packet socket on an interface, for the frames of an EtherType that pass a
+// BPF program. It uses the network namespace of the calling thread.
+func OpenPacketPort(index, etherType int, program []bpf.Instruction) (*PacketPort, error) {
 	filter, err := bpf.Assemble(program)
 	if err != nil {
-		return nil, fmt.Errorf("assembling the filter: %w", err)
+		return nil, fmt.Errorf("assembling the socket filter: %w", err)
 	}
-	conn, err := packet.Listen(&net.Interface{Index: index}, packet.Raw, protocol, &packet.Config{Filter: filter})
+	conn, err := packet.Listen(&net.Interface{Index: index}, packet.Raw, etherType, &packet.Config{Filter: filter})
 	if err != nil {
 		return nil, err
 	}
@@ -43,28 +68,14 @@ func (Sockets) Listen(index int, f Family) (Port, error) {
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	p := &packetPort{conn: conn, raw: raw}
-	err = p.control(func(fd int) error {
-		// Who may not have more than net.core.wmem_max has that.
-		if unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUFFORCE, sendBuffer) != nil {
-			_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, sendBuffer)
-		}
-		return os.NewSyscallError("setsockopt", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer))
-	})
-	if err != nil {
-		return nil, errors.Join(err, conn.Close())
-	}
-	return p, nil
+	return &PacketPort{conn: conn, raw: raw}, nil
 }
 
-// packetPort is a port on a packet socket. It goes round the socket's own
-// methods where those would wait for each other or for room.
-type packetPort struct {
-	conn *packet.Conn
-	raw  syscall.RawConn
-}
+// SetDeadline sets the time at which Wait fails with os.ErrDeadlineExceeded.
+func (p *PacketPort) SetDeadline(t time.Time) error { return p.conn.SetReadDeadline(t) }
 
-func (p *packetPort) Wait() error {
+// Wait implements Port.
+func (p *PacketPort) Wait() error {
 	var failed error
 	err := p.raw.Read(func(fd uintptr) bool {
 		polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
@@ -77,31 +88,29 @@ func (p *packetPort) Wait() error {
 	return errors.Join(err, failed)
 }
 
-func (p *packetPort) Receive(buf []byte) (int, bool, error) {
+// Receive implements Port.
+func (p *PacketPort) Receive(buf []byte) (int, bool, error) {
 	var n int
-	err := p.control(func(fd int) error {
-		read, err := unix.Read(fd, buf)
-		n = read
+	err := p.control(func(fd int) (err error) {
+		n, err = unix.Read(fd, buf)
 		return err
 	})
 	switch {
 	case err == nil:
 		return n, true, nil
-	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR):
-		return 0, false, nil
-	case errors.Is(err, unix.ENETDOWN):
-		// Told once when the interface goes down. The socket works again when it
-		// comes up, and if it never does the consumer says so.
+	// The kernel reports ENETDOWN once when the interface goes down. The socket recovers with it.
+	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR), errors.Is(err, unix.ENETDOWN):
 		return 0, false, nil
 	default:
 		return 0, false, fmt.Errorf("receiving: %w", err)
 	}
 }
 
-func (p *packetPort) Send(frame []byte) error {
+// Send implements Port.
+func (p *PacketPort) Send(frame []byte) error {
 	err := p.control(func(fd int) error {
-		// The socket never blocks. After an ordinary system call Go may let every other goroutine run
-		// first, for each of thousands of frames.
+		// The socket never blocks. With a regular system call, the Go scheduler could run all other
+		// goroutines between any two of thousands of frames.
 		_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(frame))), uintptr(len(frame)))
 		if errno != 0 {
 			return errno
@@ -112,16 +121,17 @@ func (p *packetPort) Send(frame []byte) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.ENOBUFS):
-		return fmt.Errorf("sending: %w", ErrNoRoom)
+		return fmt.Errorf("sending: %w", ErrQueueFull)
 	default:
 		return fmt.Errorf("sending: %w", err)
 	}
 }
 
-func (p *packetPort) Close() error { return p.conn.Close() }
+// Close implements Port.
+func (p *PacketPort) Close() error { return p.conn.Close() }
 
-// control runs f with the socket's descriptor, beside a wait.
-func (p *packetPort) control(f func(fd int) error) error {
+// control calls f with the socket's descriptor. It can run concurrently with Wait.
+func (p *PacketPort) control(f func(fd int) error) error {
 	var failed error
 	if err := p.raw.Control(func(fd uintptr) { failed = f(int(fd)) }); err != nil {
 		return err
@@ -129,27 +139,28 @@ func (p *packetPort) control(f func(fd int) error) error {
 	return failed
 }
 
-// Member returns a socket by which the interface joins multicast groups of IPv6.
+// Member implements Network.
 func (Sockets) Member(index int) (Member, error) {
-	// A packet socket's membership programs the network card alone. Only one of
-	// an IPv6 socket is told to the segment by MLD, without which a snooping
-	// switch keeps solicitations away. The socket has no port, so nothing can be
-	// sent to it.
+	// A packet socket's membership only programs the NIC. An IPv6 socket also sends the MLD report
+	// without which a snooping switch withholds solicitations. The socket is not bound to a port,
+	// so it receives nothing.
 	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
 	}
-	return &memberFD{fd: fd, index: index}, nil
+	return &memberSocket{fd: fd, index: index}, nil
 }
 
-// memberFD is a member on an IPv6 socket.
-type memberFD struct{ fd, index int }
+// memberSocket implements Member.
+type memberSocket struct{ fd, index int }
 
-func (m *memberFD) Join(group netip.Addr) error  { return m.option(unix.IPV6_JOIN_GROUP, group) }
-func (m *memberFD) Leave(group netip.Addr) error { return m.option(unix.IPV6_LEAVE_GROUP, group) }
-func (m *memberFD) Close() error                 { return os.NewSyscallError("close", unix.Close(m.fd)) }
+func (m *memberSocket) Join(group netip.Addr) error { return m.option(unix.IPV6_JOIN_GROUP, group) }
 
-func (m *memberFD) option(option int, group netip.Addr) error {
+func (m *memberSocket) Leave(group netip.Addr) error { return m.option(unix.IPV6_LEAVE_GROUP, group) }
+
+func (m *memberSocket) Close() error { return os.NewSyscallError("close", unix.Close(m.fd)) }
+
+func (m *memberSocket) option(option int, group netip.Addr) error {
 	request := unix.IPv6Mreq{Multiaddr: group.As16(), Interface: uint32(m.index)}
 	return os.NewSyscallError("setsockopt", unix.SetsockoptIPv6Mreq(m.fd, unix.IPPROTO_IPV6, option, &request))
 }

@@ -1,7 +1,7 @@
-// Package neighbor asks the Ethernet segment of an interface who has an address.
+// Package neighbor finds out which hosts on an interface's L2 network answer for an address. Like
+// arping, it sends ARP requests or neighbor solicitations and never claims the address.
 //
-// A Prober asks by ARP or neighbour solicitation, as arping does, and claims
-// nothing. The election needs it to tell a dead machine from a lost network, whoever
-// announces the VIPs and however that is done; a VIP that is new is asked for before
-// it is served.
+// The election uses it to distinguish a failed node from a network partition, and directors use it
+// to check that a new VIP is unused. Start with Prober.Probe for a single probe, and Prober.Present
+// for continuous monitoring.
 package neighbor

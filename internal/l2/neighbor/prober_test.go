@@ -19,8 +19,8 @@ import (
 var (
 	own4, own6  = netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("2001:db8::2")
 	ownNetworks = []netip.Prefix{netip.PrefixFrom(own4, 24), netip.PrefixFrom(own6, 64)}
-	stranger    = ethernet.MAC{0x02, 0, 0, 0, 0, 0x66}
-	upLink      = Link{Index: 3, MAC: ours, Up: true}
+	otherHost   = ethernet.MAC{0x02, 0, 0, 0, 0, 0x66}
+	upLink      = Link{Index: 3, MAC: ownMAC, Up: true}
 )
 
 // socket is a packet socket in memory.
@@ -29,13 +29,13 @@ type socket struct {
 	queue  [][]byte
 	sent   [][]byte
 	closed bool
-	// refuse is the error of every send.
-	refuse error
-	// reply, if set, gives the answer to a frame that is sent, or nil.
+	// sendErr is returned by Send.
+	sendErr error
+	// reply, if set, returns the response to a sent frame, or nil.
 	reply func(frame []byte) []byte
 }
 
-func (s *socket) Wait() error { panic("a probe waits for no frame") }
+func (s *socket) Wait() error { panic("a probe must not call Wait") }
 
 func (s *socket) Receive(buf []byte) (int, bool, error) {
 	s.mu.Lock()
@@ -57,7 +57,7 @@ func (s *socket) Send(frame []byte) error {
 			s.queue = append(s.queue, answer)
 		}
 	}
-	return s.refuse
+	return s.sendErr
 }
 
 func (s *socket) Close() error {
@@ -67,13 +67,13 @@ func (s *socket) Close() error {
 	return nil
 }
 
-func (s *socket) arrive(frames ...[]byte) {
+func (s *socket) deliver(frames ...[]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.queue = append(s.queue, frames...)
 }
 
-// take returns what was sent since it was last called.
+// take returns the frames sent since the previous call.
 func (s *socket) take() [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,27 +82,27 @@ func (s *socket) take() [][]byte {
 	return sent
 }
 
-// bench is a Prober on sockets in memory, inside a synctest bubble.
-type bench struct {
+// fixture is a Prober with in-memory sockets, inside a synctest bubble.
+type fixture struct {
 	*Prober
 	t *testing.T
-	// stalled is for how long the clock ran while nothing else did.
+	// stalled is added to the clock to simulate a paused process.
 	stalled atomic.Int64
 
 	mu      sync.Mutex
 	sockets map[ethernet.Family][]*socket
-	refuse  error
+	sendErr error
 	reply   func(frame []byte) []byte
 }
 
-func newBench(t *testing.T) *bench {
-	b := &bench{t: t, sockets: map[ethernet.Family][]*socket{}}
+func newFixture(t *testing.T) *fixture {
+	b := &fixture{t: t, sockets: map[ethernet.Family][]*socket{}}
 	begun := time.Now()
 	b.Prober = New("eth0", func() time.Duration { return time.Since(begun) + time.Duration(b.stalled.Load()) })
 	b.listen = func(_ int, f ethernet.Family) (ethernet.Port, error) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		s := &socket{refuse: b.refuse, reply: b.reply}
+		s := &socket{sendErr: b.sendErr, reply: b.reply}
 		b.sockets[f] = append(b.sockets[f], s)
 		return s, nil
 	}
@@ -112,20 +112,20 @@ func newBench(t *testing.T) *bench {
 }
 
 // last returns the newest socket of a family.
-func (b *bench) last(f ethernet.Family) *socket {
+func (b *fixture) last(f ethernet.Family) *socket {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.sockets[f][len(b.sockets[f])-1]
 }
 
-// probeRun is a Probe that runs beside the test.
+// probeRun is a Probe that runs in the background.
 type probeRun struct {
 	found Probed
 	err   error
 	done  chan struct{}
 }
 
-func (b *bench) start(targets ...netip.Addr) *probeRun {
+func (b *fixture) start(targets ...netip.Addr) *probeRun {
 	r := &probeRun{done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
@@ -137,43 +137,43 @@ func (b *bench) start(targets ...netip.Addr) *probeRun {
 
 func reply(from ethernet.MAC, addr netip.Addr) ethernet.ARP {
 	return ethernet.ARP{
-		Destination: ours, Source: from, Op: ethernet.ARPReply, SenderMAC: from, SenderIP: addr, TargetMAC: ours, TargetIP: own4,
+		Destination: ownMAC, Source: from, Op: ethernet.ARPReply, SenderMAC: from, SenderIP: addr, TargetMAC: ownMAC, TargetIP: own4,
 	}
 }
 
-func TestProbeAsksThreeTimesAndTellsWhoAnswered(t *testing.T) {
+func TestProbeSendsThreeRequestsAndCollectsReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		time.Sleep(time.Second)
 		begun := b.clock()
-		r := b.start(vip4, router4, vip6, nobody4)
+		r := b.start(vip4, router4, vip6, unspecified4)
 		p4, p6 := b.last(ethernet.IPv4), b.last(ethernet.IPv6)
 		if got := len(p4.take()) + len(p6.take()); got != 3 {
-			t.Errorf("%d questions at once, want one for each target", got)
+			t.Errorf("%d initial requests, want one per target", got)
 		}
-		p4.arrive(reply(peer, vip4).Encode(), reply(peer, vip4).Encode(), reply(stranger, vip4).Encode())
+		p4.deliver(reply(peer, vip4).Encode(), reply(peer, vip4).Encode(), reply(otherHost, vip4).Encode())
 		time.Sleep(90 * time.Millisecond)
-		question := ethernet.Question(ours, own6, vip6)
-		if diff := cmp.Diff([][]byte{question, question}, p6.take()); diff != "" {
+		request := ethernet.Request(ownMAC, own6, vip6)
+		if diff := cmp.Diff([][]byte{request, request}, p6.take()); diff != "" {
 			t.Errorf("IPv6 (-want +got):\n%s", diff)
 		}
 		if got := len(p4.take()); got != 4 {
-			t.Errorf("%d more questions by ARP, want two for each target", got)
+			t.Errorf("%d more ARP requests, want two per target", got)
 		}
-		p6.arrive(ethernet.Advertisement(peer, vip6, ours, own6, ethernet.Solicited|ethernet.Override))
+		p6.deliver(ethernet.Advertisement(peer, vip6, ownMAC, own6, ethernet.Solicited|ethernet.Override))
 		<-r.done
 		if r.err != nil {
 			t.Fatal(r.err)
 		}
 		want := Probed{
-			Answers: map[netip.Addr][]ethernet.MAC{vip4: {peer, stranger}, vip6: {peer}},
-			Begun:   begun, Ended: begun + patience,
+			Answers: map[netip.Addr][]ethernet.MAC{vip4: {peer, otherHost}, vip6: {peer}},
+			Begun:   begun, Ended: begun + probeTimeout,
 		}
 		if diff := cmp.Diff(want, r.found, compareAddrs); diff != "" {
 			t.Errorf("found (-want +got):\n%s", diff)
 		}
-		if !r.found.Answered(vip4, stranger) || r.found.Answered(router4, peer) {
-			t.Error("Answered says otherwise")
+		if !r.found.Answered(vip4, otherHost) || r.found.Answered(router4, peer) {
+			t.Error("Answered() disagrees with Answers")
 		}
 		synctest.Wait()
 		if !p4.closed || !p6.closed {
@@ -182,7 +182,7 @@ func TestProbeAsksThreeTimesAndTellsWhoAnswered(t *testing.T) {
 	})
 }
 
-func TestOnlyAnswersToUsCount(t *testing.T) {
+func TestProbeCountsOnlyRepliesToThisHost(t *testing.T) {
 	changed := func(change func(*ethernet.ARP)) []byte {
 		p := reply(peer, vip4)
 		change(&p)
@@ -190,7 +190,7 @@ func TestOnlyAnswersToUsCount(t *testing.T) {
 	}
 	advertised := func(change func(*ethernet.NDP)) []byte {
 		p := ethernet.NDP{
-			Destination: ours, Source: peer, From: vip6, To: own6, Kind: ethernet.NDPAdvertisement,
+			Destination: ownMAC, Source: peer, From: vip6, To: own6, Kind: ethernet.NDPAdvertisement,
 			Flags: ethernet.Solicited | ethernet.Override, Target: vip6, LinkLayer: peer,
 		}
 		change(&p)
@@ -200,63 +200,63 @@ func TestOnlyAnswersToUsCount(t *testing.T) {
 		frame []byte
 		count bool
 	}{
-		"a reply":                       {changed(func(*ethernet.ARP) {}), true},
-		"a reply to all (RFC 5227)":     {changed(func(p *ethernet.ARP) { p.Destination = ethernet.Broadcast }), true},
-		"a reply to another":            {changed(func(p *ethernet.ARP) { p.Destination, p.TargetMAC = ethernet.Broadcast, client }), false},
-		"a request":                     {changed(func(p *ethernet.ARP) { p.Op = ethernet.ARPRequest }), false},
-		"a gratuitous reply":            {ethernet.Gratuitous(peer, vip4)[1], false},
-		"our own reply, reflected":      {changed(func(p *ethernet.ARP) { p.Source, p.SenderMAC = ours, ours }), false},
-		"a reply in our name":           {changed(func(p *ethernet.ARP) { p.SenderMAC = ours }), false},
-		"a reply of another VIP":        {changed(func(p *ethernet.ARP) { p.SenderIP = vip4b }), false},
-		"a reply of a group":            {changed(func(p *ethernet.ARP) { p.SenderMAC = ethernet.Broadcast }), false},
-		"no frame of ARP":               {[]byte("garbage"), false},
-		"an advertisement":              {advertised(func(*ethernet.NDP) {}), true},
-		"an advertisement without MAC":  {advertised(func(p *ethernet.NDP) { p.LinkLayer = ethernet.MAC{} }), true},
-		"an advertisement to all":       {ethernet.Gratuitous(peer, vip6)[0], false},
-		"an advertisement unasked":      {advertised(func(p *ethernet.NDP) { p.Flags = ethernet.Override }), false},
-		"our own advertisement":         {advertised(func(p *ethernet.NDP) { p.Source, p.LinkLayer = ours, ours }), false},
-		"a solicitation":                {ethernet.Question(peer, vip6b, vip6), false},
-		"an advertisement of another's": {advertised(func(p *ethernet.NDP) { p.Target = vip6b }), false},
+		"a reply":                          {changed(func(*ethernet.ARP) {}), true},
+		"a broadcast reply (RFC 5227)":     {changed(func(p *ethernet.ARP) { p.Destination = ethernet.Broadcast }), true},
+		"a reply to another host":          {changed(func(p *ethernet.ARP) { p.Destination, p.TargetMAC = ethernet.Broadcast, client }), false},
+		"a request":                        {changed(func(p *ethernet.ARP) { p.Op = ethernet.ARPRequest }), false},
+		"a gratuitous reply":               {ethernet.Gratuitous(peer, vip4)[1], false},
+		"our own reply, reflected":         {changed(func(p *ethernet.ARP) { p.Source, p.SenderMAC = ownMAC, ownMAC }), false},
+		"a reply with our MAC as sender":   {changed(func(p *ethernet.ARP) { p.SenderMAC = ownMAC }), false},
+		"a reply for another VIP":          {changed(func(p *ethernet.ARP) { p.SenderIP = vip4b }), false},
+		"a reply from a multicast MAC":     {changed(func(p *ethernet.ARP) { p.SenderMAC = ethernet.Broadcast }), false},
+		"a malformed frame":                {[]byte("garbage"), false},
+		"an advertisement":                 {advertised(func(*ethernet.NDP) {}), true},
+		"an advertisement without MAC":     {advertised(func(p *ethernet.NDP) { p.LinkLayer = ethernet.MAC{} }), true},
+		"a multicast advertisement":        {ethernet.Gratuitous(peer, vip6)[0], false},
+		"an unsolicited advertisement":     {advertised(func(p *ethernet.NDP) { p.Flags = ethernet.Override }), false},
+		"our own advertisement":            {advertised(func(p *ethernet.NDP) { p.Source, p.LinkLayer = ownMAC, ownMAC }), false},
+		"a solicitation":                   {ethernet.Request(peer, vip6b, vip6), false},
+		"an advertisement for another VIP": {advertised(func(p *ethernet.NDP) { p.Target = vip6b }), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				r := b.start(vip4, vip6)
 				f := ethernet.IPv4
 				if _, err := ethernet.DecodeNDP(tc.frame); err == nil {
 					f = ethernet.IPv6
 				}
-				b.last(f).arrive(tc.frame)
+				b.last(f).deliver(tc.frame)
 				<-r.done
 				if got := len(r.found.Answers) == 1; r.err != nil || got != tc.count {
-					t.Errorf("found %v, %v; counts: want %t", r.found.Answers, r.err, tc.count)
+					t.Errorf("Probe() = %v, %v; want the frame counted: %t", r.found.Answers, r.err, tc.count)
 				}
 			})
 		})
 	}
 }
 
-func TestProbeIsSentFromAnAddressNearTheTarget(t *testing.T) {
+func TestProbeSourceAddress(t *testing.T) {
 	far := netip.MustParsePrefix("10.0.0.1/8")
 	for name, tc := range map[string]struct {
 		own          []netip.Prefix
 		target, want netip.Addr
 	}{
-		"from the network of the target":   {[]netip.Prefix{far, netip.PrefixFrom(own4, 24)}, router4, own4},
-		"from another if there is none":    {[]netip.Prefix{far}, router4, far.Addr()},
-		"not from the target":              {[]netip.Prefix{netip.PrefixFrom(vip4, 32), netip.PrefixFrom(own4, 24)}, vip4, own4},
-		"from none without one, RFC 5227":  {[]netip.Prefix{netip.PrefixFrom(own6, 64)}, router4, netip.Addr{}},
-		"by IPv6":                          {ownNetworks, vip6, own6},
-		"from none by IPv6, RFC 4862":      {ownNetworks[:1], vip6, netip.Addr{}},
-		"from a link-local address to one": {[]netip.Prefix{ownNetworks[1], netip.MustParsePrefix("fe80::1/64")}, router6, netip.MustParseAddr("fe80::1")},
+		"prefers the target's subnet":             {[]netip.Prefix{far, netip.PrefixFrom(own4, 24)}, router4, own4},
+		"falls back to another subnet":            {[]netip.Prefix{far}, router4, far.Addr()},
+		"never the target":                        {[]netip.Prefix{netip.PrefixFrom(vip4, 32), netip.PrefixFrom(own4, 24)}, vip4, own4},
+		"none without an IPv4 address (RFC 5227)": {[]netip.Prefix{netip.PrefixFrom(own6, 64)}, router4, netip.Addr{}},
+		"IPv6": {ownNetworks, vip6, own6},
+		"none without an IPv6 address (RFC 4862)": {ownNetworks[:1], vip6, netip.Addr{}},
+		"link-local for a link-local target":      {[]netip.Prefix{ownNetworks[1], netip.MustParsePrefix("fe80::1/64")}, router6, netip.MustParseAddr("fe80::1")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				b.SetOwn(tc.own)
 				r := b.start(tc.target)
-				if diff := cmp.Diff([][]byte{ethernet.Question(ours, tc.want, tc.target)}, b.last(ethernet.FamilyOf(tc.target)).take()); diff != "" {
-					t.Errorf("question (-want +got):\n%s", diff)
+				if diff := cmp.Diff([][]byte{ethernet.Request(ownMAC, tc.want, tc.target)}, b.last(ethernet.FamilyOf(tc.target)).take()); diff != "" {
+					t.Errorf("request (-want +got):\n%s", diff)
 				}
 				<-r.done
 			})
@@ -264,31 +264,31 @@ func TestProbeIsSentFromAnAddressNearTheTarget(t *testing.T) {
 	}
 }
 
-func TestAnswerToAllCountsForAQuestionWithoutASender(t *testing.T) {
+func TestMulticastReplyCountsForRequestWithoutSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		b.SetOwn(nil)
 		r := b.start(vip6)
-		b.last(ethernet.IPv6).arrive(ethernet.Gratuitous(peer, vip6)...)
+		b.last(ethernet.IPv6).deliver(ethernet.Gratuitous(peer, vip6)...)
 		<-r.done
 		if !r.found.Answered(vip6, peer) {
-			t.Errorf("found %v, want the answer to all", r.found.Answers)
+			t.Errorf("found %v, want the multicast reply", r.found.Answers)
 		}
 	})
 }
 
-func TestInterfaceThatIsDownIsNoSilence(t *testing.T) {
+func TestProbeFailsIfLinkChanges(t *testing.T) {
 	down, moved := upLink, upLink
-	down.Up, moved.MAC = false, stranger
+	down.Up, moved.MAC = false, otherHost
 	for name, events := range map[string][]Link{
-		"down during the probe":         {down},
-		"gone":                          {{}},
-		"down for a moment":             {down, upLink},
-		"with another MAC for a moment": {moved, upLink},
+		"down during the probe": {down},
+		"removed":               {{}},
+		"briefly down":          {down, upLink},
+		"brief MAC change":      {moved, upLink},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				r := b.start(vip4)
 				time.Sleep(70 * time.Millisecond)
 				for _, link := range events {
@@ -302,78 +302,78 @@ func TestInterfaceThatIsDownIsNoSilence(t *testing.T) {
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		b.SetLink(down)
 		if _, err := b.Probe(t.Context(), []netip.Addr{vip4}); !errors.Is(err, ErrNotReady) {
 			t.Errorf("probed a link that is down: %v, want ErrNotReady", err)
 		}
 		b.SetLink(upLink)
-		b.refuse = errors.New("network is down")
-		if _, err := b.Probe(t.Context(), []netip.Addr{vip4}); !errors.Is(err, b.refuse) {
+		b.sendErr = errors.New("network is down")
+		if _, err := b.Probe(t.Context(), []netip.Addr{vip4}); !errors.Is(err, b.sendErr) {
 			t.Errorf("probed with %v, want the kernel's error", err)
 		}
 	})
 }
 
-func TestProbeDuringAStallIsVoid(t *testing.T) {
+func TestProbeReportsStall(t *testing.T) {
 	for name, after := range map[string]time.Duration{
-		"between two questions": 10 * time.Millisecond,
-		"before the last":       50 * time.Millisecond,
-		"while waiting":         80 * time.Millisecond,
+		"before the second request": 10 * time.Millisecond,
+		"before the last request":   50 * time.Millisecond,
+		"while waiting":             80 * time.Millisecond,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				r := b.start(vip4)
-				b.last(ethernet.IPv4).arrive(reply(peer, vip4).Encode())
+				b.last(ethernet.IPv4).deliver(reply(peer, vip4).Encode())
 				time.Sleep(after)
-				b.stalled.Add(int64(stallLimit + 50*time.Millisecond))
+				b.stalled.Add(int64(maxStall + 50*time.Millisecond))
 				<-r.done
 				if !errors.Is(r.err, ErrStalled) || !r.found.Answered(vip4, peer) {
-					t.Errorf("found %v, %v, want ErrStalled, and who answered", r.found, r.err)
+					t.Errorf("Probe() = %v, %v, want ErrStalled and the reply", r.found, r.err)
 				}
 			})
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		r := b.start(vip4)
 		time.Sleep(10 * time.Millisecond)
 		b.stalled.Add(int64(100 * time.Millisecond))
 		<-r.done
-		if r.err != nil || r.found.Ended-r.found.Begun < patience {
+		if r.err != nil || r.found.Ended-r.found.Begun < probeTimeout {
 			t.Errorf("found %+v, %v after a short delay", r.found, r.err)
 		}
 	})
 }
 
-func TestSomeProbesRunSideBySide(t *testing.T) {
+func TestConcurrentProbesAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		var runs []*probeRun
-		for range atOnce + 1 {
+		for range maxConcurrentProbes + 1 {
 			runs = append(runs, b.start(vip4))
 		}
 		for i, r := range runs {
 			<-r.done
-			if late := i == atOnce; r.err != nil || (r.found.Begun > 0) != late {
+			if late := i == maxConcurrentProbes; r.err != nil || (r.found.Begun > 0) != late {
 				t.Errorf("probe %d found %+v, %v", i, r.found, r.err)
 			}
 		}
 		if len(b.slots) != 0 {
-			t.Errorf("%d slots are left", len(b.slots))
+			t.Errorf("%d slots were not released", len(b.slots))
 		}
 	})
 }
 
-func TestProbeRefusesWhatItCannotAsk(t *testing.T) {
+func TestProbeRejectsInvalidInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		var many []netip.Addr
 		for addr := vip4; len(many) <= Limit; addr = addr.Next() {
 			many = append(many, addr)
 		}
-		for name, targets := range map[string][]netip.Addr{"nothing": nil, "no station": {nobody4, ethernet.AllNodes}, "too many": many} {
+		for name, targets := range map[string][]netip.Addr{"empty": nil, "not unicast": {unspecified4, ethernet.AllNodes}, "too many": many} {
 			if _, err := b.Probe(t.Context(), targets); err == nil {
 				t.Errorf("%s: no error", name)
 			}

@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// counted are services that count: of TCP and of UDP, of both families.
+// counted returns a TCP and a UDP service for each family.
 func counted(port uint16) []netstate.ServiceKey {
 	var services []netstate.ServiceKey
 	for _, vip := range []string{vip4, vip6} {
@@ -34,45 +34,45 @@ func (l *lab) counts(services []netstate.ServiceKey) map[netstate.ServiceKey]rea
 	return counts
 }
 
-func TestCountersTellWhatAFirewallDrops(t *testing.T) {
+func TestCountersDetectFirewallDrops(t *testing.T) {
 	l := newLab(t, "", 21)
 	l.listen(l.server)
-	// The guard lets through what is for a service only.
-	l.serve(l.kernels[0], "guard UDP 192.0.2.100:80\nguard UDP [2001:db8::100]:80\n")
+	// The guard accepts only packets for services.
+	l.program(l.kernels[0], "guard UDP 192.0.2.100:80\nguard UDP [2001:db8::100]:80\n")
 	services := counted(80)
 	none := map[netstate.ServiceKey]reachability.Counts{}
 	for _, service := range services {
 		none[service] = reachability.Counts{}
 	}
 	if diff := cmp.Diff(none, l.counts(services)); diff != "" {
-		t.Fatalf("at the beginning (-want +got):\n%s", diff)
+		t.Fatalf("initial counts (-want +got):\n%s", diff)
 	}
-	ask := func() {
+	sendTraffic := func() {
 		t.Helper()
 		l.probe(false)
 		for _, vip := range []string{vip4, vip6} {
 			l.datagrams(vip, 3)
 		}
 	}
-	ask()
+	sendTraffic()
 	before := l.counts(services)
 	for service, c := range before {
 		if c.Arrived == 0 || c.Taken != c.Arrived || c.Sign(reachability.Counts{}) != reachability.Takes {
 			t.Errorf("without a firewall %v counts %+v", service, c)
 		}
 	}
-	l.protect(drops...)
-	ask()
+	l.addFirewall(drops...)
+	sendTraffic()
 	for service, c := range l.counts(services) {
 		if c.Sign(before[service]) != reachability.Drops {
 			t.Errorf("behind a firewall %v counts %+v, and %+v before", service, c, before[service])
 		}
 	}
-	// Another list, and none of the first any more.
+	// Services that a call omits lose their counters.
 	if got := l.counts(counted(81)); len(got) != len(services) {
-		t.Errorf("of other services %v is counted", got)
+		t.Errorf("counts for another port: %v", got)
 	}
 	if diff := cmp.Diff(none, l.counts(services)); diff != "" {
-		t.Errorf("after a while without them (-want +got):\n%s", diff)
+		t.Errorf("counts after adding the services again (-want +got):\n%s", diff)
 	}
 }

@@ -1,27 +1,27 @@
 package reachability
 
-// Counts are what ReadCounts has counted of one service on one director: packets that
-// begin something, which are TCP's with SYN and without ACK, and all of UDP and SCTP.
-// Packets of TCP connections that IPVS does not know are no sign of a firewall.
+// Counts are the packet counters of one service on one director. They count TCP packets with SYN
+// but not ACK, and all UDP and SCTP packets. Other TCP packets may belong to connections that IPVS
+// does not know, which does not indicate a firewall.
 type Counts struct {
-	// Arrived counts them before any firewall sees them, Taken where IPVS gets them.
-	// Whoever reads both reads Arrived first: else packets that come in between look lost.
+	// Arrived counts packets before any firewall, and Accepted just before IPVS. Arrived must be
+	// read first, or packets that arrive between the two reads appear lost.
 	Arrived, Taken uint64
 }
 
-// enoughArrived is how many packets have to be missing before that means anything. A
-// client sends TCP's SYN three times within 3 s.
-const enoughArrived = 3
+// minDropped is the number of missing packets that indicates a firewall. A client sends its SYN
+// three times within 3 s.
+const minDropped = 3
 
-// Sign returns what happened since an earlier reading. A counter that fell was made
-// anew, and says nothing. Neither does a service that has no server up: do not ask then.
+// Observation compares the counters with an earlier reading. A counter that decreased was
+// recreated, which is inconclusive. Do not use it for a service without a healthy server.
 func (c Counts) Sign(before Counts) Sign {
 	switch {
 	case c.Arrived < before.Arrived || c.Taken < before.Taken:
 		return NoSign
 	case c.Taken > before.Taken:
 		return Takes
-	case c.Arrived-before.Arrived >= enoughArrived:
+	case c.Arrived-before.Arrived >= minDropped:
 		return Drops
 	default:
 		return NoSign

@@ -1,27 +1,26 @@
-// Package reachability finds out whether a director takes what clients send to a VIP,
-// or whether something on its node drops it before IPVS, as an ordinary host firewall
-// does.
+// Package reachability detects whether client packets for a VIP reach IPVS on a director, or
+// whether the node drops them first, as a typical host firewall does. Start with Prober.Probe and
+// Status.
 //
-// A VIP is a local address of every director, so a director's own connect() never
-// leaves its node. A Prober sends what a client would: a frame to the MAC address of
-// another director. IPVS there forwards it to a real server, which answers the prober.
+// A VIP is a local address on every director, so a director's own connect() never leaves its node.
+// A Prober instead sends what a client would: a SYN to the MAC address of another director. IPVS
+// there forwards it to a real server, which replies to the prober.
 //
 // # How a director uses it
 //
-// Every director has every VIP and every service, whether it announces them or not. So
-// any director can probe any other one, and knows before a takeover who can serve.
+// Every director has all VIPs and services, whether or not it announces them. Any director can
+// therefore probe any other, and knows before a takeover which ones can forward.
 //
-//   - Every few seconds each director probes every other one for the services of the
-//     pool. It leaves out UDP, and services that have no server up.
-//   - It tells the other directors the results. Each keeps a Verdict for each director
-//     and service, and feeds it with Result.Sign.
-//   - Every few seconds each director calls ReadCounts for its services, and feeds the
-//     same Verdict with Counts.Sign. That is all there is for UDP, and where nobody
-//     probes. It also keeps servers that died a moment ago from being taken for a
-//     firewall: what arrives still gets to IPVS.
-//   - If the Verdict on the active director says Drops, the VirtualServer is not ready,
-//     with the reason DroppedBeforeIPVS. The active director asks package firewall which
-//     chain it is. It hands over if the Verdict on another director says Takes.
-//   - A director that drops does not become a candidate while another one takes. So
-//     priorities do not bring the VIP back to it.
+//   - Every few seconds, each director probes the others for the pool's TCP services that have a
+//     healthy server.
+//   - Directors share the results. Each keeps a Status per director and service, and updates it
+//     with Result.Observation.
+//   - Each director also calls ReadCounts for its own services, and updates a Status with
+//     Counts.Observation. This is the only input for UDP and for a single director. It also keeps
+//     servers that have just failed from looking like a firewall, since packets still reach IPVS.
+//   - If the active director's Status is Dropping, the VirtualServer is not ready, with the reason
+//     DroppedBeforeIPVS. The director finds the responsible chain with package firewall, and hands
+//     over if another director is Accepting.
+//   - A Dropping director is not a candidate while another is Accepting, so priorities do not move
+//     the VIP back to it.
 package reachability

@@ -4,32 +4,34 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// Headers, without options (RFC 791, 8200, 9293), and of Ethernet without a VLAN tag,
-// which the kernel takes off.
+// Header lengths without options (RFC 791, 8200 and 9293).
 const (
-	ethernetLen = 14
+	ethernetLen = ethernet.HeaderLen
 	ipv4Len     = 20
 	ipv6Len     = 40
 	tcpLen      = 20
 	icmpLen     = 8
 )
 
-// Flags of TCP.
+// TCP flags.
 const (
 	flagSYN = 0x02
 	flagRST = 0x04
 	flagACK = 0x10
 )
 
-// hopLimit is the highest one. Directors lower it in all that they forward, so it tells
-// other directors that a packet is the sender's own (compare RFC 5082).
+// hopLimit is the maximum. Directors decrement it when they forward, so it shows the receiver that
+// the packet originated on the sending director (compare RFC 5082).
 const hopLimit = 255
 
-// segment is a TCP segment without data, in its frame.
+// segment is a TCP segment without data, with its Ethernet and IP addresses.
 type segment struct {
 	fromMAC, toMAC [6]byte
 	from, to       netip.AddrPort
@@ -37,8 +39,8 @@ type segment struct {
 	flags          byte
 }
 
-// marshal returns the frame of a segment. A SYN offers the usual segment size: some
-// firewalls take one without for an attack.
+// marshal returns the segment as an Ethernet frame. A SYN has the usual MSS option, because some
+// firewalls treat its absence as an attack.
 func (s segment) marshal() []byte {
 	tcp := make([]byte, tcpLen, tcpLen+4)
 	binary.BigEndian.PutUint16(tcp[0:], s.from.Port())
@@ -56,98 +58,82 @@ func (s segment) marshal() []byte {
 	}
 	tcp[12] = byte(len(tcp)/4) << 4
 	from, to := s.from.Addr().AsSlice(), s.to.Addr().AsSlice()
-	pseudo := bytes.Join([][]byte{from, to, {0, unix.IPPROTO_TCP, 0, byte(len(tcp))}, tcp}, nil)
-	binary.BigEndian.PutUint16(tcp[16:], ^sum(pseudo))
+	binary.BigEndian.PutUint16(tcp[16:], ethernet.Checksum(from, to, []byte{0, unix.IPPROTO_TCP, 0, byte(len(tcp))}, tcp))
 
-	frame := append(append(make([]byte, 0, 100), s.toMAC[:]...), s.fromMAC[:]...)
 	if s.to.Addr().Is6() {
 		header := make([]byte, ipv6Len)
 		header[0], header[5], header[6], header[7] = 0x60, byte(len(tcp)), unix.IPPROTO_TCP, hopLimit
 		copy(header[8:], from)
 		copy(header[24:], to)
-		return append(append(binary.BigEndian.AppendUint16(frame, unix.ETH_P_IPV6), header...), tcp...)
+		return slices.Concat(ethernet.AppendHeader(nil, s.toMAC, s.fromMAC, unix.ETH_P_IPV6), header, tcp)
 	}
 	header := make([]byte, ipv4Len)
 	header[0], header[3], header[8], header[9] = 0x45, byte(ipv4Len+len(tcp)), hopLimit, unix.IPPROTO_TCP
-	header[6] = 0x40 // may not be fragmented
+	header[6] = 0x40 // Don't Fragment
 	copy(header[12:], from)
 	copy(header[16:], to)
-	binary.BigEndian.PutUint16(header[10:], ^sum(header))
-	return append(append(binary.BigEndian.AppendUint16(frame, unix.ETH_P_IP), header...), tcp...)
+	binary.BigEndian.PutUint16(header[10:], ethernet.Checksum(header))
+	return slices.Concat(ethernet.AppendHeader(nil, s.toMAC, s.fromMAC, unix.ETH_P_IP), header, tcp)
 }
 
-// sum is the Internet checksum's sum, before it is inverted (RFC 1071).
-func sum(b []byte) uint16 {
-	total := uint32(0)
-	for ; len(b) > 1; b = b[2:] {
-		total += uint32(binary.BigEndian.Uint16(b))
-	}
-	for total > 0xffff {
-		total = total>>16 + total&0xffff
-	}
-	return uint16(total)
-}
-
-// heard is what a frame says about a segment that was sent.
-type heard struct {
-	// segment is the one that came, or the one that an ICMP error is about, of which
-	// only the ends and seq are known then.
+// response is a received TCP segment, or an ICMP error about a sent one.
+type response struct {
+	// For an ICMP error, segment is the quoted segment, and has no ack or flags.
 	segment
-	// refusal says that it is an error, and prohibited that only a firewall sends it.
-	refusal, prohibited bool
+	// prohibited is set for ICMP errors that only firewalls send.
+	icmpError, prohibited bool
 }
 
-// parse reads a frame; false if it is neither a TCP segment nor an ICMP error about one.
-// It does not compare checksums: those of a virtual network are often not filled in.
-func parse(frame []byte) (heard, bool) {
+// parse decodes a frame. It returns false unless the frame is a TCP segment or an ICMP error about
+// one. It does not verify checksums, which virtual networks often leave unset.
+func parse(frame []byte) (response, bool) {
 	if len(frame) < ethernetLen {
-		return heard{}, false
+		return response{}, false
 	}
-	h := heard{segment: segment{toMAC: [6]byte(frame), fromMAC: [6]byte(frame[6:])}}
+	h := response{segment: segment{toMAC: [6]byte(frame), fromMAC: [6]byte(frame[6:])}}
 	from, to, protocol, rest, ok := cutIP(frame[ethernetLen:])
 	switch {
 	case !ok:
-		return heard{}, false
+		return response{}, false
 	case protocol == unix.IPPROTO_TCP && len(rest) >= tcpLen:
-		h.read(from, to, rest)
+		h.readTCP(from, to, rest)
 		h.ack, h.flags = binary.BigEndian.Uint32(rest[8:]), rest[13]
 		return h, true
 	case protocol == unix.IPPROTO_ICMP && from.Is4(), protocol == unix.IPPROTO_ICMPV6 && from.Is6():
 		return h.readError(from.Is6(), rest)
 	default:
-		return heard{}, false
+		return response{}, false
 	}
 }
 
-// read takes what the first eight bytes of a segment say.
-func (h *heard) read(from, to netip.Addr, tcp []byte) {
+// readTCP decodes the first eight bytes of a TCP header, which ICMP errors also quote.
+func (h *response) readTCP(from, to netip.Addr, tcp []byte) {
 	h.from = netip.AddrPortFrom(from, binary.BigEndian.Uint16(tcp))
 	h.to = netip.AddrPortFrom(to, binary.BigEndian.Uint16(tcp[2:]))
 	h.seq = binary.BigEndian.Uint32(tcp[4:])
 }
 
-// readError reads an ICMP message: of interest is that a destination is unreachable.
-func (h heard) readError(six bool, message []byte) (heard, bool) {
+// readError decodes an ICMP destination unreachable message.
+func (h response) readError(ipv6 bool, message []byte) (response, bool) {
 	if len(message) < icmpLen {
-		return heard{}, false
+		return response{}, false
 	}
-	// Communication with the network, the host, or at all is prohibited (RFC 1812, 5.2.7.1),
-	// and with IPv6 by the administrator or by a policy (RFC 4443, 3.1).
+	// The codes for "administratively prohibited" (RFC 1812, 5.2.7.1; RFC 4443, 3.1).
 	kind, prohibiting := byte(3), []byte{9, 10, 13}
-	if six {
+	if ipv6 {
 		kind, prohibiting = 1, []byte{1, 5}
 	}
 	from, to, protocol, rest, ok := cutIP(message[icmpLen:])
 	if message[0] != kind || !ok || protocol != unix.IPPROTO_TCP || len(rest) < 8 {
-		return heard{}, false
+		return response{}, false
 	}
-	h.read(from, to, rest)
-	h.refusal, h.prohibited = true, bytes.IndexByte(prohibiting, message[1]) >= 0
+	h.readTCP(from, to, rest)
+	h.icmpError, h.prohibited = true, bytes.IndexByte(prohibiting, message[1]) >= 0
 	return h, true
 }
 
-// cutIP reads an IP header. A packet with headers that extend IPv6's is not for it:
-// hosts send none here.
+// cutIP splits a packet into its IP header fields and payload. It does not support IPv6 extension
+// headers, which replies to a probe do not have.
 func cutIP(b []byte) (from, to netip.Addr, protocol byte, rest []byte, ok bool) {
 	switch {
 	case len(b) >= ipv6Len && b[0]>>4 == 6:

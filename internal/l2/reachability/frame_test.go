@@ -8,10 +8,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-var comparable = cmp.Options{cmp.AllowUnexported(segment{}, heard{}), cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })}
+var cmpSegments = cmp.Options{cmp.AllowUnexported(segment{}, response{}), cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })}
 
-// segments draws any segment of either family.
-func segments(t *rapid.T) segment {
+// drawSegment generates a segment of either family.
+func drawSegment(t *rapid.T) segment {
 	size := rapid.SampledFrom([]int{4, 16}).Draw(t, "size")
 	end := func(name string) netip.AddrPort {
 		addr, _ := netip.AddrFromSlice(rapid.SliceOfN(rapid.Byte(), size, size).Draw(t, name))
@@ -25,17 +25,17 @@ func segments(t *rapid.T) segment {
 	}
 }
 
-func TestASegmentIsReadAsItWasWritten(t *testing.T) {
+func TestSegmentRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := segments(t)
+		want := drawSegment(t)
 		got, ok := parse(want.marshal())
-		if diff := cmp.Diff(heard{segment: want}, got, comparable); !ok || diff != "" {
+		if diff := cmp.Diff(response{segment: want}, got, cmpSegments); !ok || diff != "" {
 			t.Errorf("parse() is %t (-want +got):\n%s", ok, diff)
 		}
 	})
 }
 
-// icmpAbout is an error about a segment, from any host.
+// icmpAbout returns an ICMP error that quotes a segment.
 func icmpAbout(s segment, kind, code byte) []byte {
 	frame := s.marshal()
 	header := frame[ethernetLen:][:ipv4Len]
@@ -53,7 +53,7 @@ func icmpAbout(s segment, kind, code byte) []byte {
 	return append(append(reply, kind, code, 0, 0, 0, 0, 0, 0), lost...)
 }
 
-func TestAnErrorNamesTheSegmentThatItIsAbout(t *testing.T) {
+func TestParseICMPError(t *testing.T) {
 	from4, to4 := netip.MustParseAddrPort("192.0.2.3:40000"), netip.MustParseAddrPort("192.0.2.100:80")
 	from6, to6 := netip.MustParseAddrPort("[2001:db8::3]:40000"), netip.MustParseAddrPort("[2001:db8::100]:80")
 	for name, c := range map[string]struct {
@@ -62,23 +62,23 @@ func TestAnErrorNamesTheSegmentThatItIsAbout(t *testing.T) {
 		ok         bool
 		prohibited bool
 	}{
-		"firewalld's, IPv4":        {from4, to4, 3, 13, true, true},
-		"host prohibited, IPv4":    {from4, to4, 3, 10, true, true},
-		"port unreachable, IPv4":   {from4, to4, 3, 3, true, false},
-		"time exceeded, IPv4":      {from4, to4, 11, 0, false, false},
-		"firewalld's, IPv6":        {from6, to6, 1, 1, true, true},
-		"port unreachable, IPv6":   {from6, to6, 1, 4, true, false},
-		"packet is too big, IPv6":  {from6, to6, 2, 0, false, false},
-		"IPv4's type, IPv6's host": {from6, to6, 3, 13, false, false},
+		"admin prohibited, IPv4":      {from4, to4, 3, 13, true, true},
+		"host prohibited, IPv4":       {from4, to4, 3, 10, true, true},
+		"port unreachable, IPv4":      {from4, to4, 3, 3, true, false},
+		"time exceeded, IPv4":         {from4, to4, 11, 0, false, false},
+		"admin prohibited, IPv6":      {from6, to6, 1, 1, true, true},
+		"port unreachable, IPv6":      {from6, to6, 1, 4, true, false},
+		"packet too big, IPv6":        {from6, to6, 2, 0, false, false},
+		"IPv4 type in an IPv6 packet": {from6, to6, 3, 13, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := segment{from: c.from, to: c.to, seq: 7, flags: flagSYN}
 			got, ok := parse(icmpAbout(s, c.kind, c.code))
-			if ok != c.ok || got.refusal != c.ok || got.prohibited != c.prohibited {
+			if ok != c.ok || got.icmpError != c.ok || got.prohibited != c.prohibited {
 				t.Fatalf("parse() = %+v, %t", got, ok)
 			}
 			if ok && (got.from != c.from || got.to != c.to || got.seq != 7) {
-				t.Errorf("it is about %v to %v, %d", got.from, got.to, got.seq)
+				t.Errorf("quoted segment: %v to %v, seq %d", got.from, got.to, got.seq)
 			}
 		})
 	}

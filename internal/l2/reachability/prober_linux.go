@@ -3,37 +3,38 @@ package reachability
 import (
 	"context"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 const (
-	// tries are made for a service that does not answer, trySpacing apart, each from
-	// another port: with most schedulers it goes to another real server.
-	tries      = 3
-	trySpacing = 500 * time.Millisecond
-	// lastWait is how long answers are awaited after the last try.
-	lastWait = 1500 * time.Millisecond
+	// Each attempt uses a different source port, so that most schedulers pick another real server.
+	maxAttempts     = 3
+	attemptInterval = 500 * time.Millisecond
+	// finalTimeout is how long a probe waits for replies after the last attempt.
+	finalTimeout = 1500 * time.Millisecond
 )
 
-// Prober opens services on other directors as a client on the segment does.
+// Prober connects to services on other directors as a client on their L2 network would.
 type Prober struct {
-	// Node is the name of this node, for results.
+	// Node is the name of this node. It is copied to Result.By.
 	Node string
-	// Interface is the index of the announcement interface, MAC its address.
+	// Interface and MAC are the index and address of the announcement interface.
 	Interface int
 	MAC       net.HardwareAddr
-	// Addresses are the node's own there, with their networks, and no VIPs.
+	// Addresses are the node's own addresses on the interface, without VIPs.
 	Addresses []netip.Prefix
-	// Present says whether a director's machine answers on the segment at all. It is
-	// asked when a service was silent: the silence of a machine that is gone, or of the
-	// whole segment, says nothing about a firewall. ARP gets through host firewalls.
+	// Present reports whether a director's node answers ARP or NDP, which host firewalls allow.
+	// Probe calls it when a service did not reply, because a failed node or network is no evidence
+	// of a firewall.
 	Present func(ctx context.Context, director Director) bool
 }
 
@@ -43,23 +44,23 @@ type Director struct {
 	Node string
 	// MAC is its address on the announcement interface.
 	MAC net.HardwareAddr
-	// IsServer says that it is a real server. One that sends the packet back, as a router does, has
-	// not taken it: it lacks the VIP.
+	// IsServer marks the target as a real server. If it routes the packet back, it lacks the VIP,
+	// and the result is Refused.
 	IsServer bool
 }
 
-// Probe opens each of the services on a director, and resets the connection before the
-// real server's process hears of it. Services that are not TCP's are Unknown, and so are
-// those for whose family this node has no address. It takes 2.5 s if one is silent, and
-// mostly a few milliseconds if none is. The results are in the order of the services.
+// Probe sends a SYN for each service to a director, and resets the connection before the real
+// server's application sees it. The results are in the order of services. They are Unknown for
+// protocols other than TCP, and for families in which this node has no address. Probe usually takes
+// a few milliseconds, and 2.5 s if a service does not reply.
 //
-// It opens its sockets in the network namespace of the calling thread, and needs
-// CAP_NET_RAW. The error is the kernel's if a socket cannot be opened, or the context's.
+// It opens its sockets in the network namespace of the calling thread, and needs CAP_NET_RAW. It
+// returns socket errors and the context's error.
 //
-// A director does not schedule packets of marked services that come from other
-// directors, unless its guard knows them for the sender's own by their hop limit of 255.
-// Its host answers them, with a reset if no process listens: that counts as Reached,
-// because a firewall would have dropped the packet before.
+// For marked services, a director does not schedule packets from other directors, unless its guard
+// recognizes them as originating there by their hop limit of 255. The node itself replies, with a
+// reset if no process listens. That counts as Reached, because a firewall would have dropped the
+// packet earlier.
 func (p Prober) Probe(ctx context.Context, director Director, services []netstate.ServiceKey) ([]Result, error) {
 	results := make([]Result, len(services))
 	now := time.Now()
@@ -67,16 +68,16 @@ func (p Prober) Probe(ctx context.Context, director Director, services []netstat
 		results[i] = Result{Service: service, Director: director.Node, By: p.Node, At: now}
 	}
 	if len(p.MAC) != 6 || len(director.MAC) != 6 {
-		return results, fmt.Errorf("probing %s: %s or %s is no Ethernet address", director.Node, p.MAC, director.MAC)
+		return results, fmt.Errorf("probing %s: %s or %s is not an Ethernet address", director.Node, p.MAC, director.MAC)
 	}
-	for _, six := range []bool{false, true} {
-		if err := p.probeFamily(ctx, director, six, results); err != nil {
+	for _, ipv6 := range []bool{false, true} {
+		if err := p.probeFamily(ctx, director, ipv6, results); err != nil {
 			return results, fmt.Errorf("probing %s: %w", director.Node, err)
 		}
 	}
-	if p.Present != nil && slices.ContainsFunc(results, Result.silent) && !p.Present(ctx, director) {
+	if p.Present != nil && slices.ContainsFunc(results, Result.dropped) && !p.Present(ctx, director) {
 		for i := range results {
-			if results[i].silent() {
+			if results[i].dropped() {
 				results[i].State = Unknown
 			}
 		}
@@ -84,162 +85,156 @@ func (p Prober) Probe(ctx context.Context, director Director, services []netstat
 	return results, ctx.Err()
 }
 
-func (r Result) silent() bool { return r.State == Dropped }
+func (r Result) dropped() bool { return r.State == Dropped }
 
-// probeFamily fills the results of one address family in.
-func (p Prober) probeFamily(ctx context.Context, director Director, six bool, results []Result) error {
-	source := p.sourceOf(six)
-	r := round{results: results, isServer: director.IsServer, director: [6]byte(director.MAC), own: [6]byte(p.MAC), asked: map[uint32]question{}}
+// probeFamily fills in the results of one address family.
+func (p Prober) probeFamily(ctx context.Context, director Director, ipv6 bool, results []Result) error {
+	source := p.sourceOf(ipv6)
+	r := probeRun{results: results, isServer: director.IsServer, director: [6]byte(director.MAC), own: [6]byte(p.MAC), sent: map[uint32]attempt{}}
 	for i, result := range results {
 		service := result.Service
-		if service.Protocol == netstate.TCP && service.Key.Addr.IsValid() && service.Key.Addr.Is6() == six {
-			r.open = append(r.open, i)
+		if service.Protocol == netstate.TCP && service.Key.Addr.IsValid() && service.Key.Addr.Is6() == ipv6 {
+			r.pending = append(r.pending, i)
 		}
 	}
-	if len(r.open) == 0 || !source.IsValid() {
+	if len(r.pending) == 0 || !source.IsValid() {
 		return nil
 	}
 	var ports []uint16
-	for range tries {
-		port, release, err := reserve(source)
+	for range maxAttempts {
+		port, release, err := reservePort(source)
 		if err != nil {
 			return fmt.Errorf("reserving a port of %s: %w", source, err)
 		}
 		defer release()
 		ports = append(ports, port)
 	}
-	line, err := listen(p.Interface, six, ports)
+	// Only ETH_P_ALL sockets see frames for this node's macvlan interfaces (__netif_receive_skb_core).
+	socket, err := ethernet.OpenPacketPort(p.Interface, unix.ETH_P_ALL, filterFor(ipv6, ports))
 	if err != nil {
 		return fmt.Errorf("opening a packet socket: %w", err)
 	}
-	defer line.close()
-	return r.run(ctx, line, source, ports)
+	defer func() { _ = socket.Close() }()
+	return r.run(ctx, socket, source, ports)
 }
 
-// sourceOf returns the node's address of a family; one of a link only if it has no other.
-func (p Prober) sourceOf(six bool) netip.Addr {
+// sourceOf returns the node's address of a family, preferring one that is not link-local.
+func (p Prober) sourceOf(ipv6 bool) netip.Addr {
 	var source netip.Addr
 	for _, own := range p.Addresses {
 		addr := own.Addr().Unmap().WithZone("")
-		if addr.Is6() == six && (!source.IsValid() || source.IsLinkLocalUnicast()) {
+		if addr.Is6() == ipv6 && (!source.IsValid() || source.IsLinkLocalUnicast()) {
 			source = addr
 		}
 	}
 	return source
 }
 
-// round asks one director for services of one family.
-type round struct {
+// probeRun probes one director for the services of one family.
+type probeRun struct {
 	results []Result
-	// open are the indexes of results without an answer.
-	open          []int
+	// pending holds the indexes of results that have no reply yet.
+	pending       []int
 	director, own [6]byte
-	// isServer is Director.IsServer.
-	isServer bool
-	// asked are the questions by their sequence numbers, by which answers are known.
-	asked map[uint32]question
+	isServer      bool
+	// sent is keyed by sequence number, which identifies the replies.
+	sent map[uint32]attempt
 }
 
-// question is a segment that was sent for one of the results.
-type question struct {
+// attempt is a SYN that was sent for the result with the given index.
+type attempt struct {
 	segment
 	result int
 }
 
-func (r *round) run(ctx context.Context, line *line, source netip.Addr, ports []uint16) error {
+func (r *probeRun) run(ctx context.Context, socket *ethernet.PacketPort, source netip.Addr, ports []uint16) error {
 	for i, port := range ports {
-		until := time.Now().Add(trySpacing)
+		until := time.Now().Add(attemptInterval)
 		if i == len(ports)-1 {
-			until = time.Now().Add(lastWait)
+			until = time.Now().Add(finalTimeout)
 		}
-		r.ask(line, netip.AddrPortFrom(source, port))
-		err := line.receive(ctx, until, func(frame []byte) bool {
-			r.hear(line, frame)
-			return len(r.open) == 0
-		})
+		r.sendSYNs(socket, netip.AddrPortFrom(source, port))
+		err := receive(ctx, socket, until, func(frame []byte) { r.handleFrame(socket, frame) }, func() bool { return len(r.pending) == 0 })
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
-			return fmt.Errorf("listening: %w", err)
+			return fmt.Errorf("receiving replies: %w", err)
 		}
-		if len(r.open) == 0 {
+		if len(r.pending) == 0 {
 			return nil
 		}
 	}
-	r.conclude()
+	r.markDropped()
 	return nil
 }
 
-// ask sends a beginning of a connection for each result that is open.
-func (r *round) ask(line *line, from netip.AddrPort) {
-	for _, i := range r.open {
+func (r *probeRun) sendSYNs(socket ethernet.Port, from netip.AddrPort) {
+	for _, i := range r.pending {
 		service := r.results[i].Service
 		s := segment{
 			fromMAC: r.own, toMAC: r.director, flags: flagSYN, seq: rand.Uint32(),
 			from: from, to: netip.AddrPortFrom(service.Key.Addr, service.Port),
 		}
-		// One that is not sent is missing among the questions: see conclude.
-		if line.send(s.marshal()) == nil {
-			r.asked[s.seq] = question{s, i}
+		if socket.Send(s.marshal()) == nil {
+			r.sent[s.seq] = attempt{s, i}
 		}
 	}
 }
 
-// conclude takes for dropped what was asked for with every try, in vain.
-func (r *round) conclude() {
+// markDropped sets Dropped for the services that got no reply although every attempt was sent.
+func (r *probeRun) markDropped() {
 	sent := map[int]int{}
-	for q := range maps.Values(r.asked) {
+	for _, q := range r.sent {
 		sent[q.result]++
 	}
-	for _, i := range r.open {
-		if sent[i] >= tries {
+	for _, i := range r.pending {
+		if sent[i] >= maxAttempts {
 			r.results[i].State = Dropped
 		}
 	}
 }
 
-// hear reads a frame, and notes the result if it is an answer.
-func (r *round) hear(line *line, frame []byte) {
+// handleFrame records the result if the frame is a reply to a probe.
+func (r *probeRun) handleFrame(socket ethernet.Port, frame []byte) {
 	h, ok := parse(frame)
 	if !ok {
 		return
 	}
-	q, state := r.answered(h)
+	q, state := r.classify(h)
 	if state == Unknown {
 		return
 	}
 	if state == Reached {
-		// Whoever is waiting for the rest of the handshake is told that none comes.
+		// Abort the handshake. If the reset is lost, the server times out.
 		end := q.segment
 		end.flags, end.seq = flagRST, q.seq+1
-		_ = line.send(end.marshal()) // else it gives up by itself
+		_ = socket.Send(end.marshal())
 	}
-	if i := slices.Index(r.open, q.result); i >= 0 {
-		r.open = slices.Delete(r.open, i, i+1)
+	if i := slices.Index(r.pending, q.result); i >= 0 {
+		r.pending = slices.Delete(r.pending, i, i+1)
 		r.results[q.result].State = state
 	}
 }
 
-// answered finds the question that a frame answers, and what the answer is; Unknown if
-// it is none.
-func (r *round) answered(h heard) (question, State) {
-	if q, ok := r.asked[h.seq]; ok && q.from == h.from && q.to == h.to {
+// classify returns the attempt that a response belongs to and its outcome, or Unknown.
+func (r *probeRun) classify(h response) (attempt, State) {
+	if q, ok := r.sent[h.seq]; ok && q.from == h.from && q.to == h.to {
 		switch {
 		case h.prohibited:
 			return q, Dropped
-		case h.refusal:
+		case h.icmpError:
 			return q, Refused
 		case h.fromMAC == r.director && h.flags == flagSYN && r.isServer:
 			return q, Refused
 		case h.fromMAC == r.director && h.flags == flagSYN:
-			return q, Reached // IPVS has chosen a server of this node
+			return q, Reached // IPVS chose a real server on this node.
 		}
-		return question{}, Unknown
+		return attempt{}, Unknown
 	}
-	q, ok := r.asked[h.ack-1]
-	if !ok || h.refusal || h.flags&flagACK == 0 || q.from != h.to || q.to != h.from {
-		return question{}, Unknown
+	q, ok := r.sent[h.ack-1]
+	if !ok || h.icmpError || h.flags&flagACK == 0 || q.from != h.to || q.to != h.from {
+		return attempt{}, Unknown
 	}
 	marked := r.results[q.result].Service.Marked && h.fromMAC == r.director
 	switch {
@@ -248,6 +243,6 @@ func (r *round) answered(h heard) (question, State) {
 	case h.flags&(flagRST|flagSYN) != 0:
 		return q, Reached
 	default:
-		return question{}, Unknown
+		return attempt{}, Unknown
 	}
 }

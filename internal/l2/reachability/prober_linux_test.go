@@ -16,81 +16,81 @@ var (
 	proberEnd, vipEnd = netip.MustParseAddrPort("192.0.2.3:40000"), netip.MustParseAddrPort("192.0.2.100:80")
 )
 
-// asking is a round that has sent one question, with the sequence number 100.
-func asking(marked bool) round {
+// runWithOneSYN returns a probeRun that has sent one SYN, with sequence number 100.
+func runWithOneSYN(marked bool) probeRun {
 	q := segment{fromMAC: ownMAC, toMAC: directorMAC, from: proberEnd, to: vipEnd, seq: 100, flags: flagSYN}
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: vipEnd.Addr()}, Protocol: netstate.TCP, Port: 80, Marked: marked}
-	return round{
-		results: []Result{{Service: service}}, open: []int{0}, director: directorMAC, own: ownMAC,
-		asked: map[uint32]question{100: {q, 0}},
+	return probeRun{
+		results: []Result{{Service: service}}, pending: []int{0}, director: directorMAC, own: ownMAC,
+		sent: map[uint32]attempt{100: {q, 0}},
 	}
 }
 
-func TestWhatAnAnswerMeans(t *testing.T) {
-	answer := func(by [6]byte, flags byte) heard {
-		return heard{segment: segment{fromMAC: by, toMAC: ownMAC, from: vipEnd, to: proberEnd, ack: 101, flags: flags}}
+func TestClassifyResponse(t *testing.T) {
+	answer := func(by [6]byte, flags byte) response {
+		return response{segment: segment{fromMAC: by, toMAC: ownMAC, from: vipEnd, to: proberEnd, ack: 101, flags: flags}}
 	}
-	changed := func(h heard, change func(*heard)) heard { change(&h); return h }
-	sent := heard{segment: asking(false).asked[100].segment}
+	changed := func(h response, change func(*response)) response { change(&h); return h }
+	sent := response{segment: runWithOneSYN(false).sent[100].segment}
 	for name, c := range map[string]struct {
-		heard  heard
-		marked bool
-		want   State
+		response response
+		marked   bool
+		want     State
 	}{
-		"a real server takes it":              {answer(serverMAC, flagSYN|flagACK), false, Reached},
-		"a real server refuses it":            {answer(serverMAC, flagRST|flagACK), false, Refused},
-		"the director refuses it":             {answer(directorMAC, flagRST|flagACK), false, Refused},
-		"the director has not scheduled it":   {answer(directorMAC, flagRST|flagACK), true, Reached},
-		"a server of a marked one refuses it": {answer(serverMAC, flagRST|flagACK), true, Refused},
-		"an old answer":                       {changed(answer(serverMAC, flagSYN|flagACK), func(h *heard) { h.ack = 7 }), false, Unknown},
-		"to another port":                     {changed(answer(serverMAC, flagSYN|flagACK), func(h *heard) { h.to = vipEnd }), false, Unknown},
-		"a firewall prohibits it":             {changed(sent, func(h *heard) { h.refusal, h.prohibited = true, true }), false, Dropped},
-		"an error that hosts send too":        {changed(sent, func(h *heard) { h.refusal = true }), false, Refused},
-		"it comes back by the director":       {changed(sent, func(h *heard) { h.fromMAC = directorMAC }), false, Reached},
-		"the segment reflects it":             {sent, false, Unknown},
+		"SYN-ACK from a real server":               {answer(serverMAC, flagSYN|flagACK), false, Reached},
+		"reset from a real server":                 {answer(serverMAC, flagRST|flagACK), false, Refused},
+		"reset from the director":                  {answer(directorMAC, flagRST|flagACK), false, Refused},
+		"reset from the director, marked service":  {answer(directorMAC, flagRST|flagACK), true, Reached},
+		"reset from a real server, marked service": {answer(serverMAC, flagRST|flagACK), true, Refused},
+		"wrong acknowledgment number":              {changed(answer(serverMAC, flagSYN|flagACK), func(h *response) { h.ack = 7 }), false, Unknown},
+		"wrong destination":                        {changed(answer(serverMAC, flagSYN|flagACK), func(h *response) { h.to = vipEnd }), false, Unknown},
+		"ICMP prohibited":                          {changed(sent, func(h *response) { h.icmpError, h.prohibited = true, true }), false, Dropped},
+		"other ICMP error":                         {changed(sent, func(h *response) { h.icmpError = true }), false, Refused},
+		"SYN forwarded back by the director":       {changed(sent, func(h *response) { h.fromMAC = directorMAC }), false, Reached},
+		"SYN reflected by the network":             {sent, false, Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := asking(c.marked)
-			if _, got := r.answered(c.heard); got != c.want {
-				t.Errorf("it means %q, want %q", got, c.want)
+			r := runWithOneSYN(c.marked)
+			if _, got := r.classify(c.response); got != c.want {
+				t.Errorf("classify() = %q, want %q", got, c.want)
 			}
 		})
 	}
 }
 
-func TestOnlyWhatWasSentCanBeDropped(t *testing.T) {
-	r := asking(false)
-	if r.conclude(); r.results[0].State != Unknown {
-		t.Errorf("after one try of %d it is %s", tries, r.results[0].State)
+func TestDroppedRequiresAllAttemptsSent(t *testing.T) {
+	r := runWithOneSYN(false)
+	if r.markDropped(); r.results[0].State != Unknown {
+		t.Errorf("after one of %d attempts the state is %s, want Unknown", maxAttempts, r.results[0].State)
 	}
-	for seq := range uint32(tries) {
-		r.asked[seq] = question{result: 0}
+	for seq := range uint32(maxAttempts) {
+		r.sent[seq] = attempt{result: 0}
 	}
-	if r.conclude(); r.results[0].State != Dropped {
-		t.Errorf("after all tries it is %q", r.results[0].State)
+	if r.markDropped(); r.results[0].State != Dropped {
+		t.Errorf("after all attempts the state is %q, want Dropped", r.results[0].State)
 	}
 }
 
-func TestTheFilterPassesAnswersOnly(t *testing.T) {
+func TestFilterPassesOnlyResponses(t *testing.T) {
 	other := netip.MustParseAddrPort("192.0.2.9:41000")
 	for name, c := range map[string]struct {
 		frame []byte
-		six   bool
+		ipv6  bool
 		want  bool
 	}{
-		"an answer":                   {segment{from: vipEnd, to: proberEnd}.marshal(), false, true},
-		"the question, back":          {segment{from: proberEnd, to: vipEnd}.marshal(), false, true},
-		"other traffic":               {segment{from: vipEnd, to: other}.marshal(), false, false},
-		"an error":                    {icmpAbout(segment{from: proberEnd, to: vipEnd}, 3, 13), false, true},
-		"another message of ICMP":     {icmpAbout(segment{from: proberEnd, to: vipEnd}, 8, 0), false, false},
-		"the other family":            {segment{from: vipEnd, to: proberEnd}.marshal(), true, false},
-		"an answer, IPv6":             {segment{from: netip.MustParseAddrPort("[2001:db8::100]:80"), to: netip.MustParseAddrPort("[2001:db8::3]:40000")}.marshal(), true, true},
-		"other traffic, IPv6":         {segment{from: netip.MustParseAddrPort("[2001:db8::100]:80"), to: netip.MustParseAddrPort("[2001:db8::3]:1")}.marshal(), true, false},
-		"a neighbour's, not an error": {icmpAbout(segment{from: netip.MustParseAddrPort("[2001:db8::100]:80"), to: netip.MustParseAddrPort("[2001:db8::3]:1")}, 135, 0), true, false},
+		"an answer":             {segment{from: vipEnd, to: proberEnd}.marshal(), false, true},
+		"the returned SYN":      {segment{from: proberEnd, to: vipEnd}.marshal(), false, true},
+		"other traffic":         {segment{from: vipEnd, to: other}.marshal(), false, false},
+		"an error":              {icmpAbout(segment{from: proberEnd, to: vipEnd}, 3, 13), false, true},
+		"another ICMP type":     {icmpAbout(segment{from: proberEnd, to: vipEnd}, 8, 0), false, false},
+		"the other family":      {segment{from: vipEnd, to: proberEnd}.marshal(), true, false},
+		"an answer, IPv6":       {segment{from: netip.MustParseAddrPort("[2001:db8::100]:80"), to: netip.MustParseAddrPort("[2001:db8::3]:40000")}.marshal(), true, true},
+		"other traffic, IPv6":   {segment{from: netip.MustParseAddrPort("[2001:db8::100]:80"), to: netip.MustParseAddrPort("[2001:db8::3]:1")}.marshal(), true, false},
+		"neighbor solicitation": {icmpAbout(segment{from: netip.MustParseAddrPort("[2001:db8::100]:80"), to: netip.MustParseAddrPort("[2001:db8::3]:1")}, 135, 0), true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			program := filterFor(c.six, []uint16{39999, 40000})
-			// The first instructions look at what the kernel knows of a frame.
+			program := filterFor(c.ipv6, []uint16{39999, 40000})
+			// The first instructions need the kernel's packet metadata.
 			vm, err := bpf.NewVM(program[3:])
 			if err != nil {
 				t.Fatal(err)
@@ -102,12 +102,12 @@ func TestTheFilterPassesAnswersOnly(t *testing.T) {
 	}
 }
 
-func TestTheSourceIsNoAddressOfALinkIfThereIsAnother(t *testing.T) {
+func TestSourceAvoidsLinkLocalAddress(t *testing.T) {
 	p := Prober{MAC: net.HardwareAddr(ownMAC[:]), Addresses: []netip.Prefix{
 		netip.MustParsePrefix("fe80::3/64"), netip.MustParsePrefix("2001:db8::3/64"), netip.MustParsePrefix("192.0.2.3/24"), netip.MustParsePrefix("192.0.2.4/24"),
 	}}
-	if four, six := p.sourceOf(false), p.sourceOf(true); four.String() != "192.0.2.3" || six.String() != "2001:db8::3" {
-		t.Errorf("the sources are %s and %s", four, six)
+	if ipv4, ipv6 := p.sourceOf(false), p.sourceOf(true); ipv4.String() != "192.0.2.3" || ipv6.String() != "2001:db8::3" {
+		t.Errorf("the sources are %s and %s", ipv4, ipv6)
 	}
 	if none := (Prober{}).sourceOf(true); none.IsValid() {
 		t.Errorf("a node without addresses has %s", none)

@@ -6,49 +6,50 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// State is what came of opening a service.
+// State is the outcome of probing a service.
 type State string
 
 // The zero State is Unknown.
 const (
-	// Unknown says nothing about the director: nothing could be sent, or heard.
+	// Unknown means that the probe could not be sent or its replies could not be received.
 	Unknown State = ""
-	// Reached means that the director took the packet: a real server answered, or the
-	// packet came back to the prober, whose node is the server that IPVS chose.
+	// Reached means that the director forwarded the packet: a real server replied, or the packet
+	// returned because IPVS chose the prober's node as the real server.
 	Reached State = "Reached"
-	// Dropped means that nothing came back although the director's machine is there, or
-	// that the error came by which a firewall says that it prohibits something.
+	// Dropped means that there was no reply although the director's node is up, or that the reply
+	// was an ICMP "administratively prohibited" error.
 	Dropped State = "Dropped"
-	// Refused means that somebody answered with a reset, or with an ICMP error that
-	// firewalls, IPVS and hosts send alike.
+	// Refused means that the reply was a TCP reset or another ICMP error. Firewalls, IPVS and real
+	// servers all send these.
 	Refused State = "Refused"
 )
 
-// Result is what a prober found out about a service on a director.
+// Result is the outcome of probing one service on one director.
 type Result struct {
 	Service netstate.ServiceKey
 	// Director is the name of the director's node.
 	Director string
 	State    State
-	// By is the name of the node that asked, At when it began to.
+	// By is the name of the probing node, and At the start of the probe.
 	By string
 	At time.Time
 }
 
-// Sign is what one look at a director's service says.
+// Observation is the evidence that one probe or counter reading gives about a service on a
+// director.
 type Sign uint8
 
-// The zero Sign says nothing.
+// The zero Observation is Inconclusive.
 const (
 	NoSign Sign = iota
-	// Takes means that something got to the director's IPVS.
+	// Accepting means that a packet reached IPVS.
 	Takes
-	// Drops means that nothing did of what arrived.
+	// Dropping means that packets arrived but none reached IPVS.
 	Drops
 )
 
-// Sign returns what the result says about the director. A refusal says nothing: a real
-// server may have sent it.
+// Observation returns the evidence in the result. Refused is inconclusive, because a real server
+// may have sent the refusal.
 func (r Result) Sign() Sign {
 	switch r.State {
 	case Reached:

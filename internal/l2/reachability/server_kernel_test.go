@@ -14,9 +14,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// A director opens the VIP on one real server, as IPVS sends to it. Only one that has the VIP and
-// listens there is Reached.
-func TestTheVIPIsOpenedOnARealServer(t *testing.T) {
+// The probe goes directly to a real server, as a forwarded packet would. Only a server that has the
+// VIP and listens on it is Reached.
+func TestProbeRealServer(t *testing.T) {
 	l := newLab(t, "", 21)
 	listening := l.listen(l.server)
 	open := func(server *netlab.NS, port uint16) map[string]reachability.State {
@@ -30,7 +30,7 @@ func TestTheVIPIsOpenedOnARealServer(t *testing.T) {
 			asked = append(asked, netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip)}, Protocol: netstate.TCP, Port: port})
 		}
 		found := map[string]reachability.State{}
-		l.must("opening the VIPs", l.prober.Do(func() error {
+		l.must("probing the VIPs", l.prober.Do(func() error {
 			results, err := prober.Probe(t.Context(), reachability.Director{Node: "rs", MAC: server.MAC("eth0"), IsServer: true}, asked)
 			for _, r := range results {
 				found[r.Service.Key.Addr.String()] = r.State
@@ -50,10 +50,10 @@ func TestTheVIPIsOpenedOnARealServer(t *testing.T) {
 	}
 	want("a server with the VIP", open(l.server, 80), reachability.Reached)
 	if listening() {
-		t.Error("the server's program was told of a connection that nobody wants")
+		t.Error("the server's application accepted a probe connection")
 	}
 	want("another port", open(l.server, 81), reachability.Refused)
-	// The client's host has no VIP, and a program that listens on all addresses.
+	// The client's host lacks the VIP, but listens on all addresses.
 	l.listen(l.client)
 	want("a host without the VIP", open(l.client, 80), reachability.Dropped)
 	l.client.SetSysctl("ipv4/ip_forward", "1")

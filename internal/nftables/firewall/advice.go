@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// String names the chain as nft does.
+// String names the chain in the terms of the nft command.
 func (c Chain) String() string {
 	if c.Legacy {
-		return fmt.Sprintf("perhaps chain %s of iptables-legacy (%s)", c.Name, c.Family)
+		return fmt.Sprintf("possibly chain %s of iptables-legacy (%s)", c.Name, c.Family)
 	}
 	return fmt.Sprintf("chain %s of table %s %s", c.Name, c.Family, c.Table)
 }
 
-// Advice says how to have the chain accept what comes for the packet's VIP. All of that
-// may be accepted: the operator's guard drops what is for no service.
+// Advice returns instructions, with a command, for allowing all traffic to the packet's VIP. That
+// is safe, because the guard drops packets for ports without a service.
 func (c Chain) Advice(p Packet) string {
-	return fmt.Sprintf("accept what comes for the VIPs on interface %s: %s", p.Interface, c.command(p))
+	return fmt.Sprintf("allow traffic to the VIPs on interface %s: %s", p.Interface, c.command(p))
 }
 
 func (c Chain) command(p Packet) string {
@@ -39,7 +39,7 @@ func (c Chain) command(p Packet) string {
 	}
 }
 
-// zone is firewall-cmd's option for the zone whose chain it is, if it is one's.
+// zone returns the --zone option of firewall-cmd if the chain belongs to a zone.
 func (c Chain) zone() string {
 	if zone, ok := strings.CutPrefix(c.Name, "filter_IN_"); ok {
 		return " --zone=" + zone

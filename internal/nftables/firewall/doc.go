@@ -1,8 +1,8 @@
-// Package firewall finds the chain of a host firewall that drops what clients send to a
-// VIP before IPVS gets it, and says what to allow. It reads nftables, in which the rules
-// of firewalld, and of ufw and others by iptables-nft, are too. It changes nothing.
+// Package firewall finds the host firewall chain that drops client packets for a VIP before they
+// reach IPVS, and suggests a command that allows them. It only reads nftables, which also holds the
+// rules of firewalld and, through iptables-nft, those of ufw and other tools.
 //
-// Find goes through the rules with a packet as the kernel would. It does not know all
-// matches. A rule with one that it does not know is passed over, as if it did not match:
-// so a rule that allows the packet may be missed, never one that drops everything else.
+// Start with Find, which evaluates the rules for one packet as the kernel would. It treats a rule
+// with an unsupported match as not matching. It may therefore miss a rule that allows the packet,
+// but never a catch-all rule that drops it.
 package firewall

@@ -13,48 +13,44 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	mdnetlink "github.com/mdlayher/netlink"
+
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 const (
-	// ownTable is the name of the tables of the operator's guard.
+	// ownTable is the name of the guard's tables.
 	ownTable = "lvs-operator"
-	// ipvsPriority is where IPVS takes packets from the input hook (ip_vs_core.c). Chains
-	// behind it do not see them.
+	// ipvsPriority is the priority of IPVS in the input hook (ip_vs_core.c). Later chains do not
+	// see its packets.
 	ipvsPriority = nftables.ChainPriority(98)
-	// depthLimit is how far the kernel lets chains jump (NFT_JUMP_STACK_SIZE).
-	depthLimit = 16
-	// patience is how long the kernel may take for one answer.
-	patience = 5 * time.Second
+	// maxJumpDepth is the kernel's NFT_JUMP_STACK_SIZE.
+	maxJumpDepth   = 16
+	netlinkTimeout = 5 * time.Second
 )
 
-// Chain is one that drops a packet.
+// Chain identifies a chain that drops a packet.
 type Chain struct {
 	// Family is ip, ip6 or inet.
 	Family, Table, Name string
-	// Manager is the program that makes the chain's rules, if that can be told: ufw or
-	// firewalld.
+	// Manager is "ufw" or "firewalld" if that program is known to manage the chain.
 	Manager string
-	// Legacy says that it may drop the packet: it belongs to iptables-legacy, whose
-	// rules nftables does not show.
+	// Legacy marks a chain of iptables-legacy. Its rules cannot be read, so it is only a suspect.
 	Legacy bool
 }
 
-// Find lists the chains that drop the packet before IPVS gets it, in the order in which
-// it would come to them. All of them have to allow it. If there is none, and there are
-// tables of iptables-legacy, the chain INPUT of these is listed.
+// Find returns the chains that drop the packet before IPVS, in traversal order. Each of them must
+// be changed to allow it. If there are none but iptables-legacy has a filter table, Find returns
+// that table's INPUT chain.
 //
-// It reads the network namespace of the calling thread, and needs CAP_NET_ADMIN. On an
-// error what was found so far is returned too.
+// It reads the network namespace of the calling thread, and needs CAP_NET_ADMIN. With an error, it
+// also returns the chains found so far.
 func Find(ctx context.Context, packet Packet) ([]Chain, error) {
 	if link, err := net.InterfaceByName(packet.Interface); err == nil {
 		packet.index = link.Index
 	}
-	conn, err := nftables.New(nftables.WithSockOptions(func(conn *mdnetlink.Conn) error {
-		return conn.SetDeadline(time.Now().Add(patience))
-	}))
+	conn, err := nft.Namespace{Timeout: netlinkTimeout}.Connect()
 	if err != nil {
-		return nil, fmt.Errorf("opening nftables: %w", err)
+		return nil, err
 	}
 	found, err := find(ctx, kernelRules{conn}, packet)
 	if err != nil || len(found) > 0 {
@@ -63,14 +59,14 @@ func Find(ctx context.Context, packet Packet) ([]Chain, error) {
 	return legacy(packet)
 }
 
-// ruleset is what Find needs of nftables.
+// ruleset is the part of nftables that Find reads.
 type ruleset interface {
 	ListChains() ([]*nftables.Chain, error)
 	GetRules(table *nftables.Table, chain *nftables.Chain) ([]*nftables.Rule, error)
 	elements(table *nftables.Table, set string) ([]nftables.SetElement, error)
 }
 
-// kernelRules are the kernel's.
+// kernelRules implements ruleset.
 type kernelRules struct{ *nftables.Conn }
 
 func (k kernelRules) elements(table *nftables.Table, set string) ([]nftables.SetElement, error) {
@@ -80,9 +76,9 @@ func (k kernelRules) elements(table *nftables.Table, set string) ([]nftables.Set
 func find(ctx context.Context, rules ruleset, packet Packet) ([]Chain, error) {
 	all, err := rules.ListChains()
 	if err != nil {
-		return nil, fmt.Errorf("listing the chains: %w", err)
+		return nil, fmt.Errorf("listing nftables chains: %w", err)
 	}
-	base := slices.DeleteFunc(slices.Clone(all), func(c *nftables.Chain) bool { return !sees(c, packet) })
+	base := slices.DeleteFunc(slices.Clone(all), func(c *nftables.Chain) bool { return !traverses(c, packet) })
 	slices.SortStableFunc(base, func(a, b *nftables.Chain) int {
 		return cmp.Or(cmp.Compare(*a.Hooknum, *b.Hooknum), cmp.Compare(*a.Priority, *b.Priority))
 	})
@@ -109,9 +105,9 @@ var families = map[nftables.TableFamily]string{
 	nftables.TableFamilyIPv4: "ip", nftables.TableFamilyIPv6: "ip6", nftables.TableFamilyINet: "inet",
 }
 
-// sees says whether a packet comes to a chain by a hook, and before IPVS. Chains that
-// translate addresses drop nothing.
-func sees(c *nftables.Chain, p Packet) bool {
+// traverses reports whether a packet passes through a base chain before IPVS. It ignores NAT
+// chains, which do not filter.
+func traverses(c *nftables.Chain, p Packet) bool {
 	if c.Hooknum == nil || c.Priority == nil || c.Table == nil || c.Table.Name == ownTable || c.Type == nftables.ChainTypeNAT {
 		return false
 	}
@@ -121,7 +117,7 @@ func sees(c *nftables.Chain, p Packet) bool {
 	return *c.Hooknum == *nftables.ChainHookPrerouting || (*c.Hooknum == *nftables.ChainHookInput && *c.Priority < ipvsPriority)
 }
 
-// manager recognises whose rules a table has, by names that only that program gives.
+// manager identifies the program that manages a table by its characteristic names.
 func manager(table *nftables.Table, all []*nftables.Chain) string {
 	if table.Name == "firewalld" {
 		return "firewalld"
@@ -150,9 +146,9 @@ type walk struct {
 	packet Packet
 }
 
-// chain returns what a chain does with the packet, and which one decided it.
+// chain returns the outcome of a chain, and the name of the chain that determined it.
 func (w walk) chain(ctx context.Context, name string, depth int) (outcome, string, error) {
-	if err := ctx.Err(); err != nil || depth > depthLimit {
+	if err := ctx.Err(); err != nil || depth > maxJumpDepth {
 		return undecided, "", err
 	}
 	rules, err := w.rules.GetRules(w.table, &nftables.Chain{Table: w.table, Name: name})
@@ -188,7 +184,7 @@ func (w walk) chain(ctx context.Context, name string, depth int) (outcome, strin
 	return undecided, "", nil
 }
 
-// legacy names the filter of iptables-legacy, if there is one. Its rules are not read.
+// legacy returns the INPUT chain of iptables-legacy if its filter table exists.
 func legacy(packet Packet) ([]Chain, error) {
 	file, family := "/proc/thread-self/net/ip_tables_names", "ip"
 	if packet.VIP.Is6() {
@@ -199,7 +195,7 @@ func legacy(packet Packet) ([]Chain, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("looking for tables of iptables-legacy: %w", err)
+		return nil, fmt.Errorf("listing iptables-legacy tables: %w", err)
 	}
 	if !slices.Contains(strings.Fields(string(names)), "filter") {
 		return nil, nil

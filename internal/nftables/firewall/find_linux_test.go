@@ -15,15 +15,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// written is a ruleset of one table, as the kernel would list it.
-type written struct {
+// fakeRuleset implements ruleset for one table.
+type fakeRuleset struct {
 	table  *nftables.Table
 	base   []*nftables.Chain
 	chains map[string][][]expr.Any
 	sets   map[string][]nftables.SetElement
 }
 
-func (w written) ListChains() ([]*nftables.Chain, error) {
+func (w fakeRuleset) ListChains() ([]*nftables.Chain, error) {
 	chains := w.base
 	for name := range w.chains {
 		chains = append(chains, &nftables.Chain{Table: w.table, Name: name})
@@ -31,7 +31,7 @@ func (w written) ListChains() ([]*nftables.Chain, error) {
 	return chains, nil
 }
 
-func (w written) GetRules(_ *nftables.Table, chain *nftables.Chain) ([]*nftables.Rule, error) {
+func (w fakeRuleset) GetRules(_ *nftables.Table, chain *nftables.Chain) ([]*nftables.Rule, error) {
 	var rules []*nftables.Rule
 	for _, exprs := range w.chains[chain.Name] {
 		rules = append(rules, &nftables.Rule{Exprs: exprs})
@@ -39,13 +39,13 @@ func (w written) GetRules(_ *nftables.Table, chain *nftables.Chain) ([]*nftables
 	return rules, nil
 }
 
-func (w written) elements(_ *nftables.Table, set string) ([]nftables.SetElement, error) {
+func (w fakeRuleset) elements(_ *nftables.Table, set string) ([]nftables.SetElement, error) {
 	return w.sets[set], nil
 }
 
-// input is a table with one base chain, of a name, that sees what comes in.
-func input(family nftables.TableFamily, table, chain string, policy nftables.ChainPolicy) written {
-	w := written{table: &nftables.Table{Name: table, Family: family}, chains: map[string][][]expr.Any{}}
+// input returns a table with one base chain on the input hook.
+func input(family nftables.TableFamily, table, chain string, policy nftables.ChainPolicy) fakeRuleset {
+	w := fakeRuleset{table: &nftables.Table{Name: table, Family: family}, chains: map[string][][]expr.Any{}}
 	w.base = []*nftables.Chain{{
 		Table: w.table, Name: chain, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookInput,
 		Priority: nftables.ChainPriorityFilter, Policy: &policy,
@@ -53,12 +53,12 @@ func input(family nftables.TableFamily, table, chain string, policy nftables.Cha
 	return w
 }
 
-func (w written) with(chain string, rules ...[]expr.Any) written {
+func (w fakeRuleset) with(chain string, rules ...[]expr.Any) fakeRuleset {
 	w.chains[chain] = rules
 	return w
 }
 
-// Rules' parts, as nft writes them.
+// rule joins expressions. The helpers below encode them as the nft command does.
 func rule(parts ...[]expr.Any) []expr.Any {
 	var all []expr.Any
 	for _, p := range parts {
@@ -118,8 +118,8 @@ var web = Packet{
 
 const established = expr.CtStateBitESTABLISHED | expr.CtStateBitRELATED
 
-// ufw is what ufw makes of `ufw default deny`, by iptables-nft.
-func ufw(user ...[]expr.Any) written {
+// ufw returns the rules of `ufw default deny` with iptables-nft.
+func ufw(user ...[]expr.Any) fakeRuleset {
 	local := &xt.AddrTypeV1{Dest: 1 << unix.RTN_LOCAL}
 	known := &xt.ConntrackMtinfo3{ConntrackMtinfo2: xt.ConntrackMtinfo2{StateMask: 6}}
 	return input(nftables.TableFamilyIPv4, "filter", "INPUT", nftables.ChainPolicyDrop).
@@ -134,8 +134,8 @@ func ufw(user ...[]expr.Any) written {
 		with("ufw-user-input", append([][]expr.Any{rule(port(22), accept())}, user...)...)
 }
 
-// firewalld is what firewalld makes of its zone public.
-func firewalld(allowed ...[]expr.Any) written {
+// firewalld returns the rules of firewalld's public zone.
+func firewalld(allowed ...[]expr.Any) fakeRuleset {
 	prohibited := []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_ADMIN_PROHIBITED}}
 	return input(nftables.TableFamilyINet, "firewalld", "filter_INPUT", nftables.ChainPolicyAccept).
 		with("filter_INPUT",
@@ -149,9 +149,9 @@ func firewalld(allowed ...[]expr.Any) written {
 		with("filter_IN_public", append(allowed, prohibited)...)
 }
 
-func TestTheChainThatDropsIsFound(t *testing.T) {
+func TestFindDroppingChain(t *testing.T) {
 	for name, c := range map[string]struct {
-		rules written
+		rules fakeRuleset
 		want  []Chain
 	}{
 		"an accepting host":        {rules: input(nftables.TableFamilyINet, "filter", "input", nftables.ChainPolicyAccept)},
@@ -163,7 +163,7 @@ func TestTheChainThatDropsIsFound(t *testing.T) {
 		},
 		"firewalld":                         {firewalld(), []Chain{{Family: "inet", Table: "firewalld", Name: "filter_IN_public", Manager: "firewalld"}}},
 		"firewalld that allows the network": {rules: firewalld(rule(network("192.0.2.0"), states(expr.CtStateBitNEW|expr.CtStateBitUNTRACKED), accept()))},
-		"a rule that is not understood": {
+		"unsupported match": {
 			input(nftables.TableFamilyINet, "filter", "input", nftables.ChainPolicyDrop).
 				with("input", rule([]expr.Any{&expr.Limit{}}, accept()), rule([]expr.Any{&expr.Limit{}}, to(expr.VerdictDrop, ""))),
 			[]Chain{{Family: "inet", Table: "filter", Name: "input"}},
@@ -180,7 +180,7 @@ func TestTheChainThatDropsIsFound(t *testing.T) {
 	}
 }
 
-func TestSetsOfPortsAreLookedUp(t *testing.T) {
+func TestFindLooksUpPortSets(t *testing.T) {
 	key := binaryutil.BigEndian.PutUint16
 	intervals := []nftables.SetElement{{Key: key(0), IntervalEnd: true}, {Key: key(443), IntervalEnd: true}, {Key: key(80)}, {Key: key(8000)}}
 	for name, c := range map[string]struct {
@@ -205,7 +205,7 @@ func TestSetsOfPortsAreLookedUp(t *testing.T) {
 	}
 }
 
-func TestAdviceIsInTheAdministratorsWords(t *testing.T) {
+func TestAdviceUsesFirewallTool(t *testing.T) {
 	six := web
 	six.VIP = netip.MustParseAddr("2001:db8::100")
 	for want, c := range map[string]struct {
@@ -219,7 +219,7 @@ func TestAdviceIsInTheAdministratorsWords(t *testing.T) {
 		"insert rule inet my in iifname eth0 ip daddr 192.0.2.100 acc":                            {Chain{Family: "inet", Table: "my", Name: "in"}, web},
 	} {
 		if got := c.chain.Advice(c.packet); !strings.Contains(got, want) || !strings.Contains(got, "interface eth0") {
-			t.Errorf("the advice is %q, want %q in it", got, want)
+			t.Errorf("Advice() = %q, want it to contain %q", got, want)
 		}
 	}
 }

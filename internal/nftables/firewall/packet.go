@@ -9,45 +9,37 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Packet is a client's first packet for a service.
+// Packet is the first packet of a client's connection to a service.
 type Packet struct {
-	// Interface is the name of the one that it comes in by.
+	// Interface is the name of the incoming interface.
 	Interface string
-	// Source is the client's address; if it is not valid it is any.
+	// Source is the client's address, or the zero Addr if unknown.
 	Source   netip.Addr
 	VIP      netip.Addr
 	Protocol netstate.Protocol
 	Port     uint16
-	// Tracked says that connection tracking sees it, because the pool has no guard.
+	// Tracked is true if conntrack sees the packet, which is the case in a pool without a guard.
 	Tracked bool
 
-	// index is the interface's.
+	// index is the index of Interface, or 0 if unknown.
 	index int
 }
 
-// family is the packet's, as the kernel numbers them.
-func (p Packet) family() byte {
-	if p.VIP.Is4() {
-		return unix.NFPROTO_IPV4
-	}
-	return unix.NFPROTO_IPV6
-}
+func (p Packet) family() byte { return nft.FamilyOf(p.VIP).NFProto }
 
-// meta returns what the kernel knows of the packet besides its content, in the form in
-// which rules compare it; nil if that is not known here.
+// meta returns packet metadata in the form that rules compare, or nil if it is unknown.
 func (p Packet) meta(key expr.MetaKey) []byte {
 	switch key {
 	case expr.MetaKeyIIFNAME:
-		name := make([]byte, unix.IFNAMSIZ)
-		copy(name, p.Interface)
-		return name
+		return nft.InterfaceName(p.Interface)
 	case expr.MetaKeyIIF:
 		if p.index == 0 {
 			return nil
 		}
-		return binaryutil.NativeEndian.PutUint32(uint32(p.index))
+		return nft.Uint32(uint32(p.index))
 	case expr.MetaKeyNFPROTO:
 		return []byte{p.family()}
 	case expr.MetaKeyL4PROTO:
@@ -64,7 +56,7 @@ func (p Packet) meta(key expr.MetaKey) []byte {
 	}
 }
 
-// payload returns a part of a header; nil if it is not known here.
+// payload returns bytes of a header, or nil if they are unknown.
 func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 	type field struct {
 		base   expr.PayloadBase
@@ -84,7 +76,7 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 		{expr.PayloadBaseNetworkHeader, protocol, []byte{byte(p.Protocol)}},
 		{expr.PayloadBaseTransportHeader, 2, binary.BigEndian.AppendUint16(nil, p.Port)},
 	} {
-		// A part of an address is loaded to compare a network.
+		// A prefix match loads only a part of an address.
 		if f.base == base && offset >= f.offset && offset+length <= f.offset+uint32(len(f.value)) {
 			return f.value[offset-f.offset:][:length]
 		}
@@ -92,10 +84,10 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 	return nil
 }
 
-// state is that of connection tracking (enum ip_conntrack_info).
+// state returns the conntrack state (enum ip_conntrack_info).
 func (p Packet) state() []byte {
 	if p.Tracked {
-		return binaryutil.NativeEndian.PutUint32(expr.CtStateBitNEW)
+		return nft.Uint32(expr.CtStateBitNEW)
 	}
-	return binaryutil.NativeEndian.PutUint32(expr.CtStateBitUNTRACKED)
+	return nft.Uint32(expr.CtStateBitUNTRACKED)
 }

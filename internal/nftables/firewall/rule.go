@@ -12,44 +12,45 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// answer is whether something holds.
-type answer int
+// matchResult is the three-valued result of a match.
+type matchResult int
 
 const (
-	no answer = iota
-	perhaps
-	yes
+	noMatch matchResult = iota
+	unknown
+	matched
 )
 
-func answerOf(holds bool) answer {
-	if holds {
-		return yes
+func resultOf(matches bool) matchResult {
+	if matches {
+		return matched
 	}
-	return no
+	return noMatch
 }
 
-// registers are nftables' (64 bytes). What a rule did not load there is not known.
+// registers models the 64 bytes of nftables registers. Bytes that a rule has not loaded are
+// unknown.
 type registers struct {
 	data  [64]byte
 	known [64]bool
 }
 
-// at returns the place of a register: 1 to 4 have 16 bytes, those from 8 on are the
-// same in pieces of 4 (enum nft_registers).
-func at(register uint32) uint32 {
+// registerOffset returns the byte offset of a register. Registers 1 to 4 have 16 bytes each; those
+// from 8 on address the same memory in units of 4 bytes (enum nft_registers).
+func registerOffset(register uint32) uint32 {
 	if register >= unix.NFT_REG32_00 {
 		return (register - unix.NFT_REG32_00) * 4
 	}
 	return (register - 1) * 16
 }
 
-// load puts a value in; nil makes the register unknown.
+// load stores a value in a register. Nil makes the register unknown.
 func (r *registers) load(register uint32, value []byte) {
-	if register == unix.NFT_REG_VERDICT || at(register) >= uint32(len(r.data)) {
+	if register == unix.NFT_REG_VERDICT || registerOffset(register) >= uint32(len(r.data)) {
 		return
 	}
-	from := at(register)
-	// A value fills whole pieces of 4 bytes, with zeros.
+	from := registerOffset(register)
+	// Values are zero-padded to a multiple of 4 bytes.
 	size := min((max(len(value), 1)+3)/4*4, len(r.data)-int(from))
 	for i := range size {
 		r.data[int(from)+i], r.known[int(from)+i] = 0, value != nil
@@ -57,12 +58,12 @@ func (r *registers) load(register uint32, value []byte) {
 	copy(r.data[from:], value)
 }
 
-// read returns what is in a register; nil if that is not known.
+// read returns the content of a register, or nil if it is unknown.
 func (r *registers) read(register, length uint32) []byte {
-	if register == unix.NFT_REG_VERDICT || at(register)+length > uint32(len(r.data)) {
+	if register == unix.NFT_REG_VERDICT || registerOffset(register)+length > uint32(len(r.data)) {
 		return nil
 	}
-	from := at(register)
+	from := registerOffset(register)
 	for _, known := range r.known[from:][:length] {
 		if !known {
 			return nil
@@ -71,89 +72,88 @@ func (r *registers) read(register, length uint32) []byte {
 	return bytes.Clone(r.data[from:][:length])
 }
 
-// evaluation looks whether a rule matches a packet.
+// evaluation evaluates one rule for a packet.
 type evaluation struct {
 	packet Packet
 	registers
-	// elements returns those of a set of the rule's table.
+	// elements returns the elements of a set in the rule's table.
 	elements func(set string) ([]nftables.SetElement, error)
 }
 
-// rule returns the verdict of a rule for the packet, nil if it has none or does not
-// surely match.
+// rule returns the rule's verdict, or nil if it has none or is not certain to match.
 func (e *evaluation) rule(exprs []expr.Any) (*expr.Verdict, error) {
-	for _, one := range exprs {
-		holds, err := yes, error(nil)
-		switch one := one.(type) {
+	for _, ex := range exprs {
+		result, err := matched, error(nil)
+		switch ex := ex.(type) {
 		case *expr.Verdict:
-			return one, nil
+			return ex, nil
 		case *expr.Reject:
 			return &expr.Verdict{Kind: expr.VerdictDrop}, nil
 		case *expr.Target:
-			if one.Name == "REJECT" {
+			if ex.Name == "REJECT" {
 				return &expr.Verdict{Kind: expr.VerdictDrop}, nil
 			}
-			continue // LOG, MARK and such go on
+			continue // LOG, MARK and similar targets do not end the rule.
 		case *expr.Lookup:
-			holds, err = e.lookup(one)
+			result, err = e.lookup(ex)
 		default:
-			holds = e.step(one)
+			result = e.step(ex)
 		}
-		if err != nil || holds != yes {
+		if err != nil || result != matched {
 			return nil, err
 		}
 	}
 	return nil, nil
 }
 
-// step performs what loads or compares.
-func (e *evaluation) step(one expr.Any) answer {
-	switch one := one.(type) {
+// step evaluates an expression that loads or compares.
+func (e *evaluation) step(ex expr.Any) matchResult {
+	switch ex := ex.(type) {
 	case *expr.Meta:
-		if !one.SourceRegister {
-			e.load(one.Register, e.packet.meta(one.Key))
+		if !ex.SourceRegister {
+			e.load(ex.Register, e.packet.meta(ex.Key))
 		}
 	case *expr.Payload:
-		if one.OperationType != expr.PayloadWrite {
-			e.load(one.DestRegister, e.packet.payload(one.Base, one.Offset, one.Len))
+		if ex.OperationType != expr.PayloadWrite {
+			e.load(ex.DestRegister, e.packet.payload(ex.Base, ex.Offset, ex.Len))
 		}
 	case *expr.Ct:
-		return e.track(one)
+		return e.loadConntrack(ex)
 	case *expr.Immediate:
-		e.load(one.Register, one.Data)
+		e.load(ex.Register, ex.Data)
 	case *expr.Bitwise:
-		e.load(one.DestRegister, masked(e.read(one.SourceRegister, one.Len), one.Mask, one.Xor))
+		e.load(ex.DestRegister, masked(e.read(ex.SourceRegister, ex.Len), ex.Mask, ex.Xor))
 	case *expr.Cmp:
-		return compare(e.read(one.Register, uint32(len(one.Data))), one.Op, one.Data)
+		return compare(e.read(ex.Register, uint32(len(ex.Data))), ex.Op, ex.Data)
 	case *expr.Range:
-		value := e.read(one.Register, uint32(len(one.FromData)))
+		value := e.read(ex.Register, uint32(len(ex.FromData)))
 		if value == nil {
-			return perhaps
+			return unknown
 		}
-		inside := bytes.Compare(value, one.FromData) >= 0 && bytes.Compare(value, one.ToData) <= 0
-		return answerOf(inside == (one.Op == expr.CmpOpEq))
+		inside := bytes.Compare(value, ex.FromData) >= 0 && bytes.Compare(value, ex.ToData) <= 0
+		return resultOf(inside == (ex.Op == expr.CmpOpEq))
 	case *expr.Match:
-		return e.match(one.Info)
+		return e.match(ex.Info)
 	case *expr.Counter, *expr.Log, *expr.Notrack, *expr.Objref:
 	default:
-		return perhaps
+		return unknown
 	}
-	return yes
+	return matched
 }
 
-// track loads what connection tracking says. Of an untracked packet that is its state
-// only: the kernel breaks a rule off that asks for anything else (nft_ct_get_eval).
-func (e *evaluation) track(ct *expr.Ct) answer {
+// loadConntrack loads a conntrack property. For an untracked packet, the kernel aborts a rule that
+// reads anything but the state (nft_ct_get_eval).
+func (e *evaluation) loadConntrack(ct *expr.Ct) matchResult {
 	switch {
 	case ct.SourceRegister:
 	case ct.Key == expr.CtKeySTATE:
 		e.load(ct.Register, e.packet.state())
 	case !e.packet.Tracked:
-		return no
+		return noMatch
 	default:
 		e.load(ct.Register, nil)
 	}
-	return yes
+	return matched
 }
 
 func masked(value, mask, xor []byte) []byte {
@@ -166,48 +166,48 @@ func masked(value, mask, xor []byte) []byte {
 	return value
 }
 
-func compare(value []byte, op expr.CmpOp, with []byte) answer {
+func compare(value []byte, op expr.CmpOp, with []byte) matchResult {
 	if value == nil {
-		return perhaps
+		return unknown
 	}
 	order := bytes.Compare(value, with)
 	switch op {
 	case expr.CmpOpEq:
-		return answerOf(order == 0)
+		return resultOf(order == 0)
 	case expr.CmpOpNeq:
-		return answerOf(order != 0)
+		return resultOf(order != 0)
 	case expr.CmpOpLt:
-		return answerOf(order < 0)
+		return resultOf(order < 0)
 	case expr.CmpOpLte:
-		return answerOf(order <= 0)
+		return resultOf(order <= 0)
 	case expr.CmpOpGt:
-		return answerOf(order > 0)
+		return resultOf(order > 0)
 	case expr.CmpOpGte:
-		return answerOf(order >= 0)
+		return resultOf(order >= 0)
 	default:
-		return perhaps
+		return unknown
 	}
 }
 
-// lookup looks a value up in a set. What a map answers is not known here.
-func (e *evaluation) lookup(l *expr.Lookup) (answer, error) {
+// lookup evaluates a set lookup. Map lookups are not supported.
+func (e *evaluation) lookup(l *expr.Lookup) (matchResult, error) {
 	if l.IsDestRegSet {
 		e.load(l.DestRegister, nil)
-		return perhaps, nil
+		return unknown, nil
 	}
 	elements, err := e.elements(l.SetName)
 	if err != nil || len(elements) == 0 {
-		return answerOf(l.Invert), err
+		return resultOf(l.Invert), err
 	}
 	value := e.read(l.SourceRegister, uint32(len(elements[0].Key)))
 	if value == nil || len(elements[0].KeyEnd) > 0 {
-		return perhaps, nil // or concatenated intervals
+		return unknown, nil // Concatenated intervals are not supported either.
 	}
-	return answerOf(contains(elements, value) != l.Invert), nil
+	return resultOf(contains(elements, value) != l.Invert), nil
 }
 
-// contains says whether a value is in a set. If it is one of intervals their ends are
-// elements too, and the highest element that is not above the value decides.
+// contains reports whether a set contains a value. In an interval set, interval ends are elements
+// too, and the greatest element that does not exceed the value decides.
 func contains(elements []nftables.SetElement, value []byte) bool {
 	intervals := slices.ContainsFunc(elements, func(e nftables.SetElement) bool { return e.IntervalEnd })
 	var below nftables.SetElement
@@ -223,36 +223,36 @@ func contains(elements []nftables.SetElement, value []byte) bool {
 	return intervals && below.Key != nil && !below.IntervalEnd
 }
 
-// match answers for matches of iptables that ufw's rules depend on.
-func (e *evaluation) match(info xt.InfoAny) answer {
+// match evaluates the iptables matches that ufw's rules depend on.
+func (e *evaluation) match(info xt.InfoAny) matchResult {
 	const local = uint16(1 << unix.RTN_LOCAL)
 	switch info := info.(type) {
 	case *xt.Comment:
-		return yes
+		return matched
 	case *xt.Tcp:
 		if e.packet.Protocol != netstate.TCP {
-			return no
+			return noMatch
 		}
 		return e.ports(info.SrcPorts, info.DstPorts, byte(info.InvFlags))
 	case *xt.Udp:
 		if e.packet.Protocol != netstate.UDP {
-			return no
+			return noMatch
 		}
 		return e.ports(info.SrcPorts, info.DstPorts, byte(info.InvFlags))
 	case *xt.AddrTypeV1:
 		if info.Source != 0 || info.Flags != 0 {
-			return perhaps
+			return unknown
 		}
-		return answerOf(info.Dest&local != 0)
+		return resultOf(info.Dest&local != 0)
 	default:
-		return perhaps
+		return unknown
 	}
 }
 
-// ports answers for the ports of a match. Anything that is inverted is not known here.
-func (e *evaluation) ports(source, dest [2]uint16, inverted byte) answer {
+// ports evaluates a port match. Inverted matches and source ports are not supported.
+func (e *evaluation) ports(source, dest [2]uint16, inverted byte) matchResult {
 	if inverted != 0 || source != [2]uint16{0, 0xffff} {
-		return perhaps
+		return unknown
 	}
-	return answerOf(e.packet.Port >= dest[0] && e.packet.Port <= dest[1])
+	return resultOf(e.packet.Port >= dest[0] && e.packet.Port <= dest[1])
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -17,17 +16,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// A service with source ranges has an entry for each range of addresses that is refused. A verdict
-// map leads from the service to a chain with one rule for each range. The chain is named after its
-// ranges, so all ports of a VirtualServer share it.
+// A service with source ranges has one entry per refused address range. A verdict map sends the
+// service to a chain with one rule per range. The chain is named after its ranges, so all ports of
+// a VirtualServer share it.
 //
-// A set of intervals with an element for each port and range would be simpler, but the kernel
-// scans all of such a set to delete one element (nft_pipapo_remove of nft_set_pipapo.c).
+// An interval set with an element per port and range would be simpler, but the kernel scans the
+// whole set to delete one element (nft_pipapo_remove in nft_set_pipapo.c).
 
 // restrictedSet is the name of the verdict maps, without the family.
 const restrictedSet = "restricted"
 
-// restriction is the chain of a service, and the clients that it refuses, in order.
+// restriction is the chain of a service and the sorted client ranges that it refuses.
 type restriction struct {
 	chain   string
 	clients []netstate.Clients
@@ -56,15 +55,15 @@ func (r restriction) refuses(clients netstate.Clients) bool {
 	return found
 }
 
-// with returns the restrictions of the services that have a change, after the changes.
+// with applies changes and returns the new restrictions of the affected services.
 func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
 	clients := map[netstate.GuardKey][]netstate.Clients{}
-	for k, wanted := range changes {
+	for k, desired := range changes {
 		if k.Refused == "" {
 			continue
 		}
 		service := serviceOf(k)
-		if _, begun := clients[service]; !begun {
+		if _, seenService := clients[service]; !seenService {
 			clients[service] = slices.DeleteFunc(slices.Clone(r[service].clients), func(old netstate.Clients) bool {
 				entry := service
 				entry.Refused = old
@@ -72,7 +71,7 @@ func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
 				return changed
 			})
 		}
-		if wanted {
+		if desired {
 			clients[service] = append(clients[service], k.Refused)
 		}
 	}
@@ -83,41 +82,37 @@ func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
 	return after
 }
 
-// queue replaces the restrictions of the services in after. It rewrites a chain that exists, since
-// somebody may have flushed it.
+// queue replaces the restrictions of the services in after. It also rewrites existing chains,
+// because another program may have flushed them.
 func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 	written := map[string]bool{}
-	leave, come := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
+	remove, add := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
 	for service, next := range after {
 		f := nft.FamilyOf(service.VIP)
 		if r[service].chain != "" {
-			leave[f.Name] = append(leave[f.Name], nftables.SetElement{Key: nft.ElementKey(service)})
+			remove[f.Version] = append(remove[f.Version], nftables.SetElement{Key: elementKey(service)})
 		}
 		if next.chain == "" {
 			continue
 		}
-		come[f.Name] = append(come[f.Name], nftables.SetElement{
-			Key: nft.ElementKey(service), VerdictData: &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain},
+		add[f.Version] = append(add[f.Version], nftables.SetElement{
+			Key: elementKey(service), VerdictData: &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain},
 		})
 		if !written[next.chain] {
 			written[next.chain] = true
-			chain := conn.AddChain(&nftables.Chain{Table: inetTable(), Name: next.chain})
-			conn.FlushChain(chain)
-			for _, exprs := range f.Refuse(next.clients) {
-				conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: exprs})
-			}
+			nft.QueueChain(conn, &nftables.Chain{Table: inetTable(), Name: next.chain}, f.DropClients(next.clients))
 		}
 	}
 	for _, f := range nft.Families {
-		if err := nft.Change(conn, entrySet(restrictedSet+f.Name), leave[f.Name], come[f.Name]); err != nil {
+		if err := nft.QueueElements(conn, entrySet(restrictedSet+f.Version), remove[f.Version], add[f.Version]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// deleteUnused deletes the chains that after has replaced. The kernel refuses that while another
-// service uses a chain, and a chain that stays does no harm, so errors are ignored.
+// deleteUnused deletes the chains that after replaced. It ignores errors: the kernel refuses while
+// another service uses a chain, and a leftover chain is harmless.
 func (r restrictions) deleteUnused(conn *nftables.Conn, after restrictions) {
 	unused := map[string]bool{}
 	for _, old := range r {
@@ -133,7 +128,8 @@ func (r restrictions) deleteUnused(conn *nftables.Conn, after restrictions) {
 	}
 }
 
-// readRestrictions returns the restrictions of the services that the entries refuse clients of.
+// readRestrictions reads the current restrictions of the services whose entries have a refused
+// range.
 func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey) (restrictions, error) {
 	found := restrictions{}
 	for _, k := range entries {
@@ -144,28 +140,22 @@ func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey
 	if len(found) == 0 {
 		return nil, nil
 	}
-	conn, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: g.NetNS})
+	conn, err := g.namespace().Dial()
 	if err != nil {
-		return nil, fmt.Errorf("opening nftables: %w", err)
+		return nil, err
 	}
 	defer conn.Close() //nolint:errcheck // nothing was written
 	for service := range found {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		if err := conn.SetDeadline(time.Now().Add(g.Timeout)); err != nil {
-			return nil, fmt.Errorf("setting the timeout of nftables: %w", err)
-		}
-		answer, err := getElement(conn, restrictedSet+nft.FamilyOf(service.VIP).Name, nft.ElementKey(service))
+		reply, err := g.getElement(ctx, conn, restrictedSet+nft.FamilyOf(service.VIP).Version, elementKey(service))
 		if err != nil {
 			return nil, fmt.Errorf("reading the source ranges of %s: %w", service, err)
 		}
-		found[service] = restriction{chain: chainOfElement(answer)}
+		found[service] = restriction{chain: chainOfElement(reply)}
 	}
 	return found, g.readChains(found)
 }
 
-// listRestricted returns the entries that the elements of a verdict map stand for.
+// listRestricted returns the entries that the elements of a verdict map represent.
 func (g Guard) listRestricted(elements []nftables.SetElement) ([]netstate.GuardKey, error) {
 	found := restrictions{}
 	for _, e := range elements {
@@ -206,13 +196,13 @@ func (g Guard) readChains(found restrictions) error {
 	return nil
 }
 
-// refusedBy is the reverse of refuse. The clients are in order.
+// refusedBy returns the sorted client ranges of rules made by nft.Family.DropClients.
 func refusedBy(rules []*nftables.Rule) []netstate.Clients {
 	var clients []netstate.Clients
 	for _, r := range rules {
 		for _, e := range r.Exprs {
 			if within, ok := e.(*expr.Range); ok {
-				clients = append(clients, netstate.ClientsFrom(nft.AddressIn(within.FromData), nft.AddressIn(within.ToData)))
+				clients = append(clients, netstate.ClientsFrom(nft.ParseAddress(within.FromData), nft.ParseAddress(within.ToData)))
 			}
 		}
 	}
@@ -220,15 +210,15 @@ func refusedBy(rules []*nftables.Rule) []netstate.Clients {
 	return clients
 }
 
-// chainOfElement returns the chain of the first element of an answer, or "".
-func chainOfElement(answer []mdnetlink.Message) (chain string) {
-	for _, message := range answer {
+// chainOfElement returns the target chain of the first element in a reply, or "".
+func chainOfElement(reply []mdnetlink.Message) (chain string) {
+	for _, message := range reply {
 		if len(message.Data) < 4 {
 			continue
 		}
-		data := message.Data[4:] // behind struct nfgenmsg
+		data := message.Data[4:] // after struct nfgenmsg
 		for _, kind := range []uint16{unix.NFTA_SET_ELEM_LIST_ELEMENTS, unix.NFTA_LIST_ELEM, unix.NFTA_SET_ELEM_DATA, unix.NFTA_DATA_VERDICT} {
-			data = attribute(data, kind)
+			data = nft.Attribute(data, kind)
 		}
 		return chainOfVerdict(data)
 	}
@@ -236,24 +226,10 @@ func chainOfElement(answer []mdnetlink.Message) (chain string) {
 }
 
 func chainOfVerdict(verdict []byte) string {
-	return unix.ByteSliceToString(attribute(verdict, unix.NFTA_VERDICT_CHAIN))
+	return unix.ByteSliceToString(nft.Attribute(verdict, unix.NFTA_VERDICT_CHAIN))
 }
 
-// attribute returns the value of the first netlink attribute of a type, or nil.
-func attribute(data []byte, kind uint16) []byte {
-	attributes, err := mdnetlink.NewAttributeDecoder(data)
-	for err == nil && attributes.Next() {
-		if attributes.Type() == kind {
-			return attributes.Bytes()
-		}
-	}
-	return nil
-}
-
-// checkClient jumps to the chain of the packet's service, if it has source ranges.
-func checkClient(f nft.Family) []expr.Any {
-	load := f.IsService()
-	return append(load[:len(load)-1], &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: restrictedSet + f.Name,
-	})
+// checkSourceRanges jumps to the chain of the packet's service, if it has source ranges.
+func checkSourceRanges(f nft.Family) []expr.Any {
+	return f.ServiceVerdict(entrySet(restrictedSet + f.Version))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
-func TestTheSourceRangesOfAnEarlierVersionAreConvertedInOneTransaction(t *testing.T) {
+func TestLegacySourceRangesMigrateInOneTransaction(t *testing.T) {
 	ns := netlab.New(t)
 	g := guardOf(ns)
 	ensure(t, g, guard.Settings{Uplink: "eth0"})
@@ -43,13 +43,13 @@ func TestTheSourceRangesOfAnEarlierVersionAreConvertedInOneTransaction(t *testin
 	before := ns.Generation()
 	ensure(t, g, guard.Settings{Uplink: "eth0"})
 	if got := ns.Generation() - before; got != 1 {
-		t.Errorf("the conversion takes %d transactions", got)
+		t.Errorf("the migration took %d transactions, want 1", got)
 	}
 	want := netstate.GuardKey{VIP: netip.MustParseAddr("192.0.2.100"), Protocol: netstate.TCP, Port: 80, Refused: "10.0.0.0-10.0.0.255"}
 	if entries, err := g.List(t.Context()); err != nil || !slices.Equal(entries, []netstate.GuardKey{want}) {
 		t.Errorf("List = %v, %v, want %v", entries, err, want)
 	}
 	if _, err := conn.GetSetByName(table, old.Name); err == nil {
-		t.Error("the old set is left behind")
+		t.Error("the old set was not deleted")
 	}
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// takeOverRefused returns the entries of the sets of intervals in which earlier versions keep refused
-// clients, and queues the deletion of those sets. The rules that use them must be replaced earlier in
-// the same transaction.
-func takeOverRefused(conn *nftables.Conn) ([]netstate.GuardKey, error) {
+// migrateRefusedSets returns the entries in the interval sets that earlier versions used for
+// refused clients, and queues the deletion of those sets. The rules that use them must be replaced
+// earlier in the same transaction.
+func migrateRefusedSets(conn *nftables.Conn) ([]netstate.GuardKey, error) {
 	var entries []netstate.GuardKey
 	for _, f := range nft.Families {
-		old := &nftables.Set{Table: inetTable(), Name: "refused" + f.Name}
-		if _, err := conn.GetSetByName(old.Table, old.Name); err != nil {
+		old := &nftables.Set{Table: inetTable(), Name: "refused" + f.Version}
+		if !nft.HasSet(conn, old) {
 			continue
 		}
 		elements, err := conn.GetSetElements(old)
@@ -29,13 +29,14 @@ func takeOverRefused(conn *nftables.Conn) ([]netstate.GuardKey, error) {
 			}
 		}
 		conn.DelSet(old)
-		// After a downgrade the map has elements that nobody has maintained.
-		conn.FlushSet(entrySet(restrictedSet + f.Name))
+		// After a downgrade and a new upgrade, the map's elements are outdated.
+		conn.FlushSet(entrySet(restrictedSet + f.Version))
 	}
 	return entries, nil
 }
 
-// parseRefused reads an interval of address, protocol, port and client; false for an element of another kind.
+// parseRefused decodes an interval of address, protocol, port and client. It returns false for any
+// other element.
 func parseRefused(element nftables.SetElement) (netstate.GuardKey, bool) {
 	const portAndProtocol = 8
 	size := (len(element.Key) - portAndProtocol) / 2
@@ -44,7 +45,7 @@ func parseRefused(element nftables.SetElement) (netstate.GuardKey, bool) {
 	}
 	service := size + portAndProtocol
 	k, ok := parseElement(element.Key[:service])
-	first, last := nft.AddressIn(element.Key[service:]), nft.AddressIn(element.KeyEnd[service:])
+	first, last := nft.ParseAddress(element.Key[service:]), nft.ParseAddress(element.KeyEnd[service:])
 	k.Refused = netstate.ClientsFrom(first, last)
 	return k, ok
 }

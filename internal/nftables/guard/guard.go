@@ -1,18 +1,15 @@
-// Package guard keeps the nftables table round the virtual IP addresses of one
-// network namespace: what reaches IPVS, what is tracked, what is dropped.
+// Package guard manages a director's nftables table, which decides for the packets to and from VIPs
+// which ones reach IPVS, which are tracked and which are dropped.
 //
-// table.go shows all of the table: its sets, and its chains in the order in which a
-// packet meets them. The rules of each purpose are in a file of their own; a new
-// purpose is a file, and a line in table.go. entries.go changes the table's content.
-// Package nft has the building blocks of rules, and writes the table.
+// Start with table.go, which lists the sets and the chains in the order that a packet traverses
+// them. Each feature has its rules in one file and a line in describe. entries.go adds and removes
+// the entries for VIPs and services. Package nft provides the building blocks and writes the table.
 //
-// The package knows nothing of IPVS's services but the entries that it is given, and
-// nothing of what is wanted but its Settings.
+// The package does not read IPVS. Its only inputs are the entries and the Settings.
 package guard
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -24,32 +21,31 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Guard works on the table of one network namespace. It remembers nothing. Calls of
-// Ensure and Remove must take turns; the others may come at any time.
+// Guard manages the table of one network namespace, and has no state of its own. Ensure and Remove
+// must not be called concurrently; the other methods may be called at any time.
 type Guard struct {
-	// NetNS is an open network namespace; 0 is the process's own.
+	// NetNS is the file descriptor of the namespace, or 0 for that of the calling thread.
 	NetNS int
-	// Timeout is how long the kernel may take for one exchange.
+	// Timeout limits each exchange with the kernel.
 	Timeout time.Duration
-	// Marks are those of marked services.
-	Marks Marks
+	Marks   Marks
 }
 
-// Marks says which firewall mark each marked service has.
+// Marks allocates the firewall marks of marked services.
 type Marks interface {
-	// Mark returns the mark of an entry's service, the same one each time.
+	// Mark returns the stable mark of an entry's service.
 	Mark(netstate.GuardKey) uint32
-	// Learn is told the mark that the table has for an entry.
+	// Learn records a mark that was found in the kernel.
 	Learn(k netstate.GuardKey, mark uint32)
 }
 
-// Settings are what the table is made of besides its entries. Nil is for what nobody
-// has decided yet: the rules of an earlier process stay.
+// Settings are the desired state of the table, apart from its entries. A nil pointer means that the
+// setting is not known yet, and keeps the rules of an earlier process.
 type Settings struct {
-	// Uplink is the name of the announcement interface, as the kernel has it: nftables
-	// knows no alternative names.
+	// Uplink is the primary name of the announcement interface. nftables does not support
+	// alternative names.
 	Uplink string
-	// Links are the names of other interfaces by which packets from a VIP come in.
+	// Links are the other interfaces on which packets from a VIP arrive.
 	Links []string
 	// Directors are the MAC addresses of the pool's other directors.
 	Directors *[]net.HardwareAddr
@@ -66,14 +62,18 @@ func (g Guard) MissingModules(ctx context.Context) (nft.Modules, error) {
 	return g.namespace().MissingModules(ctx)
 }
 
-// Ensure brings the table about as the settings want it. Rules that are as they should
-// be are left alone; else all of them are replaced in one transaction, so that a table
-// of another version is taken over without a gap. Of the sets only elements change that
-// have to.
+// Watch signals when the table is deleted. See nft.Namespace.WatchTable.
+func (g Guard) Watch(ctx context.Context) (<-chan struct{}, error) {
+	return g.namespace().WatchTable(ctx, tableName)
+}
+
+// Ensure creates or updates the table. If any rule differs, it replaces all rules in one
+// transaction, so that the table of another version is adopted without a gap. It changes only the
+// set elements that differ.
 //
-// A table that is made anew gets the entries that entries returns in the same
-// transaction. With entries that came one by one, VIPs without their services would be
-// dropped meanwhile. Ensure returns those that it added.
+// If the table does not exist, Ensure calls entries, adds the result in the same transaction and
+// returns it. Adding entries one by one would drop traffic for VIPs whose services are still
+// missing.
 func (g Guard) Ensure(
 	ctx context.Context, want Settings, entries func(context.Context) ([]netstate.GuardKey, error),
 ) ([]netstate.GuardKey, error) {
@@ -85,7 +85,7 @@ func (g Guard) Ensure(
 	if err != nil {
 		return nil, err
 	}
-	rules, elements := t.HasRules(conn), t.Compare(conn)
+	rules, elements := t.HasRules(conn), t.DiffSets(conn)
 	if rules && elements {
 		return nil, nil
 	}
@@ -93,13 +93,13 @@ func (g Guard) Ensure(
 		t.Chains = nil
 	}
 	var added []netstate.GuardKey
-	if !exists(conn) {
+	if !nft.HasSet(conn, entrySet("vips4")) {
 		if added, err = entries(ctx); err != nil {
 			return nil, fmt.Errorf("building the guard: %w", err)
 		}
 		for _, k := range added {
 			for name, element := range g.elements(k) {
-				put(&t, name, element)
+				addElement(&t, name, element)
 			}
 		}
 	}
@@ -107,14 +107,14 @@ func (g Guard) Ensure(
 	for _, f := range nft.Families {
 		conn.AddTable(familyTable(f))
 	}
-	if err := t.Build(conn); err != nil {
+	if err := t.Queue(conn); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
 	if err := queueRestrictions(conn, added, !rules); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
 	if err := conn.Flush(); err != nil {
-		return nil, fmt.Errorf("building the guard: %w", nft.OrNoNftables(err))
+		return nil, fmt.Errorf("building the guard: %w", nft.WrapUnsupported(err))
 	}
 	return added, nil
 }
@@ -123,28 +123,21 @@ func (g Guard) Ensure(
 // replaced, it also converts the refused clients of an earlier version.
 func queueRestrictions(conn *nftables.Conn, entries []netstate.GuardKey, replacesRules bool) error {
 	if replacesRules {
-		earlier, err := takeOverRefused(conn)
+		earlier, err := migrateRefusedSets(conn)
 		if err != nil {
 			return err
 		}
 		entries = slices.Concat(entries, earlier)
 	}
-	wanted := make(map[netstate.GuardKey]bool, len(entries))
+	desired := make(map[netstate.GuardKey]bool, len(entries))
 	for _, k := range entries {
-		wanted[k] = true
+		desired[k] = true
 	}
 	var none restrictions
-	return none.queue(conn, none.with(wanted))
+	return none.queue(conn, none.with(desired))
 }
 
-// exists says whether there is a guard. A set is asked for because the library keeps no
-// errno of a dump.
-func exists(conn *nftables.Conn) bool {
-	_, err := conn.GetSetByName(inetTable(), "vips4")
-	return err == nil
-}
-
-// Remove takes the whole table away. That there is none is no error.
+// Remove deletes the guard's tables, if they exist.
 func (g Guard) Remove(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -155,9 +148,7 @@ func (g Guard) Remove(ctx context.Context) error {
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyINet, nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
 		conn.DelTable(&nftables.Table{Name: tableName, Family: family})
-		err = conn.Flush()
-		// A kernel that has no nftables has no guard either.
-		if err != nil && !errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) {
+		if err := conn.Flush(); err != nil && !nft.IsUnsupported(err) {
 			return fmt.Errorf("removing the guard: %w", err)
 		}
 	}

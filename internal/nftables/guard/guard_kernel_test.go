@@ -21,7 +21,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// marks gives a marked service its port as mark.
+// marks derives a service's mark from its port.
 type marks map[netstate.GuardKey]uint32
 
 func (marks) Mark(k netstate.GuardKey) uint32 { return nft.MarkPrefix | uint32(k.Port) }
@@ -32,11 +32,11 @@ func guardOf(ns *netlab.NS) guard.Guard {
 	return guard.Guard{NetNS: ns.FD(), Timeout: time.Minute, Marks: marks{}}
 }
 
-func nothing(context.Context) ([]netstate.GuardKey, error) { return nil, nil }
+func noEntries(context.Context) ([]netstate.GuardKey, error) { return nil, nil }
 
 func ensure(t *testing.T, g guard.Guard, s guard.Settings) {
 	t.Helper()
-	if _, err := g.Ensure(t.Context(), s, nothing); err != nil {
+	if _, err := g.Ensure(t.Context(), s, noEntries); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -50,8 +50,8 @@ func port(n int) netstate.GuardKey {
 	return netstate.GuardKey{VIP: vip, Protocol: netstate.TCP, Port: uint16(n)}
 }
 
-func TestManyEntriesAreOneTransaction(t *testing.T) {
-	const services = 600 // more than one message takes
+func TestChangeUsesOneTransaction(t *testing.T) {
+	const services = 600 // Needs several messages.
 	ns := netlab.New(t)
 	g := guardOf(ns)
 	add := make([]netstate.GuardChange, 0, 2*services+1)
@@ -62,7 +62,7 @@ func TestManyEntriesAreOneTransaction(t *testing.T) {
 		add = append(add, netstate.GuardChange{Verb: netstate.Add, Entry: port(n + 1)}, netstate.GuardChange{Verb: netstate.Add, Entry: marked})
 	}
 	if err := g.Change(t.Context(), add...); !errors.Is(err, guard.ErrGone) {
-		t.Errorf("without a table: %v, want ErrGone", err)
+		t.Errorf("Change() without a table = %v, want ErrNoTable", err)
 	}
 	ensure(t, g, uplink)
 	before := ns.Generation()
@@ -72,11 +72,11 @@ func TestManyEntriesAreOneTransaction(t *testing.T) {
 	if after := ns.Generation(); after != before+1 {
 		t.Errorf("%d transactions, want 1", after-before)
 	}
-	if there, err := g.List(t.Context()); err != nil || len(there) != len(add) {
-		t.Errorf("the table has %d entries, %v, want %d", len(there), err, len(add))
+	if existing, err := g.List(t.Context()); err != nil || len(existing) != len(add) {
+		t.Errorf("the table has %d entries, %v, want %d", len(existing), err, len(add))
 	}
 
-	// One that is gone already keeps no other from going, and the last word counts.
+	// A missing entry does not block other deletions, and the last change to an entry wins.
 	var last []netstate.GuardChange
 	for n := range services {
 		last = append(last, netstate.GuardChange{Verb: netstate.Del, Entry: port(n + 2)})
@@ -85,7 +85,7 @@ func TestManyEntriesAreOneTransaction(t *testing.T) {
 	if err := g.Change(t.Context(), last...); err != nil {
 		t.Fatal(err)
 	}
-	there, err := g.Read(t.Context(), func(yield func(netstate.GuardKey) bool) {
+	existing, err := g.Read(t.Context(), func(yield func(netstate.GuardKey) bool) {
 		for n := range services + 1 {
 			if !yield(port(n + 1)) {
 				return
@@ -93,20 +93,19 @@ func TestManyEntriesAreOneTransaction(t *testing.T) {
 		}
 	})
 	want := map[netstate.GuardKey]netstate.Present{port(1): {}, port(7): {}}
-	if diff := cmp.Diff(want, there, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" || err != nil {
+	if diff := cmp.Diff(want, existing, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" || err != nil {
 		t.Errorf("%v, entries (-want +got):\n%s", err, diff)
 	}
 }
 
-// TestATableOfAnEarlierVersionIsTakenOverInOneTransaction has the table that directors
-// of 00d803c left, with rules that say something else.
-func TestATableOfAnEarlierVersionIsTakenOverInOneTransaction(t *testing.T) {
+// The initial table has the layout of version 00d803c, with different rules.
+func TestLegacyTableIsAdoptedInOneTransaction(t *testing.T) {
 	ns := netlab.New(t)
 	g := guardOf(ns)
-	leaveEarlierTable(t, ns)
+	createLegacyTable(t, ns)
 	before := ns.Generation()
 	if _, err := g.Ensure(t.Context(), uplink, func(context.Context) ([]netstate.GuardKey, error) {
-		t.Error("the entries are taken for gone")
+		t.Error("Ensure treated the existing table as missing")
 		return nil, nil
 	}); err != nil {
 		t.Fatal(err)
@@ -114,9 +113,9 @@ func TestATableOfAnEarlierVersionIsTakenOverInOneTransaction(t *testing.T) {
 	if after := ns.Generation(); after != before+1 {
 		t.Errorf("%d transactions, want 1", after-before)
 	}
-	there, err := g.List(t.Context())
-	if err != nil || len(there) != 3 {
-		t.Errorf("the table has %v, %v, want the three entries that were there", there, err)
+	existing, err := g.List(t.Context())
+	if err != nil || len(existing) != 3 {
+		t.Errorf("List() = %v, %v, want the three existing entries", existing, err)
 	}
 	conn, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
 	if err != nil {
@@ -136,9 +135,9 @@ func TestATableOfAnEarlierVersionIsTakenOverInOneTransaction(t *testing.T) {
 	}
 }
 
-// leaveEarlierTable makes the sets and chains of 00d803c, with a rule that drops nothing
-// in each chain, and the entries of one marked service.
-func leaveEarlierTable(t *testing.T, ns *netlab.NS) {
+// createLegacyTable creates the sets and chains of version 00d803c, with a no-op rule in each chain
+// and the entries of one marked service.
+func createLegacyTable(t *testing.T, ns *netlab.NS) {
 	t.Helper()
 	conn, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
 	if err != nil {

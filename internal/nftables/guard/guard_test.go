@@ -5,50 +5,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/nftables"
-
-	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-func TestOnlyElementsThatDifferAreWritten(t *testing.T) {
-	elements := func(pairs ...string) []nftables.SetElement {
-		var list []nftables.SetElement
-		for _, pair := range pairs {
-			list = append(list, nftables.SetElement{Key: []byte(pair[:1]), Val: []byte(pair[1:])})
-		}
-		return list
-	}
-	for name, tc := range map[string]struct{ have, want, missing, surplus []nftables.SetElement }{
-		"the same in another order": {have: elements("a1", "b2"), want: elements("b2", "a1")},
-		"one more":                  {have: elements("a1"), want: elements("a1", "b2"), missing: elements("b2")},
-		"one less":                  {have: elements("a1", "b2"), want: elements("b2"), surplus: elements("a1")},
-		"another value":             {have: elements("a1", "b2"), want: elements("a3", "b2"), missing: elements("a3"), surplus: elements("a1")},
-		"one that is listed twice":  {have: elements("a1", "a1", "b2", "b2"), want: elements("b2"), surplus: elements("a1")},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for _, d := range []struct{ what, got, want any }{
-				{"missing", nft.Difference(tc.want, tc.have), tc.missing},
-				{"surplus", nft.Difference(tc.have, tc.want), tc.surplus},
-			} {
-				if diff := cmp.Diff(d.want, d.got, cmpEmpty); diff != "" {
-					t.Errorf("%s (-want +got):\n%s", d.what, diff)
-				}
-			}
-		})
-	}
-}
-
-// cmpEmpty takes no elements for no elements.
-var cmpEmpty = cmp.Transformer("elements", func(list []nftables.SetElement) map[string]string {
-	values := map[string]string{}
-	for _, e := range list {
-		values[string(e.Key)+string(e.Val)] += "once "
-	}
-	return values
-})
-
-// TestAnotherVIPToHandOnChangesNoRule: only elements of the relay's maps change.
-func TestAnotherVIPToHandOnChangesNoRule(t *testing.T) {
+// Only the elements of the relay's maps change.
+func TestAddingRelayedVIPChangesNoRule(t *testing.T) {
 	to := map[netip.Addr]netip.Addr{netip.MustParseAddr("192.0.2.100"): netip.MustParseAddr("192.0.2.3")}
 	comments := func() []string {
 		var list []string
@@ -66,13 +26,21 @@ func TestAnotherVIPToHandOnChangesNoRule(t *testing.T) {
 	}
 }
 
-// TestSetsHaveIdentifiersOfTheirOwn: they go into one transaction.
-func TestSetsHaveIdentifiersOfTheirOwn(t *testing.T) {
+// The sets share one transaction.
+func TestSetIDsAreUnique(t *testing.T) {
 	seen := map[uint32]string{}
 	for _, s := range describe(Settings{Relay: &Relay{}}).Sets {
 		if other, again := seen[s.Set.ID]; again || s.Set.ID == 0 {
-			t.Errorf("%s has identifier %d, as %s has", s.Set.Name, s.Set.ID, other)
+			t.Errorf("%s has ID %d, which is zero or also used by %s", s.Set.Name, s.Set.ID, other)
 		}
 		seen[s.Set.ID] = s.Set.Name
+	}
+}
+
+func TestHidingRulesAreKeptUntilDirectorsAreKnown(t *testing.T) {
+	for _, c := range describe(Settings{}).Chains {
+		if name := c.Chain.Name; (name == "mark" || name == "reveal") && (!c.KeepRules || len(c.Rules) > 0) {
+			t.Errorf("%d rules replace those of an earlier process in chain %s", len(c.Rules), name)
+		}
 	}
 }

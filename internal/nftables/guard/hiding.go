@@ -4,50 +4,47 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// IPVS looks for a connection before it looks for a service, marked or not. An old
-// one here that leads to the director that a packet comes from would send it back,
-// and round it would go. So what another director sends for a marked service, and a
-// socket here takes, is hidden from IPVS, packet by packet: from just before IPVS
-// until just behind it the packet is for an address that has no service and no connection.
-// Nobody else looks meanwhile: the route is found, address translation passes
-// untracked packets by, and checksums are compared later, when all is as it was.
+// IPVS looks up a connection before it looks up a service, marked or not. If a stale connection
+// here points to the director that sent a packet, the packet loops between the two. So a packet
+// that another director sent for a marked service, and that a local socket accepts, is hidden from
+// IPVS: its destination is changed just before IPVS and restored just after. Nothing else sees the
+// change: routing is done, NAT ignores untracked packets, and checksums are verified later.
 //
-// Not every field will do: since Linux 7.2 a rule that writes another one than nft_payload.c
-// lists is taken, and breaks off.
+// The choice of header field matters. Since Linux 7.2, a rule that writes a field which
+// nft_payload.c does not list is accepted but aborts at run time.
 
-// HiddenMark is the mark of packets that are hidden. No service has it.
+// HiddenMark is the firewall mark of hidden packets. No service uses it.
 const HiddenMark = nft.MarkPrefix
 
-// hidden changes the first byte of a destination, and changes it back.
-const hidden = 0xf0
+// hideMask is XORed into the first byte of the destination.
+const hideMask = 0xf0
 
-// hide adds what reveals packets behind IPVS. Until the directors are known the rules of an
-// earlier process hide, perhaps in another way, and it is its own that have to reveal.
-func hide(t *nft.Table, known bool) {
-	shown := reveal.In(inetTable())
-	shown.Kept = !known
-	if known {
+// addRevealChain adds the chain that restores hidden packets. Until the directors are known, the
+// rules of an earlier process do the hiding, possibly in a different way, so its reveal rules must
+// stay too.
+func addRevealChain(t *nft.Table, directorsKnown bool) {
+	chain := revealChain.In(inetTable())
+	chain.KeepRules = !directorsKnown
+	if directorsKnown {
 		for _, f := range nft.Families {
-			shown.Rules = append(shown.Rules, nft.Rule{Comment: "destination revealed, IPv" + f.Name, Exprs: nft.Concat(
-				f.Is(), markIs(HiddenMark), turnByte(f, f.Dest, 0, hidden),
-			)})
+			chain.Rules = append(chain.Rules, f.Rule("destination revealed",
+				markIs(HiddenMark), flipAddressBits(f, f.Dest, 0, hideMask),
+			))
 		}
 	}
-	t.Chains = append(t.Chains, shown)
+	t.Chains = append(t.Chains, chain)
 }
 
-// hidingRules come before what else is said of packets from directors. Besides what
-// it has scheduled, a director sends on what it does not know (see Relay): no
-// beginnings of connections, and IPVS may know those here. They find at most a
-// socket that listens, mostly on all addresses, and pass; open connections have an
-// address, and those that are being opened or have been closed are sockets that
-// the first rule does not match.
+// hidingRules must precede the other rules for packets from directors. The first rule exempts
+// relayed packets (see Relay), whose connections the local IPVS may know. Those packets have no SYN
+// and find at most a listening socket, which is usually bound to the wildcard address. Established,
+// opening and closed local connections have sockets that the rule does not match.
 func hidingRules() []nft.Rule {
-	rules := []nft.Rule{{Comment: "sent on by a director", Exprs: nft.Concat(senderIsDirector(), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}}
+	rules := []nft.Rule{nft.NewRule("sent on by a director", senderIsDirector(), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}
 	for _, f := range nft.Families {
-		rules = append(rules, nft.Rule{Comment: "hidden from IPVS by its destination, IPv" + f.Name, Exprs: nft.Concat(
-			f.Is(), senderIsDirector(), isMarked(f), hasSocket(), nft.Counter(), setMark(HiddenMark), turnByte(f, f.Dest, 0, hidden), nft.Accept(),
-		)})
+		rules = append(rules, f.Rule("hidden from IPVS by its destination",
+			senderIsDirector(), isMarked(f), hasSocket(), nft.Counter(), setMark(HiddenMark), flipAddressBits(f, f.Dest, 0, hideMask), nft.Accept(),
+		))
 	}
 	return rules
 }

@@ -7,44 +7,41 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// schedule adds what marks packets that are for a marked service and were not sent by
-// a director of the pool: only such packets are scheduled. What a director sends it has
-// scheduled already, and this node is the real server that it chose. When IPVS
-// sends a packet on the mark comes off.
+// addMarking adds the rules that set the firewall mark of marked services, so that IPVS schedules
+// them. Packets from the pool's other directors are not marked: they are already scheduled, and
+// this node is their real server. The mark is cleared when IPVS forwards the packet.
 //
-// Directors are the MAC addresses of the pool's others. Until it is known which these
-// are, the rules of an earlier process stay, and what it put in.
-func schedule(t *nft.Table, directors *[]net.HardwareAddr) {
+// If directors is nil, the rules and set elements of an earlier process are kept.
+func addMarking(t *nft.Table, directors *[]net.HardwareAddr) {
 	senders := nft.Set{
-		Set:      &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr},
-		Replaced: directors != nil,
+		Set:       &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr},
+		Exclusive: directors != nil,
 	}
-	marks := mark.In(inetTable())
-	marks.Kept = directors == nil
+	marks := markChain.In(inetTable())
+	marks.KeepRules = directors == nil
 	if directors != nil {
 		for _, mac := range *directors {
 			senders.Elements = append(senders.Elements, nftables.SetElement{Key: mac})
 		}
-		marks.Rules = append(hidingRules(), nft.Rule{Comment: "sent by one of " + digestMACs(*directors), Exprs: nft.Concat(senderIsDirector(), nft.Accept())})
+		marks.Rules = append(hidingRules(), nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
 		for _, f := range nft.Families {
-			marks.Rules = append(marks.Rules, nft.Rule{Comment: "marked services, IPv" + f.Name, Exprs: nft.Concat(f.Is(), setServiceMark(f))})
+			marks.Rules = append(marks.Rules, f.Rule("marked services", setServiceMark(f)))
 		}
 	}
-	// Others have marks with the same bits, Calico for one: only what IPVS sends on had ours.
-	off := unmark.In(inetTable())
+	// Other programs, such as Calico, use the same mark bits, so only packets for VIPs are cleared.
+	off := unmarkChain.In(inetTable())
 	for _, f := range nft.Families {
-		off.Rules = append(off.Rules, nft.Rule{Comment: "marks come off what is for a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), markIsOurs(), setMark(0))})
+		off.Rules = append(off.Rules, f.Rule("marks come off what is for a VIP", f.IsVIP(f.Dest), markIsOurs(), setMark(0)))
 	}
 	t.Sets = append(t.Sets, senders)
 	t.Chains = append(t.Chains, marks, off)
 }
 
-// digestMACs tells one set of directors from another.
+// digestMACs returns a short fingerprint of a set of directors, for a rule comment.
 func digestMACs(macs []net.HardwareAddr) string {
 	names := make([]string, 0, len(macs))
 	for _, mac := range macs {
@@ -54,18 +51,12 @@ func digestMACs(macs []net.HardwareAddr) string {
 	return fmt.Sprintf("%d directors (%s)", len(names), digest(names))
 }
 
-// isMarked matches packets of marked services; the mark is in the first register
-// then.
+// isMarked matches packets of marked services and loads their mark.
 func isMarked(f nft.Family) []expr.Any {
-	find := f.IsService()
-	// A map is looked up into a register, or the kernel refuses.
-	find[len(find)-1] = &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: "marks" + f.Name,
-	}
-	return find
+	return nft.Concat(f.LoadService(), nft.MapLookup("marks"+f.Version))
 }
 
-// setServiceMark gives a packet the mark of its service, and leaves all others alone.
+// setServiceMark sets the mark of packets for marked services.
 func setServiceMark(f nft.Family) []expr.Any {
-	return append(isMarked(f), &expr.Counter{}, &expr.Meta{Key: expr.MetaKeyMARK, SourceRegister: true, Register: unix.NFT_REG_1})
+	return nft.Concat(isMarked(f), nft.Counter(), nft.StoreMeta(expr.MetaKeyMARK))
 }

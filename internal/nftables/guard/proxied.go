@@ -7,21 +7,23 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// kube-proxy, or what stands in for it, translates the VIPs of some services to their endpoints. It can
-// do so with packets that are tracked, and that nothing here has translated.
+// For some services, kube-proxy or its replacement translates the VIP to an endpoint. That works
+// only for packets that are tracked and that the guard has not translated.
 
-// leaveToProxy is the rule that passes packets of such services by the chain that it is in.
-func leaveToProxy(f nft.Family) nft.Rule {
-	return nft.Rule{Comment: "left to the cluster's proxy, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsIn(entrySet("proxied"+f.Name)), nft.Counter(), nft.Accept())}
+// acceptProxied returns the rule that exempts such services from the rest of a chain.
+func acceptProxied(f nft.Family) nft.Rule {
+	return f.Rule("left to the cluster's proxy", f.ServiceIn(entrySet("proxied"+f.Version)), nft.Counter(), nft.Accept())
 }
 
-// leaveInternal does the same for the node's own clients, which match own. Where says how they are known.
-func leaveInternal(f nft.Family, where string, own []expr.Any) nft.Rule {
-	return nft.Rule{Comment: "own left to the cluster's proxy, " + where + ", IPv" + f.Name, Exprs: nft.Concat(f.Is(), own, f.IsIn(entrySet("internal"+f.Name)), nft.Counter(), nft.Accept())}
+// acceptInternal does the same only for local clients, which localClients matches. where describes
+// that match in the rule's comment.
+func acceptInternal(f nft.Family, where string, localClients []expr.Any) nft.Rule {
+	return f.Rule("own left to the cluster's proxy, "+where, localClients, f.ServiceIn(entrySet("internal"+f.Version)), nft.Counter(), nft.Accept())
 }
 
-// KubeProxyRules returns iptables or nftables, by the rules of kube-proxy that the node has; empty if none are
-// found. Its ipvs mode has rules of iptables too. Those of the legacy variant of iptables cannot be seen from here.
+// KubeProxyRules returns "iptables" or "nftables", depending on which kube-proxy rules the node
+// has, or "" if it finds none. The ipvs mode also has iptables rules. Rules of iptables-legacy are
+// not detected.
 func (g Guard) KubeProxyRules() string {
 	conn, err := g.namespace().Connect()
 	if err != nil {

@@ -8,43 +8,39 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Relay says where packets of TCP connections go that are for a VIP and that
-// this node's IPVS does not know: to the director that had the VIP before, whose
-// kernel may know them. So a connection that was open when a VIP moved lives on
-// although no state was shared. The zero Relay hands nothing on.
+// Relay forwards packets of TCP connections that the local IPVS does not know to the director that
+// had the VIP before, whose IPVS may know them. Connections thus survive a move of the VIP even
+// without connection sync. The zero Relay forwards nothing.
 type Relay struct {
 	// Interface is the announcement interface.
 	Interface string
-	// Index is the interface's; with 0 nothing is handed on.
+	// Index is the index of Interface. With 0, nothing is relayed.
 	Index int
-	// To has for each VIP the address there, of the same family, of the director that
-	// had it before: several VIPs may come from several directors.
+	// To maps each VIP to the address, in the same family, of its previous director.
 	To map[netip.Addr]netip.Addr
-	// Moving has those VIPs of To that this node has since a moment, or may get at any.
-	// Directors hear of each other's connections every 2 s, so younger ones are not
-	// known here, and where a process here listens on a marked service's port it would
-	// reset them. For these VIPs such packets are handed on too, if nothing but a
-	// listening socket takes them. Later they end handshakes with SYN cookies.
+	// Moving holds the VIPs in To that this node has just acquired or may acquire at any time.
+	// Connection sync runs every 2 s, so newer connections are unknown here, and a local process
+	// that listens on a marked service's port would reset them. For these VIPs, packets that match
+	// only a listening socket are relayed too. For other VIPs such packets complete SYN cookie
+	// handshakes.
 	Moving map[netip.Addr]bool
-	// Directors are the MAC addresses of all other directors of the pool. What one
-	// of them hands on is not handed on again: it is answered here, with a reset.
+	// Directors are the MAC addresses of the pool's other directors. Packets that they relayed are
+	// not relayed again, but answered with a reset.
 	Directors []net.HardwareAddr
 }
 
-// relayUnknown adds the relay's chain and sets of each family. Its tables are those of
-// one family, since only there can a packet be sent to another host (nft_dup_ipv4,
-// nft_dup_ipv6). Without a relay that has been decided on, what is there stays.
-func relayUnknown(t *nft.Table, r *Relay, missing nft.Modules) {
+// addRelay adds the relay's chain and sets to the ip and ip6 tables, because only those support dup
+// (nft_dup_ipv4, nft_dup_ipv6). If r is nil, the existing rules are kept.
+func addRelay(t *nft.Table, r *Relay, missing nft.Modules) {
 	for _, f := range nft.Families {
-		unknown := relay.In(familyTable(f))
-		unknown.Kept = r == nil
+		unknown := relayChain.In(familyTable(f))
+		unknown.KeepRules = r == nil
 		if r != nil {
 			to, moving := r.sets(f)
 			unknown.Rules = r.rules(f, len(to.Elements) > 0, missing)
@@ -54,58 +50,49 @@ func relayUnknown(t *nft.Table, r *Relay, missing nft.Modules) {
 	}
 }
 
-// sets returns the VIPs of a family of which packets are handed on, each with the
-// address that they go to, and those that are moving.
+// sets returns the kernel's form of To and Moving for one family.
 func (r Relay) sets(f nft.Family) (to, moving nft.Set) {
-	to = nft.Set{Replaced: true, Set: &nftables.Set{
-		Table: familyTable(f), Name: "relay" + f.Name, IsMap: true,
-		KeyType: f.AddressType, DataType: f.AddressType, KeyByteOrder: binaryutil.BigEndian,
-	}}
+	to = nft.Set{Exclusive: true, Set: f.NewMap(familyTable(f), "relay", f.AddressType, f.AddressType)}
 	for _, vip := range slices.SortedFunc(maps.Keys(r.To), netip.Addr.Compare) {
-		if f.Has(vip) && f.Has(r.To[vip]) {
+		if f.Contains(vip) && f.Contains(r.To[vip]) {
 			to.Elements = append(to.Elements, nftables.SetElement{Key: vip.AsSlice(), Val: r.To[vip].AsSlice()})
 		}
 	}
-	moving = nft.Set{Replaced: true, Set: &nftables.Set{
-		Table: familyTable(f), Name: "moving" + f.Name, KeyType: f.AddressType, KeyByteOrder: binaryutil.BigEndian,
-	}}
+	moving = nft.Set{Exclusive: true, Set: f.NewSet(familyTable(f), "moving", f.AddressType)}
 	for _, vip := range slices.SortedFunc(maps.Keys(r.Moving), netip.Addr.Compare) {
-		if f.Has(vip) && r.Moving[vip] {
+		if f.Contains(vip) && r.Moving[vip] {
 			moving.Elements = append(moving.Elements, nftables.SetElement{Key: vip.AsSlice()})
 		}
 	}
 	return to, moving
 }
 
-// rules hand on what is no beginning of a connection and comes from no director, as
-// the relay's map says, if it has VIPs of the family.
+// rules returns the rules that relay TCP packets without SYN, unless a director sent them.
 func (r Relay) rules(f nft.Family, hasVIPs bool, missing nft.Modules) []nft.Rule {
 	if !hasVIPs || r.Index == 0 || missing.HasAny(dupModule(f)) {
 		return nil
 	}
 	var rules []nft.Rule
 	for _, mac := range r.Directors {
-		rules = append(rules, nft.Rule{Comment: "relayed by " + mac.String(), Exprs: nft.Concat(
-			nft.InterfaceIs(r.Interface), senderIs(mac), nft.Accept(),
-		)})
+		rules = append(rules, nft.NewRule("relayed by "+mac.String(), nft.InterfaceIs(r.Interface), loadSourceMAC(), nft.Equals(mac), nft.Accept()))
 	}
-	// The copy has one hop less, which nobody compares with zero: between two directors that
-	// do not have each other's MAC addresses a packet would circle for ever.
-	handOn := nft.Concat(hasHopsLeft(f), relayed(f), nft.Counter(), nft.SendOn(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
+	// dup decrements the hop limit but does not check it, so without hasHopsLeft a packet could
+	// loop forever between two directors that do not know each other's MAC addresses.
+	forward := nft.Concat(hasHopsLeft(f), lookupRelayTarget(f), nft.Counter(), nft.DupTo(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
 	where := fmt.Sprintf("on %s (%d)", r.Interface, r.Index)
-	// IPVS lets through, too, what it has chosen this node for, and nothing tells that
-	// from what it does not know. So no packet of a marked service is handed on whose
-	// port a process here listens on. Without socket lookups that may be any of them.
-	local := nft.Rule{Comment: "marked services of this node", Exprs: nft.Concat(markIsOurs(), hasSocket(), nft.Accept())}
+	// IPVS also passes on packets for which it chose this node, and these look like unknown ones.
+	// So a marked service is not relayed if a local process listens on its port. Without socket
+	// lookups, no marked service is relayed.
+	local := nft.NewRule("marked services of this node", markIsOurs(), hasSocket(), nft.Accept())
 	if missing.HasAny(nft.ModuleSocket) {
-		local = nft.Rule{Comment: "marked services", Exprs: nft.Concat(markIsOurs(), nft.Accept())}
+		local = nft.NewRule("marked services", markIsOurs(), nft.Accept())
 	}
 	return append(rules,
-		nft.Rule{Comment: "young connections of marked services with hops left " + where, Exprs: nft.Concat(
-			nft.InterfaceIs(r.Interface), markIsOurs(), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), handOn,
-		)},
+		nft.NewRule("young connections of marked services with hops left "+where,
+			nft.InterfaceIs(r.Interface), markIsOurs(), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), forward,
+		),
 		local,
-		nft.Rule{Comment: "relay what has hops left " + where, Exprs: nft.Concat(nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), handOn)},
+		nft.NewRule("relay what has hops left "+where, nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), forward),
 	)
 }
 
@@ -116,7 +103,7 @@ func dupModule(f nft.Family) nft.Module {
 	return nft.ModuleDup6
 }
 
-// Blocked returns the missing module because of which no VIP of the relay can be relayed, or "".
+// Blocked returns the missing module that prevents relaying for all VIPs, or "".
 func (r Relay) Blocked(missing nft.Modules) nft.Module {
 	var blocked nft.Module
 	for vip := range r.To {
@@ -130,24 +117,14 @@ func (r Relay) Blocked(missing nft.Modules) nft.Module {
 	return blocked
 }
 
-// isMoving says that the destination is a VIP that is moving.
-func isMoving(f nft.Family) []expr.Any {
-	return []expr.Any{f.Address(f.Dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: "moving" + f.Name}}
-}
+func isMoving(f nft.Family) []expr.Any { return f.AddressIn(f.Dest, "moving"+f.Version) }
 
-// hasHopsLeft says that a packet may be sent on once more (TTL and hop limit of RFC 791
-// and RFC 8200).
+// hasHopsLeft matches packets whose TTL or hop limit allows forwarding them.
 func hasHopsLeft(f nft.Family) []expr.Any {
-	return []expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Hops, Len: 1, DestRegister: unix.NFT_REG_1},
-		&expr.Cmp{Op: expr.CmpOpGt, Register: unix.NFT_REG_1, Data: []byte{1}},
-	}
+	return nft.Concat(nft.LoadPayload(expr.PayloadBaseNetworkHeader, f.HopLimit, 1), nft.Compare(expr.CmpOpGt, []byte{1}))
 }
 
-// relayed looks the destination up in the relay's map; where it goes is in the
-// first register then. What is not there does not match.
-func relayed(f nft.Family) []expr.Any {
-	return []expr.Any{f.Address(f.Dest), &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: "relay" + f.Name,
-	}}
+// lookupRelayTarget matches packets for a relayed VIP, and loads the address of its previous director.
+func lookupRelayTarget(f nft.Family) []expr.Any {
+	return nft.Concat(f.LoadAddress(f.Dest), nft.MapLookup("relay"+f.Version))
 }

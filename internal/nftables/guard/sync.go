@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -14,32 +15,31 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Sync says whose connections IPVS's synchronisation daemon may be told. The zero Sync
-// is for a node without one, and protects nothing.
+// Sync restricts who may send to the IPVS connection sync daemon. The zero Sync is for a node
+// without a daemon and adds no rules.
 type Sync struct {
-	// Interface is where datagrams are taken from, Group and Port where they go to.
+	// Interface, Group and Port are where the daemon receives.
 	Interface string
 	Group     netip.Addr
 	Port      uint16
-	// Members are the addresses from which the others send.
+	// Members are the source addresses of the other directors.
 	Members []netip.Addr
 }
 
-// syncSet holds the addresses that synchronisation is let in from.
+// syncSet holds the members.
 const syncSet = "sync"
 
-// syncThreads is how many ports a daemon can take, from its own on: one for each of
-// its threads (sync_ports; IPVS_SYNC_PORTS_MAX of net/netfilter/ipvs/ip_vs_sync.c).
+// syncThreads is the maximum number of consecutive ports that a daemon uses, one per thread
+// (sync_ports; IPVS_SYNC_PORTS_MAX in net/netfilter/ipvs/ip_vs_sync.c).
 const syncThreads = 64
 
-// protectSync adds who may send connections here. Nothing in a datagram says whom it is
-// from but its source, and what it says is entered into the table of connections.
-// Without settings that were decided on, the rules that are there stay: an earlier
-// process may have made them.
-func protectSync(t *nft.Table, s *Sync) {
-	protected := synchronisation.In(inetTable())
-	protected.Kept = s == nil
-	members := nft.Set{Replaced: s != nil, Set: &nftables.Set{
+// addSyncFilter adds the chain that filters sync datagrams by their source. The protocol has no
+// authentication, and the daemon writes what it receives to the connection table. If s is nil, the
+// rules of an earlier process are kept.
+func addSyncFilter(t *nft.Table, s *Sync) {
+	protected := syncChain.In(inetTable())
+	protected.KeepRules = s == nil
+	members := nft.Set{Exclusive: s != nil, Set: &nftables.Set{
 		Table: inetTable(), Name: syncSet, KeyType: nftables.TypeIPAddr, KeyByteOrder: binaryutil.BigEndian,
 	}}
 	if s != nil && s.Interface != "" {
@@ -52,21 +52,19 @@ func protectSync(t *nft.Table, s *Sync) {
 	t.Chains = append(t.Chains, protected)
 }
 
-// ipv4Members are the members that can be: the group is an IPv4 one.
+// ipv4Members returns the distinct members that can send to the group, which is always IPv4.
 func (s Sync) ipv4Members() []netip.Addr {
 	var members []netip.Addr
-	seen := map[netip.Addr]bool{}
 	for _, member := range s.Members {
-		if member.Is4() && !seen[member] {
-			seen[member] = true
+		if member.Is4() && !slices.Contains(members, member) {
 			members = append(members, member)
 		}
 	}
 	return members
 }
 
-// rules let in what members send to the group and its ports, and drop the rest. A
-// fragment that is not the first has no port, and is nothing without the first.
+// rules accepts sync datagrams from members and drops all others. Later fragments have no port and
+// pass, but are useless without the first.
 func (s Sync) rules() []nft.Rule {
 	to := fmt.Sprintf("to %s port %d on %s", s.Group, s.Port, s.Interface)
 	h := fnv.New64a()
@@ -75,24 +73,19 @@ func (s Sync) rules() []nft.Rule {
 		h.Write(member.AsSlice())
 	}
 	return []nft.Rule{
-		{Comment: fmt.Sprintf("synchronisation %s, %d members (%x)", to, len(members), h.Sum64()), Exprs: nft.Concat(
-			s.isSync(), []expr.Any{nft.IPv4.Address(nft.IPv4.Source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: syncSet}},
-			nft.Counter(), nft.Accept(),
-		)},
-		{Comment: "no member's synchronisation " + to, Exprs: nft.Concat(s.isSync(), nft.Drop())},
+		nft.NewRule(fmt.Sprintf("synchronisation %s, %d members (%x)", to, len(members), h.Sum64()),
+			s.isSync(), nft.IPv4.AddressIn(nft.IPv4.Source, syncSet), nft.Counter(), nft.Accept(),
+		),
+		nft.NewRule("no member's synchronisation "+to, s.isSync(), nft.Drop()),
 	}
 }
 
-// isSync matches a datagram to the group and to a port of the daemon's threads.
+// isSync matches datagrams to the group and to any of the daemon's ports.
 func (s Sync) isSync() []expr.Any {
 	last := uint16(min(int(s.Port)+syncThreads-1, 65535))
-	return nft.Concat(nft.IPv4.Is(), nft.InterfaceIs(s.Interface), []expr.Any{
-		nft.IPv4.Address(nft.IPv4.Dest),
-		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: s.Group.AsSlice()},
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: unix.NFT_REG_1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: []byte{unix.IPPROTO_UDP}},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: unix.NFT_REG_1},
-		&expr.Cmp{Op: expr.CmpOpGte, Register: unix.NFT_REG_1, Data: binary.BigEndian.AppendUint16(nil, s.Port)},
-		&expr.Cmp{Op: expr.CmpOpLte, Register: unix.NFT_REG_1, Data: binary.BigEndian.AppendUint16(nil, last)},
-	})
+	return nft.Concat(
+		nft.IPv4.Match(), nft.InterfaceIs(s.Interface), nft.IPv4.LoadAddress(nft.IPv4.Dest), nft.Equals(s.Group.AsSlice()),
+		nft.ProtocolIs(unix.IPPROTO_UDP), nft.LoadPayload(expr.PayloadBaseTransportHeader, 2, 2),
+		nft.Compare(expr.CmpOpGte, binary.BigEndian.AppendUint16(nil, s.Port)), nft.Compare(expr.CmpOpLte, binary.BigEndian.AppendUint16(nil, last)),
+	)
 }

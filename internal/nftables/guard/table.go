@@ -2,94 +2,90 @@ package guard
 
 import (
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// tableName is the name of the guard's tables: one of the family inet, and one each of
-// ip and ip6 for what only these can do.
+// tableName is the name of all three tables. Most rules are in the inet table; the ip and ip6
+// tables hold the relay.
 const tableName = "lvs-operator"
 
-// inetTable is the table of the family inet, which holds all that is in no other.
 func inetTable() *nftables.Table {
 	return &nftables.Table{Name: tableName, Family: nftables.TableFamilyINet}
 }
 
-// The chains, in the order in which a packet meets them.
+func familyTable(f nft.Family) *nftables.Table {
+	return &nftables.Table{Name: tableName, Family: f.TableFamily}
+}
+
+// The chains, in the order that a packet traverses them. Their names and the comments of their rules
+// are a stored format: see package nft.
 var (
-	// At the priority of raw: before connection tracking at -200, whose NAT rules
-	// (kube-proxy's, host ports) and verdicts (INVALID, for a director sees half of a
-	// conversation) pass untracked packets by.
-	prerouting      = nft.Place{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: -300}
-	synchronisation = nft.Place{Name: "sync", Hook: nftables.ChainHookPrerouting, Priority: -300}
-	// Behind connection tracking, before anybody asks what it found.
-	lostIn = nft.Place{Name: "lost-in", Hook: nftables.ChainHookPrerouting, Priority: -199}
-	// After everybody's filters, and before IPVS.
-	mark = nft.Place{Name: "mark", Hook: nftables.ChainHookInput, Priority: 90}
-	// Behind IPVS, which at 99 may have come later or earlier than a chain of ours.
-	reveal = nft.Place{Name: "reveal", Hook: nftables.ChainHookInput, Priority: 100}
-	relay  = nft.Place{Name: "input", Hook: nftables.ChainHookInput, Priority: 101}
-	// What is left is for this node, or for a service that is missing.
-	missing = nft.Place{Name: "missing", Hook: nftables.ChainHookInput, Priority: 102}
-	waiting = nft.Place{Name: "waiting"} // no hook: the one before goes there
-	// Before the first chains of others, at the priority of raw.
-	unmark  = nft.Place{Name: "unmark", Hook: nftables.ChainHookOutput, Priority: -310}
-	output  = nft.Place{Name: "output", Hook: nftables.ChainHookOutput, Priority: -300}
-	lostOut = nft.Place{Name: "lost-out", Hook: nftables.ChainHookOutput, Priority: -199}
-	// Before kube-proxy's and the rules for host ports.
-	pin = nft.Place{Name: "pin", Hook: nftables.ChainHookOutput, Priority: -110, Kind: nftables.ChainTypeNAT}
-	// Before and behind the network plugins' masquerading.
-	source  = nft.Place{Name: "source", Hook: nftables.ChainHookPostrouting, Priority: 90, Kind: nftables.ChainTypeNAT}
-	turn    = nft.Place{Name: "turn", Hook: nftables.ChainHookPostrouting, Priority: 99}
-	turnEnd = nft.Place{Name: "turn-end", Hook: nftables.ChainHookPostrouting, Priority: 101}
+	// At raw priority, before connection tracking at -200. Untracked packets bypass NAT rules
+	// (kube-proxy, host ports) and are not classified as INVALID, although a director sees only one
+	// direction.
+	preroutingChain = nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: -300}
+	syncChain       = nft.ChainSpec{Name: "sync", Hook: nftables.ChainHookPrerouting, Priority: -300}
+	// After connection tracking, before any rule reads its result.
+	lostInChain = nft.ChainSpec{Name: "lost-in", Hook: nftables.ChainHookPrerouting, Priority: -199}
+	// After all filters, before IPVS.
+	markChain = nft.ChainSpec{Name: "mark", Hook: nftables.ChainHookInput, Priority: 90}
+	// After IPVS. At priority 99, the order would be undefined.
+	revealChain = nft.ChainSpec{Name: "reveal", Hook: nftables.ChainHookInput, Priority: 100}
+	relayChain  = nft.ChainSpec{Name: "input", Hook: nftables.ChainHookInput, Priority: 101}
+	// The remaining packets are for this node or for a missing service.
+	missingChain = nft.ChainSpec{Name: "missing", Hook: nftables.ChainHookInput, Priority: 102}
+	waitingChain = nft.ChainSpec{Name: "waiting"} // Reached from missingChain.
+	// Before other programs' chains at raw priority.
+	unmarkChain  = nft.ChainSpec{Name: "unmark", Hook: nftables.ChainHookOutput, Priority: -310}
+	outputChain  = nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: -300}
+	lostOutChain = nft.ChainSpec{Name: "lost-out", Hook: nftables.ChainHookOutput, Priority: -199}
+	// Before the rules of kube-proxy and for host ports.
+	pinChain = nft.ChainSpec{Name: "pin", Hook: nftables.ChainHookOutput, Priority: -110, Type: nftables.ChainTypeNAT}
+	// Before and after the network plugin's masquerading.
+	sourceChain  = nft.ChainSpec{Name: "source", Hook: nftables.ChainHookPostrouting, Priority: 90, Type: nftables.ChainTypeNAT}
+	turnChain    = nft.ChainSpec{Name: "turn", Hook: nftables.ChainHookPostrouting, Priority: 99}
+	turnEndChain = nft.ChainSpec{Name: "turn-end", Hook: nftables.ChainHookPostrouting, Priority: 101}
 )
 
-// describe returns the whole table, as far as the kernel has the modules for it.
+// describe returns the desired table, without the rules that need a missing module.
 func describe(s Settings) nft.Table {
-	var t nft.Table
-	holdEntries(&t)
-	track(&t, s.Uplink, s.Links, s.Missing)
-	schedule(&t, s.Directors)
-	hide(&t, s.Directors != nil)
-	relayUnknown(&t, s.Relay, s.Missing)
-	dropMissing(&t, s.Missing)
-	protectSync(&t, s.Sync)
-	t.Omit(s.Missing)
-	// The library would number the sets by a variable that it does not lock.
-	for i := range t.Sets {
-		t.Sets[i].Set.ID = uint32(i + 1)
-	}
+	t := nft.Table{Sets: entrySets()}
+	addTracking(&t, s.Uplink, s.Links, s.Missing)
+	addMarking(&t, s.Directors)
+	addRevealChain(&t, s.Directors != nil)
+	addRelay(&t, s.Relay, s.Missing)
+	addMissingServiceDrop(&t, s.Missing)
+	addSyncFilter(&t, s.Sync)
+	t.OmitUnsupported(s.Missing)
+	t.AssignSetIDs()
 	return t
 }
 
-// entrySets are the sets that hold entries, with what they are keyed by. The marks are
-// maps from services to their marks.
-var entrySets = map[string]nftables.SetDatatype{
-	"vips4": nftables.TypeIPAddr, "services4": nft.ServiceType(nftables.TypeIPAddr), "marks4": nft.ServiceType(nftables.TypeIPAddr),
-	"vips6": nftables.TypeIP6Addr, "services6": nft.ServiceType(nftables.TypeIP6Addr), "marks6": nft.ServiceType(nftables.TypeIP6Addr),
-	"proxied4": nft.ServiceType(nftables.TypeIPAddr), "proxied6": nft.ServiceType(nftables.TypeIP6Addr),
-	"internal4": nft.ServiceType(nftables.TypeIPAddr), "internal6": nft.ServiceType(nftables.TypeIP6Addr),
-	"restricted4": nft.ServiceType(nftables.TypeIPAddr), "restricted6": nft.ServiceType(nftables.TypeIP6Addr),
-}
-
-// holdEntries adds the sets of the entries.
-func holdEntries(t *nft.Table) {
-	names := []string{"vips", "services", "marks", "proxied", "internal", restrictedSet}
+// entrySets returns the sets that hold entries.
+func entrySets() (sets []nft.Set) {
 	for _, f := range nft.Families {
-		for _, name := range names {
-			t.Sets = append(t.Sets, nft.Set{Set: entrySet(name + f.Name)})
+		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", restrictedSet} {
+			sets = append(sets, nft.Set{Set: entrySet(name + f.Version)})
 		}
 	}
+	return sets
 }
 
+// entrySet returns one of entrySets by its full name.
 func entrySet(name string) *nftables.Set {
-	s := &nftables.Set{Table: inetTable(), Name: name, KeyType: entrySets[name], KeyByteOrder: binaryutil.BigEndian}
-	switch name[:len(name)-1] {
-	case "marks":
-		s.IsMap, s.DataType = true, nftables.TypeMark
-	case restrictedSet:
-		s.IsMap, s.DataType = true, nftables.TypeVerdict
+	f, base := nft.IPv6, name[:len(name)-1]
+	if name == base+nft.IPv4.Version {
+		f = nft.IPv4
 	}
-	return s
+	switch base {
+	case "vips":
+		return f.NewSet(inetTable(), base, f.AddressType)
+	case "marks":
+		return f.NewMap(inetTable(), base, f.ServiceType(), nftables.TypeMark)
+	case restrictedSet:
+		return f.NewMap(inetTable(), base, f.ServiceType(), nftables.TypeVerdict)
+	default:
+		return f.NewSet(inetTable(), base, f.ServiceType())
+	}
 }

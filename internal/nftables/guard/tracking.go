@@ -10,105 +10,105 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// track adds what keeps connections to VIPs away from connection tracking, and from
-// the ports of VIPs what is no service. Clients come by the uplink; links are others that
-// take in what comes from a VIP.
-func track(t *nft.Table, uplink string, links []string, missing nft.Modules) {
+// addTracking adds the chains that exempt VIP traffic from connection tracking and drop packets for
+// ports without a service. Clients arrive on the uplink; links are the other interfaces that accept
+// packets from a VIP.
+func addTracking(t *nft.Table, uplink string, links []string, missing nft.Modules) {
 	protocols := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "protocols", KeyType: nftables.TypeInetProto}}
 	for _, p := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		protocols.Elements = append(protocols.Elements, nftables.SetElement{Key: []byte{byte(p)}})
 	}
 	links = append([]string{uplink}, links...)
-	of := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "links", KeyType: nftables.TypeIFName}, Replaced: true}
+	linkSet := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "links", KeyType: nftables.TypeIFName}, Exclusive: true}
 	for _, link := range links {
-		of.Elements = append(of.Elements, nftables.SetElement{Key: nft.InterfaceName(link)})
+		linkSet.Elements = append(linkSet.Elements, nftables.SetElement{Key: nft.InterfaceName(link)})
 	}
-	t.Sets = append(t.Sets, protocols, of)
-	own := !missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
+	t.Sets = append(t.Sets, protocols, linkSet)
+	localClients := !missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
 	t.Chains = append(t.Chains,
-		prerouting.In(inetTable(), preroutingRules(uplink, links, own)...), output.In(inetTable(), outputRules(own)...))
-	if own {
-		trackOwn(t)
+		preroutingChain.In(inetTable(), preroutingRules(uplink, links, localClients)...), outputChain.In(inetTable(), outputRules(localClients)...))
+	if localClients {
+		addLocalClientTracking(t)
 	}
 }
 
-// preroutingRules, in order: neither the segment nor a pod may speak with this
-// node's own addresses (which accept_local alone would let it); what comes from a
-// VIP is not tracked, whichever way it comes, but for answers to this node itself (see
-// trackOwn); a fragment that is not the first has no port to judge by; clients that a
-// service refuses are dropped; what is left to the cluster's own proxy is let through as it is; what
-// is for another service is not tracked, and is let through; the rest of TCP, UDP and
-// SCTP for a VIP is for no service and dropped. Everything else passes, all of
-// ICMP and ICMPv6 first of all: IPVS hands errors on to the real servers. It is
-// not tracked either: an error about a connection that is not tracked is INVALID,
-// and firewalls drop it before IPVS.
+// preroutingRules returns rules that do the following, in order:
 //
-// Unless own is set, the node's own connections are treated as clients'.
-func preroutingRules(uplink string, links []string, own bool) []nft.Rule {
+//   - Drop packets with a spoofed address of the node as source, which accept_local would admit.
+//   - Untrack packets from a VIP, except replies to local clients (see localclients.go).
+//   - Accept later fragments, which have no port.
+//   - Drop clients outside a service's source ranges.
+//   - Accept packets for the cluster's service proxy unchanged.
+//   - Untrack and accept packets for the other services.
+//   - Drop the remaining TCP, UDP and SCTP packets for a VIP.
+//   - Untrack everything else for a VIP, notably ICMP errors, which IPVS forwards to real servers.
+//     A tracked error about an untracked connection would be INVALID, and firewalls would drop it.
+//
+// If localClients is false, local clients are treated like external ones.
+func preroutingRules(uplink string, links []string, localClients bool) []nft.Rule {
 	rules := []nft.Rule{
-		// It is for pods of this node, and LastHop translates it.
-		{Comment: "chosen by this node's IPVS", Exprs: nft.Concat(nft.InterfaceIs(netstate.OwnPodsEnd), nft.Accept())},
-		{Comment: "drop spoofed sources on " + digest(links), Exprs: nft.Concat(
-			nft.IPv4.Is(), nft.InterfaceIn("links"), nft.IPv4.IsNoVIP(nft.IPv4.Source), nft.SourceIsLocal(), nft.Drop(),
-		)},
+		// These packets are for local pods, and package lasthop translates them.
+		nft.NewRule("chosen by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.Accept()),
+		nft.NewRule("drop spoofed sources on "+digest(links),
+			nft.IPv4.Match(), nft.InterfaceIn("links"), nft.IPv4.IsNotVIP(nft.IPv4.Source), nft.SourceIsLocal(), nft.Drop(),
+		),
 	}
 	for _, f := range nft.Families {
-		from := nft.Rule{Comment: "untracked from a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Source), nft.Untracked())}
-		if own {
-			from = nft.Rule{Comment: "untracked from a VIP to others, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Source), destIsNotLocal(), nft.Untracked())}
+		from := f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack())
+		if localClients {
+			from = f.Rule("untracked from a VIP to others", f.IsVIP(f.Source), destIsNotLocal(), nft.NoTrack())
 		}
 		rules = append(rules, from)
 	}
 	rules = append(rules,
-		nft.Rule{Comment: "later fragments, IPv4", Exprs: nft.Concat(nft.IPv4.Is(), nft.IPv4.IsVIP(nft.IPv4.Dest), laterFragment4(), nft.Accept())},
-		nft.Rule{Comment: "later fragments, IPv6", Exprs: nft.Concat(nft.IPv6.Is(), nft.IPv6.IsVIP(nft.IPv6.Dest), laterFragment6(), nft.Accept())},
+		nft.IPv4.Rule("later fragments", nft.IPv4.IsVIP(nft.IPv4.Dest), laterFragment4(), nft.Accept()),
+		nft.IPv6.Rule("later fragments", nft.IPv6.IsVIP(nft.IPv6.Dest), laterFragment6(), nft.Accept()),
 	)
 	for _, f := range nft.Families {
-		rules = append(rules, nft.Rule{Comment: "source ranges, IPv" + f.Name, Exprs: nft.Concat(f.Is(), checkClient(f))})
-		rules = append(rules, leaveToProxy(f), leaveInternal(f, "not by "+uplink, nft.InterfaceIsNot(uplink)),
-			nft.Rule{Comment: "sent by a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), senderIsDirector(), noteDirector())})
-		if own {
-			rules = append(rules, nft.Rule{Comment: "services for own pods, not by " + uplink + ", IPv" + f.Name, Exprs: nft.Concat(
-				f.Is(), nft.InterfaceIsNot(uplink), f.IsService(), nft.Counter(), noteOwn(), nft.Untracked(), nft.Accept(),
-			)})
+		rules = append(rules, f.Rule("source ranges", checkSourceRanges(f)))
+		rules = append(rules, acceptProxied(f), acceptInternal(f, "not by "+uplink, nft.InterfaceIsNot(uplink)),
+			f.Rule("sent by a director", f.IsVIP(f.Dest), senderIsDirector(), nft.SetTag(nft.TagDirector)))
+		if localClients {
+			rules = append(rules, f.Rule("services for own pods, not by "+uplink,
+				nft.InterfaceIsNot(uplink), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
+			))
 		}
 		rules = append(rules,
-			nft.Rule{Comment: "services, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsService(), nft.Counter(), nft.Untracked(), nft.Accept())},
-			nft.Rule{Comment: "no service, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), protocolHasPorts(), nft.Drop())},
-			nft.Rule{Comment: "untracked to a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), nft.Untracked())},
+			f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
+			f.Rule("no service", f.IsVIP(f.Dest), protocolHasPorts(), nft.Drop()),
+			f.Rule("untracked to a VIP", f.IsVIP(f.Dest), nft.NoTrack()),
 		)
 	}
 	return rules
 }
 
-// outputRules keep what the host itself sends to a VIP, and from one, untracked on its
-// way to IPVS, and have what IPVS sends on for the node tracked.
-func outputRules(own bool) []nft.Rule {
+// outputRules untrack the host's packets to and from a VIP, and track those that IPVS forwards for
+// local clients.
+func outputRules(localClients bool) []nft.Rule {
 	var rules []nft.Rule
 	for _, f := range nft.Families {
 		rules = append(rules,
-			nft.Rule{Comment: "sent on for a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), f.IsVIP(f.Dest), nft.ForgetOwn())},
-			// The packet has another header by now, which is nobody's to change.
-			nft.Rule{Comment: "own sent on in a tunnel, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), f.IsNoVIP(f.Dest), nft.ForgetOwn())},
-			nft.Rule{Comment: "source ranges for own clients, IPv" + f.Name, Exprs: nft.Concat(f.Is(), leavesByLoopback(), checkClient(f))},
+			f.Rule("sent on for a director", nft.IsFromDirector(), f.IsVIP(f.Dest), nft.ClearTag()),
+			// The packet is encapsulated by now, and its outer header must not be modified.
+			f.Rule("own sent on in a tunnel", nft.IsFromLocalClient(), f.IsNotVIP(f.Dest), nft.ClearTag()),
+			f.Rule("source ranges for own clients", leavesByLoopback(), checkSourceRanges(f)),
 		)
-		rules = append(rules, leaveToProxy(f), leaveInternal(f, "by lo", leavesByLoopback()))
-		if own {
+		rules = append(rules, acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()))
+		if localClients {
 			rules = append(rules,
-				nft.Rule{Comment: "own to IPVS, IPv" + f.Name, Exprs: nft.Concat(f.Is(), leavesByLoopback(), f.IsVIP(f.Dest), noteOwn(), nft.Untracked(), nft.Accept())},
-				nft.Rule{Comment: "own sent on by IPVS, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), f.IsVIP(f.Dest), nft.ForgetOwn(), nft.TrackAgain(), nft.Accept())},
+				f.Rule("own to IPVS", leavesByLoopback(), f.IsVIP(f.Dest), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept()),
+				f.Rule("own sent on by IPVS", nft.IsFromLocalClient(), f.IsVIP(f.Dest), nft.ClearTag(), nft.Retrack(), nft.Accept()),
 			)
 		}
 		rules = append(rules,
-			nft.Rule{Comment: "untracked to a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Dest), nft.Untracked())},
-			nft.Rule{Comment: "untracked from a VIP, IPv" + f.Name, Exprs: nft.Concat(f.Is(), f.IsVIP(f.Source), nft.Untracked())},
+			f.Rule("untracked to a VIP", f.IsVIP(f.Dest), nft.NoTrack()),
+			f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack()),
 		)
 	}
 	return rules
 }
 
-// digest tells one list of interfaces from another, in few bytes: a comment has
-// room for no more.
+// digest returns a fingerprint of a list of names that is short enough for a rule comment.
 func digest(links []string) string {
 	if len(links) == 1 {
 		return links[0]

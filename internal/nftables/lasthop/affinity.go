@@ -23,36 +23,36 @@ import (
 func affinitySet(service netstate.ServiceKey, pod netstate.Backend) *nftables.Set {
 	name := fmt.Sprintf("%s-%s-%d", serviceChain(service).Name, pod.Addr, pod.Port)
 	return &nftables.Set{
-		Table: hopTable(), Name: strings.ReplaceAll(name, ":", "-"), Dynamic: true, HasTimeout: true,
+		Table: podsTable(), Name: strings.ReplaceAll(name, ":", "-"), Dynamic: true, HasTimeout: true,
 		KeyType: nft.FamilyOf(pod.Addr).AddressType, KeyByteOrder: binaryutil.BigEndian,
 	}
 }
 
-// affinePods returns the pods that have an affinity set.
-func affinePods(backends netstate.Backends) []netstate.Backend {
+// affinityPods returns the pods that have an affinity set.
+func affinityPods(backends netstate.Backends) []netstate.Backend {
 	if backends.Persistence == 0 {
 		return nil
 	}
-	return backends.Pods[:min(len(backends.Pods), mostSlots)]
+	return backends.Pods[:min(len(backends.Pods), maxSlots)]
 }
 
 // writeAffinity queues the rules that send known clients to their pods, and then those that record
 // a new client with the pod that the hash is about to choose.
-func (t *hopWriter) writeAffinity(service netstate.ServiceKey, backends netstate.Backends, slots []netstate.Backend) error {
-	f, chain, pods := nft.FamilyOf(service.Key.Addr), serviceChain(service), affinePods(backends)
+func (w *writer) writeAffinity(service netstate.ServiceKey, backends netstate.Backends, slots []netstate.Backend) error {
+	f, chain, pods := nft.FamilyOf(service.Key.Addr), serviceChain(service), affinityPods(backends)
 	client := client(f, backends.PersistencePrefix)
 	record := make([][]expr.Any, len(pods))
 	for i, pod := range pods {
 		clients := affinitySet(service, pod)
-		clients.ID = t.nextSetID()
-		if err := t.conn.AddSet(clients, nil); err != nil {
+		clients.ID = w.nextSetID()
+		if err := w.conn.AddSet(clients, nil); err != nil {
 			return err
 		}
 		record[i] = nft.Concat(client, []expr.Any{&expr.Dynset{
 			SrcRegKey: unix.NFT_REG_1, SetName: clients.Name, SetID: clients.ID, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: backends.Persistence,
 		}})
 		known := []expr.Any{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: clients.Name, SetID: clients.ID}}
-		t.addRule(chain, client, known, record[i], translateTo(f, pod))
+		w.addRule(chain, client, known, record[i], translateTo(f, pod))
 	}
 	for i, pod := range pods {
 		var own []nftables.SetElement
@@ -64,12 +64,12 @@ func (t *hopWriter) writeAffinity(service netstate.ServiceKey, backends netstate
 		if len(own) == 0 {
 			continue
 		}
-		set := &nftables.Set{Table: hopTable(), Name: "__set%d", ID: t.nextSetID(), Anonymous: true, Constant: true, KeyType: nftables.TypeInteger}
-		if err := t.conn.AddSet(set, own); err != nil {
+		set := &nftables.Set{Table: podsTable(), Name: "__set%d", ID: w.nextSetID(), Anonymous: true, Constant: true, KeyType: nftables.TypeInteger}
+		if err := w.conn.AddSet(set, own); err != nil {
 			return err
 		}
 		chosen := []expr.Any{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: set.Name, SetID: set.ID}}
-		t.addRule(chain, choose(f, backends, uint32(len(slots))), chosen, record[i])
+		w.addRule(chain, loadSlot(f, backends, uint32(len(slots))), chosen, record[i])
 	}
 	return nil
 }
@@ -84,36 +84,36 @@ func translateTo(f nft.Family, pod netstate.Backend) []expr.Any {
 }
 
 // deleteAffinity queues the deletion of the sets of pods that no longer get new connections.
-func (t *hopWriter) deleteAffinity(service netstate.ServiceKey, before, after netstate.Backends) {
-	for _, pod := range affinePods(before) {
-		if _, stays := slices.BinarySearchFunc(affinePods(after), pod, netstate.Backend.Compare); !stays {
-			t.conn.DelSet(affinitySet(service, pod))
+func (w *writer) deleteAffinity(service netstate.ServiceKey, before, after netstate.Backends) {
+	for _, pod := range affinityPods(before) {
+		if _, stays := slices.BinarySearchFunc(affinityPods(after), pod, netstate.Backend.Compare); !stays {
+			w.conn.DelSet(affinitySet(service, pod))
 		}
 	}
 }
 
-// maxRestoredClients keeps the transaction that rebuilds the table within batchSize.
+// maxRestoredClients keeps the transaction that rebuilds the table within nft.MaxBatchBytes.
 const maxRestoredClients = 100_000
 
 // affinity is the content of the affinity sets, saved while the table is replaced.
 type affinity []nft.Set
 
-// readAffinity reads the clients of the pods in want from the existing table. A set that is
-// missing or cannot be read is left out: the hash then chooses for its clients.
+// readAffinity reads the clients of the pods in want from the existing table. It skips sets that
+// are missing or unreadable; the hash then selects pods for their clients.
 func readAffinity(conn *nftables.Conn, want netstate.LastHop) affinity {
 	var saved affinity
-	room := maxRestoredClients
+	remaining := maxRestoredClients
 	for service, backends := range want.Services {
-		for _, pod := range affinePods(backends) {
+		for _, pod := range affinityPods(backends) {
 			clients := nft.Set{Set: affinitySet(service, pod)}
 			found, err := conn.GetSetElements(clients.Set)
 			if err != nil {
 				continue
 			}
 			for _, e := range found {
-				if e.Expires > 0 && room > 0 {
+				if e.Expires > 0 && remaining > 0 {
 					clients.Elements = append(clients.Elements, nftables.SetElement{Key: e.Key, Timeout: e.Expires})
-					room--
+					remaining--
 				}
 			}
 			saved = append(saved, clients)
@@ -125,7 +125,7 @@ func readAffinity(conn *nftables.Conn, want netstate.LastHop) affinity {
 // restore queues the saved clients with their remaining time.
 func (a affinity) restore(conn *nftables.Conn) error {
 	for _, clients := range a {
-		if err := nft.Change(conn, clients.Set, nil, clients.Elements); err != nil {
+		if err := nft.QueueElements(conn, clients.Set, nil, clients.Elements); err != nil {
 			return err
 		}
 	}

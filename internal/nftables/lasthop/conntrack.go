@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// conntrackTimeout is how long the kernel may take for one part of the table, or one deletion.
+	// conntrackTimeout limits each read from the dump and each deletion.
 	conntrackTimeout = time.Minute
 	// ctaStatusMask is CTA_STATUS_MASK of linux/netfilter/nfnetlink_conntrack.h. Kernels before
 	// 5.15 ignore it, and send all flows.
 	ctaStatusMask = 26
 )
 
-// flow is an entry of connection tracking.
+// flow is a conntrack entry.
 type flow struct {
 	// service is the original destination.
 	service netstate.ServiceKey
@@ -32,9 +32,9 @@ type flow struct {
 	replier netip.Addr
 }
 
-// deleteFlows deletes the flows that match among those whose destination is translated. It reads the
-// table as a stream and keeps no flow, since a busy node tracks millions. A kernel without
-// nf_conntrack_netlink deletes nothing: its flows end by their timeouts.
+// deleteFlows deletes the DNAT flows that match. It streams the table and retains no flows, because
+// a busy node tracks millions. On a kernel without nf_conntrack_netlink it does nothing, and the
+// flows time out.
 func deleteFlows(ns int, match func(flow) bool) error {
 	at := netns.None()
 	if ns != 0 {
@@ -42,15 +42,15 @@ func deleteFlows(ns int, match func(flow) bool) error {
 	}
 	reader, err := nl.GetNetlinkSocketAt(at, netns.None(), unix.NETLINK_NETFILTER)
 	if err != nil {
-		return fmt.Errorf("opening connection tracking: %w", err)
+		return fmt.Errorf("opening a conntrack socket: %w", err)
 	}
 	defer reader.Close()
 	if err := reader.SetReceiveTimeout(new(unix.NsecToTimeval(conntrackTimeout.Nanoseconds()))); err != nil {
-		return fmt.Errorf("setting the timeout of connection tracking: %w", err)
+		return fmt.Errorf("setting the conntrack timeout: %w", err)
 	}
-	writer, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: ns})
+	writer, err := nft.Namespace{NetNS: ns}.Dial()
 	if err != nil {
-		return fmt.Errorf("opening connection tracking: %w", err)
+		return err
 	}
 	defer writer.Close() //nolint:errcheck // every deletion was acknowledged
 
@@ -66,14 +66,14 @@ func deleteFlows(ns int, match func(flow) bool) error {
 		}
 		return true
 	})
-	// EINVAL is the answer of nfnetlink.c for a subsystem that it does not have.
+	// nfnetlink.c returns EINVAL for an unknown subsystem.
 	if nft.IsErrno(err, unix.EINVAL) {
 		return nil
 	}
 	return cmp.Or(err, failure)
 }
 
-// deleteFlow sends an entry back as it was listed, so that its zone and ID select it too.
+// deleteFlow sends the dumped entry back unchanged, so that the request includes its zone and ID.
 func deleteFlow(conn *mdnetlink.Conn, message []byte) error {
 	if err := conn.SetDeadline(time.Now().Add(conntrackTimeout)); err != nil {
 		return err
@@ -83,7 +83,7 @@ func deleteFlow(conn *mdnetlink.Conn, message []byte) error {
 		Data:   message,
 	})
 	if nft.IsErrno(err, unix.ENOENT) {
-		return nil // It has ended meanwhile.
+		return nil // The flow has already ended.
 	}
 	return err
 }
@@ -138,9 +138,9 @@ func (t *tuple) decodeAddresses(attributes *mdnetlink.AttributeDecoder) error {
 	for attributes.Next() {
 		switch attributes.Type() {
 		case nl.CTA_IP_V4_SRC, nl.CTA_IP_V6_SRC:
-			t.source = nft.AddressIn(attributes.Bytes())
+			t.source = nft.ParseAddress(attributes.Bytes())
 		case nl.CTA_IP_V4_DST, nl.CTA_IP_V6_DST:
-			t.dest = nft.AddressIn(attributes.Bytes())
+			t.dest = nft.ParseAddress(attributes.Bytes())
 		}
 	}
 	return nil

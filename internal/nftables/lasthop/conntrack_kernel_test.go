@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// peakHeap returns by how much the live heap grows while work runs.
+// peakHeap returns the peak growth of the live heap while work runs.
 func peakHeap(work func()) (growth int64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(20))
 	live := func() int64 {
@@ -45,7 +45,7 @@ func peakHeap(work func()) (growth int64) {
 	return growth
 }
 
-func TestEndingFlowsDoesNotLoadTheTable(t *testing.T) {
+func TestDeletingFlowsStreamsConntrackTable(t *testing.T) {
 	const ports, clients = 100, 70
 	ns := netlab.New(t)
 	ns.Dummy("eth0")
@@ -92,7 +92,7 @@ func TestEndingFlowsDoesNotLoadTheTable(t *testing.T) {
 		}
 	})
 	t.Logf("the live heap grew by %d kB", growth>>10)
-	// The table alone is 1.5 MB in the format of netlink.
+	// The whole table is 1.5 MB in netlink format.
 	if growth > 1<<20 {
 		t.Errorf("the live heap grew by %d kB, want 1 MB at most", growth>>10)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// flowMessage is a UDP flow from a client to port 53 of a VIP, answered by a pod.
+// flowMessage encodes a UDP flow from a client to port 53 of a VIP, translated to a pod.
 func flowMessage(vip, pod netip.Addr) []byte {
 	message := []byte{unix.AF_INET, 0, 0, 0}
 	client := []byte{192, 0, 2, 10}

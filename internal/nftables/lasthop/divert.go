@@ -3,7 +3,6 @@ package lasthop
 import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -13,21 +12,19 @@ import (
 // the change later than the agent. The node's own clients must not reach these pods, so they are
 // diverted to a second chain of the service.
 
-// hopDiverted leads from such services to their second chains.
-func hopDiverted(f nft.Family) *nftables.Set {
-	s := hopSet(f, "diverted", nft.ServiceType(f.AddressType))
-	s.IsMap, s.DataType = true, nftables.TypeVerdict
-	return s
+// divertedMap maps such services to their second chains.
+func divertedMap(f nft.Family) *nftables.Set {
+	return f.NewMap(podsTable(), "diverted", f.ServiceType(), nftables.TypeVerdict)
 }
 
-// hopRemote holds the pods of other nodes that clients are diverted to.
-func hopRemote(f nft.Family) *nftables.Set { return hopSet(f, "remote", f.AddressType) }
+// remoteSet holds the pods of other nodes that clients are diverted to.
+func remoteSet(f nft.Family) *nftables.Set { return familySet(f, "remote", f.AddressType) }
 
-// hopBridged holds netstate.LastHop.Bridged.
-func hopBridged(f nft.Family) *nftables.Set { return hopSet(f, "bridged", f.AddressType) }
+// bridgedSet holds netstate.LastHop.Bridged.
+func bridgedSet(f nft.Family) *nftables.Set { return familySet(f, "bridged", f.AddressType) }
 
-// hopMasqueraded holds netstate.Backends.Masqueraded of all services.
-func hopMasqueraded(f nft.Family) *nftables.Set { return hopSet(f, "masqueraded", f.AddressType) }
+// masqueradedSet holds netstate.Backends.Masqueraded of all services.
+func masqueradedSet(f nft.Family) *nftables.Set { return familySet(f, "masqueraded", f.AddressType) }
 
 func divertChain(service netstate.ServiceKey) *nftables.Chain {
 	chain := serviceChain(service)
@@ -36,62 +33,45 @@ func divertChain(service netstate.ServiceKey) *nftables.Chain {
 }
 
 // writeDiversion queues the chain for the node's own clients.
-func (t *hopWriter) writeDiversion(service netstate.ServiceKey, backends netstate.Backends) error {
+func (w *writer) writeDiversion(service netstate.ServiceKey, backends netstate.Backends) error {
 	f, chain := nft.FamilyOf(service.Key.Addr), divertChain(service)
-	t.beginChain(chain, f.Refuse(backends.Refused))
+	nft.QueueChain(w.conn, chain, f.DropClients(backends.Refused))
 	if len(backends.Remote) == 0 {
-		t.addRule(chain, f.KeepDestination())
+		w.addRule(chain, f.IdentityDNAT())
 		return nil
 	}
 	backends.Pods = backends.Remote
-	t.addRule(chain, setConnectionMark(masqueradeMark))
-	return t.writeChoice(chain, f, backends, slotsOf(backends))
+	w.addRule(chain, setConnectionMark(masqueradeMark))
+	return w.writeChoice(chain, f, backends, slotsOf(backends))
 }
 
 // divertPods returns the prerouting rules that divert the node's pods.
 func divertPods(f nft.Family) []nft.Rule {
-	divert := toChain(f, hopDiverted(f))
+	divert := f.ServiceVerdict(divertedMap(f))
 	return []nft.Rule{
-		{Comment: "divert bridged pods, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.InterfaceIsNot(netstate.OwnPodsEnd), isBridged(f), divert)},
-		{Comment: "divert routed pods, IPv" + f.Name, Exprs: nft.Concat(
-			f.Is(), nft.InterfaceIsNot(netstate.OwnPodsEnd), negate(nft.IsFromDirector()), negate(comesByTunnel(f)), negate(leavesWhereItCame()), divert,
-		)},
+		f.Rule("divert bridged pods", nft.InterfaceIsNot(netstate.OwnPodsEnd), isBridged(f), divert),
+		f.Rule("divert routed pods",
+			nft.InterfaceIsNot(netstate.OwnPodsEnd), nft.Not(nft.IsFromDirector()), nft.Not(arrivedByTunnel(f)), nft.Not(routesBackOut()), divert,
+		),
 	}
 }
 
 // divertProcesses returns the output rule that diverts the node's processes.
 func divertProcesses(f nft.Family) nft.Rule {
-	return nft.Rule{Comment: "divert processes, IPv" + f.Name, Exprs: nft.Concat(f.Is(), toChain(f, hopDiverted(f)))}
+	return f.Rule("divert processes", f.ServiceVerdict(divertedMap(f)))
 }
 
-// isBridged matches packets from the node's pods on the directors' network.
-func isBridged(f nft.Family) []expr.Any {
-	return []expr.Any{f.Address(f.Source), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: hopBridged(f).Name}}
-}
-
-// masqueradeMark is the bit of the connection mark that tells our connections to the pods in
-// hopRemote and hopMasqueraded from kube-proxy's. The original destination would tell too, but the
-// library can encode that match only in a form on which the nft command aborts.
+// masqueradeMark is the connection mark bit that distinguishes this table's connections to the pods
+// in remoteSet and masqueradedSet from kube-proxy's. Matching the original destination would also
+// work, but the library encodes that match in a form that crashes the nft command.
 const masqueradeMark = 0x2000
 
 // masquerades returns the rules that make replies return through the node. A process chose its
 // source address for the route to the VIP, which may not suit the route to a remote pod.
 func masquerades(f nft.Family) []nft.Rule {
-	wasForVIP := nft.ConnectionHas(expr.CtKeyMARK, masqueradeMark)
-	goesTo := func(pods *nftables.Set) []expr.Any {
-		return []expr.Any{f.Address(f.Dest), &expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: pods.Name}}
-	}
-	masquerade := []expr.Any{&expr.Masq{}}
+	wasForVIP := nft.ConntrackHasBits(expr.CtKeyMARK, masqueradeMark)
 	return []nft.Rule{
-		{Comment: "replies would bypass the node, IPv" + f.Name, Exprs: nft.Concat(f.Is(), goesTo(hopMasqueraded(f)), wasForVIP, masquerade)},
-		{Comment: "diverted processes, IPv" + f.Name, Exprs: nft.Concat(f.Is(), goesTo(hopRemote(f)), wasForVIP, nft.SourceIsLocal(), masquerade)},
+		f.Rule("replies would bypass the node", f.AddressIn(f.Dest, masqueradedSet(f).Name), wasForVIP, nft.Masquerade()),
+		f.Rule("diverted processes", f.AddressIn(f.Dest, remoteSet(f).Name), wasForVIP, nft.SourceIsLocal(), nft.Masquerade()),
 	}
-}
-
-// negate inverts the comparison that ends a match.
-func negate(match []expr.Any) []expr.Any {
-	if last, is := match[len(match)-1].(*expr.Cmp); is {
-		last.Op = map[expr.CmpOp]expr.CmpOp{expr.CmpOpEq: expr.CmpOpNeq, expr.CmpOpNeq: expr.CmpOpEq}[last.Op]
-	}
-	return match
 }

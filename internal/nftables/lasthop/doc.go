@@ -3,5 +3,5 @@
 //
 // Start with LastHop.Set in lasthop.go. table.go lists the fixed chains and sets, and service.go
 // writes the chain of one service. affinity.go and divert.go add session affinity and the path of
-// the node's own clients. tunnels.go is a separate table that filters what tunnels deliver.
+// the node's own clients. tunnels.go is a separate table that filters decapsulated packets.
 package lasthop

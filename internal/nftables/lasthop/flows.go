@@ -1,61 +1,59 @@
 package lasthop
 
 import (
-	"fmt"
 	"net/netip"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// endings say which connections to pods are over although they go on: connection tracking
-// keeps them with their pod for as long as somebody sends.
-type endings map[netstate.ServiceKey]ending
+// staleFlows selects the conntrack entries to delete. Conntrack would otherwise keep a flow on its
+// pod for as long as the client sends.
+type staleFlows map[netstate.ServiceKey]staleFilter
 
-// ending is what is over of one service.
-type ending struct {
-	// others says that all is over but what goes to pods, else only that does. A UDP client
-	// that always sends from one port, as those of syslog and RADIUS do, never leaves by itself.
-	others bool
-	pods   map[netip.Addr]bool
+// staleFilter selects the stale flows of one service.
+type staleFilter struct {
+	// inverted selects the flows to all other pods instead of those to pods. It is set for UDP,
+	// where a client with a fixed source port (syslog, RADIUS) never starts a new flow.
+	inverted bool
+	pods     map[netip.Addr]bool
 }
 
-func endingsOf(hop netstate.LastHop) endings {
-	all := endings{}
+func staleFlowsOf(hop netstate.LastHop) staleFlows {
+	all := staleFlows{}
 	for service := range hop.Delivered {
 		backends := hop.Services[service]
-		over := ending{others: service.Protocol == netstate.UDP, pods: map[netip.Addr]bool{}}
-		if over.others {
+		filter := staleFilter{inverted: service.Protocol == netstate.UDP, pods: map[netip.Addr]bool{}}
+		if filter.inverted {
 			for _, pod := range backends.Preferred() {
-				over.pods[pod.Addr] = true
+				filter.pods[pod.Addr] = true
 			}
 		} else {
 			for _, pod := range backends.Failed {
-				over.pods[pod] = true
+				filter.pods[pod] = true
 			}
 		}
-		if over.others || len(over.pods) > 0 {
-			all[service] = over
+		if filter.inverted || len(filter.pods) > 0 {
+			all[service] = filter
 		}
 	}
 	return all
 }
 
-// begun says whether something is over now that was not before, or may have been if that is
-// not known. Only pods count that were given connections: every new pod is not ready at first, and
-// reading all of connection tracking takes a busy node seconds.
-func (e endings) begun(before *netstate.LastHop, given map[netip.Addr]bool) bool {
+// grewSince reports whether flows may be stale that were not in the previous state, which is nil if
+// unknown. Only pods that have received connections count: every new pod starts out unready, and
+// dumping conntrack takes seconds on a busy node.
+func (s staleFlows) grewSince(before *netstate.LastHop, usedPods map[netip.Addr]bool) bool {
 	if before == nil {
-		return len(e) > 0
+		return len(s) > 0
 	}
-	then := endingsOf(*before)
-	for service, over := range e {
-		had := then[service]
-		more, less := over.pods, had.pods
-		if over.others {
+	previous := staleFlowsOf(*before)
+	for service, filter := range s {
+		more, less := filter.pods, previous[service].pods
+		if filter.inverted {
 			more, less = less, more
 		}
 		for pod := range more {
-			if !less[pod] && given[pod] {
+			if !less[pod] && usedPods[pod] {
 				return true
 			}
 		}
@@ -63,17 +61,9 @@ func (e endings) begun(before *netstate.LastHop, given map[netip.Addr]bool) bool
 	return false
 }
 
-// matches reports whether a flow must end.
-func (e endings) matches(f flow) bool {
-	over, has := e[f.service]
-	return has && f.replier != f.service.Key.Addr && over.pods[f.replier] != over.others
-}
-
-// forget deletes the flows that must end from connection tracking. A client that keeps sending
-// gets another pod by UDP, and a reset by TCP.
-func (e endings) forget(ns int) error {
-	if err := deleteFlows(ns, e.matches); err != nil {
-		return fmt.Errorf("ending connections to pods: %w", err)
-	}
-	return nil
+// matches reports whether a flow is stale. Once it is deleted, a UDP client moves to another pod
+// and a TCP client gets a reset.
+func (s staleFlows) matches(f flow) bool {
+	filter, has := s[f.service]
+	return has && f.replier != f.service.Key.Addr && filter.pods[f.replier] != filter.inverted
 }

@@ -2,7 +2,6 @@ package lasthop
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,36 +14,36 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// lastHopTable is the name of the table of LastHop. It is another one than the guard's:
-// a node that is no director has no guard, and another process writes it.
-const lastHopTable = "lvs-operator-pods"
+// tableName differs from the guard's, because a different process writes this table, also on nodes
+// that are not directors.
+const tableName = "lvs-operator-pods"
 
-// LastHop keeps the nftables table by which a node gives what directors send it to its
-// pods. It remembers what it wrote, so that a change costs what the change does. Its
-// methods may be called concurrently.
+// LastHop manages the nftables table that forwards packets from directors to the node's pods. It
+// caches the last written state and writes only differences. All methods are safe for concurrent
+// use.
 type LastHop struct {
-	// NetNS is an open network namespace; 0 is the process's own.
+	// NetNS is the file descriptor of the network namespace, or 0 for that of the calling thread.
 	NetNS int
-	// Timeout is how long the kernel may take for one exchange.
+	// Timeout limits each exchange with the kernel.
 	Timeout time.Duration
 
 	mu sync.Mutex
-	// written is what the table holds; nil if that is not known.
+	// written is the content of the table, or nil if unknown.
 	written *netstate.LastHop
-	// old says that the kernel refused to answer with resets.
-	old bool
+	// noReset is set if the kernel rejected the rules that send TCP resets.
+	noReset bool
 	// missing are the modules that the kernel lacked when the table was last written from scratch.
 	missing nft.Modules
-	// stale says that connection tracking may know connections that are over.
-	stale bool
-	// given are the addresses of the pods that this process has given connections to.
-	given map[netip.Addr]bool
+	// needsFlowCleanup is set while conntrack may have stale flows.
+	needsFlowCleanup bool
+	// usedPods are the pods to which this process has ever forwarded connections.
+	usedPods map[netip.Addr]bool
 }
 
-// Set makes the table do what is wanted. Each service changes atomically. What an earlier process
-// left is replaced, and a table that somebody deleted is made anew. Open connections go on with the
-// pods that they have, but those to pods that failed end, and datagrams for pods that are gone
-// go to others. Where nothing is wanted there is no table.
+// Set applies the desired state, atomically for each service. It replaces the table of an earlier
+// process, recreates a deleted table, and removes the table if the state is empty. Open connections
+// stay on their pods, except that those to failed pods end and UDP flows move away from removed
+// pods.
 func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -58,46 +57,46 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	if err != nil {
 		return err
 	}
-	over := endingsOf(want)
-	h.stale = h.stale || over.begun(h.written, h.given)
-	h.noteGiven(want)
+	stale := staleFlowsOf(want)
+	h.needsFlowCleanup = h.needsFlowCleanup || stale.grewSince(h.written, h.usedPods)
+	h.recordUsedPods(want)
 	if err := h.replace(want); err != nil {
 		return err
 	}
-	if h.stale {
-		if err := over.forget(h.NetNS); err != nil {
-			return err
+	if h.needsFlowCleanup {
+		if err := deleteFlows(h.NetNS, stale.matches); err != nil {
+			return fmt.Errorf("deleting stale conntrack entries: %w", err)
 		}
-		h.stale = false
+		h.needsFlowCleanup = false
 	}
 	return nil
 }
 
-func (h *LastHop) noteGiven(want netstate.LastHop) {
-	if h.given == nil {
-		h.given = map[netip.Addr]bool{}
+func (h *LastHop) recordUsedPods(want netstate.LastHop) {
+	if h.usedPods == nil {
+		h.usedPods = map[netip.Addr]bool{}
 	}
 	for _, backends := range want.Services {
 		for _, pod := range slices.Concat(backends.Pods, backends.Remote) {
-			h.given[pod.Addr] = true
+			h.usedPods[pod.Addr] = true
 		}
 	}
 }
 
-// replace writes what differs from the table, or all of it.
+// replace updates the table, or rewrites it if that is not possible.
 func (h *LastHop) replace(want netstate.LastHop) error {
-	// An error can mean that somebody deleted a part of the table.
+	// The update fails if another program deleted a part of the table.
 	if h.written != nil && h.exists() && h.update(want) == nil {
 		return nil
 	}
 	h.written = nil
 	first := nextStep(netstate.LastHop{}, want)
-	build := func(t *hopWriter) error { return t.build(first, h.old, h.missing) }
+	build := func(w *writer) error { return w.build(first, h.noReset, h.missing) }
 	err := h.write(build)
-	if err != nil && !h.old && errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) {
-		h.old = true
+	if !h.noReset && nft.IsUnsupported(err) {
+		h.noReset = true
 		if err = h.write(build); err != nil {
-			h.old = false
+			h.noReset = false
 		}
 	}
 	if err == nil {
@@ -105,7 +104,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 		err = h.update(want)
 	}
 	if err != nil {
-		return fmt.Errorf("writing the table of the node's pods: %w", nft.OrNoNftables(err))
+		return fmt.Errorf("writing the nftables table for local pods: %w", nft.WrapUnsupported(err))
 	}
 	return nil
 }
@@ -114,7 +113,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 func (h *LastHop) update(want netstate.LastHop) error {
 	for !h.written.Equal(want) {
 		next := nextStep(*h.written, want)
-		if err := h.write(func(t *hopWriter) error { return t.change(*h.written, next) }); err != nil {
+		if err := h.write(func(w *writer) error { return w.change(*h.written, next) }); err != nil {
 			return err
 		}
 		h.written = &next
@@ -122,18 +121,14 @@ func (h *LastHop) update(want netstate.LastHop) error {
 	return nil
 }
 
-// exists says whether there is a table. A set is asked for because the library keeps no errno
-// of a dump.
+func (h *LastHop) namespace() nft.Namespace { return nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout} }
+
 func (h *LastHop) exists() bool {
-	conn, err := (nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}).Connect()
-	if err != nil {
-		return false
-	}
-	_, err = conn.GetSetByName(hopTable(), hopVIPs(nft.IPv4).Name)
-	return err == nil
+	conn, err := h.namespace().Connect()
+	return err == nil && nft.HasSet(conn, vipSet(nft.IPv4))
 }
 
-// Remove takes the table away. That there is none is no error.
+// Remove deletes the table, if it exists.
 func (h *LastHop) Remove(ctx context.Context) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -148,31 +143,30 @@ func (h *LastHop) remove() error {
 	if !h.exists() {
 		return nil
 	}
-	err := h.write(func(t *hopWriter) error { t.conn.DelTable(hopTable()); return nil })
-	// A kernel that has no nftables has no such table either.
-	if err != nil && !errors.Is(nft.OrNoNftables(err), nft.ErrNoNftables) {
-		return fmt.Errorf("removing the table of the node's pods: %w", err)
+	err := h.write(func(w *writer) error { w.conn.DelTable(podsTable()); return nil })
+	if err != nil && !nft.IsUnsupported(err) {
+		return fmt.Errorf("removing the nftables table for local pods: %w", err)
 	}
 	return nil
 }
 
-// Watch is Guard.Watch for this table.
+// Watch signals when the table is deleted. See nft.Namespace.WatchTable.
 func (h *LastHop) Watch(ctx context.Context) (<-chan struct{}, error) {
-	return nft.WatchTable(ctx, h.NetNS, lastHopTable)
+	return h.namespace().WatchTable(ctx, tableName)
 }
 
-// write sends what fill queues as one transaction.
-func (h *LastHop) write(fill func(*hopWriter) error) error {
-	conn, err := (nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}).Connect()
+// write commits the commands that fill queues as one transaction.
+func (h *LastHop) write(fill func(*writer) error) error {
+	conn, err := h.namespace().Connect()
 	if err != nil {
 		return err
 	}
-	if err := fill(&hopWriter{conn: conn}); err != nil {
+	if err := fill(&writer{conn: conn}); err != nil {
 		return err
 	}
 	return conn.Flush()
 }
 
-func hopTable() *nftables.Table {
-	return &nftables.Table{Name: lastHopTable, Family: nftables.TableFamilyINet}
+func podsTable() *nftables.Table {
+	return &nftables.Table{Name: tableName, Family: nftables.TableFamilyINet}
 }

@@ -17,9 +17,8 @@ import (
 
 var vip = netip.MustParseAddr("192.0.2.100")
 
-// TestTheTableOfPodsFollowsChanges has services with pods come, change and go: each change is
-// one transaction, and a table that somebody deleted comes back whole.
-func TestTheTableOfPodsFollowsChanges(t *testing.T) {
+// Each change is one transaction, and a deleted table is fully restored.
+func TestTableFollowsChanges(t *testing.T) {
 	ns := netlab.New(t)
 	hop := &lasthop.LastHop{NetNS: ns.FD(), Timeout: time.Minute}
 	service := func(n int) netstate.ServiceKey {
@@ -56,7 +55,7 @@ func TestTheTableOfPodsFollowsChanges(t *testing.T) {
 	}
 	set(state(0, 0))
 	if n := chains(); n != 0 {
-		t.Errorf("a table without anything in it has %d chains", n)
+		t.Errorf("an empty state has %d chains", n)
 	}
 	set(state(1, 1))
 	base := chains() - 1
@@ -82,13 +81,13 @@ func TestTheTableOfPodsFollowsChanges(t *testing.T) {
 	if n := chains(); n != base+3 {
 		t.Errorf("after a flush %d services have chains, want 3", n-base)
 	}
-	// Services share their VIP and their pods: what one gives up another may need.
+	// Services share their VIP and pods, so removing one must keep the elements that others need.
 	if n := elements(t, ns, "askers4"); n != 2 {
-		t.Errorf("%d pods may ask themselves, want 2", n)
+		t.Errorf("%d pods in the hairpin set, want 2", n)
 	}
 	set(state(2, 1))
-	if vips, askers := elements(t, ns, "vips4"), elements(t, ns, "askers4"); vips != 1 || askers != 1 {
-		t.Errorf("%d VIPs and %d pods are in the table, want 1 of each", vips, askers)
+	if vips, hairpins := elements(t, ns, "vips4"), elements(t, ns, "askers4"); vips != 1 || hairpins != 1 {
+		t.Errorf("%d VIPs and %d pods are in the table, want 1 of each", vips, hairpins)
 	}
 	set(state(0, 0))
 	if n := chains(); n != 0 {
@@ -96,7 +95,7 @@ func TestTheTableOfPodsFollowsChanges(t *testing.T) {
 	}
 }
 
-// elements counts those of a set of the pods' table.
+// elements returns the size of a set in the table.
 func elements(t *testing.T, ns *netlab.NS, set string) int {
 	t.Helper()
 	conn, err := nftables.New(nftables.WithNetNSFd(ns.FD()))
@@ -111,8 +110,7 @@ func elements(t *testing.T, ns *netlab.NS, set string) int {
 	return len(all)
 }
 
-// BenchmarkOnePodChanges has a pod come to one service and leave it, beside so many others. Each
-// has five pods.
+// BenchmarkOnePodChanges adds and removes a pod of one service among many, each with five pods.
 func BenchmarkOnePodChanges(b *testing.B) {
 	for _, services := range []int{10, 1000} {
 		b.Run(fmt.Sprintf("services=%d", services), func(b *testing.B) {
@@ -133,7 +131,7 @@ func BenchmarkOnePodChanges(b *testing.B) {
 					states[more].Delivered[service], states[more].Services[service] = netstate.Present{}, backends
 				}
 			}
-			// The first writes the whole table.
+			// The first call writes the whole table.
 			if err := hop.Set(b.Context(), states[1]); err != nil {
 				b.Fatal(err)
 			}
@@ -146,7 +144,7 @@ func BenchmarkOnePodChanges(b *testing.B) {
 	}
 }
 
-func TestTheTableOfPodsLeavesNoTableBehind(t *testing.T) {
+func TestRemoveDeletesTable(t *testing.T) {
 	ns := netlab.New(t)
 	hop := &lasthop.LastHop{NetNS: ns.FD(), Timeout: time.Minute}
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.TCP, Port: 80}

@@ -11,11 +11,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// supported returns the desired state as far as the kernel has the modules for it. It probes the
-// kernel only when the table has to be written from scratch.
+// supported adapts the desired state to the kernel's modules. It probes the kernel only when the
+// table must be written from scratch.
 func (h *LastHop) supported(ctx context.Context, want netstate.LastHop) (netstate.LastHop, error) {
 	if h.written == nil {
-		missing, err := nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}.MissingModules(ctx)
+		missing, err := h.namespace().MissingModules(ctx)
 		if err != nil {
 			return want, err
 		}
@@ -25,8 +25,8 @@ func (h *LastHop) supported(ctx context.Context, want netstate.LastHop) (netstat
 	if h.missing.HasAny(nft.ModuleHash) {
 		required = append(required, nft.ModuleNumgen)
 	}
-	if lacking := slices.DeleteFunc(required, func(m nft.Module) bool { return !h.missing.HasAny(m) }); len(lacking) > 0 {
-		return want, fmt.Errorf("%w: it lacks %v, so %s", nft.ErrNoNftables, lacking, nft.LastHopFeature)
+	if missing := slices.DeleteFunc(required, func(m nft.Module) bool { return !h.missing.HasAny(m) }); len(missing) > 0 {
+		return want, fmt.Errorf("%w: missing %v, so %s", nft.ErrNoNftables, missing, nft.LastHopImpact)
 	}
 	if !h.missing.HasAny(nft.ModuleHash, nft.ModuleNumgen) {
 		return want, nil

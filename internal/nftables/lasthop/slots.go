@@ -9,25 +9,25 @@ import (
 )
 
 const (
-	// mostSlots is how many elements go into one message, which an anonymous map is made by.
-	// A node with more pods of one service leaves the others out.
-	mostSlots = nft.MessageSize
-	// persistentSlots is how many parts the clients of a persistent service are divided into.
-	// It never changes, so that a client stays in its part whatever pods there are.
+	// maxSlots is the size limit of an anonymous map, which must fit into one message. Further pods
+	// of a service on one node get no connections.
+	maxSlots = nft.MaxMessageElements
+	// persistentSlots is the number of hash buckets of a persistent service. It is fixed, so that a
+	// client stays in its bucket when pods change.
 	persistentSlots = 256
 )
 
-// slotsOf returns which pod each number leads to.
+// slotsOf returns the pod for each slot number.
 func slotsOf(b netstate.Backends) []netstate.Backend {
-	pods := b.Pods[:min(len(b.Pods), mostSlots)]
+	pods := b.Pods[:min(len(b.Pods), maxSlots)]
 	if b.Persistence > 0 && len(pods) > 1 {
-		return persistent(pods)
+		return rendezvousSlots(pods)
 	}
-	return inTurns(pods)
+	return weightedRoundRobin(pods)
 }
 
-// inTurns lets pods take turns in proportion to their weights, spread as evenly as can be.
-func inTurns(pods []netstate.Backend) []netstate.Backend {
+// weightedRoundRobin gives pods slots in proportion to their weights, interleaved evenly.
+func weightedRoundRobin(pods []netstate.Backend) []netstate.Backend {
 	shares, sum := sharesOf(pods)
 	slots, credit := make([]netstate.Backend, 0, sum), make([]int64, len(pods))
 	for range sum {
@@ -44,15 +44,16 @@ func inTurns(pods []netstate.Backend) []netstate.Backend {
 	return slots
 }
 
-// sharesOf returns how many slots each pod gets, and their sum. Where the weights would take
-// too many slots they are divided by the same number and rounded up: so each pod has one at
-// least, and none has a whole slot more than its share.
+// sharesOf returns the number of slots for each pod, and their sum. If the weights need too many
+// slots, they are scaled down and rounded up, so that each pod gets at least one slot and less than
+// one slot more than its share.
 func sharesOf(pods []netstate.Backend) (shares []uint64, sum uint64) {
-	// Fractions of a divisor: else two pods of weight 300 would have 150 slots each, not 250.
+	// The divisor is a fixed-point number. Otherwise two pods of weight 300 would get 150 slots
+	// each instead of 250.
 	const fractions = 1 << 16
 	divisor, weights := uint64(0), uint64(0)
 	for _, pod := range pods {
-		divisor = commonDivisor(divisor, uint64(pod.Weight))
+		divisor = gcd(divisor, uint64(pod.Weight))
 		weights += uint64(pod.Weight)
 	}
 	if divisor == 0 {
@@ -65,16 +66,15 @@ func sharesOf(pods []netstate.Backend) (shares []uint64, sum uint64) {
 			sum += shares[i]
 		}
 	}
-	if weights/divisor <= mostSlots {
+	if weights/divisor <= maxSlots {
 		divide(divisor * fractions)
 		return shares, sum
 	}
-	// Divided by all weights together each pod has one slot. The lowest divisor that is enough is
-	// looked for.
+	// Search for the lowest sufficient divisor. The sum of the weights gives each pod one slot.
 	low, high := divisor*fractions, weights*fractions
 	for low < high {
 		middle := (low + high) / 2
-		if divide(middle); sum <= mostSlots {
+		if divide(middle); sum <= maxSlots {
 			high = middle
 		} else {
 			low = middle + 1
@@ -84,16 +84,16 @@ func sharesOf(pods []netstate.Backend) (shares []uint64, sum uint64) {
 	return shares, sum
 }
 
-func commonDivisor(a, b uint64) uint64 {
+func gcd(a, b uint64) uint64 {
 	for b != 0 {
 		a, b = b, a%b
 	}
 	return a
 }
 
-// persistent gives each slot to the pod with the highest draw for it (rendezvous hashing):
-// when a pod comes or goes, only its own slots change.
-func persistent(pods []netstate.Backend) []netstate.Backend {
+// rendezvousSlots gives each slot to the pod with the highest score (rendezvous hashing), so that
+// adding or removing a pod changes only its own slots.
+func rendezvousSlots(pods []netstate.Backend) []netstate.Backend {
 	slots := make([]netstate.Backend, persistentSlots)
 	best := make([]float64, persistentSlots)
 	for _, pod := range pods {
@@ -102,7 +102,7 @@ func persistent(pods []netstate.Backend) []netstate.Backend {
 		h.Write(addr[:])
 		name := h.Sum64()
 		for i := range slots {
-			if drawn := float64(pod.Weight) * draw(name, uint64(i)); slots[i].Weight == 0 || drawn > best[i] {
+			if drawn := float64(pod.Weight) * score(name, uint64(i)); slots[i].Weight == 0 || drawn > best[i] {
 				slots[i], best[i] = pod, drawn
 			}
 		}
@@ -110,9 +110,10 @@ func persistent(pods []netstate.Backend) []netstate.Backend {
 	return slots
 }
 
-// draw returns a number from 0 on that is the same for the same pod and slot. It is
-// distributed so that each pod wins in proportion to its weight.
-func draw(pod, slot uint64) float64 {
+// score returns a deterministic, non-negative number for a pod and a slot. It is exponentially
+// distributed, so that, multiplied by the weight, it makes each pod win in proportion to its
+// weight.
+func score(pod, slot uint64) float64 {
 	x := pod ^ (slot+1)*0x9e3779b97f4a7c15
 	x ^= x >> 30
 	x *= 0xbf58476d1ce4e5b9

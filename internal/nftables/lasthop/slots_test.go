@@ -28,14 +28,13 @@ func count(slots []netstate.Backend) map[netip.Addr]int {
 	return counts
 }
 
-// TestPodsTakeTurnsByWeight: every pod has a turn, and none has a whole turn more than its
-// weight says.
-func TestPodsTakeTurnsByWeight(t *testing.T) {
+// Every pod gets a slot, and none exceeds its share by a whole slot.
+func TestSlotsFollowWeights(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		weights := rapid.SliceOfN(rapid.Uint32Range(1, 65535), 1, mostSlots).Draw(t, "weights")
+		weights := rapid.SliceOfN(rapid.Uint32Range(1, 65535), 1, maxSlots).Draw(t, "weights")
 		b := backendsOf(weights...)
 		slots := slotsOf(b)
-		if len(slots) == 0 || len(slots) > mostSlots {
+		if len(slots) == 0 || len(slots) > maxSlots {
 			t.Fatalf("%d slots", len(slots))
 		}
 		sum := uint64(0)
@@ -52,8 +51,8 @@ func TestPodsTakeTurnsByWeight(t *testing.T) {
 	})
 }
 
-// TestWeightsCountWhereThereIsNoRoomForAll: rounding takes little from a heavy pod.
-func TestWeightsCountWhereThereIsNoRoomForAll(t *testing.T) {
+// Rounding takes little from a pod with a high weight.
+func TestScaledWeightsKeepProportions(t *testing.T) {
 	for _, test := range []struct {
 		light, heavy uint32
 		pods, least  int
@@ -61,48 +60,47 @@ func TestWeightsCountWhereThereIsNoRoomForAll(t *testing.T) {
 		{light: 300, heavy: 301, pods: 2, least: 249},
 		{light: 1, heavy: 250, pods: 252, least: 248},
 		{light: 1, heavy: 65535, pods: 3, least: 498},
-		{light: 65534, heavy: 65535, pods: mostSlots, least: 1},
+		{light: 65534, heavy: 65535, pods: maxSlots, least: 1},
 	} {
 		weights := slices.Repeat([]uint32{test.light}, test.pods)
 		weights[0] = test.heavy
 		b := backendsOf(weights...)
 		if got := count(slotsOf(b))[b.Pods[0].Addr]; got < test.least {
-			t.Errorf("%d pods, one of weight %d and the others of %d: it has %d turns, want %d at least", test.pods, test.heavy, test.light, got, test.least)
+			t.Errorf("%d pods, one of weight %d and the others of %d: got %d slots, want at least %d", test.pods, test.heavy, test.light, got, test.least)
 		}
 	}
 }
 
-func TestTurnsAreSpread(t *testing.T) {
+func TestSlotsAreInterleaved(t *testing.T) {
 	slots := slotsOf(backendsOf(30, 10))
 	if got := fmt.Sprint(slots[0].Addr, slots[1].Addr, slots[2].Addr, slots[3].Addr, len(slots)); got != "10.244.0.0 10.244.0.0 10.244.0.1 10.244.0.0 4" {
-		t.Errorf("turns %s", got)
+		t.Errorf("slots: %s", got)
 	}
 }
 
-// TestClientsKeepTheirPodsWhenOthersComeAndGo: with persistence a slot changes its pod only if
-// that left, or for one that came.
-func TestClientsKeepTheirPodsWhenOthersComeAndGo(t *testing.T) {
+// With persistence, removing a pod changes only its own slots.
+func TestPersistentSlotsSurvivePodRemoval(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before := backendsOf(rapid.SliceOfN(rapid.Uint32Range(1, 100), 2, 50).Draw(t, "weights")...)
 		before.Persistence = time.Minute
-		gone := rapid.IntRange(0, len(before.Pods)-1).Draw(t, "gone")
+		removed := rapid.IntRange(0, len(before.Pods)-1).Draw(t, "removed")
 		after := netstate.Backends{Persistence: time.Minute}
 		for i, pod := range before.Pods {
-			if i != gone {
+			if i != removed {
 				after.Pods = append(after.Pods, pod)
 			}
 		}
 		was, is := slotsOf(before), slotsOf(after)
 		for i := range was {
 			// The chain takes the hash modulo the number of slots, which is 1 for a single pod.
-			if now := is[i%len(is)]; was[i] != now && was[i] != before.Pods[gone] {
-				t.Fatalf("slot %d went from %s to %s when %s left", i, was[i].Addr, now.Addr, before.Pods[gone].Addr)
+			if now := is[i%len(is)]; was[i] != now && was[i] != before.Pods[removed] {
+				t.Fatalf("slot %d went from %s to %s when %s left", i, was[i].Addr, now.Addr, before.Pods[removed].Addr)
 			}
 		}
 	})
 }
 
-func TestPersistentClientsAreSharedByWeight(t *testing.T) {
+func TestPersistentSlotsFollowWeights(t *testing.T) {
 	b := backendsOf(1, 1, 2)
 	b.Persistence = time.Minute
 	counts := count(slotsOf(b))

@@ -14,28 +14,28 @@ const (
 	elementBytes = 48
 )
 
-// maxStepBytes bounds the services of one transaction. The kernel refuses a transaction above
-// batchSize, so without a bound one large Service would block the changes of all others.
+// maxStepBytes bounds the services of one transaction. The kernel rejects a transaction above
+// nft.MaxBatchBytes, so without a bound one large Service would block the changes of all others.
 const maxStepBytes = 2 << 20
 
 // nextStep returns the state that one transaction can reach on the way from have to want. The
 // smallest services come first. The others stay as they are in have.
 func nextStep(have, want netstate.LastHop) netstate.LastHop {
 	sizes := map[netstate.ServiceKey]int{}
-	for service, backends := range differing(want, have).Services {
+	for service, backends := range difference(want, have).Services {
 		sizes[service] = sizeOf(backends)
 	}
 	order := slices.SortedFunc(maps.Keys(sizes), func(a, b netstate.ServiceKey) int { return cmp.Compare(sizes[a], sizes[b]) })
-	fits, total := 0, 0
-	for ; fits < len(order) && total < maxStepBytes; fits++ {
-		total += sizes[order[fits]]
+	mss, total := 0, 0
+	for ; mss < len(order) && total < maxStepBytes; mss++ {
+		total += sizes[order[mss]]
 	}
-	if fits == len(order) {
+	if mss == len(order) {
 		return want
 	}
 	step := want
 	step.Services = maps.Clone(want.Services)
-	for _, service := range order[fits:] {
+	for _, service := range order[mss:] {
 		if before, had := have.Services[service]; had {
 			step.Services[service] = before
 		} else {
@@ -51,9 +51,9 @@ func sizeOf(b netstate.Backends) int {
 	if b.Persistence > 0 && len(b.Pods) > 1 {
 		slots = 2 * persistentSlots
 	} else if b.Persistence == 0 {
-		_, slots = sharesOf(b.Pods[:min(len(b.Pods), mostSlots)])
+		_, slots = sharesOf(b.Pods[:min(len(b.Pods), maxSlots)])
 	}
-	rules := 2 + len(b.Refused) + 3*len(affinePods(b))
+	rules := 2 + len(b.Refused) + 3*len(affinityPods(b))
 	if b.Diverted {
 		rules, slots = rules+2+len(b.Refused), slots+persistentSlots
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-func TestALargeServiceIsWrittenInStepsAndAfterSmallOnes(t *testing.T) {
+func TestLargeChangeIsSplitWithSmallServicesFirst(t *testing.T) {
 	port := func(vip string, port uint16) netstate.ServiceKey {
 		return netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip)}, Protocol: netstate.TCP, Port: port}
 	}
@@ -23,10 +23,10 @@ func TestALargeServiceIsWrittenInStepsAndAfterSmallOnes(t *testing.T) {
 	for steps := 1; !have.Equal(want); steps++ {
 		next := nextStep(have, want)
 		size := 0
-		for _, backends := range differing(next, have).Services {
+		for _, backends := range difference(next, have).Services {
 			size += sizeOf(backends)
 		}
-		if _, written := next.Services[small]; !written || size == 0 || size > nft.BatchSize/4 {
+		if _, written := next.Services[small]; !written || size == 0 || size > nft.MaxBatchBytes/4 {
 			t.Fatalf("step %d writes %d bytes; the small service is written: %t", steps, size, written)
 		}
 		have = next

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
@@ -12,207 +11,131 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// The chains of LastHop, in the order in which a packet meets them.
+// The fixed chains, in the order that a packet traverses them. Their names and the comments of their
+// rules are a stored format: see package nft.
 var (
-	// Behind the guard of a director, which leaves what is for a VIP untracked, and before
-	// connection tracking at -200.
-	hopTracks    = nft.Place{Name: "track", Hook: nftables.ChainHookPrerouting, Priority: -250}
-	hopTracksOut = nft.Place{Name: "track-out", Hook: nftables.ChainHookOutput, Priority: -250}
-	// Before kube-proxy, the rules for host ports, and those by which the guard keeps a
-	// destination: the first translation counts.
-	hopDelivers    = nft.Place{Name: "deliver", Hook: nftables.ChainHookPrerouting, Priority: -111, Kind: nftables.ChainTypeNAT}
-	hopDeliversOut = nft.Place{Name: "deliver-out", Hook: nftables.ChainHookOutput, Priority: -111, Kind: nftables.ChainTypeNAT}
-	// Behind connection tracking, and before routes are looked up.
-	hopLeads = nft.Place{Name: "lead", Hook: nftables.ChainHookPrerouting, Priority: -150}
-	// Behind all translation of destinations, which is done at -100.
-	hopReturns    = nft.Place{Name: "return", Hook: nftables.ChainHookPrerouting, Priority: -95}
-	hopReturnsOut = nft.Place{Name: "return-out", Hook: nftables.ChainHookOutput, Priority: -95}
-	hopAsks       = nft.Place{Name: "ask", Hook: nftables.ChainHookPostrouting, Priority: 99, Kind: nftables.ChainTypeNAT}
-	// Behind all translation of sources, which is done at 100: answers come from the VIP again.
-	hopFits = nft.Place{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
+	// After a director's guard, which untracks packets for VIPs, and before connection tracking at
+	// -200.
+	trackChain    = nft.ChainSpec{Name: "track", Hook: nftables.ChainHookPrerouting, Priority: -250}
+	trackOutChain = nft.ChainSpec{Name: "track-out", Hook: nftables.ChainHookOutput, Priority: -250}
+	// Before kube-proxy, the host port rules and the guard's identity DNAT: the first translation
+	// wins.
+	deliverChain    = nft.ChainSpec{Name: "deliver", Hook: nftables.ChainHookPrerouting, Priority: -111, Type: nftables.ChainTypeNAT}
+	deliverOutChain = nft.ChainSpec{Name: "deliver-out", Hook: nftables.ChainHookOutput, Priority: -111, Type: nftables.ChainTypeNAT}
+	// After connection tracking, before routing.
+	replyMarkChain = nft.ChainSpec{Name: "lead", Hook: nftables.ChainHookPrerouting, Priority: -150}
+	// After all DNAT, which happens at -100.
+	returnChain     = nft.ChainSpec{Name: "return", Hook: nftables.ChainHookPrerouting, Priority: -95}
+	returnOutChain  = nft.ChainSpec{Name: "return-out", Hook: nftables.ChainHookOutput, Priority: -95}
+	masqueradeChain = nft.ChainSpec{Name: "ask", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
+	// After all SNAT, which happens at 100, so replies have the VIP as their source again.
+	mssChain = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
 )
 
-// firstMap is above the IDs of hopSets.
-const firstMap = 100
+// firstServiceSetID is above the IDs of fixedSets.
+const firstServiceSetID = 100
 
-// hopSet returns a set of the table for one family.
-func hopSet(f nft.Family, name string, key nftables.SetDatatype) *nftables.Set {
-	return &nftables.Set{Table: hopTable(), Name: name + f.Name, KeyType: key, KeyByteOrder: binaryutil.BigEndian}
+func familySet(f nft.Family, name string, key nftables.SetDatatype) *nftables.Set {
+	return f.NewSet(podsTable(), name, key)
 }
 
-// hopVIPs are the VIPs, and hopDelivered the services, that any node delivers.
-func hopVIPs(f nft.Family) *nftables.Set { return hopSet(f, "vips", f.AddressType) }
+// vipSet and deliveredSet hold the VIPs and services that any node forwards to its pods.
+func vipSet(f nft.Family) *nftables.Set       { return familySet(f, "vips", f.AddressType) }
+func deliveredSet(f nft.Family) *nftables.Set { return familySet(f, "delivered", f.ServiceType()) }
 
-func hopDelivered(f nft.Family) *nftables.Set {
-	return hopSet(f, "delivered", nft.ServiceType(f.AddressType))
+// localSet holds the services with a local pod. It has the same keys as chainMap, because a rule
+// cannot test for a key in a verdict map.
+func localSet(f nft.Family) *nftables.Set { return familySet(f, "served", f.ServiceType()) }
+
+// chainMap maps services to their chains.
+func chainMap(f nft.Family) *nftables.Set {
+	return f.NewMap(podsTable(), "chains", f.ServiceType(), nftables.TypeVerdict)
 }
 
-// hopServed are the services with a pod here, and hopChains leads from them to their pods:
-// nobody can ask a map of verdicts whether it has a key.
-func hopServed(f nft.Family) *nftables.Set {
-	return hopSet(f, "served", nft.ServiceType(f.AddressType))
+// hairpinSet holds each local pod as a pair of source and destination.
+func hairpinSet(f nft.Family) *nftables.Set {
+	return familySet(f, "askers", nftables.MustConcatSetType(f.AddressType, f.AddressType))
 }
 
-func hopChains(f nft.Family) *nftables.Set {
-	s := hopSet(f, "chains", nft.ServiceType(f.AddressType))
-	s.IsMap, s.DataType = true, nftables.TypeVerdict
-	return s
+// mssMap maps tunneled VIPs to their TCP MSS. The port type serves as a 16-bit big-endian number.
+func mssMap(f nft.Family) *nftables.Set {
+	return f.NewMap(podsTable(), "sizes", f.AddressType, nftables.TypeInetService)
 }
 
-// hopAskers are the node's pods, each as source and destination.
-func hopAskers(f nft.Family) *nftables.Set {
-	return hopSet(f, "askers", nftables.MustConcatSetType(f.AddressType, f.AddressType))
+// returningSet holds netstate.LastHop.Returning.
+func returningSet() *nftables.Set {
+	return &nftables.Set{Table: podsTable(), Name: "returning", KeyType: nftables.TypeIFName}
 }
 
-// hopSizes are the VIPs that come through a tunnel, with the largest TCP segment for it.
-func hopSizes(f nft.Family) *nftables.Set {
-	s := hopSet(f, "sizes", f.AddressType)
-	s.IsMap, s.DataType = true, nftables.TypeInetService // a number of 16 bits in network order
-	return s
-}
-
-// hopReturning are the interfaces by which answers leave to what came in there.
-func hopReturning() *nftables.Set {
-	return &nftables.Set{Table: hopTable(), Name: "returning", KeyType: nftables.TypeIFName}
-}
-
-// hopSets returns the sets of the table, with the IDs that they have in a transaction.
-func hopSets() []nft.Set {
+// fixedSets returns the sets that do not depend on services, with their transaction IDs.
+func fixedSets() []nft.Set {
 	var sets []nft.Set
 	for _, f := range nft.Families {
 		for _, s := range []*nftables.Set{
-			hopVIPs(f), hopDelivered(f), hopServed(f), hopChains(f), hopAskers(f), hopSizes(f),
-			hopDiverted(f), hopRemote(f), hopBridged(f), hopMasqueraded(f),
+			vipSet(f), deliveredSet(f), localSet(f), chainMap(f), hairpinSet(f), mssMap(f),
+			divertedMap(f), remoteSet(f), bridgedSet(f), masqueradedSet(f),
 		} {
 			sets = append(sets, nft.Set{Set: s})
 		}
 	}
-	sets = append(sets, nft.Set{Set: hopReturning()})
-	for i := range sets {
-		sets[i].Set.ID = uint32(i + 1)
-	}
-	return sets
+	t := nft.Table{Sets: append(sets, nft.Set{Set: returningSet()})}
+	t.AssignSetIDs()
+	return t.Sets
 }
 
-// hopLayout returns the table without its entries. A kernel before Linux 5.9 cannot reset
-// connections where the table has to, and drops their packets.
-func hopLayout(old bool) nft.Table {
-	t := nft.Table{Sets: hopSets()}
-	tracks, tracksOut := hopTracks.In(hopTable()), hopTracksOut.In(hopTable())
-	delivers, deliversOut := hopDelivers.In(hopTable()), hopDeliversOut.In(hopTable())
-	returns, returnsOut, asks, fits := hopReturns.In(hopTable()), hopReturnsOut.In(hopTable()), hopAsks.In(hopTable()), hopFits.In(hopTable())
+// layout returns the table without its elements. With noReset, it drops packets instead of
+// resetting their connections: before Linux 5.9, reject does not work in prerouting.
+func layout(noReset bool) nft.Table {
+	t := nft.Table{Sets: fixedSets()}
+	track, trackOut := trackChain.In(podsTable()), trackOutChain.In(podsTable())
+	deliver, deliverOut := deliverChain.In(podsTable()), deliverOutChain.In(podsTable())
+	returns, returnsOut := returnChain.In(podsTable()), returnOutChain.In(podsTable())
+	masquerade, mss := masqueradeChain.In(podsTable()), mssChain.In(podsTable())
 	reset := []expr.Any{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
-	if old {
+	if noReset {
 		reset = nft.Drop()
 	}
-	leads := hopLeads.In(hopTable(), nft.Rule{Comment: "answers leave where their connection came in", Exprs: nft.Concat(isReply(), nft.ConnectionHas(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark())})
+	replyMark := replyMarkChain.In(podsTable(), nft.NewRule("answers leave where their connection came in",
+		isReply(), nft.ConntrackHasBits(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark()))
 	for _, f := range nft.Families {
-		tracks.Rules = append(tracks.Rules,
-			nft.Rule{Comment: "sent by a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.TrackAgain())},
-			nft.Rule{Comment: "errors from a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), isError(f), f.IsVIP(f.Dest), nft.Counter(), nft.TrackAgain())},
-			nft.Rule{Comment: "own pods ask, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), isServed(f), nft.Counter(), nft.TrackAgain())},
+		track.Rules = append(track.Rules,
+			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack()),
+			f.Rule("errors from a director", nft.IsFromDirector(), isICMP(f), f.IsVIP(f.Dest), nft.Counter(), nft.Retrack()),
+			f.Rule("own pods ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack()),
 		)
-		tracksOut.Rules = append(tracksOut.Rules, nft.Rule{Comment: "own processes ask, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), isServed(f), nft.Counter(), nft.TrackAgain())})
-		// Connection tracking takes packets of a connection for its beginning that it does not
-		// know. The director that sends them looks for who does, so kube-proxy must not have them.
-		begun := nft.Rule{Comment: "no beginning, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsTCPWithoutSYN(), isDelivered(f), f.KeepDestination())}
-		toPods := nft.Rule{Comment: "to the node's pods, IPv" + f.Name, Exprs: nft.Concat(f.Is(), toChain(f, hopChains(f)))}
-		comes := nft.Rule{Comment: "comes in where answers leave, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.InterfaceIn(hopReturning().Name), isServed(f), setConnectionMark(netstate.ReplyMark))}
-		delivers.Rules = slices.Concat(delivers.Rules, []nft.Rule{begun}, divertPods(f), []nft.Rule{givesConnection(f), comes, toPods})
-		deliversOut.Rules = append(deliversOut.Rules, begun, divertProcesses(f), toPods)
-		// The guard does more with what it has noted, unless that has got where it is going.
-		given := []nft.Rule{
-			{Comment: "given to a pod, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsOwn(), nft.IsTranslated(), nft.ForgetOwn())},
-			{Comment: "given to a pod for a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), nft.IsTranslated(), nft.ForgetOwn())},
+		trackOut.Rules = append(trackOut.Rules, f.Rule("own processes ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack()))
+		// Conntrack treats a packet of an unknown connection as new. A director relays such packets
+		// to find the node that knows the connection, so kube-proxy must not translate them.
+		skipUnknown := f.Rule("no beginning", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
+		toPods := f.Rule("to the node's pods", f.ServiceVerdict(chainMap(f)))
+		markReturning := f.Rule("comes in where answers leave", nft.InterfaceIn(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark))
+		deliver.Rules = slices.Concat(deliver.Rules, []nft.Rule{skipUnknown}, divertPods(f), []nft.Rule{countConnections(f), markReturning, toPods})
+		deliverOut.Rules = append(deliverOut.Rules, skipUnknown, divertProcesses(f), toPods)
+		// Clear the tag of packets that were translated to a pod, so that the guard ignores them.
+		clearTags := []nft.Rule{
+			f.Rule("given to a pod", nft.IsFromLocalClient(), nft.IsDNATed(), nft.ClearTag()),
+			f.Rule("given to a pod for a director", nft.IsFromDirector(), nft.IsDNATed(), nft.ClearTag()),
 		}
-		returns.Rules, returnsOut.Rules = append(returns.Rules, given...), append(returnsOut.Rules, given...)
+		returns.Rules, returnsOut.Rules = append(returns.Rules, clearTags...), append(returnsOut.Rules, clearTags...)
 		returns.Rules = append(returns.Rules,
-			// IPVS chose this node, and must not be asked again.
-			nft.Rule{Comment: "unknown connection by this node's IPVS, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.InterfaceIs(netstate.OwnPodsEnd), f.IsVIP(f.Dest), nft.IsTCPWithoutSYN(), reset)},
-			nft.Rule{Comment: "no pod for this node's IPVS, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.InterfaceIs(netstate.OwnPodsEnd), f.IsVIP(f.Dest), nft.Drop())},
-			// What a director does not know, IPVS here may.
-			nft.Rule{Comment: "unknown connection by a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept())},
-			// Clients send it again.
-			nft.Rule{Comment: "no pod for a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsFromDirector(), isDelivered(f), nft.Drop())},
-			// A node that is no director has no VIP, and would send it back.
-			nft.Rule{Comment: "unknown connection by a tunnel, IPv" + f.Name, Exprs: nft.Concat(f.Is(), isDelivered(f), comesByTunnel(f), nft.IsTCPWithoutSYN(), reset)},
-			nft.Rule{Comment: "no pod by a tunnel, IPv" + f.Name, Exprs: nft.Concat(f.Is(), isDelivered(f), comesByTunnel(f), nft.Drop())},
-			nft.Rule{Comment: "a bridged pod connects to a director, IPv" + f.Name, Exprs: nft.Concat(f.Is(), isBridged(f), nft.Accept())},
-			nft.Rule{Comment: "unknown connection, IPv" + f.Name, Exprs: nft.Concat(f.Is(), isDelivered(f), leavesWhereItCame(), nft.IsTCPWithoutSYN(), reset)},
-			nft.Rule{Comment: "no pod, IPv" + f.Name, Exprs: nft.Concat(f.Is(), isDelivered(f), leavesWhereItCame(), nft.Drop())},
+			// The local IPVS chose this node, so the packet must not return to it.
+			f.Rule("unknown connection by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), f.IsVIP(f.Dest), nft.IsTCPWithoutSYN(), reset),
+			f.Rule("no pod for this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), f.IsVIP(f.Dest), nft.Drop()),
+			// The local IPVS may know a connection that another director relayed.
+			f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
+			// Clients retransmit.
+			f.Rule("no pod for a director", nft.IsFromDirector(), isDelivered(f), nft.Drop()),
+			// A node that is not a director has no VIP, and would route the packet back.
+			f.Rule("unknown connection by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.IsTCPWithoutSYN(), reset),
+			f.Rule("no pod by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.Drop()),
+			f.Rule("a bridged pod connects to a director", isBridged(f), nft.Accept()),
+			f.Rule("unknown connection", isDelivered(f), routesBackOut(), nft.IsTCPWithoutSYN(), reset),
+			f.Rule("no pod", isDelivered(f), routesBackOut(), nft.Drop()),
 		)
-		fits.Rules = append(fits.Rules, answersConnection(f), nft.Rule{Comment: "clients fill a tunnel, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsTCPWithSYN(), limitsSegments(f))})
-		asks.Rules = append(asks.Rules, nft.Rule{Comment: "a pod asks itself, IPv" + f.Name, Exprs: nft.Concat(f.Is(), asksItself(f), []expr.Any{&expr.Masq{}})})
-		asks.Rules = append(asks.Rules, masquerades(f)...)
+		mss.Rules = append(mss.Rules, countReplies(f), f.Rule("clients fill a tunnel", nft.IsTCPWithSYN(), clampMSS(f)))
+		masquerade.Rules = append(masquerade.Rules, f.Rule("a pod asks itself", isHairpin(f), nft.Masquerade()))
+		masquerade.Rules = append(masquerade.Rules, masquerades(f)...)
 	}
-	t.Chains = []nft.Chain{tracks, tracksOut, leads, delivers, deliversOut, returns, returnsOut, asks, fits}
+	t.Chains = []nft.Chain{track, trackOut, replyMark, deliver, deliverOut, returns, returnsOut, masquerade, mss}
 	return t
-}
-
-func isDelivered(f nft.Family) []expr.Any { return f.IsIn(hopDelivered(f)) }
-
-func isServed(f nft.Family) []expr.Any { return f.IsIn(hopServed(f)) }
-
-// toChain goes to the chain that a verdict map has for the packet's service, if any.
-func toChain(f nft.Family, chains *nftables.Set) []expr.Any {
-	load := f.IsService()
-	return append(load[:len(load)-1], &expr.Lookup{
-		SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: chains.Name,
-	})
-}
-
-// isError matches ICMP and ICMPv6.
-func isError(f nft.Family) []expr.Any {
-	protocol := byte(unix.IPPROTO_ICMP)
-	if f.NFProto == unix.NFPROTO_IPV6 {
-		protocol = unix.IPPROTO_ICMPV6
-	}
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: unix.NFT_REG_1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: []byte{protocol}},
-	}
-}
-
-// asksItself matches what a pod sends and is given itself.
-func asksItself(f nft.Family) []expr.Any {
-	return []expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Source, Len: f.Size, DestRegister: unix.NFT_REG32_00},
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Dest, Len: f.Size, DestRegister: unix.NFT_REG32_00 + f.Size/4},
-		&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: hopAskers(f).Name},
-	}
-}
-
-// limitsSegments lowers the length of the segments that the sender of a packet asks for. Linux
-// never raises it (nft_exthdr_tcp_set_eval of nft_exthdr.c).
-func limitsSegments(f nft.Family) []expr.Any {
-	return []expr.Any{
-		f.Address(f.Source),
-		&expr.Lookup{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: hopSizes(f).Name},
-		&expr.Exthdr{SourceRegister: unix.NFT_REG_1, Op: expr.ExthdrOpTcpopt, Type: segmentSize, Offset: 2, Len: 2},
-	}
-}
-
-// segmentSize is the TCP option of that length (RFC 9293).
-const segmentSize = 2
-
-// comesByTunnel matches packets that a tunnel of their own family brought.
-func comesByTunnel(f nft.Family) []expr.Any {
-	device := uint16(unix.ARPHRD_TUNNEL)
-	if f.NFProto == unix.NFPROTO_IPV6 {
-		device = unix.ARPHRD_TUNNEL6
-	}
-	return []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyIIFTYPE, Register: unix.NFT_REG_1},
-		&expr.Cmp{Op: expr.CmpOpEq, Register: unix.NFT_REG_1, Data: binaryutil.NativeEndian.PutUint16(device)},
-	}
-}
-
-// leavesWhereItCame says that the route to a packet's destination is by the interface that
-// it came in by. A destination that is the node's own has none, but the kernel says lo of
-// what comes from there (nft_fib4_eval of nft_fib_ipv4.c).
-func leavesWhereItCame() []expr.Any {
-	return append(nft.InterfaceIsNot("lo"),
-		&expr.Fib{Register: unix.NFT_REG_1, FlagDADDR: true, FlagIIF: true, ResultOIF: true},
-		&expr.Cmp{Op: expr.CmpOpNeq, Register: unix.NFT_REG_1, Data: make([]byte, 4)},
-	)
 }

@@ -6,59 +6,57 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/google/nftables/userdata"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// givesConnection counts the TCP connections that the node gives to its pods: a chain that
-// translates sees the first packet of each.
-func givesConnection(f nft.Family) nft.Rule {
-	return nft.Rule{Comment: "connection for a pod, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.IsTCPWithSYN(), isServed(f), nft.Counter())}
+// countConnections counts the TCP connections forwarded to local pods. A NAT chain sees only the
+// first packet of each.
+func countConnections(f nft.Family) nft.Rule {
+	return f.Rule("connection for a pod", nft.IsTCPWithSYN(), hasLocalPod(f), nft.Counter())
 }
 
-// answersConnection counts packets by which pods accept or refuse one, where they leave the
-// node from the VIP.
-func answersConnection(f nft.Family) nft.Rule {
-	return nft.Rule{Comment: "answer of a pod, IPv" + f.Name, Exprs: nft.Concat(f.Is(), nft.HasFlag(nft.TCPSYN|nft.TCPRST, true), f.IsVIP(f.Source), nft.Counter())}
+// countReplies counts the SYN and RST packets that leave the node from a VIP.
+func countReplies(f nft.Family) nft.Rule {
+	return f.Rule("answer of a pod", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), f.IsVIP(f.Source), nft.Counter())
 }
 
-// Traffic returns how many TCP connections the node has given to its pods since the table was
-// made, and how many packets that accept or refuse one have left it.
-func (h *LastHop) Traffic(ctx context.Context) (given, answered uint64, err error) {
+// Traffic returns the number of TCP connections forwarded to local pods since the table was
+// created, and the number of SYN and RST packets that the pods sent in reply.
+func (h *LastHop) Traffic(ctx context.Context) (connections, replies uint64, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := ctx.Err(); err != nil {
 		return 0, 0, err
 	}
-	conn, err := (nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout}).Connect()
+	conn, err := h.namespace().Connect()
 	if err != nil {
 		return 0, 0, err
 	}
 	for _, f := range nft.Families {
 		for _, from := range []struct {
-			place nft.Place
+			chain nft.ChainSpec
 			rule  nft.Rule
 			to    *uint64
-		}{{hopDelivers, givesConnection(f), &given}, {hopFits, answersConnection(f), &answered}} {
-			packets, err := counted(conn, from.place.In(hopTable()).Chain, from.rule.Comment)
+		}{{deliverChain, countConnections(f), &connections}, {mssChain, countReplies(f), &replies}} {
+			packets, err := readCounter(conn, from.chain.In(podsTable()).Chain, from.rule.Comment)
 			if err != nil {
-				return 0, 0, fmt.Errorf("counting what the node's pods get: %w", err)
+				return 0, 0, fmt.Errorf("reading the traffic counters of local pods: %w", err)
 			}
 			*from.to += packets
 		}
 	}
-	return given, answered, nil
+	return connections, replies, nil
 }
 
-// counted returns how many packets a rule has counted; 0 if there is none of this comment.
-func counted(conn *nftables.Conn, chain *nftables.Chain, comment string) (packets uint64, err error) {
+// readCounter returns the packet count of the rule with this comment, or 0 if there is none.
+func readCounter(conn *nftables.Conn, chain *nftables.Chain, comment string) (packets uint64, err error) {
 	rules, err := conn.GetRules(chain.Table, chain)
 	if err != nil {
 		return 0, err
 	}
 	for _, r := range rules {
-		if has, _ := userdata.GetString(r.UserData, userdata.TypeComment); has != comment {
+		if nft.CommentOf(r) != comment {
 			continue
 		}
 		for _, e := range r.Exprs {

@@ -12,90 +12,90 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// hopWriter queues one transaction on the table of LastHop.
-type hopWriter struct {
+// writer queues one transaction on the table.
+type writer struct {
 	conn *nftables.Conn
 	// sets counts the sets of services that the transaction creates.
 	sets uint32
 }
 
 // nextSetID returns an ID that no other set of the transaction has.
-func (t *hopWriter) nextSetID() uint32 {
-	t.sets++
-	return firstMap + t.sets
+func (w *writer) nextSetID() uint32 {
+	w.sets++
+	return firstServiceSetID + w.sets
 }
 
 // build queues the whole table in place of the existing one. Clients with session affinity keep
 // their pods.
-func (t *hopWriter) build(want netstate.LastHop, old bool, missing nft.Modules) error {
-	clients := readAffinity(t.conn, want)
-	t.conn.AddTable(hopTable())
-	t.conn.DelTable(hopTable())
-	t.conn.AddTable(hopTable())
-	layout := hopLayout(old)
-	layout.Omit(missing)
-	if err := layout.Build(t.conn); err != nil {
+func (w *writer) build(want netstate.LastHop, noReset bool, missing nft.Modules) error {
+	clients := readAffinity(w.conn, want)
+	w.conn.AddTable(podsTable())
+	w.conn.DelTable(podsTable())
+	w.conn.AddTable(podsTable())
+	layout := layout(noReset)
+	layout.OmitUnsupported(missing)
+	if err := layout.Queue(w.conn); err != nil {
 		return err
 	}
-	if err := t.change(netstate.LastHop{}, want); err != nil {
+	if err := w.change(netstate.LastHop{}, want); err != nil {
 		return err
 	}
-	return clients.restore(t.conn)
+	return clients.restore(w.conn)
 }
 
 // change queues the difference between two states. Only services that differ are written.
-func (t *hopWriter) change(have, want netstate.LastHop) error {
-	leaving, coming := differing(have, want), differing(want, have)
-	for service, backends := range coming.Services {
-		if err := t.writeService(service, backends); err != nil {
+func (w *writer) change(have, want netstate.LastHop) error {
+	outgoing, incoming := difference(have, want), difference(want, have)
+	for service, backends := range incoming.Services {
+		if err := w.writeService(service, backends); err != nil {
 			return err
 		}
 	}
-	if err := t.changeElements(hopElements(leaving), hopElements(coming), want); err != nil {
+	if err := w.changeElements(setElements(outgoing), setElements(incoming), want); err != nil {
 		return err
 	}
 	// The kernel deletes a chain or a set only after everything that refers to it.
-	for service, before := range leaving.Services {
+	for service, before := range outgoing.Services {
 		after, stays := want.Services[service]
 		if !stays {
-			t.deleteChain(serviceChain(service))
+			w.deleteChain(serviceChain(service))
 		}
 		if before.Diverted && !after.Diverted {
-			t.deleteChain(divertChain(service))
+			w.deleteChain(divertChain(service))
 		}
-		t.deleteAffinity(service, before, after)
+		w.deleteAffinity(service, before, after)
 	}
 	return nil
 }
 
-// changeElements queues the changes of the fixed sets. Services share VIPs and pods, so an
-// element that one service gives up stays if another one still has it.
-func (t *hopWriter) changeElements(leave, come map[string]map[string]nftables.SetElement, want netstate.LastHop) error {
-	var wanted map[string]map[string]nftables.SetElement
-	for _, s := range hopSets() {
+// changeElements queues the changes to the fixed sets. Services share VIPs and pods, so an element
+// is removed only if no service needs it.
+func (w *writer) changeElements(remove, add map[string]map[string]nftables.SetElement, want netstate.LastHop) error {
+	var desired map[string]map[string]nftables.SetElement
+	for _, s := range fixedSets() {
 		name := s.Set.Name
-		gone := missingIn(leave[name], come[name])
-		if len(gone) > 0 && wanted == nil {
-			wanted = hopElements(want)
+		removed := subtract(remove[name], add[name])
+		if len(removed) > 0 && desired == nil {
+			desired = setElements(want)
 		}
-		gone = slices.DeleteFunc(gone, func(e nftables.SetElement) bool {
-			_, needed := wanted[name][string(e.Key)+string(e.Val)]
+		removed = slices.DeleteFunc(removed, func(e nftables.SetElement) bool {
+			_, needed := desired[name][string(e.Key)+string(e.Val)]
 			return needed
 		})
-		if err := nft.Change(t.conn, s.Set, gone, missingIn(come[name], leave[name])); err != nil {
+		if err := nft.QueueElements(w.conn, s.Set, removed, subtract(add[name], remove[name])); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (t *hopWriter) deleteChain(chain *nftables.Chain) {
-	t.conn.FlushChain(chain)
-	t.conn.DelChain(chain)
+func (w *writer) deleteChain(chain *nftables.Chain) {
+	w.conn.FlushChain(chain)
+	w.conn.DelChain(chain)
 }
 
-// differing returns what one has otherwise than another, or alone.
-func differing(one, other netstate.LastHop) netstate.LastHop {
+// difference returns the parts of one that are missing or different in other.
+func difference(one, other netstate.LastHop) netstate.LastHop {
 	part := netstate.LastHop{
 		Delivered: map[netstate.ServiceKey]netstate.Present{}, Services: map[netstate.ServiceKey]netstate.Backends{}, Tunneled: map[netip.Addr]uint16{},
 	}
@@ -127,8 +127,9 @@ func differing(one, other netstate.LastHop) netstate.LastHop {
 	return part
 }
 
-// hopElements returns the elements of each set, by their keys and values.
-func hopElements(of netstate.LastHop) map[string]map[string]nftables.SetElement {
+// setElements returns the elements of the fixed sets, indexed by set name and then by key and
+// value.
+func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement {
 	all := map[string]map[string]nftables.SetElement{}
 	add := func(to *nftables.Set, element nftables.SetElement) {
 		if all[to.Name] == nil {
@@ -137,43 +138,43 @@ func hopElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 		all[to.Name][string(element.Key)+string(element.Val)] = element
 	}
 	for _, link := range of.Returning {
-		add(hopReturning(), nftables.SetElement{Key: nft.InterfaceName(link)})
+		add(returningSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
 	}
 	for vip, size := range of.Tunneled {
-		add(hopSizes(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})
+		add(mssMap(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})
 	}
 	for _, pod := range of.Bridged {
-		add(hopBridged(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice()})
+		add(bridgedSet(nft.FamilyOf(pod)), nftables.SetElement{Key: pod.AsSlice()})
 	}
 	for service := range of.Delivered {
 		f := nft.FamilyOf(service.Key.Addr)
-		add(hopVIPs(f), nftables.SetElement{Key: service.Key.Addr.AsSlice()})
-		add(hopDelivered(f), nftables.SetElement{Key: serviceElement(service)})
+		add(vipSet(f), nftables.SetElement{Key: service.Key.Addr.AsSlice()})
+		add(deliveredSet(f), nftables.SetElement{Key: serviceElement(service)})
 	}
 	for service, backends := range of.Services {
 		f := nft.FamilyOf(service.Key.Addr)
-		add(hopServed(f), nftables.SetElement{Key: serviceElement(service)})
-		add(hopChains(f), chainElement(service, serviceChain(service)))
+		add(localSet(f), nftables.SetElement{Key: serviceElement(service)})
+		add(chainMap(f), chainElement(service, serviceChain(service)))
 		if backends.Diverted {
-			add(hopDiverted(f), chainElement(service, divertChain(service)))
+			add(divertedMap(f), chainElement(service, divertChain(service)))
 		}
 		for _, pod := range backends.Remote {
-			add(hopRemote(f), nftables.SetElement{Key: pod.Addr.AsSlice()})
+			add(remoteSet(f), nftables.SetElement{Key: pod.Addr.AsSlice()})
 		}
 		for _, pod := range backends.Masqueraded {
-			add(hopMasqueraded(f), nftables.SetElement{Key: pod.AsSlice()})
+			add(masqueradedSet(f), nftables.SetElement{Key: pod.AsSlice()})
 		}
 		for _, pod := range backends.Pods {
-			add(hopAskers(f), nftables.SetElement{Key: slices.Concat(pod.Addr.AsSlice(), pod.Addr.AsSlice())})
+			add(hairpinSet(f), nftables.SetElement{Key: slices.Concat(pod.Addr.AsSlice(), pod.Addr.AsSlice())})
 		}
 	}
 	return all
 }
 
-func missingIn(from, in map[string]nftables.SetElement) []nftables.SetElement {
+func subtract(from, in map[string]nftables.SetElement) []nftables.SetElement {
 	var missing []nftables.SetElement
 	for key, element := range from {
-		if _, there := in[key]; !there {
+		if _, found := in[key]; !found {
 			missing = append(missing, element)
 		}
 	}
@@ -181,10 +182,10 @@ func missingIn(from, in map[string]nftables.SetElement) []nftables.SetElement {
 }
 
 func serviceElement(service netstate.ServiceKey) []byte {
-	return nft.ElementKey(netstate.GuardKey{VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port})
+	return nft.ServiceKey(service.Key.Addr, service.Protocol, service.Port)
 }
 
-// chainElement leads from a service to a chain in a verdict map.
+// chainElement returns the verdict map element that sends a service to a chain.
 func chainElement(service netstate.ServiceKey, chain *nftables.Chain) nftables.SetElement {
 	return nftables.SetElement{Key: serviceElement(service), VerdictData: &expr.Verdict{Kind: expr.VerdictGoto, Chain: chain.Name}}
 }

@@ -2,7 +2,6 @@ package nft
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -11,11 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Module is a part of nftables that a kernel may lack, by the name that an administrator
-// needs to provide it.
+// Module is the name of an optional kernel module or configuration option that nftables rules need.
 type Module string
 
-// The modules that the guard and LastHop use.
+// The modules that the guard and the last hop use.
 const (
 	ModuleNFTables  Module = "nf_tables"
 	ModuleConntrack Module = "nft_ct"
@@ -50,39 +48,39 @@ func (m Module) Feature() string {
 	return ""
 }
 
-// probe is the smallest use of one module.
+// probe is a minimal transaction that uses one module.
 type probe struct {
 	module Module
-	// needs is the module without which this one cannot be tried. Only that one is reported then.
+	// needs is a prerequisite of the probe. If it is missing, only the prerequisite is reported.
 	needs   Module
 	feature string
 	queue   func(*nftables.Conn) error
 }
 
 const (
-	ownClientsFeature = "pods and processes of this node cannot connect to VIPs reliably"
-	// LastHopFeature describes what a node loses without package lasthop's table.
-	LastHopFeature = "the node forwards nothing to its pods by the method Node"
+	localClientsImpact = "pods and processes of this node cannot connect to VIPs reliably"
+	// LastHopImpact describes what a node loses without the table of package lasthop.
+	LastHopImpact = "the node forwards nothing to its pods by the method Node"
 )
 
-// probes returns the probe of each module, behind the probe of the module that it needs.
+// probes returns the probe of each module. Prerequisites come first.
 func probes() []probe {
 	inet := nftables.TableFamilyINet
 	return []probe{
 		{
 			ModuleNFTables, "", "the guard: VirtualServers that need sourceRanges or firewall marks are not forwarded, " +
-				"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + LastHopFeature,
+				"the node's own ports are reachable through the VIPs, connections are neither relayed nor synchronized, and " + LastHopImpact,
 			probeRule(inet, Counter()),
 		},
 		{ModuleConntrack, ModuleNFTables, "untracked forwarding: the node's NAT and firewall rules apply to packets for VIPs, " +
-			ownClientsFeature + ", and " + LastHopFeature, probeRule(inet, Untracked())},
-		{ModuleZones, ModuleConntrack, "own clients: " + ownClientsFeature + ", and " + LastHopFeature, probeRule(inet, TrackAgain())},
+			localClientsImpact + ", and " + LastHopImpact, probeRule(inet, NoTrack())},
+		{ModuleZones, ModuleConntrack, "local clients: " + localClientsImpact + ", and " + LastHopImpact, probeRule(inet, Retrack())},
 		{ModuleFib, ModuleNFTables, "route lookups: packets that claim an address of the node as their source are not dropped, " +
-			ownClientsFeature + ", and packets for a pod that is gone return to the director", probeRule(inet, SourceIsLocal())},
-		{ModuleNAT, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + LastHopFeature, probeRule(inet, IPv4.KeepDestination())},
-		{ModuleNATChains, ModuleNFTables, "address translation: " + ownClientsFeature + ", and " + LastHopFeature, probeNATChain},
+			localClientsImpact + ", and packets for a pod that is gone return to the director", probeRule(inet, SourceIsLocal())},
+		{ModuleNAT, ModuleNFTables, "address translation: " + localClientsImpact + ", and " + LastHopImpact, probeRule(inet, IPv4.IdentityDNAT())},
+		{ModuleNATChains, ModuleNFTables, "address translation: " + localClientsImpact + ", and " + LastHopImpact, probeNATChain},
 		{ModuleMasq, ModuleNFTables, "masquerading: processes of this node must bind an address to connect to an IPv6 VIP, " +
-			"and a pod cannot reach itself through a VIP", probeRule(inet, []expr.Any{&expr.Masq{}})},
+			"and a pod cannot reach itself through a VIP", probeRule(inet, Masquerade())},
 		{ModuleSocket, ModuleNFTables, "socket lookups: connections are reset while another program has deleted their IPVS service, " +
 			"and those of services with firewall marks may not survive a takeover", probeRule(inet, SocketIsWildcard())},
 		{ModuleDup4, ModuleNFTables, "the relay for IPv4: connections that this director does not know are reset after a takeover", probeDup(IPv4)},
@@ -93,9 +91,9 @@ func probes() []probe {
 		},
 		{
 			ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
-			probeRule(inet, []expr.Any{IPv4.Address(IPv4.Source), &expr.Hash{
-				SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, Length: IPv4.Size, Modulus: 2, Type: expr.HashTypeJenkins,
-			}}),
+			probeRule(inet, append(IPv4.LoadAddress(IPv4.Source), &expr.Hash{
+				SourceRegister: reg, DestRegister: reg, Length: IPv4.AddressLen, Modulus: 2, Type: expr.HashTypeJenkins,
+			})),
 		},
 		{
 			ModuleReject, ModuleNFTables, "resets: clients of a pod that is gone wait for a timeout",
@@ -104,12 +102,13 @@ func probes() []probe {
 	}
 }
 
-// probeTable exists only within the transaction of a probe, so no packet ever meets it.
+// probeTable exists only within the transaction of a probe, so it never sees a packet.
 func probeTable(family nftables.TableFamily) *nftables.Table {
 	return &nftables.Table{Name: "lvs-operator-probe", Family: family}
 }
 
-// inProbeTable queues the table, what fill adds to it, and its deletion.
+// inProbeTable queues the creation of the table, the content that fill adds, and the table's
+// deletion.
 func inProbeTable(conn *nftables.Conn, family nftables.TableFamily, fill func(*nftables.Table) error) error {
 	table := conn.AddTable(probeTable(family))
 	err := fill(table)
@@ -127,12 +126,12 @@ func probeRule(family nftables.TableFamily, exprs []expr.Any) func(*nftables.Con
 }
 
 func probeDup(f Family) func(*nftables.Conn) error {
-	return probeRule(f.Only, Concat([]expr.Any{f.Address(f.Dest)}, SendOn(1)))
+	return probeRule(f.TableFamily, Concat(f.LoadAddress(f.Dest), DupTo(1)))
 }
 
 func probeNATChain(conn *nftables.Conn) error {
 	return inProbeTable(conn, nftables.TableFamilyINet, func(table *nftables.Table) error {
-		conn.AddChain(Place{Name: "probe", Hook: nftables.ChainHookOutput, Priority: -110, Kind: nftables.ChainTypeNAT}.In(table).Chain)
+		conn.AddChain(ChainSpec{Name: "probe", Hook: nftables.ChainHookOutput, Priority: -110, Type: nftables.ChainTypeNAT}.In(table).Chain)
 		return nil
 	})
 }
@@ -166,14 +165,15 @@ func (n Namespace) MissingModules(ctx context.Context) (Modules, error) {
 	return missing, nil
 }
 
-// HasNFTables asks outside of a transaction. A kernel without nf_tables answers a whole
-// transaction with one error, and the library waits for the other answers until its deadline.
+// HasNFTables reports whether the kernel has nf_tables. It does not use a transaction: such a
+// kernel replies to one with a single error, and the library would wait for more replies until its
+// deadline.
 func (n Namespace) HasNFTables() bool {
 	conn, err := n.Connect()
 	if err == nil {
 		_, err = conn.GetSetByName(probeTable(nftables.TableFamilyINet), "probe")
 	}
-	// EINVAL is the answer of nfnetlink.c for a subsystem that it does not have.
+	// nfnetlink.c returns EINVAL for an unknown subsystem.
 	return !IsErrno(err, unix.EINVAL, unix.EPROTONOSUPPORT)
 }
 
@@ -189,11 +189,11 @@ func (n Namespace) try(probes ...probe) (bool, error) {
 		}
 	}
 	err = conn.Flush()
-	// A kernel that is older than an option of an expression may refuse it with EINVAL.
-	if err == nil || errors.Is(OrNoNftables(err), ErrNoNftables) || IsErrno(err, unix.EINVAL) {
+	// An old kernel may reject a newer option of an expression with EINVAL.
+	if err == nil || IsUnsupported(err) || IsErrno(err, unix.EINVAL) {
 		return err == nil, nil
 	}
-	return false, fmt.Errorf("probing for the modules of nftables: %w", err)
+	return false, fmt.Errorf("probing for nftables modules: %w", err)
 }
 
 // moduleOf returns the optional module that implements an expression, or "".
@@ -210,10 +210,10 @@ func moduleOf(e expr.Any) Module {
 	}
 }
 
-// Omit removes the rules that look up routes or sockets, or masquerade, if the kernel cannot.
-// It also removes notrack statements that the kernel lacks. Where another rule depends on such
-// a rule, the caller has to leave that one out.
-func (t *Table) Omit(missing Modules) {
+// OmitUnsupported removes the rules that need a missing module for route lookups, socket lookups or
+// masquerading, and unsupported notrack statements. The caller must omit any rules that depend on
+// them.
+func (t *Table) OmitUnsupported(missing Modules) {
 	unsupported := func(e expr.Any) bool { return missing.HasAny(moduleOf(e)) }
 	isNotrack := func(e expr.Any) bool { _, is := e.(*expr.Notrack); return is }
 	for i := range t.Chains {

@@ -3,6 +3,7 @@ package nft
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
@@ -10,15 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNoNftables means that the kernel can't hold the guard: nf_tables or one of its
-// parts is missing.
-var ErrNoNftables = errors.New("the kernel has no nftables for the guard")
+// ErrNoNftables means that the kernel lacks nf_tables or one of its required modules.
+var ErrNoNftables = errors.New("the kernel lacks required nftables support")
 
-// Namespace is a network namespace whose nftables are read and written.
+// Namespace gives access to the nftables of a network namespace.
 type Namespace struct {
-	// NetNS is an open network namespace; 0 is the process's own.
+	// NetNS is the file descriptor of the namespace, or 0 for that of the calling thread.
 	NetNS int
-	// Timeout is how long the kernel may take for one exchange.
+	// Timeout limits each exchange with the kernel.
 	Timeout time.Duration
 }
 
@@ -28,8 +28,8 @@ func (n Namespace) Connect() (*nftables.Conn, error) {
 		nftables.WithNetNSFd(n.NetNS),
 		nftables.WithSockOptions(func(conn *mdnetlink.Conn) error {
 			return errors.Join(
-				conn.SetDeadline(time.Now().Add(n.Timeout)), conn.SetWriteBuffer(BatchSize), conn.SetReadBuffer(answersSize),
-				// An error would come with the message that it is about, for each of them.
+				conn.SetDeadline(time.Now().Add(n.Timeout)), conn.SetWriteBuffer(MaxBatchBytes), conn.SetReadBuffer(receiveBufferBytes),
+				// Keep errors from quoting the messages that caused them.
 				conn.SetOption(mdnetlink.CapAcknowledge, true),
 			)
 		}),
@@ -40,21 +40,48 @@ func (n Namespace) Connect() (*nftables.Conn, error) {
 	return conn, nil
 }
 
-// OrNoNftables marks the answers of a kernel that lacks nf_tables, the inet family
-// or an expression.
-func OrNoNftables(err error) error {
-	if IsErrno(err, unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT) {
+// Dial opens a raw netfilter socket, for requests that the nftables library does not support.
+func (n Namespace) Dial() (*mdnetlink.Conn, error) {
+	conn, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: n.NetNS})
+	if err != nil {
+		return nil, fmt.Errorf("opening a netfilter socket: %w", err)
+	}
+	return conn, nil
+}
+
+// HasSet reports whether a set exists. Use it to test for a table too, because the library discards
+// the errno of a failed dump.
+func HasSet(conn *nftables.Conn, set *nftables.Set) bool {
+	_, err := conn.GetSetByName(set.Table, set.Name)
+	return err == nil
+}
+
+// Attribute returns the value of the first netlink attribute of a type, or nil.
+func Attribute(data []byte, kind uint16) []byte {
+	attributes, err := mdnetlink.NewAttributeDecoder(data)
+	for err == nil && attributes.Next() {
+		if attributes.Type() == kind {
+			return attributes.Bytes()
+		}
+	}
+	return nil
+}
+
+// IsUnsupported reports whether err is how a kernel responds if it lacks nf_tables, the inet family
+// or an expression. A missing table or set causes the same error.
+func IsUnsupported(err error) bool {
+	return IsErrno(err, unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT)
+}
+
+// WrapUnsupported adds ErrNoNftables to an error for which IsUnsupported is true.
+func WrapUnsupported(err error) error {
+	if IsUnsupported(err) {
 		return fmt.Errorf("%w: %w", ErrNoNftables, err)
 	}
 	return err
 }
 
-// IsErrno says whether err is one of errnos.
+// IsErrno reports whether err wraps one of errnos.
 func IsErrno(err error, errnos ...unix.Errno) bool {
-	for _, errno := range errnos {
-		if errors.Is(err, errno) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(errnos, func(errno unix.Errno) bool { return errors.Is(err, errno) })
 }

@@ -11,81 +11,80 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// ElementKey is an entry in the kernel's form: the address, and for a service
-// protocol and port, each padded to 32 bits. Clients are not in it.
-func ElementKey(k netstate.GuardKey) []byte {
-	key := k.VIP.AsSlice()
-	if k.Protocol == 0 && k.Port == 0 {
-		return key
-	}
-	key = append(key, byte(k.Protocol), 0, 0, 0)
-	key = binary.BigEndian.AppendUint16(key, k.Port)
-	return append(key, 0, 0)
-}
-
-// AddressIn is the address that a key has in 4 or 16 bytes.
-func AddressIn(key []byte) netip.Addr {
-	addr, _ := netip.AddrFromSlice(key)
-	return addr
-}
-
-// Place is the hook and priority of a chain.
-// IPVS works at input 98 and 99, and for what the node
-// itself sends at output -99 and -98 (NF_IP_PRI_NAT_SRC - 2 and so on of ip_vs_core.c).
-// What it sends on passes output and postrouting.
-type Place struct {
-	Name     string
-	Hook     *nftables.ChainHook
-	Priority nftables.ChainPriority
-	// Kind is that of a filter if it is empty. All chains that translate addresses are
-	// asked where their hook's first is (-100 or 100), in the order of their priorities,
-	// and the first translation counts.
-	Kind nftables.ChainType
-}
-
 // Table is the desired content of a table.
 type Table struct {
 	Sets   []Set
 	Chains []Chain
 }
 
+// AssignSetIDs numbers the sets from 1 for use in one transaction. The library would otherwise
+// number them from a global variable without locking it.
+func (t *Table) AssignSetIDs() {
+	for i, s := range t.Sets {
+		s.Set.ID = uint32(i + 1)
+	}
+}
+
 // Set is a named set with its desired elements.
 type Set struct {
-	Set *nftables.Set
-	// Elements are to be in it; surplus are in it and are not to be.
-	Elements, surplus []nftables.SetElement
-	// Replaced says that whatever else is in it goes.
-	Replaced bool
+	Set      *nftables.Set
+	Elements []nftables.SetElement
+	// Exclusive means that all other elements are removed.
+	Exclusive bool
+	// stale are the elements to remove, as found by DiffSets.
+	stale []nftables.SetElement
 }
 
 // Chain is a chain with its desired rules.
 type Chain struct {
 	Chain *nftables.Chain
 	Rules []Rule
-	// Kept says that the rules of a chain that is there are not looked at.
-	Kept bool
+	// KeepRules means that the rules of an existing chain are left unchanged.
+	KeepRules bool
 }
 
-// Rule is a rule; its comment stands for all of it, so a rule that changes gets
-// another.
+// Rule is a rule with a comment. Rules are compared by their comments alone, so the comment must
+// change whenever the expressions do.
 type Rule struct {
 	Comment string
 	Exprs   []expr.Any
 }
 
-// In returns the chain that a place has in a table.
-func (p Place) In(table *nftables.Table, rules ...Rule) Chain {
-	if p.Hook == nil {
-		return Chain{Rules: rules, Chain: &nftables.Chain{Table: table, Name: p.Name}}
+// NewRule returns a rule made of matches and statements.
+func NewRule(comment string, parts ...[]expr.Any) Rule { return Rule{comment, Concat(parts...)} }
+
+// ChainSpec is the name of a chain and, for a base chain, its hook and priority.
+//
+// IPVS runs at input priorities 98 and 99, and for local packets at output priorities -99 and -98
+// (ip_vs_core.c). The packets that it forwards traverse output and postrouting.
+type ChainSpec struct {
+	Name     string
+	Hook     *nftables.ChainHook
+	Priority nftables.ChainPriority
+	// Type defaults to filter. All NAT chains of a hook run together at priority -100 or 100, in the
+	// order of their own priorities, and the first translation wins.
+	Type nftables.ChainType
+}
+
+// In returns the chain in a table, with the given rules.
+func (c ChainSpec) In(table *nftables.Table, rules ...Rule) Chain {
+	if c.Hook == nil {
+		return Chain{Rules: rules, Chain: &nftables.Chain{Table: table, Name: c.Name}}
 	}
-	accept := nftables.ChainPolicyAccept
 	return Chain{Rules: rules, Chain: &nftables.Chain{
-		Table: table, Name: p.Name, Type: cmp.Or(p.Kind, nftables.ChainTypeFilter),
-		Hooknum: p.Hook, Priority: nftables.ChainPriorityRef(p.Priority), Policy: &accept,
+		Table: table, Name: c.Name, Type: cmp.Or(c.Type, nftables.ChainTypeFilter),
+		Hooknum: c.Hook, Priority: nftables.ChainPriorityRef(c.Priority), Policy: new(nftables.ChainPolicyAccept),
 	}}
 }
 
-// ServiceType is that of a service: address, protocol and port.
-func ServiceType(address nftables.SetDatatype) nftables.SetDatatype {
-	return nftables.MustConcatSetType(address, nftables.TypeInetProto, nftables.TypeInetService)
+// ServiceKey encodes a service as a set key, with each field padded to 32 bits.
+func ServiceKey(addr netip.Addr, protocol netstate.Protocol, port uint16) []byte {
+	key := append(addr.AsSlice(), byte(protocol), 0, 0, 0)
+	return append(binary.BigEndian.AppendUint16(key, port), 0, 0)
+}
+
+// ParseAddress decodes an address of 4 or 16 bytes. It returns the zero Addr for any other length.
+func ParseAddress(data []byte) netip.Addr {
+	addr, _ := netip.AddrFromSlice(data)
+	return addr
 }

@@ -4,31 +4,33 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
 )
 
 const (
-	// BatchSize is room for a transaction in the socket's buffer. Of the usual 208 KiB
-	// some thousand entries are too many, and a transaction is sent in one piece.
-	BatchSize = 16 << 20
-	// answersSize is room for the answers, which are read when all has been sent. Each message
-	// has one, and a rule comes back whole.
-	answersSize = 128 << 20
-	// MessageSize is how many elements go into one message: the length of an attribute,
-	// such as the list of elements, is a 16-bit number.
-	MessageSize = 500
+	// MaxBatchBytes is the size of the send buffer, which must hold a whole transaction. The
+	// default of 208 KiB is too small for a few thousand elements.
+	MaxBatchBytes = 16 << 20
+	// receiveBufferBytes holds the replies, which are read only after the whole transaction was
+	// sent. Every message gets a reply, and rules are echoed in full.
+	receiveBufferBytes = 128 << 20
+	// MaxMessageElements limits the set elements per message, because the length of a netlink
+	// attribute has 16 bits.
+	MaxMessageElements = 500
 )
 
-// Build queues the sets and chains, whatever of them is there. The caller has queued their tables.
-func (t Table) Build(conn *nftables.Conn) error {
+// Queue adds the commands that create or update the sets and chains to a transaction. The caller
+// must have queued their tables.
+func (t Table) Queue(conn *nftables.Conn) error {
 	for _, s := range t.Sets {
-		if err := s.build(conn); err != nil {
+		if err := s.queue(conn); err != nil {
 			return err
 		}
 	}
 	for _, c := range t.Chains {
 		conn.AddChain(c.Chain)
-		if c.Kept {
+		if c.KeepRules {
 			continue
 		}
 		conn.FlushChain(c.Chain)
@@ -42,26 +44,25 @@ func (t Table) Build(conn *nftables.Conn) error {
 	return nil
 }
 
-// build queues the set and what changes in it.
-func (s Set) build(conn *nftables.Conn) error {
+func (s Set) queue(conn *nftables.Conn) error {
 	if err := conn.AddSet(s.Set, nil); err != nil {
 		return err
 	}
-	if s.Replaced {
+	if s.Exclusive {
 		conn.FlushSet(s.Set)
 	}
-	return Change(conn, s.Set, s.surplus, s.Elements)
+	return QueueElements(conn, s.Set, s.stale, s.Elements)
 }
 
-// Change queues elements that leave a set and then those that come: one that gets
-// another value is in both.
-func Change(conn *nftables.Conn, s *nftables.Set, leave, come []nftables.SetElement) error {
-	for elements := range slices.Chunk(leave, MessageSize) {
+// QueueElements queues the removal and then the addition of set elements. To change the value of an
+// element, pass it in both lists.
+func QueueElements(conn *nftables.Conn, s *nftables.Set, remove, add []nftables.SetElement) error {
+	for elements := range slices.Chunk(remove, MaxMessageElements) {
 		if err := conn.SetDeleteElements(s, elements); err != nil {
 			return err
 		}
 	}
-	for elements := range slices.Chunk(come, MessageSize) {
+	for elements := range slices.Chunk(add, MaxMessageElements) {
 		if err := conn.SetAddElements(s, elements); err != nil {
 			return err
 		}
@@ -69,68 +70,71 @@ func Change(conn *nftables.Conn, s *nftables.Set, leave, come []nftables.SetElem
 	return nil
 }
 
-// HasRules says whether the chains hold the rules that build would make, by their
-// comments.
+// QueueChain queues the creation of a chain, and the replacement of its rules by ones without comments.
+func QueueChain(conn *nftables.Conn, chain *nftables.Chain, rules [][]expr.Any) {
+	conn.AddChain(chain)
+	conn.FlushChain(chain)
+	for _, exprs := range rules {
+		conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: exprs})
+	}
+}
+
+// CommentOf returns the comment of a rule that was read from the kernel.
+func CommentOf(rule *nftables.Rule) string {
+	comment, _ := userdata.GetString(rule.UserData, userdata.TypeComment)
+	return comment
+}
+
+// HasRules reports whether all chains exist and have the desired rules, comparing their comments.
 func (t Table) HasRules(conn *nftables.Conn) bool {
 	for _, c := range t.Chains {
-		// A dump of the rules of a chain that does not exist is empty.
+		// Dumping the rules of a missing chain returns no error.
 		if _, err := conn.ListChain(c.Chain.Table, c.Chain.Name); err != nil {
 			return false
 		}
-		if c.Kept {
+		if c.KeepRules {
 			continue
 		}
 		rules, err := conn.GetRules(c.Chain.Table, c.Chain)
-		if err != nil {
-			return false
-		}
-		var have, want []string
-		for _, r := range rules {
-			comment, _ := userdata.GetString(r.UserData, userdata.TypeComment)
-			have = append(have, comment)
-		}
-		for _, r := range c.Rules {
-			want = append(want, r.Comment)
-		}
-		if !slices.Equal(have, want) {
+		if err != nil || !slices.EqualFunc(rules, c.Rules, func(have *nftables.Rule, want Rule) bool { return CommentOf(have) == want.Comment }) {
 			return false
 		}
 	}
 	return true
 }
 
-// Compare leaves to the sets that are given as a whole only what differs from the
-// kernel's, and says whether nothing does.
-func (t *Table) Compare(conn *nftables.Conn) (same bool) {
+// DiffSets reduces each exclusive set to its difference from the kernel's, so that Queue writes
+// only that. It reports whether there is no difference.
+func (t *Table) DiffSets(conn *nftables.Conn) (same bool) {
 	same = true
 	for i := range t.Sets {
 		s := &t.Sets[i]
-		if !s.Replaced {
+		if !s.Exclusive {
 			continue
 		}
 		have, err := conn.GetSetElements(s.Set)
 		if err != nil {
-			// It is not there, or nobody knows what is in it: it is filled anew.
+			// The set is missing or unreadable, so Queue refills it.
 			same = false
 			continue
 		}
-		s.Replaced = false
-		s.Elements, s.surplus = Difference(s.Elements, have), Difference(have, s.Elements)
-		same = same && len(s.Elements)+len(s.surplus) == 0
+		s.Exclusive = false
+		s.Elements, s.stale = Difference(s.Elements, have), Difference(have, s.Elements)
+		same = same && len(s.Elements)+len(s.stale) == 0
 	}
 	return same
 }
 
-// Difference returns the elements of a that b has not, or has with another value. A
-// dump may list one twice: here it is there once.
+// Difference returns the elements of a that are missing in b or have a different value there. It
+// removes duplicates, which a dump may contain.
 func Difference(a, b []nftables.SetElement) []nftables.SetElement {
 	values := make(map[string]string, len(b))
 	for _, e := range b {
 		values[string(e.Key)] = string(e.Val)
 	}
 	return slices.DeleteFunc(slices.Clone(a), func(e nftables.SetElement) bool {
-		value, there := values[string(e.Key)]
+		value, found := values[string(e.Key)]
 		values[string(e.Key)] = string(e.Val)
-		return there && value == string(e.Val)
+		return found && value == string(e.Val)
 	})
 }

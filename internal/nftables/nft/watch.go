@@ -8,22 +8,26 @@ import (
 
 	mdnetlink "github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// WatchTable sends a value when a table of this name is deleted. Several deletions may make one
-// value. The channel is closed when ctx ends or the kernel stops reporting.
-func WatchTable(ctx context.Context, netns int, name string) (<-chan struct{}, error) {
-	conn, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: netns})
+// WatchTable signals when a table of this name is deleted, as by `nft flush ruleset`. Signals are
+// coalesced. The channel is closed when ctx ends or the socket fails.
+//
+// It does not use the library's monitor, which decodes every rule and element of every table.
+func (n Namespace) WatchTable(ctx context.Context, name string) (<-chan struct{}, error) {
+	conn, err := n.Dial()
 	if err != nil {
-		return nil, fmt.Errorf("opening nftables: %w", err)
+		return nil, err
 	}
 	if err := conn.JoinGroup(unix.NFNLGRP_NFTABLES); err != nil {
-		return nil, fmt.Errorf("watching the guard: %w", errors.Join(err, conn.Close()))
+		return nil, fmt.Errorf("watching table %s: %w", name, errors.Join(err, conn.Close()))
 	}
-	gone := make(chan struct{}, 1)
+	deleted := wakeup.NewSignal()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	go func() {
-		defer close(gone)
+		defer close(deleted)
 		defer func() {
 			if stop() {
 				_ = conn.Close()
@@ -34,47 +38,20 @@ func WatchTable(ctx context.Context, netns int, name string) (<-chan struct{}, e
 			if err != nil && !IsErrno(err, unix.ENOBUFS) {
 				return
 			}
-			// With ENOBUFS messages were lost, and what they said is unknown.
-			if err == nil && !anyDeletesTable(messages, name) {
-				continue
-			}
-			select {
-			case gone <- struct{}{}:
-			default: // one is waiting to be received
+			// ENOBUFS means that events were lost, which may have included a deletion.
+			if err != nil || slices.ContainsFunc(messages, func(m mdnetlink.Message) bool { return deletesTable(m, name) }) {
+				deleted.Notify()
 			}
 		}
 	}()
-	return gone, nil
+	return deleted, nil
 }
 
-func anyDeletesTable(messages []mdnetlink.Message, name string) bool {
-	for _, m := range messages {
-		if deletesTable(m, name) {
-			return true
-		}
-	}
-	return false
-}
-
-// deletesTable says whether a message is the deletion of a table of that name: a
-// struct nfgenmsg, then attributes (linux/netfilter/nf_tables.h).
+// deletesTable reports whether an event is the deletion of the named table. The event consists of a
+// struct nfgenmsg and attributes (linux/netfilter/nf_tables.h).
 func deletesTable(m mdnetlink.Message, name string) bool {
-	const (
-		deletion     = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_DELTABLE
-		headerLength = 4
-	)
-	if m.Header.Type != deletion || len(m.Data) < headerLength ||
-		!slices.Contains([]byte{unix.NFPROTO_INET, unix.NFPROTO_IPV4, unix.NFPROTO_IPV6}, m.Data[0]) {
-		return false
-	}
-	attributes, err := mdnetlink.NewAttributeDecoder(m.Data[headerLength:])
-	if err != nil {
-		return false
-	}
-	for attributes.Next() {
-		if attributes.Type() == unix.NFTA_TABLE_NAME && attributes.String() == name {
-			return true
-		}
-	}
-	return false
+	const headerLen = 4
+	return m.Header.Type == unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_DELTABLE && len(m.Data) >= headerLen &&
+		slices.Contains([]byte{unix.NFPROTO_INET, unix.NFPROTO_IPV4, unix.NFPROTO_IPV6}, m.Data[0]) &&
+		unix.ByteSliceToString(Attribute(m.Data[headerLen:], unix.NFTA_TABLE_NAME)) == name
 }

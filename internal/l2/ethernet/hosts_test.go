@@ -6,9 +6,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The stations of the tests: us, a client, a router.
+// The hosts in the tests: this director, a client and a router.
 var (
-	ours   = MAC{0x02, 0, 0, 0, 0, 0x01}
+	ownMAC = MAC{0x02, 0, 0, 0, 0, 0x01}
 	client = MAC{0x02, 0, 0, 0, 0, 0x0c}
 	router = MAC{0x02, 0, 0, 0, 0, 0xfe}
 

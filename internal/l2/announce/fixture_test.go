@@ -15,27 +15,27 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-var upLink = LinkState{Index: 3, MAC: ours, Up: true}
+var upLink = LinkState{Index: 3, MAC: ownMAC, Up: true}
 
-// bench is an Announcer on a fake network, inside a synctest bubble.
-type bench struct {
+// fixture is an Announcer on a fake network, inside a synctest bubble.
+type fixture struct {
 	*Announcer
 	t       *testing.T
 	net     *fakeNetwork
 	fence   *Fence
 	reports []error
 	stop    func() error
-	// stalled is for how long the fence's clock ran while nothing else did.
+	// stalled is added to the fence's clock to simulate a paused process.
 	stalled atomic.Int64
 }
 
-// startBench runs an Announcer of four VIPs whose link is up and whose fence
-// has been beaten once, and stops it at the end of the test.
-func startBench(t *testing.T, change func(*Config)) *bench {
+// startFixture runs an Announcer until the test ends. It holds four VIPs, its link is up and its
+// fence is fresh.
+func startFixture(t *testing.T, change func(*Config)) *fixture {
 	t.Helper()
-	begun := time.Now()
-	b := &bench{t: t, net: &fakeNetwork{}}
-	b.fence = NewFence(func() time.Duration { return time.Since(begun) + time.Duration(b.stalled.Load()) })
+	start := time.Now()
+	b := &fixture{t: t, net: &fakeNetwork{}}
+	b.fence = NewFence(func() time.Duration { return time.Since(start) + time.Duration(b.stalled.Load()) })
 	cfg := Config{Interface: "eth0", Fence: b.fence, Report: func(err error) { b.reports = append(b.reports, err) }}
 	if change != nil {
 		change(&cfg)
@@ -60,10 +60,10 @@ func startBench(t *testing.T, change func(*Config)) *bench {
 	return b
 }
 
-// SetVIPs makes the Announcer hold these VIPs and no others.
+// SetVIPs makes the Announcer hold exactly these VIPs.
 func (a *Announcer) SetVIPs(vips []netip.Addr) {
 	a.mu.Lock()
-	before := maps.Clone(a.roles.held)
+	before := maps.Clone(a.vips.held)
 	a.mu.Unlock()
 	for _, vip := range vips {
 		if _, held := before[vip]; !held {
@@ -74,10 +74,10 @@ func (a *Announcer) SetVIPs(vips []netip.Addr) {
 	a.Drop(slices.Collect(maps.Keys(before))...)
 }
 
-// SetActive makes the Announcer announce these VIPs and no others.
+// SetActive makes the Announcer advertise exactly these VIPs.
 func (a *Announcer) SetActive(vips []netip.Addr) {
 	a.mu.Lock()
-	before := maps.Clone(a.roles.announced)
+	before := maps.Clone(a.vips.announced)
 	a.mu.Unlock()
 	for _, vip := range vips {
 		delete(before, vip)
@@ -86,10 +86,16 @@ func (a *Announcer) SetActive(vips []netip.Addr) {
 	a.Advertise(slices.SortedFunc(slices.Values(vips), netip.Addr.Compare)...)
 }
 
-func (b *bench) beat() { b.fence.Beat(b.fence.Now()) }
+func (a *Announcer) portOf(family ethernet.Family) ethernet.Port {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.link.ports[family]
+}
 
-// pass lets time pass while decisions are made.
-func (b *bench) pass(d time.Duration) {
+func (b *fixture) beat() { b.fence.Beat(b.fence.Now()) }
+
+// advance moves time forward while keeping the fence fresh.
+func (b *fixture) advance(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		b.beat()
 		time.Sleep(min(50*time.Millisecond, time.Until(end)))
@@ -98,21 +104,21 @@ func (b *bench) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// exchange has frames arrive and returns what is sent on the same socket.
-func (b *bench) exchange(f ethernet.Family, frames ...[]byte) [][]byte {
+// exchange delivers frames and returns the frames sent in response on the same socket.
+func (b *fixture) exchange(f ethernet.Family, frames ...[]byte) [][]byte {
 	b.t.Helper()
 	p := b.net.open(f)
 	if p == nil {
 		b.t.Fatalf("no open socket for IPv%d", f)
 	}
 	p.take()
-	p.arrive(frames...)
+	p.deliver(frames...)
 	synctest.Wait()
 	return p.take()
 }
 
-// drain returns the claims that wait.
-func (b *bench) drain() []Claim {
+// takeClaims returns the buffered claims.
+func (b *fixture) takeClaims() []Claim {
 	var out []Claim
 	for {
 		select {
@@ -124,11 +130,11 @@ func (b *bench) drain() []Claim {
 	}
 }
 
-func arpQuestion(from ethernet.MAC, sender, target netip.Addr) []byte {
+func arpRequest(from ethernet.MAC, sender, target netip.Addr) []byte {
 	return ethernet.ARP{Destination: ethernet.Broadcast, Source: from, Op: ethernet.ARPRequest, SenderMAC: from, SenderIP: sender, TargetIP: target}.Encode()
 }
 
-func ndpQuestion(from ethernet.MAC, sender, target netip.Addr) []byte {
+func ndpSolicitation(from ethernet.MAC, sender, target netip.Addr) []byte {
 	group := ethernet.SolicitedNode(target)
 	return ethernet.NDP{
 		Destination: ethernet.GroupMAC(group), Source: from, From: sender, To: group,
@@ -136,7 +142,7 @@ func ndpQuestion(from ethernet.MAC, sender, target netip.Addr) []byte {
 	}.Encode()
 }
 
-func (b *bench) expectFrames(what string, want, got [][]byte) {
+func (b *fixture) expectFrames(what string, want, got [][]byte) {
 	b.t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		b.t.Errorf("%s (-want +got):\n%s", what, diff)

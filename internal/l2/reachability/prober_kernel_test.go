@@ -27,20 +27,19 @@ import (
 )
 
 const (
-	vip4, vip6 = "192.0.2.100", "2001:db8::100"
-	patience   = time.Minute
+	vip4, vip6    = "192.0.2.100", "2001:db8::100"
+	kernelTimeout = time.Minute
 )
 
-// lab is a director that is probed, another one that probes it, a real server and a
-// client.
+// lab has a probed director, a probing director, a real server and a client.
 type lab struct {
 	t                                *testing.T
 	director, prober, server, client *netlab.NS
 	kernels                          [2]*kernel.Client
 }
 
-// services are those of the VIPs on port 80: %[1]d is the end of the director's own
-// address, %[2]s is "marked " or nothing, %[3]d the end of the real server's address.
+// services is the state for port 80 of both VIPs. %[1]d is the last part of the director's address,
+// %[2]s is "marked " or empty, and %[3]d is the last part of the real server's address.
 const services = `
 guard 192.0.2.100
 guard TCP 192.0.2.100:80
@@ -70,39 +69,39 @@ func newLab(t *testing.T, marked string, server int) *lab {
 	}
 	directors := []*netlab.NS{l.director, l.prober}
 	for i, ns := range directors {
-		k, err := kernel.New(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: patience})
+		k, err := kernel.New(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 		l.must("opening the kernel", err)
 		t.Cleanup(func() { _ = k.Close() })
 		l.must("preparing the node", k.Prepare(t.Context(), netstate.Node{Interface: "eth0", Guard: true}))
-		l.must("naming directors", k.SetDirectors(t.Context(), []net.HardwareAddr{directors[1-i].MAC("eth0")}))
+		l.must("setting the directors", k.SetDirectors(t.Context(), []net.HardwareAddr{directors[1-i].MAC("eth0")}))
 		text := fmt.Sprintf(services, i+2, marked, server)
 		if marked != "" {
 			text += marks
 		}
 		l.kernels[i] = k
-		l.serve(k, text)
+		l.program(k, text)
 	}
-	server4, err := kernel.NewRealServer(kernel.Options{NetNS: l.server.Path(), StateDir: t.TempDir(), Timeout: patience})
+	server4, err := kernel.NewRealServer(kernel.Options{NetNS: l.server.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 	l.must("opening the server's kernel", err)
 	t.Cleanup(func() { _ = server4.Close() })
 	l.must("preparing the server", server4.Prepare(t.Context(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)}))
 	return l
 }
 
-// serve adds to what a director serves.
-func (l *lab) serve(k *kernel.Client, text string) {
+// program adds state to a director's kernel.
+func (l *lab) program(k *kernel.Client, text string) {
 	l.t.Helper()
 	for _, op := range netstate.Diff(netstate.New(), kerneltest.Parse(l.t, text)) {
-		l.must("serving", k.Apply(l.t.Context(), op))
+		l.must("programming the kernel", k.Apply(l.t.Context(), op))
 	}
 }
 
-// datagrams sends some from the client to port 80 of a VIP.
+// datagrams sends UDP packets from the client to port 80 of a VIP.
 func (l *lab) datagrams(vip string, number int) {
 	l.t.Helper()
 	l.must("sending datagrams", l.client.Do(func() error {
 		for range number {
-			// Each from another port: nobody listens, and a socket is told so.
+			// Use a new socket each time, because the ICMP error would fail the next write.
 			conn, err := net.Dial("udp", net.JoinHostPort(vip, "80"))
 			if err != nil {
 				return err
@@ -123,8 +122,8 @@ func (l *lab) must(what string, err error) {
 	}
 }
 
-// listen opens port 80 of all addresses. The function that it returns says whether a
-// connection came to the process.
+// listen opens port 80 on all addresses. The returned function reports whether a connection was
+// accepted.
 func (l *lab) listen(ns *netlab.NS) func() bool {
 	l.t.Helper()
 	var listener net.Listener
@@ -144,7 +143,7 @@ func (l *lab) listen(ns *netlab.NS) func() bool {
 	}
 }
 
-// probe opens the services of both families on the director.
+// probe probes the director for the services of both families.
 func (l *lab) probe(marked bool) map[string]reachability.State {
 	l.t.Helper()
 	prober := reachability.Prober{
@@ -177,12 +176,12 @@ func (l *lab) want(state reachability.State, marked bool) {
 	}
 }
 
-// blocks lists the chains that drop a packet for each VIP on the director.
-func (l *lab) blocks() map[string][]firewall.Chain {
+// droppingChains returns the director's chains that drop a packet, by VIP.
+func (l *lab) droppingChains() map[string][]firewall.Chain {
 	l.t.Helper()
 	found := map[string][]firewall.Chain{}
 	for _, vip := range []string{vip4, vip6} {
-		l.must("looking for firewalls", l.director.Do(func() error {
+		l.must("finding firewall chains", l.director.Do(func() error {
 			chains, err := firewall.Find(context.Background(), firewall.Packet{Interface: "eth0", VIP: netip.MustParseAddr(vip), Protocol: netstate.TCP, Port: 80})
 			found[vip] = chains
 			return err
@@ -191,9 +190,9 @@ func (l *lab) blocks() map[string][]firewall.Chain {
 	return found
 }
 
-// protect gives the director a host firewall that accepts established connections and
-// SSH, and does the rest with all others. The function that it returns allows the VIPs.
-func (l *lab) protect(rest ...expr.Any) (allow func()) {
+// addFirewall gives the director a host firewall that accepts established connections and SSH, and
+// applies rest to everything else. The returned function allows port 80.
+func (l *lab) addFirewall(rest ...expr.Any) (allow func()) {
 	l.t.Helper()
 	var conn *nftables.Conn
 	l.must("opening nftables", l.director.Do(func() error {
@@ -223,13 +222,13 @@ func (l *lab) protect(rest ...expr.Any) (allow func()) {
 			},
 			&expr.Cmp{Op: expr.CmpOpNeq, Register: 1, Data: make([]byte, 4)}, accept,
 		},
-		// Neighbours find each other by ICMPv6, which every firewall lets through.
+		// Every firewall accepts ICMPv6, which NDP needs.
 		{&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_ICMPV6}}, accept},
 		port(22), rest,
 	} {
 		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: exprs})
 	}
-	l.must("setting a firewall up", conn.Flush())
+	l.must("installing the firewall", conn.Flush())
 	return func() {
 		l.t.Helper()
 		conn.InsertRule(&nftables.Rule{Table: table, Chain: chain, Exprs: port(80)})
@@ -239,7 +238,7 @@ func (l *lab) protect(rest ...expr.Any) (allow func()) {
 
 var (
 	drops = []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}
-	// prohibits is firewalld's way, resets what some administrators write.
+	// firewalld uses prohibits; some administrators use resets.
 	prohibits = []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_ADMIN_PROHIBITED}}
 	resets    = []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, &expr.Cmp{Register: 1, Data: []byte{unix.IPPROTO_TCP}},
@@ -247,56 +246,56 @@ var (
 	}
 )
 
-func TestAFirewallOnADirectorIsSeenFromOutside(t *testing.T) {
+func TestProbeDetectsFirewall(t *testing.T) {
 	for name, c := range map[string]struct {
 		rest []expr.Any
 		want reachability.State
 	}{
-		"it drops": {drops, reachability.Dropped}, "it prohibits": {prohibits, reachability.Dropped}, "it resets": {resets, reachability.Refused},
+		"drop": {drops, reachability.Dropped}, "prohibit": {prohibits, reachability.Dropped}, "reset": {resets, reachability.Refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t, "", 21)
 			connected := l.listen(l.server)
 			l.want(reachability.Reached, false)
-			if diff := cmp.Diff(map[string][]firewall.Chain{vip4: nil, vip6: nil}, l.blocks()); diff != "" {
+			if diff := cmp.Diff(map[string][]firewall.Chain{vip4: nil, vip6: nil}, l.droppingChains()); diff != "" {
 				t.Errorf("chains that drop (-want +got):\n%s", diff)
 			}
-			allow := l.protect(c.rest...)
+			allow := l.addFirewall(c.rest...)
 			l.want(c.want, false)
-			guilty := []firewall.Chain{{Family: "inet", Table: "filter", Name: "input"}}
-			if diff := cmp.Diff(map[string][]firewall.Chain{vip4: guilty, vip6: guilty}, l.blocks()); diff != "" {
+			wantChains := []firewall.Chain{{Family: "inet", Table: "filter", Name: "input"}}
+			if diff := cmp.Diff(map[string][]firewall.Chain{vip4: wantChains, vip6: wantChains}, l.droppingChains()); diff != "" {
 				t.Errorf("chains that drop (-want +got):\n%s", diff)
 			}
 			allow()
 			l.want(reachability.Reached, false)
-			if got := l.blocks(); len(got[vip4])+len(got[vip6]) > 0 {
+			if got := l.droppingChains(); len(got[vip4])+len(got[vip6]) > 0 {
 				t.Errorf("%v drop although the port is allowed", got)
 			}
 			if connected() {
-				t.Error("the real server's process was given a connection")
+				t.Error("the real server's application accepted a connection")
 			}
 		})
 	}
 }
 
-func TestAServerThatRefusesIsNoFirewall(t *testing.T) {
+func TestRefusingServerIsNotDropped(t *testing.T) {
 	l := newLab(t, "", 21)
 	l.want(reachability.Refused, false)
 }
 
-// The prober's node is the only real server: its own guard takes what comes back.
-func TestAServiceWhoseServerIsTheProberIsReached(t *testing.T) {
+// The prober's node is the only real server, so its own guard receives the forwarded SYN.
+func TestProberAsRealServer(t *testing.T) {
 	l := newLab(t, "", 3)
 	l.listen(l.prober)
 	l.want(reachability.Reached, false)
-	l.protect(drops...)
+	l.addFirewall(drops...)
 	l.want(reachability.Dropped, false)
 }
 
-func TestMarkedServicesAreReachedWhateverTheDirectorSchedules(t *testing.T) {
+func TestProbeMarkedServices(t *testing.T) {
 	l := newLab(t, "marked ", 21)
 	l.listen(l.server)
 	l.want(reachability.Reached, true)
-	l.protect(drops...)
+	l.addFirewall(drops...)
 	l.want(reachability.Dropped, true)
 }

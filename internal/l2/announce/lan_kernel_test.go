@@ -21,11 +21,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
-// patience is how long a kernel may take for what it is sure to do.
-const patience = time.Minute
+// waitTimeout bounds the wait for an expected kernel event.
+const waitTimeout = time.Minute
 
-// lan is a bridge in a network namespace of its own, with stations in
-// others.
+// lan is a bridge in its own network namespace.
 type lan struct {
 	t      testing.TB
 	ns     netns.NsHandle
@@ -33,8 +32,8 @@ type lan struct {
 	bridge netlink.Link
 }
 
-// station is a host on the segment.
-type station struct {
+// host is a network namespace attached to a lan.
+type host struct {
 	t    testing.TB
 	ns   netns.NsHandle
 	nl   *netlink.Handle
@@ -42,7 +41,7 @@ type station struct {
 	mac  ethernet.MAC
 }
 
-func newSegment(t testing.TB) *lan {
+func newLAN(t testing.TB) *lan {
 	t.Helper()
 	s := &lan{t: t}
 	s.ns, s.nl = newNamespace(t)
@@ -54,7 +53,7 @@ func newSegment(t testing.TB) *lan {
 	return s
 }
 
-// newNamespace makes a network namespace that lasts until the end of the test.
+// newNamespace creates a network namespace that lasts until the end of the test.
 func newNamespace(t testing.TB) (netns.NsHandle, *netlink.Handle) {
 	t.Helper()
 	var ns netns.NsHandle
@@ -68,7 +67,7 @@ func newNamespace(t testing.TB) (netns.NsHandle, *netlink.Handle) {
 	return ns, handle
 }
 
-// onThread runs f on a thread that is thrown away afterwards.
+// onThread runs f on a thread that is discarded afterwards.
 func onThread(f func()) {
 	done := make(chan struct{})
 	go func() {
@@ -79,8 +78,7 @@ func onThread(f func()) {
 	<-done
 }
 
-// in runs f in a namespace.
-func in(t testing.TB, ns netns.NsHandle, f func() error) {
+func inNamespace(t testing.TB, ns netns.NsHandle, f func() error) {
 	t.Helper()
 	var err error
 	onThread(func() {
@@ -105,10 +103,9 @@ func linkOf(t testing.TB, nl *netlink.Handle, name string) netlink.Link {
 	return link
 }
 
-// station adds a host with these addresses to the segment.
-func (s *lan) station(name string, mac ethernet.MAC, addrs ...string) *station {
+func (s *lan) addHost(name string, mac ethernet.MAC, addrs ...string) *host {
 	s.t.Helper()
-	st := &station{t: s.t, mac: mac}
+	st := &host{t: s.t, mac: mac}
 	st.ns, st.nl = newNamespace(s.t)
 	s.plugIn(st, name)
 	for _, addr := range addrs {
@@ -117,8 +114,8 @@ func (s *lan) station(name string, mac ethernet.MAC, addrs ...string) *station {
 	return st
 }
 
-// plugIn connects a host to the segment as its eth0.
-func (s *lan) plugIn(st *station, name string) {
+// plugIn connects a host's eth0 to the bridge.
+func (s *lan) plugIn(st *host, name string) {
 	s.t.Helper()
 	veth := &netlink.Veth{
 		LinkAttrs:        netlink.LinkAttrs{Name: name, MasterIndex: s.bridge.Attrs().Index},
@@ -129,9 +126,8 @@ func (s *lan) plugIn(st *station, name string) {
 	must(s.t, s.nl.LinkAdd(veth))
 	must(s.t, s.nl.LinkSetUp(linkOf(s.t, s.nl, name)))
 	st.link = linkOf(s.t, st.nl, "eth0")
-	// Unreachable is found out in a fifth of a second instead of three, and a
-	// stale entry is probed without a wait.
-	in(s.t, st.ns, func() error {
+	// Detect unreachability in 0.2 s instead of 3 s, and probe stale entries immediately.
+	inNamespace(s.t, st.ns, func() error {
 		for _, family := range []string{"ipv4", "ipv6"} {
 			dir := "/proc/sys/net/" + family + "/neigh/eth0/"
 			retransmit := os.WriteFile(dir+"retrans_time_ms", []byte("70"), 0)
@@ -144,14 +140,14 @@ func (s *lan) plugIn(st *station, name string) {
 	})
 	must(s.t, st.nl.LinkSetUp(st.link))
 	st.link = linkOf(s.t, st.nl, "eth0")
-	// Both ends: until its own has been noticed the bridge forwards nothing.
+	// The bridge forwards nothing until its end has carrier too.
 	eventually(s.t, "carrier of "+name, func() bool {
 		return linkOf(s.t, st.nl, "eth0").Attrs().OperState == netlink.OperUp &&
 			linkOf(s.t, s.nl, name).Attrs().OperState == netlink.OperUp
 	})
 }
 
-func (st *station) addAddress(addr string) {
+func (st *host) addAddress(addr string) {
 	st.t.Helper()
 	parsed, err := netlink.ParseAddr(addr)
 	must(st.t, err)
@@ -161,24 +157,24 @@ func (st *station) addAddress(addr string) {
 	must(st.t, st.nl.AddrAdd(st.link, parsed))
 }
 
-func (st *station) linkState() LinkState {
+func (st *host) linkState() LinkState {
 	attrs := linkOf(st.t, st.nl, "eth0").Attrs()
 	mac, _ := ethernet.MACFrom(attrs.HardwareAddr)
 	return LinkState{Index: attrs.Index, MAC: mac, Up: attrs.OperState == netlink.OperUp}
 }
 
-// neighbour returns what the host's kernel knows of an address.
-func (st *station) neighbour(addr netip.Addr) (ethernet.MAC, int) {
+// neighborEntry returns the MAC address and state of an entry in the host's neighbor table.
+func (st *host) neighborEntry(addr netip.Addr) (ethernet.MAC, int) {
 	st.t.Helper()
 	family := netlink.FAMILY_V4
 	if addr.Is6() {
 		family = netlink.FAMILY_V6
 	}
-	neighbours, err := netlab.Dump(func() ([]netlink.Neigh, error) {
+	neighbors, err := netlab.Dump(func() ([]netlink.Neigh, error) {
 		return st.nl.NeighList(st.link.Attrs().Index, family)
 	})
 	must(st.t, err)
-	for _, n := range neighbours {
+	for _, n := range neighbors {
 		if got, _ := netip.AddrFromSlice(n.IP); got.Unmap() == addr {
 			mac, _ := ethernet.MACFrom(n.HardwareAddr)
 			return mac, n.State
@@ -187,23 +183,22 @@ func (st *station) neighbour(addr netip.Addr) (ethernet.MAC, int) {
 	return ethernet.MAC{}, netlink.NUD_NONE
 }
 
-// setNeighbour puts an entry into the host's neighbour table.
-func (st *station) setNeighbour(addr netip.Addr, mac ethernet.MAC, state int) {
+func (st *host) setNeighbor(addr netip.Addr, mac ethernet.MAC, state int) {
 	st.t.Helper()
 	must(st.t, st.nl.NeighSet(&netlink.Neigh{
 		LinkIndex: st.link.Attrs().Index, IP: addr.AsSlice(), HardwareAddr: mac[:], State: state,
 	}))
 }
 
-func (st *station) forget(addr netip.Addr) {
+func (st *host) deleteNeighbor(addr netip.Addr) {
 	st.t.Helper()
 	must(st.t, st.nl.NeighDel(&netlink.Neigh{LinkIndex: st.link.Attrs().Index, IP: addr.AsSlice()}))
 }
 
-// knock sends a datagram to an address, which the kernel has to find for that.
-func (st *station) knock(addr netip.Addr) {
+// sendDatagram triggers address resolution for addr.
+func (st *host) sendDatagram(addr netip.Addr) {
 	st.t.Helper()
-	in(st.t, st.ns, func() error {
+	inNamespace(st.t, st.ns, func() error {
 		conn, err := net.Dial("udp", netip.AddrPortFrom(addr, 9).String())
 		if err != nil {
 			return err
@@ -214,35 +209,34 @@ func (st *station) knock(addr netip.Addr) {
 	})
 }
 
-// finds says whether the host's kernel finds an address, and where. It asks
-// once, with the repetitions of the kernel.
-func (st *station) finds(addr netip.Addr) (ethernet.MAC, bool) {
+// resolve makes the host's kernel resolve an address once, including its retransmissions.
+func (st *host) resolve(addr netip.Addr) (ethernet.MAC, bool) {
 	st.t.Helper()
-	st.knock(addr)
+	st.sendDatagram(addr)
 	var mac ethernet.MAC
 	var state int
-	eventually(st.t, "verdict on "+addr.String(), func() bool {
-		mac, state = st.neighbour(addr)
+	eventually(st.t, "resolution of "+addr.String(), func() bool {
+		mac, state = st.neighborEntry(addr)
 		return state&(netlink.NUD_REACHABLE|netlink.NUD_FAILED) != 0
 	})
 	return mac, state == netlink.NUD_REACHABLE
 }
 
-// mustFind waits until the host's kernel finds an address where it is. A slow
-// machine may stall the director for as long as a kernel asks.
-func (st *station) mustFind(addr netip.Addr, at ethernet.MAC) {
+// mustResolve retries until an address resolves to the given MAC address. On a slow host, the
+// director may stall for a whole attempt.
+func (st *host) mustResolve(addr netip.Addr, at ethernet.MAC) {
 	st.t.Helper()
-	eventually(st.t, addr.String()+" to be found at "+at.String(), func() bool {
-		mac, ok := st.finds(addr)
+	eventually(st.t, addr.String()+" to resolve to "+at.String(), func() bool {
+		mac, ok := st.resolve(addr)
 		return ok && mac == at
 	})
 }
 
-// listen opens a packet socket of the product's kind on the host.
-func (st *station) listen(f ethernet.Family) ethernet.Port {
+// listen opens a packet socket on the host.
+func (st *host) listen(f ethernet.Family) ethernet.Port {
 	st.t.Helper()
 	var p ethernet.Port
-	in(st.t, st.ns, func() error {
+	inNamespace(st.t, st.ns, func() error {
 		opened, err := ethernet.Sockets{}.Listen(st.link.Attrs().Index, f)
 		p = opened
 		return err
@@ -251,14 +245,14 @@ func (st *station) listen(f ethernet.Family) ethernet.Port {
 	return p
 }
 
-// eventually waits until something is so.
-func eventually(t testing.TB, what string, so func() bool) {
+// eventually polls until condition is true.
+func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for !so() {
+	for !condition() {
 		select {
 		case <-tick.C:
 		case <-deadline.C:
@@ -267,12 +261,11 @@ func eventually(t testing.TB, what string, so func() bool) {
 	}
 }
 
-// snoop makes the bridge forward multicast only to who has asked for it by
-// MLD. Bridges do so only while there is a querier, here themselves, and have
-// waited for answers.
+// snoop makes the bridge forward multicast only to MLD members. That requires a querier, here the
+// bridge itself, and takes effect after the response interval.
 func (s *lan) snoop() {
 	s.t.Helper()
-	// A querier needs an address to ask from.
+	// A querier needs a source address.
 	eventually(s.t, "the bridge's address", func() bool {
 		addrs, err := netlab.Dump(func() ([]netlink.Addr, error) {
 			return s.nl.AddrList(s.bridge, netlink.FAMILY_V6)
@@ -288,7 +281,7 @@ func (s *lan) snoop() {
 
 func (s *lan) setBridge(attribute int, value []byte) {
 	s.t.Helper()
-	in(s.t, s.ns, func() error {
+	inNamespace(s.t, s.ns, func() error {
 		request := nl.NewNetlinkRequest(unix.RTM_NEWLINK, unix.NLM_F_ACK)
 		message := nl.NewIfInfomsg(unix.AF_UNSPEC)
 		message.Index = int32(s.bridge.Attrs().Index)

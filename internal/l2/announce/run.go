@@ -1,0 +1,180 @@
+package announce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+)
+
+const (
+	// queueFullDelay is the pause after ethernet.ErrQueueFull. Polling the socket would take longer:
+	// it becomes writable only when half of its queue has been sent.
+	queueFullDelay = time.Millisecond
+	// untilEvent is a delay that only an event ends.
+	untilEvent = time.Duration(math.MaxInt64)
+)
+
+// Run opens the sockets in the network namespace of the calling thread, and sends and receives until
+// ctx ends. It then closes them, which also leaves the multicast groups. It returns an error only if
+// it was called before.
+func (a *Announcer) Run(ctx context.Context) error {
+	if a.started.Swap(true) {
+		return fmt.Errorf("announcing on %s: Run was already called", a.cfg.Interface)
+	}
+	sockets := newSocketManager(a.network, a, a.wake)
+	defer func() { a.report(sockets.close()) }()
+	pacer, directed := &pacer{spacing: a.cfg.Spacing}, newDirectedQueue(a.cfg.Neighbors)
+	timer := time.NewTimer(untilEvent)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		resumed := a.cfg.Fence.nextResume()
+		a.report(sockets.sync(a.takeSocketSpec(), a.cfg.Now()))
+		delay := a.sendNext(ctx, pacer, directed)
+		if delay == 0 {
+			continue
+		}
+		if !sockets.retryAt.IsZero() {
+			delay = min(delay, sockets.retryAt.Sub(a.cfg.Now()))
+		}
+		timer.Reset(delay)
+		select {
+		case <-ctx.Done():
+		case <-a.wake:
+		case <-resumed:
+		case <-timer.C:
+		}
+	}
+	return nil
+}
+
+func (a *Announcer) report(err error) {
+	if err != nil {
+		a.cfg.Report(fmt.Errorf("announcing on %s: %w", a.cfg.Interface, err))
+	}
+}
+
+// takeSocketSpec returns the sockets that are needed, or nil if they have not changed.
+func (a *Announcer) takeSocketSpec() *socketSpec {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.socketsOutdated {
+		return nil
+	}
+	a.socketsOutdated = false
+	return a.vips.socketSpec(a.link.state.Index)
+}
+
+// sendNext sends at most one announcement, and returns the delay until it must be called again.
+// Gratuitous announcements take precedence over directed ones. The first announcement of a VIP is
+// not paced, because its clients send to the previous director until then.
+func (a *Announcer) sendNext(ctx context.Context, pacer *pacer, directed *directedQueue) time.Duration {
+	now := a.cfg.Now()
+	delay, first, ok := a.nextDue(now)
+	if !ok || (delay != 0 && !directed.pending(a.directedTargets)) {
+		return delay
+	}
+	if !first {
+		if pause := pacer.delay(now); pause > 0 {
+			return pause
+		}
+		pacer.take(now)
+	}
+	if delay != 0 {
+		a.sendDirected(directed.next(ctx, now))
+		return 0
+	}
+	vip, err := a.sendScheduled(now)
+	if err == nil {
+		directed.add(vip)
+	} else if errors.Is(err, ethernet.ErrQueueFull) {
+		return queueFullDelay
+	}
+	return 0
+}
+
+// mayAnnounce reports whether the fence and the link allow announcements. The caller holds mu.
+func (a *Announcer) mayAnnounce() bool {
+	return a.link.checkFence(a.handleStaleFrame) && a.link.ready()
+}
+
+// nextDue returns the delay until the next scheduled announcement, and whether that is the first of
+// its VIP. ok is false while nothing may be sent.
+func (a *Announcer) nextDue(now time.Time) (delay time.Duration, first, ok bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	ok = a.mayAnnounce()
+	due, scheduled := a.schedule.next()
+	if !ok || !scheduled {
+		return untilEvent, false, ok
+	}
+	return max(0, due.Sub(now)), a.schedule.nextIsFirst(), true
+}
+
+// sendScheduled announces the VIP that is due. It returns ErrSilent if there is none.
+func (a *Announcer) sendScheduled(now time.Time) (netip.Addr, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.mayAnnounce() {
+		return netip.Addr{}, ErrSilent
+	}
+	first := a.schedule.nextIsFirst()
+	vip, ok := a.schedule.take(now)
+	if !ok {
+		return vip, ErrSilent
+	}
+	// The next scheduled repetition normally retries a failed send. A VIP that was held back starts
+	// over instead: in a large takeover it would otherwise wait for the repetitions of all others.
+	err := a.sendGratuitous(vip)
+	if errors.Is(err, ErrStale) || (first && errors.Is(err, ethernet.ErrQueueFull)) {
+		a.schedule.start(vip, now)
+	}
+	if err == nil && a.schedule.pastBurst(vip) {
+		a.probeForConflict(vip)
+	}
+	return vip, err
+}
+
+// sendGratuitous broadcasts a VIP's announcement. The caller holds mu.
+func (a *Announcer) sendGratuitous(vip netip.Addr) error {
+	err := a.link.send(vip, ethernet.Gratuitous(a.link.state.MAC, vip)...)
+	if err == nil {
+		a.stats.Announced++
+	}
+	return err
+}
+
+// probeForConflict sends a request for an advertised VIP, if the node has an address to send it
+// from. A host that answers for the VIP but never announces it can be detected in no other way; its
+// reply becomes a Claim. The caller holds mu.
+func (a *Announcer) probeForConflict(vip netip.Addr) {
+	own := slices.DeleteFunc(slices.Clone(a.own), func(p netip.Prefix) bool { return a.vips.holds(p.Addr()) })
+	source := ethernet.SourceFor(vip, own)
+	if source.IsValid() && a.link.send(vip, ethernet.Request(a.link.state.MAC, source, vip)) == nil {
+		a.stats.Asked++
+	}
+}
+
+// directedTargets returns the recipients of a VIP's directed announcements, if it is still advertised.
+func (a *Announcer) directedTargets(vip netip.Addr) []target {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.vips.announces(vip) {
+		return nil
+	}
+	return a.neighbors.targets(vip)
+}
+
+// sendDirected announces a VIP to one neighbor, if it is still advertised.
+func (a *Announcer) sendDirected(vip netip.Addr, to target) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.vips.announces(vip) && a.mayAnnounce() && a.link.send(vip, ethernet.Directed(a.link.state.MAC, vip, to.addr, to.mac)) == nil {
+		a.stats.Directed++
+	}
+}

@@ -1,0 +1,136 @@
+package announce
+
+import (
+	"container/heap"
+	"net/netip"
+	"time"
+)
+
+// announceOffsets are the times of a VIP's announcements, relative to the first. The early ones are
+// close together because a lost announcement leaves clients with the old MAC address for 19 to 40 s
+// (measured with Linux). The late ones cover networks that were not yet forwarding.
+var announceOffsets = [...]time.Duration{
+	0, 50 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond,
+	time.Second, 2 * time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second, 40 * time.Second,
+}
+
+// burstLength is the number of announcements in the initial burst.
+const burstLength = 4
+
+// schedule orders VIPs by their next announcement. It is not safe for concurrent use.
+type schedule struct {
+	refresh time.Duration
+	queue   scheduleHeap
+	entries map[netip.Addr]*scheduleEntry
+	started uint64
+}
+
+type scheduleEntry struct {
+	vip netip.Addr
+	// first and due are the times of the first and the next announcement.
+	first, due time.Time
+	// step is the index of the next announcement in announceOffsets.
+	step int
+	// order breaks ties in favor of the VIP that started first.
+	order uint64
+	// index is the position in the heap.
+	index int
+}
+
+func newSchedule(refresh time.Duration) *schedule {
+	return &schedule{refresh: refresh, entries: map[netip.Addr]*scheduleEntry{}}
+}
+
+// start begins or restarts a VIP's schedule, with the first announcement due now.
+func (s *schedule) start(vip netip.Addr, now time.Time) {
+	s.stop(vip)
+	s.started++
+	e := &scheduleEntry{vip: vip, due: now, order: s.started}
+	s.entries[vip] = e
+	heap.Push(&s.queue, e)
+}
+
+func (s *schedule) stop(vip netip.Addr) {
+	if e, ok := s.entries[vip]; ok {
+		heap.Remove(&s.queue, e.index)
+		delete(s.entries, vip)
+	}
+}
+
+// next returns the time of the next announcement, or false if the schedule is empty.
+func (s *schedule) next() (time.Time, bool) {
+	if len(s.queue) == 0 {
+		return time.Time{}, false
+	}
+	return s.queue[0].due, true
+}
+
+// nextIsFirst reports whether the next announcement is the first of its VIP.
+func (s *schedule) nextIsFirst() bool { return len(s.queue) > 0 && s.queue[0].step == 0 }
+
+// pastBurst reports whether a VIP's initial burst is over. The previous director has stopped
+// answering by then.
+func (s *schedule) pastBurst(vip netip.Addr) bool {
+	e, ok := s.entries[vip]
+	return ok && e.step > burstLength
+}
+
+// take returns a VIP that is due and advances its schedule. First announcements take precedence,
+// and several overdue announcements of a VIP collapse into one.
+func (s *schedule) take(now time.Time) (netip.Addr, bool) {
+	due, ok := s.next()
+	if !ok || due.After(now) {
+		return netip.Addr{}, false
+	}
+	e := s.queue[0]
+	if e.step == 0 {
+		e.first = now
+	}
+	e.step++
+	for e.step < len(announceOffsets) && !e.first.Add(announceOffsets[e.step]).After(now) {
+		e.step++
+	}
+	if e.step < len(announceOffsets) {
+		e.due = e.first.Add(announceOffsets[e.step])
+	} else {
+		e.due = now.Add(s.refresh)
+	}
+	heap.Fix(&s.queue, 0)
+	return e.vip, true
+}
+
+// scheduleHeap implements heap.Interface.
+type scheduleHeap []*scheduleEntry
+
+func (q scheduleHeap) Len() int { return len(q) }
+
+func (q scheduleHeap) Less(i, j int) bool {
+	a, b := q[i], q[j]
+	switch {
+	case (a.step == 0) != (b.step == 0):
+		return a.step == 0
+	case !a.due.Equal(b.due):
+		return a.due.Before(b.due)
+	default:
+		return a.order < b.order
+	}
+}
+
+func (q scheduleHeap) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+func (q *scheduleHeap) Push(x any) {
+	e := x.(*scheduleEntry)
+	e.index = len(*q)
+	*q = append(*q, e)
+}
+
+func (q *scheduleHeap) Pop() any {
+	old := *q
+	e := old[len(old)-1]
+	old[len(old)-1] = nil
+	*q = old[:len(old)-1]
+	return e
+}

@@ -1,0 +1,117 @@
+package reachability
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// sample is an observation and its delay after the previous one.
+type sample struct {
+	observation Sign
+	after       time.Duration
+}
+
+func drawSamples(t *rapid.T) []sample {
+	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) sample {
+		return sample{
+			rapid.SampledFrom([]Sign{NoSign, Takes, Takes, Drops, Drops}).Draw(t, "observation"),
+			time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond,
+		}
+	}), 0, 60).Draw(t, "samples")
+}
+
+func TestStatusFlipsOnlyAfterConsecutiveObservations(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var v Verdict
+		now, run, since := begin, 0, begin // The current run of equal observations, and its start.
+		last := NoSign
+		for _, l := range drawSamples(t) {
+			now = now.Add(l.after)
+			before := v
+			v = v.Next(l.observation, now)
+			if l.observation == NoSign {
+				if v != before {
+					t.Fatalf("an inconclusive observation produced %+v from %+v", v, before)
+				}
+				continue
+			}
+			if l.observation != last {
+				last, run, since = l.observation, 0, now
+			}
+			run++
+			if v.Says == before.Says {
+				continue
+			}
+			proof := before.Says == NoSign && v.Says == Takes
+			if v.Says != last || v.Since != now || !proof && (run < flipThreshold || now.Sub(since) < minFlipDuration) {
+				t.Fatalf("after %d observations in %s, the status changed from %+v to %+v", run, now.Sub(since), before, v)
+			}
+		}
+	})
+}
+
+func TestStatusFollowsSustainedObservations(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var v Verdict
+		now := begin
+		for _, l := range drawSamples(t) {
+			now = now.Add(l.after)
+			v = v.Next(l.observation, now)
+		}
+		lasting := rapid.SampledFrom([]Sign{Takes, Drops}).Draw(t, "lasting")
+		for range flipThreshold {
+			now = now.Add(minFlipDuration)
+			v = v.Next(lasting, now)
+		}
+		if v.Says != lasting {
+			t.Errorf("status = %+v", v)
+		}
+	})
+}
+
+func TestAlternatingObservationsDoNotFlipStatus(t *testing.T) {
+	v, now := Verdict{}.Next(Takes, begin), begin
+	for range 100 {
+		now = now.Add(minFlipDuration)
+		v = v.Next(Drops, now).Next(Drops, now).Next(Takes, now)
+		if v.Says != Takes || v.Since != begin {
+			t.Fatalf("status = %+v", v)
+		}
+	}
+}
+
+func TestCountsObservation(t *testing.T) {
+	before := Counts{Arrived: 100, Taken: 1000}
+	for name, c := range map[string]struct {
+		after Counts
+		want  Sign
+	}{
+		"no packets":                   {before, NoSign},
+		"all accepted":                 {Counts{103, 1030}, Takes},
+		"some accepted":                {Counts{150, 1001}, Takes},
+		"none accepted":                {Counts{103, 1000}, Drops},
+		"too few packets":              {Counts{102, 1000}, NoSign},
+		"only the accepted count grew": {Counts{100, 1010}, Takes},
+		"the arrived count was reset":  {Counts{5, 1000}, NoSign},
+		"the accepted count was reset": {Counts{105, 3}, NoSign},
+		"both counts were reset":       {Counts{0, 0}, NoSign},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := c.after.Sign(before); got != c.want {
+				t.Errorf("observation = %d, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+func TestResultObservation(t *testing.T) {
+	for state, want := range map[State]Sign{Unknown: NoSign, Reached: Takes, Dropped: Drops, Refused: NoSign} {
+		if got := (Result{State: state}).Sign(); got != want {
+			t.Errorf("observation for %q = %d, want %d", state, got, want)
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package guard
+
+import (
+	"github.com/google/nftables/expr"
+
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// Local clients are the node's own pods and processes. Replies reach a pod with a cluster-internal
+// address only if the network plugin masquerades its packets, which requires connection tracking.
+// But like all packets for a VIP, theirs are untracked on the way to IPVS, so that no host port
+// rule captures them, and IPVS forwards them untracked. The guard therefore tags packets that
+// arrive on an interface other than the uplink (see nft.Tag), and tracks them once IPVS has
+// forwarded them. The reply goes to an address of the node and is tracked too.
+
+// interfaceIDByte is the first byte after the /64 prefix of an IPv6 address. Changing it in the
+// destination does not change the network for which the source is selected.
+const interfaceIDByte = 8
+
+// addLocalClientTracking adds the chains that local clients need in addition to those of
+// addTracking.
+func addLocalClientTracking(t *nft.Table) {
+	in, out := lostInChain.In(inetTable()), lostOutChain.In(inetTable())
+	pinned, sources := pinChain.In(inetTable()), sourceChain.In(inetTable())
+	for _, f := range nft.Families {
+		// Connections that predate the rules, or whose replies take another path, are untracked so
+		// that no firewall drops them as INVALID.
+		untrackInvalid := func(name string, offset uint32) nft.Rule {
+			return f.Rule(name, stateIs(expr.CtStateBitINVALID), f.IsVIP(offset), nft.NoTrack())
+		}
+		in.Rules = append(in.Rules, untrackInvalid("not followed from a VIP", f.Source))
+		out.Rules = append(out.Rules, untrackInvalid("not followed to a VIP", f.Dest))
+		pinned.Rules = append(pinned.Rules, acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()),
+			f.Rule("stays for the VIP", f.IsVIP(f.Dest), f.IdentityDNAT()))
+	}
+	// For IPv6, source selection prefers the destination itself if it is a local address (RFC 6724,
+	// rule 1), both for processes and for masquerading. So packets from processes are masqueraded,
+	// and during source selection the destination is changed to an address that is not local.
+	sources.Rules = []nft.Rule{nft.IPv6.Rule("no VIP asks for itself", nft.IPv6.IsVIP(nft.IPv6.Source), nft.Masquerade())}
+	flipDest := flipAddressBits(nft.IPv6, nft.IPv6.Dest, interfaceIDByte, 0x80)
+	t.Chains = append(t.Chains, in, out, pinned, sources,
+		turnChain.In(inetTable(), nft.NewRule("while a source is chosen",
+			nft.IPv6.Match(), stateIs(expr.CtStateBitNEW), nft.IPv6.IsVIP(nft.IPv6.Dest), flipDest, nft.SetTag(nft.TagLocalClient),
+		)),
+		turnEndChain.In(inetTable(), nft.NewRule("a source was chosen",
+			nft.IPv6.Match(), stateIs(expr.CtStateBitNEW), nft.IsFromLocalClient(), flipDest, nft.ClearTag(),
+		)),
+	)
+}

@@ -1,0 +1,54 @@
+package guard
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	mdnetlink "github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// getElement fetches one set element by its key (NFT_MSG_GETSETELEM in linux/netfilter/nf_tables.h),
+// which the nftables library cannot do. The reply is empty if the element does not exist.
+func (g Guard) getElement(ctx context.Context, conn *mdnetlink.Conn, set string, key []byte) ([]mdnetlink.Message, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	// The timeout applies to each request, because a caller may send very many.
+	if err := conn.SetDeadline(time.Now().Add(g.Timeout)); err != nil {
+		return nil, fmt.Errorf("setting the nftables timeout: %w", err)
+	}
+	attributes := mdnetlink.NewAttributeEncoder()
+	attributes.String(unix.NFTA_SET_ELEM_LIST_TABLE, tableName)
+	attributes.String(unix.NFTA_SET_ELEM_LIST_SET, set)
+	attributes.Nested(unix.NFTA_SET_ELEM_LIST_ELEMENTS, func(list *mdnetlink.AttributeEncoder) error {
+		list.Nested(unix.NFTA_LIST_ELEM, func(element *mdnetlink.AttributeEncoder) error {
+			element.Nested(unix.NFTA_SET_ELEM_KEY, func(data *mdnetlink.AttributeEncoder) error {
+				data.Bytes(unix.NFTA_DATA_VALUE, key)
+				return nil
+			})
+			return nil
+		})
+		return nil
+	})
+	data, err := attributes.Encode()
+	if err != nil {
+		return nil, err
+	}
+	reply, err := conn.Execute(mdnetlink.Message{
+		Header: mdnetlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETSETELEM, Flags: mdnetlink.Request},
+		// struct nfgenmsg: family, version, resource ID.
+		Data: append([]byte{unix.NFPROTO_INET, unix.NFNETLINK_V0, 0, 0}, data...),
+	})
+	if isNotFound(err) {
+		return nil, nil
+	}
+	return reply, err
+}
+
+// isNotFound reports whether a request failed because its object does not exist. A kernel without
+// nf_tables returns EINVAL (nfnetlink.c).
+func isNotFound(err error) bool { return nft.IsUnsupported(err) || nft.IsErrno(err, unix.EINVAL) }

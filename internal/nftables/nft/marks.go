@@ -1,0 +1,42 @@
+package nft
+
+import "github.com/google/nftables/expr"
+
+// The operator's firewall marks have MarkPrefix in the bits of MarkMask; the remaining bits identify
+// a service. IPVS compares the whole mark, so no bits can be left to other programs. They need none:
+// the mark is set just before IPVS, after kube-proxy, the network plugin and routing have read
+// theirs, and is cleared before any other output rule sees the forwarded packet.
+const (
+	MarkPrefix = 0x4c000000
+	MarkMask   = 0xff000000
+)
+
+// Tag records the origin of a packet in the top byte of its priority, because IPVS needs the mark.
+// The guard sets tags, and both the guard and the last hop read and clear them. Nothing else reads
+// the priority between prerouting and output.
+type Tag uint32
+
+const (
+	// TagLocalClient is for packets from the node's own pods and processes.
+	TagLocalClient Tag = MarkPrefix
+	// TagDirector is for packets that another director forwarded. Only directors set it.
+	TagDirector Tag = MarkPrefix + 1<<24
+)
+
+// SetTag tags a packet, and keeps the lower bytes of its priority.
+func SetTag(tag Tag) []expr.Any {
+	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Bitwise(Uint32(^uint32(MarkMask)), Uint32(uint32(tag))), StoreMeta(expr.MetaKeyPRIORITY))
+}
+
+// ClearTag removes a packet's tag.
+func ClearTag() []expr.Any { return SetTag(0) }
+
+// IsFromLocalClient matches packets with TagLocalClient.
+func IsFromLocalClient() []expr.Any { return hasTag(TagLocalClient) }
+
+// IsFromDirector matches packets with TagDirector.
+func IsFromDirector() []expr.Any { return hasTag(TagDirector) }
+
+func hasTag(tag Tag) []expr.Any {
+	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Mask(Uint32(MarkMask)), Equals(Uint32(uint32(tag))))
+}
