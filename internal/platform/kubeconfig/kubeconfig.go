@@ -1,4 +1,5 @@
-// Package kubeconfig finds the API server for the programs that run on nodes.
+// Package kubeconfig builds the API client configuration of the programs that run on nodes. Its
+// only function is Load.
 package kubeconfig
 
 import (
@@ -10,19 +11,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// dialPatience bounds an attempt to connect to the API server. The library would
-// wait half a minute for a connection that was tried while the API server was cut
-// off.
-const dialPatience = 5 * time.Second
+// dialTimeout limits a connection attempt. With client-go's default of 30 s, an attempt made during
+// an outage would delay the recovery.
+const dialTimeout = 5 * time.Second
 
-// Load reads a kubeconfig file or, with an empty path, the service account of the
-// pod. Connections are tried for 5 s, and then anew.
+// Load reads a kubeconfig file or, if path is empty, the pod's service account. Connection attempts
+// time out after 5 s.
 func Load(path string) (*rest.Config, error) {
 	config, err := read(path)
 	if err != nil {
 		return nil, err
 	}
-	config.Dial = (&net.Dialer{Timeout: dialPatience, KeepAlive: dialPatience}).DialContext
+	config.Dial = (&net.Dialer{Timeout: dialTimeout, KeepAlive: dialTimeout}).DialContext
 	return config, nil
 }
 
@@ -30,7 +30,7 @@ func read(path string) (*rest.Config, error) {
 	if path == "" {
 		config, err := rest.InClusterConfig()
 		if err != nil {
-			return nil, fmt.Errorf("reading the service account (outside a pod give --kubeconfig): %w", err)
+			return nil, fmt.Errorf("loading the in-cluster configuration (outside a pod, set --kubeconfig): %w", err)
 		}
 		return config, nil
 	}

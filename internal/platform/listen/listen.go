@@ -1,5 +1,4 @@
-// Package listen serves metrics and health of a program on addresses of its
-// command line.
+// Package listen runs the HTTP servers for a program's metrics and health probes. Start with Serve.
 package listen
 
 import (
@@ -13,8 +12,9 @@ import (
 	"time"
 )
 
-// Address returns what to listen on: a literal address and port, with or without
-// brackets, an empty host for all addresses, or nothing for "0".
+// Address validates and normalizes the value of a listen address flag: an IP address and port, with
+// or without brackets, or ":PORT" for all addresses. For "0", which disables the server, it returns
+// "". Its errors are phrased to follow the flag's name.
 func Address(s string) (string, error) {
 	if s == "0" {
 		return "", nil
@@ -30,15 +30,14 @@ func Address(s string) (string, error) {
 	addr, err := netip.ParseAddrPort("[" + host + "]:" + port)
 	if err != nil {
 		if addr, err = netip.ParseAddrPort(host + ":" + port); err != nil {
-			return "", errors.New("is no address and port")
+			return "", errors.New("is not an IP address and port")
 		}
 	}
 	return addr.String(), nil
 }
 
-// Serve serves HTTP on an Address until ctx ends. One that can't be listened on is
-// an error, and should end the program: if nobody can ask for its health it is
-// killed for that later, and then again and again.
+// Serve runs an HTTP server on an Address until ctx ends. The caller should exit on an error:
+// without its health endpoint, the kubelet would restart the program repeatedly anyway.
 func Serve(ctx context.Context, address string, handler http.Handler) error {
 	address, err := Address(address)
 	if err != nil || address == "" {
@@ -58,7 +57,8 @@ func Serve(ctx context.Context, address string, handler http.Handler) error {
 	return nil
 }
 
-// Health answers the kubelet's probes: /healthz by alive, /readyz by ready.
+// Health returns the handler for the kubelet's probes: /healthz calls alive, and /readyz calls
+// ready.
 func Health(alive, ready func() error) http.Handler {
 	mux := http.NewServeMux()
 	answer := func(check func() error) http.HandlerFunc {

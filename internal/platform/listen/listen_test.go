@@ -40,7 +40,7 @@ func TestServe(t *testing.T) {
 	}
 	defer func() { _ = taken.Close() }()
 	if err := Serve(t.Context(), taken.Addr().String(), http.NotFoundHandler()); err == nil {
-		t.Error("an address that is taken is no error")
+		t.Error("Serve() on an address in use returned no error")
 	}
 }
 

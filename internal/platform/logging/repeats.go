@@ -1,43 +1,45 @@
-// Package logging keeps what libraries log readable for people.
+// Package logging sets up a program's logger and suppresses repeated errors from libraries. Start
+// with Start.
 package logging
 
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync"
 	"time"
 )
 
-// RepeatEvery is how often an error is logged that comes again and again.
-const RepeatEvery = time.Minute
+// repeatInterval is the minimum time between two logs of the same error.
+const repeatInterval = time.Minute
 
-// volatile is the attribute that is another one each time that a controller tries.
-const volatile = "reconcileID"
+// reconcileIDKey is the attribute that controller-runtime changes with every attempt.
+const reconcileIDKey = "reconcileID"
 
-// WithoutRepeats returns a handler that passes an error on once in RepeatEvery, with the
-// number of times that it came since as the attribute times. An error is the same if
-// all that is said of it is, but for numbers in the error itself: ports and times change
-// with each try. A controller tries every second while the API server is away, and would say so each
-// time. What is no error passes.
+// WithoutRepeats returns a handler that logs each error at most once a minute, with the number of
+// occurrences since the last log in the attribute "times". Without it, a controller would log every
+// second while the API server is unavailable. Records are compared by message and attributes,
+// ignoring digits in error values, because ports and times differ between attempts. Records below
+// the error level are not filtered.
 func WithoutRepeats(next slog.Handler) slog.Handler {
-	return &handler{next: next, past: &past{last: map[string]*repeat{}}}
+	return &handler{next: next, history: &history{last: map[string]*repeat{}}}
 }
 
 type handler struct {
 	next slog.Handler
-	// about is what all records have in common, as text.
-	about string
-	past  *past
+	// prefix is the part of the comparison key that comes from WithAttrs and WithGroup.
+	prefix  string
+	history *history
 }
 
-// past is what was logged within RepeatEvery.
-type past struct {
+// history holds the errors that were logged recently.
+type history struct {
 	mu   sync.Mutex
 	last map[string]*repeat
 }
 
-// repeat is when an error was last passed on, and how often it came since.
+// repeat records when an error was last logged and how often it was suppressed since.
 type repeat struct {
 	at    time.Time
 	times int
@@ -53,12 +55,12 @@ func (h *handler) Handle(ctx context.Context, record slog.Record) error {
 	if record.Level < slog.LevelError {
 		return h.next.Handle(ctx, record)
 	}
-	same := h.about + record.Message + " "
+	key := h.prefix + record.Message + " "
 	record.Attrs(func(attr slog.Attr) bool {
-		same += said(attr)
+		key += attrKey(attr)
 		return true
 	})
-	times, due := h.past.due(same, record.Time)
+	times, due := h.history.record(key, record.Time)
 	if !due {
 		return nil
 	}
@@ -71,21 +73,21 @@ func (h *handler) Handle(ctx context.Context, record slog.Record) error {
 
 // WithAttrs implements slog.Handler.
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	about := h.about
+	prefix := h.prefix
 	for _, attr := range attrs {
-		about += said(attr)
+		prefix += attrKey(attr)
 	}
-	return &handler{next: h.next.WithAttrs(attrs), about: about, past: h.past}
+	return &handler{next: h.next.WithAttrs(attrs), prefix: prefix, history: h.history}
 }
 
 // WithGroup implements slog.Handler.
 func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{next: h.next.WithGroup(name), about: h.about + name + ".", past: h.past}
+	return &handler{next: h.next.WithGroup(name), prefix: h.prefix + name + ".", history: h.history}
 }
 
-// said is an attribute as text, without what is another one each time.
-func said(attr slog.Attr) string {
-	if attr.Key == volatile {
+// attrKey returns the part of the comparison key for an attribute.
+func attrKey(attr slog.Attr) string {
+	if attr.Key == reconcileIDKey {
 		return ""
 	}
 	if _, isError := attr.Value.Any().(error); isError {
@@ -101,12 +103,12 @@ func withoutDigits(r rune) rune {
 	return r
 }
 
-// due says whether an error is to be passed on, and how often it came since it was.
-func (p *past) due(same string, now time.Time) (times int, yes bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	before := p.last[same]
-	if before != nil && now.Sub(before.at) < RepeatEvery {
+// record counts an occurrence of an error. It reports whether to log it, and with which count.
+func (h *history) record(key string, now time.Time) (times int, due bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	before := h.last[key]
+	if before != nil && now.Sub(before.at) < repeatInterval {
 		before.times++
 		return 0, false
 	}
@@ -114,11 +116,7 @@ func (p *past) due(same string, now time.Time) (times int, yes bool) {
 	if before != nil {
 		times += before.times
 	}
-	for other, r := range p.last {
-		if now.Sub(r.at) >= RepeatEvery {
-			delete(p.last, other)
-		}
-	}
-	p.last[same] = &repeat{at: now}
+	maps.DeleteFunc(h.last, func(_ string, r *repeat) bool { return now.Sub(r.at) >= repeatInterval })
+	h.last[key] = &repeat{at: now}
 	return times, true
 }

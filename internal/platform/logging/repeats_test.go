@@ -13,15 +13,15 @@ import (
 	"github.com/go-logr/logr"
 )
 
-// journal collects what is logged at times of its own.
-type journal struct {
+// testLog captures the output of WithoutRepeats.
+type testLog struct {
 	t    *testing.T
 	text *bytes.Buffer
 	slog.Handler
 }
 
-func newJournal(t *testing.T) *journal {
-	j := &journal{t: t, text: &bytes.Buffer{}}
+func newTestLog(t *testing.T) *testLog {
+	j := &testLog{t: t, text: &bytes.Buffer{}}
 	j.Handler = WithoutRepeats(slog.NewTextHandler(j.text, &slog.HandlerOptions{ReplaceAttr: func(groups []string, attr slog.Attr) slog.Attr {
 		if len(groups) == 0 && attr.Key == slog.TimeKey {
 			return slog.Attr{}
@@ -31,8 +31,8 @@ func newJournal(t *testing.T) *journal {
 	return j
 }
 
-// log logs something of a controller, and returns what came out.
-func (j *journal) log(after time.Duration, level slog.Level, controller string, err error) string {
+// log logs a controller's error at a given time, and returns the output.
+func (j *testLog) log(after time.Duration, level slog.Level, controller string, err error) string {
 	j.t.Helper()
 	j.text.Reset()
 	record := slog.NewRecord(time.Unix(1_000_000, 0).Add(after), level, "Reconciler error", 0)
@@ -44,31 +44,31 @@ func (j *journal) log(after time.Duration, level slog.Level, controller string, 
 	return strings.TrimSpace(j.text.String())
 }
 
-func TestAnErrorThatComesAgainIsLoggedOnceAMinute(t *testing.T) {
-	j := newJournal(t)
+func TestRepeatedErrorIsLoggedOncePerMinute(t *testing.T) {
+	j := newTestLog(t)
 	refused := func(port int) error { return fmt.Errorf("read tcp 192.0.2.1:%d: connection refused", port) }
 	if got := j.log(0, slog.LevelError, "status", refused(1000)); !strings.Contains(got, "connection refused") || strings.Contains(got, "times=") {
-		t.Errorf("the first time it logs %q, want the error", got)
+		t.Errorf("first log = %q, want the error", got)
 	}
 	for s := 1; s < 60; s++ {
 		if got := j.log(time.Duration(s)*time.Second, slog.LevelError, "status", refused(1000+s)); got != "" {
-			t.Fatalf("after %d s it logs %q, want nothing", s, got)
+			t.Fatalf("log after %d s = %q, want nothing", s, got)
 		}
 	}
 	if got := j.log(time.Minute, slog.LevelError, "status", refused(2000)); !strings.HasSuffix(got, "times=60") {
-		t.Errorf("after a minute it logs %q, want it with the number of times", got)
+		t.Errorf("log after a minute = %q, want the error with its count", got)
 	}
 }
 
-func TestWhatIsNewIsLoggedAtOnce(t *testing.T) {
-	j := newJournal(t)
+func TestDistinctErrorsAndWarningsAreNotSuppressed(t *testing.T) {
+	j := newTestLog(t)
 	j.log(0, slog.LevelError, "status", errors.New("forbidden"))
 	for what, got := range map[string]string{
-		"another error":         j.log(time.Second, slog.LevelError, "status", errors.New("refused")),
-		"of another object":     j.log(time.Second, slog.LevelError, "status2", errors.New("forbidden")),
-		"of another controller": j.log(time.Second, slog.LevelError, "alive", errors.New("forbidden")),
-		"a warning":             j.log(time.Second, slog.LevelWarn, "status", errors.New("forbidden")),
-		"a warning again":       j.log(time.Second, slog.LevelWarn, "status", errors.New("forbidden")),
+		"another error":      j.log(time.Second, slog.LevelError, "status", errors.New("refused")),
+		"another object":     j.log(time.Second, slog.LevelError, "status2", errors.New("forbidden")),
+		"another controller": j.log(time.Second, slog.LevelError, "alive", errors.New("forbidden")),
+		"a warning":          j.log(time.Second, slog.LevelWarn, "status", errors.New("forbidden")),
+		"a warning again":    j.log(time.Second, slog.LevelWarn, "status", errors.New("forbidden")),
 	} {
 		if got == "" {
 			t.Errorf("%s was not logged", what)
@@ -76,14 +76,14 @@ func TestWhatIsNewIsLoggedAtOnce(t *testing.T) {
 	}
 }
 
-// TestLibrariesLoggersAreUnderstood logs the way that controllers do.
-func TestLibrariesLoggersAreUnderstood(t *testing.T) {
-	j := newJournal(t)
+// Controllers log through logr.
+func TestLogrErrorsAreSuppressed(t *testing.T) {
+	j := newTestLog(t)
 	for try := range 3 {
 		logger := logr.FromSlogHandler(j).WithValues("controller", "status").WithValues("reconcileID", try)
 		logger.Error(errors.New("refused"), "Reconciler error")
 	}
 	if got := strings.Count(j.text.String(), "refused"); got != 1 {
-		t.Errorf("it was logged %d times, want once:\n%s", got, j.text)
+		t.Errorf("logged %d times, want once:\n%s", got, j.text)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 )
 
-// Start returns a program's log, which all libraries write to as well. A program calls it once.
+// Start returns the program's logger, and redirects slog, controller-runtime and klog to it. Call
+// it once.
 func Start(out io.Writer, level slog.Level) *slog.Logger {
 	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level}))
 	slog.SetDefault(log)

@@ -16,7 +16,7 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func TestTheLogHasOnlyTheHostOfTheURL(t *testing.T) {
+func TestLogContainsOnlyHostOfURL(t *testing.T) {
 	for _, url := range []string{
 		"https://SECRET:SECRET@hooks.example:8443/services/SECRET?token=SECRET#SECRET",
 		"https://hooks.example:8443/SECRET%zz",

@@ -1,4 +1,5 @@
 // Package notify posts events to a user's HTTP endpoint. It replaces keepalived's notify scripts.
+// Start with Sender.
 package notify
 
 import (
@@ -26,7 +27,7 @@ type Message struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
-	// Type is Normal or Warning, Reason one word for programs and Message text for people.
+	// Type is Normal or Warning. Reason is machine-readable, and Message is for humans.
 	Type    string `json:"type"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
@@ -35,9 +36,9 @@ type Message struct {
 const (
 	// maxQueued is the capacity of each queue.
 	maxQueued = 256
-	// A message is sent up to tries times. The pause after a failure starts at firstPause and doubles.
-	tries          = 5
-	firstPause     = time.Second
+	// The delay between attempts starts at initialBackoff and doubles.
+	maxAttempts    = 5
+	initialBackoff = time.Second
 	requestTimeout = 5 * time.Second
 	// shutdownGrace is how long Run keeps sending after its context ends.
 	shutdownGrace = 2 * time.Second
@@ -74,14 +75,14 @@ func New(log *slog.Logger) *Sender {
 	}
 }
 
-// To sets the endpoint's URL. With an empty URL, messages are discarded.
+// SetURL sets the endpoint. With an empty URL, messages are discarded.
 func (s *Sender) To(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.url = endpoint
 }
 
-func (s *Sender) to() string {
+func (s *Sender) endpoint() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.url
@@ -94,7 +95,7 @@ func (s *Sender) Send(message Message) { s.enqueue(&s.events, message) }
 func (s *Sender) SendRoleChange(message Message) { s.enqueue(&s.roles, message) }
 
 func (s *Sender) enqueue(q *queue, message Message) {
-	if s.to() == "" {
+	if s.endpoint() == "" {
 		return
 	}
 	select {
@@ -124,17 +125,17 @@ func (s *Sender) work(running, sending context.Context, q *queue) {
 		case message := <-q.messages:
 			s.deliver(sending, message)
 			if dropped := q.dropped.Swap(0); dropped > 0 {
-				s.log.Error("Notifications are lost: the server is too slow for them", "lost", dropped)
+				s.log.Error("Dropped notifications because the endpoint is too slow", "lost", dropped)
 			}
 		}
 	}
 }
 
-// deliver sends a message until the server accepts it or no try is left.
+// deliver sends a message until the endpoint accepts it or the attempts are exhausted.
 func (s *Sender) deliver(ctx context.Context, message Message) {
-	pause := firstPause
-	for try := 1; ; try++ {
-		endpoint := s.to()
+	backoff := initialBackoff
+	for attempt := 1; ; attempt++ {
+		endpoint := s.endpoint()
 		if endpoint == "" {
 			return
 		}
@@ -142,15 +143,15 @@ func (s *Sender) deliver(ctx context.Context, message Message) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if try == tries {
+		if attempt == maxAttempts {
 			s.logFailure(endpoint, message, err)
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
-			pause *= 2
+		case <-time.After(backoff):
+			backoff *= 2
 		}
 	}
 }
@@ -166,29 +167,29 @@ func (s *Sender) logFailure(endpoint string, message Message, err error) {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
-	s.log.Error("Giving a notification up", "host", host, "reason", message.Reason, "name", message.Name, "error", err)
+	s.log.Error("Failed to deliver a notification", "host", host, "reason", message.Reason, "name", message.Name, "error", err)
 }
 
 func (s *Sender) post(ctx context.Context, endpoint string, message Message) error {
 	body, err := json.Marshal(message)
 	if err != nil {
-		return fmt.Errorf("writing the notification: %w", err)
+		return fmt.Errorf("encoding the notification: %w", err)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("making the request: %w", err)
+		return fmt.Errorf("creating the request: %w", err)
 	}
 	request.Header.Set("Content-Type", "application/json")
 	request.Header.Set("User-Agent", "lvs-operator")
-	answer, err := s.client.Do(request)
+	response, err := s.client.Do(request)
 	if err != nil {
 		return err
 	}
 	// Reading the body lets the next message reuse the connection.
-	_, _ = io.CopyN(io.Discard, answer.Body, 4<<10)
-	_ = answer.Body.Close()
-	if answer.StatusCode < 200 || answer.StatusCode > 299 {
-		return fmt.Errorf("the server answered %s", answer.Status)
+	_, _ = io.CopyN(io.Discard, response.Body, 4<<10)
+	_ = response.Body.Close()
+	if response.StatusCode < 200 || response.StatusCode > 299 {
+		return fmt.Errorf("the endpoint returned %s", response.Status)
 	}
 	return nil
 }

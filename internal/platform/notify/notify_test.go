@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// server notes what it is told, and refuses the first requests.
+// server records messages, after failing the first requests.
 type server struct {
-	mu      sync.Mutex
-	refuses int
-	got     []string
-	times   []time.Time
+	mu       sync.Mutex
+	failures int
+	got      []string
+	times    []time.Time
 }
 
-// RoundTrip implements http.RoundTripper, so that tests have the time of a synctest bubble.
+// RoundTrip implements http.RoundTripper, so that the tests can use synctest's fake clock.
 func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,34 +31,34 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := json.NewDecoder(r.Body).Decode(&message); err != nil {
 		return nil, err
 	}
-	answer := httptest.NewRecorder()
+	response := httptest.NewRecorder()
 	s.times = append(s.times, time.Now())
-	if s.refuses > 0 {
-		s.refuses--
-		answer.WriteHeader(http.StatusServiceUnavailable)
+	if s.failures > 0 {
+		s.failures--
+		response.WriteHeader(http.StatusServiceUnavailable)
 	} else {
 		s.got = append(s.got, message.Reason)
 	}
-	return answer.Result(), nil
+	return response.Result(), nil
 }
 
-func TestMessagesAreSentInOrderAndAgain(t *testing.T) {
+func TestMessagesAreOrderedAndRetried(t *testing.T) {
 	for name, tc := range map[string]struct {
-		refuses int
-		want    []string
-		tries   int
+		failures int
+		want     []string
+		requests int
 	}{
-		"at once":     {0, []string{"A", "B"}, 2},
-		"again":       {2, []string{"A", "B"}, 4},
-		"not forever": {tries, []string{"B"}, tries + 1},
+		"no failure":         {0, []string{"A", "B"}, 2},
+		"retries":            {2, []string{"A", "B"}, 4},
+		"attempts exhausted": {maxAttempts, []string{"B"}, maxAttempts + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log bytes.Buffer
-				to := &server{refuses: tc.refuses}
+				to := &server{failures: tc.failures}
 				s := New(slog.New(slog.NewTextHandler(&log, nil)))
 				s.client.Transport = to
-				s.Send(Message{Reason: "nobody is told"})
+				s.Send(Message{Reason: "discarded without a URL"})
 				s.To("http://10.0.0.9/hook")
 				go s.Run(t.Context())
 				s.Send(Message{Reason: "A"})
@@ -67,33 +67,32 @@ func TestMessagesAreSentInOrderAndAgain(t *testing.T) {
 				synctest.Wait()
 				to.mu.Lock()
 				defer to.mu.Unlock()
-				if !slices.Equal(to.got, tc.want) || len(to.times) != tc.tries {
-					t.Errorf("%v arrived after %d requests, want %v after %d", to.got, len(to.times), tc.want, tc.tries)
+				if !slices.Equal(to.got, tc.want) || len(to.times) != tc.requests {
+					t.Errorf("%v arrived after %d requests, want %v after %d", to.got, len(to.times), tc.want, tc.requests)
 				}
-				if given := strings.Contains(log.String(), "Giving a notification up"); given != (tc.refuses == tries) {
-					t.Errorf("the log says:\n%s", log.String())
+				if logged := strings.Contains(log.String(), "Failed to deliver a notification"); logged != (tc.failures == maxAttempts) {
+					t.Errorf("unexpected log:\n%s", log.String())
 				}
 			})
 		})
 	}
 }
 
-// Nobody waits for a server that does not answer.
-func TestASlowServerHoldsNobodyUp(t *testing.T) {
+func TestSendDoesNotBlockOnFullQueue(t *testing.T) {
 	s := New(slog.New(slog.DiscardHandler))
 	s.To("http://10.0.0.9/hook")
 	for range 2 * maxQueued {
 		s.Send(Message{})
 	}
 	if len(s.events.messages) != maxQueued || s.events.dropped.Load() != maxQueued {
-		t.Errorf("%d messages wait and %d are lost, want %d each", len(s.events.messages), s.events.dropped.Load(), maxQueued)
+		t.Errorf("%d messages queued and %d dropped, want %d each", len(s.events.messages), s.events.dropped.Load(), maxQueued)
 	}
 }
 
-func TestLastMessagesAreSentButNotWaitedForLong(t *testing.T) {
-	for refuses, want := range map[int][]string{1: {"A", "Standby"}, 100: nil} {
+func TestShutdownFlushesWithinGracePeriod(t *testing.T) {
+	for failures, want := range map[int][]string{1: {"A", "Standby"}, 100: nil} {
 		synctest.Test(t, func(t *testing.T) {
-			to := &server{refuses: refuses}
+			to := &server{failures: failures}
 			s := New(slog.New(slog.DiscardHandler))
 			s.client.Transport = to
 			s.To("http://10.0.0.9/hook")
