@@ -17,18 +17,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// affineNode is a node with four pods, and a client with 12 addresses of each family.
-type affineNode struct {
+// affinityNode is a node with four pods, and a client with 12 addresses per family.
+type affinityNode struct {
 	t            *testing.T
 	client, node *netlab.NS
 	hop          *lasthop.LastHop
-	// vips has the VIP that each address of the client connects to.
+	// vips maps each client address to the VIP that it connects to.
 	vips map[string]string
 }
 
-func newAffineNode(t *testing.T) *affineNode {
-	segment := netlab.NewSegment(t)
-	n := &affineNode{t: t, client: segment.Host(), node: segment.Host("192.0.2.31/24", "2001:db8::31/64"), vips: map[string]string{}}
+func newAffinityNode(t *testing.T) *affinityNode {
+	network := netlab.NewSegment(t)
+	n := &affinityNode{t: t, client: network.Host(), node: network.Host("192.0.2.31/24", "2001:db8::31/64"), vips: map[string]string{}}
 	for i := range 12 {
 		ip4, ip6 := fmt.Sprintf("192.0.2.%d", 40+i), fmt.Sprintf("2001:db8::%d", 40+i)
 		n.client.Address("eth0", ip4+"/24")
@@ -46,11 +46,11 @@ func newAffineNode(t *testing.T) *affineNode {
 	return n
 }
 
-// restart replaces the agent with one that knows nothing of the table.
-func (n *affineNode) restart() { n.hop = &lasthop.LastHop{NetNS: n.node.FD(), Timeout: patience} }
+// restart simulates an agent restart.
+func (n *affinityNode) restart() { n.hop = &lasthop.LastHop{NetNS: n.node.FD(), Timeout: timeout} }
 
 // scale makes these pods ready, and returns the pod that then answers each client.
-func (n *affineNode) scale(timeout time.Duration, numbers ...int) map[string]string {
+func (n *affinityNode) scale(timeout time.Duration, numbers ...int) map[string]string {
 	n.t.Helper()
 	pods := map[string]int{}
 	for _, number := range numbers {
@@ -81,7 +81,7 @@ func distinct(answers map[string]string) []string {
 }
 
 func TestClientsKeepTheirPodWhenANodeGetsMorePods(t *testing.T) {
-	n := newAffineNode(t)
+	n := newAffinityNode(t)
 	first := n.scale(time.Hour, 5)
 	if diff := cmp.Diff(first, n.scale(time.Hour, 5, 6, 7, 8)); diff != "" {
 		t.Errorf("clients moved when pods were added (-before +after):\n%s", diff)
@@ -99,18 +99,18 @@ func TestClientsKeepTheirPodWhenANodeGetsMorePods(t *testing.T) {
 	}
 }
 
-func TestAffinityOnANodeExpires(t *testing.T) {
-	n := newAffineNode(t)
+func TestNodeAffinityExpires(t *testing.T) {
+	n := newAffinityNode(t)
 	n.scale(time.Second, 5)
 	<-time.After(1500 * time.Millisecond)
 	if got := distinct(n.scale(time.Second, 5, 6, 7, 8)); len(got) < 2 {
-		t.Errorf("after the timeout only the pods %v answer", got)
+		t.Errorf("after the timeout only the pods %v answer, want at least two", got)
 	}
 }
 
-// TestANodeForwards1024PortsWithAffinity has more rules than fit into one transaction.
+// The rules for this many ports do not fit into one transaction.
 func TestANodeForwards1024PortsWithAffinity(t *testing.T) {
-	n := newAffineNode(t)
+	n := newAffinityNode(t)
 	web := netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip4)}, Protocol: netstate.TCP, Port: 80}
 	backends := lastHop(2, map[string]int{"5": 5}).Services[web]
 	backends.Persistence, backends.PersistencePrefix = time.Hour, 32

@@ -5,61 +5,50 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// apply performs one operation.
-func (c *Client) apply(ctx context.Context, op netstate.Op) error {
-	if removes(op) {
-		end, err := c.expireConnections(ctx)
-		if err != nil {
-			return fmt.Errorf("%s: %w", op, err)
-		}
-		defer end()
-	}
-	return c.carryOut(ctx, op)
-}
-
-func (c *Client) carryOut(ctx context.Context, op netstate.Op) error {
+// Apply performs one operation. It is idempotent: adding an existing entry edits it, editing a
+// missing entry adds it, and deleting a missing entry succeeds.
+func (c *Client) Apply(ctx context.Context, op netstate.Op) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	var err error
 	switch change := op.(type) {
 	case netstate.GuardChange:
-		err = c.applyGuard(ctx, change)
+		if err := c.Guard.apply(ctx, change); err != nil {
+			return fmt.Errorf("%s: %w", op, err)
+		}
+		return nil
 	case netstate.AddressChange:
-		err = c.applyAddress(ctx, change)
-	case netstate.ServiceChange:
-		err = c.applyService(ctx, change)
-	case netstate.DestinationChange:
-		err = c.applyDestination(ctx, change)
+		err = c.Links.ApplyAddress(ctx, change)
 	default:
-		err = fmt.Errorf("%w: operation %T", ErrUnsupported, op)
+		err = c.table.Apply(ctx, op)
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", op, err)
+	if err == nil {
+		c.index.record(op)
 	}
-	c.noteApplied(op)
-	return nil
+	return err
 }
 
-// ApplyAll performs operations in their order, many in one exchange with the kernel, and
-// returns the error of each; nil is done. One that fails keeps no other from being tried,
-// but for ErrLostReply and the end of ctx: what is left then has the same error.
+// ApplyAll performs operations in order, in batches, and returns the error of each. It continues
+// after a failure. After netns.ErrLostReply or the end of ctx, all remaining operations get that error.
 func (c *Client) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 	errs := make([]error, len(ops))
 	for start := 0; start < len(ops); {
 		end := start + 1
-		for end < len(ops) && kindOf(ops[end]) == kindOf(ops[start]) {
+		for end < len(ops) && batchKindOf(ops[start]) != unbatched && batchKindOf(ops[end]) == batchKindOf(ops[start]) {
 			end++
 		}
 		if err := ctx.Err(); err != nil {
 			return fill(errs, start, err)
 		}
-		c.applyRun(ctx, ops[start:end], errs[start:end])
+		copy(errs[start:], c.applyBatch(ctx, ops[start:end]))
 		for ; start < end; start++ {
-			if errors.Is(errs[start], ErrLostReply) {
+			if errors.Is(errs[start], netns.ErrLostReply) {
 				return fill(errs, start, errs[start])
 			}
 		}
@@ -67,7 +56,7 @@ func (c *Client) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 	return errs
 }
 
-// fill gives the same error to all that come after the first ones.
+// fill sets errs[from:] to err and returns errs.
 func fill(errs []error, from int, err error) []error {
 	for i := from; i < len(errs); i++ {
 		errs[i] = err
@@ -75,133 +64,59 @@ func fill(errs []error, from int, err error) []error {
 	return errs
 }
 
-// opKind says which operations can share an exchange.
-type opKind uint8
+// batchKind groups the operations that can share a batch.
+type batchKind uint8
 
 const (
-	alone opKind = iota
-	ofGuard
-	ofVIPs
-	ofIPVS
-	ofIPVSRemoval
+	unbatched batchKind = iota
+	guardBatch
+	addressBatch
+	ipvsBatch
+	ipvsDeletionBatch
 )
 
-func kindOf(op netstate.Op) opKind {
-	if removes(op) {
-		return ofIPVSRemoval
-	}
-	if isVIPChange(op) {
-		return ofVIPs
-	}
-	switch op.(type) {
+func batchKindOf(op netstate.Op) batchKind {
+	switch change := op.(type) {
 	case netstate.GuardChange:
-		return ofGuard
+		return guardBatch
+	case netstate.AddressChange:
+		if change.Verb != netstate.Set {
+			return addressBatch
+		}
 	case netstate.ServiceChange, netstate.DestinationChange:
-		return ofIPVS
-	default:
-		return alone
+		if ipvs.IsDeletion(op) {
+			return ipvsDeletionBatch
+		}
+		return ipvsBatch
 	}
+	return unbatched
 }
 
-// applyRun performs operations of one kind.
-func (c *Client) applyRun(ctx context.Context, ops []netstate.Op, errs []error) {
-	switch kind := kindOf(ops[0]); {
-	case kind == alone || len(ops) == 1:
-	case kind == ofGuard:
-		changes := make([]netstate.GuardChange, 0, len(ops))
-		for _, op := range ops {
-			if change, is := op.(netstate.GuardChange); is {
-				changes = append(changes, change)
-			}
-		}
-		if c.applyGuard(ctx, changes...) == nil {
-			c.noteApplied(ops...)
-		} else {
-			c.applyGuardByService(ctx, changes, errs)
-		}
-		return
-	case kind == ofVIPs:
-		c.applyVIPs(ctx, ops, errs)
-		return
+// applyBatch performs operations of one batchKind.
+func (c *Client) applyBatch(ctx context.Context, ops []netstate.Op) (errs []error) {
+	switch kind := batchKindOf(ops[0]); {
+	case len(ops) == 1:
+		return []error{c.Apply(ctx, ops[0])}
+	case kind == guardBatch:
+		return c.Guard.applyAll(ctx, changesOf[netstate.GuardChange](ops))
+	case kind == addressBatch:
+		errs = c.Links.ApplyAddresses(ctx, changesOf[netstate.AddressChange](ops))
 	default:
-		c.applyIPVS(ctx, ops, errs)
-		return
+		errs = c.table.ApplyAll(ctx, ops)
 	}
 	for i, op := range ops {
-		if errs[i] = c.apply(ctx, op); errors.Is(errs[i], ErrLostReply) {
-			fill(errs, i, errs[i])
-			return
+		if errs[i] == nil {
+			c.index.record(op)
 		}
 	}
+	return errs
 }
 
-// applyIPVS sends what takes one command each together. What takes more, or is not as
-// its operation expects (it is there already, or is gone), is done by itself.
-func (c *Client) applyIPVS(ctx context.Context, ops []netstate.Op, errs []error) {
-	if removes(ops[0]) {
-		end, err := c.expireConnections(ctx)
-		if err != nil {
-			fill(errs, 0, err)
-			return
-		}
-		defer end()
+// changesOf converts operations that all have the type T.
+func changesOf[T netstate.Op](ops []netstate.Op) []T {
+	changes := make([]T, len(ops))
+	for i, op := range ops {
+		changes[i] = op.(T)
 	}
-	for start := 0; start < len(ops); {
-		var commands []ipvsCommand
-		for _, op := range ops[start:] {
-			command, simple := c.commandFor(op)
-			if !simple {
-				break
-			}
-			commands = append(commands, command)
-		}
-		var answers []error
-		var err error
-		if len(commands) > 0 {
-			answers, err = c.send(ctx, commands)
-		}
-		if err != nil {
-			fill(errs, start, fmt.Errorf("changing services: %w", err))
-			return
-		}
-		for i, answer := range answers {
-			if answer == nil {
-				c.noteApplied(ops[start+i])
-				continue
-			}
-			errs[start+i] = c.carryOut(ctx, ops[start+i])
-		}
-		if start += len(commands); start < len(ops) {
-			errs[start] = c.carryOut(ctx, ops[start])
-			start++
-		}
-	}
-}
-
-// removes says whether an operation takes a service or a destination away.
-func removes(op netstate.Op) bool {
-	switch change := op.(type) {
-	case netstate.ServiceChange:
-		return change.Verb == netstate.Del
-	case netstate.DestinationChange:
-		return change.Verb == netstate.Del
-	default:
-		return false
-	}
-}
-
-// noteApplied takes note of operations that the kernel has carried out.
-func (c *Client) noteApplied(ops ...netstate.Op) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, op := range ops {
-		c.index.perform(op)
-		c.lastWeights.note(op)
-		if change, is := op.(netstate.ServiceChange); is {
-			c.services = unknownCount
-			if change.Verb == netstate.Del {
-				c.marks.forget(change.Entry)
-			}
-		}
-	}
+	return changes
 }

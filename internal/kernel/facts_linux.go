@@ -5,148 +5,92 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 
-	"github.com/moby/ipvs"
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 )
 
-// kubeProxyLink is the device of kube-proxy's ipvs mode.
+// kubeProxyLink is the device that kube-proxy creates in ipvs mode.
 const kubeProxyLink = "kube-ipvs0"
 
-// schedulers are those that the API knows.
-var schedulers = [...]string{
-	"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "sh", "dh", "mh", "sed", "nq", "fo", "ovf", "twos",
+// Facts describe a node's kernel and network.
+type Facts struct {
+	// Release is the output of uname -r.
+	Release string
+	// IPVS is true if the kernel has IPVS.
+	IPVS bool
+	// Schedulers reports which of the API's schedulers are usable. It omits those that could not
+	// be probed.
+	Schedulers map[string]bool
+	// Missing are the modules that the kernel lacks, sorted by name.
+	Missing []kmod.Missing
+	// ConnectionTableSize is the maximum number of buckets in the IPVS connection table, or 0.
+	ConnectionTableSize int
+	// Addresses are the node's addresses, without VIPs.
+	Addresses []netip.Prefix
+	// Gateways are the next hops of the node's routes.
+	Gateways []netip.Addr
+	// Links is netstate.Node.Links of the last Prepare, by this process or an earlier one.
+	Links []string
+	// KubeProxyIPVS is true if kube-proxy runs or ran in ipvs mode, in which it deletes all unknown
+	// services except fwmark services.
+	KubeProxyIPVS bool
+	// KubeProxyRules is "iptables" or "nftables" if kube-proxy runs or ran in that mode.
+	KubeProxyRules string
 }
 
-func (c *Client) facts(ctx context.Context) (Facts, error) {
-	facts := Facts{Schedulers: map[string]bool{}}
+// Facts inspects the node.
+func (c *Client) Facts(ctx context.Context) (Facts, error) {
 	var uname unix.Utsname
 	if err := unix.Uname(&uname); err != nil {
-		return Facts{}, fmt.Errorf("asking for the kernel's release: %w", err)
+		return Facts{}, fmt.Errorf("reading the kernel release: %w", err)
 	}
-	facts.Release = unix.ByteSliceToString(uname.Release[:])
-	if err := c.ipvsFacts(ctx, &facts); err != nil {
+	features, err := c.table.Features(ctx)
+	if err != nil {
 		return Facts{}, err
+	}
+	facts := Facts{
+		Release: unix.ByteSliceToString(uname.Release[:]),
+		IPVS:    features.Available, Schedulers: features.Schedulers, ConnectionTableSize: features.ConnectionTableSize,
 	}
 	if err := c.networkFacts(ctx, &facts); err != nil {
 		return Facts{}, err
 	}
-	file, err := c.record.read()
+	file, err := c.sysctls.Record.Read()
 	if err != nil {
 		return Facts{}, err
 	}
 	facts.Links = file.Links
-	// Prepare reports a probe that fails, if the guard is wanted.
-	_ = c.modules.probeNFTables(ctx, c.guard())
-	facts.Missing = c.modules.missing(facts)
+	_ = c.Guard.probeModules(ctx) // Prepare reports a failure if the guard is enabled.
+	facts.Missing = append(features.Missing, c.Links.MissingModules()...)
+	for _, module := range c.Guard.missingModules() {
+		facts.Missing = append(facts.Missing, missingNFT(module))
+	}
+	slices.SortFunc(facts.Missing, func(a, b kmod.Missing) int { return cmp.Compare(a.Name, b.Name) })
 	return facts, nil
 }
 
-func (c *Client) ipvsFacts(ctx context.Context, facts *Facts) error {
-	err := c.ipvs.present(ctx)
-	if errors.Is(err, ErrNoIPVS) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	facts.IPVS = true
-	if facts.ConnectionTableSize, err = c.connectionTableSize(ctx); err != nil {
-		return err
-	}
-	for _, name := range schedulers {
-		usable, err := c.modules.scheduler(name, func() (bool, error) { return c.schedulerUsable(ctx, name) })
-		if errors.Is(err, ErrUnsupported) {
-			c.modules.note(moduleIPVS6, true)
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("asking for scheduler %s: %w", name, err)
-		}
-		facts.Schedulers[name] = usable
-	}
-	return nil
-}
-
-// schedulerUsable asks for a service that can't be made: the kernel looks its
-// scheduler up (and loads the module) before it looks at the prefix length of an
-// IPv6 service (ip_vs_add_service in net/netfilter/ipvs/ip_vs_ctl.c), which is 0
-// here. So ENOENT says that there is no scheduler, EINVAL that there is one, and
-// nothing is ever added.
-func (c *Client) schedulerUsable(ctx context.Context, name string) (bool, error) {
-	err := c.ipvs.do(ctx, func(h ipvsHandle) error {
-		return h.NewService(&ipvs.Service{
-			AddressFamily: unix.AF_INET6,
-			Address:       make([]byte, 16),
-			Protocol:      unix.IPPROTO_TCP,
-			SchedName:     name,
-			Netmask:       0,
-		})
-	})
-	switch {
-	case isErrno(err, unix.ENOENT):
-		return false, nil
-	case isErrno(err, unix.EINVAL):
-		return true, nil
-	case err == nil || isErrno(err, unix.EAFNOSUPPORT):
-		return false, ErrUnsupported // without IPv6 in IPVS there is no such question
-	default:
-		return false, err
-	}
-}
-
 func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
-	_, err := c.linkByName(kubeProxyLink)
+	_, err := c.Links.ByName(kubeProxyLink)
 	facts.KubeProxyIPVS = err == nil
-	if err != nil && !errors.Is(err, ErrNoLink) {
+	if err != nil && !errors.Is(err, netdev.ErrNoLink) {
 		return err
 	}
 	if !facts.KubeProxyIPVS {
-		facts.KubeProxyRules = c.guard().KubeProxyRules()
+		facts.KubeProxyRules = c.Guard.nft.KubeProxyRules()
 	}
-	addresses, err := c.readNodeAddresses(ctx)
+	addresses, err := c.Links.NodeAddresses(ctx)
 	if err != nil {
 		return err
 	}
-	for _, own := range addresses.own {
+	for _, own := range addresses.Own {
 		facts.Addresses = append(facts.Addresses, own...)
 	}
-	slices.SortFunc(facts.Addresses, comparePrefixes)
-	facts.Gateways, err = c.gateways(ctx)
+	slices.SortFunc(facts.Addresses, netdev.ComparePrefixes)
+	facts.Gateways, err = c.Routes.Gateways(ctx)
 	return err
-}
-
-func prefixOf(a netlink.Addr) netip.Prefix {
-	ones, _ := a.Mask.Size()
-	return netip.PrefixFrom(fromIP(a.IP).Unmap(), ones)
-}
-
-func comparePrefixes(a, b netip.Prefix) int {
-	return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
-}
-
-func (c *Client) gateways(ctx context.Context) ([]netip.Addr, error) {
-	routes, err := steady(ctx, "listing routes", func() ([]netlink.Route, error) {
-		return c.dumps.RouteList(nil, netlink.FAMILY_ALL)
-	})
-	if err != nil {
-		return nil, err
-	}
-	found := map[netip.Addr]bool{}
-	add := func(gw []byte) {
-		if addr, ok := netip.AddrFromSlice(gw); ok {
-			found[addr.Unmap()] = true
-		}
-	}
-	for _, r := range routes {
-		add(r.Gw)
-		for _, hop := range r.MultiPath {
-			add(hop.Gw)
-		}
-	}
-	return slices.SortedFunc(maps.Keys(found), netip.Addr.Compare), nil
 }

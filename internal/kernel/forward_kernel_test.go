@@ -12,18 +12,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-func TestDRForwardsByWeightAndRepliesGoPastTheDirector(t *testing.T) {
+func TestDRForwardsByWeightAndRepliesBypassTheDirector(t *testing.T) {
 	l := newLab(t)
-	l.serve(guarded, web4)
+	l.program(guarded, web4)
 	replies := l.director.Sniff("eth0", fromVIP)
 	atClient := l.client.Sniff("eth0", fromVIP)
 
 	wantCounts(t, count(t, l.client, "tcp", vip4+":80", 30), map[string]int{"s1": 10, "s2": 20})
 	if n := replies(); n != 0 {
-		t.Errorf("%d frames from the VIP came to the director, want none", n)
+		t.Errorf("the director received %d frames from the VIP, want none", n)
 	}
 	if n := atClient(); n < 30 {
-		t.Errorf("%d frames from the VIP came to the client, want 30 and more: the check counts nothing", n)
+		t.Errorf("the client received %d frames from the VIP, want at least 30: the capture is ineffective", n)
 	}
 }
 
@@ -35,7 +35,7 @@ func fromVIP(frame []byte) bool {
 
 func TestDRForwardsIPv6(t *testing.T) {
 	l := newLab(t)
-	l.serve(guarded, `
+	l.program(guarded, `
 guard 2001:db8::100
 guard TCP [2001:db8::100]:80
 address 2001:db8::100 dev dummy-lvs
@@ -51,7 +51,7 @@ func TestDRForwardsUDP(t *testing.T) {
 	for i, s := range l.servers {
 		s.ServeUDP(vip4+":53", fmt.Sprintf("s%d", i+1))
 	}
-	l.serve(guarded, `
+	l.program(guarded, `
 guard 192.0.2.100
 guard UDP 192.0.2.100:53
 address 192.0.2.100 dev dummy-lvs src 192.0.2.2
@@ -62,13 +62,13 @@ destination UDP 192.0.2.100:53 192.0.2.22:53 DR weight 1
 	wantCounts(t, count(t, l.client, "udp", vip4+":53", 8), map[string]int{"s1": 4, "s2": 4})
 }
 
-func TestPersistenceHoldsANetwork(t *testing.T) {
+func TestPersistenceAppliesToAPrefix(t *testing.T) {
 	cases := map[string]struct {
 		prefix  int
 		wantOne bool
 	}{
-		"a prefix of 24 makes two addresses of it one client": {24, true},
-		"a prefix of 32 keeps them apart":                     {32, false},
+		"a prefix of 24 treats both addresses as one client": {24, true},
+		"a prefix of 32 treats them as two clients":          {32, false},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -79,8 +79,8 @@ func TestPersistenceHoldsANetwork(t *testing.T) {
 				want.Services[k] = v
 			}
 			prepare(t, l.kernel, guarded)
-			bring(t, l.kernel, want)
-			holds(t, l.kernel, want)
+			reconcile(t, l.kernel, want)
+			wantState(t, l.kernel, want)
 
 			answers := map[string]string{}
 			for range 3 {
@@ -105,10 +105,10 @@ func TestPersistenceHoldsANetwork(t *testing.T) {
 func TestTheDirectorsOwnProcessesReachTheVIP(t *testing.T) {
 	l := newLab(t)
 	l.director.SetSysctl("ipv4/conf/eth0/rp_filter", "1")
-	want := l.serve(guarded, web4)
+	want := l.program(guarded, web4)
 	wantCounts(t, count(t, l.director, "tcp", vip4+":80", 6), map[string]int{"s1": 2, "s2": 4})
 
-	// Each of the two measures is needed.
+	// Both the route's source and accept_local are necessary.
 	key := netstate.AddressKey{Link: netstate.DummyLink, Addr: netip.MustParseAddr(vip4)}
 	apply(t, l.kernel, netstate.AddressChange{Verb: netstate.Set, Entry: key})
 	if err := l.director.Refused("tcp", vip4+":80"); err != nil {
@@ -125,20 +125,20 @@ func TestTheDirectorsOwnProcessesReachTheVIP(t *testing.T) {
 
 func TestTheVIPsRouteIsRepaired(t *testing.T) {
 	l := newLab(t)
-	want := l.serve(guarded, web4+"address 192.0.2.100 dev eth0\n")
+	want := l.program(guarded, web4+"address 192.0.2.100 dev eth0\n")
 	vip := netip.MustParseAddr(vip4)
 	l.director.DeleteLocalRoutes(vip)
 	if err := l.client.Refused("tcp", vip4+":80"); err != nil {
 		t.Fatal(err)
 	}
-	bring(t, l.kernel, want)
-	holds(t, l.kernel, want)
+	reconcile(t, l.kernel, want)
+	wantState(t, l.kernel, want)
 	wantCounts(t, count(t, l.client, "tcp", vip4+":80", 3), map[string]int{"s1": 1, "s2": 2})
-	// The one on the dummy device is found first, or the node's own packets would
-	// come from the VIP.
+	// The route on the dummy device must come first, or the node's own packets would use the VIP as
+	// their source.
 	wantCounts(t, count(t, l.director, "tcp", vip4+":80", 3), map[string]int{"s1": 1, "s2": 2})
 
-	bring(t, l.kernel, netstate.New())
+	reconcile(t, l.kernel, netstate.New())
 	if left := l.director.LocalRoutes(vip); len(left) != 0 {
 		t.Errorf("local routes are left behind: %v", left)
 	}
@@ -146,7 +146,7 @@ func TestTheVIPsRouteIsRepaired(t *testing.T) {
 
 func TestConnectionsAreCounted(t *testing.T) {
 	l := newLab(t)
-	want := l.serve(guarded, web4)
+	want := l.program(guarded, web4)
 	count(t, l.client, "tcp", vip4+":80", 6)
 	seen, err := l.kernel.Observe(t.Context(), want.Keys()[0])
 	if err != nil {
@@ -161,7 +161,7 @@ func TestConnectionsAreCounted(t *testing.T) {
 	}
 }
 
-func TestOpenConnectionsLiveThroughEdits(t *testing.T) {
+func TestOpenConnectionsSurviveEdits(t *testing.T) {
 	l := newLab(t)
 	for _, s := range l.servers {
 		s.ServeEcho("[::]:7")
@@ -173,7 +173,7 @@ address 192.0.2.100 dev dummy-lvs src 192.0.2.2
 service TCP 192.0.2.100:7 rr
 destination TCP 192.0.2.100:7 192.0.2.21:7 DR weight 1
 `
-	l.serve(guarded, text)
+	l.program(guarded, text)
 	conn := l.client.Connect("tcp", vip4+":7")
 	for _, edit := range []string{
 		"service TCP 192.0.2.100:7 wlc persistence 60\ndestination TCP 192.0.2.100:7 192.0.2.21:7 DR weight 1",
@@ -181,10 +181,10 @@ destination TCP 192.0.2.100:7 192.0.2.21:7 DR weight 1
 		"service TCP 192.0.2.100:7 rr\ndestination TCP 192.0.2.100:7 192.0.2.21:7 DR weight 5 upper 10\n" +
 			"destination TCP 192.0.2.100:7 192.0.2.22:7 DR weight 5",
 	} {
-		bring(t, l.kernel, kerneltest.Parse(t,
+		reconcile(t, l.kernel, kerneltest.Parse(t,
 			"guard 192.0.2.100\nguard TCP 192.0.2.100:7\naddress 192.0.2.100 dev dummy-lvs src 192.0.2.2\n"+edit))
 		if got := conn.Echo("hello"); got != "hello" {
-			t.Errorf("after %q the connection says %q", edit, got)
+			t.Errorf("after %q the echo is %q", edit, got)
 		}
 	}
 }

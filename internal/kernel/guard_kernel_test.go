@@ -13,7 +13,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
-	"github.com/moby/ipvs"
+	libipvs "github.com/moby/ipvs"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
@@ -32,7 +32,7 @@ func TestHostPortsDoNotAnswerOnTheVIP(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			l.serve(tc.node, web4)
+			l.program(tc.node, web4)
 			l.director.ServeTCP("[::]:8080", "host port")
 			l.director.ServeUDP(vip4+":5353", "host port")
 			for _, network := range []string{"tcp", "udp"} {
@@ -52,10 +52,9 @@ func TestHostPortsDoNotAnswerOnTheVIP(t *testing.T) {
 	}
 }
 
-// stealer writes rules as kube-proxy does for a NodePort (or a CNI for a host
-// port): in the nat prerouting chain, whatever is for a local address on port 80
-// is redirected to 30080.
-func stealer(t *testing.T, ns *netlab.NS) {
+// redirectPort80 adds NodePort-style NAT rules that redirect port 80 of every local address to
+// 30080.
+func redirectPort80(t *testing.T, ns *netlab.NS) {
 	t.Helper()
 	conn := dialNFT(t, ns)
 	table := conn.AddTable(&nftables.Table{Name: "proxy", Family: nftables.TableFamilyIPv4})
@@ -99,32 +98,32 @@ func flush(t *testing.T, conn *nftables.Conn) {
 	}
 }
 
-func TestDNATOfOthersDoesNotStealAService(t *testing.T) {
+func TestForeignDNATDoesNotCaptureAService(t *testing.T) {
 	const left = "guard proxied TCP 192.0.2.100:80\n"
 	cases := map[string]struct {
 		node  netstate.Node
 		state string
 		want  map[string]int
 	}{
-		"with the guard":    {guarded, web4, map[string]int{"s1": 2, "s2": 4}},
-		"without the guard": {unguarded, web4, map[string]int{"node port": 6}},
-		"a service that is left to others is theirs": {guarded, web4 + left, map[string]int{"node port": 6}},
+		"with the guard":                {guarded, web4, map[string]int{"s1": 2, "s2": 4}},
+		"without the guard":             {unguarded, web4, map[string]int{"node port": 6}},
+		"a proxied service is captured": {guarded, web4 + left, map[string]int{"node port": 6}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			stealer(t, l.director)
-			l.serve(tc.node, tc.state)
+			redirectPort80(t, l.director)
+			l.program(tc.node, tc.state)
 			wantCounts(t, count(t, l.client, "tcp", vip4+":80", 6), tc.want)
 			wantCounts(t, count(t, l.director, "tcp", vip4+":80", 6), tc.want)
-			// What others want for their own addresses they get.
+			// The rules still apply to the node's own address.
 			wantCounts(t, count(t, l.client, "tcp", director4+":80", 1), map[string]int{"node port": 1})
 		})
 	}
 }
 
-// dropInvalid makes a firewall that drops what connection tracking calls
-// INVALID, and returns the number of packets that it dropped.
+// dropInvalid adds a firewall that drops packets in conntrack state INVALID. The returned function
+// counts them.
 func dropInvalid(t *testing.T, ns *netlab.NS) func() uint64 {
 	t.Helper()
 	conn := dialNFT(t, ns)
@@ -166,7 +165,7 @@ func dropInvalid(t *testing.T, ns *netlab.NS) func() uint64 {
 	}
 }
 
-func TestAFirewallThatDropsInvalidDoesNoHarm(t *testing.T) {
+func TestTheGuardAvoidsInvalidPackets(t *testing.T) {
 	cases := map[string]struct {
 		node    netstate.Node
 		wantAny bool
@@ -177,9 +176,9 @@ func TestAFirewallThatDropsInvalidDoesNoHarm(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			l.serve(tc.node, web4)
+			l.program(tc.node, web4)
 			dropped := dropInvalid(t, l.director)
-			// Requests go through even then: what is dropped ends connections.
+			// The requests succeed either way, because only the closing packets are dropped.
 			wantCounts(t, count(t, l.client, "tcp", vip4+":80", 6), map[string]int{"s1": 2, "s2": 4})
 			if tc.node.Guard {
 				wantCounts(t, count(t, l.director, "tcp", vip4+":80", 6), map[string]int{"s1": 2, "s2": 4})
@@ -191,17 +190,17 @@ func TestAFirewallThatDropsInvalidDoesNoHarm(t *testing.T) {
 	}
 }
 
-// TestICMPPassesAFirewallThatDropsInvalid: errors about connections reach the server
-// that has them, and the VIPs answer as ever. Connection tracking knows none of it.
+// ICMP errors must reach the connection's server and the VIPs must answer pings, although conntrack
+// knows none of the connections.
 func TestICMPPassesAFirewallThatDropsInvalid(t *testing.T) {
 	l := newLab(t)
 	for _, s := range l.servers {
 		s.ServeEcho("[::]:7")
 	}
-	l.serve(guarded, echoes+"address 192.0.2.100 dev eth0\naddress 2001:db8::100 dev eth0\n")
+	l.program(guarded, echoes+"address 192.0.2.100 dev eth0\naddress 2001:db8::100 dev eth0\n")
 	dropped := dropInvalid(t, l.director)
-	// It has to ask who has the VIPs.
-	neighbor := l.segment.Host("192.0.2.30/24", "2001:db8::30/64")
+	// This host has no static neighbor entries, so it must resolve the VIPs.
+	neighbor := l.network.Host("192.0.2.30/24", "2001:db8::30/64")
 	for vip, address := range map[string]string{vip4: vip4 + ":7", vip6: "[" + vip6 + "]:7"} {
 		conn := l.client.Connect("tcp", address)
 		conn.Echo("before")
@@ -220,7 +219,7 @@ func TestICMPPassesAFirewallThatDropsInvalid(t *testing.T) {
 	}
 }
 
-// isTooBig matches a frame that says that a packet was too big.
+// isTooBig matches ICMP "fragmentation needed" and ICMPv6 "packet too big".
 func isTooBig(frame []byte) bool {
 	const ethernet, ipv4Header, ipv6Header = 14, 20, 40
 	if len(frame) <= ethernet+ipv6Header {
@@ -232,7 +231,7 @@ func isTooBig(frame []byte) bool {
 	return frame[12] == 0x08 && frame[ethernet+9] == unix.IPPROTO_ICMP && frame[ethernet+ipv4Header] == 3
 }
 
-func TestTheSegmentCannotSpeakWithTheNodesAddresses(t *testing.T) {
+func TestTheGuardDropsSpoofedNodeAddresses(t *testing.T) {
 	cases := map[string]struct {
 		node       netstate.Node
 		wantPassed bool
@@ -243,14 +242,14 @@ func TestTheSegmentCannotSpeakWithTheNodesAddresses(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
-			l.serve(tc.node, web4)
-			heard := l.director.ReceiveUDP(director4 + ":9")
+			l.program(tc.node, web4)
+			received := l.director.ReceiveUDP(director4 + ":9")
 			l.client.SendUDP(l.director.MAC("eth0"), director4+":1000", director4+":9", "spoofed")
 			l.client.SendUDP(l.director.MAC("eth0"), client4+":1000", director4+":9", "honest")
-			// Frames of one sender keep their order, so that the honest one ends the wait.
-			got := heard("honest")
+			// Frames from one sender stay in order, so the genuine one arrives last.
+			got := received("honest")
 			if passed := len(got) == 2; passed != tc.wantPassed {
-				t.Errorf("the director heard %q, want the spoofed one among it: %t", got, tc.wantPassed)
+				t.Errorf("the director received %q, want the spoofed datagram: %t", got, tc.wantPassed)
 			}
 		})
 	}
@@ -258,9 +257,9 @@ func TestTheSegmentCannotSpeakWithTheNodesAddresses(t *testing.T) {
 
 func TestTheGuardIsRepairedAfterAFlush(t *testing.T) {
 	l := newLab(t)
-	want := l.serve(guarded, web4)
+	want := l.program(guarded, web4)
 	l.director.ServeTCP("[::]:8080", "host port")
-	gone, err := l.kernel.WatchGuard(t.Context())
+	flushed, err := l.kernel.Guard.WatchGuard(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -268,39 +267,39 @@ func TestTheGuardIsRepairedAfterAFlush(t *testing.T) {
 	conn.FlushRuleset()
 	flush(t, conn)
 	select {
-	case <-gone:
+	case <-flushed:
 	case <-time.After(time.Minute):
-		t.Fatal("nobody noticed that the guard is gone")
+		t.Fatal("WatchGuard did not signal the flush")
 	}
 	wantCounts(t, count(t, l.client, "tcp", vip4+":8080", 1), map[string]int{"host port": 1})
 
-	// It is whole before the audit.
+	// Prepare alone restores the complete guard.
 	prepare(t, l.kernel, guarded)
 	if err := l.client.Refused("tcp", vip4+":8080"); err != nil {
 		t.Error(err)
 	}
 	wantCounts(t, count(t, l.client, "tcp", vip4+":80", 3), map[string]int{"s1": 1, "s2": 2})
-	bring(t, l.kernel, want)
-	holds(t, l.kernel, want)
+	reconcile(t, l.kernel, want)
+	wantState(t, l.kernel, want)
 	if err := l.client.Refused("tcp", vip4+":8080"); err != nil {
 		t.Error(err)
 	}
 	wantCounts(t, count(t, l.client, "tcp", vip4+":80", 3), map[string]int{"s1": 1, "s2": 2})
 
-	// An entry that comes before the next audit brings the guard with it.
+	// Applying an entry also rebuilds the guard.
 	conn.FlushRuleset()
 	flush(t, conn)
 	apply(t, l.kernel, netstate.Diff(netstate.New(), want)...)
-	holds(t, l.kernel, want)
+	wantState(t, l.kernel, want)
 }
 
-// A director that starts after a flush has looked before the guard is there again.
-func TestWhatANewGuardTakesBackIsKnownWithoutAnAudit(t *testing.T) {
+// A director that starts after a flush runs its first audit before it rebuilds the guard.
+func TestAdoptedGuardEntriesAreIndexedWithoutAnAudit(t *testing.T) {
 	ns, dir := node(t), t.TempDir()
 	want := kerneltest.Parse(t, web4)
 	before := openAt(t, ns, dir)
 	prepare(t, before, guarded)
-	bring(t, before, want)
+	reconcile(t, before, want)
 	conn := dialNFT(t, ns)
 	conn.FlushRuleset()
 	flush(t, conn)
@@ -309,21 +308,21 @@ func TestWhatANewGuardTakesBackIsKnownWithoutAnAudit(t *testing.T) {
 		t.Fatal(err)
 	}
 	prepare(t, after, guarded)
-	holds(t, after, want)
+	wantState(t, after, want)
 }
 
-func TestAGuardOfThousandsOfEntriesIsMadeAtOnce(t *testing.T) {
-	// More than fit an attribute (64 KiB), or a socket's buffer as it is.
+func TestTheGuardAdoptsThousandsOfServices(t *testing.T) {
+	// More than fit into one attribute (64 KiB) or the default socket buffer.
 	const services = 6000
 	l := newLab(t)
-	l.serve(unguarded, "address 2001:db8::100 dev dummy-lvs\n")
-	table, err := ipvs.New(l.director.Path())
+	l.program(unguarded, "address 2001:db8::100 dev dummy-lvs\n")
+	table, err := libipvs.New(l.director.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer table.Close()
 	for i := range uint16(services) {
-		if err := table.NewService(&ipvs.Service{
+		if err := table.NewService(&libipvs.Service{
 			AddressFamily: unix.AF_INET6, Address: net.ParseIP(vip6), Netmask: 128,
 			Protocol: unix.IPPROTO_TCP, Port: i + 1, SchedName: "rr",
 		}); err != nil {
@@ -345,9 +344,9 @@ func TestAGuardOfThousandsOfEntriesIsMadeAtOnce(t *testing.T) {
 	}
 }
 
-func TestTheGuardIsLeftAloneWhileItIsRight(t *testing.T) {
+func TestPrepareKeepsCorrectGuardRules(t *testing.T) {
 	l := newLab(t)
-	l.serve(guarded, web4)
+	l.program(guarded, web4)
 	rules := func() []uint64 {
 		conn := dialNFT(t, l.director)
 		table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
@@ -366,21 +365,20 @@ func TestTheGuardIsLeftAloneWhileItIsRight(t *testing.T) {
 	if after := rules(); len(before) == 0 || before[0] != after[0] {
 		t.Errorf("rules %v became %v: they were replaced", before, after)
 	}
-	// A rule that somebody took out is put back, and entries stay.
+	// Deleted rules are restored, and the entries stay.
 	conn := dialNFT(t, l.director)
 	table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
 	conn.FlushChain(&nftables.Chain{Table: table, Name: "output"})
 	flush(t, conn)
-	want := l.serve(guarded, web4)
+	want := l.program(guarded, web4)
 	if after := rules(); before[0] == after[0] {
 		t.Error("the rules were not replaced")
 	}
-	holds(t, l.kernel, want)
+	wantState(t, l.kernel, want)
 }
 
-// TestAnAuditWritesNoOldSettingsBack has the guard audited while it is told something
-// new, as different goroutines of a director do.
-func TestAnAuditWritesNoOldSettingsBack(t *testing.T) {
+// A director calls Prepare and SetDirectors from different goroutines.
+func TestConcurrentPrepareDoesNotRevertGuardSettings(t *testing.T) {
 	ns := node(t)
 	k, conn := open(t, ns), dialNFT(t, ns)
 	prepare(t, k, guarded)
@@ -388,9 +386,9 @@ func TestAnAuditWritesNoOldSettingsBack(t *testing.T) {
 	audit := func() error { return k.Prepare(t.Context(), guarded) }
 	for round := range byte(30) {
 		mac := net.HardwareAddr{2, 0, 0, 0, 0, round}
-		tell := func() error { return k.SetDirectors(t.Context(), []net.HardwareAddr{mac}) }
+		setDirectors := func() error { return k.Guard.SetDirectors(t.Context(), []net.HardwareAddr{mac}) }
 		var all sync.WaitGroup
-		for _, call := range []func() error{audit, audit, audit, tell, audit, audit} {
+		for _, call := range []func() error{audit, audit, audit, setDirectors, audit, audit} {
 			all.Go(func() {
 				if err := call(); err != nil {
 					t.Error(err)
@@ -408,9 +406,9 @@ func TestAnAuditWritesNoOldSettingsBack(t *testing.T) {
 	}
 }
 
-func TestAnIPv6GuardDropsWhatIsNoService(t *testing.T) {
+func TestTheGuardDropsOtherPortsOfAnIPv6VIP(t *testing.T) {
 	l := newLab(t)
-	l.serve(guarded, "guard 2001:db8::100\naddress 2001:db8::100 dev dummy-lvs\n")
+	l.program(guarded, "guard 2001:db8::100\naddress 2001:db8::100 dev dummy-lvs\n")
 	l.director.ServeTCP("[::]:8080", "host port")
 	if err := l.client.Refused("tcp", "[2001:db8::100]:8080"); err != nil {
 		t.Error(err)
@@ -433,10 +431,10 @@ func TestLaterFragmentsPass(t *testing.T) {
 			service := netip.AddrPortFrom(netip.MustParseAddr(tc.vip), 53).String()
 			server := netip.AddrPortFrom(netip.MustParseAddr(tc.server), 53).String()
 			l.servers[0].ServeUDP(service, "s1")
-			l.serve(guarded, "guard "+tc.vip+"\nguard UDP "+service+"\naddress "+tc.vip+" dev dummy-lvs\n"+
+			l.program(guarded, "guard "+tc.vip+"\nguard UDP "+service+"\naddress "+tc.vip+" dev dummy-lvs\n"+
 				"service UDP "+service+" rr\ndestination UDP "+service+" "+server+" DR weight 1\n")
-			// 4000 bytes come in three fragments; no connection tracking puts them
-			// together here before the guard sees them.
+			// 4000 bytes arrive as three fragments, and no conntrack reassembles them before the
+			// guard.
 			if answer, err := l.client.AskLong(service, 4000); err != nil || answer != "s1" {
 				t.Errorf("the answer is %q, %v", answer, err)
 			}

@@ -4,68 +4,146 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
+	"sync"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// Relay says where packets of TCP connections go that this node's IPVS does not know.
-type Relay = guard.Relay
+// GuardModule is the module without which there is no guard.
+const GuardModule = string(nft.ModuleNFTables)
 
-// guard is the nftables table of the client's namespace.
-func (c *Client) guard() guard.Guard {
-	return guard.Guard{NetNS: c.netns.fd(), Timeout: c.opts.Timeout, Marks: &c.marks}
+// Guard keeps the director's nftables table (package guard) in line with the settings of several
+// callers, and rebuilds it after a flush. It is safe for concurrent use.
+type Guard struct {
+	nft   guard.Guard
+	links *netdev.Links
+	table *ipvs.Table
+	index *index
+
+	// writeMu is held while the table is rewritten or removed. It is taken before mu.
+	writeMu sync.Mutex
+
+	mu     sync.Mutex
+	config guardConfig
+	// missing are the missing nftables modules, if probed is set.
+	missing nft.Modules
+	probed  bool
 }
 
-// prepareGuard brings the guard's table about as the last instructions want it, or
-// takes it away if none is wanted.
-func (c *Client) prepareGuard(ctx context.Context) error {
-	// Held from before the instructions are read: who read older ones must not write last.
-	c.guarding.Lock()
-	defer c.guarding.Unlock()
+// guardConfig holds the latest settings. A nil field has not been set yet, and keeps the rules of
+// an earlier process.
+type guardConfig struct {
+	node      *netstate.Node
+	relay     *guard.Relay
+	directors *[]net.HardwareAddr
+	sync      *ipvs.Sync
+}
+
+func (c guardConfig) enabled() bool { return c.node != nil && c.node.Guard }
+
+// update changes the configuration under the lock, and returns the previous one.
+func (g *Guard) update(change func(*guardConfig)) guardConfig {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	before := g.config
+	change(&g.config)
+	return before
+}
+
+func (g *Guard) current() guardConfig { return g.update(func(*guardConfig) {}) }
+
+func (g *Guard) setNode(node *netstate.Node) { g.update(func(c *guardConfig) { c.node = node }) }
+
+// remove deletes the table and forgets the configuration, so that nothing rebuilds it.
+func (g *Guard) remove(ctx context.Context) error {
+	g.update(func(c *guardConfig) { *c = guardConfig{} })
+	return g.reconcile(ctx)
+}
+
+// reconcile writes the table from the current configuration, or deletes it if it is disabled.
+func (g *Guard) reconcile(ctx context.Context) error {
+	// Lock before reading the configuration, so that an older one is never written last.
+	g.writeMu.Lock()
+	defer g.writeMu.Unlock()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	c.mu.Lock()
-	want := c.told
-	c.mu.Unlock()
-	if !want.guarded() {
-		return c.guard().Remove(ctx)
+	config := g.current()
+	if !config.enabled() {
+		return g.nft.Remove(ctx)
 	}
-	settings, err := c.guardSettings(want)
+	settings, err := g.settings(config)
 	if err != nil {
 		return err
 	}
-	if settings.Missing, err = c.modules.missingNFTables(ctx, c.guard()); err != nil {
-		return err
+	g.mu.Lock()
+	probed := g.probed
+	g.mu.Unlock()
+	// A takeover rewrites the guard and must not wait for modprobe, so only the first call probes.
+	if !probed {
+		if err := g.probeModules(ctx); err != nil {
+			return err
+		}
 	}
-	if settings.Missing.HasAny(nft.ModuleNFTables) {
-		return nil // Facts reports it, and the caller does without the guard.
+	if settings.Missing = g.missingModules(); settings.Missing.HasAny(nft.ModuleNFTables) {
+		return nil // Facts reports it, and the caller continues without the guard.
 	}
-	adopted, err := c.guard().Ensure(ctx, settings, c.adoptable)
+	adopted, err := g.nft.Ensure(ctx, settings, g.adoptable)
 	if err != nil {
 		return err
 	}
-	// So that what is not planned any more is found without an audit.
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	// Index the entries, so that obsolete ones are found without an audit.
 	for _, k := range adopted {
-		c.index.perform(netstate.GuardChange{Verb: netstate.Add, Entry: k})
+		g.index.record(netstate.GuardChange{Verb: netstate.Add, Entry: k})
 	}
 	return nil
 }
 
-// guardSettings are the instructions in the guard's words.
-func (c *Client) guardSettings(told instructions) (guard.Settings, error) {
-	s := guard.Settings{Uplink: told.node.Interface, Links: told.node.Links, Directors: told.directors}
-	if told.relay != nil {
-		relay := *told.relay
+// probeModules updates the missing modules. It stops probing once none is missing, because a module
+// in use cannot be unloaded.
+func (g *Guard) probeModules(ctx context.Context) error {
+	g.mu.Lock()
+	complete := g.probed && len(g.missing) == 0
+	g.mu.Unlock()
+	if complete {
+		return nil
+	}
+	missing, err := g.nft.MissingModules(ctx)
+	if err != nil {
+		return err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.missing, g.probed = missing, true
+	return nil
+}
+
+// missingModules returns the result of the last probe.
+func (g *Guard) missingModules() nft.Modules {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.missing
+}
+
+func missingNFT(module nft.Module) kmod.Missing {
+	return kmod.Missing{Name: string(module), Feature: module.Feature()}
+}
+
+// settings converts the configuration for package guard, and resolves interface names.
+func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
+	s := guard.Settings{Uplink: config.node.Interface, Links: config.node.Links, Directors: config.directors}
+	if config.relay != nil {
+		relay := *config.relay
 		if len(relay.To) > 0 {
-			link, err := c.named(relay.Interface)
+			link, err := g.links.Resolve(relay.Interface)
 			if err != nil {
 				return s, err
 			}
@@ -73,35 +151,34 @@ func (c *Client) guardSettings(told instructions) (guard.Settings, error) {
 		}
 		s.Relay = &relay
 	}
-	if told.sharing != nil {
-		sharing := guard.Sync{Group: told.sharing.Group, Port: told.sharing.Port, Members: told.sharing.Members}
-		if told.sharing.Interface != "" {
-			link, err := c.named(told.sharing.Interface)
+	if config.sync != nil {
+		filter := guard.Sync{Group: config.sync.Group, Port: config.sync.Port, Members: config.sync.Members}
+		if config.sync.Interface != "" {
+			link, err := g.links.Resolve(config.sync.Interface)
 			if err != nil {
 				return s, err
 			}
-			sharing.Interface = link.Name
+			filter.Interface = link.Name
 		}
-		s.Sync = &sharing
+		s.Sync = &filter
 	}
 	return s, nil
 }
 
-// adoptable returns the entries of what the kernel holds already: the VIPs and services
-// of this node, and as far as this process knows the clients that they refuse, their further ports, and which are
-// left to the cluster's own proxy.
-func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
-	addresses, err := c.readNodeAddresses(ctx)
+// adoptable returns the entries that a rebuilt table starts with: those of the kernel's VIPs and
+// services, and the source ranges, extra ports and proxied services that the index remembers.
+func (g *Guard) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
+	addresses, err := g.links.NodeAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var entries []netstate.GuardKey
 	ours := map[netstate.Key]bool{}
-	for vip := range addresses.vips {
+	for vip := range addresses.VIPs {
 		ours[netstate.Key{Addr: vip}] = true
 		entries = append(entries, netstate.GuardKey{VIP: vip})
 	}
-	services, err := c.listServices(ctx, func(k netstate.Key) bool { return ours[k] })
+	services, err := g.table.Services(ctx, func(k netstate.Key) bool { return ours[k] })
 	if err != nil {
 		return nil, err
 	}
@@ -111,14 +188,8 @@ func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 			entries = append(entries, netstate.GuardKey{VIP: k.Key.Addr, Protocol: k.Protocol, Port: k.Port, Marked: true})
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	for key := range ours {
-		known := c.index.keys[key]
-		if known == nil {
-			continue
-		}
-		for k := range known.guard {
+		for k := range g.index.get(key).guard {
 			if k.Refused != "" || k.Proxied || k.Internal || k.Further() {
 				entries = append(entries, k)
 			}
@@ -127,32 +198,37 @@ func (c *Client) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 	return entries, nil
 }
 
-// applyGuard changes entries of the guard, all in one transaction.
-func (c *Client) applyGuard(ctx context.Context, changes ...netstate.GuardChange) error {
-	if c.modules.knownNFTables().HasAny(nft.ModuleNFTables) {
+// apply changes entries in one transaction, and indexes them.
+func (g *Guard) apply(ctx context.Context, changes ...netstate.GuardChange) error {
+	if g.missingModules().HasAny(nft.ModuleNFTables) {
 		return missingNFT(nft.ModuleNFTables)
 	}
-	err := c.guard().Change(ctx, changes...)
-	if !errors.Is(err, guard.ErrGone) {
+	err := g.nft.Change(ctx, changes...)
+	if errors.Is(err, guard.ErrGone) {
+		if !g.current().enabled() {
+			return fmt.Errorf("%w: the guard was not prepared", netns.ErrUnsupported)
+		}
+		// The ruleset was flushed after Prepare.
+		if err = g.reconcile(ctx); err == nil {
+			err = g.nft.Change(ctx, changes...)
+		}
+	}
+	if err != nil {
 		return err
 	}
-	c.mu.Lock()
-	guarded := c.told.guarded()
-	c.mu.Unlock()
-	if !guarded {
-		return fmt.Errorf("%w: the guard was not prepared", ErrUnsupported)
+	for _, change := range changes {
+		g.index.record(change)
 	}
-	// Somebody flushed the ruleset since Prepare.
-	if err := c.prepareGuard(ctx); err != nil {
-		return err
-	}
-	return c.guard().Change(ctx, changes...)
+	return nil
 }
 
-// applyGuardByService applies the changes of each service in a transaction of its own, after a
-// transaction with all of them has failed. Single changes would leave a gap between the
-// removal of a range of refused clients and the addition of its successor.
-func (c *Client) applyGuardByService(ctx context.Context, changes []netstate.GuardChange, errs []error) {
+// applyAll returns the error of each change. If one transaction for all of them fails, it uses one
+// per service. Smaller ones would leave a gap between an old source range and its replacement.
+func (g *Guard) applyAll(ctx context.Context, changes []netstate.GuardChange) []error {
+	errs := make([]error, len(changes))
+	if g.apply(ctx, changes...) == nil {
+		return errs
+	}
 	var services []netstate.GuardKey
 	positions := map[netstate.GuardKey][]int{}
 	for i, change := range changes {
@@ -167,88 +243,76 @@ func (c *Client) applyGuardByService(ctx context.Context, changes []netstate.Gua
 		for _, i := range positions[service] {
 			together = append(together, changes[i])
 		}
-		err := c.applyGuard(ctx, together...)
-		for _, i := range positions[service] {
-			if err != nil {
+		if err := g.apply(ctx, together...); err != nil {
+			for _, i := range positions[service] {
 				errs[i] = fmt.Errorf("%s: %w", changes[i], err)
-			} else {
-				c.noteApplied(changes[i])
 			}
 		}
 	}
+	return errs
 }
 
-func (c *Client) listGuard(ctx context.Context) ([]netstate.GuardKey, error) {
-	return c.guard().List(ctx)
-}
+// WatchGuard signals that the table was deleted, for example by `nft flush ruleset`. The caller
+// should then call Client.Prepare and reconcile every key. Signals are coalesced. The channel is
+// closed when ctx ends or the subscription fails, so audits remain necessary.
+func (g *Guard) WatchGuard(ctx context.Context) (<-chan struct{}, error) { return g.nft.Watch(ctx) }
 
-// readGuard puts those of known into seen that the kernel has.
-func (c *Client) readGuard(ctx context.Context, known, seen map[netstate.GuardKey]netstate.Present) error {
-	if len(known) == 0 {
-		return ctx.Err()
-	}
-	there, err := c.guard().Read(ctx, maps.Keys(known))
-	maps.Copy(seen, there)
-	return err
-}
-
-func (c *Client) watchGuard(ctx context.Context) (<-chan struct{}, error) {
-	return c.guard().Watch(ctx)
-}
-
-// SetDirectors says which MAC addresses the other directors of the pool have: what
-// they send for a marked service is not scheduled again. It needs the guard:
-// without one (see Prepare) it does nothing, and Prepare makes up for it. It can be
-// called before Prepare. Until it is called what an earlier process said holds; a
-// guard that is made anew meanwhile marks nothing, so marked services schedule
-// nothing.
-func (c *Client) SetDirectors(ctx context.Context, directors []net.HardwareAddr) error {
+// SetDirectors sets the MAC addresses of the pool's other directors, whose packets for marked
+// services are not scheduled again. While the guard is disabled or unprepared, it only stores them.
+// Until the first call an earlier process's list applies, and a rebuilt guard marks nothing, so
+// marked services get no packets.
+func (g *Guard) SetDirectors(ctx context.Context, directors []net.HardwareAddr) error {
 	for _, mac := range directors {
 		if len(mac) != 6 {
-			return fmt.Errorf("naming the directors: %w: the MAC address %s", ErrUnsupported, mac)
+			return fmt.Errorf("setting the directors: %w: the MAC address %s", netns.ErrUnsupported, mac)
 		}
 	}
 	directors = slices.Clone(directors)
-	c.mu.Lock()
-	guarded, before := c.told.guarded(), c.told.directors
-	c.told.directors = &directors
-	c.mu.Unlock()
-	if !guarded {
+	before := g.update(func(c *guardConfig) { c.directors = &directors })
+	if !before.enabled() {
 		return nil
 	}
-	err := c.prepareGuard(ctx)
-	if err == nil {
-		return nil
+	if err := g.reconcile(ctx); err != nil {
+		g.update(func(c *guardConfig) { c.directors = before.directors })
+		return fmt.Errorf("setting the directors: %w", err)
 	}
-	c.mu.Lock()
-	c.told.directors = before
-	c.mu.Unlock()
-	return fmt.Errorf("naming the directors: %w", err)
+	return nil
 }
 
-// SetRelay hands on as relay says from now on; its Index is found here. It needs the
-// guard: without one (see Prepare) it does nothing, nor later. A kernel that cannot do
-// it for any of the VIPs is a ModuleMissing, and then nothing has changed.
-func (c *Client) SetRelay(ctx context.Context, relay Relay) error {
-	blocked := relay.Blocked(c.modules.knownNFTables())
-	c.mu.Lock()
-	before := c.told.relay
-	if !c.told.guarded() {
-		c.mu.Unlock()
+// SetRelay configures the forwarding of unknown connections to the previous director, and fills in
+// relay.Index. While the guard is disabled or unprepared, the call is discarded. If the kernel can
+// relay none of the VIPs, it returns a kmod.Missing and changes nothing.
+func (g *Guard) SetRelay(ctx context.Context, relay guard.Relay) error {
+	blocked := relay.Blocked(g.missingModules())
+	before := g.update(func(c *guardConfig) {
+		if c.enabled() && blocked == "" {
+			c.relay = &relay
+		}
+	})
+	if !before.enabled() {
 		return nil
 	}
 	if blocked != "" {
-		c.mu.Unlock()
 		return missingNFT(blocked)
 	}
-	c.told.relay = &relay
-	c.mu.Unlock()
-	err := c.prepareGuard(ctx)
-	if err == nil {
+	if err := g.reconcile(ctx); err != nil {
+		g.update(func(c *guardConfig) { c.relay = before.relay })
+		return fmt.Errorf("relaying unknown connections: %w", err)
+	}
+	return nil
+}
+
+// setSync restricts sync datagrams to want.Members, now or as soon as the guard is enabled.
+func (g *Guard) setSync(ctx context.Context, want *ipvs.Sync) error {
+	if !g.update(func(c *guardConfig) { c.sync = want }).enabled() {
 		return nil
 	}
-	c.mu.Lock()
-	c.told.relay = before
-	c.mu.Unlock()
-	return fmt.Errorf("handing on unknown connections: %w", err)
+	if want.Interface != "" && g.missingModules().HasAny(nft.ModuleNFTables) {
+		// Any host could write to the connection table.
+		return missingNFT(nft.ModuleNFTables)
+	}
+	if err := g.reconcile(ctx); err != nil {
+		return fmt.Errorf("restricting the senders of sync datagrams: %w", err)
+	}
+	return nil
 }

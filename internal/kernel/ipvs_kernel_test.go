@@ -9,21 +9,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/moby/ipvs"
+	libipvs "github.com/moby/ipvs"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// A handle of moby/ipvs that two use at once stops answering both. That is what
-// the client's turns and its watchdog are for.
-func TestManyCallersOfOneClientAllGetTheirAnswers(t *testing.T) {
+// Concurrent calls on one moby/ipvs handle would block forever.
+func TestConcurrentObserveDoesNotBlock(t *testing.T) {
 	ns := node(t)
 	client := open(t, ns)
 	prepare(t, client, guarded)
 	want := kerneltest.Parse(t, web4)
-	bring(t, client, want)
+	reconcile(t, client, want)
 	key := want.Keys()[0]
 	var all sync.WaitGroup
 	for range 8 {
@@ -39,11 +38,11 @@ func TestManyCallersOfOneClientAllGetTheirAnswers(t *testing.T) {
 	all.Wait()
 }
 
-// The library used by several callers at once hangs, mostly: replies to another
-// caller are thrown away. The watchdog relies on closing to end that.
-func TestClosingTheLibrarysHandleFreesItsCallers(t *testing.T) {
+// Concurrent callers of moby/ipvs usually block, because each discards the others' replies. The
+// timeout in package ipvs relies on Close to unblock them.
+func TestClosingAMobyHandleUnblocksItsCallers(t *testing.T) {
 	ns := node(t)
-	h, err := ipvs.New(ns.Path())
+	h, err := libipvs.New(ns.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,28 +65,28 @@ func TestClosingTheLibrarysHandleFreesItsCallers(t *testing.T) {
 	case <-done:
 	case <-time.After(10 * time.Second):
 	}
-	h.Close() // which is how the watchdog gets its callers free
+	h.Close()
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):
-		t.Error("closing the handle does not free its callers")
+		t.Error("closing the handle does not unblock its callers")
 	}
 }
 
-func TestDestinationsOfAServiceThatIsGone(t *testing.T) {
+func TestObserveOmitsADeletedService(t *testing.T) {
 	ns := node(t)
 	client := open(t, ns)
 	prepare(t, client, guarded)
 	want := kerneltest.Parse(t, web4)
-	bring(t, client, want)
+	reconcile(t, client, want)
 	raw := rawIPVS(t, ns)
-	service := &ipvs.Service{
+	service := &libipvs.Service{
 		Address: net.ParseIP(vip4).To4(), Protocol: unix.IPPROTO_TCP, Port: 80, AddressFamily: unix.AF_INET,
 	}
 	if err := raw.DelService(service); err != nil {
 		t.Fatal(err)
 	}
-	// The kernel lists no destinations of it and says nothing.
+	// The kernel returns an empty list and no error.
 	if list, err := raw.GetDestinations(service); err != nil || len(list) != 0 {
 		t.Fatalf("GetDestinations() = %v, %v", list, err)
 	}
@@ -95,17 +94,16 @@ func TestDestinationsOfAServiceThatIsGone(t *testing.T) {
 	if len(got.Services) != 0 || len(got.Destinations) != 0 {
 		t.Errorf("observed %v", got)
 	}
-	bring(t, client, want)
-	holds(t, client, want)
+	reconcile(t, client, want)
+	wantState(t, client, want)
 }
 
-// What a change of one VIP costs must not depend on how many others there are.
 func TestTheCostOfOneKeyDoesNotGrowWithTheTable(t *testing.T) {
 	ns := node(t)
 	client := open(t, ns)
 	prepare(t, client, guarded)
 	one := kerneltest.Parse(t, web4)
-	bring(t, client, one)
+	reconcile(t, client, one)
 	cost := func() time.Duration {
 		best := time.Hour
 		for range 20 {
@@ -127,7 +125,7 @@ func TestTheCostOfOneKeyDoesNotGrowWithTheTable(t *testing.T) {
 	}
 	apply(t, client, netstate.Diff(netstate.New(), many)...)
 	among := cost()
-	// Somebody else may have kept the machine busy just then.
+	// Retry, in case the host was busy.
 	for end := time.Now().Add(time.Minute); among > 3*alone && time.Now().Before(end); {
 		among = min(among, cost())
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -24,29 +26,28 @@ const (
 	client4    = "192.0.2.10"
 )
 
-// patience is for a guest that shares a busy machine.
-const patience = time.Minute
+// timeout is generous because the guest may be emulated on a busy host.
+const timeout = time.Minute
 
-// lab is a client, a director and two real servers on one segment.
+// lab is a client, a director and two real servers on one L2 network.
 type lab struct {
 	t        *testing.T
-	segment  *netlab.Segment
+	network  *netlab.Segment
 	client   *netlab.NS
 	director *netlab.NS
 	servers  [2]*netlab.NS
 	kernel   *kernel.Client
 }
 
-// newLab makes the hosts; the servers have the VIPs and answer with s1 and s2 on
-// TCP port 80 of any address, and the client knows the VIPs by the director's
-// MAC. The director has nothing.
+// newLab creates the hosts. The servers have the VIPs and answer "s1" and "s2" on TCP port 80. The
+// client has static neighbor entries that point the VIPs to the director, which is not prepared.
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	l := &lab{t: t, segment: netlab.NewSegment(t)}
-	l.client = l.segment.Host(client4+"/24", "192.0.2.11/24", "2001:db8::10/64")
-	l.director = l.segment.Host(director4+"/24", "2001:db8::2/64")
+	l := &lab{t: t, network: netlab.NewSegment(t)}
+	l.client = l.network.Host(client4+"/24", "192.0.2.11/24", "2001:db8::10/64")
+	l.director = l.network.Host(director4+"/24", "2001:db8::2/64")
 	for i := range l.servers {
-		s := l.segment.Host(fmt.Sprintf("192.0.2.2%d/24", i+1), fmt.Sprintf("2001:db8::2%d/64", i+1))
+		s := l.network.Host(fmt.Sprintf("192.0.2.2%d/24", i+1), fmt.Sprintf("2001:db8::2%d/64", i+1))
 		prepareServer(t, s)
 		s.ServeTCP("[::]:80", fmt.Sprintf("s%d", i+1))
 		l.servers[i] = s
@@ -59,20 +60,20 @@ func newLab(t *testing.T) *lab {
 
 func prepareServer(t *testing.T, ns *netlab.NS) {
 	t.Helper()
-	server, err := kernel.NewRealServer(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: patience})
+	server, err := loopback.NewRealServer(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close() //nolint:errcheck // what it made is what counts
+	defer server.Close() //nolint:errcheck // only the kernel state matters
 	if err := server.Prepare(t.Context(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// open makes a client of a namespace with a record of its own.
+// open returns a client of a namespace with a new record.
 func open(t *testing.T, ns *netlab.NS) *kernel.Client {
 	t.Helper()
-	client, err := kernel.New(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: patience})
+	client, err := kernel.New(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,16 +87,16 @@ var (
 	unguarded = netstate.Node{Interface: "eth0"}
 )
 
-// serve prepares the director and brings it from nothing to the state that the
-// text says. Without a guard its entries are left out.
-func (l *lab) serve(node netstate.Node, text string) netstate.State {
+// program prepares the director and applies a state in text form. It omits the guard entries if the
+// guard is disabled.
+func (l *lab) program(node netstate.Node, text string) netstate.State {
 	l.t.Helper()
 	prepare(l.t, l.kernel, node)
 	want := kerneltest.Parse(l.t, text)
 	if !node.Guard {
 		clear(want.Guard)
 	}
-	bring(l.t, l.kernel, want)
+	reconcile(l.t, l.kernel, want)
 	return want
 }
 
@@ -106,8 +107,8 @@ func prepare(t *testing.T, k *kernel.Client, node netstate.Node) {
 	}
 }
 
-// bring makes the kernel hold what is wanted, from what it holds.
-func bring(t *testing.T, k *kernel.Client, want netstate.State) {
+// reconcile makes the whole kernel state equal to want.
+func reconcile(t *testing.T, k *kernel.Client, want netstate.State) {
 	t.Helper()
 	keys, err := k.Keys(t.Context())
 	if err != nil {
@@ -135,8 +136,8 @@ func apply(t *testing.T, k *kernel.Client, ops ...netstate.Op) {
 	}
 }
 
-// holds checks what the kernel holds of the keys of want.
-func holds(t *testing.T, k *kernel.Client, want netstate.State) {
+// wantState checks the kernel state of the keys of want.
+func wantState(t *testing.T, k *kernel.Client, want netstate.State) {
 	t.Helper()
 	for _, key := range want.Keys() {
 		got, err := k.Observe(context.Background(), key)
@@ -144,14 +145,14 @@ func holds(t *testing.T, k *kernel.Client, want netstate.State) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want.Of(key), got.State, sameAddr); diff != "" {
-			t.Errorf("the kernel holds something else of %s (-want +got):\n%s", key, diff)
+			t.Errorf("state of %s (-want +got):\n%s", key, diff)
 		}
 	}
 }
 
 var sameAddr = cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
 
-// count asks n times and counts the answers.
+// count sends n requests and counts each response.
 func count(t *testing.T, from *netlab.NS, network, address string, n int) map[string]int {
 	t.Helper()
 	answers := map[string]int{}

@@ -12,17 +12,17 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func TestWatchLinkFollowsTheInterface(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	host := segment.Host(director4 + "/24")
+	network := netlab.NewSegment(t)
+	host := network.Host(director4 + "/24")
 	client := open(t, host)
 	ctx, cancel := context.WithCancel(t.Context())
-	states, err := client.WatchLink(ctx, "eth0")
+	states, err := client.Links.WatchLink(ctx, "eth0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,34 +31,34 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 	steps := []struct {
 		name string
 		do   func() error
-		want func(kernel.Link) bool
+		want func(netdev.Link) bool
 	}{
-		{"at first", func() error { return nil }, func(l kernel.Link) bool {
+		{"initial state", func() error { return nil }, func(l netdev.Link) bool {
 			return l.Exists() && l.Up && l.Running && l.Kind == "veth" && has(l, director4+"/24")
 		}},
 		{
-			"the carrier goes", func() error { return segment.Links().LinkSetDown(segment.Link("port1")) },
-			func(l kernel.Link) bool { return l.Up && !l.Running },
+			"carrier lost", func() error { return network.Links().LinkSetDown(network.Link("port1")) },
+			func(l netdev.Link) bool { return l.Up && !l.Running },
 		},
 		{
-			"the carrier comes", func() error { return segment.Links().LinkSetUp(segment.Link("port1")) },
-			func(l kernel.Link) bool { return l.Running },
+			"carrier restored", func() error { return network.Links().LinkSetUp(network.Link("port1")) },
+			func(l netdev.Link) bool { return l.Running },
 		},
 		{
 			"another MAC", func() error { return links.LinkSetHardwareAddr(host.Link("eth0"), mac) },
-			func(l kernel.Link) bool { return l.MAC.String() == mac.String() },
+			func(l netdev.Link) bool { return l.MAC.String() == mac.String() },
 		},
 		{
 			"another address", func() error { host.Address("eth0", "192.0.2.3/24"); return nil },
-			func(l kernel.Link) bool { return has(l, "192.0.2.3/24") },
+			func(l netdev.Link) bool { return has(l, "192.0.2.3/24") },
 		},
 		{
-			"it is gone", func() error { return links.LinkDel(host.Link("eth0")) },
-			func(l kernel.Link) bool { return !l.Exists() },
+			"interface deleted", func() error { return links.LinkDel(host.Link("eth0")) },
+			func(l netdev.Link) bool { return !l.Exists() },
 		},
 		{
-			"it is back", func() error { segment.Attach(host, "eth0", director4+"/24"); return nil },
-			func(l kernel.Link) bool { return l.Running && has(l, director4+"/24") },
+			"interface recreated", func() error { network.Attach(host, "eth0", director4+"/24"); return nil },
+			func(l netdev.Link) bool { return l.Running && has(l, director4+"/24") },
 		},
 	}
 	for _, step := range steps {
@@ -84,16 +84,16 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 			t.Fatal("the channel is not closed")
 		}
 	}
-	if _, err := client.Link(t.Context(), "eth7"); !errors.Is(err, kernel.ErrNoLink) {
+	if _, err := client.Links.Link(t.Context(), "eth7"); !errors.Is(err, netdev.ErrNoLink) {
 		t.Errorf("Link() = %v, want ErrNoLink", err)
 	}
 }
 
-// TestWatchLinkSeesABondSwitchOver: switches learn by what is sent where it is then.
+// A director must announce again after a bond fails over, so that switches learn the new port.
 func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	host := segment.Host(director4 + "/24")
-	segment.Attach(host, "eth1", "192.0.2.9/24")
+	network := netlab.NewSegment(t)
+	host := network.Host(director4 + "/24")
+	network.Attach(host, "eth1", "192.0.2.9/24")
 	links := host.Links()
 	bond := netlink.NewLinkBond(netlink.LinkAttrs{Name: "bond0"})
 	bond.Mode, bond.Miimon = netlink.BOND_MODE_ACTIVE_BACKUP, 50
@@ -101,7 +101,7 @@ func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, port := range []string{"eth0", "eth1"} {
-		// A bond takes only ports that are down.
+		// A port must be down to join a bond.
 		if err := errors.Join(links.LinkSetDown(host.Link(port)), links.LinkSetMaster(host.Link(port), bond)); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +109,7 @@ func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
 	if err := links.LinkSetUp(bond); err != nil {
 		t.Fatal(err)
 	}
-	states, err := open(t, host).WatchLink(t.Context(), "bond0")
+	states, err := open(t, host).Links.WatchLink(t.Context(), "bond0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
 					return l.ActivePort
 				}
 			case <-limit:
-				t.Fatalf("no other port than %d is reported", than)
+				t.Fatalf("no active port other than %d was reported", than)
 			}
 		}
 	}
@@ -134,11 +134,11 @@ func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	if second := other(first); second != host.Link("eth0").Attrs().Index && second != host.Link("eth1").Attrs().Index {
-		t.Errorf("the bond sends by interface %d, which is none of its ports", second)
+		t.Errorf("the active port is interface %d, which is not in the bond", second)
 	}
 }
 
-func has(l kernel.Link, prefix string) bool {
+func has(l netdev.Link, prefix string) bool {
 	for _, p := range l.Addresses {
 		if p == netip.MustParsePrefix(prefix) {
 			return true
@@ -147,35 +147,34 @@ func has(l kernel.Link, prefix string) bool {
 	return false
 }
 
-// TestAnInterfaceIsFoundByAnAlternativeName has it called as `ip link` lists it after
-// altname. Settings, guard and synchronisation have to mean the same interface.
+// The sysctls, the guard and connection sync must all resolve an altname to the same interface.
 func TestAnInterfaceIsFoundByAnAlternativeName(t *testing.T) {
 	const alternative, member = "enp1s0", "192.0.2.21"
 	l := newLab(t)
 	if err := l.director.Links().LinkAddAltName(l.director.Link("eth0"), alternative); err != nil {
 		t.Fatal(err)
 	}
-	l.serve(netstate.Node{Interface: alternative, Guard: true}, web4)
+	l.program(netstate.Node{Interface: alternative, Guard: true}, web4)
 	if got := l.director.Sysctl("ipv4/conf/eth0/arp_ignore"); got != "1" {
 		t.Errorf("arp_ignore is %s, want 1", got)
 	}
 	wantCounts(t, count(t, l.client, "tcp", vip4+":80", 3), map[string]int{"s1": 1, "s2": 2})
 
-	heard := l.director.ReceiveUDP(director4 + ":9")
+	received := l.director.ReceiveUDP(director4 + ":9")
 	l.client.SendUDP(l.director.MAC("eth0"), director4+":1000", director4+":9", "spoofed")
 	l.client.SendUDP(l.director.MAC("eth0"), client4+":1000", director4+":9", "honest")
-	if got := heard("honest"); len(got) != 1 {
-		t.Errorf("the director heard %q", got)
+	if got := received("honest"); len(got) != 1 {
+		t.Errorf("the director received %q", got)
 	}
 
-	sync := sharing(member)
+	sync := syncConfig(member)
 	sync.Interface = alternative
-	share(t, l.kernel, sync)
-	heard = l.director.ReceiveUDP("224.0.0.81:8850")
+	startSync(t, l.kernel, sync)
+	received = l.director.ReceiveUDP("224.0.0.81:8850")
 	group := net.HardwareAddr{0x01, 0x00, 0x5e, 0, 0, 81}
 	l.client.SendUDP(group, client4+":4000", "224.0.0.81:8850", "no member")
 	l.client.SendUDP(group, member+":4000", "224.0.0.81:8850", "a member")
-	if got := heard("a member"); len(got) != 1 {
-		t.Errorf("the daemon is sent %q", got)
+	if got := received("a member"); len(got) != 1 {
+		t.Errorf("the daemon received %q", got)
 	}
 }

@@ -47,11 +47,11 @@ func (c *cluster) sendOnlyTo(node int) {
 				state.Destinations[key] = destination
 			}
 		}
-		bring(c.t, k, state)
+		reconcile(c.t, k, state)
 	}
 }
 
-// change applies the usual last hop of a node with a change to each service.
+// change applies a node's default last hop after editing each service.
 func (c *cluster) change(node int, pods map[string]int, change func(netstate.ServiceKey, *netstate.Backends)) {
 	c.t.Helper()
 	hop := lastHop(node, pods)
@@ -70,20 +70,19 @@ func wantPodOfNode(t *testing.T, who string, client *netlab.NS, node int) {
 	for family, address := range families {
 		answer, err := client.Ask("tcp", "", address)
 		pod, _, _ := strings.Cut(answer, " ")
-		if _, wanted := podsOf[node][pod]; err != nil || !wanted {
+		if _, desired := podsOf[node][pod]; err != nil || !desired {
 			t.Errorf("%s gets %q (%v) over %s, want a pod of node %d", who, answer, err, family, node+1)
 		}
 	}
 }
 
-// TestANodesOwnClientsAvoidItsUnreadyPods diverts the clients of the active director, the standby
-// and the worker in turn.
+// The test diverts the clients of the active director, the standby and the worker in turn.
 func TestANodesOwnClientsAvoidItsUnreadyPods(t *testing.T) {
 	c := newCluster(t)
 	c.routePods()
 	for i, node := range c.nodes {
 		ip4, ip6 := podAddresses(i, 9)
-		clients := map[string]*netlab.NS{"a process": node, "a pod": routedPod(t, node, "veth-asks", ip4, ip6)}
+		clients := map[string]*netlab.NS{"a process": node, "a pod": routedPod(t, node, "veth-client", ip4, ip6)}
 		open := clients["a pod"].Connect("tcp", vip4+":7")
 		open.Echo("hello")
 		next, last := (i+1)%len(c.nodes), (i+2)%len(c.nodes)
@@ -114,8 +113,7 @@ func TestANodesOwnClientsAvoidItsUnreadyPods(t *testing.T) {
 	}
 }
 
-// TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort has servers that are bound to their nodes'
-// addresses on the directors' network.
+// The servers are bound to their nodes' addresses on the directors' network.
 func TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort(t *testing.T) {
 	c := newCluster(t)
 	clients := map[string]*netlab.NS{"a client outside": c.client}
@@ -154,11 +152,11 @@ func TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort(t *testing.T) {
 	}
 }
 
-// TestAPodWhoseRepliesBypassItsNodeIsMasqueraded has a host of the network in place of a macvlan pod.
+// A host on the network simulates a macvlan pod.
 func TestAPodWhoseRepliesBypassItsNodeIsMasqueraded(t *testing.T) {
 	c := newCluster(t)
 	const worker = 2
-	c.segment.Host("192.0.2.140/24", "2001:db8::140/64").ServeAskers("[::]:8080", "macvlan")
+	c.network.Host("192.0.2.140/24", "2001:db8::140/64").ServeAskers("[::]:8080", "macvlan")
 	c.sendOnlyTo(worker)
 	c.change(worker, podsOf[worker], func(service netstate.ServiceKey, b *netstate.Backends) {
 		pod := netip.MustParseAddr(map[bool]string{true: "192.0.2.140", false: "2001:db8::140"}[service.Key.Addr.Is4()])
@@ -170,8 +168,8 @@ func TestAPodWhoseRepliesBypassItsNodeIsMasqueraded(t *testing.T) {
 	}
 }
 
-// TestOpenConnectionsDrainAfterANodesLastPodLeftTheService has a pod that keeps running, as after a
-// change of the selector. The guard of a director must not stop tracking its connections.
+// The pod keeps running, as after a selector change. A director's guard must keep tracking its
+// connections.
 func TestOpenConnectionsDrainAfterANodesLastPodLeftTheService(t *testing.T) {
 	c := newCluster(t)
 	for i := range c.nodes {

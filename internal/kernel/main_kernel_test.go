@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 )
 
-// TestMain has the kernel load every scheduler first, and the modules for tunnels. Some register
-// with all network namespaces, which the kernel puts off for ever once an interface of one that is
-// gone is still in use (unregister_netdevice).
+// TestMain loads the scheduler and tunnel modules first. Some of them register with every network
+// namespace, which blocks forever once a deleted namespace has a leaked interface
+// (unregister_netdevice).
 func TestMain(m *testing.M) {
 	if err := loadModules(); err != nil {
 		fmt.Fprintln(os.Stderr, "loading modules:", err)
@@ -30,7 +32,7 @@ func loadModules() (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	client, err := kernel.New(kernel.Options{StateDir: dir, Timeout: patience})
+	client, err := kernel.New(netns.Options{StateDir: dir, Timeout: timeout})
 	if err != nil {
 		return err
 	}
@@ -38,7 +40,7 @@ func loadModules() (err error) {
 	if err := errors.Join(err, client.Close()); err != nil {
 		return err
 	}
-	tunnels, err := kernel.NewTunnelEnd(kernel.Options{StateDir: dir, Timeout: patience})
+	tunnels, err := route.NewTunnelEnd(netns.Options{StateDir: dir, Timeout: timeout})
 	if err != nil {
 		return err
 	}

@@ -23,15 +23,16 @@ func TestConnectionsWhenAServiceBecomesMarked(t *testing.T) {
 	for name, order := range map[string][2]string{"marked": {"", "marked "}, "unmarked": {"marked ", ""}} {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
-			w.serve(order[0])
+			w.program(order[0])
 			conn := w.client.Connect("tcp", vip4+":7")
 			conn.Echo("before")
 			both := w.state(0, order[0])
 			for _, op := range netstate.Diff(netstate.New(), w.state(0, order[1])) {
 				both.Perform(op)
 			}
-			bring(t, w.kernels[0], both)
-			// With both there it lives: IPVS finds a connection by its addresses.
+			reconcile(t, w.kernels[0], both)
+			// The connection survives while both services exist, because IPVS finds it by its
+			// addresses.
 			conn.Echo("between")
 			for d, v := range both.Destinations {
 				if d.Service.Marked == (order[0] != "") {
@@ -39,11 +40,11 @@ func TestConnectionsWhenAServiceBecomesMarked(t *testing.T) {
 					both.Destinations[d] = v
 				}
 			}
-			bring(t, w.kernels[0], both)
+			reconcile(t, w.kernels[0], both)
 			conn.Echo("drained")
-			w.serve(order[1])
+			w.program(order[1])
 			if got, err := conn.Try("after"); err == nil {
-				t.Errorf("the connection lives on and says %q: there is no need any more to keep the old service", got)
+				t.Errorf("the connection survived and echoed %q, so plans no longer need to keep the old service", got)
 			}
 			conn = w.client.Connect("tcp", vip4+":7")
 			conn.Echo("new")
@@ -51,10 +52,9 @@ func TestConnectionsWhenAServiceBecomesMarked(t *testing.T) {
 	}
 }
 
-// TestWhatServicesWereBeforeTheirMarksMakesNoLoop has each director keep its
-// unmarked services, with itself as the only server, as plans do while connections
-// drain.
-func TestWhatServicesWereBeforeTheirMarksMakesNoLoop(t *testing.T) {
+// Each director keeps its unmarked services with itself as the only server, as plans do while
+// connections drain.
+func TestDrainingUnmarkedServicesDoNotLoop(t *testing.T) {
 	for name, address := range families {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
@@ -69,15 +69,15 @@ func TestWhatServicesWereBeforeTheirMarksMakesNoLoop(t *testing.T) {
 				for _, op := range netstate.Diff(netstate.New(), w.state(i, "marked ")) {
 					state.Perform(op)
 				}
-				bring(t, k, state)
-				holds(t, k, state)
+				reconcile(t, k, state)
+				wantState(t, k, state)
 			}
-			w.answer(address)
+			w.wantNoLoop(address)
 		})
 	}
 }
 
-func TestLongDatagramsOfMarkedServicesPass(t *testing.T) {
+func TestMarkedServicesForwardFragments(t *testing.T) {
 	for name, vip := range map[string]string{"IPv4": vip4, "IPv6": vip6} {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
@@ -90,7 +90,7 @@ func TestLongDatagramsOfMarkedServicesPass(t *testing.T) {
 					server := netip.AddrPortFrom(netip.MustParseAddr(fmt.Sprintf("%s%d", prefix, host+2)), 53)
 					fmt.Fprintf(&text, "destination marked UDP %s %s DR weight 1\n", service, server)
 				}
-				bring(t, k, kerneltest.Parse(t, text.String()))
+				reconcile(t, k, kerneltest.Parse(t, text.String()))
 				w.hosts[i].ServeUDP(service, fmt.Sprintf("d%d", i+1))
 			}
 			answers := map[string]int{}
@@ -106,13 +106,12 @@ func TestLongDatagramsOfMarkedServicesPass(t *testing.T) {
 	}
 }
 
-// TestSharedConnectionsDoNotLoop has IPVS's sync daemons tell each director the
-// other's connections.
-func TestSharedConnectionsDoNotLoop(t *testing.T) {
+// The sync daemons copy each director's connections to the other.
+func TestSynchronizedConnectionsDoNotLoop(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	for _, host := range w.hosts {
-		// Whatever packet comes first, and again after 10 s.
+		// Sync at the first packet, and again every 10 s.
 		host.SetSysctl("ipv4/vs/sync_threshold", "0 0")
 		host.SetSysctl("ipv4/vs/sync_refresh_period", "10")
 		for state := range uint32(2) {
@@ -125,8 +124,8 @@ func TestSharedConnectionsDoNotLoop(t *testing.T) {
 		conn.Echo("before")
 		conns = append(conns, conn)
 	}
-	// The daemon sends what it has every two seconds.
-	deadline := time.Now().Add(patience)
+	// The daemon flushes its buffer every two seconds.
+	deadline := time.Now().Add(timeout)
 	for len(conns) > 0 && connections(t, w.kernels[1], w.state(1, "marked ")) < len(conns) && time.Now().Before(deadline) {
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -135,23 +134,23 @@ func TestSharedConnectionsDoNotLoop(t *testing.T) {
 	}
 	for i, conn := range conns {
 		if got := conn.Echo("shared"); got != "shared" {
-			t.Errorf("connection %d says %q", i, got)
+			t.Errorf("connection %d echoed %q", i, got)
 		}
 	}
 	back := w.sniff(1, w.hosts[0].MAC("eth0"))
 	w.activate(1, vip4, vip6)
 	for i, conn := range conns {
 		if got := conn.Echo("moved"); got != "moved" {
-			t.Errorf("connection %d says %q", i, got)
+			t.Errorf("connection %d echoed %q", i, got)
 		}
 	}
 	if got := back(); got != 0 {
 		t.Errorf("director 2 gets %d frames back", got)
 	}
-	w.answer(families["IPv4"])
+	w.wantNoLoop(families["IPv4"])
 }
 
-// connections counts what a kernel knows of the echo port's.
+// connections counts a kernel's connections to the echo port.
 func connections(t *testing.T, k *kernel.Client, of netstate.State) int {
 	t.Helper()
 	total := 0
@@ -169,8 +168,8 @@ func connections(t *testing.T, k *kernel.Client, of netstate.State) int {
 	return total
 }
 
-// startDaemon starts a sync daemon: IPVS_CMD_NEW_DAEMON of linux/ip_vs.h, in the
-// state master (1) or backup (2).
+// startDaemon starts a master (1) or backup (2) sync daemon with IPVS_CMD_NEW_DAEMON
+// (linux/ip_vs.h).
 func startDaemon(t *testing.T, ns *netlab.NS, state uint32) {
 	t.Helper()
 	const (

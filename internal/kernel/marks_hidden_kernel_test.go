@@ -19,14 +19,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
-// lostAfter is how long a test waits for what goes round.
-const lostAfter = 1500 * time.Millisecond
+// loopTimeout is how long a test waits before it considers a packet lost in a loop.
+const loopTimeout = 1500 * time.Millisecond
 
-// crossed has each director send all that it schedules to the other: TCP's echo and
-// a datagram service on port 53. Each relays to the other, too.
-func (w *counterparts) crossed() {
+// crossed makes each director schedule TCP port 7 and UDP port 53 to the other, and relay to it.
+func (w *twins) crossed() {
 	w.t.Helper()
 	for i, k := range w.kernels {
 		var text strings.Builder
@@ -39,7 +39,7 @@ func (w *counterparts) crossed() {
 					protocol, service, netip.AddrPortFrom(netip.MustParseAddr(server), port))
 			}
 		}
-		bring(w.t, k, kerneltest.Parse(w.t, text.String()))
+		reconcile(w.t, k, kerneltest.Parse(w.t, text.String()))
 		for _, vip := range []string{vip4, vip6} {
 			w.hosts[i].ServeUDP(net.JoinHostPort(vip, "53"), fmt.Sprintf("d%d", i+1))
 		}
@@ -47,9 +47,9 @@ func (w *counterparts) crossed() {
 	}
 }
 
-// expose takes away what hides packets from IPVS, on both directors, until the
-// function that it returns is called.
-func (w *counterparts) expose() func() {
+// expose deletes the rules that hide packets from IPVS on both directors. The returned function
+// restores them.
+func (w *twins) expose() func() {
 	w.t.Helper()
 	for _, host := range w.hosts {
 		conn := dialNFT(w.t, host)
@@ -68,7 +68,7 @@ func (w *counterparts) expose() func() {
 			}
 		}
 		if taken == 0 {
-			w.t.Fatal("nothing hides packets from IPVS")
+			w.t.Fatal("no rule hides packets from IPVS")
 		}
 		flush(w.t, conn)
 	}
@@ -80,8 +80,8 @@ func (w *counterparts) expose() func() {
 	}
 }
 
-// deafen has a host lose what comes in, until the function that it returns is called.
-func deafen(t *testing.T, host *netlab.NS) func() {
+// dropTCP makes a host drop incoming TCP until the returned function is called.
+func dropTCP(t *testing.T, host *netlab.NS) func() {
 	t.Helper()
 	conn := dialNFT(t, host)
 	table := conn.AddTable(&nftables.Table{Name: "deaf", Family: nftables.TableFamilyINet})
@@ -102,32 +102,31 @@ func deafen(t *testing.T, host *netlab.NS) func() {
 	}
 }
 
-// TestAnOldMarkedConnectionIsNotFollowedForWhatDirectorsSend has a client begin a connection
-// while its VIP moves: the first director has sent the beginning to the second, which
-// gave no answer, and gets it again from there, as the real server.
-func TestAnOldMarkedConnectionIsNotFollowedForWhatDirectorsSend(t *testing.T) {
+// A client connects while its VIP moves. The first director has forwarded the SYN to the second,
+// which did not answer. It then receives the retransmission from the second, as the real server.
+func TestPacketsFromDirectorsBypassAStaleMarkedConnection(t *testing.T) {
 	for name, vip := range map[string]string{"IPv4": vip4, "IPv6": vip6} {
 		t.Run(name, func(t *testing.T) {
 			const port = 40007
 			w := newTwins(t)
 			w.crossed()
 			address := net.JoinHostPort(vip, "7")
-			hear := deafen(t, w.hosts[1])
-			if _, err := w.client.ConnectFrom(port, "tcp", address, lostAfter); err == nil {
-				t.Fatal("a director that hears nothing answers")
+			acceptTCP := dropTCP(t, w.hosts[1])
+			if _, err := w.client.ConnectFrom(port, "tcp", address, loopTimeout); err == nil {
+				t.Fatal("a director that drops TCP accepted a connection")
 			}
-			hear()
+			acceptTCP()
 			w.activate(1, vip)
 			hide := w.expose()
 			round := w.sniffPort(0, w.hosts[1].MAC("eth0"), 7)
-			_, err := w.client.ConnectFrom(port, "tcp", address, lostAfter)
+			_, err := w.client.ConnectFrom(port, "tcp", address, loopTimeout)
 			if got := round(); err == nil || got < 10 {
-				t.Errorf("%v, and %d frames go round: what packets are hidden for is not there", err, got)
+				t.Errorf("without the hiding rules: error %v and %d frames, want a loop", err, got)
 			}
 
 			hide()
 			back := w.sniffPort(1, w.hosts[0].MAC("eth0"), 7)
-			conn, err := w.client.ConnectFrom(port, "tcp", address, lostAfter*10)
+			conn, err := w.client.ConnectFrom(port, "tcp", address, loopTimeout*10)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -138,7 +137,8 @@ func TestAnOldMarkedConnectionIsNotFollowedForWhatDirectorsSend(t *testing.T) {
 			if got := back(); got != 0 {
 				t.Errorf("director 2 gets %d frames back", got)
 			}
-			// Back again, the first director follows its old connection, once.
+			// After the VIP moves back, the first director forwards by its old entry, without a
+			// loop.
 			w.activate(0, vip)
 			for range 3 {
 				conn.Echo("moved back")
@@ -147,49 +147,48 @@ func TestAnOldMarkedConnectionIsNotFollowedForWhatDirectorsSend(t *testing.T) {
 	}
 }
 
-// TestAnOldMarkedFlowIsNotFollowedForWhatDirectorsSend is the same with datagrams,
-// those that come in fragments too.
-func TestAnOldMarkedFlowIsNotFollowedForWhatDirectorsSend(t *testing.T) {
+// This is the previous test with UDP, including fragments.
+func TestPacketsFromDirectorsBypassAStaleMarkedFlow(t *testing.T) {
 	for name, vip := range map[string]string{"IPv4": vip4, "IPv6": vip6} {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
 			w.crossed()
-			conn, err := w.client.ConnectFrom(40053, "udp", net.JoinHostPort(vip, "53"), lostAfter)
+			conn, err := w.client.ConnectFrom(40053, "udp", net.JoinHostPort(vip, "53"), loopTimeout)
 			if err != nil {
 				t.Fatal(err)
 			}
-			ask := func(size int, want string) {
+			request := func(size int, want string) {
 				t.Helper()
 				if got, err := conn.Try(strings.Repeat("x", size)); err != nil || got != want {
 					t.Errorf("%d bytes are answered by %q, %v, want %q", size, got, err, want)
 				}
 			}
-			ask(10, "d2")
+			request(10, "d2")
 			w.activate(1, vip)
 			hide := w.expose()
 			round := w.sniffPort(0, w.hosts[1].MAC("eth0"), 53)
-			_, err = conn.TryFor("round", lostAfter)
+			_, err = conn.TryFor("round", loopTimeout)
 			if got := round(); err == nil || got < 10 {
-				t.Errorf("%v, and %d frames go round: what packets are hidden for is not there", err, got)
+				t.Errorf("without the hiding rules: error %v and %d frames, want a loop", err, got)
 			}
 			hide()
 			for _, size := range []int{10, 1400, 4000} {
-				ask(size, "d1")
+				request(size, "d1")
 			}
 			w.activate(0, vip)
 			for _, size := range []int{10, 4000} {
-				ask(size, "d2")
+				request(size, "d2")
 			}
 		})
 	}
 }
 
-// elsewhere has both directors send what is for port 9 to a server that is neither,
-// though a process listens on that port on the directors that are named. They relay to
-// each other, for VIPs that are moving if moving says so.
-func (w *counterparts) elsewhere(vip string, moving bool, listening ...int) (service string) {
+// externalServer makes both directors forward port 9 to a third host, while the directors in
+// listening also listen on that port. The directors relay to each other, with Relay.Moving set to
+// moving.
+func (w *twins) externalServer(vip string, moving bool, listening ...int) (service string) {
 	w.t.Helper()
-	server := w.segment.Host("192.0.2.21/24", "2001:db8::21/64")
+	server := w.network.Host("192.0.2.21/24", "2001:db8::21/64")
 	prepareServer(w.t, server)
 	server.ServeEcho("[::]:9")
 	for _, i := range listening {
@@ -198,17 +197,17 @@ func (w *counterparts) elsewhere(vip string, moving bool, listening ...int) (ser
 	service = net.JoinHostPort(vip, "9")
 	to := net.JoinHostPort(map[string]string{vip4: "192.0.2.21", vip6: "2001:db8::21"}[vip], "9")
 	for i, k := range w.kernels {
-		bring(w.t, k, kerneltest.Parse(w.t, fmt.Sprintf("guard %[1]s\naddress %[1]s dev dummy-lvs\nguard TCP %[2]s\nguard marked TCP %[2]s\n"+
+		reconcile(w.t, k, kerneltest.Parse(w.t, fmt.Sprintf("guard %[1]s\naddress %[1]s dev dummy-lvs\nguard TCP %[2]s\nguard marked TCP %[2]s\n"+
 			"service marked TCP %[2]s rr\ndestination marked TCP %[2]s %[3]s DR weight 1\n", vip, service, to)))
 		w.relay(i, k, moving)
 	}
 	return service
 }
 
-// relay has a director hand on to the other one what it does not know.
-func (w *counterparts) relay(i int, k *kernel.Client, moving bool) {
+// relay makes a director relay unknown connections to the other one.
+func (w *twins) relay(i int, k *kernel.Client, moving bool) {
 	w.t.Helper()
-	setRelay(w.t, k, kernel.Relay{
+	setRelay(w.t, k, guard.Relay{
 		Interface: "eth0",
 		To:        both(fmt.Sprintf("192.0.2.%d", 3-i), fmt.Sprintf("2001:db8::%d", 3-i)),
 		Moving:    map[netip.Addr]bool{netip.MustParseAddr(vip4): moving, netip.MustParseAddr(vip6): moving},
@@ -216,42 +215,40 @@ func (w *counterparts) relay(i int, k *kernel.Client, moving bool) {
 	})
 }
 
-// TestWhatIsRelayedToAMarkedServiceIsLeftToIPVS has a connection to a server elsewhere
-// come back, by the relay, to the director that made it, where a process listens on
-// the same port.
-func TestWhatIsRelayedToAMarkedServiceIsLeftToIPVS(t *testing.T) {
+// The relay returns a connection to the director that scheduled it to an external server. A local
+// process listens on the same port there, and must not get the packets.
+func TestRelayedPacketsOfAMarkedServiceReachIPVS(t *testing.T) {
 	for name, vip := range map[string]string{"IPv4": vip4, "IPv6": vip6} {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
-			conn := w.client.Connect("tcp", w.elsewhere(vip, false, 0))
+			conn := w.client.Connect("tcp", w.externalServer(vip, false, 0))
 			conn.Echo("before")
 			w.activate(1, vip)
 			for range 3 {
 				if got, err := conn.Try("relayed"); err != nil || got != "relayed" {
-					t.Fatalf("the connection says %q, %v", got, err)
+					t.Fatalf("the echo is %q, %v", got, err)
 				}
 			}
 		})
 	}
 }
 
-// TestYoungConnectionsLiveThroughAMoveToADirectorThatListens has a connection that the
-// new director has not heard of, and for which a process there would be wrong.
-func TestYoungConnectionsLiveThroughAMoveToADirectorThatListens(t *testing.T) {
+// The new director does not know the connection yet, and its local listener must not get it.
+func TestRecentConnectionsSurviveAMoveToAListeningDirector(t *testing.T) {
 	for name, vip := range map[string]string{"IPv4": vip4, "IPv6": vip6} {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
-			conn := w.client.Connect("tcp", w.elsewhere(vip, true, 0, 1))
+			conn := w.client.Connect("tcp", w.externalServer(vip, true, 0, 1))
 			conn.Echo("before")
 			w.activate(1, vip)
 			for range 3 {
 				if got, err := conn.Try("relayed"); err != nil || got != "relayed" {
-					t.Fatalf("the connection says %q, %v", got, err)
+					t.Fatalf("the echo is %q, %v", got, err)
 				}
 			}
 			w.relay(1, w.kernels[1], false)
 			if _, err := conn.Try("old"); !errors.Is(err, syscall.ECONNRESET) {
-				t.Errorf("when the VIP is not moving any more: %v, want a reset", err)
+				t.Errorf("after the VIP has stopped moving: %v, want a reset", err)
 			}
 		})
 	}

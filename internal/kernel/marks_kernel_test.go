@@ -14,38 +14,39 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
-	"github.com/moby/ipvs"
+	libipvs "github.com/moby/ipvs"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
-// counterparts are two directors that are the real servers of their own VIPs: both have
-// all services, and answer with d1 and d2.
-type counterparts struct {
+// twins are two directors that are also the real servers of their VIPs. They answer "d1" and "d2".
+type twins struct {
 	t       *testing.T
-	segment *netlab.Segment
+	network *netlab.Segment
 	client  *netlab.NS
 	hosts   [2]*netlab.NS
 	kernels [2]*kernel.Client
 }
 
-func newTwins(t *testing.T) *counterparts {
+func newTwins(t *testing.T) *twins {
 	t.Helper()
-	segment := netlab.NewSegment(t)
-	w := &counterparts{t: t, segment: segment, client: segment.Host(client4+"/24", "192.0.2.11/24", "2001:db8::10/64")}
+	network := netlab.NewSegment(t)
+	w := &twins{t: t, network: network, client: network.Host(client4+"/24", "192.0.2.11/24", "2001:db8::10/64")}
 	for i := range w.hosts {
-		w.hosts[i] = segment.Host(fmt.Sprintf("192.0.2.%d/24", i+2), fmt.Sprintf("2001:db8::%d/64", i+2))
+		w.hosts[i] = network.Host(fmt.Sprintf("192.0.2.%d/24", i+2), fmt.Sprintf("2001:db8::%d/64", i+2))
 		w.hosts[i].ServeTCP("[::]:80", fmt.Sprintf("d%d", i+1))
 		w.hosts[i].ServeEcho("[::]:7")
 		w.kernels[i] = open(t, w.hosts[i])
 		prepare(t, w.kernels[i], guarded)
 	}
 	for i, k := range w.kernels {
-		if err := k.SetDirectors(t.Context(), []net.HardwareAddr{w.hosts[1-i].MAC("eth0")}); err != nil {
+		if err := k.Guard.SetDirectors(t.Context(), []net.HardwareAddr{w.hosts[1-i].MAC("eth0")}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,14 +55,13 @@ func newTwins(t *testing.T) *counterparts {
 }
 
 // activate makes the client send to a director from now on.
-func (w *counterparts) activate(i int, vips ...string) {
+func (w *twins) activate(i int, vips ...string) {
 	for _, vip := range vips {
 		w.client.Neighbor("eth0", vip, w.hosts[i].MAC("eth0"))
 	}
 }
 
-// twinServices are the services of both families; each %[2]s of a line is "marked "
-// or nothing.
+// twinServices are the services of both families. %[2]s is "marked " or empty.
 const twinServices = `
 guard 192.0.2.100
 guard TCP 192.0.2.100:80
@@ -92,8 +92,8 @@ guard marked TCP [2001:db8::100]:80
 guard marked TCP [2001:db8::100]:7
 `
 
-// state is what the director i is to hold.
-func (w *counterparts) state(i int, marked string) netstate.State {
+// state returns the desired state of director i.
+func (w *twins) state(i int, marked string) netstate.State {
 	w.t.Helper()
 	text := fmt.Sprintf(twinServices, i+2, marked)
 	if marked != "" {
@@ -102,22 +102,21 @@ func (w *counterparts) state(i int, marked string) netstate.State {
 	return kerneltest.Parse(w.t, text)
 }
 
-func (w *counterparts) serve(marked string) {
+func (w *twins) program(marked string) {
 	w.t.Helper()
 	for i, k := range w.kernels {
-		bring(w.t, k, w.state(i, marked))
-		holds(w.t, k, w.state(i, marked))
+		reconcile(w.t, k, w.state(i, marked))
+		wantState(w.t, k, w.state(i, marked))
 	}
 }
 
-// sniff counts the frames for port 80 that a director gets and that have a given
-// source.
-func (w *counterparts) sniff(on int, from net.HardwareAddr) func() int {
+// sniff counts the frames for port 80 that a director receives from a MAC address.
+func (w *twins) sniff(on int, from net.HardwareAddr) func() int {
 	w.t.Helper()
 	return w.sniffPort(on, from, 80)
 }
 
-func (w *counterparts) sniffPort(on int, from net.HardwareAddr, port byte) func() int {
+func (w *twins) sniffPort(on int, from net.HardwareAddr, port byte) func() int {
 	w.t.Helper()
 	mac := w.hosts[on].MAC("eth0")
 	return w.hosts[on].Sniff("eth0", func(frame []byte) bool {
@@ -137,8 +136,8 @@ func TestDirectorsThatAreRealServersLoopWithoutMarks(t *testing.T) {
 	for name, address := range families {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
-			w.serve("")
-			// The second director's turn is another than the first's from now on.
+			w.program("")
+			// Put the two round-robin schedulers out of step.
 			w.activate(1, vip4, vip6)
 			_, _ = w.client.Ask("tcp", "", address)
 			w.activate(0, vip4, vip6)
@@ -150,32 +149,31 @@ func TestDirectorsThatAreRealServersLoopWithoutMarks(t *testing.T) {
 				}
 			}
 			if got := frames(); lost == 0 || got < 10 {
-				t.Errorf("%d of 2 requests are lost, and %d frames go round: the loop that marks are for is not there", lost, got)
+				t.Errorf("%d of 2 requests were lost with %d frames, want the loop that marks prevent", lost, got)
 			}
 		})
 	}
 }
 
-func TestDirectorsServeTheirOwnMarkedServices(t *testing.T) {
+func TestDirectorsAreRealServersOfMarkedServices(t *testing.T) {
 	for name, address := range families {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
-			w.serve("marked ")
-			w.answer(address)
-			// Nothing of it is the agents' work.
+			w.program("marked ")
+			w.wantNoLoop(address)
+			// Forwarding does not depend on the processes.
 			for _, k := range w.kernels {
 				if err := k.Close(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			w.answer(address)
+			w.wantNoLoop(address)
 		})
 	}
 }
 
-// answer asks through each of the directors: both serve, and neither gets back
-// what it has sent.
-func (w *counterparts) answer(address string) {
+// wantNoLoop sends requests through each director. Both must answer, and no packet may return.
+func (w *twins) wantNoLoop(address string) {
 	w.t.Helper()
 	for i := range w.hosts {
 		w.activate(i, vip4, vip6)
@@ -188,9 +186,9 @@ func (w *counterparts) answer(address string) {
 	w.activate(0, vip4, vip6)
 }
 
-func TestVIPsOfDifferentDirectorsServeAtOnce(t *testing.T) {
+func TestVIPsWorkOnDifferentDirectorsAtOnce(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	w.activate(0, vip4)
 	w.activate(1, vip6)
 	for range 4 {
@@ -205,11 +203,11 @@ func TestVIPsOfDifferentDirectorsServeAtOnce(t *testing.T) {
 func TestADirectorsOwnProcessesReachMarkedServices(t *testing.T) {
 	for name, address := range families {
 		if name == "IPv6" {
-			continue // A process has to bind the node's address there, marks or not.
+			continue // An IPv6 process must bind the node's address, with or without marks.
 		}
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
-			w.serve("marked ")
+			w.program("marked ")
 			for _, host := range w.hosts {
 				wantCounts(t, count(t, host, "tcp", address, 4), map[string]int{"d1": 2, "d2": 2})
 			}
@@ -217,11 +215,10 @@ func TestADirectorsOwnProcessesReachMarkedServices(t *testing.T) {
 	}
 }
 
-// TestConnectionsToALocalServerOutliveTheRelay has a relay that would take what IPVS
-// leaves for this node for what it does not know.
+// The relay must not mistake packets that IPVS delivers locally for unknown connections.
 func TestConnectionsToALocalServerOutliveTheRelay(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	for i, k := range w.kernels {
 		w.relay(i, k, true)
 	}
@@ -229,21 +226,21 @@ func TestConnectionsToALocalServerOutliveTheRelay(t *testing.T) {
 		conn := w.client.Connect("tcp", vip4+":7")
 		for range 3 {
 			if got := conn.Echo("hello"); got != "hello" {
-				t.Fatalf("the connection says %q", got)
+				t.Fatalf("the echo is %q", got)
 			}
 		}
 	}
 }
 
-func TestNobodySeesTheMarksOfPacketsThatAreSentOn(t *testing.T) {
+func TestForwardedPacketsCarryNoMark(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	counts := [2]func() (all, marked uint64){}
 	for i, host := range w.hosts {
 		counts[i] = countMarked(t, host)
 	}
-	w.answer(families["IPv4"])
-	w.answer(families["IPv6"])
+	w.wantNoLoop(families["IPv4"])
+	w.wantNoLoop(families["IPv6"])
 	for i := range w.hosts {
 		all, marked := counts[i]()
 		if all == 0 || marked != 0 {
@@ -252,7 +249,7 @@ func TestNobodySeesTheMarksOfPacketsThatAreSentOn(t *testing.T) {
 	}
 }
 
-// countMarked counts what a host sends for port 80, and what of it has a mark.
+// countMarked counts the packets that a host sends to port 80, and the marked ones among them.
 func countMarked(t *testing.T, ns *netlab.NS) func() (all, marked uint64) {
 	t.Helper()
 	conn := dialNFT(t, ns)
@@ -291,25 +288,24 @@ func countMarked(t *testing.T, ns *netlab.NS) func() (all, marked uint64) {
 
 func TestMarksAreRepairedWithTheGuard(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	for i, host := range w.hosts {
 		conn := dialNFT(t, host)
 		conn.FlushRuleset()
 		flush(t, conn)
-		// The guard is whole before the audit.
+		// Prepare alone restores the complete guard.
 		prepare(t, w.kernels[i], guarded)
-		holds(t, w.kernels[i], w.state(i, "marked "))
+		wantState(t, w.kernels[i], w.state(i, "marked "))
 	}
-	w.answer(families["IPv4"])
-	w.answer(families["IPv6"])
+	w.wantNoLoop(families["IPv4"])
+	w.wantNoLoop(families["IPv6"])
 }
 
-// TestSetsOfTheGuardAreLeftAloneOrRepaired: nobody but the guard's owner empties them.
-func TestSetsOfTheGuardAreLeftAloneOrRepaired(t *testing.T) {
+func TestPrepareKeepsCorrectRulesAndRefillsSets(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	k, conn := w.kernels[0], dialNFT(t, w.hosts[0])
-	setRelay(t, k, kernel.Relay{
+	setRelay(t, k, guard.Relay{
 		Interface: "eth0", To: map[netip.Addr]netip.Addr{netip.MustParseAddr(vip4): netip.MustParseAddr("192.0.2.3")},
 		Directors: []net.HardwareAddr{w.hosts[1].MAC("eth0")},
 	})
@@ -325,7 +321,7 @@ func TestSetsOfTheGuardAreLeftAloneOrRepaired(t *testing.T) {
 	before := first()
 	prepare(t, k, guarded)
 	if after := first(); after != before {
-		t.Error("rules were replaced that are right")
+		t.Error("correct rules were replaced")
 	}
 	for name, table := range map[string]*nftables.Table{
 		"directors": inet, "links": inet, "relay4": {Name: "lvs-operator", Family: nftables.TableFamilyIPv4},
@@ -343,17 +339,17 @@ func TestSetsOfTheGuardAreLeftAloneOrRepaired(t *testing.T) {
 	}
 }
 
-func TestTheNextProcessFindsMarkedServices(t *testing.T) {
+func TestARestartAdoptsMarkedServices(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	for i, host := range w.hosts {
 		next := open(t, host)
 		prepare(t, next, guarded)
-		w.answer(families["IPv4"])
+		w.wantNoLoop(families["IPv4"])
 		if _, err := next.Keys(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		holds(t, next, w.state(i, "marked "))
+		wantState(t, next, w.state(i, "marked "))
 		if err := next.Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -363,15 +359,15 @@ func TestTheNextProcessFindsMarkedServices(t *testing.T) {
 			}
 		}
 		prepare(t, w.kernels[i], guarded)
-		bring(t, w.kernels[i], w.state(i, "marked "))
+		reconcile(t, w.kernels[i], w.state(i, "marked "))
 	}
 }
 
-// TestTheNextProcessEndsTheDrainOfWhatWasMarked: a service is marked no more, and what
-// it was before is there for its connections alone. The guard does not tell of it.
-func TestTheNextProcessEndsTheDrainOfWhatWasMarked(t *testing.T) {
+// A service has become unmarked. Its marked predecessor is draining, and the guard no longer lists
+// it.
+func TestARestartDeletesADrainedMarkedService(t *testing.T) {
 	w := newTwins(t)
-	w.serve("marked ")
+	w.program("marked ")
 	both := w.state(0, "")
 	for k, v := range w.state(0, "marked ").Services {
 		both.Services[k] = v
@@ -380,12 +376,12 @@ func TestTheNextProcessEndsTheDrainOfWhatWasMarked(t *testing.T) {
 		v.Weight = 0
 		both.Destinations[k] = v
 	}
-	bring(t, w.kernels[0], both)
+	reconcile(t, w.kernels[0], both)
 
 	next := open(t, w.hosts[0])
 	prepare(t, next, guarded)
-	holds(t, next, both)
-	bring(t, next, w.state(0, ""))
+	wantState(t, next, both)
+	reconcile(t, next, w.state(0, ""))
 	services, err := rawIPVS(t, w.hosts[0]).GetServices()
 	if err != nil {
 		t.Fatal(err)
@@ -397,16 +393,16 @@ func TestTheNextProcessEndsTheDrainOfWhatWasMarked(t *testing.T) {
 	}
 }
 
-func TestRestoreFindsMarkedServicesThatTheGuardWasNotToldOf(t *testing.T) {
+func TestRestoreDeletesMarkedServicesUnknownToTheGuard(t *testing.T) {
 	w := newTwins(t)
-	table, err := ipvs.New(w.hosts[0].Path())
+	table, err := libipvs.New(w.hosts[0].Path())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer table.Close()
 	for _, mark := range []uint32{0x4c000007, 7} {
 		for _, family := range []uint16{unix.AF_INET, unix.AF_INET6} {
-			if err := table.NewService(&ipvs.Service{AddressFamily: family, FWMark: mark, Netmask: 128, SchedName: "rr"}); err != nil {
+			if err := table.NewService(&libipvs.Service{AddressFamily: family, FWMark: mark, Netmask: 128, SchedName: "rr"}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -424,12 +420,11 @@ func TestRestoreFindsMarkedServicesThatTheGuardWasNotToldOf(t *testing.T) {
 		}
 	}
 	if len(services) != 2 {
-		t.Errorf("%d services are left, want the two that are somebody else's", len(services))
+		t.Errorf("%d services are left, want the two foreign ones", len(services))
 	}
 }
 
-// TestServicesWithOneFirstMarkAreApart has ports whose hash is the same.
-func TestServicesWithOneFirstMarkAreApart(t *testing.T) {
+func TestServicesWithCollidingHashesStaySeparate(t *testing.T) {
 	a, b := collision(t)
 	w := newTwins(t)
 	var text strings.Builder
@@ -440,22 +435,22 @@ func TestServicesWithOneFirstMarkAreApart(t *testing.T) {
 			"destination marked TCP 192.0.2.100:%[1]d 192.0.2.2:%[1]d DR weight 1\n", port, []string{"rr", "wrr"}[i])
 	}
 	want := kerneltest.Parse(t, text.String())
-	bring(t, w.kernels[0], want)
-	holds(t, w.kernels[0], want)
+	reconcile(t, w.kernels[0], want)
+	wantState(t, w.kernels[0], want)
 	for i, port := range []uint16{a, b} {
 		wantCounts(t, count(t, w.client, "tcp", fmt.Sprintf("%s:%d", vip4, port), 1), map[string]int{fmt.Sprintf("p%d", i): 1})
 	}
 	next := open(t, w.hosts[0])
 	prepare(t, next, guarded)
-	holds(t, next, want)
+	wantState(t, next, want)
 }
 
-// collision finds two ports of the VIP that have the same first mark.
+// collision finds two ports of the VIP that hash to the same mark.
 func collision(t *testing.T) (a, b uint16) {
 	t.Helper()
 	seen := map[uint32]uint16{}
 	for port := range uint16(65535) {
-		mark := kernel.FirstMark(netip.MustParseAddr(vip4), netstate.TCP, port+1)
+		mark := new(ipvs.Marks).Mark(netstate.GuardKey{VIP: netip.MustParseAddr(vip4), Protocol: netstate.TCP, Port: port + 1})
 		if other, again := seen[mark]; again {
 			return other, port + 1
 		}

@@ -23,7 +23,7 @@ service marked TCP 192.0.2.100:80 rr persistence 300
 destination marked TCP 192.0.2.100:80 192.0.2.21:80 DR weight 1
 destination marked TCP 192.0.2.100:80 192.0.2.22:80 DR weight 1
 `
-	furtherPort = "guard marked TCP 192.0.2.100:443 for TCP 80\n"
+	extraPort = "guard marked TCP 192.0.2.100:443 for TCP 80\n"
 )
 
 func TestAMarkedServiceTakesAnySetOfPorts(t *testing.T) {
@@ -32,15 +32,15 @@ func TestAMarkedServiceTakesAnySetOfPorts(t *testing.T) {
 		s.ServeTCP("[::]:443", fmt.Sprintf("s%d", i+1))
 		s.ServeUDP(vip4+":53", fmt.Sprintf("s%d", i+1))
 	}
-	if err := l.kernel.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
+	if err := l.kernel.Guard.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
 		t.Fatal(err)
 	}
-	want := l.serve(guarded, oneService+furtherPort)
-	wantWhole := func(k *kernel.Client, when string) {
+	want := l.program(guarded, oneService+extraPort)
+	wantComplete := func(k *kernel.Client, when string) {
 		t.Helper()
 		have, err := k.Observe(t.Context(), netstate.Key{Addr: netip.MustParseAddr(vip4)})
 		if ops := have.Diff(want); err != nil || len(ops) > 0 {
-			t.Errorf("%s: %v is left to do (%v)", when, ops, err)
+			t.Errorf("%s: remaining operations %v (%v)", when, ops, err)
 		}
 		first, err := l.client.Ask("tcp", "", vip4+":80")
 		if err != nil {
@@ -52,15 +52,15 @@ func TestAMarkedServiceTakesAnySetOfPorts(t *testing.T) {
 			}
 		}
 	}
-	wantWhole(l.kernel, "at first")
-	wantWhole(open(t, l.director), "to the next process")
+	wantComplete(l.kernel, "at first")
+	wantComplete(open(t, l.director), "after a restart")
 	conn := dialNFT(t, l.director)
 	conn.FlushRuleset()
 	flush(t, conn)
 	prepare(t, l.kernel, guarded)
-	wantWhole(l.kernel, "after the ruleset was flushed")
+	wantComplete(l.kernel, "after the ruleset was flushed")
 
-	l.serve(guarded, oneService)
+	l.program(guarded, oneService)
 	if err := l.client.Refused("tcp", vip4+":443"); err != nil {
 		t.Error(err)
 	}

@@ -21,11 +21,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// sloppily prepares a director whose TCP services are all mh.
-var sloppily = netstate.Node{Interface: "eth0", Guard: true, Sloppy: &netstate.Sloppy{TCP: true}}
+// sloppyNode is a director whose TCP services all use mh.
+var sloppyNode = netstate.Node{Interface: "eth0", Guard: true, Sloppy: &netstate.Sloppy{TCP: true}}
 
-// reach brings the kernel to what is wanted as a director does, order and all.
-func reach(t *testing.T, k *kernel.Client, want netstate.State) {
+// reconcileOrdered applies want as a director does, including the order of destinations.
+func reconcileOrdered(t *testing.T, k *kernel.Client, want netstate.State) {
 	t.Helper()
 	for _, key := range want.Keys() {
 		seen, err := k.Observe(t.Context(), key)
@@ -38,35 +38,33 @@ func reach(t *testing.T, k *kernel.Client, want netstate.State) {
 	}
 }
 
-// farm is a client, servers 192.0.2.21 and up, and directors that each have a
-// history.
+// farm is a client and the servers 192.0.2.21 and up. Tests add the directors.
 type farm struct {
 	t       *testing.T
-	segment *netlab.Segment
+	network *netlab.Segment
 	client  *netlab.NS
 	servers []*netlab.NS
 }
 
 func newFarm(t *testing.T, servers int) *farm {
-	f := &farm{t: t, segment: netlab.NewSegment(t)}
-	f.client = f.segment.Host(client4+"/24", "2001:db8::10/64")
+	f := &farm{t: t, network: netlab.NewSegment(t)}
+	f.client = f.network.Host(client4+"/24", "2001:db8::10/64")
 	for i := range servers {
-		s := f.segment.Host(fmt.Sprintf("192.0.2.2%d/24", i+1), fmt.Sprintf("2001:db8::2%d/64", i+1))
+		s := f.network.Host(fmt.Sprintf("192.0.2.2%d/24", i+1), fmt.Sprintf("2001:db8::2%d/64", i+1))
 		prepareServer(t, s)
 		f.servers = append(f.servers, s)
 	}
 	return f
 }
 
-// director makes one, with the last byte of its address, that goes through
-// all of history.
+// director adds a director whose address ends in last, and applies each state of history in turn.
 func (f *farm) director(last int, node netstate.Node, history ...string) (*netlab.NS, *kernel.Client) {
 	f.t.Helper()
-	ns := f.segment.Host(fmt.Sprintf("192.0.2.%d/24", last), fmt.Sprintf("2001:db8::%d/64", last))
+	ns := f.network.Host(fmt.Sprintf("192.0.2.%d/24", last), fmt.Sprintf("2001:db8::%d/64", last))
 	k := open(f.t, ns)
 	prepare(f.t, k, node)
 	for _, text := range history {
-		reach(f.t, k, kerneltest.Parse(f.t, text))
+		reconcileOrdered(f.t, k, kerneltest.Parse(f.t, text))
 	}
 	return ns, k
 }
@@ -79,8 +77,8 @@ func (f *farm) through(director *netlab.NS) {
 
 const flows = 3000
 
-// servers4 is a service of UDP flows by mh and port, with servers "LAST weight N". It
-// remembers no flow, so that each datagram tells of the table.
+// servers4 returns a UDP service with mh and port hashing. Each server is "LAST weight N". It uses
+// one-packet scheduling, so every datagram samples the hash table.
 func servers4(servers ...string) string {
 	text := "guard 192.0.2.100\nguard UDP 192.0.2.100:53\naddress 192.0.2.100 dev dummy-lvs\nservice UDP 192.0.2.100:53 mh flags 0x18 one-packet\n"
 	for _, s := range servers {
@@ -90,13 +88,13 @@ func servers4(servers ...string) string {
 	return text
 }
 
-// arrival is a datagram that came to a server.
+// arrival is a datagram that a server received.
 type arrival struct {
 	server int
 	id     string
 }
 
-// receive hands on what comes to the servers' port 53, until the test ends.
+// receive reports the datagrams that arrive at the servers' port 53 until the test ends.
 func (f *farm) receive() <-chan arrival {
 	f.t.Helper()
 	arrivals := make(chan arrival, flows)
@@ -124,7 +122,7 @@ func (f *farm) hashed(director *netlab.NS, arrivals <-chan arrival) map[string]i
 	f.t.Helper()
 	f.through(director)
 	to := map[string]int{}
-	deadline := time.After(patience)
+	deadline := time.After(timeout)
 	for i := range flows {
 		id := fmt.Sprint(20000 + i)
 		if err := f.client.Do(func() error {
@@ -143,7 +141,7 @@ func (f *farm) hashed(director *netlab.NS, arrivals <-chan arrival) map[string]i
 		case a := <-arrivals:
 			to[a.id] = a.server
 		case <-deadline:
-			f.t.Fatalf("%d of %d flows came to a server", len(to), flows)
+			f.t.Fatalf("%d of %d flows reached a server", len(to), flows)
 		}
 	}
 	return to
@@ -172,29 +170,29 @@ func TestDirectorsOfDifferentHistoriesHashAlike(t *testing.T) {
 	)
 	want := f.hashed(fresh, arrivals)
 	if n := differ(want, f.hashed(long, arrivals)); n != 0 {
-		t.Errorf("%d of %d flows go to another server through a director of another history", n, flows)
+		t.Errorf("%d of %d flows reach another server through a director with a different history", n, flows)
 	}
-	// The check can fail: the order and the weight of the one that is down count.
+	// Control: both the order and the last weight of the quiesced server matter.
 	state := kerneltest.Parse(t, now)
 	backward := slices.SortedFunc(maps.Keys(state.Destinations), func(a, b netstate.DestinationKey) int { return b.Addr.Compare(a.Addr) })
 	for _, d := range backward {
 		apply(t, k, netstate.DestinationChange{Verb: netstate.Move, Entry: d, Value: state.Destinations[d]})
 	}
 	n := differ(want, f.hashed(long, arrivals))
-	t.Logf("%d of %d flows differ when the order is another", n, flows)
+	t.Logf("%d of %d flows differ with another order", n, flows)
 	if n == 0 {
-		t.Error("no flow goes to another server when the order is another")
+		t.Error("the order has no effect")
 	}
 	unknown, _ := f.director(4, guarded, servers4("21 weight 1", "22 weight 3", "23 weight 2", "24 weight 0", "25 weight 1"))
 	n = differ(want, f.hashed(unknown, arrivals))
-	t.Logf("%d of %d flows differ where the one that is down never had a weight", n, flows)
+	t.Logf("%d of %d flows differ without a last weight", n, flows)
 	if n == 0 {
-		t.Error("no flow goes to another server where the one that is down never had a weight")
+		t.Error("the last weight has no effect")
 	}
 }
 
-// named answers each word with the server's name, as long as the connection lives.
-func named(t *testing.T, ns *netlab.NS, address, name string) {
+// serveName answers each message of a connection with the server's name.
+func serveName(t *testing.T, ns *netlab.NS, address, name string) {
 	t.Helper()
 	var listener net.Listener
 	if err := ns.Do(func() (err error) { listener, err = net.Listen("tcp", address); return err }); err != nil {
@@ -222,8 +220,8 @@ func named(t *testing.T, ns *netlab.NS, address, name string) {
 	}()
 }
 
-// words serves port 7 of both VIPs by mh, with servers "LAST weight N".
-func words(servers ...string) string {
+// port7Services returns mh services on port 7 of both VIPs. Each server is "LAST weight N".
+func port7Services(servers ...string) string {
 	text := ""
 	for _, vip := range []string{vip4, vip6} {
 		at, prefix := vip+":7", "192.0.2."
@@ -240,10 +238,10 @@ func words(servers ...string) string {
 	return text
 }
 
-// opened are connections with the server that each is to.
+// opened maps connections to the names of their servers.
 type opened map[*netlab.Conn]string
 
-// open20 opens connections through whatever director the client sends to.
+// open20 opens 20 connections through the client's current director.
 func (f *farm) open20(address string) opened {
 	f.t.Helper()
 	conns := opened{}
@@ -267,16 +265,16 @@ func (o opened) check(t *testing.T, when string) {
 	}
 }
 
-func TestOpenConnectionsGoOnThroughAnyDirector(t *testing.T) {
+func TestOpenConnectionsContinueThroughAnyDirector(t *testing.T) {
 	for name, address := range map[string]string{"IPv4": vip4 + ":7", "IPv6": "[" + vip6 + "]:7"} {
 		t.Run(name, func(t *testing.T) {
 			f := newFarm(t, 3)
 			for i, s := range f.servers {
-				named(t, s, "[::]:7", fmt.Sprintf("s%d", i+1))
+				serveName(t, s, "[::]:7", fmt.Sprintf("s%d", i+1))
 			}
 			all := []string{"21 weight 1", "22 weight 1", "23 weight 2"}
-			first, firstKernel := f.director(2, sloppily, words(all...))
-			second, _ := f.director(3, sloppily, words(all[2]), words(all[0], all[2]), words(all...))
+			first, firstKernel := f.director(2, sloppyNode, port7Services(all...))
+			second, _ := f.director(3, sloppyNode, port7Services(all[2]), port7Services(all[0], all[2]), port7Services(all...))
 			f.through(first)
 			conns, slow := f.open20(address), f.open20(address)
 			servers := map[string]int{}
@@ -288,12 +286,12 @@ func TestOpenConnectionsGoOnThroughAnyDirector(t *testing.T) {
 			}
 			f.through(second)
 			conns.check(t, "through another director")
-			conns.check(t, "when it knows them")
+			conns.check(t, "with existing entries")
 
-			// One server fails, and a director comes that has seen nothing of all this.
+			// One server fails, and a new director joins.
 			failed := []string{"21 weight 0 last 1", "22 weight 1", "23 weight 2"}
-			reach(t, firstKernel, kerneltest.Parse(t, words(failed...)))
-			third, thirdKernel := f.director(4, sloppily, words(failed...))
+			reconcileOrdered(t, firstKernel, kerneltest.Parse(t, port7Services(failed...)))
+			third, thirdKernel := f.director(4, sloppyNode, port7Services(failed...))
 			f.through(third)
 			for _, these := range []opened{conns, slow} {
 				for c, server := range these {
@@ -308,7 +306,7 @@ func TestOpenConnectionsGoOnThroughAnyDirector(t *testing.T) {
 				t.Error("a new connection went to the server that is down")
 			}
 
-			// Without the setting a director that does not know them resets them.
+			// Without sloppy mode, a director resets unknown connections.
 			prepare(t, thirdKernel, netstate.Node{Interface: "eth0", Guard: true, Sloppy: &netstate.Sloppy{}})
 			f.through(first)
 			fresh := f.open20(address)
@@ -323,26 +321,26 @@ func TestOpenConnectionsGoOnThroughAnyDirector(t *testing.T) {
 	}
 }
 
-func TestConnectionsInUseLiveThroughMoves(t *testing.T) {
+func TestBusyConnectionsSurviveDestinationMoves(t *testing.T) {
 	f := newFarm(t, 3)
 	for i, s := range f.servers {
-		named(t, s, "[::]:7", fmt.Sprintf("s%d", i+1))
+		serveName(t, s, "[::]:7", fmt.Sprintf("s%d", i+1))
 	}
-	want := kerneltest.Parse(t, words("21 weight 1", "22 weight 1", "23 weight 1"))
-	ns, k := f.director(2, sloppily, words("21 weight 1", "22 weight 1", "23 weight 1"))
+	want := kerneltest.Parse(t, port7Services("21 weight 1", "22 weight 1", "23 weight 1"))
+	ns, k := f.director(2, sloppyNode, port7Services("21 weight 1", "22 weight 1", "23 weight 1"))
 	f.through(ns)
 	conns := f.open20(vip4 + ":7")
 	done := make(chan struct{})
-	var talking sync.WaitGroup
+	var clients sync.WaitGroup
 	var mu sync.Mutex
-	lost, said := []string{}, 0
+	lost, sent := []string{}, 0
 	for c, server := range conns {
-		talking.Go(func() {
+		clients.Go(func() {
 			for {
 				got, err := c.Try("hi")
 				mu.Lock()
-				if said++; err != nil || got != server {
-					lost = append(lost, fmt.Sprintf("%s says %q, %v", server, got, err))
+				if sent++; err != nil || got != server {
+					lost = append(lost, fmt.Sprintf("%s: got %q, %v", server, got, err))
 				}
 				mu.Unlock()
 				select {
@@ -367,18 +365,18 @@ func TestConnectionsInUseLiveThroughMoves(t *testing.T) {
 	}
 	took := time.Since(began)
 	close(done)
-	talking.Wait()
-	t.Logf("%d moves took %s; meanwhile %d words were answered", 3*rounds, took, said)
+	clients.Wait()
+	t.Logf("%d moves took %s; meanwhile %d messages were answered", 3*rounds, took, sent)
 	if len(lost) > 0 {
 		slices.Sort(lost)
 		t.Errorf("%d of %d connections are lost: %v", len(lost), len(conns), slices.Compact(lost))
 	}
 	if got := ns.Sysctl("ipv4/vs/expire_nodest_conn"); got != "0" {
-		t.Errorf("expire_nodest_conn is %s when all is done, want 0", got)
+		t.Errorf("expire_nodest_conn is %s after the moves, want 0", got)
 	}
-	holds(t, k, want)
+	wantState(t, k, want)
 
-	// Connections to a destination that is only deleted do end.
+	// Deleting a destination does end its connections.
 	for c, server := range conns {
 		if server != "s2" {
 			continue
@@ -405,14 +403,14 @@ func TestSloppySettingsAreRestored(t *testing.T) {
 		}
 		return values
 	}
-	both := sloppily
+	both := sloppyNode
 	both.Sloppy = &netstate.Sloppy{TCP: true, SCTP: true}
 	for _, step := range []struct {
 		node netstate.Node
 		want string
 	}{
 		{guarded, "000"},
-		{sloppily, "101"},
+		{sloppyNode, "101"},
 		{both, "111"},
 		{guarded, "111"},
 		{netstate.Node{Interface: "eth0", Guard: true, Sloppy: &netstate.Sloppy{}}, "000"},

@@ -18,26 +18,27 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// cluster is three nodes with routed pods that listen on port 8080: two directors with a
-// pod each, and a worker with two.
+// cluster is three nodes with routed pods on port 8080: two directors with one pod each, and a
+// worker with two.
 type cluster struct {
 	t       *testing.T
-	segment *netlab.Segment
+	network *netlab.Segment
 	client  *netlab.NS
 	nodes   [3]*netlab.NS
 	kernels [2]*kernel.Client
 	hops    [3]*lasthop.LastHop
-	// pods by name: d1, d2, w1 and w2.
+	// pods are d1, d2, w1 and w2.
 	pods map[string]*netlab.NS
 }
 
-// nodeAddresses are those of the nodes on the segment, by family.
+// nodeAddresses are the IPv4 and IPv6 address of each node.
 var nodeAddresses = [3][2]string{{"192.0.2.2", "2001:db8::2"}, {"192.0.2.3", "2001:db8::3"}, {"192.0.2.31", "2001:db8::31"}}
 
-// podsOf are the pods of each node, with their last numbers.
+// podsOf maps the pods of each node to the last number of their addresses.
 var podsOf = [3]map[string]int{{"d1": 5}, {"d2": 5}, {"w1": 5, "w2": 6}}
 
 func podAddresses(node, number int) (ip4, ip6 string) {
@@ -46,11 +47,11 @@ func podAddresses(node, number int) (ip4, ip6 string) {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, segment: netlab.NewSegment(t), pods: map[string]*netlab.NS{}}
-	c.client = c.segment.Host(client4+"/24", "2001:db8::10/64")
+	c := &cluster{t: t, network: netlab.NewSegment(t), pods: map[string]*netlab.NS{}}
+	c.client = c.network.Host(client4+"/24", "2001:db8::10/64")
 	for i, addresses := range nodeAddresses {
-		node := c.segment.Host(addresses[0]+"/24", addresses[1]+"/64")
-		// As distributions have it.
+		node := c.network.Host(addresses[0]+"/24", addresses[1]+"/64")
+		// Many distributions enable strict filtering.
 		node.SetSysctl("ipv4/conf/all/rp_filter", "1")
 		node.SetSysctl("ipv4/conf/default/rp_filter", "1")
 		c.nodes[i] = node
@@ -62,13 +63,13 @@ func newCluster(t *testing.T) *cluster {
 			c.pods[name] = pod
 		}
 		masquerade(t, node)
-		c.hops[i] = &lasthop.LastHop{NetNS: node.FD(), Timeout: patience}
+		c.hops[i] = &lasthop.LastHop{NetNS: node.FD(), Timeout: timeout}
 		c.deliver(i, podsOf[i])
 	}
 	for i := range c.kernels {
 		c.kernels[i] = open(t, c.nodes[i])
 		prepare(t, c.kernels[i], guarded)
-		if err := c.kernels[i].SetDirectors(t.Context(), []net.HardwareAddr{c.nodes[1-i].MAC("eth0")}); err != nil {
+		if err := c.kernels[i].Guard.SetDirectors(t.Context(), []net.HardwareAddr{c.nodes[1-i].MAC("eth0")}); err != nil {
 			t.Fatal(err)
 		}
 		nodes := map[netip.Addr]netip.Addr{}
@@ -78,27 +79,27 @@ func newCluster(t *testing.T) *cluster {
 				nodes[netstate.DeliveryAddress(node)] = node
 			}
 		}
-		if err := c.kernels[i].SetNodes(t.Context(), nodes); err != nil {
+		if err := c.kernels[i].Delivery.SetNodes(t.Context(), nodes); err != nil {
 			t.Fatal(err)
 		}
-		bring(t, c.kernels[i], kerneltest.Parse(t, c.services(i)))
+		reconcile(t, c.kernels[i], kerneltest.Parse(t, c.services(i)))
 	}
 	c.activate(0)
 	return c
 }
 
-// activate makes the client, and the nodes that are no directors, send to a director.
+// activate makes the client and the worker send to a director.
 func (c *cluster) activate(i int) {
-	for _, asker := range []*netlab.NS{c.client, c.nodes[2]} {
-		asker.Neighbor("eth0", vip4, c.nodes[i].MAC("eth0"))
-		asker.Neighbor("eth0", vip6, c.nodes[i].MAC("eth0"))
+	for _, client := range []*netlab.NS{c.client, c.nodes[2]} {
+		client.Neighbor("eth0", vip4, c.nodes[i].MAC("eth0"))
+		client.Neighbor("eth0", vip6, c.nodes[i].MAC("eth0"))
 	}
 }
 
-// ports are those of the services, and of the pods behind them.
+// ports maps service ports to pod ports.
 var ports = map[uint16]uint16{80: 8080, 7: 7007}
 
-// services is what a director has: one destination a node, of the weight of its pods.
+// services returns a director's state: one destination per node, weighted by its number of pods.
 func (c *cluster) services(director int) string {
 	text := "address 192.0.2.100 dev dummy-lvs src " + nodeAddresses[director][0] + "\naddress 2001:db8::100 dev dummy-lvs\n" +
 		"guard 192.0.2.100\nguard 2001:db8::100\n"
@@ -115,7 +116,7 @@ func (c *cluster) services(director int) string {
 	return text
 }
 
-// deliver has a node give what it gets to these pods.
+// deliver makes a node forward to these pods.
 func (c *cluster) deliver(node int, pods map[string]int) {
 	c.t.Helper()
 	if err := c.hops[node].Set(c.t.Context(), lastHop(node, pods)); err != nil {
@@ -144,8 +145,8 @@ func lastHop(node int, pods map[string]int) netstate.LastHop {
 	return hop
 }
 
-// TestPodsOfEveryNodeAnswerThroughTheirNodes has each director active in turn. Pods get an
-// even share whatever node they are on, and see the client's own address.
+// Each director is active in turn. Pods get an equal share whatever their node, and see the
+// client's address.
 func TestPodsOfEveryNodeAnswerThroughTheirNodes(t *testing.T) {
 	c := newCluster(t)
 	dropped := []func() uint64{dropInvalid(t, c.nodes[0]), dropInvalid(t, c.nodes[1]), dropInvalid(t, c.nodes[2])}
@@ -169,36 +170,35 @@ func TestPodsOfEveryNodeAnswerThroughTheirNodes(t *testing.T) {
 	}
 }
 
-// TestWhoeverAsksOfANodeIsAnswered asks from processes and pods of each node, pods that are
-// real servers themselves among them.
-func TestWhoeverAsksOfANodeIsAnswered(t *testing.T) {
+// The clients are processes and pods of each node, including pods that are real servers.
+func TestEveryClientOnANodeReachesTheVIP(t *testing.T) {
 	c := newCluster(t)
-	askers := map[string]*netlab.NS{"a process of director 1": c.nodes[0], "a process of director 2": c.nodes[1], "a process of the worker": c.nodes[2]}
+	clients := map[string]*netlab.NS{"a process of director 1": c.nodes[0], "a process of director 2": c.nodes[1], "a process of the worker": c.nodes[2]}
 	for i, node := range c.nodes {
 		ip4, ip6 := podAddresses(i, 9)
-		askers[fmt.Sprintf("a pod of node %d", i+1)] = routedPod(t, node, "veth-asks", ip4, ip6)
+		clients[fmt.Sprintf("a pod of node %d", i+1)] = routedPod(t, node, "veth-client", ip4, ip6)
 	}
 	for name, pod := range c.pods {
-		askers["the real server "+name] = pod
+		clients["the real server "+name] = pod
 	}
 	for active := range c.kernels {
 		c.activate(active)
-		for name, asker := range askers {
+		for name, client := range clients {
 			for family, address := range families {
 				for range 3 {
-					if _, err := asker.Ask("tcp", "", address); err != nil {
-						t.Errorf("%s asks by %s while director %d is active: %v", name, family, active+1, err)
+					if _, err := client.Ask("tcp", "", address); err != nil {
+						t.Errorf("request from %s over %s while director %d is active: %v", name, family, active+1, err)
 						break
 					}
 				}
 			}
 		}
 	}
-	// A node without pods of its own asks the others'.
+	// Clients on a node without pods reach the pods of other nodes.
 	for i := range c.nodes {
 		c.deliver(i, nil)
-		for name, asker := range askers {
-			if !strings.HasSuffix(name, fmt.Sprintf("node %d", i+1)) && asker != c.nodes[i] {
+		for name, client := range clients {
+			if !strings.HasSuffix(name, fmt.Sprintf("node %d", i+1)) && client != c.nodes[i] {
 				continue
 			}
 			for d, k := range c.kernels {
@@ -208,11 +208,11 @@ func TestWhoeverAsksOfANodeIsAnswered(t *testing.T) {
 						delete(state.Destinations, key)
 					}
 				}
-				bring(t, k, state)
+				reconcile(t, k, state)
 			}
 			for family, address := range families {
-				if _, err := asker.Ask("tcp", "", address); err != nil {
-					t.Errorf("%s asks by %s, whose node has no pod: %v", name, family, err)
+				if _, err := client.Ask("tcp", "", address); err != nil {
+					t.Errorf("request from %s over %s, on a node without pods: %v", name, family, err)
 				}
 			}
 		}
@@ -220,9 +220,8 @@ func TestWhoeverAsksOfANodeIsAnswered(t *testing.T) {
 	}
 }
 
-// TestOpenConnectionsOutliveAHandoverBetweenDirectors has connections to pods of every node
-// while the directors take over from each other. Nothing is shared: whoever does not know a
-// connection hands it on.
+// There are connections to the pods of every node. Connection sync is off, so they depend on the
+// relay.
 func TestOpenConnectionsOutliveAHandoverBetweenDirectors(t *testing.T) {
 	newCluster(t).wantHandoversUnnoticed()
 }
@@ -231,8 +230,8 @@ func (c *cluster) wantHandoversUnnoticed() {
 	t := c.t
 	for i, k := range c.kernels {
 		from := nodeAddresses[1-i]
-		relay := kernel.Relay{Interface: "eth0", To: both(from[0], from[1]), Directors: []net.HardwareAddr{c.nodes[1-i].MAC("eth0")}}
-		if err := k.SetRelay(t.Context(), relay); err != nil {
+		relay := guard.Relay{Interface: "eth0", To: both(from[0], from[1]), Directors: []net.HardwareAddr{c.nodes[1-i].MAC("eth0")}}
+		if err := k.Guard.SetRelay(t.Context(), relay); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -258,8 +257,7 @@ func (c *cluster) wantHandoversUnnoticed() {
 	}
 }
 
-// TestANodeWithoutPodsSendsNothingBack has a director that has not heard yet that the pods
-// of a node are gone.
+// The director does not know yet that the node's pods were deleted.
 func TestANodeWithoutPodsSendsNothingBack(t *testing.T) {
 	c := newCluster(t)
 	open := c.client.Connect("tcp", vip4+":7")
@@ -282,12 +280,12 @@ func TestANodeWithoutPodsSendsNothingBack(t *testing.T) {
 		t.Errorf("the director gets %d packets for the VIP back", n)
 	}
 	if answer := open.Echo("I am not new"); answer != "I am not new" {
-		t.Errorf("a connection of before gets %q", answer)
+		t.Errorf("an existing connection echoed %q", answer)
 	}
 }
 
-// TestConnectionsToAPodThatFailedEnd has pods fail that answer still, one of each node.
-func TestConnectionsToAPodThatFailedEnd(t *testing.T) {
+// One pod of each node is marked as failed, but still responds.
+func TestConnectionsToAFailedPodAreReset(t *testing.T) {
 	c := newCluster(t)
 	var open []*netlab.Conn
 	for _, address := range echoAddresses {
@@ -312,16 +310,16 @@ func TestConnectionsToAPodThatFailedEnd(t *testing.T) {
 		if _, err := conn.Try("still there"); err == nil {
 			live++
 		} else if !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("a connection to a pod that failed ends by %v, want a reset", err)
+			t.Errorf("a connection to a failed pod ended with %v, want a reset", err)
 		}
 	}
 	// The worker's other pod has not failed.
 	if want := len(echoAddresses); live != want {
-		t.Errorf("%d of %d connections go on, want %d", live, len(open), want)
+		t.Errorf("%d of %d connections survived, want %d", live, len(open), want)
 	}
 }
 
-// failing is the address, of a VIP's family, of a node's pod whose last number is 5.
+// failing returns the address of a node's pod number 5, in the family of vip.
 func failing(node int, vip netip.Addr) netip.Addr {
 	ip4, ip6 := podAddresses(node, 5)
 	if vip.Is4() {
@@ -330,10 +328,9 @@ func failing(node int, vip netip.Addr) netip.Addr {
 	return netip.MustParseAddr(ip6)
 }
 
-// TestDevicesAndRoutesSurviveTheDistribution does to a director's what udev does by
-// MACAddressPolicy=persistent, and systemd-networkd where a .network file matches everything: it
-// deletes routes that are not the kernel's, and addresses that it did not give.
-func TestDevicesAndRoutesSurviveTheDistribution(t *testing.T) {
+// The test simulates udev with MACAddressPolicy=persistent, and systemd-networkd with a catch-all
+// .network file, which deletes foreign addresses and all routes but the kernel's.
+func TestDevicesAndRoutesSurviveUdevAndNetworkd(t *testing.T) {
 	c := newCluster(t)
 	links := c.nodes[0].Links()
 	for i, name := range []string{netstate.OwnPodsLink, netstate.OwnPodsEnd} {
@@ -366,19 +363,19 @@ func TestDevicesAndRoutesSurviveTheDistribution(t *testing.T) {
 	prepare(t, c.kernels[0], guarded) // as the audit does
 	for family, address := range families {
 		if got := count(t, c.client, "tcp", address, 8); len(got) != len(c.pods) {
-			t.Errorf("by %s %v answer, want all %d pods", family, got, len(c.pods))
+			t.Errorf("over %s the pods %v answer, want all %d", family, got, len(c.pods))
 		}
 	}
 }
 
-// TestAUDPClientLeavesAPodThatIsGone has a client that always sends from one port.
-func TestAUDPClientLeavesAPodThatIsGone(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	client, node := segment.Host(client4+"/24"), segment.Host("192.0.2.31/24")
+// The client always sends from the same port.
+func TestAUDPClientLeavesADeletedPod(t *testing.T) {
+	network := netlab.NewSegment(t)
+	client, node := network.Host(client4+"/24"), network.Host("192.0.2.31/24")
 	client.Neighbor("eth0", vip4, node.MAC("eth0"))
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip4)}, Protocol: netstate.UDP, Port: 53}
-	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: patience}
-	give := func(ip4 string) {
+	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: timeout}
+	forwardTo := func(ip4 string) {
 		t.Helper()
 		if err := hop.Set(t.Context(), netstate.LastHop{
 			Delivered: map[netstate.ServiceKey]netstate.Present{service: {}},
@@ -394,17 +391,17 @@ func TestAUDPClientLeavesAPodThatIsGone(t *testing.T) {
 		routedPod(t, node, "veth-"+name, ip4, ip6).ServeUDP(ip4+":5353", name)
 	}
 	old, _ := podAddresses(2, 5)
-	give(old)
-	conn, err := client.ConnectFrom(5140, "udp", vip4+":53", patience)
+	forwardTo(old)
+	conn, err := client.ConnectFrom(5140, "udp", vip4+":53", timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if answer := conn.Echo("who"); answer != "old" {
 		t.Fatalf("%q answers, want the old pod", answer)
 	}
-	young, _ := podAddresses(2, 6)
-	give(young)
+	replacement, _ := podAddresses(2, 6)
+	forwardTo(replacement)
 	if answer := conn.Echo("who"); answer != "new" {
-		t.Errorf("%q answers when the old pod is gone", answer)
+		t.Errorf("%q answers after the old pod was deleted", answer)
 	}
 }

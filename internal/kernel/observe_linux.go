@@ -5,262 +5,130 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// index is where to look: for each key what the last audit saw and what was made since. It is
-// never an answer by itself.
-type index struct {
-	filled bool
-	keys   map[netstate.Key]*place
-	// audits counts those that run; what is applied meanwhile is kept in journal,
-	// since they may have read before it.
-	audits  int
-	journal []netstate.Op
+// Keys audits the namespace and returns the VIPs that the director owns. It dumps whole tables and
+// refreshes the index that Observe relies on.
+func (c *Client) Keys(ctx context.Context) ([]netstate.Key, error) {
+	return c.index.refresh(func() (map[netstate.Key]*keyIndex, error) { return c.audit(ctx) })
 }
 
-// place is where the entries of one key are. There are thousands of them, and most have one
-// address and one service: a map would take ten times the memory.
-type place struct {
-	guard     map[netstate.GuardKey]netstate.Present
-	addresses []netstate.AddressKey
-	services  []knownService
-}
-
-// knownService is one with how many destinations it had when it was last read, and those that
-// were added and removed since.
-type knownService struct {
-	netstate.ServiceKey
-	destinations int
-}
-
-func (p *place) empty() bool { return len(p.guard)+len(p.addresses)+len(p.services) == 0 }
-
-// service returns what is known of a service, which is known from now on.
-func (p *place) service(k netstate.ServiceKey) *knownService {
-	i := slices.IndexFunc(p.services, func(known knownService) bool { return known.ServiceKey == k })
-	if i < 0 {
-		i = len(p.services)
-		p.services = append(p.services, knownService{ServiceKey: k})
-	}
-	return &p.services[i]
-}
-
-// perform notes an operation that was applied to the key.
-func (p *place) perform(op netstate.Op) {
-	switch change := op.(type) {
-	case netstate.GuardChange:
-		netstate.State{Guard: p.guard}.Perform(op)
-	case netstate.AddressChange:
-		p.addresses = slices.DeleteFunc(p.addresses, func(k netstate.AddressKey) bool { return k == change.Entry })
-		if change.Verb != netstate.Del {
-			p.addresses = append(p.addresses, change.Entry)
-		}
-	case netstate.ServiceChange:
-		if change.Verb == netstate.Del {
-			p.services = slices.DeleteFunc(p.services, func(known knownService) bool { return known.ServiceKey == change.Entry })
-		} else {
-			p.service(change.Entry)
-		}
-	case netstate.DestinationChange:
-		service := p.service(change.Entry.Service)
-		switch change.Verb {
-		case netstate.Add:
-			service.destinations++
-		case netstate.Del:
-			service.destinations = max(service.destinations-1, 0)
-		case netstate.Set, netstate.Move:
-		}
-	}
-}
-
-// of returns a copy of what is known of a key.
-func (i *index) of(key netstate.Key) place {
-	p, known := i.keys[key]
-	if !known {
-		return place{}
-	}
-	return place{guard: maps.Clone(p.guard), addresses: slices.Clone(p.addresses), services: slices.Clone(p.services)}
-}
-
-// edit changes what is known of a key. It does so in place, so that an operation does
-// not cost what the key has: nobody else holds it, see of.
-func (i *index) edit(key netstate.Key, change func(*place)) {
-	if i.keys == nil {
-		i.keys = map[netstate.Key]*place{}
-	}
-	p := placeOf(i.keys, key)
-	if change(p); p.empty() {
-		delete(i.keys, key)
-	}
-}
-
-// placeOf returns the place of a key, which is there from now on.
-func placeOf(keys map[netstate.Key]*place, key netstate.Key) *place {
-	p, known := keys[key]
-	if !known {
-		p = &place{guard: map[netstate.GuardKey]netstate.Present{}}
-		keys[key] = p
-	}
-	return p
-}
-
-// perform notes an operation that was applied.
-func (i *index) perform(op netstate.Op) {
-	i.edit(op.Key(), func(p *place) { p.perform(op) })
-	if i.audits > 0 {
-		i.journal = append(i.journal, op)
-	}
-}
-
-// begin notes that an audit starts; replace needs what it returns.
-func (i *index) begin() int {
-	i.audits++
-	return len(i.journal)
-}
-
-func (i *index) end() {
-	if i.audits--; i.audits == 0 {
-		i.journal = nil
-	}
-}
-
-// replace puts what an audit found in place of what was known, and after it
-// what was applied since the audit began. Services of firewall marks stay: no
-// audit can tell whose they are.
-func (i *index) replace(fresh map[netstate.Key]*place, since int) {
-	for key, p := range i.keys {
-		if key.Mark != 0 {
-			fresh[key] = p
-		}
-		// After a flush of the ruleset only the index knows which clients the new guard must refuse.
-		if found := fresh[key]; found != nil && len(found.guard) == 0 {
-			found.guard = p.guard
-		}
-	}
-	i.filled, i.keys = true, fresh
-	for _, op := range i.journal[since:] {
-		i.edit(op.Key(), func(p *place) { p.perform(op) })
-	}
-}
-
-// keys audits: it reads the tables and fills the index with what is ours.
-func (c *Client) keys(ctx context.Context) ([]netstate.Key, error) {
-	c.mu.Lock()
-	since := c.index.begin()
-	c.mu.Unlock()
-	fresh, err := c.audit(ctx)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	defer c.index.end()
-	if err != nil {
-		return nil, err
-	}
-	owned := slices.SortedFunc(maps.Keys(fresh), netstate.Key.Compare)
-	c.index.replace(fresh, since)
-	return owned, nil
-}
-
-// audit finds what is ours. A VIP is ours if it is on netstate.DummyLink, a
-// service if its VIP is ours; on the announcement interface only such VIPs are
-// looked at, and all of the guard's table is ours by its name.
-func (c *Client) audit(ctx context.Context) (map[netstate.Key]*place, error) {
+// audit lists what the director owns: the VIPs on netstate.DummyLink, their copies on the
+// announcement interface, their services, and the whole guard table.
+func (c *Client) audit(ctx context.Context) (map[netstate.Key]*keyIndex, error) {
 	addresses, err := c.auditAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
-	keys := map[netstate.Key]*place{}
+	keys := map[netstate.Key]*keyIndex{}
 	for _, k := range addresses {
-		p := placeOf(keys, netstate.Key{Addr: k.Addr})
+		p := ensureKey(keys, netstate.Key{Addr: k.Addr})
 		p.addresses = append(p.addresses, k)
 	}
-	// The guard tells which marks are of which services.
-	guard, err := c.listGuard(ctx)
+	// The guard comes first, because listing it teaches the table the marks of services.
+	entries, err := c.Guard.nft.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	services, err := c.listServices(ctx, func(k netstate.Key) bool { return keys[k] != nil })
-	if err != nil && !errors.Is(err, ErrNoIPVS) {
+	services, err := c.table.Services(ctx, func(k netstate.Key) bool { return keys[k] != nil })
+	if err != nil && !errors.Is(err, ipvs.ErrNoIPVS) {
 		return nil, err
 	}
 	for k := range services {
-		placeOf(keys, k.Key).service(k)
+		ensureKey(keys, k.Key).service(k)
 	}
-	for _, k := range guard {
-		placeOf(keys, netstate.Key{Addr: k.VIP}).guard[k] = netstate.Present{}
+	for _, k := range entries {
+		ensureKey(keys, netstate.Key{Addr: k.VIP}).guard[k] = netstate.Present{}
 	}
 	return keys, nil
 }
 
-// auditAddresses lists the VIPs on the dummy device, and where they are on the
-// announcement interface too.
+// auditAddresses lists the VIPs on the dummy device and their copies on the announcement interface.
 func (c *Client) auditAddresses(ctx context.Context) ([]netstate.AddressKey, error) {
-	addresses, err := c.readNodeAddresses(ctx)
+	addresses, err := c.Links.NodeAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all := make([]netstate.AddressKey, 0, len(addresses.vips))
-	for addr := range addresses.vips {
+	all := make([]netstate.AddressKey, 0, len(addresses.VIPs))
+	for addr := range addresses.VIPs {
 		all = append(all, netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
 	}
 	name, err := c.announcementInterface()
 	if err != nil || name == "" {
 		return all, err
 	}
-	link, err := c.named(name)
+	link, err := c.Links.Resolve(name)
 	if err != nil {
 		return nil, err
 	}
-	for _, addr := range addresses.repeated[link.Index] {
+	for _, addr := range addresses.Copies[link.Index] {
 		all = append(all, netstate.AddressKey{Link: name, Addr: addr})
 	}
 	return all, nil
 }
 
-// announcementInterface is that of the last Prepare, of this process or, by the
-// record, of one before it; empty if there was none.
+// announcementInterface returns the interface of the last Prepare, by this process or an earlier
+// one, or "".
 func (c *Client) announcementInterface() (string, error) {
-	c.mu.Lock()
-	node := c.told.node
-	c.mu.Unlock()
-	if node != nil {
-		return node.Interface, nil
+	if name := c.uplink.Load(); name != nil {
+		return *name, nil
 	}
-	return c.record.announcementInterface()
+	file, err := c.sysctls.Record.Read()
+	return file.Interface, err
 }
 
-// observeAll reads what the kernel holds of several keys. What takes one look for all of
-// them has one.
-func (c *Client) observeAll(ctx context.Context, keys []netstate.Key) ([]netstate.Observation, []error) {
+// Observe reads the state of one key, at a cost that does not depend on other keys. It finds only
+// entries that this client applied or saw in its last audit. The first call runs an audit. All
+// values come from the kernel, except Destination.LastWeight.
+func (c *Client) Observe(ctx context.Context, key netstate.Key) (netstate.Observation, error) {
+	all, errs := c.ObserveAll(ctx, []netstate.Key{key})
+	return all[0], errs[0]
+}
+
+// ObserveAll is Observe for several keys, with fewer requests. It returns a result for each key.
+func (c *Client) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstate.Observation, []error) {
 	all, errs := make([]netstate.Observation, len(keys)), make([]error, len(keys))
-	known, err := c.known(ctx, keys)
-	if err != nil {
-		return all, fill(errs, 0, err)
+	if !c.index.isFilled() {
+		if _, err := c.Keys(ctx); err != nil {
+			return all, fill(errs, 0, err)
+		}
 	}
-	entries := map[netstate.GuardKey]netstate.Present{}
-	for _, k := range known {
-		maps.Copy(entries, k.guard)
-	}
-	guard := map[netstate.GuardKey]netstate.Present{}
-	if err := c.readGuard(ctx, entries, guard); err != nil {
-		return all, fill(errs, 0, err)
-	}
-	links := c.lookOnce()
+	indexed, entries := make([]keyIndex, len(keys)), map[netstate.GuardKey]netstate.Present{}
 	for i, key := range keys {
-		if all[i], errs[i] = c.observe(ctx, known[i], guard, links); errs[i] == nil {
-			c.learn(key, all[i].State)
+		indexed[i] = c.index.get(key)
+		maps.Copy(entries, indexed[i].guard)
+	}
+	if len(entries) > 0 {
+		var err error
+		if entries, err = c.Guard.nft.Read(ctx, maps.Keys(entries)); err != nil {
+			return all, fill(errs, 0, err)
+		}
+	}
+	o := observer{addresses: c.Links, services: c.table, guard: entries, find: c.Links.CachingFinder()}
+	for i, key := range keys {
+		if all[i], errs[i] = o.observe(ctx, indexed[i]); errs[i] == nil {
+			c.index.learn(key, all[i].State)
 		}
 	}
 	return all, errs
 }
 
-// observe reads what the kernel holds of what is known of one key. Guard are the entries
-// that the guard has.
-func (c *Client) observe(
-	ctx context.Context, known place, guard map[netstate.GuardKey]netstate.Present, links linkFinder,
-) (netstate.Observation, error) {
+// observer reads indexed entries from the kernel during one call of ObserveAll.
+type observer struct {
+	addresses *netdev.Links
+	services  interface {
+		Observe(ctx context.Context, k netstate.ServiceKey, expected int, into netstate.Observation) error
+	}
+	// guard holds the entries that the guard table has.
+	guard map[netstate.GuardKey]netstate.Present
+	find  netdev.Finder
+}
+
+func (o observer) observe(ctx context.Context, indexed keyIndex) (netstate.Observation, error) {
 	if err := ctx.Err(); err != nil {
 		return netstate.Observation{}, err
 	}
@@ -269,8 +137,8 @@ func (c *Client) observe(
 		Connections: map[netstate.DestinationKey]netstate.Connections{},
 		Order:       map[netstate.ServiceKey][]netstate.DestinationKey{},
 	}
-	for _, k := range known.addresses {
-		v, found, err := c.readAddress(k, links)
+	for _, k := range indexed.addresses {
+		v, found, err := o.addresses.ReadAddress(k, o.find)
 		if err != nil {
 			return netstate.Observation{}, fmt.Errorf("reading %s: %w", k, err)
 		}
@@ -278,74 +146,20 @@ func (c *Client) observe(
 			seen.Addresses[k] = v
 		}
 	}
-	for k := range known.guard {
-		if _, there := guard[k]; there {
+	for k := range indexed.guard {
+		if _, ok := o.guard[k]; ok {
 			seen.Guard[k] = netstate.Present{}
 		}
 	}
-	for _, k := range known.services {
-		if err := c.observeService(ctx, k, seen); err != nil {
+	for _, k := range indexed.services {
+		if err := o.services.Observe(ctx, k.ServiceKey, k.destinations, seen); err != nil {
 			return netstate.Observation{}, err
 		}
 	}
 	return seen, nil
 }
 
-func (c *Client) observeService(ctx context.Context, known knownService, seen netstate.Observation) error {
-	k := known.ServiceKey
-	service, found, err := c.readService(ctx, k)
-	if err != nil || !found {
-		return err
-	}
-	seen.Services[k] = service
-	destinations, order, err := c.readDestinations(ctx, k, known.destinations)
-	if err != nil {
-		return err
-	}
-	seen.Order[k] = order
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for d, v := range destinations {
-		seen.Destinations[d] = c.lastWeights.complete(d, v.value)
-		seen.Connections[d] = v.connections
-	}
-	return nil
-}
-
-// known returns where to look for the entries of each key.
-func (c *Client) known(ctx context.Context, keys []netstate.Key) ([]place, error) {
-	c.mu.Lock()
-	filled := c.index.filled
-	c.mu.Unlock()
-	if !filled {
-		if _, err := c.keys(ctx); err != nil {
-			return nil, err
-		}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	known := make([]place, len(keys))
-	for i, key := range keys {
-		known[i] = c.index.of(key)
-	}
-	return known, nil
-}
-
-// learn adds what was read to what is known. A service that was not found stays known,
-// until the next audit: it costs a look, and it may come back.
-func (c *Client) learn(key netstate.Key, seen netstate.State) {
-	destinations := map[netstate.ServiceKey]int{}
-	for k := range seen.Destinations {
-		destinations[k.Service]++
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.index.edit(key, func(known *place) {
-		for k := range seen.Services {
-			known.service(k)
-		}
-		for i := range known.services {
-			known.services[i].destinations = destinations[known.services[i].ServiceKey]
-		}
-	})
+// Intact reports whether a service exists and no other was deleted: see ipvs.Table.Intact.
+func (c *Client) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error) {
+	return c.table.Intact(ctx, k)
 }

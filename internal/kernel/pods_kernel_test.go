@@ -22,8 +22,8 @@ const (
 	podGate4, podGate6 = "10.244.0.1", "fd00:10:244::1"
 )
 
-// podOn makes a pod of the director's own node that is a real server: it has the VIPs
-// and answers on port 80.
+// podOn adds a pod to the director's node. It is a real server with the VIPs, and answers on port
+// 80.
 func (l *lab) podOn(link string) *netlab.NS {
 	l.t.Helper()
 	pod := routedPod(l.t, l.director, link, pod4, pod6)
@@ -32,8 +32,8 @@ func (l *lab) podOn(link string) *netlab.NS {
 	return pod
 }
 
-// routedPod makes a pod of a node, attached as the CNI plugin ptp does it: a veth pair, a
-// route to the pod on the one side and to the gateway on the other.
+// routedPod adds a pod to a node as the ptp CNI plugin does: with a veth pair and a route at each
+// end.
 func routedPod(t *testing.T, node *netlab.NS, link, ip4, ip6 string) *netlab.NS {
 	t.Helper()
 	pod := netlab.New(t)
@@ -61,7 +61,7 @@ func routedPod(t *testing.T, node *netlab.NS, link, ip4, ip6 string) *netlab.NS 
 	return pod
 }
 
-// onLink makes a route to what is reached without a gateway.
+// onLink adds a route without a gateway.
 func onLink(t *testing.T, ns *netlab.NS, link, prefix string) {
 	t.Helper()
 	dst, err := netlink.ParseIPNet(prefix)
@@ -94,15 +94,15 @@ func TestAPodOfTheDirectorsOwnNodeAnswers(t *testing.T) {
 		node         netstate.Node
 		want4, want6 bool
 	}{
-		"with its interface":                 {withPod, true, true},
-		"without: IPv4 takes it for martian": {guarded, false, true},
+		"with its interface": {withPod, true, true},
+		"without its interface, IPv4 replies are martians": {guarded, false, true},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
 			l.podOn("veth-pod")
 			l.director.SetSysctl("ipv4/conf/veth-pod/rp_filter", "1")
-			l.serve(tc.node, webPod)
+			l.program(tc.node, webPod)
 			dropped := dropInvalid(t, l.director)
 			for address, want := range map[string]bool{vip4 + ":80": tc.want4, "[" + vip6 + "]:80": tc.want6} {
 				if !want {
@@ -123,7 +123,7 @@ func TestAPodOfTheDirectorsOwnNodeAnswers(t *testing.T) {
 	}
 }
 
-func TestAPodCannotSpeakWithTheNodesAddresses(t *testing.T) {
+func TestTheGuardDropsNodeAddressesSpoofedByAPod(t *testing.T) {
 	for name, tc := range map[string]struct {
 		node       netstate.Node
 		wantPassed bool
@@ -134,18 +134,18 @@ func TestAPodCannotSpeakWithTheNodesAddresses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
 			pod := l.podOn("veth-pod")
-			l.serve(tc.node, web4)
-			heard := l.director.ReceiveUDP(director4 + ":9")
+			l.program(tc.node, web4)
+			received := l.director.ReceiveUDP(director4 + ":9")
 			pod.SendUDP(l.director.MAC("veth-pod"), director4+":1000", director4+":9", "spoofed")
 			pod.SendUDP(l.director.MAC("veth-pod"), pod4+":1000", director4+":9", "honest")
-			if got := heard("honest"); (len(got) == 2) != tc.wantPassed {
-				t.Errorf("the director heard %q, want the spoofed one among it: %t", got, tc.wantPassed)
+			if got := received("honest"); (len(got) == 2) != tc.wantPassed {
+				t.Errorf("the director received %q, want the spoofed datagram: %t", got, tc.wantPassed)
 			}
 		})
 	}
 }
 
-func TestInterfacesOfPodsArePutBackWhenTheyAreNotListed(t *testing.T) {
+func TestUnlistedPodInterfacesAreRestored(t *testing.T) {
 	ns, dir := node(t), t.TempDir()
 	for _, link := range []string{"veth-a", "veth-b"} {
 		ns.Dummy(link)
@@ -178,13 +178,13 @@ func TestInterfacesOfPodsArePutBackWhenTheyAreNotListed(t *testing.T) {
 	client := openAt(t, ns, dir)
 	prepare(t, client, prepared("veth-a", "veth-b", "veth-gone"))
 	check("prepared", "prepared")
-	// A process that knows nothing but the record puts back what is not listed.
+	// A new process restores unlisted interfaces from the record.
 	client = openAt(t, ns, dir)
 	prepare(t, client, prepared("veth-b"))
 	check("", "prepared")
 	prepare(t, client, prepared("veth-a", "veth-b"))
 	check("prepared", "prepared")
-	// One that is gone, and another of its name.
+	// An interface is deleted and then recreated.
 	if err := ns.Links().LinkDel(ns.Link("veth-b")); err != nil {
 		t.Fatal(err)
 	}
@@ -203,15 +203,14 @@ func TestInterfacesOfPodsArePutBackWhenTheyAreNotListed(t *testing.T) {
 	wantNothingLeft(t, ns, dir)
 }
 
-// A client of UDP has no connection that ends: the entry that ties it to a server
-// lives on after the server was taken out, unless it is told to go.
-func TestAClientOfUDPMovesWhenItsServerIsTakenOut(t *testing.T) {
+// A UDP flow never closes, so its entry would outlive the server unless it is expired.
+func TestAUDPClientMovesWhenItsServerIsDeleted(t *testing.T) {
 	l := newLab(t)
 	service := vip4 + ":53"
 	for i, s := range l.servers {
 		s.ServeUDP(service, []string{"s1", "s2"}[i])
 	}
-	want := l.serve(guarded, `
+	want := l.program(guarded, `
 guard 192.0.2.100
 guard UDP 192.0.2.100:53
 address 192.0.2.100 dev dummy-lvs src 192.0.2.2
@@ -219,8 +218,8 @@ service UDP 192.0.2.100:53 rr
 destination UDP 192.0.2.100:53 192.0.2.21:53 DR weight 1
 destination UDP 192.0.2.100:53 192.0.2.22:53 DR weight 1
 `)
-	ask := asker(t, l.client, service)
-	takeOut := func(name string) {
+	request := udpRequester(t, l.client, service)
+	deleteServer := func(name string) {
 		t.Helper()
 		addr := map[string]string{"s1": "192.0.2.21", "s2": "192.0.2.22"}[name]
 		for k := range want.Destinations {
@@ -231,22 +230,22 @@ destination UDP 192.0.2.100:53 192.0.2.22:53 DR weight 1
 		}
 		t.Fatalf("no destination %s", name)
 	}
-	first := ask(10)
+	first := request(10)
 	for range 3 {
-		if again := ask(10); again != first {
+		if again := request(10); again != first {
 			t.Fatalf("the client went from %q to %q for no reason", first, again)
 		}
 	}
-	takeOut(first)
-	// The datagram that finds the server gone may be lost.
-	if next := ask(3); next == first || next == "" {
-		t.Errorf("the client of %s is answered by %q after it was taken out", first, next)
+	deleteServer(first)
+	// The first datagram after the deletion may be lost.
+	if next := request(3); next == first || next == "" {
+		t.Errorf("the client of %s is answered by %q after the deletion", first, next)
 	}
 }
 
-// asker asks over UDP from one port, so many times at most, and returns the
-// first answer, or nothing.
-func asker(t *testing.T, ns *netlab.NS, address string) func(times int) string {
+// udpRequester returns a function that sends up to times requests from one port, and returns the
+// first response or "".
+func udpRequester(t *testing.T, ns *netlab.NS, address string) func(times int) string {
 	t.Helper()
 	var conn net.Conn
 	if err := ns.Do(func() error {

@@ -12,17 +12,20 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/moby/ipvs"
+	libipvs "github.com/moby/ipvs"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// node is a namespace with eth0 that goes nowhere.
+// node returns a namespace with an unconnected eth0.
 func node(t *testing.T) *netlab.NS {
 	t.Helper()
 	ns := netlab.New(t)
@@ -45,7 +48,7 @@ func read(ns *netlab.NS) map[string]string {
 	return values
 }
 
-func TestPrepareRecordsAndRestorePutsBack(t *testing.T) {
+func TestRestoreUndoesPrepare(t *testing.T) {
 	ns := node(t)
 	ns.SetSysctl("ipv4/conf/eth0/rp_filter", "1")
 	ns.SetSysctl("ipv4/vs/conn_reuse_mode", "0")
@@ -55,7 +58,7 @@ func TestPrepareRecordsAndRestorePutsBack(t *testing.T) {
 	longer := guarded
 	longer.Timeouts = netstate.Timeouts{TCP: 1000 * time.Second, UDP: 30 * time.Second}
 	prepare(t, first, longer)
-	bring(t, first, kerneltest.Parse(t, web4+"address 192.0.2.100 dev eth0\n"))
+	reconcile(t, first, kerneltest.Parse(t, web4+"address 192.0.2.100 dev eth0\n"))
 
 	want := map[string]string{
 		"ipv4/conf/eth0/arp_ignore": "1", "ipv4/conf/eth0/arp_announce": "2", "ipv4/conf/eth0/accept_local": "1",
@@ -70,9 +73,9 @@ func TestPrepareRecordsAndRestorePutsBack(t *testing.T) {
 	if diff := cmp.Diff(host, read(hostNamespace(t))); diff != "" {
 		t.Errorf("settings of another namespace changed (-before +after):\n%s", diff)
 	}
-	wantTimeouts(t, ns, ipvs.Config{TimeoutTCP: 1000 * time.Second, TimeoutTCPFin: 120 * time.Second, TimeoutUDP: 30 * time.Second})
+	wantTimeouts(t, ns, libipvs.Config{TimeoutTCP: 1000 * time.Second, TimeoutTCPFin: 120 * time.Second, TimeoutUDP: 30 * time.Second})
 
-	// A new process finds its own values and records nothing of them.
+	// A new process must not record our values as the original ones.
 	second := openAt(t, ns, dir)
 	prepare(t, second, longer)
 	if err := second.Restore(t.Context()); err != nil {
@@ -81,11 +84,11 @@ func TestPrepareRecordsAndRestorePutsBack(t *testing.T) {
 	if diff := cmp.Diff(found, read(ns)); diff != "" {
 		t.Errorf("restored settings (-found +got):\n%s", diff)
 	}
-	wantTimeouts(t, ns, ipvs.Config{TimeoutTCP: 900 * time.Second, TimeoutTCPFin: 120 * time.Second, TimeoutUDP: 300 * time.Second})
+	wantTimeouts(t, ns, libipvs.Config{TimeoutTCP: 900 * time.Second, TimeoutTCPFin: 120 * time.Second, TimeoutUDP: 300 * time.Second})
 	wantNothingLeft(t, ns, dir)
 }
 
-// hostNamespace is a second namespace that nobody prepares.
+// hostNamespace returns a namespace that is never prepared.
 func hostNamespace(t *testing.T) *netlab.NS {
 	t.Helper()
 	return node(t)
@@ -93,7 +96,7 @@ func hostNamespace(t *testing.T) *netlab.NS {
 
 func openAt(t *testing.T, ns *netlab.NS, dir string) *kernel.Client {
 	t.Helper()
-	client, err := kernel.New(kernel.Options{NetNS: ns.Path(), StateDir: dir, Timeout: patience})
+	client, err := kernel.New(netns.Options{NetNS: ns.Path(), StateDir: dir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +104,7 @@ func openAt(t *testing.T, ns *netlab.NS, dir string) *kernel.Client {
 	return client
 }
 
-func wantTimeouts(t *testing.T, ns *netlab.NS, want ipvs.Config) {
+func wantTimeouts(t *testing.T, ns *netlab.NS, want libipvs.Config) {
 	t.Helper()
 	got, err := rawIPVS(t, ns).GetConfig()
 	if err != nil {
@@ -112,10 +115,10 @@ func wantTimeouts(t *testing.T, ns *netlab.NS, want ipvs.Config) {
 	}
 }
 
-// rawIPVS speaks to IPVS as somebody else would.
-func rawIPVS(t *testing.T, ns *netlab.NS) *ipvs.Handle {
+// rawIPVS opens IPVS as another program would.
+func rawIPVS(t *testing.T, ns *netlab.NS) *libipvs.Handle {
 	t.Helper()
-	h, err := ipvs.New(ns.Path())
+	h, err := libipvs.New(ns.Path())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +155,7 @@ func TestRestoreByAProcessThatPreparedNothing(t *testing.T) {
 	}
 	found := read(ns)
 	prepare(t, before, guarded)
-	bring(t, before, kerneltest.Parse(t, web4+"address 192.0.2.100 dev eth0\n"))
+	reconcile(t, before, kerneltest.Parse(t, web4+"address 192.0.2.100 dev eth0\n"))
 	if err := openAt(t, ns, dir).Restore(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -160,13 +163,13 @@ func TestRestoreByAProcessThatPreparedNothing(t *testing.T) {
 		t.Errorf("restored settings (-found +got):\n%s", diff)
 	}
 	wantNothingLeft(t, ns, dir)
-	// Addresses that are not ours stay.
+	// Foreign addresses stay.
 	if addrs := ns.Addresses("eth0", unix.AF_INET); len(addrs) != 1 {
 		t.Errorf("eth0 has %v, want the node's address alone", addrs)
 	}
 }
 
-func TestSettingsOfARenamedInterfaceArePutBack(t *testing.T) {
+func TestSettingsOfARenamedInterfaceAreRestored(t *testing.T) {
 	ns, dir := node(t), t.TempDir()
 	ns.SetSysctl("ipv4/conf/eth0/rp_filter", "1")
 	found := read(ns)
@@ -213,20 +216,20 @@ func TestACrashBetweenRecordAndSettingIsHarmless(t *testing.T) {
 	}
 }
 
-func TestServicesOfOthersAreNeitherListedNorTouched(t *testing.T) {
+func TestForeignServicesAreIgnored(t *testing.T) {
 	ns, dir := node(t), t.TempDir()
 	foreign := rawIPVS(t, ns)
-	theirs := &ipvs.Service{
+	theirs := &libipvs.Service{
 		Address: net.ParseIP("192.0.2.200").To4(), Protocol: unix.IPPROTO_TCP, Port: 80, SchedName: "rr",
 		AddressFamily: unix.AF_INET, Netmask: 0xffffffff,
 	}
-	marked := &ipvs.Service{FWMark: 9, SchedName: "rr", AddressFamily: unix.AF_INET, Netmask: 0xffffffff}
-	for _, s := range []*ipvs.Service{theirs, marked} {
+	marked := &libipvs.Service{FWMark: 9, SchedName: "rr", AddressFamily: unix.AF_INET, Netmask: 0xffffffff}
+	for _, s := range []*libipvs.Service{theirs, marked} {
 		if err := foreign.NewService(s); err != nil {
 			t.Fatal(err)
 		}
-		if err := foreign.NewDestination(s, &ipvs.Destination{
-			Address: net.ParseIP("192.0.2.21").To4(), Port: 80, Weight: 1, ConnectionFlags: ipvs.ConnFwdDirectRoute,
+		if err := foreign.NewDestination(s, &libipvs.Destination{
+			Address: net.ParseIP("192.0.2.21").To4(), Port: 80, Weight: 1, ConnectionFlags: libipvs.ConnFwdDirectRoute,
 			AddressFamily: unix.AF_INET,
 		}); err != nil {
 			t.Fatal(err)
@@ -236,50 +239,47 @@ func TestServicesOfOthersAreNeitherListedNorTouched(t *testing.T) {
 
 	client := openAt(t, ns, dir)
 	prepare(t, client, guarded)
-	bring(t, client, kerneltest.Parse(t, web4))
+	reconcile(t, client, kerneltest.Parse(t, web4))
 	keys, err := client.Keys(t.Context())
 	if err != nil || len(keys) != 1 || keys[0].Addr != netip.MustParseAddr(vip4) {
 		t.Errorf("Keys() = %v, %v", keys, err)
 	}
-	for _, key := range []netstate.Key{{Addr: netip.MustParseAddr("192.0.2.200")}, {Mark: 9}} {
-		seen, err := client.Observe(t.Context(), key)
-		if err != nil || len(seen.Keys()) != 0 {
-			t.Errorf("Observe(%s) = %v, %v, want nothing", key, seen, err)
-		}
+	if seen := observe(t, client, netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}); len(seen.Keys()) != 0 {
+		t.Errorf("Observe() of a foreign address = %v, want nothing", seen)
 	}
 	if err := client.Restore(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	services, err := foreign.GetServices()
 	if err != nil || len(services) != 2 {
-		t.Fatalf("services of others: %v, %v", services, err)
+		t.Fatalf("foreign services: %v, %v", services, err)
 	}
 	for _, s := range services {
 		if list, err := foreign.GetDestinations(s); err != nil || len(list) != 1 {
-			t.Errorf("their destinations: %v, %v", list, err)
+			t.Errorf("foreign destinations: %v, %v", list, err)
 		}
 	}
 	if addrs := ns.Addresses("eth0", unix.AF_INET); len(addrs) != 2 {
-		t.Errorf("their addresses: %v", addrs)
+		t.Errorf("foreign addresses: %v", addrs)
 	}
 }
 
-func TestARestartAdoptsWhatIsThere(t *testing.T) {
+func TestARestartAdoptsTheKernelState(t *testing.T) {
 	ns, dir := node(t), t.TempDir()
 	want := kerneltest.Parse(t, web4+"address 192.0.2.100 dev eth0\n")
 	before := openAt(t, ns, dir)
 	prepare(t, before, guarded)
-	bring(t, before, want)
+	reconcile(t, before, want)
 
 	after := openAt(t, ns, dir)
-	holds(t, after, want) // even before Prepare
+	wantState(t, after, want) // even before Prepare
 	keys, err := after.Keys(t.Context())
 	if err != nil || len(keys) != 1 {
 		t.Errorf("Keys() = %v, %v", keys, err)
 	}
-	holds(t, after, want)
+	wantState(t, after, want)
 	if ops := netstate.Diff(observe(t, after, keys[0]), want); len(ops) != 0 {
-		t.Errorf("there is something to do: %v", ops)
+		t.Errorf("remaining operations: %v", ops)
 	}
 }
 
@@ -292,19 +292,19 @@ func observe(t *testing.T, k *kernel.Client, key netstate.Key) netstate.State {
 	return seen.State
 }
 
-func TestDriftIsSeen(t *testing.T) {
+func TestDriftIsDetected(t *testing.T) {
 	ns := node(t)
 	client := openAt(t, ns, t.TempDir())
 	want := kerneltest.Parse(t, web4)
 	prepare(t, client, guarded)
-	bring(t, client, want)
+	reconcile(t, client, want)
 	other := rawIPVS(t, ns)
 	service, err := other.GetServices()
 	if err != nil || len(service) != 1 {
 		t.Fatal(service, err)
 	}
-	// Without an audit: what we know of and is gone or changed.
-	if err := other.DelDestination(service[0], &ipvs.Destination{
+	// Without an audit, Observe detects changes of indexed entries.
+	if err := other.DelDestination(service[0], &libipvs.Destination{
 		Address: net.ParseIP("192.0.2.21").To4(), Port: 80, AddressFamily: unix.AF_INET,
 	}); err != nil {
 		t.Fatal(err)
@@ -313,40 +313,39 @@ func TestDriftIsSeen(t *testing.T) {
 	if len(got.Destinations) != 1 {
 		t.Errorf("destinations %v, want one", got.Destinations)
 	}
-	bring(t, client, want)
+	reconcile(t, client, want)
 	if err := other.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	if got := observe(t, client, want.Keys()[0]); len(got.Services)+len(got.Destinations) != 0 {
 		t.Errorf("observed %v after a flush", got)
 	}
-	bring(t, client, want)
-	holds(t, client, want)
-	// With an audit: an address that is gone although its route is left, and a
-	// service that somebody put on our VIP.
+	reconcile(t, client, want)
+	wantState(t, client, want)
+	// An audit also finds a deleted address whose route remains, and a foreign service on our VIP.
 	vip := netip.MustParseAddr(vip4)
 	leave := ns.LocalRoutes(vip)
 	ns.DeleteAddress(netstate.DummyLink, vip4+"/32")
-	putBack(t, ns, leave)
+	restoreRoutes(t, ns, leave)
 	extra := *service[0]
 	extra.Port, extra.Flags = 81, 0
 	if err := other.NewService(&extra); err != nil {
 		t.Fatal(err)
 	}
-	bring(t, client, want)
-	holds(t, client, want)
+	reconcile(t, client, want)
+	wantState(t, client, want)
 	if list, err := other.GetServices(); err != nil || len(list) != 2 {
-		t.Errorf("services %v, %v: what is not on the dummy device was touched", list, err)
+		t.Errorf("services %v, %v: a service whose VIP is not on the dummy device was changed", list, err)
 	}
-	bring(t, client, want) // now it is there again, so all its services are ours
+	reconcile(t, client, want) // the VIP exists again, so all its services are ours
 	if list, err := other.GetServices(); err != nil || len(list) != 1 {
-		t.Errorf("services %v, %v, want the stray one gone", list, err)
+		t.Errorf("services %v, %v, want the stray one deleted", list, err)
 	}
 }
 
-// putBack makes routes that are not there: newer kernels leave a local route
-// behind when its address goes.
-func putBack(t *testing.T, ns *netlab.NS, routes []netlink.Route) {
+// restoreRoutes adds routes again, to simulate newer kernels, which keep a local route after its
+// address is deleted.
+func restoreRoutes(t *testing.T, ns *netlab.NS, routes []netlink.Route) {
 	t.Helper()
 	if len(routes) == 0 {
 		t.Fatal("there was no route")
@@ -358,15 +357,15 @@ func putBack(t *testing.T, ns *netlab.NS, routes []netlink.Route) {
 	}
 }
 
-func TestARouteThatOutlivedItsAddressGoesWithTheVIP(t *testing.T) {
+func TestDeletingAVIPDeletesItsOrphanedRoute(t *testing.T) {
 	ns := node(t)
 	client := open(t, ns)
 	prepare(t, client, guarded)
-	bring(t, client, kerneltest.Parse(t, web4))
+	reconcile(t, client, kerneltest.Parse(t, web4))
 	vip := netip.MustParseAddr(vip4)
 	routes := ns.LocalRoutes(vip)
 	ns.DeleteAddress(netstate.DummyLink, vip4+"/32")
-	putBack(t, ns, routes)
+	restoreRoutes(t, ns, routes)
 	apply(t, client, netstate.AddressChange{
 		Verb: netstate.Del, Entry: netstate.AddressKey{Link: netstate.DummyLink, Addr: vip},
 	})
@@ -379,7 +378,7 @@ func TestFacts(t *testing.T) {
 	l := newLab(t)
 	l.director.Dummy("kube-ipvs0")
 	l.director.Gateway("192.0.2.1")
-	l.serve(guarded, web4)
+	l.program(guarded, web4)
 	facts, err := l.kernel.Facts(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -401,9 +400,9 @@ func TestFacts(t *testing.T) {
 		KubeProxyIPVS: true,
 	}
 	if !facts.Schedulers["twos"] {
-		want.Missing = []kernel.ModuleMissing{{Name: "ip_vs_twos", Feature: "scheduler twos: VirtualServers that use it are not forwarded"}}
+		want.Missing = []kmod.Missing{{Name: "ip_vs_twos", Feature: "scheduler twos: VirtualServers that use it are not forwarded"}}
 	}
-	// Link-local addresses are the kernel's own choice.
+	// The kernel generates the link-local addresses.
 	var global []netip.Prefix
 	for _, p := range facts.Addresses {
 		if !p.Addr().IsLinkLocalUnicast() {
@@ -419,7 +418,7 @@ func TestFacts(t *testing.T) {
 	}
 	services, err := rawIPVS(t, l.director).GetServices()
 	if err != nil || len(services) != 1 {
-		t.Errorf("services %v, %v: asking for schedulers left something", services, err)
+		t.Errorf("services %v, %v: probing the schedulers added one", services, err)
 	}
 }
 
@@ -438,7 +437,7 @@ func TestEveryScheduler(t *testing.T) {
 			Value: netstate.Service{Scheduler: name, PersistencePrefix: 32},
 		}
 		err := client.Apply(t.Context(), op)
-		var missing kernel.SchedulerUnavailable
+		var missing ipvs.SchedulerUnavailable
 		if usable && err != nil {
 			t.Errorf("scheduler %s: %v", name, err)
 		}

@@ -4,60 +4,70 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-func TestAnInterfaceThatAnnouncesNoMoreIsPutBack(t *testing.T) {
-	// No interface of the machine that this runs on.
+func TestThePreviousAnnouncementInterfaceIsRestored(t *testing.T) {
+	// The test host has no interface of this name.
 	const before = "lvs-before"
 	found := map[string]string{}
 	for _, link := range []string{"all", before} {
 		for _, name := range []string{"arp_ignore", "arp_announce", "accept_local", "rp_filter"} {
-			found[confPath(link, name)] = "0"
+			found[sysctl.ConfPath(link, name)] = "0"
 		}
 	}
-	found[confPath(before, "rp_filter")] = "1"
+	found[sysctl.ConfPath(before, "rp_filter")] = "1"
 	cases := map[string]struct {
 		node netstate.Node
-		want map[string]string // what differs from what was found
+		want map[string]string // differences from the original values
 	}{
-		"for another one": {
+		"replaced by another interface": {
 			node: netstate.Node{Interface: "lvs-after"},
-			want: map[string]string{confPath(before, "arp_ignore"): "1", confPath(before, "arp_announce"): "2"},
+			want: map[string]string{sysctl.ConfPath(before, "arp_ignore"): "1", sysctl.ConfPath(before, "arp_announce"): "2"},
 		},
-		"but for what it needs beside another one": {
+		"replaced, but still a pod interface": {
 			node: netstate.Node{Interface: "lvs-after", Links: []string{before}},
 			want: map[string]string{
-				confPath(before, "arp_ignore"): "1", confPath(before, "arp_announce"): "2",
-				confPath(before, "accept_local"): "1", confPath(before, "rp_filter"): "2",
+				sysctl.ConfPath(before, "arp_ignore"): "1", sysctl.ConfPath(before, "arp_announce"): "2",
+				sysctl.ConfPath(before, "accept_local"): "1", sysctl.ConfPath(before, "rp_filter"): "2",
 			},
 		},
-		"not while it announces": {
+		"not replaced": {
 			node: netstate.Node{Interface: before},
 			want: map[string]string{
-				confPath(before, "arp_ignore"): "1", confPath(before, "arp_announce"): "2",
-				confPath(before, "accept_local"): "1", confPath(before, "rp_filter"): "2",
+				sysctl.ConfPath(before, "arp_ignore"): "1", sysctl.ConfPath(before, "arp_announce"): "2",
+				sysctl.ConfPath(before, "accept_local"): "1", sysctl.ConfPath(before, "rp_filter"): "2",
 			},
 		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			tr := newTree(t, t.TempDir(), found)
-			c, err := New(Options{Sysctls: tr.root, StateDir: t.TempDir()})
+			root := t.TempDir()
+			for name, value := range found {
+				path := filepath.Join(root, name)
+				if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(value), 0o600)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c, err := New(netns.Options{Sysctls: root, StateDir: t.TempDir()})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.Close() //nolint:errcheck // nothing was written
-			s := sysctls{root: tr.root, record: c.record}
-			// It ends with IPVS's settings, which are not there.
-			if err := s.prepareDirector(before, false); !errors.Is(err, fs.ErrNotExist) {
+			// Only the IPVS settings fail, because the tree lacks them.
+			s := c.sysctls
+			if err := s.PrepareDirector(before, false); !errors.Is(err, fs.ErrNotExist) {
 				t.Fatal(err)
 			}
-			if err := c.record.noteInterface(2, before); err != nil {
+			if err := s.Record.SetInterface(2, before); err != nil {
 				t.Fatal(err)
 			}
 			if err := c.leaveInterface(t.Context(), tc.node); err != nil {
@@ -65,7 +75,13 @@ func TestAnInterfaceThatAnnouncesNoMoreIsPutBack(t *testing.T) {
 			}
 			want := maps.Clone(found)
 			maps.Copy(want, tc.want)
-			if diff := cmp.Diff(want, tr.all(found)); diff != "" {
+			got := map[string]string{}
+			for name := range found {
+				if got[name], err = s.Read(name); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("settings (-want +got):\n%s", diff)
 			}
 		})

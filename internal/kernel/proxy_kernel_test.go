@@ -15,8 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 )
 
-// proxyVIPs translates what is tracked and for a VIP to a new pod of the node, in tables and chains that
-// are named as kube-proxy's.
+// proxyVIPs simulates kube-proxy: it DNATs tracked packets for the VIPs to a new pod of the node.
 func proxyVIPs(t *testing.T, ns *netlab.NS, node int) {
 	t.Helper()
 	ip4, ip6 := podAddresses(node, 9)
@@ -42,7 +41,7 @@ func proxyVIPs(t *testing.T, ns *netlab.NS, node int) {
 	flush(t, conn)
 }
 
-// newProxiedCluster is a cluster whose kube-proxy knows the VIPs, and is to serve their internal clients.
+// newProxiedCluster returns a cluster in which kube-proxy handles the internal clients of the VIPs.
 func newProxiedCluster(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t)
@@ -56,12 +55,12 @@ func newProxiedCluster(t *testing.T) *cluster {
 		}
 	}
 	for i, k := range c.kernels {
-		bring(t, k, kerneltest.Parse(t, c.services(i)+internal))
+		reconcile(t, k, kerneltest.Parse(t, c.services(i)+internal))
 	}
 	return c
 }
 
-func TestKubeProxyServesInternalClientsAlone(t *testing.T) {
+func TestKubeProxyHandlesOnlyInternalClients(t *testing.T) {
 	c := newProxiedCluster(t)
 	if facts, err := c.kernels[0].Facts(t.Context()); err != nil || facts.KubeProxyRules != "nftables" {
 		t.Errorf("kube-proxy's rules are %q (%v), want nftables", facts.KubeProxyRules, err)
@@ -73,13 +72,13 @@ func TestKubeProxyServesInternalClientsAlone(t *testing.T) {
 	}
 	c.deliver(0, nil)
 	for _, address := range families {
-		for _, asker := range []*netlab.NS{c.nodes[0], c.pods["d1"]} {
-			wantCounts(t, count(t, asker, "tcp", address, 4), map[string]int{"kube-proxy": 4})
+		for _, client := range []*netlab.NS{c.nodes[0], c.pods["d1"]} {
+			wantCounts(t, count(t, client, "tcp", address, 4), map[string]int{"kube-proxy": 4})
 		}
 	}
 }
 
-// TestKubeProxyTakesNoOpenConnectionInAHandover: a director with pods tracks what another one hands to it.
+// A director with local pods tracks the connections that another director relays to it.
 func TestKubeProxyTakesNoOpenConnectionInAHandover(t *testing.T) {
 	newProxiedCluster(t).wantHandoversUnnoticed()
 }

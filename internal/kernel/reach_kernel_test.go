@@ -14,13 +14,13 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// reaching is a namespace with every kind of route.
-func reaching(t *testing.T) *netlab.NS {
+// routedNamespace returns a namespace with every kind of route.
+func routedNamespace(t *testing.T) *netlab.NS {
 	t.Helper()
 	ns := netlab.New(t)
 	ns.SetSysctl("ipv6/conf/default/accept_dad", "0")
@@ -52,9 +52,9 @@ func reaching(t *testing.T) *netlab.NS {
 }
 
 func TestReach(t *testing.T) {
-	ns := reaching(t)
+	ns := routedNamespace(t)
 	client := open(t, ns)
-	for addr, want := range map[string]kernel.Reach{
+	for addr, want := range map[string]route.Reach{
 		"192.0.2.77":      {Link: "eth0"},
 		"2001:db8::77":    {Link: "eth0"},
 		pod4:              {Link: "veth-pod"},
@@ -73,7 +73,7 @@ func TestReach(t *testing.T) {
 		"192.0.2.255":     {}, // broadcast
 		"224.0.0.9":       {},
 	} {
-		got, err := client.Reach(t.Context(), netip.MustParseAddr(addr))
+		got, err := client.Routes.Reach(t.Context(), netip.MustParseAddr(addr))
 		if err != nil {
 			t.Errorf("Reach(%s) = %v", addr, err)
 		}
@@ -83,26 +83,26 @@ func TestReach(t *testing.T) {
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	if _, err := client.Reach(ended, netip.MustParseAddr(pod4)); !errors.Is(err, context.Canceled) {
-		t.Errorf("Reach() after the end = %v", err)
+	if _, err := client.Routes.Reach(ended, netip.MustParseAddr(pod4)); !errors.Is(err, context.Canceled) {
+		t.Errorf("Reach() with a canceled context = %v", err)
 	}
 }
 
-// A VIP of the node's own is local, which says nothing about its real servers.
+// A VIP is a local address on a director.
 func TestReachOfAVIP(t *testing.T) {
 	l := newLab(t)
-	l.serve(guarded, web4)
-	got, err := l.kernel.Reach(t.Context(), netip.MustParseAddr(vip4))
-	if want := (kernel.Reach{Link: netstate.DummyLink, Local: true}); err != nil || got != want && got != (kernel.Reach{Link: "lo", Local: true}) {
+	l.program(guarded, web4)
+	got, err := l.kernel.Routes.Reach(t.Context(), netip.MustParseAddr(vip4))
+	if want := (route.Reach{Link: netstate.DummyLink, Local: true}); err != nil || got != want && got != (route.Reach{Link: "lo", Local: true}) {
 		t.Errorf("Reach() = %+v, %v, want %+v", got, err, want)
 	}
 }
 
-func TestWatchRoutesTellsOfEveryChange(t *testing.T) {
-	ns := reaching(t)
+func TestWatchRoutesSignalsEveryChange(t *testing.T) {
+	ns := routedNamespace(t)
 	client := open(t, ns)
 	ctx, end := context.WithCancel(t.Context())
-	changed, err := client.WatchRoutes(ctx)
+	changed, err := client.Routes.WatchRoutes(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,12 +116,12 @@ func TestWatchRoutesTellsOfEveryChange(t *testing.T) {
 		do   func() error
 	}{
 		{"a route", func() error { return links.RouteAdd(route) }},
-		{"no route", func() error { return links.RouteDel(route) }},
+		{"a deleted route", func() error { return links.RouteDel(route) }},
 		{"a rule", func() error { return links.RuleAdd(rule) }},
 		{"an address", func() error { ns.Address("eth0", "192.0.2.3/24"); return nil }},
 		{"an IPv6 address", func() error { ns.Address("eth0", "2001:db8::3/64"); return nil }},
 		{"an interface", func() error { ns.Dummy("veth-other"); return nil }},
-		{"an interface less", func() error { return links.LinkDel(ns.Link("veth-pod")) }},
+		{"a deleted interface", func() error { return links.LinkDel(ns.Link("veth-pod")) }},
 	} {
 		if err := step.do(); err != nil {
 			t.Fatalf("%s: %v", step.name, err)
@@ -131,10 +131,10 @@ func TestWatchRoutesTellsOfEveryChange(t *testing.T) {
 			if !open {
 				t.Fatalf("%s: the watch ended", step.name)
 			}
-		case <-time.After(patience):
-			t.Fatalf("%s: nobody noticed", step.name)
+		case <-time.After(timeout):
+			t.Fatalf("%s: no signal", step.name)
 		}
-		// One step may tell more than once.
+		// One step may cause several signals.
 		for quiet := false; !quiet; {
 			select {
 			case <-changed:
@@ -148,15 +148,15 @@ func TestWatchRoutesTellsOfEveryChange(t *testing.T) {
 	}
 }
 
-// A director that adds a thousand VIPs must not look all real servers up a thousand times.
-func TestWatchRoutesTellsOfNoVIP(t *testing.T) {
+// Adding a thousand VIPs must not cause a thousand lookups of every real server.
+func TestWatchRoutesIgnoresVIPs(t *testing.T) {
 	l := newLab(t)
-	l.serve(guarded, web4)
-	changed, err := l.kernel.WatchRoutes(t.Context())
+	l.program(guarded, web4)
+	changed, err := l.kernel.Routes.WatchRoutes(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A director that is alone has them on the announcement interface as well.
+	// A lone director also has the VIPs on the announcement interface.
 	for _, text := range []string{"192.0.2.77", "2001:db8::77", vip4} {
 		on := func(link string) netstate.AddressKey {
 			return netstate.AddressKey{Link: link, Addr: netip.MustParseAddr(text)}
@@ -168,7 +168,7 @@ func TestWatchRoutesTellsOfNoVIP(t *testing.T) {
 			{Verb: netstate.Del, Entry: on(netstate.DummyLink)},
 		}
 		if text == vip4 {
-			changes = changes[1:3] // It was there before.
+			changes = changes[1:3] // This VIP is already on the dummy device.
 		}
 		for _, change := range changes {
 			if err := l.kernel.Apply(t.Context(), change); err != nil {
@@ -178,7 +178,7 @@ func TestWatchRoutesTellsOfNoVIP(t *testing.T) {
 	}
 	select {
 	case <-changed:
-		t.Error("a VIP that comes and goes has real servers looked up")
+		t.Error("a VIP change was signaled")
 	case <-time.After(300 * time.Millisecond):
 	}
 }

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 )
 
 // loAddresses maps addresses on lo to their labels.
@@ -38,18 +39,18 @@ func arpSettings(ns *netlab.NS) map[string]string {
 func TestARealServerOnAHost(t *testing.T) {
 	ns, dir := netlab.New(t), t.TempDir()
 	ns.SetSysctl("ipv4/conf/all/arp_announce", "1")
-	// Somebody has put one VIP there by hand, as lo:0.
+	// An administrator has added one VIP as lo:0.
 	ns.LabelledAddress("lo", "192.0.2.201/32", "lo:0")
 	found, before := arpSettings(ns), loAddresses(t, ns)
 
-	server, err := kernel.NewRealServer(kernel.Options{NetNS: ns.Path(), StateDir: dir, Timeout: patience})
+	server, err := loopback.NewRealServer(netns.Options{NetNS: ns.Path(), StateDir: dir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close() //nolint:errcheck // what it made is what counts
+	defer server.Close() //nolint:errcheck // only the kernel state matters
 	steps := []struct {
 		vips []string
-		want map[string]string // besides what was there
+		want map[string]string // in addition to the initial addresses
 	}{
 		{[]string{vip4, vip6}, map[string]string{vip4 + "/32": "lo:1", vip6 + "/128": ""}},
 		{[]string{vip4, vip6}, map[string]string{vip4 + "/32": "lo:1", vip6 + "/128": ""}},
@@ -83,11 +84,11 @@ func TestARealServerOnAHost(t *testing.T) {
 	}
 
 	// Another process, which prepared nothing, cleans up.
-	after, err := kernel.NewRealServer(kernel.Options{NetNS: ns.Path(), StateDir: dir, Timeout: patience})
+	after, err := loopback.NewRealServer(netns.Options{NetNS: ns.Path(), StateDir: dir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer after.Close() //nolint:errcheck // what it made is what counts
+	defer after.Close() //nolint:errcheck // only the kernel state matters
 	for range 2 {
 		if err := after.Restore(t.Context()); err != nil {
 			t.Fatal(err)
@@ -104,18 +105,18 @@ func TestARealServerOnAHost(t *testing.T) {
 	}
 }
 
-// The point of the settings: nobody but the director answers for the VIP.
+// Only the director may answer ARP and NDP for the VIP.
 func TestARealServerDoesNotAnswerForTheVIP(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	client := segment.Host(client4+"/24", "2001:db8::10/64")
-	host := segment.Host("192.0.2.21/24", "2001:db8::21/64")
+	network := netlab.NewSegment(t)
+	client := network.Host(client4+"/24", "2001:db8::10/64")
+	host := network.Host("192.0.2.21/24", "2001:db8::21/64")
 	prepareServer(t, host)
 	for _, vip := range []string{vip4, vip6} {
 		if err := client.Silent(vip); err != nil {
 			t.Error(err)
 		}
 	}
-	// It does answer for its own, so that the check can fail.
+	// Control: it does answer for its own addresses.
 	for _, addr := range []string{"192.0.2.21", "2001:db8::21"} {
 		if err := client.Ping(addr); err != nil {
 			t.Errorf("ping %s: %v", addr, err)
@@ -123,14 +124,14 @@ func TestARealServerDoesNotAnswerForTheVIP(t *testing.T) {
 	}
 }
 
-// The main thread of a process outlives its goroutines. In another namespace it
-// would keep that one, and mislead whoever reads /proc/self.
-func TestTheMainThreadStaysWhereItIs(t *testing.T) {
+// The main thread never exits. Inside another namespace it would keep that alive, and /proc/self
+// would show the wrong one.
+func TestTheMainThreadNeverChangesNamespace(t *testing.T) {
 	before, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := kernel.NewRealServer(kernel.Options{NetNS: netlab.New(t).Path(), StateDir: t.TempDir(), Timeout: patience})
+	server, err := loopback.NewRealServer(netns.Options{NetNS: netlab.New(t).Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

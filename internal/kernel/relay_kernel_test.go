@@ -17,9 +17,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
-// echoes serves the echo port of both VIPs.
+// echoes has a service on the echo port of both VIPs.
 const echoes = `
 guard 192.0.2.100
 guard TCP 192.0.2.100:7
@@ -38,7 +39,7 @@ destination TCP [2001:db8::100]:7 [2001:db8::22]:7 DR weight 1
 // otherEchoes is the same on the other director.
 var otherEchoes = strings.ReplaceAll(echoes, "src 192.0.2.2", "src "+other4)
 
-// pair is a lab with a second director, both of which serve echoes.
+// pair is a lab with a second director. Both have the state echoes.
 type pair struct {
 	*lab
 	other       *netlab.NS
@@ -53,11 +54,11 @@ func newPair(t *testing.T) pair {
 	for _, s := range p.servers {
 		s.ServeEcho("[::]:7")
 	}
-	p.other = p.segment.Host(other4+"/24", other6+"/64")
+	p.other = p.network.Host(other4+"/24", other6+"/64")
 	p.otherKernel = open(t, p.other)
-	p.serve(guarded, echoes)
+	p.program(guarded, echoes)
 	prepare(t, p.otherKernel, guarded)
-	bring(t, p.otherKernel, kerneltest.Parse(t, otherEchoes))
+	reconcile(t, p.otherKernel, kerneltest.Parse(t, otherEchoes))
 	return p
 }
 
@@ -73,7 +74,7 @@ func (p pair) moveBack() {
 	p.client.Neighbor("eth0", vip6, p.director.MAC("eth0"))
 }
 
-// both says where packets of both VIPs go.
+// both returns relay targets for both VIPs.
 func both(to4, to6 string) map[netip.Addr]netip.Addr {
 	return map[netip.Addr]netip.Addr{
 		netip.MustParseAddr(vip4): netip.MustParseAddr(to4),
@@ -82,30 +83,30 @@ func both(to4, to6 string) map[netip.Addr]netip.Addr {
 }
 
 // toFirst is the other director's relay to the first.
-func (p pair) toFirst() kernel.Relay {
-	return kernel.Relay{
+func (p pair) toFirst() guard.Relay {
+	return guard.Relay{
 		Interface: "eth0",
 		To:        both(director4, "2001:db8::2"),
 		Directors: []net.HardwareAddr{p.director.MAC("eth0")},
 	}
 }
 
-func (p pair) toOther() kernel.Relay {
-	return kernel.Relay{
+func (p pair) toOther() guard.Relay {
+	return guard.Relay{
 		Interface: "eth0",
 		To:        both(other4, other6),
 		Directors: []net.HardwareAddr{p.other.MAC("eth0")},
 	}
 }
 
-func setRelay(t *testing.T, k *kernel.Client, relay kernel.Relay) {
+func setRelay(t *testing.T, k *kernel.Client, relay guard.Relay) {
 	t.Helper()
-	if err := k.SetRelay(t.Context(), relay); err != nil {
+	if err := k.Guard.SetRelay(t.Context(), relay); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestOpenConnectionsLiveThroughAMoveOfTheVIP(t *testing.T) {
+func TestTheRelayKeepsConnectionsWhenTheVIPMoves(t *testing.T) {
 	for name, address := range map[string]string{"IPv4": vip4 + ":7", "IPv6": "[" + vip6 + "]:7"} {
 		t.Run(name, func(t *testing.T) {
 			p := newPair(t)
@@ -113,19 +114,19 @@ func TestOpenConnectionsLiveThroughAMoveOfTheVIP(t *testing.T) {
 			setRelay(t, p.kernel, p.toOther())
 			conn := p.client.Connect("tcp", address)
 			if got := conn.Echo("before"); got != "before" {
-				t.Fatalf("the connection says %q", got)
+				t.Fatalf("the echo is %q", got)
 			}
 			p.move()
 			for range 3 {
 				if got := conn.Echo("after"); got != "after" {
-					t.Fatalf("the connection says %q", got)
+					t.Fatalf("the echo is %q", got)
 				}
 			}
 			if got := p.client.Connect("tcp", address).Echo("new"); got != "new" {
-				t.Errorf("a new connection says %q", got)
+				t.Errorf("a new connection echoed %q", got)
 			}
 			// Without the relay the new director does not know the connection.
-			setRelay(t, p.otherKernel, kernel.Relay{})
+			setRelay(t, p.otherKernel, guard.Relay{})
 			if _, err := conn.Try("unknown"); !errors.Is(err, syscall.ECONNRESET) {
 				t.Errorf("without a relay: %v, want a reset", err)
 			}
@@ -133,9 +134,8 @@ func TestOpenConnectionsLiveThroughAMoveOfTheVIP(t *testing.T) {
 	}
 }
 
-// TestEachVIPIsHandedOnByItself: VIPs of another group may have come from another
-// director, or have none to be handed on to.
-func TestEachVIPIsHandedOnByItself(t *testing.T) {
+// VIPs of different groups can have different previous directors, or none.
+func TestEachVIPIsRelayedSeparately(t *testing.T) {
 	p := newPair(t)
 	opened := map[string]string{vip4: vip4 + ":7", vip6: "[" + vip6 + "]:7"}
 	for _, vip := range []string{vip4, vip6, vip4} {
@@ -159,16 +159,16 @@ func TestEachVIPIsHandedOnByItself(t *testing.T) {
 		for other, conn := range conns {
 			_, err := conn.Try("after")
 			if other == vip && err != nil {
-				t.Errorf("only %s is handed on, and its connection ends: %v", vip, err)
+				t.Errorf("only %s is relayed, but its connection ended: %v", vip, err)
 			}
 			if other != vip && !errors.Is(err, syscall.ECONNRESET) {
-				t.Errorf("only %s is handed on, and a connection to %s ends by %v, want a reset", vip, other, err)
+				t.Errorf("only %s is relayed, and a connection to %s ended with %v, want a reset", vip, other, err)
 			}
 		}
 	}
 }
 
-func TestAnotherVIPIsHandedOnWithoutARuleThatChanges(t *testing.T) {
+func TestChangingRelayedVIPsKeepsTheRules(t *testing.T) {
 	ns := node(t)
 	k, conn := open(t, ns), dialNFT(t, ns)
 	prepare(t, k, guarded)
@@ -180,7 +180,7 @@ func TestAnotherVIPIsHandedOnWithoutARuleThatChanges(t *testing.T) {
 		{"192.0.2.100": other4, "192.0.2.101": "192.0.2.4"},
 		{"192.0.2.103": other4},
 	} {
-		relay := kernel.Relay{Interface: "eth0", To: map[netip.Addr]netip.Addr{}}
+		relay := guard.Relay{Interface: "eth0", To: map[netip.Addr]netip.Addr{}}
 		want := map[string]string{}
 		for vip, director := range to {
 			relay.To[netip.MustParseAddr(vip)] = netip.MustParseAddr(director)
@@ -196,7 +196,7 @@ func TestAnotherVIPIsHandedOnWithoutARuleThatChanges(t *testing.T) {
 			got[string(e.Key)] = string(e.Val)
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("handed on (-want +got):\n%s", diff)
+			t.Errorf("relay targets (-want +got):\n%s", diff)
 		}
 		rules, err := conn.GetRules(table, &nftables.Chain{Table: table, Name: "input"})
 		if err != nil || len(rules) == 0 {
@@ -213,7 +213,7 @@ func TestAnotherVIPIsHandedOnWithoutARuleThatChanges(t *testing.T) {
 
 func TestAConnectionThatNoDirectorKnowsIsReset(t *testing.T) {
 	p := newPair(t)
-	// Opened past the directors, so that neither has it.
+	// The connection bypasses the directors, so neither knows it.
 	p.client.Neighbor("eth0", vip4, p.servers[0].MAC("eth0"))
 	conn := p.client.Connect("tcp", vip4+":7")
 	conn.Echo("hello")
@@ -226,9 +226,8 @@ func TestAConnectionThatNoDirectorKnowsIsReset(t *testing.T) {
 	}
 }
 
-// TestNothingCirclesBetweenDirectorsThatDoNotKnowEachOther: neither has the other's MAC
-// address, so each hands on what the other has handed on.
-func TestNothingCirclesBetweenDirectorsThatDoNotKnowEachOther(t *testing.T) {
+// Neither director has the other's MAC address, so each would relay the other's packets back.
+func TestTheRelayDoesNotLoopBetweenUnknownDirectors(t *testing.T) {
 	for _, vip := range []string{vip4, vip6} {
 		t.Run(vip, func(t *testing.T) {
 			p := newPair(t)
@@ -254,7 +253,7 @@ func TestTheRelayOutlivesItsProcessAndAFlush(t *testing.T) {
 	p.move()
 	conn.Echo("moved")
 
-	// The next process has not decided yet.
+	// A new process has not called SetRelay yet.
 	next := open(t, p.other)
 	prepare(t, next, guarded)
 	conn.Echo("adopted")
@@ -263,30 +262,29 @@ func TestTheRelayOutlivesItsProcessAndAFlush(t *testing.T) {
 	for _, table := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyINet} {
 		nft.DelTable(&nftables.Table{Name: "lvs-operator", Family: table})
 	}
-	// Without a guard a packet meets a reset, be it only the acknowledgement that the
-	// client had put off.
+	// Without a guard, even the client's delayed ACK would cause a reset.
 	p.moveBack()
 	flush(t, nft)
 	prepare(t, p.otherKernel, guarded)
 	p.move()
-	// The guard is whole before the audit.
+	// Prepare alone restores the complete guard.
 	conn.Echo("repaired")
-	bring(t, p.otherKernel, kerneltest.Parse(t, otherEchoes))
+	reconcile(t, p.otherKernel, kerneltest.Parse(t, otherEchoes))
 	conn.Echo("audited")
 }
 
-func TestANeighbourThatIsGoneIsFoundOut(t *testing.T) {
+func TestProbeDetectsAnUnreachableNeighbor(t *testing.T) {
 	l := newLab(t)
 	server := netip.MustParseAddr("192.0.2.21")
-	look := func(want bool) {
+	waitFor := func(want bool) {
 		t.Helper()
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(timeout)
 		for time.Now().Before(deadline) {
-			there, err := l.kernel.Probe(t.Context(), "eth0", server)
+			there, err := l.kernel.Links.Probe(t.Context(), "eth0", server)
 			if err != nil {
 				t.Fatal(err)
 			}
-			mac, err := l.kernel.Neighbor(t.Context(), "eth0", server)
+			mac, err := l.kernel.Links.Neighbor(t.Context(), "eth0", server)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -295,15 +293,15 @@ func TestANeighbourThatIsGoneIsFoundOut(t *testing.T) {
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		t.Fatalf("the neighbour is not found to be there: %t", want)
+		t.Fatalf("the neighbor did not reach the state reachable=%t", want)
 	}
-	look(true)
+	waitFor(true)
 	if err := l.servers[0].Links().LinkSetDown(l.servers[0].Link("eth0")); err != nil {
 		t.Fatal(err)
 	}
-	look(false)
+	waitFor(false)
 	l.servers[0].Up("eth0")
-	look(true)
+	waitFor(true)
 }
 
 func TestNoRelayIsLeftBehind(t *testing.T) {
@@ -321,11 +319,11 @@ func TestNoRelayIsLeftBehind(t *testing.T) {
 	}
 }
 
-func TestARelayWithoutAGuardIsNotMadeLater(t *testing.T) {
+func TestSetRelayIsDiscardedWithoutAGuard(t *testing.T) {
 	p := newPair(t)
 	prepare(t, p.kernel, unguarded)
 	setRelay(t, p.kernel, p.toOther())
-	// On a kernel that cannot relay, the guard would fail with it.
+	// A stored relay would make the guard fail on a kernel that cannot relay.
 	prepare(t, p.kernel, guarded)
 	table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyIPv4}
 	rules, err := dialNFT(t, p.director).GetRules(table, &nftables.Chain{Table: table, Name: "input"})
@@ -333,6 +331,6 @@ func TestARelayWithoutAGuardIsNotMadeLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(rules) > 0 {
-		t.Errorf("%d rules hand on, want none", len(rules))
+		t.Errorf("the relay has %d rules, want none", len(rules))
 	}
 }

@@ -12,22 +12,23 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// twoUplinks is a node on the VIPs' network whose default route is by another one, and a client
-// behind the VIPs' router.
+// twoUplinks is a node on the VIP network whose default route uses another network, and a client
+// behind the VIP network's router.
 type twoUplinks struct {
 	client, node *netlab.NS
 	hop          *lasthop.LastHop
-	replies      *kernel.Replies
+	replies      *route.Replies
 }
 
-// managed are the node's addresses on the other network.
+// The node's addresses on the management network.
 const managed4, managed6 = "198.51.100.31", "2001:db8:2::31"
 
 func newTwoUplinks(t *testing.T) *twoUplinks {
@@ -43,7 +44,7 @@ func newTwoUplinks(t *testing.T) *twoUplinks {
 	n.node.SetSysctl("ipv4/conf/all/rp_filter", "1")
 	n.node.SetSysctl("ipv4/conf/default/rp_filter", "1")
 	near.Attach(n.node, "eth1", nodeAddresses[2][0]+"/24", nodeAddresses[2][1]+"/64")
-	// This router knows no way to the client, as one that drops packets from foreign sources.
+	// This router has no route to the client, like one that drops packets with foreign sources.
 	management.Host("198.51.100.1/24", "2001:db8:2::1/64")
 	n.node.Gateway("198.51.100.1")
 	n.node.Gateway("2001:db8:2::1")
@@ -61,24 +62,24 @@ func newTwoUplinks(t *testing.T) *twoUplinks {
 		nodes[to] = node
 		text += fmt.Sprintf("guard %s\nservice %s wrr\ndestination %s %s DR weight 1\n", service, service, service, netip.AddrPortFrom(to, 80))
 	}
-	if err := prepared.SetNodes(t.Context(), nodes); err != nil {
+	if err := prepared.Delivery.SetNodes(t.Context(), nodes); err != nil {
 		t.Fatal(err)
 	}
-	bring(t, prepared, kerneltest.Parse(t, text))
+	reconcile(t, prepared, kerneltest.Parse(t, text))
 	for _, vip := range []string{vip4, vip6} {
 		router.Neighbor("eth0", vip, director.MAC("eth0"))
 	}
-	replies, err := kernel.NewReplies(kernel.Options{NetNS: n.node.Path(), StateDir: t.TempDir(), Timeout: patience})
+	replies, err := route.NewReplies(netns.Options{NetNS: n.node.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = replies.Close() })
-	n.replies, n.hop = replies, &lasthop.LastHop{NetNS: n.node.FD(), Timeout: patience}
+	n.replies, n.hop = replies, &lasthop.LastHop{NetNS: n.node.FD(), Timeout: timeout}
 	return n
 }
 
-// handOn prepares the node, and returns the interfaces by which answers leave.
-func (n *twoUplinks) handOn(t *testing.T) []string {
+// forward prepares the node and returns the interfaces that replies leave on.
+func (n *twoUplinks) forward(t *testing.T) []string {
 	t.Helper()
 	hop := lastHop(2, map[string]int{"pod": 5})
 	var err error
@@ -92,15 +93,14 @@ func (n *twoUplinks) handOn(t *testing.T) []string {
 	return hop.Returning
 }
 
-// TestAnswersLeaveByTheNetworkOfTheVIPs has an administrator who gave the node's address there a
-// router of its own, as for any host with two networks.
-func TestAnswersLeaveByTheNetworkOfTheVIPs(t *testing.T) {
+// The administrator adds a source rule for the node's address, as on any multihomed host.
+func TestRepliesLeaveOnTheVIPNetwork(t *testing.T) {
 	n := newTwoUplinks(t)
-	if links := n.handOn(t); len(links) > 0 {
-		t.Errorf("without a router there answers are to leave by %v", links)
+	if links := n.forward(t); len(links) > 0 {
+		t.Errorf("without a source rule replies leave on %v, want none", links)
 	}
 	if got := n.node.Sysctl("ipv4/conf/eth1/rp_filter"); got != "2" {
-		t.Errorf("rp_filter of eth1 is %s, want what lets clients in", got)
+		t.Errorf("rp_filter of eth1 is %s, want 2", got)
 	}
 	for family, of := range map[int][2]string{
 		netlink.FAMILY_V4: {nodeAddresses[2][0], "192.0.2.1"}, netlink.FAMILY_V6: {nodeAddresses[2][1], "2001:db8::1"},
@@ -118,9 +118,9 @@ func TestAnswersLeaveByTheNetworkOfTheVIPs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for range 2 { // It repairs, and changes nothing that is right.
-		if links := n.handOn(t); !slices.Equal(links, []string{"eth1"}) {
-			t.Errorf("answers are to leave by %v, want eth1", links)
+	for range 2 { // Prepare is idempotent.
+		if links := n.forward(t); !slices.Equal(links, []string{"eth1"}) {
+			t.Errorf("replies leave on %v, want eth1", links)
 		}
 	}
 	for family, address := range families {
@@ -131,7 +131,7 @@ func TestAnswersLeaveByTheNetworkOfTheVIPs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := n.node.Sysctl("ipv4/conf/eth1/rp_filter"); got != "1" {
-		t.Errorf("after it was put back, rp_filter of eth1 is %s", got)
+		t.Errorf("after Restore, rp_filter of eth1 is %s", got)
 	}
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		rules, err := n.node.Links().RuleList(family)
@@ -139,12 +139,12 @@ func TestAnswersLeaveByTheNetworkOfTheVIPs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i := slices.IndexFunc(rules, func(r netlink.Rule) bool { return r.Mark != 0 }); i >= 0 {
-			t.Errorf("after it was put back there is %v", rules[i])
+			t.Errorf("after Restore, the rule %v is left", rules[i])
 		}
 	}
 }
 
-// single is the network of one address.
+// single returns the host network of an address.
 func single(text string) *net.IPNet {
 	addr := netip.MustParseAddr(text)
 	return &net.IPNet{IP: addr.AsSlice(), Mask: net.CIDRMask(addr.BitLen(), addr.BitLen())}
@@ -166,12 +166,12 @@ func TestOnlyOurRulesWithTheReplyMarkAreDeleted(t *testing.T) {
 		// The rules of released versions.
 		add(family, 7956, unix.RT_TABLE_MAIN, 0, unix.RTPROT_KERNEL)
 		add(family, 7957, 7957, -1, unix.RTPROT_KERNEL)
-		// Those of other programs.
+		// The rules of other programs.
 		add(family, 100, 100, -1, unix.RTPROT_KERNEL)
 		add(family, 200, unix.RT_TABLE_MAIN, 0, unix.RTPROT_STATIC)
 		add(family, 7957, 300, -1, unix.RTPROT_STATIC)
 	}
-	replies, err := kernel.NewReplies(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: patience})
+	replies, err := route.NewReplies(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

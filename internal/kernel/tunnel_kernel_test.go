@@ -12,19 +12,20 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// remote is a director with a client on its segment, and a node with a pod behind a router.
+// remote is a director with a client on its network, and a node with a pod behind a router.
 type remote struct {
 	client, director, router, node, pod *netlab.NS
 	hop                                 *lasthop.LastHop
-	tunnels                             *kernel.TunnelEnd
-	// far is the node's network, and stateDir has the record of tunnels.
+	tunnels                             *route.TunnelEnd
+	// far is the node's network, and stateDir holds its tunnel record.
 	far      *netlab.Segment
 	stateDir string
 	// directors are the addresses that the node accepts VIPs from.
@@ -34,7 +35,7 @@ type remote struct {
 // The addresses of the node behind the router.
 const remoteNode4, remoteNode6 = "198.51.100.31", "2001:db8:2::31"
 
-// remoteServices are those of the pod: web, echoes and a datagram's answer.
+// remoteServices are the pod's web, echo and UDP services.
 const remoteServices = `
 guard 192.0.2.100
 guard 2001:db8::100
@@ -87,24 +88,24 @@ func newRemote(t *testing.T) *remote {
 
 	director := open(t, r.director)
 	prepare(t, director, guarded)
-	bring(t, director, kerneltest.Parse(t, remoteServices))
-	// The router too: what a node sends back would reach the director.
+	reconcile(t, director, kerneltest.Parse(t, remoteServices))
+	// Include the router, so that anything the node sends back would reach the director.
 	for _, host := range []*netlab.NS{r.client, router} {
 		host.Neighbor("eth0", vip4, r.director.MAC("eth0"))
 		host.Neighbor("eth0", vip6, r.director.MAC("eth0"))
 	}
 
-	tunnels, err := kernel.NewTunnelEnd(kernel.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: patience})
+	tunnels, err := route.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = tunnels.Close() })
-	r.tunnels, r.hop = tunnels, &lasthop.LastHop{NetNS: r.node.FD(), Timeout: patience}
+	r.tunnels, r.hop = tunnels, &lasthop.LastHop{NetNS: r.node.FD(), Timeout: timeout}
 	return r
 }
 
-// handOn opens the tunnels and gives what comes through them to the pod.
-func (r *remote) handOn(t *testing.T) {
+// forward enables the tunnels and forwards their traffic to the pod.
+func (r *remote) forward(t *testing.T) {
 	t.Helper()
 	hop := lastHop(2, map[string]int{"pod": 5})
 	ip4, _ := podAddresses(2, 5)
@@ -118,29 +119,29 @@ func (r *remote) handOn(t *testing.T) {
 	}
 	want := map[netip.Addr]uint16{netip.MustParseAddr(vip4): 1440, netip.MustParseAddr(vip6): 1400}
 	if diff := cmp.Diff(want, hop.Tunneled, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
-		t.Errorf("largest segments (-want +got):\n%s", diff)
+		t.Errorf("MSS (-want +got):\n%s", diff)
 	}
 	if err := r.hop.Set(t.Context(), hop); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestPodsBehindARouterAnswer sends as much as fits into a frame, which a tunnel makes longer.
+// The test sends full frames, which the tunnel header makes too large.
 func TestPodsBehindARouterAnswer(t *testing.T) {
 	r := newRemote(t)
-	r.handOn(t)
+	r.forward(t)
 	for family, address := range families {
 		client := map[string]string{"IPv4": client4, "IPv6": "2001:db8::10"}[family]
 		wantCounts(t, count(t, r.client, "tcp", address, 4), map[string]int{"pod " + client: 4})
 	}
-	pieces := r.node.Sniff("eth0", isPiece)
+	fragments := r.node.Sniff("eth0", isFragment)
 	for _, address := range echoAddresses {
 		if err := r.client.Connect("tcp", address).EchoMany(1 << 20); err != nil {
 			t.Errorf("1 MB to %s and back: %v", address, err)
 		}
 	}
-	if n := pieces(); n > 0 {
-		t.Errorf("%d packets of TCP connections come in pieces", n)
+	if n := fragments(); n > 0 {
+		t.Errorf("%d TCP packets were fragmented", n)
 	}
 	// 28 bytes are headers.
 	if answer, err := r.client.AskLong(vip4+":53", 1500-28); answer != "pod" {
@@ -148,13 +149,13 @@ func TestPodsBehindARouterAnswer(t *testing.T) {
 	}
 }
 
-// TestPodsOfADirectorReachPodsBehindARouter has a process and a pod of the director's node ask. The
-// answers to the pod take the network plugin's way.
+// The clients are a process and a pod on the director's node. Replies to the pod take the network
+// plugin's route.
 func TestPodsOfADirectorReachPodsBehindARouter(t *testing.T) {
 	r := newRemote(t)
-	r.handOn(t)
+	r.forward(t)
 	ip4, ip6 := podAddresses(0, 9)
-	asker := routedPod(t, r.director, "veth-asks", ip4, ip6)
+	client := routedPod(t, r.director, "veth-client", ip4, ip6)
 	masquerade(t, r.director)
 	masquerade(t, r.node)
 	for _, route := range [][2]string{{ip4 + "/32", "192.0.2.2"}, {ip6 + "/128", "2001:db8::2"}} {
@@ -166,21 +167,21 @@ func TestPodsOfADirectorReachPodsBehindARouter(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for name, from := range map[string]*netlab.NS{"a process": r.director, "a pod": asker} {
+	for name, from := range map[string]*netlab.NS{"a process": r.director, "a pod": client} {
 		for family, address := range families {
 			source := ""
 			if name == "a process" && family == "IPv6" {
-				source = "2001:db8::2" // The kernel would take the VIP.
+				source = "2001:db8::2" // The kernel would select the VIP.
 			}
 			if answer, err := from.Ask("tcp", source, address); err != nil {
-				t.Errorf("%s asks by %s: %q, %v", name, family, answer, err)
+				t.Errorf("request from %s over %s: %q, %v", name, family, answer, err)
 			}
 		}
 	}
 }
 
-// isPiece says whether a frame has a part of an IPv4 packet, or of an IPv6 one.
-func isPiece(frame []byte) bool {
+// isFragment matches IPv4 and IPv6 fragments.
+func isFragment(frame []byte) bool {
 	switch {
 	case len(frame) < 54:
 		return false
@@ -191,11 +192,11 @@ func isPiece(frame []byte) bool {
 	}
 }
 
-// TestANodeBehindARouterSendsNothingBack has a director that has not heard yet that the pod is
-// gone: what the node does not know would circle.
+// The director does not know yet that the pod was deleted. Packets that the node routed back would
+// loop.
 func TestANodeBehindARouterSendsNothingBack(t *testing.T) {
 	r := newRemote(t)
-	r.handOn(t)
+	r.forward(t)
 	hop := lastHop(2, nil)
 	if err := r.hop.Set(t.Context(), hop); err != nil {
 		t.Fatal(err)
@@ -209,17 +210,16 @@ func TestANodeBehindARouterSendsNothingBack(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	// The client's own: the first and what it sends again.
+	// Allow the client's own SYN and one retransmission.
 	if n := back(); n > 2 {
 		t.Errorf("the director gets %d packets for the VIP", n)
 	}
 }
 
-// TestTunnelsArePutBackAsTheyWereFound has a device of a network plugin's that is in use, and
-// the kernel's own.
-func TestTunnelsArePutBackAsTheyWereFound(t *testing.T) {
+// The node has the kernel's fallback device and a network plugin's device.
+func TestRestoreUndoesTunnelChanges(t *testing.T) {
 	r := newRemote(t)
-	r.handOn(t)
+	r.forward(t)
 	if r.node.Link("tunl0").Attrs().Flags&unix.IFF_UP == 0 || r.node.Sysctl("ipv4/conf/tunl0/rp_filter") != "2" {
 		t.Fatal("tunl0 is not in use")
 	}
@@ -229,8 +229,8 @@ func TestTunnelsArePutBackAsTheyWereFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.node.Up("flannel.ipip")
-	// It takes what comes for the node's address from now on.
-	r.handOn(t)
+	// The plugin's device now receives the packets for the node's address.
+	r.forward(t)
 	if answer, err := r.client.Ask("tcp", "", families["IPv4"]); err != nil {
 		t.Errorf("beside a plugin's device: %q, %v", answer, err)
 	}
@@ -248,8 +248,8 @@ func TestTunnelsArePutBackAsTheyWereFound(t *testing.T) {
 			t.Errorf("rp_filter of %s is %s", device, got)
 		}
 	}
-	// A plugin that came later has given it an address.
-	r.handOn(t)
+	// A plugin gives tunl0 an address after Prepare.
+	r.forward(t)
 	r.node.Address("tunl0", "10.244.3.1/32")
 	if err := r.tunnels.Restore(t.Context()); err != nil {
 		t.Fatal(err)

@@ -11,15 +11,16 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 )
 
-// The addresses of a host beside the node that is no director.
+// The addresses of a host on the node's network that is not a director.
 const sender4, sender6 = "198.51.100.66", "2001:db8:2::66"
 
-// tunnelSender adds that host. It sends packets for the VIPs and for the pod through tunnels to the
-// node, as another node of a network plugin does for pods. Answers come back without a tunnel.
+// tunnelSender adds that host. It tunnels packets for the VIPs and the pod to the node, as a
+// network plugin on another node would. Replies return without a tunnel.
 func (r *remote) tunnelSender(t *testing.T) *netlab.NS {
 	t.Helper()
 	host := r.far.Host(sender4+"/24", sender6+"/64")
@@ -63,18 +64,18 @@ func (r *remote) wantClientAnswered(t *testing.T) {
 func TestATunnelDeviceOfTheAgentAcceptsOnlyVIPsFromDirectors(t *testing.T) {
 	r := newRemote(t)
 	host := r.tunnelSender(t)
-	r.handOn(t)
+	r.forward(t)
 	r.wantClientAnswered(t)
 	wantThroughTunnels(t, host, false, false)
 
 	// The host becomes a director.
 	r.directors = append(r.directors, netip.MustParseAddr(sender4), netip.MustParseAddr(sender6))
-	r.handOn(t)
+	r.forward(t)
 	wantThroughTunnels(t, host, true, false)
 
-	// An empty list removes nobody.
+	// An empty list keeps the previous directors.
 	r.directors = nil
-	r.handOn(t)
+	r.forward(t)
 	r.wantClientAnswered(t)
 
 	if err := r.tunnels.Restore(t.Context()); err != nil {
@@ -94,11 +95,11 @@ func TestATunnelDeviceOfANetworkPluginKeepsItsOtherTraffic(t *testing.T) {
 				r.node.Up("tunl0")
 				r.node.Up("ip6tnl0")
 			} else {
-				r.handOn(t)
+				r.forward(t)
 				r.node.Address("tunl0", "10.244.3.1/32")
 				r.node.Address("ip6tnl0", "fd00:10:244::3:1/128")
 			}
-			r.handOn(t)
+			r.forward(t)
 			r.wantClientAnswered(t)
 			wantThroughTunnels(t, host, false, true)
 		})
@@ -109,19 +110,19 @@ func TestATunnelDeviceOfANetworkPluginKeepsItsOtherTraffic(t *testing.T) {
 func TestAnUpgradedAgentFiltersTheDevicesOfItsPredecessor(t *testing.T) {
 	r := newRemote(t)
 	host := r.tunnelSender(t)
-	r.handOn(t)
+	r.forward(t)
 	conn := dialNFT(t, r.node)
 	conn.DelTable(&nftables.Table{Name: "lvs-operator-tunnels", Family: nftables.TableFamilyINet})
 	flush(t, conn)
 	wantThroughTunnels(t, host, true, true)
 
-	upgraded, err := kernel.NewTunnelEnd(kernel.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: patience})
+	upgraded, err := route.NewTunnelEnd(netns.Options{NetNS: r.node.Path(), StateDir: r.stateDir, Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = upgraded.Close() })
 	r.tunnels = upgraded
-	r.handOn(t)
+	r.forward(t)
 	r.wantClientAnswered(t)
 	wantThroughTunnels(t, host, false, false)
 }

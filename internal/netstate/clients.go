@@ -5,26 +5,25 @@ import (
 	"strings"
 )
 
-// Clients are those of a run of addresses, both ends included, such as
-// "10.0.0.0-10.0.0.255". It is text because each entry of a guard has room for it, and few
-// need it.
+// ClientRange is an inclusive range of client addresses, such as "10.0.0.0-10.0.0.255". It is a
+// string to keep GuardKey small, as few entries use it.
 type Clients string
 
-// ClientsFrom returns the clients from one address to another.
+// NewClientRange returns the range from first to last.
 func ClientsFrom(first, last netip.Addr) Clients {
 	return Clients(first.String() + "-" + last.String())
 }
 
-// Ends returns the first and the last address; false if it is no run of addresses.
+// Bounds returns the first and the last address, or false if the range is invalid.
 func (c Clients) Ends() (first, last netip.Addr, ok bool) {
 	from, to, _ := strings.Cut(string(c), "-")
-	first, noFirst := netip.ParseAddr(from)
-	last, noLast := netip.ParseAddr(to)
-	return first, last, noFirst == nil && noLast == nil && ClientsFrom(first, last) == c &&
+	first, firstErr := netip.ParseAddr(from)
+	last, lastErr := netip.ParseAddr(to)
+	return first, last, firstErr == nil && lastErr == nil && ClientsFrom(first, last) == c &&
 		first.Is4() == last.Is4() && !last.Less(first)
 }
 
-// refuses says whether an entry refuses a service to clients, and nothing is wrong with it.
+// refuses reports whether k is a valid entry that refuses clients.
 func (k GuardKey) refuses() bool {
 	first, _, ok := k.Refused.Ends()
 	return ok && k.isService() && !k.Marked && first.Is4() == k.VIP.Is4()

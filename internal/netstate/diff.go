@@ -10,17 +10,15 @@ import (
 // Verb is what an operation does to an entry.
 type Verb uint8
 
-// The verbs. Their zero value is none of them, so that a forgotten verb does
-// nothing rather than something.
+// The zero Verb is invalid, so that a forgotten verb does nothing.
 const (
-	// Add makes an entry that was not there.
+	// Add creates an entry.
 	Add Verb = iota + 1
-	// Set edits an entry in place: connections that depend on it live on.
+	// Set edits an entry in place, and keeps its connections.
 	Set
 	// Del removes an entry.
 	Del
-	// Move takes a destination out and puts it in again as it is, behind all others
-	// of its service. Connections that depend on it live on.
+	// Move makes a destination the last of its service, and keeps its value and its connections.
 	Move
 )
 
@@ -40,24 +38,21 @@ func (v Verb) String() string {
 	}
 }
 
-// Op is one step from a state to another. Its only implementations are
-// instances of Change, so whoever performs operations needs one type switch
-// over GuardChange, AddressChange, ServiceChange and DestinationChange.
+// Op is one operation on a state: a GuardChange, AddressChange, ServiceChange or DestinationChange.
 type Op interface {
 	fmt.Stringer
-	// Key names the unit of work that the operation belongs to.
+	// Key returns the unit of work that the operation belongs to.
 	Key() Key
 }
 
-// entry is what the keys of State's maps have in common.
+// entry is the constraint for the keys of State's maps.
 type entry interface {
 	comparable
 	fmt.Stringer
-	unit() Key
+	key() Key
 }
 
-// Change adds, edits or removes the entry named Entry. Value is what the entry
-// is to be like; for Del it is what it was like.
+// Change adds, edits or removes Entry. Value is the new value, or the old one for Del.
 type Change[K entry, V comparable] struct {
 	Verb  Verb
 	Entry K
@@ -76,21 +71,20 @@ type (
 )
 
 // Key returns the key that the entry belongs to.
-func (c Change[K, V]) Key() Key { return c.Entry.unit() }
+func (c Change[K, V]) Key() Key { return c.Entry.key() }
 
-// String returns verb and entry in the words of the text form, for example
-// "set destination TCP 192.0.2.1:80 10.0.0.7:80".
+// String returns the verb and the entry in text form, for example "set destination TCP 192.0.2.1:80
+// 10.0.0.7:80".
 func (c Change[K, V]) String() string {
 	return c.Verb.String() + " " + c.Entry.String()
 }
 
-// phase orders the operations of one key. The constants are the contract that
-// Diff documents.
+// phase orders the operations of one key, as Diff documents.
 type phase uint8
 
 const (
 	kernelStopsAnswering phase = iota
-	guardLeaves
+	guardDisabled
 	guardRemarks
 	guardAdmits
 	guardRefuses
@@ -101,64 +95,51 @@ const (
 	serviceIn
 	destinationIn
 	guardMarks
-	destinationQuiet
+	destinationQuiesce
 	guardOpens
 	destinationOut
 	serviceOut
 	kernelAnswers
 	addressOut
-	guardDropsNoMore
+	guardStopsDropping
 )
 
-// step is an operation with its place.
 type step struct {
 	phase phase
 	op    Op
 }
 
-// Diff returns the operations that turn have into want: none if they are
-// equal. Entries that are the same in both are not touched, and what can be
-// edited is edited, never deleted and made again.
+// Diff returns the operations that turn have into want. It leaves equal entries alone, and edits
+// entries instead of recreating them.
 //
-// The order is part of the contract, for each key:
+// The order within each key is part of the contract:
+//   - Setup: the VIP's guard entry, which drops traffic to other ports; the VIP on DummyLink;
+//     services; new and edited destinations; the guard entries that open the services; the VIP on
+//     other links, where the kernel answers ARP for it.
+//   - Teardown is the reverse.
+//   - Destinations are quiesced and then deleted only after new ones are added and remaining ones
+//     have their weight. Services are deleted after their destinations. So a service with a nonzero
+//     weight before and after always has one.
+//   - Source ranges apply from before a service opens until after it is deleted. The deletion of a
+//     range and the addition of its replacement are adjacent, so one transaction leaves no gap.
+//   - Marking starts or stops after new services and destinations are added, and before a new
+//     service opens. So when a service becomes marked or unmarked, each packet finds one of the
+//     two.
+//   - After a ruleset flush, the guard opens existing services before it drops other traffic. A
+//     guard that is removed while its VIP stays stops dropping first. A working service has no gap.
+//   - A service that another program deleted is closed until it has its destinations again: see
+//     Pauses.
 //
-//   - On the way in: the guard's entry of the VIP, which drops what is no
-//     service; the VIP on DummyLink; services; new and edited destinations; the
-//     guard's entries of services, which let them through; the VIP on any other
-//     link, where the kernel answers for it.
-//   - Destinations go, to weight 0 and then out, after the new ones are in and
-//     those that stay have their weight; services after their destinations. So a
-//     service that has a destination of some weight before and after is never
-//     without one.
-//   - The guard refuses clients before it lets a service through, and until the service has
-//     gone. Where other clients are refused than before, both changes are neighbours: whoever
-//     applies them together leaves no gap.
-//   - The guard begins to mark packets for a service, or ends, when the services
-//     and destinations that come are in, and before it lets a new service through.
-//     So where a marked service takes the place of another, or the reverse, each
-//     packet finds one of the two.
-//   - On the way out the reverse: the kernel stops answering; the guard closes
-//     the services; destinations and services go; the VIP; last the guard's
-//     entry of it.
-//   - A guard that has to be completed round services that the kernel has (the
-//     ruleset was flushed) lets them through before it drops the rest, and one
-//     that leaves while its VIP stays stops dropping first, so that a service
-//     that works has no gap.
-//   - The guard closes a service that somebody else deleted before it comes back, and
-//     opens it again when its destinations are in: see Pauses.
+// The caller uses a Progress per key to skip the operations that depend on a failed one. Then,
+// whatever fails, no VIP exists without its guard, the guard opens no missing service, no
+// destination is removed before its replacements exist, and no service waits for another.
 //
-// Whoever applies them has a Progress for each key, which tells what to leave out
-// when one fails. Then, whatever fails, a VIP is never there without its guard, the
-// guard never lets a service through that is not there, no destination is given up
-// before its successors are in, and no service waits for another.
-//
-// Keys do not depend on each other; their operations come in the order of
-// Key.Compare. Within one step entries come in canonical order (protocol and
-// port of the service, then address and port of the destination), because some
-// schedulers choose by the order of insertion.
+// Keys are independent, and are ordered by Key.Compare. Within one step, entries are in canonical
+// order (protocol and port of the service, then address and port of the destination), because some
+// schedulers depend on the insertion order.
 func Diff(have, want State) []Op { return diff(have, want, nil) }
 
-// diff puts what is to move, with its place, among the other operations.
+// diff is Diff with additional Move operations.
 func diff(have, want State, moves []step) []Op {
 	steps := moves
 	steps = appendChanges(steps, have.Guard, want.Guard, compareGuard, guardPhase(have, want))
@@ -181,7 +162,7 @@ func diff(have, want State, moves []step) []Op {
 	return ops
 }
 
-// compareIfDestinations is 0 for operations on anything else.
+// compareIfDestinations returns 0 unless both operations change destinations.
 func compareIfDestinations(a, b Op) int {
 	x, isDestination := a.(DestinationChange)
 	y, both := b.(DestinationChange)
@@ -191,7 +172,7 @@ func compareIfDestinations(a, b Op) int {
 	return compareDestinations(x.Entry, y.Entry)
 }
 
-// appendChanges adds, in the order of compare, what differs between two maps.
+// appendChanges appends the differences between two maps, in the order of compare.
 func appendChanges[K entry, V comparable](
 	steps []step, have, want map[K]V, compare func(a, b K) int, phaseOf func(Verb, K) phase,
 ) []step {
@@ -213,16 +194,16 @@ func appendChanges[K entry, V comparable](
 	return steps
 }
 
-// Pauses says whether Diff takes an entry out of the guard only until its missing service is
-// whole again. The kernel takes a service and its destinations one by one, and in between it
-// refuses clients (ip_vs_leave of ip_vs_core.c). What the guard drops, they send again.
+// Pauses reports whether Diff removes a guard entry only while it recreates the missing service.
+// IPVS rejects clients of a service that has no destinations yet (ip_vs_leave in ip_vs_core.c),
+// whereas clients retransmit what the guard drops.
 func Pauses(have, want State, k GuardKey) bool {
 	_, open := have.Guard[k]
 	_, stays := want.Guard[k]
 	return open && stays && k.opens() && !have.Serves(k) && want.Serves(k)
 }
 
-// appendPauses adds the closing and the opening of each entry that Pauses.
+// appendPauses appends the deletion and the addition of each entry for which Pauses is true.
 func appendPauses(steps []step, have, want State) []step {
 	var paused []GuardKey
 	for k := range want.Guard {
@@ -237,20 +218,19 @@ func appendPauses(steps []step, have, want State) []step {
 	return steps
 }
 
-// guardPhase places the guard's entries, which need to know what the kernel has
-// and what stays in it.
+// guardPhase orders guard entries, which depend on the services before and after.
 func guardPhase(have, want State) func(Verb, GuardKey) phase {
 	return func(verb Verb, k GuardKey) phase {
 		switch {
 		case !k.isService() && verb == Del:
 			if _, stays := want.Addresses[AddressKey{Link: DummyLink, Addr: k.VIP}]; stays {
-				return guardLeaves
+				return guardDisabled
 			}
-			return guardDropsNoMore
+			return guardStopsDropping
 		case !k.isService():
 			return guardDrops
 		case k.qualifies() && verb == Del:
-			return pick(want.Serves(k), guardAdmits, guardDropsNoMore)
+			return pick(want.Serves(k), guardAdmits, guardStopsDropping)
 		case k.qualifies():
 			return guardRefuses
 		case k.Further():
@@ -264,15 +244,14 @@ func guardPhase(have, want State) func(Verb, GuardKey) phase {
 	}
 }
 
-// destinationPhase places destinations, those that are to get no new connections
-// any more behind those that are.
+// destinationPhase puts destinations that stop getting connections after those that get them.
 func destinationPhase(want State) func(Verb, DestinationKey) phase {
 	return func(verb Verb, k DestinationKey) phase {
 		switch {
 		case verb == Del:
 			return destinationOut
 		case verb == Set && want.Destinations[k].Weight == 0:
-			return destinationQuiet
+			return destinationQuiesce
 		default:
 			return destinationIn
 		}
@@ -286,7 +265,7 @@ func addressPhase(verb Verb, k AddressKey) phase {
 	return pick(verb == Del, kernelStopsAnswering, kernelAnswers)
 }
 
-func pick(condition bool, yes, no phase) phase {
+func pick[T any](condition bool, yes, no T) T {
 	if condition {
 		return yes
 	}

@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-// parse makes a state of its text form.
 func parse(t *testing.T, text string) State {
 	t.Helper()
 	var s State
@@ -38,7 +37,7 @@ func TestDiff(t *testing.T) {
 		wantOps    []string
 	}{
 		"nothing to do": {have: web, want: web},
-		"a VIP comes: guard, address, service, destination, then it is let through": {
+		"a VIP is added: guard, address, service, destination, then the port opens": {
 			want: web,
 			wantOps: []string{
 				"add guard 192.0.2.1",
@@ -48,7 +47,7 @@ func TestDiff(t *testing.T) {
 				"add guard TCP 192.0.2.1:80",
 			},
 		},
-		"a VIP goes: the reverse": {
+		"a VIP is removed in reverse order": {
 			have: web,
 			wantOps: []string{
 				"del guard TCP 192.0.2.1:80",
@@ -58,7 +57,7 @@ func TestDiff(t *testing.T) {
 				"del guard 192.0.2.1",
 			},
 		},
-		"the kernel answers last of all": {
+		"the announcement interface gets the VIP last": {
 			want: web + "address 192.0.2.1 dev eth0\n",
 			wantOps: []string{
 				"add guard 192.0.2.1",
@@ -69,7 +68,7 @@ func TestDiff(t *testing.T) {
 				"add address 192.0.2.1 dev eth0",
 			},
 		},
-		"the kernel stops answering first of all": {
+		"the announcement interface loses the VIP first": {
 			have: web + "address 192.0.2.1 dev eth0\n",
 			wantOps: []string{
 				"del address 192.0.2.1 dev eth0",
@@ -80,17 +79,17 @@ func TestDiff(t *testing.T) {
 				"del guard 192.0.2.1",
 			},
 		},
-		"draining edits the destination alone": {
+		"draining edits only the destination": {
 			have:    web,
 			want:    webGuard + webVIP + "service TCP 192.0.2.1:80 wrr\ndestination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 0\n",
 			wantOps: []string{"set destination TCP 192.0.2.1:80 10.0.0.7:80"},
 		},
-		"another scheduler edits the service alone": {
+		"a scheduler change edits only the service": {
 			have:    web,
 			want:    webGuard + webVIP + "service TCP 192.0.2.1:80 mh\ndestination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 1\n",
 			wantOps: []string{"set service TCP 192.0.2.1:80"},
 		},
-		"a server is replaced: the new one is in before the old one goes": {
+		"a replacement server is added before the old one is deleted": {
 			have: web,
 			want: webGuard + webVIP + "service TCP 192.0.2.1:80 wrr\ndestination TCP 192.0.2.1:80 10.0.0.9:80 DR weight 1\n",
 			wantOps: []string{
@@ -98,7 +97,7 @@ func TestDiff(t *testing.T) {
 				"del destination TCP 192.0.2.1:80 10.0.0.7:80",
 			},
 		},
-		"a server steps in for others: it is in before they are at weight 0": {
+		"a sorry server is added before the others are quiesced": {
 			have: web + "destination TCP 192.0.2.1:80 10.0.0.8:80 DR weight 1\n",
 			want: webGuard + webVIP + `service TCP 192.0.2.1:80 wrr
 destination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 0
@@ -110,7 +109,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:80 DR weight 1
 				"del destination TCP 192.0.2.1:80 10.0.0.8:80",
 			},
 		},
-		"and leaves when they have their weight again": {
+		"a sorry server is quiesced after the others have their weight again": {
 			have: webGuard + webVIP + `service TCP 192.0.2.1:80 wrr
 destination TCP 192.0.2.1:80 10.0.0.5:80 DR weight 1
 destination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 0
@@ -136,12 +135,12 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add destination TCP 192.0.2.1:80 10.0.0.10:80",
 			},
 		},
-		"a flushed guard lets what works through before it drops the rest": {
+		"a flushed guard opens existing services before it drops other traffic": {
 			have:    webVIP + webTable,
 			want:    web,
 			wantOps: []string{"add guard TCP 192.0.2.1:80", "add guard 192.0.2.1"},
 		},
-		"a service that somebody deleted is closed until it is whole": {
+		"an externally deleted service is closed until it is complete": {
 			have: webGuard + webVIP + refused,
 			want: web + refused,
 			wantOps: []string{
@@ -151,7 +150,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add guard TCP 192.0.2.1:80",
 			},
 		},
-		"so is a marked one, which keeps its mark": {
+		"an externally deleted marked service is closed and keeps its mark": {
 			have: webGuard + "guard marked TCP 192.0.2.1:80\n" + webVIP,
 			want: markedWeb,
 			wantOps: []string{
@@ -161,12 +160,12 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add guard TCP 192.0.2.1:80",
 			},
 		},
-		"a guard that is not wanted any more stops dropping first": {
+		"a disabled guard stops dropping first": {
 			have:    web,
 			want:    webVIP + webTable,
 			wantOps: []string{"del guard 192.0.2.1", "del guard TCP 192.0.2.1:80"},
 		},
-		"a service for some clients comes: the others are refused before it is let through": {
+		"source ranges are added before the service opens": {
 			want: web + refused,
 			wantOps: []string{
 				"add guard refuses TCP 192.0.2.1:80 to 0.0.0.0-9.255.255.255",
@@ -177,7 +176,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add guard TCP 192.0.2.1:80",
 			},
 		},
-		"it goes: the others are refused until the end": {
+		"source ranges are deleted last": {
 			have: web + refused,
 			wantOps: []string{
 				"del guard TCP 192.0.2.1:80",
@@ -188,7 +187,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"del guard refuses TCP 192.0.2.1:80 to 0.0.0.0-9.255.255.255",
 			},
 		},
-		"other clients are refused than before: both at once": {
+		"a source range and its replacement are adjacent": {
 			have: web + refused,
 			want: web + "guard refuses TCP 192.0.2.1:80 to 0.0.0.0-8.255.255.255\n",
 			wantOps: []string{
@@ -196,7 +195,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add guard refuses TCP 192.0.2.1:80 to 0.0.0.0-8.255.255.255",
 			},
 		},
-		"a marked service comes: its packets are marked before they are let through": {
+		"a new marked service is marked before it opens": {
 			have: "guard 192.0.2.1\n" + webVIP,
 			want: markedWeb,
 			wantOps: []string{
@@ -206,7 +205,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add guard TCP 192.0.2.1:80",
 			},
 		},
-		"a marked service goes: the reverse": {
+		"a marked service is removed in reverse order": {
 			have: markedWeb,
 			want: "guard 192.0.2.1\n" + webVIP,
 			wantOps: []string{
@@ -216,7 +215,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"del service marked TCP 192.0.2.1:80",
 			},
 		},
-		"a service becomes marked: the new one is whole before the old one goes": {
+		"a service becomes marked: the new one is complete before the old one is deleted": {
 			have: web,
 			want: markedWeb,
 			wantOps: []string{
@@ -227,7 +226,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"del service TCP 192.0.2.1:80",
 			},
 		},
-		"a service is marked no more: the same the other way round": {
+		"a service becomes unmarked: the new one is complete before the old one is deleted": {
 			have: markedWeb,
 			want: web,
 			wantOps: []string{
@@ -238,7 +237,7 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"del service marked TCP 192.0.2.1:80",
 			},
 		},
-		"a further port is let through when its service is whole": {
+		"an extra port opens after its service is complete": {
 			have: "guard 192.0.2.1\n" + webVIP,
 			want: markedWeb + "guard marked UDP 192.0.2.1:53 for TCP 80\n",
 			wantOps: []string{
@@ -249,17 +248,16 @@ destination TCP 192.0.2.1:80 10.0.0.9:8 DR weight 1
 				"add guard marked UDP 192.0.2.1:53 for TCP 80",
 			},
 		},
-		"a flushed guard marks before it lets through": {
+		"a flushed guard marks before it opens": {
 			have:    webVIP + markedTable,
 			want:    markedWeb,
 			wantOps: []string{"add guard marked TCP 192.0.2.1:80", "add guard TCP 192.0.2.1:80", "add guard 192.0.2.1"},
 		},
-		"keys come one after the other": {
-			want: "guard 192.0.2.2\nguard 192.0.2.1\naddress 192.0.2.1 dev dummy-lvs\naddress 192.0.2.2 dev dummy-lvs\nservice fwmark 7 rr\n",
+		"keys are processed in order": {
+			want: "guard 192.0.2.2\nguard 192.0.2.1\naddress 192.0.2.1 dev dummy-lvs\naddress 192.0.2.2 dev dummy-lvs\n",
 			wantOps: []string{
 				"add guard 192.0.2.1", "add address 192.0.2.1 dev dummy-lvs",
 				"add guard 192.0.2.2", "add address 192.0.2.2 dev dummy-lvs",
-				"add service fwmark 7",
 			},
 		},
 	}
@@ -310,8 +308,8 @@ func destinationGen() *rapid.Generator[Destination] {
 	})
 }
 
-// stateGen makes states that a plan could want: no destination without its
-// service, no service without its VIP, all of them guarded.
+// stateGen generates consistent states: every destination has a service, every service a VIP, and
+// every VIP a guard.
 func stateGen() *rapid.Generator[State] {
 	return rapid.Custom(func(t *rapid.T) State {
 		s := New()
@@ -356,8 +354,8 @@ func refusedGen(vip netip.Addr) *rapid.Generator[Clients] {
 	return rapid.SampledFrom([]Clients{"", "0.0.0.0-9.255.255.255", "0.0.0.0-10.0.0.0"})
 }
 
-// open returns the clients that are to be refused a service that has just been let through, and are not.
-func open(have, want, state State) Clients {
+// exposedClients returns a source range that is missing although its service has just been opened.
+func exposedClients(have, want, state State) Clients {
 	for k := range want.Guard {
 		service := GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port}
 		_, was := have.Guard[service]
@@ -369,8 +367,8 @@ func open(have, want, state State) Clients {
 	return ""
 }
 
-// service says whether there is an unmarked service behind an entry of the guard,
-// and whether the guard marks packets for a marked one.
+// service reports whether a guard entry has an unmarked service, and whether its packets are
+// marked.
 func (s State) service(k GuardKey) (unmarked, marks bool) {
 	k.Marked = false
 	_, unmarked = s.Services[k.service()]
@@ -379,30 +377,30 @@ func (s State) service(k GuardKey) (unmarked, marks bool) {
 	return unmarked, marks
 }
 
-// unsafe says what is wrong with a state at any one moment, "" if nothing.
-func unsafe(s State) string {
+// violation describes a broken invariant of a state, or returns "".
+func violation(s State) string {
 	for k := range s.Addresses {
 		if _, guarded := s.Guard[GuardKey{VIP: k.Addr}]; !guarded {
 			return fmt.Sprintf("%s has no guard", k)
 		}
 		if _, ok := s.Addresses[AddressKey{DummyLink, k.Addr}]; !ok {
-			return fmt.Sprintf("%s and not on %s", k, DummyLink)
+			return fmt.Sprintf("%s exists without the VIP on %s", k, DummyLink)
 		}
 	}
 	for k := range s.Guard {
 		if k.Refused != "" {
-			continue // It may come first and leave last.
+			continue // A source range may precede and outlast its service.
 		}
 		if k.isService() && !s.Serves(k) {
-			return fmt.Sprintf("%s is for no service", k)
+			return fmt.Sprintf("%s has no service", k)
 		}
 		unmarked, marks := s.service(k)
 		if k.isService() && !k.Marked && !unmarked && !marks {
-			return fmt.Sprintf("%s lets through what is not marked, and the service is for what is", k)
+			return fmt.Sprintf("%s opens a port whose only service is marked, without marking", k)
 		}
 	}
 	for k := range s.Services {
-		if _, ok := s.Addresses[AddressKey{DummyLink, k.Key.Addr}]; k.Key.Mark == 0 && !ok {
+		if _, ok := s.Addresses[AddressKey{DummyLink, k.Key.Addr}]; !ok {
 			return fmt.Sprintf("%s has no VIP", k)
 		}
 	}
@@ -414,69 +412,102 @@ func unsafe(s State) string {
 	return ""
 }
 
-func TestDiffLeadsToWhatIsWanted(t *testing.T) {
+// regressions are the minimal inputs of earlier property test failures.
+var regressions = map[string]struct{ have, want string }{
+	"a VIP without services": {"", "guard 192.0.2.1\naddress 192.0.2.1 dev dummy-lvs"},
+	"a server at weight 0 is replaced": {
+		webGuard + webVIP + "service TCP 192.0.2.1:80 rr\ndestination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 0",
+		webGuard + webVIP + "service TCP 192.0.2.1:80 rr\ndestination TCP 192.0.2.1:80 10.0.0.8:80 DR weight 0",
+	},
+	"a VIP is replaced by one with a source range": {
+		"guard 192.0.2.2\naddress 192.0.2.2 dev dummy-lvs", webGuard + webVIP + refused + "service TCP 192.0.2.1:80 rr",
+	},
+}
+
+func TestDiffRegressions(t *testing.T) {
+	for name, tc := range regressions {
+		t.Run(name, func(t *testing.T) {
+			have, want := parse(t, tc.have), parse(t, tc.want)
+			checkDiff(t, have, want)
+			// Each bit of failures makes one operation fail.
+			for failures := range 1 << len(Diff(have, want)) {
+				checkFailures(t, have, want, func() bool {
+					fails := failures&1 != 0
+					failures >>= 1
+					return fails
+				})
+			}
+		})
+	}
+}
+
+func TestDiffReachesTheDesiredState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		have, want := stateGen().Draw(t, "have"), stateGen().Draw(t, "want")
-		state := have.Clone()
-		for _, op := range Diff(have, want) {
-			checkOp(t, state, want, op)
-			state.Perform(op)
-			if wrong := unsafe(state); wrong != "" {
-				t.Fatalf("after %s: %s", op, wrong)
-			}
-			if clients := open(have, want, state); clients != "" {
-				t.Fatalf("after %s: a service is open to %s", op, clients)
-			}
-		}
-		if diff := cmp.Diff(want, state, equateAddrs); diff != "" {
-			t.Fatalf("the operations lead elsewhere (-want +got):\n%s", diff)
-		}
-		if ops := Diff(state, want); len(ops) != 0 {
-			t.Fatalf("a second Diff has more to do: %v", ops)
-		}
+		checkDiff(t, stateGen().Draw(t, "have"), stateGen().Draw(t, "want"))
 	})
 }
 
-// checkOp says whether an operation fits the state that it is done to.
-func checkOp(t *rapid.T, state, want State, op Op) {
+// checkDiff applies a Diff and checks the invariants after each operation.
+func checkDiff(t rapid.TB, have, want State) {
+	state := have.Clone()
+	for _, op := range Diff(have, want) {
+		checkOp(t, state, want, op)
+		state.Perform(op)
+		if wrong := violation(state); wrong != "" {
+			t.Fatalf("after %s: %s", op, wrong)
+		}
+		if clients := exposedClients(have, want, state); clients != "" {
+			t.Fatalf("after %s: a service is open to %s", op, clients)
+		}
+	}
+	if diff := cmp.Diff(want, state, equateAddrs); diff != "" {
+		t.Fatalf("final state (-want +got):\n%s", diff)
+	}
+	if ops := Diff(state, want); len(ops) != 0 {
+		t.Fatalf("a second Diff returns %v, want nothing", ops)
+	}
+}
+
+// checkOp checks that an operation is valid for the current state.
+func checkOp(t rapid.TB, state, want State, op Op) {
 	t.Helper()
 	var verb Verb
-	var there bool
+	var exists bool
 	switch c := op.(type) {
 	case GuardChange:
 		verb = c.Verb
-		_, there = state.Guard[c.Entry]
+		_, exists = state.Guard[c.Entry]
 	case AddressChange:
 		verb = c.Verb
-		_, there = state.Addresses[c.Entry]
+		_, exists = state.Addresses[c.Entry]
 	case ServiceChange:
 		verb = c.Verb
-		_, there = state.Services[c.Entry]
+		_, exists = state.Services[c.Entry]
 	case DestinationChange:
 		verb = c.Verb
-		_, there = state.Destinations[c.Entry]
+		_, exists = state.Destinations[c.Entry]
 		if verb == Del {
-			successorsAreIn(t, state, want, c.Entry.Service)
+			checkReplacements(t, state, want, c.Entry.Service)
 		}
 	default:
 		t.Fatalf("an operation of type %T", op)
 	}
-	if there == (verb == Add) {
-		t.Fatalf("%s, but there before: %t", op, there)
+	if exists == (verb == Add) {
+		t.Fatalf("%s, but the entry exists: %t", op, exists)
 	}
 }
 
-// successorsAreIn checks that a service that stays has all its new servers.
-func successorsAreIn(t *rapid.T, state, want State, service ServiceKey) {
+// checkReplacements checks that a service already has all its desired destinations.
+func checkReplacements(t rapid.TB, state, want State, service ServiceKey) {
 	t.Helper()
 	for k, v := range want.Destinations {
 		if got, ok := state.Destinations[k]; k.Service == service && (!ok || got != v) {
-			t.Fatalf("a server of %s goes before %s is in", service, k)
+			t.Fatalf("a destination of %s is deleted before %s is ready", service, k)
 		}
 	}
 }
 
-// schedules lists the services that have somewhere to send a new connection.
+// schedules returns the services that have a destination with a nonzero weight.
 func schedules(s State) map[ServiceKey]bool {
 	services := map[ServiceKey]bool{}
 	for k, v := range s.Destinations {
@@ -487,9 +518,8 @@ func schedules(s State) map[ServiceKey]bool {
 	return services
 }
 
-// TestDiffLeavesNoServiceBare has services that stay, since what is drawn for
-// others rarely has the same ones before and after.
-func TestDiffLeavesNoServiceBare(t *testing.T) {
+// This test fixes the services, because stateGen rarely generates the same ones twice.
+func TestDiffAlwaysLeavesAUsableDestination(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		have, want := New(), New()
 		for _, s := range []State{have, want} {
@@ -504,50 +534,58 @@ func TestDiffLeavesNoServiceBare(t *testing.T) {
 		before, after := schedules(have), schedules(want)
 		progress := Progress{State: have.Clone()}
 		for _, op := range Diff(have, want) {
-			attempt(t, &progress, op)
+			attempt(&progress, op, randomFailures(t))
 			now := schedules(progress.State)
 			for service := range after {
 				if before[service] && !now[service] {
-					t.Fatalf("after %s: %s has no destination of any weight, and had and will have one", op, service)
+					t.Fatalf("after %s: %s temporarily has no destination with a weight", op, service)
 				}
 			}
 		}
 	})
 }
 
-// attempt applies an operation that Progress allows, or has it fail by bad luck.
-func attempt(t *rapid.T, progress *Progress, op Op) {
+func randomFailures(t *rapid.T) func() bool {
+	return func() bool { return rapid.IntRange(0, 4).Draw(t, "luck") == 0 }
+}
+
+// attempt applies or fails an operation, if progress allows it.
+func attempt(progress *Progress, op Op, fails func() bool) {
 	switch {
 	case !progress.Allows(op):
-	case rapid.IntRange(0, 4).Draw(t, "luck") == 0:
+	case fails():
 		progress.Failed(op, errRefused)
 	default:
 		progress.Done(op)
 	}
 }
 
-func TestDiffIsSafeWhateverFails(t *testing.T) {
+func TestDiffIsSafeUnderAnyFailure(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		state, want := stateGen().Draw(t, "have"), stateGen().Draw(t, "want")
-		for range 3 { // attempts: each begins with what the last one left
-			for _, key := range append(state.Keys(), want.Keys()...) {
-				progress := Progress{State: state.Of(key)}
-				for _, op := range Diff(state.Of(key), want.Of(key)) {
-					attempt(t, &progress, op)
-					if wrong := unsafe(progress.State); wrong != "" {
-						t.Fatalf("after %s: %s", op, wrong)
-					}
-				}
-				if diff := cmp.Diff(want.Of(key), progress.State, equateAddrs); progress.Err() == nil && diff != "" {
-					t.Fatalf("%s did not fail and is not as wanted (-want +got):\n%s", key, diff)
-				}
-				state = replace(state, key, progress.State)
-			}
-		}
+		checkFailures(t, stateGen().Draw(t, "have"), stateGen().Draw(t, "want"), randomFailures(t))
 	})
 }
 
-// replace returns the state with another part of a key.
+// checkFailures reconciles three times with failing operations, and checks the invariants throughout.
+func checkFailures(t rapid.TB, state, want State, fails func() bool) {
+	for range 3 {
+		for _, key := range append(state.Keys(), want.Keys()...) {
+			progress := Progress{State: state.Of(key)}
+			for _, op := range Diff(state.Of(key), want.Of(key)) {
+				attempt(&progress, op, fails)
+				if wrong := violation(progress.State); wrong != "" {
+					t.Fatalf("after %s: %s", op, wrong)
+				}
+			}
+			if diff := cmp.Diff(want.Of(key), progress.State, equateAddrs); progress.Err() == nil && diff != "" {
+				t.Fatalf("%s differs although nothing failed (-want +got):\n%s", key, diff)
+			}
+			state = replace(state, key, progress.State)
+		}
+	}
+}
+
+// replace returns a copy of s in which key has the entries of part.
 func replace(s State, key Key, part State) State {
 	s = s.Clone()
 	for _, op := range append(Diff(s.Of(key), New()), Diff(New(), part)...) {
@@ -556,7 +594,7 @@ func replace(s State, key Key, part State) State {
 	return s
 }
 
-func TestDiffOfKeysIsTheDiffOfEachKey(t *testing.T) {
+func TestDiffTreatsKeysIndependently(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		have, want := stateGen().Draw(t, "have"), stateGen().Draw(t, "want")
 		both := have.Clone()

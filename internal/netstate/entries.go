@@ -10,29 +10,26 @@ import (
 	"strings"
 )
 
-// unit returns the key that the address belongs to.
-func (k AddressKey) unit() Key { return Key{Addr: k.Addr} }
+func (k AddressKey) key() Key { return Key{Addr: k.Addr} }
 
-// String returns the entry as the text form writes it.
+// String returns the entry in text form.
 func (k AddressKey) String() string { return fmt.Sprintf("address %s dev %s", k.Addr, k.Link) }
 
 func compareAddresses(a, b AddressKey) int {
 	return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Link, b.Link))
 }
 
-// unit returns the key that the service belongs to.
-func (k ServiceKey) unit() Key { return k.Key }
+func (k ServiceKey) key() Key { return k.Key }
 
-// Unmarked returns the service of the same name that is not marked.
+// Unmarked returns the key with Marked cleared.
 func (k ServiceKey) Unmarked() ServiceKey {
 	k.Marked = false
 	return k
 }
 
-// String returns the entry as the text form writes it.
+// String returns the entry in text form.
 func (k ServiceKey) String() string { return "service " + k.name() }
 
-// name is protocol, address and port, or the mark alone.
 func (k ServiceKey) name() string {
 	if k.Key.Mark != 0 {
 		return "fwmark " + strconv.FormatUint(uint64(k.Key.Mark), 10)
@@ -40,31 +37,23 @@ func (k ServiceKey) name() string {
 	return markedName(k.Marked) + protocolName(k.Protocol) + " " + netip.AddrPortFrom(k.Key.Addr, k.Port).String()
 }
 
-func markedName(marked bool) string {
-	if marked {
-		return "marked "
-	}
-	return ""
-}
+func markedName(marked bool) string { return pick(marked, "marked ", "") }
 
-func compareMarked(a, b bool) int {
-	return cmp.Compare(len(markedName(a)), len(markedName(b)))
-}
+func compareBools(a, b bool) int { return cmp.Compare(pick(a, 1, 0), pick(b, 1, 0)) }
 
-// protocolName is one word, unlike Protocol.String of an unknown protocol.
+// protocolName is Protocol.String as a single token, also for an unknown protocol.
 func protocolName(p Protocol) string {
 	return strings.ReplaceAll(p.String(), " ", "-")
 }
 
 func compareServices(a, b ServiceKey) int {
 	return cmp.Or(a.Key.Compare(b.Key), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
-		compareMarked(a.Marked, b.Marked))
+		compareBools(a.Marked, b.Marked))
 }
 
-// unit returns the key that the destination belongs to.
-func (k DestinationKey) unit() Key { return k.Service.Key }
+func (k DestinationKey) key() Key { return k.Service.Key }
 
-// String returns the entry as the text form writes it.
+// String returns the entry in text form.
 func (k DestinationKey) String() string {
 	return "destination " + k.Service.name() + " " + netip.AddrPortFrom(k.Addr, k.Port).String()
 }
@@ -73,14 +62,12 @@ func compareDestinations(a, b DestinationKey) int {
 	return cmp.Or(compareServices(a.Service, b.Service), a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port))
 }
 
-// isService says whether the entry lets a service through, rather than drop
-// what is none.
+// isService reports whether the entry concerns a service rather than the whole VIP.
 func (k GuardKey) isService() bool { return k.Protocol != 0 || k.Port != 0 }
 
-// unit returns the key that the guard's entry belongs to.
-func (k GuardKey) unit() Key { return Key{Addr: k.VIP} }
+func (k GuardKey) key() Key { return Key{Addr: k.VIP} }
 
-// String returns the entry as the text form writes it.
+// String returns the entry in text form.
 func (k GuardKey) String() string {
 	if !k.isService() {
 		return "guard " + k.VIP.String()
@@ -101,18 +88,17 @@ func (k GuardKey) String() string {
 	return "guard " + markedName(k.Marked) + service
 }
 
-// qualifies says that the entry says more of a service than that it is let through. Without it the
-// service must not be let through.
+// qualifies reports whether the entry restricts or redirects a service. The service must not be
+// opened without it.
 func (k GuardKey) qualifies() bool { return k.Refused != "" || k.Proxied || k.Internal }
 
-// Further says that the entry gives a further port to a marked service: see For.
+// IsExtraPort reports whether the entry adds a port to a marked service: see GuardKey.For.
 func (k GuardKey) Further() bool { return k.For != ServicePort{} }
 
-// opens says that the entry lets a port through.
+// opens reports whether the entry opens a port.
 func (k GuardKey) opens() bool { return k.Further() || k.isService() && !k.Marked && !k.qualifies() }
 
-// service returns the service that an entry of the guard marks packets for, or
-// the unmarked one that it lets through.
+// service returns the service that the entry marks packets for, or the unmarked one that it opens.
 func (k GuardKey) service() ServiceKey {
 	if k.Further() {
 		k.Protocol, k.Port = k.For.Protocol, k.For.Number
@@ -120,26 +106,25 @@ func (k GuardKey) service() ServiceKey {
 	return ServiceKey{Key: Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port, Marked: k.Marked}
 }
 
-// Serves says whether the state has a service behind an entry of the guard: the
-// marked one for an entry that marks, either for one that lets through.
+// HasService reports whether the state has the service of a guard entry. An entry that marks needs
+// the marked service; any other entry accepts both.
 func (s State) Serves(k GuardKey) bool {
 	service := k.service()
-	_, there := s.Services[service]
-	if !there && !k.Marked {
+	_, exists := s.Services[service]
+	if !exists && !k.Marked {
 		service.Marked = true
-		_, there = s.Services[service]
+		_, exists = s.Services[service]
 	}
-	return there
+	return exists
 }
 
 func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
-		compareMarked(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareMarked(a.Proxied, b.Proxied),
-		compareMarked(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number))
+		compareBools(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareBools(a.Proxied, b.Proxied),
+		compareBools(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number))
 }
 
-// Keys returns the keys that have an entry in the state, in the order of
-// Key.Compare.
+// Keys returns the sorted keys that have an entry.
 func (s State) Keys() []Key {
 	set := map[Key]bool{}
 	collectKeys(set, s.Guard)
@@ -151,11 +136,11 @@ func (s State) Keys() []Key {
 
 func collectKeys[K entry, V any](set map[Key]bool, entries map[K]V) {
 	for k := range entries {
-		set[k.unit()] = true
+		set[k.key()] = true
 	}
 }
 
-// Of returns a copy of the part of the state that belongs to key.
+// Of returns a copy of the entries of one key.
 func (s State) Of(key Key) State {
 	keep := func(k Key) bool { return k == key }
 	return State{
@@ -166,8 +151,8 @@ func (s State) Of(key Key) State {
 	}
 }
 
-// Sharing returns the state with the maps of another where they are equal, so that both
-// take the memory of one. Neither may be changed any more.
+// ShareMaps returns s, reusing the maps of with that are equal, to save memory. Neither state may
+// be modified afterwards.
 func (s State) Sharing(with State) State {
 	return State{
 		Guard: shared(s.Guard, with.Guard), Addresses: shared(s.Addresses, with.Addresses),
@@ -182,7 +167,7 @@ func shared[K, V comparable](entries, with map[K]V) map[K]V {
 	return entries
 }
 
-// Clone returns a copy that shares nothing with the state.
+// Clone returns a deep copy.
 func (s State) Clone() State {
 	all := func(Key) bool { return true }
 	return State{
@@ -196,16 +181,15 @@ func (s State) Clone() State {
 func filter[K entry, V any](entries map[K]V, keep func(Key) bool) map[K]V {
 	kept := map[K]V{}
 	for k, v := range entries {
-		if keep(k.unit()) {
+		if keep(k.key()) {
 			kept[k] = v
 		}
 	}
 	return kept
 }
 
-// Perform does to the state what op does to a kernel, so that a model can be
-// kept of one. It checks nothing: a kernel refuses a destination without its
-// service, Perform does not.
+// Apply applies op to the state. Unlike the kernel it validates nothing, and so accepts a
+// destination without a service.
 func (s State) Perform(op Op) {
 	switch c := op.(type) {
 	case GuardChange:

@@ -8,39 +8,38 @@ import (
 	"time"
 )
 
-// LastHop is what a node does with packets that a director sends it for its pods: they
-// arrive with the VIP as destination, and go on to one of the pods.
+// LastHop describes how a node forwards packets that arrive for a VIP to its own pods.
 type LastHop struct {
-	// Delivered are the services that any node gives to its pods, by their unmarked keys. What
-	// arrives for one of them that has no pod here is kept from going back to the director.
+	// Delivered are the unmarked keys of the services that any node forwards to pods. A packet for
+	// one without a local pod must not be routed back to the director.
 	Delivered map[ServiceKey]Present
-	// Services are those of them with a pod here.
+	// Services are the delivered services that have a local pod.
 	Services map[ServiceKey]Backends
-	// Tunneled are the VIPs whose packets come through a tunnel, since a router is between the
-	// directors and the node. Each has the length of the largest TCP segment that a tunnel
-	// takes in one piece.
+	// Tunneled maps the VIPs that arrive through a tunnel, because the node is behind a router, to
+	// their TCP MSS.
 	Tunneled map[netip.Addr]uint16
-	// Returning are, in order, the interfaces by which answers leave that have ReplyMark: those
-	// to what came in by one of them get it.
+	// Returning are the sorted interfaces whose connections get ReplyMark, so that replies leave on
+	// the same interface.
 	Returning []string
-	// Bridged are, in order, the node's pods on the directors' network. Their packets arrive on the
-	// same interface as those from directors, so only the source address identifies them.
+	// Bridged are the sorted addresses of local pods on the directors' network. Their packets
+	// arrive on the same interface as those from directors, so only the source address identifies
+	// them.
 	Bridged []netip.Addr
 }
 
-// ReplyMark is the bit of a packet's mark, and of a connection's, that says so. kube-proxy uses
+// ReplyMark is the packet and connection mark bit that selects the return route. kube-proxy uses
 // 0x4000 and 0x8000, Calico 0xffff0000 and Cilium 0x0f00.
 const ReplyMark = 0x1000
 
-// Backends are the pods that serve one service on one node.
+// Backends are the pods of one service on one node.
 type Backends struct {
-	// Pods are in order, none twice, and at least one.
+	// Pods is sorted, has no duplicates and is not empty.
 	Pods []Backend
-	// Failed are, in order, those whose open connections end. They may be among Pods if there
-	// is no other.
+	// Failed are the sorted pods whose open connections are reset. They may also be in Pods if
+	// there is no alternative.
 	Failed []netip.Addr
-	// Masqueraded are, in order, the pods that see the node's address instead of the client's,
-	// because their replies would otherwise bypass the node.
+	// Masqueraded are the sorted pods that see the node's address instead of the client's, because
+	// their replies would otherwise bypass the node.
 	Masqueraded []netip.Addr
 	// Diverted means that Pods get only the connections that directors still send. The node's own
 	// pods and processes connect to Remote, or through the directors if Remote is empty.
@@ -50,15 +49,15 @@ type Backends struct {
 	// that. The first PersistencePrefix bits of its address identify a client.
 	Persistence       time.Duration
 	PersistencePrefix uint8
-	// Refused are, in order, clients that get no new connection.
+	// Refused are the sorted ranges of clients that get no new connection.
 	Refused []Clients
 }
 
-// Backend is a pod that new connections go to.
+// Backend is a pod that receives new connections.
 type Backend struct {
 	Addr netip.Addr
 	Port uint16
-	// Weight is its share of new connections relative to the others', from 1.
+	// Weight is its relative share of new connections, at least 1.
 	Weight uint32
 }
 
@@ -75,22 +74,22 @@ func (b Backends) Preferred() []Backend {
 	return b.Pods
 }
 
-// Equal says whether two nodes do the same.
+// Equal reports whether two configurations are the same.
 func (h LastHop) Equal(other LastHop) bool {
 	return maps.Equal(h.Delivered, other.Delivered) && maps.EqualFunc(h.Services, other.Services, Backends.Equal) &&
 		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged)
 }
 
-// Equal says whether connections are given to the same pods in the same way.
+// Equal reports whether both have the same pods and settings.
 func (b Backends) Equal(other Backends) bool {
 	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused)
 }
 
-// The pair of virtual interfaces by which a director sends to pods of its own node: what
-// leaves by OwnPodsLink comes in again by OwnPodsEnd, as if another director had sent it.
-// Node address autodetection of CNIs skips names of that pattern.
+// A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink
+// arrive on OwnPodsEnd as if they came from another director. The address autodetection of network
+// plugins skips names like these.
 const (
 	OwnPodsLink = "veth-lvs0"
 	OwnPodsEnd  = "veth-lvs1"

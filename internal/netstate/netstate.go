@@ -1,7 +1,6 @@
-// Package netstate models what the operator owns in one network namespace:
-// the addresses, IPVS services and destinations and guard entries of each
-// served VIP. It is pure: it knows how two states differ and in which order
-// one is turned into the other, and nothing of a kernel.
+// Package netstate models what the operator owns in one network namespace: the addresses, IPVS
+// services and destinations, and guard entries of each VIP. It does no I/O. Start with State, and
+// with Diff, which returns the operations between two states in a safe order.
 package netstate
 
 import (
@@ -11,23 +10,17 @@ import (
 	"time"
 )
 
-// Key names the unit of work: everything that belongs to one VIP. Mark is for
-// firewall-mark services, which have no address; exactly one of the two is
-// set.
+// Key identifies the unit of work: everything that belongs to one VIP.
 type Key struct {
 	Addr netip.Addr
+	// Mark is unused, and always 0 outside of tests.
 	Mark uint32
 }
 
-// String returns the VIP, or "fwmark N".
-func (k Key) String() string {
-	if k.Mark != 0 {
-		return fmt.Sprintf("fwmark %d", k.Mark)
-	}
-	return k.Addr.String()
-}
+// String returns the VIP.
+func (k Key) String() string { return k.Addr.String() }
 
-// Compare orders keys by mark, then by address.
+// Compare orders keys by address.
 func (k Key) Compare(other Key) int {
 	return cmp.Or(cmp.Compare(k.Mark, other.Mark), k.Addr.Compare(other.Addr))
 }
@@ -56,11 +49,10 @@ func (p Protocol) String() string {
 	}
 }
 
-// Method is how a director hands a packet to a real server.
+// Method is how a director forwards a packet to a real server.
 type Method uint8
 
-// The forwarding methods, by keepalived's names. Their zero value is none of
-// them, so that a forgotten method is never taken for one.
+// The forwarding methods, named as in keepalived. The zero Method is invalid.
 const (
 	DR Method = iota + 1
 	TUN
@@ -81,29 +73,27 @@ func (m Method) String() string {
 	}
 }
 
-// AddressKey names an address on a link.
+// AddressKey identifies an address on a link.
 type AddressKey struct {
 	Link string
 	Addr netip.Addr
 }
 
-// Address is what an address of ours is like. A VIP is always a /32 (/128).
+// Address holds the attributes of a VIP, which is always a /32 or /128.
 type Address struct {
-	// Source is the address that the node's own packets to the VIP are sent
-	// from (`src` of the VIP's local route). It is set only for an IPv4 VIP
-	// on the director's dummy device; the zero Addr leaves the kernel's choice.
+	// Source is the `src` of the VIP's local route: the source address of the node's own packets to
+	// the VIP. It is set only for an IPv4 VIP on DummyLink. Zero keeps the kernel's default.
 	Source netip.Addr
 }
 
-// ServiceKey names an IPVS service.
+// ServiceKey identifies an IPVS service.
 type ServiceKey struct {
 	Key      Key
 	Protocol Protocol
 	Port     uint16
-	// Marked says that the kernel knows the service by a firewall mark of its own
-	// instead of by address, protocol and port. It is given packets that the guard's
-	// entry of the same name marks: those that no other director has sent. To the
-	// kernel it and the unmarked service are two.
+	// Marked means that IPVS identifies the service by a firewall mark instead of by address,
+	// protocol and port. The guard sets the mark on packets that no other director has sent. The
+	// marked and the unmarked service are distinct in the kernel.
 	Marked bool `json:",omitempty"`
 }
 
@@ -113,92 +103,84 @@ type SchedulerFlags uint32
 
 // Flags of the sh and mh schedulers.
 const (
-	// Fallback takes another real server if the hashed one is down or full.
+	// Fallback selects another real server if the hashed one is down or full.
 	Fallback SchedulerFlags = 0x08
 	// Port hashes the source port too.
 	Port SchedulerFlags = 0x10
 )
 
-// Service is what an IPVS service is like.
+// Service holds the attributes of an IPVS service.
 type Service struct {
-	// Scheduler is the kernel's name of it: rr, wrr, ...
+	// Scheduler is the kernel's name, such as rr or wrr.
 	Scheduler string
 	Flags     SchedulerFlags
-	// OnePacket schedules each datagram by itself (UDP only).
+	// OnePacket schedules each datagram separately (UDP only).
 	OnePacket bool
 	// Persistence is how long a client stays with its real server, in whole
 	// seconds; 0 is no persistence.
 	Persistence time.Duration
-	// PersistencePrefix is how many leading bits of the client's address
-	// count for persistence: 1-32 or 1-128. It means nothing (and is 32 or
-	// 128) without persistence.
+	// PersistencePrefix is the number of leading address bits that identify a client: 1-32 or
+	// 1-128. Without persistence it is 32 or 128.
 	PersistencePrefix uint8
 }
 
-// DestinationKey names a destination of a service.
+// DestinationKey identifies a destination of a service.
 type DestinationKey struct {
 	Service ServiceKey
 	Addr    netip.Addr
 	Port    uint16
 }
 
-// Destination is what a destination is like.
+// Destination holds the attributes of a destination.
 type Destination struct {
 	Method Method
 	// Weight is 0-65535; 0 takes no new connections.
 	Weight uint32
-	// LastWeight is the weight above 0 by which a scheduler that is Ordered goes on
-	// counting a destination at weight 0: the last one that it was given
-	// (last_weight of the kernel's ip_vs_dest). 0 is unknown, or of no
-	// consequence, as it is at any other weight. Whoever gives a destination a
-	// weight of 0 and a LastWeight lets it have that first, for a moment.
+	// LastWeight is the weight that an Ordered scheduler keeps using for a destination at weight 0
+	// (last_weight in struct ip_vs_dest). It is 0 if unknown or irrelevant. Applying a LastWeight
+	// gives the destination that weight for a moment.
 	LastWeight uint32
-	// Upper is the number of connections above which the destination takes no
-	// new ones, Lower the one below which it takes them again; 0 is no limit.
+	// Upper is the connection count above which the destination takes no new connections, and Lower
+	// the count below which it takes them again; 0 is no limit.
 	Upper, Lower uint32
 }
 
-// GuardKey names an entry of the guard. Without Protocol and Port (both zero)
-// it is the VIP itself: what arrives for it on a port that is no service is
-// dropped. With them it is a service that is let through untracked, or, if it is
-// Marked, one whose packets are marked for a Marked service: a service of that
-// kind has both entries.
+// GuardKey identifies an entry of the guard. Without Protocol and Port it covers the VIP, and drops
+// packets to ports that have no service. With them it opens a service and exempts it from
+// connection tracking, or, if Marked, sets its firewall mark. A marked service has both entries.
 type GuardKey struct {
 	VIP      netip.Addr
 	Protocol Protocol
 	Port     uint16
 	Marked   bool
-	// Refused, if it is not empty, are clients whose packets to the service are dropped. Those of two
-	// entries of one service do not overlap.
+	// Refused, if not empty, is a range of clients whose packets to the service are dropped. The
+	// ranges of one service do not overlap.
 	Refused Clients
-	// Proxied says that packets for the service are left to the cluster's own proxy, tracked as
-	// any others. The service has the entry that lets it through too.
+	// Proxied leaves the service's packets, tracked, to the cluster's proxy. The service also has
+	// the entry that opens it.
 	Proxied bool
-	// Internal says the same of the packets of the node's own pods and processes alone.
+	// Internal is like Proxied, but only for the node's own pods and processes.
 	Internal bool
-	// For, if it is not zero, gives this port to the Marked service of that name on the same VIP, so
-	// that one service takes any set of ports. Such an entry is Marked, and is the only one that its port
-	// needs: it lets the port through too.
+	// For, if not zero, adds this port to that marked service of the same VIP, so that one service
+	// can have any set of ports. Such an entry is Marked, and also opens the port.
 	For ServicePort
 }
 
-// ServicePort is a port of a protocol.
+// ServicePort is a protocol and a port number.
 type ServicePort struct {
 	Protocol Protocol
 	Number   uint16
 }
 
-// Present is the value of entries that carry nothing but their key.
+// Present is the value of entries that consist only of a key.
 type Present struct{}
 
-// Connections counts the connections of a destination as IPVS does. All of
-// UDP's count as inactive.
+// Connections are the IPVS connection counts of a destination. UDP connections count as inactive.
 type Connections struct {
 	Active, Inactive uint32
 }
 
-// State is what the operator owns: of one key where a function is handed a
-// key, of all of them else. The zero State is not usable: call New.
+// State holds the entries of one or more keys. Create it with New.
 type State struct {
 	Guard        map[GuardKey]Present
 	Addresses    map[AddressKey]Address
@@ -216,45 +198,41 @@ func New() State {
 	}
 }
 
-// Observation is what the kernel holds of one key.
+// Observation is the observed state of one key.
 type Observation struct {
 	State
-	// Connections of every destination in State.
+	// Connections has an element for every destination in State.
 	Connections map[DestinationKey]Connections
-	// Order is that in which the destinations of each service were added; empty
-	// where that is not known.
+	// Order is the insertion order of each service's destinations, or empty if unknown.
 	Order map[ServiceKey][]DestinationKey
 }
 
-// DummyLink is the device that holds every VIP on a director. Node address
-// autodetection of CNIs skips devices of that name pattern.
+// DummyLink is the device that holds every VIP on a director. The address autodetection of network
+// plugins skips names like this.
 const DummyLink = "dummy-lvs"
 
-// Node is what a director needs of its node besides the VIPs.
+// Node is a director's node-wide configuration.
 type Node struct {
 	// Interface is the announcement interface.
 	Interface string
-	// Guard says whether the nftables guard is wanted.
+	// Guard enables the nftables guard.
 	Guard bool
 	// Timeouts of IPVS connections; zero fields are left as they are.
 	Timeouts Timeouts
-	// Links are, in order, the other interfaces by which real servers are
-	// reached: those of the node's own pods. What they answer from a VIP is let in
-	// there. One that does not exist is passed over.
+	// Links are the sorted interfaces of local pods that are real servers. They must accept packets
+	// from a VIP. Missing interfaces are skipped.
 	Links []string `json:",omitempty"`
-	// Sloppy says for which protocols IPVS takes up connections of which it did not
-	// see the beginning; nil leaves that as it is.
+	// Sloppy is left unchanged if nil.
 	Sloppy *Sloppy `json:",omitempty"`
 }
 
-// Sloppy are the protocols whose packets IPVS schedules also where they begin no
-// connection. That is of the network namespace: it holds for every service.
+// Sloppy selects the protocols for which IPVS schedules packets in the middle of a connection. It
+// applies to every service of the network namespace.
 type Sloppy struct {
 	TCP, SCTP bool
 }
 
-// Timeouts are the connection timeouts of IPVS, in whole seconds. They are
-// one per network namespace.
+// Timeouts are the IPVS connection timeouts of a network namespace, in whole seconds.
 type Timeouts struct {
 	TCP, TCPFin, UDP time.Duration
 }

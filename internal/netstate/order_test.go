@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model is a kernel that keeps the order in which destinations were added.
+// model is a kernel that tracks the insertion order of destinations.
 type model struct {
 	State
 	order map[ServiceKey][]DestinationKey
@@ -32,8 +32,7 @@ func (m *model) perform(op Op) {
 
 func (m *model) observe() Observation { return Observation{State: m.State, Order: m.order} }
 
-// orderedGen makes states of one VIP with two services, the first of which is
-// mostly Ordered.
+// orderedGen generates states of one VIP with up to two services, most of them Ordered.
 func orderedGen() *rapid.Generator[State] {
 	return rapid.Custom(func(t *rapid.T) State {
 		s := New()
@@ -53,12 +52,12 @@ func orderedGen() *rapid.Generator[State] {
 	})
 }
 
-func TestWhateverHappenedTheOrderIsCanonical(t *testing.T) {
+func TestOrderIsCanonicalAfterAnyHistory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{New(), map[ServiceKey][]DestinationKey{}}
 		for range 4 {
 			want := orderedGen().Draw(t, "want")
-			failed := rapid.IntRange(-5, 10).Draw(t, "what fails and all behind it")
+			failed := rapid.IntRange(-5, 10).Draw(t, "first skipped operation")
 			for i, op := range m.observe().Diff(want) {
 				if i == failed {
 					break
@@ -69,7 +68,7 @@ func TestWhateverHappenedTheOrderIsCanonical(t *testing.T) {
 				m.perform(op)
 			}
 			if diff := cmp.Diff(want, m.State, equateAddrs); diff != "" {
-				t.Fatalf("the state is not what is wanted (-want +got):\n%s", diff)
+				t.Fatalf("final state (-want +got):\n%s", diff)
 			}
 			for service, order := range m.order {
 				if want.Services[service].Ordered() && !slices.IsSortedFunc(order, compareDestinations) {
@@ -77,13 +76,13 @@ func TestWhateverHappenedTheOrderIsCanonical(t *testing.T) {
 				}
 			}
 			if ops := m.observe().Diff(want); len(ops) > 0 {
-				t.Fatalf("there is more to do: %v", ops)
+				t.Fatalf("a second Diff returns %v, want nothing", ops)
 			}
 		}
 	})
 }
 
-func TestOnlyWhatIsBehindMoves(t *testing.T) {
+func TestOnlyLaterDestinationsMove(t *testing.T) {
 	const service = "service TCP 192.0.2.1:80 mh\n"
 	destination := func(host string) string { return "destination TCP 192.0.2.1:80 10.0.0." + host + ":80 DR weight 1\n" }
 	cases := map[string]struct {
@@ -116,7 +115,7 @@ func TestOnlyWhatIsBehindMoves(t *testing.T) {
 			want:    destination("1") + destination("3"),
 			wantOps: []string{"del destination TCP 192.0.2.1:80 10.0.0.2:80"},
 		},
-		"one is out of place, and goes to weight 0": {
+		"a misplaced server is quiesced": {
 			added: []string{"3", "1", "2"},
 			want:  destination("1") + destination("2") + "destination TCP 192.0.2.1:80 10.0.0.3:80 DR weight 0 last 1",
 			wantOps: []string{
@@ -124,12 +123,12 @@ func TestOnlyWhatIsBehindMoves(t *testing.T) {
 				"set destination TCP 192.0.2.1:80 10.0.0.3:80",
 			},
 		},
-		"the scheduler goes by no order": {
+		"the scheduler ignores the order": {
 			added:   []string{"3", "1", "2"},
 			service: "service TCP 192.0.2.1:80 wrr\n",
 			want:    destination("1") + destination("2") + destination("3"),
 		},
-		"the order was not seen": {
+		"the order is unknown": {
 			want: destination("1") + destination("2") + destination("3"),
 			wantOps: []string{
 				"add destination TCP 192.0.2.1:80 10.0.0.1:80",
@@ -162,7 +161,7 @@ func TestOnlyWhatIsBehindMoves(t *testing.T) {
 	}
 }
 
-func TestWhatIsStateless(t *testing.T) {
+func TestOrderedAndStateless(t *testing.T) {
 	for text, want := range map[string][2]bool{
 		"service TCP 192.0.2.1:80 mh":                 {true, true},
 		"service TCP 192.0.2.1:80 mh persistence 300": {true, false},

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// UnmarshalText replaces the state by what text says. Empty lines and lines that
-// begin with # mean nothing. Unknown words, and an entry that comes twice, are
-// errors (ErrText) that name the line; the state is then left as it was.
+// UnmarshalText parses the format of MarshalText, and ignores empty lines and lines that start with
+// #. On an unknown token or a duplicate entry it returns ErrText with the line number, and leaves
+// the state unchanged.
 func (s *State) UnmarshalText(text []byte) error {
 	parsed := New()
 	for i, line := range strings.Split(string(text), "\n") {
-		words := strings.Fields(line)
-		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
+		tokens := strings.Fields(line)
+		if len(tokens) == 0 || strings.HasPrefix(tokens[0], "#") {
 			continue
 		}
-		r := wordReader{words: words[1:]}
-		switch words[0] {
+		r := tokenReader{tokens: tokens[1:]}
+		switch tokens[0] {
 		case "guard":
 			r.guard(parsed)
 		case "address":
@@ -30,10 +30,10 @@ func (s *State) UnmarshalText(text []byte) error {
 		case "destination":
 			r.destination(parsed)
 		default:
-			r.fail("an unknown entry %q", words[0])
+			r.fail("unknown entry %q", tokens[0])
 		}
-		if len(r.words) > 0 {
-			r.fail("too much: %q", r.words[0])
+		if len(r.tokens) > 0 {
+			r.fail("unexpected %q", r.tokens[0])
 		}
 		if r.err != nil {
 			return fmt.Errorf("%w: line %d: %w", ErrText, i+1, r.err)
@@ -43,39 +43,38 @@ func (s *State) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// wordReader takes words from the front and keeps the first error.
-type wordReader struct {
-	words []string
-	err   error
+// tokenReader consumes the tokens of a line and keeps the first error.
+type tokenReader struct {
+	tokens []string
+	err    error
 }
 
-func (r *wordReader) fail(format string, args ...any) {
+func (r *tokenReader) fail(format string, args ...any) {
 	if r.err == nil {
 		r.err = fmt.Errorf(format, args...)
 	}
 }
 
-// next takes a word; "" after the last.
-func (r *wordReader) next() string {
-	if len(r.words) == 0 {
-		r.fail("something is missing at the end")
+func (r *tokenReader) next() string {
+	if len(r.tokens) == 0 {
+		r.fail("unexpected end of line")
 		return ""
 	}
-	word := r.words[0]
-	r.words = r.words[1:]
-	return word
+	token := r.tokens[0]
+	r.tokens = r.tokens[1:]
+	return token
 }
 
-// optional takes a word if it is the next one.
-func (r *wordReader) optional(word string) bool {
-	if len(r.words) == 0 || r.words[0] != word {
+// optional consumes the next token if it matches.
+func (r *tokenReader) optional(token string) bool {
+	if len(r.tokens) == 0 || r.tokens[0] != token {
 		return false
 	}
-	r.words = r.words[1:]
+	r.tokens = r.tokens[1:]
 	return true
 }
 
-func (r *wordReader) address() netip.Addr {
+func (r *tokenReader) address() netip.Addr {
 	addr, err := netip.ParseAddr(r.next())
 	if err != nil {
 		r.fail("%w", err)
@@ -83,7 +82,7 @@ func (r *wordReader) address() netip.Addr {
 	return addr
 }
 
-func (r *wordReader) addrPort() (netip.Addr, uint16) {
+func (r *tokenReader) addrPort() (netip.Addr, uint16) {
 	ap, err := netip.ParseAddrPort(r.next())
 	if err != nil {
 		r.fail("%w", err)
@@ -91,47 +90,43 @@ func (r *wordReader) addrPort() (netip.Addr, uint16) {
 	return ap.Addr(), ap.Port()
 }
 
-func (r *wordReader) number(limit uint64) uint64 {
-	word := r.next()
-	n, err := strconv.ParseUint(word, 0, 64)
+func (r *tokenReader) number(limit uint64) uint64 {
+	token := r.next()
+	n, err := strconv.ParseUint(token, 0, 64)
 	if err != nil || n > limit {
-		r.fail("%q is not a number up to %d", word, limit)
+		r.fail("%q is not a number up to %d", token, limit)
 	}
 	return n
 }
 
-// optionalNumber takes a name and a number, or nothing and returns usual.
-func (r *wordReader) optionalNumber(name string, limit, usual uint64) uint64 {
+// optionalNumber consumes a name and a number, or returns fallback if the name is absent.
+func (r *tokenReader) optionalNumber(name string, limit, fallback uint64) uint64 {
 	if !r.optional(name) {
-		return usual
+		return fallback
 	}
 	return r.number(limit)
 }
 
-// numbered reads one of names by its word, or "other-N" by its number.
-func numbered[T ~uint8](r *wordReader, other string, names map[string]T) T {
-	word := r.next()
-	if v, ok := names[word]; ok {
+// numbered reads one of names, or a number in the form "other-N".
+func numbered[T ~uint8](r *tokenReader, other string, names map[string]T) T {
+	token := r.next()
+	if v, ok := names[token]; ok {
 		return v
 	}
-	n, err := strconv.ParseUint(strings.TrimPrefix(word, other+"-"), 10, 8)
-	if err != nil || !strings.HasPrefix(word, other+"-") {
-		r.fail("an unknown %s %q", other, word)
+	n, err := strconv.ParseUint(strings.TrimPrefix(token, other+"-"), 10, 8)
+	if err != nil || !strings.HasPrefix(token, other+"-") {
+		r.fail("unknown %s %q", other, token)
 	}
 	return T(n)
 }
 
-func (r *wordReader) protocol() Protocol {
+func (r *tokenReader) protocol() Protocol {
 	return numbered(r, "protocol", map[string]Protocol{"TCP": TCP, "UDP": UDP, "SCTP": SCTP})
 }
 
-func (r *wordReader) serviceKey() ServiceKey {
+func (r *tokenReader) serviceKey() ServiceKey {
 	if r.optional("fwmark") {
-		mark := uint32(r.number(math.MaxUint32))
-		if mark == 0 {
-			r.fail("fwmark 0 is none")
-		}
-		return ServiceKey{Key: Key{Mark: mark}}
+		return ServiceKey{Key: Key{Mark: uint32(r.number(math.MaxUint32))}}
 	}
 	k := ServiceKey{Marked: r.optional("marked")}
 	k.Protocol = r.protocol()
@@ -139,8 +134,8 @@ func (r *wordReader) serviceKey() ServiceKey {
 	return k
 }
 
-func (r *wordReader) guard(s State) {
-	if len(r.words) == 1 {
+func (r *tokenReader) guard(s State) {
+	if len(r.tokens) == 1 {
 		put(r, s.Guard, GuardKey{VIP: r.address()}, Present{})
 		return
 	}
@@ -164,13 +159,13 @@ func (r *wordReader) guard(s State) {
 			r.fail("to is missing")
 		}
 		if k.Refused = Clients(r.next()); !k.refuses() {
-			r.fail("%q is no run of addresses of the VIP's family", k.Refused)
+			r.fail("%q is not an address range of the VIP's family", k.Refused)
 		}
 	}
 	put(r, s.Guard, k, Present{})
 }
 
-func (r *wordReader) addressEntry(s State) {
+func (r *tokenReader) addressEntry(s State) {
 	k, v := AddressKey{Addr: r.address()}, Address{}
 	if !r.optional("dev") {
 		r.fail("dev is missing")
@@ -182,18 +177,18 @@ func (r *wordReader) addressEntry(s State) {
 	put(r, s.Addresses, k, v)
 }
 
-func (r *wordReader) service(s State) {
+func (r *tokenReader) service(s State) {
 	k := r.serviceKey()
 	v := Service{Scheduler: r.next()}
 	v.Flags = SchedulerFlags(r.optionalNumber("flags", math.MaxUint32, 0))
 	v.OnePacket = r.optional("one-packet")
 	const longest = math.MaxInt64 / uint64(time.Second)
 	v.Persistence = time.Duration(r.optionalNumber("persistence", longest, 0)) * time.Second
-	v.PersistencePrefix = uint8(r.optionalNumber("prefix", math.MaxUint8, uint64(usualPrefix(k))))
+	v.PersistencePrefix = uint8(r.optionalNumber("prefix", math.MaxUint8, uint64(defaultPrefix(k))))
 	put(r, s.Services, k, v)
 }
 
-func (r *wordReader) destination(s State) {
+func (r *tokenReader) destination(s State) {
 	k := DestinationKey{Service: r.serviceKey()}
 	k.Addr, k.Port = r.addrPort()
 	v := Destination{Method: numbered(r, "method", map[string]Method{"DR": DR, "TUN": TUN, "NAT": NAT})}
@@ -207,12 +202,12 @@ func (r *wordReader) destination(s State) {
 	put(r, s.Destinations, k, v)
 }
 
-func put[K entry, V any](r *wordReader, entries map[K]V, k K, v V) {
+func put[K entry, V any](r *tokenReader, entries map[K]V, k K, v V) {
 	if r.err != nil {
 		return
 	}
 	if _, twice := entries[k]; twice {
-		r.fail("%s comes twice", k)
+		r.fail("duplicate %s", k)
 	}
 	entries[k] = v
 }

@@ -2,31 +2,30 @@ package netstate
 
 import "errors"
 
-// Progress follows the operations of one key's Diff while they are applied, and
-// knows which of them depend on one that failed. It begins with the State that
-// the kernel holds, and keeps that up to date.
+// Progress tracks the operations of one key's Diff as they are applied, and determines which ones
+// to skip after a failure. State starts as the observed state and is kept up to date.
 //
-// A service depends on nothing but its VIP, so one that the kernel refuses is left
-// as it is and the others go on. A marked service and the unmarked one of its name
-// are one here, named by the unmarked key: the one goes only when the other is in.
+// A service depends only on its VIP, so its failure does not stop other services. A marked service
+// and its unmarked counterpart count as one, under the unmarked key, because one replaces the
+// other.
 type Progress struct {
 	State State
-	// errs has all failures, refused the first of each service.
+	// errs holds all failures, and refused the first one of each service.
 	errs    []error
 	refused map[ServiceKey]error
-	// stuck are the services of which nothing more is to be done.
+	// stuck are the services whose remaining operations are skipped.
 	stuck map[ServiceKey]struct{}
-	// halted says that of the key nothing is.
+	// halted means that all remaining operations are skipped.
 	halted bool
 }
 
-// Allows says whether an operation may be applied after what has failed so far.
+// Allows reports whether an operation may be applied, given the failures so far.
 func (p *Progress) Allows(op Op) bool {
-	service, isOfOne := subject(op)
+	service, ofService := subject(op)
 	switch {
 	case p.halted:
 		return false
-	case isOfOne:
+	case ofService:
 		_, stuck := p.stuck[service]
 		return !stuck
 	case len(p.stuck) == 0:
@@ -37,20 +36,20 @@ func (p *Progress) Allows(op Op) bool {
 	}
 	address, isAddress := op.(AddressChange)
 	if !isAddress || address.Verb == Del {
-		// The guard's entry of the VIP, and the VIP, outlast each service.
+		// The VIP and its guard entry must outlast every service.
 		return false
 	}
 	return address.Entry.Link == DummyLink || p.Serves()
 }
 
-// Done takes note of an operation that the kernel has carried out.
+// Done records that an operation was applied.
 func (p *Progress) Done(op Op) { p.State.Perform(op) }
 
-// Failed takes note of one that it has not, and why.
+// Failed records that an operation failed.
 func (p *Progress) Failed(op Op, err error) {
 	p.errs = append(p.errs, err)
-	service, isOfOne := subject(op)
-	if !isOfOne || p.unguarded(op) {
+	service, ofService := subject(op)
+	if !ofService || p.unguarded(op) {
 		p.halted = true
 		return
 	}
@@ -60,30 +59,29 @@ func (p *Progress) Failed(op Op, err error) {
 	if _, known := p.refused[service]; !known {
 		p.refused[service] = err
 	}
-	// One that cannot be changed is there still, and needs its destinations.
+	// A service that could not be edited still exists, and needs its destinations.
 	if change, isService := op.(ServiceChange); !isService || change.Verb != Set {
 		p.stuck[service] = struct{}{}
 	}
 }
 
-// unguarded says whether an operation is on a guard that has no entry of the VIP
-// yet. That comes next, and could cut off a service that works and is not let
-// through; without it the VIP must not come. A service that cannot refuse clients
-// is cut off on purpose.
+// unguarded reports whether op is a guard change while the VIP has no guard entry yet. After its
+// failure, adding that entry could cut off a working service, and the VIP must not be added without
+// it. A service whose source ranges failed is cut off on purpose.
 func (p *Progress) unguarded(op Op) bool {
 	change, isGuard := op.(GuardChange)
 	_, drops := p.State.Guard[GuardKey{VIP: change.Entry.VIP}]
 	return isGuard && !drops && !change.Entry.qualifies()
 }
 
-// Halt has everything that is left to do left out.
+// Halt skips all remaining operations.
 func (p *Progress) Halt() { p.halted = true }
 
-// Err returns all failures, nil if there was none.
+// Err returns all failures, or nil.
 func (p *Progress) Err() error { return errors.Join(p.errs...) }
 
-// Refused says of each service that is not as it is wanted why. It is nil if there
-// is none, and if the failure is one of the whole key.
+// Refused returns the first error of each failed service. It is nil if none failed, or if the whole
+// key did.
 func (p *Progress) Refused() map[ServiceKey]error {
 	if p.halted {
 		return nil
@@ -91,8 +89,8 @@ func (p *Progress) Refused() map[ServiceKey]error {
 	return p.refused
 }
 
-// Serves says whether the kernel holds a service of which nothing was left out but
-// a change of its own, so that the VIP is of use.
+// Usable reports whether the VIP has at least one service that is complete, apart from a failed
+// edit.
 func (p *Progress) Serves() bool {
 	for service := range p.State.Services {
 		if _, stuck := p.stuck[service.Unmarked()]; !stuck && !p.halted {
@@ -102,8 +100,7 @@ func (p *Progress) Serves() bool {
 	return false
 }
 
-// subject returns the service that an operation is about; false if it is about the
-// VIP.
+// subject returns the service that an operation concerns, or false if it concerns the VIP.
 func subject(op Op) (ServiceKey, bool) {
 	switch change := op.(type) {
 	case ServiceChange:

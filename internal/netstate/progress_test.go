@@ -20,47 +20,46 @@ const (
 	answered = "address 192.0.2.1 dev eth0\n"
 )
 
-func TestWhatDependsOnAFailureIsLeftOutAndNothingElse(t *testing.T) {
+func TestProgressSkipsOnlyDependentOperations(t *testing.T) {
 	replaced := strings.ReplaceAll(web, "10.0.0.7", "10.0.0.9")
 	for name, tc := range map[string]struct {
 		have, want string
-		// fails are the operations that the kernel refuses.
+		// fails are the operations that the kernel rejects.
 		fails []string
-		// wantDone are those that it carries out.
+		// wantDone are the operations that it applies.
 		wantDone []string
-		// wantRefused are the services that have to do with it, wantServes says that the
-		// VIP is of use.
+		// wantRefused are the services that report an error.
 		wantRefused []string
-		wantServes  bool
+		wantUsable  bool
 	}{
-		"a service cannot be added: the VIP comes with the other one, and is answered for": {
+		"a service cannot be added: the VIP is set up with the other one": {
 			want: web + alt + answered, fails: []string{"add service TCP 192.0.2.1:8080"},
 			wantDone: []string{
 				"add guard 192.0.2.1", "add address 192.0.2.1 dev dummy-lvs",
 				"add service TCP 192.0.2.1:80", "add destination TCP 192.0.2.1:80 10.0.0.7:80", "add guard TCP 192.0.2.1:80",
 				"add address 192.0.2.1 dev eth0",
 			},
-			wantRefused: []string{"service TCP 192.0.2.1:8080"}, wantServes: true,
+			wantRefused: []string{"service TCP 192.0.2.1:8080"}, wantUsable: true,
 		},
-		"the only service cannot be added: nobody answers for the VIP": {
+		"the only service cannot be added: the VIP is not announced": {
 			want: webGuard + webVIP + answered + webTable, fails: []string{"add service TCP 192.0.2.1:80"},
 			wantDone:    []string{"add guard 192.0.2.1", "add address 192.0.2.1 dev dummy-lvs"},
 			wantRefused: []string{"service TCP 192.0.2.1:80"},
 		},
-		"a service cannot be changed: its destinations are": {
+		"a service cannot be edited: its destinations are updated": {
 			have: web, want: strings.ReplaceAll(replaced, "wrr", "twos"), fails: []string{"set service TCP 192.0.2.1:80"},
 			wantDone:    []string{"add destination TCP 192.0.2.1:80 10.0.0.9:80", "del destination TCP 192.0.2.1:80 10.0.0.7:80"},
-			wantRefused: []string{"service TCP 192.0.2.1:80"}, wantServes: true,
+			wantRefused: []string{"service TCP 192.0.2.1:80"}, wantUsable: true,
 		},
 		"a server cannot be added: the one that it replaces stays": {
 			have: web, want: replaced, fails: []string{"add destination TCP 192.0.2.1:80 10.0.0.9:80"},
 			wantRefused: []string{"service TCP 192.0.2.1:80"},
 		},
-		"a service cannot be marked: what it was before stays": {
+		"a marked service cannot be added: the unmarked one stays": {
 			have: web, want: markedWeb, fails: []string{"add service marked TCP 192.0.2.1:80"},
 			wantRefused: []string{"service TCP 192.0.2.1:80"},
 		},
-		"packets cannot be marked: they are not let through, and the service that was stays": {
+		"marking fails: the unmarked service stays": {
 			have: web + alt, want: markedWeb, fails: []string{"add guard marked TCP 192.0.2.1:80"},
 			wantDone: []string{
 				"del guard TCP 192.0.2.1:8080", "add service marked TCP 192.0.2.1:80",
@@ -76,13 +75,13 @@ func TestWhatDependsOnAFailureIsLeftOutAndNothingElse(t *testing.T) {
 			},
 			wantRefused: []string{"service TCP 192.0.2.1:8080"},
 		},
-		"a flushed guard cannot let a service through: it does not drop it either": {
+		"a flushed guard cannot open a service: it drops nothing": {
 			have: webVIP + webTable + altTable, want: web + alt, fails: []string{"add guard TCP 192.0.2.1:80"},
 		},
-		"the VIP cannot be added: nothing comes": {
+		"the VIP cannot be added: no service is added": {
 			want: web, fails: []string{"add address 192.0.2.1 dev dummy-lvs"}, wantDone: []string{"add guard 192.0.2.1"},
 		},
-		"the VIP cannot be guarded: it does not come": {want: web, fails: []string{"add guard 192.0.2.1"}},
+		"the guard cannot be added: the VIP is not added": {want: web, fails: []string{"add guard 192.0.2.1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			have, want := parse(t, tc.have), parse(t, tc.want)
@@ -108,8 +107,8 @@ func TestWhatDependsOnAFailureIsLeftOutAndNothingElse(t *testing.T) {
 			if diff := cmp.Diff(tc.wantRefused, refused); diff != "" {
 				t.Errorf("refused (-want +got):\n%s", diff)
 			}
-			if progress.Serves() != tc.wantServes || !errors.Is(progress.Err(), errRefused) {
-				t.Errorf("serves: %t, want %t; %v", progress.Serves(), tc.wantServes, progress.Err())
+			if progress.Serves() != tc.wantUsable || !errors.Is(progress.Err(), errRefused) {
+				t.Errorf("usable: %t, want %t; error: %v", progress.Serves(), tc.wantUsable, progress.Err())
 			}
 		})
 	}
@@ -121,11 +120,11 @@ func TestNothingIsAllowedAfterAHalt(t *testing.T) {
 	progress.Failed(ops[2], errRefused)
 	progress.Halt()
 	if slices.ContainsFunc(ops, progress.Allows) || progress.Serves() || len(progress.Refused()) > 0 {
-		t.Errorf("it goes on, or blames %v alone", progress.Refused())
+		t.Errorf("the key was not halted, or reports the services %v", progress.Refused())
 	}
 }
 
-// without returns the part of a state that is not of a service.
+// without returns a copy of s without one service.
 func without(s State, service ServiceKey) State {
 	s = s.Clone()
 	maps.DeleteFunc(s.Guard, func(k GuardKey, _ Present) bool { return k.isService() && k.service().Unmarked() == service })
@@ -134,7 +133,7 @@ func without(s State, service ServiceKey) State {
 	return s
 }
 
-func TestWhateverServiceFailsAllOthersAreAsWanted(t *testing.T) {
+func TestAFailingServiceDoesNotAffectOthers(t *testing.T) {
 	vip := netip.MustParseAddr("192.0.2.1")
 	key := Key{Addr: vip}
 	rapid.Check(t, func(t *rapid.T) {
@@ -145,22 +144,22 @@ func TestWhateverServiceFailsAllOthersAreAsWanted(t *testing.T) {
 		}
 		progress := Progress{State: have.Clone()}
 		for _, op := range Diff(have, want) {
-			service, isOfOne := subject(op)
+			service, ofService := subject(op)
 			switch {
 			case !progress.Allows(op):
-			case isOfOne && service == failing && rapid.Bool().Draw(t, "fails"):
+			case ofService && service == failing && rapid.Bool().Draw(t, "fails"):
 				progress.Failed(op, errRefused)
 			default:
 				progress.Done(op)
 			}
 		}
-		got, wanted := without(progress.State, failing), without(want, failing)
-		if len(wanted.Services) == 0 {
-			// Whether the VIP comes or goes depends on the one that fails.
-			got.Addresses, got.Guard, wanted.Addresses, wanted.Guard = nil, nil, nil, nil
+		got, desired := without(progress.State, failing), without(want, failing)
+		if len(desired.Services) == 0 {
+			// Whether the VIP exists then depends on the failing service.
+			got.Addresses, got.Guard, desired.Addresses, desired.Guard = nil, nil, nil, nil
 		}
-		if diff := cmp.Diff(wanted, got, equateAddrs); diff != "" {
-			t.Fatalf("%s fails, and the others are not as wanted (-want +got):\n%s", failing, diff)
+		if diff := cmp.Diff(desired, got, equateAddrs); diff != "" {
+			t.Fatalf("other services after %s failed (-want +got):\n%s", failing, diff)
 		}
 	})
 }

@@ -2,7 +2,7 @@ package netstate
 
 import "slices"
 
-// stage says which operations of a Diff may be under way together.
+// stage groups the operations of a Diff that can share a batch.
 type stage uint8
 
 const (
@@ -15,9 +15,9 @@ const (
 func stageOf(op Op) stage {
 	switch change := op.(type) {
 	case ServiceChange:
-		return pickStage(change.Verb == Del)
+		return pick(change.Verb == Del, removalStage, fillStage)
 	case DestinationChange:
-		return pickStage(change.Verb == Del || change.Verb == Set && change.Value.Weight == 0)
+		return pick(change.Verb == Del || change.Verb == Set && change.Value.Weight == 0, removalStage, fillStage)
 	case AddressChange:
 		return addressStage
 	default:
@@ -25,18 +25,10 @@ func stageOf(op Op) stage {
 	}
 }
 
-func pickStage(removes bool) stage {
-	if removes {
-		return removalStage
-	}
-	return fillStage
-}
-
-// Stages divides the operations of one key, as Diff orders them, into stages: those of
-// one need not wait for each other's outcome, but each stage waits for the one before.
-// So what leaves does when its successors are in, and the guard opens last. Within a
-// stage a service comes directly before its destinations: clients find it without any for
-// as short as can be.
+// Stages splits the Diff of one key into batches. Operations within a stage need not wait for each
+// other's results, but each stage must wait for the previous one. So removals follow their
+// replacements, and the guard opens last. Within a stage a service directly precedes its
+// destinations, which minimizes the time that it has none.
 func Stages(ops []Op) [][]Op {
 	var stages [][]Op
 	for start := 0; start < len(ops); {
@@ -54,7 +46,6 @@ func Stages(ops []Op) [][]Op {
 	return stages
 }
 
-// serviceOf returns the service that an operation on one, or on a destination, is about.
 func serviceOf(op Op) ServiceKey {
 	switch change := op.(type) {
 	case ServiceChange:

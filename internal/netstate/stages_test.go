@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestStagesWaitForWhatTheyNeed(t *testing.T) {
+func TestStages(t *testing.T) {
 	const two = `
 guard 192.0.2.1
 guard TCP 192.0.2.1:80
@@ -40,7 +40,7 @@ destination TCP 192.0.2.1:81 10.0.0.7:81 DR weight 0
 				"add service TCP 192.0.2.1:81, add destination TCP 192.0.2.1:81 10.0.0.7:81",
 			"add guard TCP 192.0.2.1:80, add guard TCP 192.0.2.1:81",
 		}},
-		"servers come before others go": {two, other, []string{
+		"additions precede removals": {two, other, []string{
 			"add destination TCP 192.0.2.1:80 10.0.0.8:80",
 			"set destination TCP 192.0.2.1:81 10.0.0.7:81, del destination TCP 192.0.2.1:80 10.0.0.7:80",
 		}},

@@ -13,11 +13,10 @@ import (
 	"unicode"
 )
 
-// ErrText means that a state can't be written as text or that a text is none.
-var ErrText = errors.New("not a state's text form")
+// ErrText means that a state cannot be formatted, or that a text cannot be parsed.
+var ErrText = errors.New("invalid state text")
 
-// MarshalText writes the state one entry a line, in canonical order, much as
-// `ipvsadm -Sn` does and with the guard and the addresses besides:
+// MarshalText writes one entry per line in canonical order, in a format similar to `ipvsadm -Sn`:
 //
 //	guard 192.0.2.1
 //	guard TCP 192.0.2.1:80
@@ -30,9 +29,8 @@ var ErrText = errors.New("not a state's text form")
 //	guard marked TCP 192.0.2.1:443
 //	service marked TCP 192.0.2.1:443 wrr
 //
-// What has its usual value is left out. Equal states have equal texts. It is an
-// error (ErrText) if a name has white space in it or is empty, an address is
-// missing, or a persistence is not in whole seconds.
+// It omits default values, and equal states have equal texts. It returns ErrText for an empty name,
+// a name with white space, a missing address, or a persistence that is not in whole seconds.
 func (s State) MarshalText() ([]byte, error) {
 	var w textWriter
 	for _, k := range slices.SortedFunc(maps.Keys(s.Guard), compareGuard) {
@@ -62,14 +60,14 @@ func (w *textWriter) fail(format string, args ...any) {
 	}
 }
 
-func (w *textWriter) line(words ...string) {
-	w.text.WriteString(strings.Join(words, " "))
+func (w *textWriter) line(tokens ...string) {
+	w.text.WriteString(strings.Join(tokens, " "))
 	w.text.WriteByte('\n')
 }
 
-func (w *textWriter) word(what, s string) {
+func (w *textWriter) token(what, s string) {
 	if s == "" || strings.ContainsFunc(s, unicode.IsSpace) {
-		w.fail("%s %q is not one word", what, s)
+		w.fail("%s %q is not a single token", what, s)
 	}
 }
 
@@ -77,53 +75,45 @@ func (w *textWriter) address(a netip.Addr) {
 	if !a.IsValid() {
 		w.fail("an address is missing")
 	}
-	w.word("address", a.String())
-}
-
-// serviceKey checks that exactly one of address and mark names the service.
-func (w *textWriter) serviceKey(k ServiceKey) {
-	if k.Key.Mark == 0 {
-		w.address(k.Key.Addr)
-	} else if k.Key.Addr.IsValid() || k.Protocol != 0 || k.Port != 0 || k.Marked {
-		w.fail("service %s has a mark and more", k.Key)
-	}
+	w.token("address", a.String())
 }
 
 func (w *textWriter) addressEntry(k AddressKey, v Address) {
 	w.address(k.Addr)
-	w.word("link", k.Link)
-	words := []string{k.String()}
+	w.token("link", k.Link)
+	tokens := []string{k.String()}
 	if v.Source.IsValid() {
-		w.word("source", v.Source.String())
-		words = append(words, "src", v.Source.String())
+		w.token("source", v.Source.String())
+		tokens = append(tokens, "src", v.Source.String())
 	}
-	w.line(words...)
+	w.line(tokens...)
 }
 
 func (w *textWriter) service(k ServiceKey, v Service) {
-	w.serviceKey(k)
-	w.word("scheduler", v.Scheduler)
-	words := []string{k.String(), v.Scheduler}
+	if k.Key.Mark == 0 {
+		w.address(k.Key.Addr)
+	}
+	w.token("scheduler", v.Scheduler)
+	tokens := []string{k.String(), v.Scheduler}
 	if v.Flags != 0 {
-		words = append(words, "flags", fmt.Sprintf("%#x", uint32(v.Flags)))
+		tokens = append(tokens, "flags", fmt.Sprintf("%#x", uint32(v.Flags)))
 	}
 	if v.OnePacket {
-		words = append(words, "one-packet")
+		tokens = append(tokens, "one-packet")
 	}
 	if v.Persistence%time.Second != 0 {
 		w.fail("persistence %s of %s is not in whole seconds", v.Persistence, k)
 	}
 	if v.Persistence != 0 {
-		words = append(words, "persistence", strconv.FormatInt(int64(v.Persistence/time.Second), 10))
+		tokens = append(tokens, "persistence", strconv.FormatInt(int64(v.Persistence/time.Second), 10))
 	}
-	if v.PersistencePrefix != usualPrefix(k) {
-		words = append(words, "prefix", strconv.Itoa(int(v.PersistencePrefix)))
+	if v.PersistencePrefix != defaultPrefix(k) {
+		tokens = append(tokens, "prefix", strconv.Itoa(int(v.PersistencePrefix)))
 	}
-	w.line(words...)
+	w.line(tokens...)
 }
 
-// usualPrefix is the whole of an address.
-func usualPrefix(k ServiceKey) uint8 {
+func defaultPrefix(k ServiceKey) uint8 {
 	if k.Key.Addr.Is6() {
 		return 128
 	}
@@ -131,35 +121,37 @@ func usualPrefix(k ServiceKey) uint8 {
 }
 
 func (w *textWriter) destination(k DestinationKey, v Destination) {
-	w.serviceKey(k.Service)
+	if k.Service.Key.Mark == 0 {
+		w.address(k.Service.Key.Addr)
+	}
 	w.address(k.Addr)
-	words := []string{
+	tokens := []string{
 		k.String(), strings.ReplaceAll(v.Method.String(), " ", "-"),
 		"weight", strconv.FormatUint(uint64(v.Weight), 10),
 	}
 	if v.LastWeight != 0 {
-		words = append(words, "last", strconv.FormatUint(uint64(v.LastWeight), 10))
+		tokens = append(tokens, "last", strconv.FormatUint(uint64(v.LastWeight), 10))
 	}
 	if v.Upper != 0 {
-		words = append(words, "upper", strconv.FormatUint(uint64(v.Upper), 10))
+		tokens = append(tokens, "upper", strconv.FormatUint(uint64(v.Upper), 10))
 	}
 	if v.Lower != 0 {
-		words = append(words, "lower", strconv.FormatUint(uint64(v.Lower), 10))
+		tokens = append(tokens, "lower", strconv.FormatUint(uint64(v.Lower), 10))
 	}
-	w.line(words...)
+	w.line(tokens...)
 }
 
 func (w *textWriter) guard(k GuardKey) {
 	w.address(k.VIP)
-	left := k.Proxied || k.Internal
-	if (k.Marked || left) && !k.isService() {
-		w.fail("%s is marked or proxied, and no service", k)
+	proxied := k.Proxied || k.Internal
+	if (k.Marked || proxied) && !k.isService() {
+		w.fail("%s is marked or proxied, but is not a service", k)
 	}
-	if left && (k.Marked || k.Refused != "" || k.Proxied == k.Internal) {
-		w.fail("%s is proxied, and something else too", k)
+	if proxied && (k.Marked || k.Refused != "" || k.Proxied == k.Internal) {
+		w.fail("%s combines proxying with another attribute", k)
 	}
 	if k.Refused != "" && !k.refuses() {
-		w.fail("%s refuses no run of addresses of the VIP's family, or more than that", k)
+		w.fail("%s has an invalid address range, or combines it with another attribute", k)
 	}
 	w.line(k.String())
 }

@@ -27,20 +27,20 @@ service SCTP 192.0.2.1:132 sh flags 0x18
 service UDP [2001:db8::1]:53 rr one-packet
 service TCP [2001:db8::1]:443 wlc persistence 300 prefix 64
 service marked TCP 192.0.2.1:80 rr
-service fwmark 7 mh persistence 360
+service TCP 192.0.2.1:8443 mh persistence 360
 destination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 0
 destination TCP 192.0.2.1:80 10.0.0.8:80 TUN weight 65535 upper 100 lower 50
 destination UDP [2001:db8::1]:53 [2001:db8::7]:53 NAT weight 1
 destination marked TCP 192.0.2.1:80 10.0.0.7:80 DR weight 2
-destination fwmark 7 10.0.0.7:0 DR weight 1
-destination fwmark 7 10.0.0.8:0 DR weight 0 last 5
+destination TCP 192.0.2.1:8443 10.0.0.7:0 DR weight 1
+destination TCP 192.0.2.1:8443 10.0.0.8:0 DR weight 0 last 5
 `
 
 func everyFormState() State {
 	v4, v6 := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
 	web := ServiceKey{Key: Key{Addr: v4}, Protocol: TCP, Port: 80}
 	dns := ServiceKey{Key: Key{Addr: v6}, Protocol: UDP, Port: 53}
-	mark := ServiceKey{Key: Key{Mark: 7}}
+	hashed := ServiceKey{Key: Key{Addr: v4}, Protocol: TCP, Port: 8443}
 	s1, s2 := netip.MustParseAddr("10.0.0.7"), netip.MustParseAddr("10.0.0.8")
 	s := New()
 	s.Guard[GuardKey{VIP: v4}] = Present{}
@@ -60,21 +60,21 @@ func everyFormState() State {
 	s.Services[ServiceKey{Key: Key{Addr: v6}, Protocol: TCP, Port: 443}] = Service{
 		Scheduler: "wlc", Persistence: 300 * time.Second, PersistencePrefix: 64,
 	}
-	s.Services[mark] = Service{Scheduler: "mh", Persistence: 360 * time.Second, PersistencePrefix: 32}
+	s.Services[hashed] = Service{Scheduler: "mh", Persistence: 360 * time.Second, PersistencePrefix: 32}
 	s.Destinations[DestinationKey{web, s1, 80}] = Destination{Method: DR}
 	s.Destinations[DestinationKey{web, s2, 80}] = Destination{Method: TUN, Weight: 65535, Upper: 100, Lower: 50}
 	s.Destinations[DestinationKey{dns, netip.MustParseAddr("2001:db8::7"), 53}] = Destination{Method: NAT, Weight: 1}
-	s.Destinations[DestinationKey{mark, s1, 0}] = Destination{Method: DR, Weight: 1}
-	s.Destinations[DestinationKey{mark, s2, 0}] = Destination{Method: DR, LastWeight: 5}
+	s.Destinations[DestinationKey{hashed, s1, 0}] = Destination{Method: DR, Weight: 1}
+	s.Destinations[DestinationKey{hashed, s2, 0}] = Destination{Method: DR, LastWeight: 5}
 	return s
 }
 
-func TestTextIsReadable(t *testing.T) {
+func TestTextFormat(t *testing.T) {
 	text, err := everyFormState().MarshalText()
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Lines are compared as a set where the canonical order is by number.
+	// Compare as sets, because everyForm is not in canonical order.
 	if diff := cmp.Diff(sortedLines(everyForm), sortedLines(string(text))); diff != "" {
 		t.Errorf("MarshalText() differs (-want +got):\n%s", diff)
 	}
@@ -95,28 +95,27 @@ func sortedLines(text string) map[string]bool {
 	return lines
 }
 
-func TestTextThatIsNoState(t *testing.T) {
+func TestUnmarshalTextRejectsInvalidInput(t *testing.T) {
 	cases := map[string]string{
 		"unknown entry":         "route 192.0.2.1",
-		"nothing behind":        "guard",
+		"no arguments":          "guard",
 		"no address":            "guard web",
 		"no port":               "guard TCP 192.0.2.1",
 		"unknown protocol":      "guard DCCP 192.0.2.1:80",
 		"protocol out of range": "guard protocol-256 192.0.2.1:80",
 		"no link":               "address 192.0.2.1 dev",
 		"no dev":                "address 192.0.2.1 dummy-lvs",
-		"too much":              "address 192.0.2.1 dev dummy-lvs src 10.0.0.1 10.0.0.2",
+		"trailing token":        "address 192.0.2.1 dev dummy-lvs src 10.0.0.1 10.0.0.2",
 		"no scheduler":          "service TCP 192.0.2.1:80",
 		"unknown option":        "service TCP 192.0.2.1:80 wrr pe sip",
-		"mark zero":             "service fwmark 0 wrr",
 		"prefix out of range":   "service TCP 192.0.2.1:80 wrr prefix 256",
 		"persistence overflows": "service TCP 192.0.2.1:80 wrr persistence 9223372037",
 		"no weight":             "destination TCP 192.0.2.1:80 10.0.0.7:80 DR",
 		"unknown method":        "destination TCP 192.0.2.1:80 10.0.0.7:80 LOCAL weight 1",
-		"refused to nobody":     "guard refuses TCP 192.0.2.1:80",
-		"refused, without to":   "guard refuses TCP 192.0.2.1:80 10.0.0.1-10.0.0.2",
-		"refused to one word":   "guard refuses TCP 192.0.2.1:80 to 10.0.0.1",
-		"refused backwards":     "guard refuses TCP 192.0.2.1:80 to 10.0.0.2-10.0.0.1",
+		"no range":              "guard refuses TCP 192.0.2.1:80",
+		"range without to":      "guard refuses TCP 192.0.2.1:80 10.0.0.1-10.0.0.2",
+		"range without end":     "guard refuses TCP 192.0.2.1:80 to 10.0.0.1",
+		"descending range":      "guard refuses TCP 192.0.2.1:80 to 10.0.0.2-10.0.0.1",
 		"refused to IPv6":       "guard refuses TCP 192.0.2.1:80 to ::1-::2",
 		"refused and marked":    "guard refuses marked TCP 192.0.2.1:80 to 10.0.0.1-10.0.0.2",
 		"twice":                 "guard 192.0.2.1\nguard 192.0.2.1",
@@ -128,29 +127,29 @@ func TestTextThatIsNoState(t *testing.T) {
 				t.Errorf("UnmarshalText(%q) = %v, want ErrText", text, err)
 			}
 			if diff := cmp.Diff(everyFormState(), got, equateAddrs); diff != "" {
-				t.Errorf("a text that is refused changed the state (-want +got):\n%s", diff)
+				t.Errorf("invalid text changed the state (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-func TestStateThatHasNoText(t *testing.T) {
+func TestMarshalTextRejectsInvalidStates(t *testing.T) {
 	vip := netip.MustParseAddr("192.0.2.1")
 	cases := map[string]func(State){
-		"a link of two words":   func(s State) { s.Addresses[AddressKey{"eth 0", vip}] = Address{} },
-		"a link without a name": func(s State) { s.Addresses[AddressKey{"", vip}] = Address{} },
-		"no address":            func(s State) { s.Guard[GuardKey{}] = Present{} },
-		"no scheduler":          func(s State) { s.Services[ServiceKey{Key: Key{Addr: vip}, Protocol: TCP, Port: 80}] = Service{} },
-		"mark and address":      func(s State) { s.Services[ServiceKey{Key: Key{vip, 7}}] = Service{Scheduler: "rr"} },
-		"a part of a second": func(s State) {
+		"a link name with a space": func(s State) { s.Addresses[AddressKey{"eth 0", vip}] = Address{} },
+		"a link without a name":    func(s State) { s.Addresses[AddressKey{"", vip}] = Address{} },
+		"no address":               func(s State) { s.Guard[GuardKey{}] = Present{} },
+		"no scheduler":             func(s State) { s.Services[ServiceKey{Key: Key{Addr: vip}, Protocol: TCP, Port: 80}] = Service{} },
+		"a service without a VIP":  func(s State) { s.Services[ServiceKey{Protocol: TCP, Port: 80}] = Service{Scheduler: "rr"} },
+		"a fractional persistence": func(s State) {
 			s.Services[ServiceKey{Key: Key{Addr: vip}, Protocol: TCP, Port: 80}] = Service{Scheduler: "rr", Persistence: 1}
 		},
-		"a destination for none": func(s State) { s.Destinations[DestinationKey{}] = Destination{} },
+		"an empty destination": func(s State) { s.Destinations[DestinationKey{}] = Destination{} },
 	}
-	for name, spoil := range cases {
+	for name, corrupt := range cases {
 		t.Run(name, func(t *testing.T) {
 			s := New()
-			spoil(s)
+			corrupt(s)
 			if text, err := s.MarshalText(); !errors.Is(err, ErrText) {
 				t.Errorf("MarshalText() = %q, %v, want ErrText", text, err)
 			}
@@ -158,7 +157,7 @@ func TestStateThatHasNoText(t *testing.T) {
 	}
 }
 
-func TestTextOfAnyStateReadsBackAsThatState(t *testing.T) {
+func TestTextRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := stateGen().Draw(t, "state")
 		text, err := want.MarshalText()
@@ -170,7 +169,7 @@ func TestTextOfAnyStateReadsBackAsThatState(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want, got, equateAddrs); diff != "" {
-			t.Errorf("the state changed on its way through text (-want +got):\n%s", diff)
+			t.Errorf("state after a round trip (-want +got):\n%s", diff)
 		}
 	})
 }
@@ -188,11 +187,11 @@ func FuzzUnmarshalText(f *testing.F) {
 		}
 		written, err := first.MarshalText()
 		if err != nil {
-			t.Fatalf("what was read can't be written: %v", err)
+			t.Fatalf("formatting a parsed state: %v", err)
 		}
 		var second State
 		if err := second.UnmarshalText(written); err != nil {
-			t.Fatalf("what was written can't be read: %v\n%s", err, written)
+			t.Fatalf("parsing a formatted state: %v\n%s", err, written)
 		}
 		if diff := cmp.Diff(first, second, equateAddrs); diff != "" {
 			t.Errorf("the state changed (-first +second):\n%s", diff)

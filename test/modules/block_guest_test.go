@@ -18,7 +18,7 @@ import (
 const timeout = time.Minute
 
 // block unloads modules and hides their files, so that the kernel cannot load them. The files are
-// back when the test ends, or when the returned function is called.
+// restored when the test ends or unblock is called.
 func block(t *testing.T, names ...string) (unblock func()) {
 	t.Helper()
 	if os.Getenv("LVS_KERNELTEST") != "guest" {

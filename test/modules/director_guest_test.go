@@ -9,16 +9,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 func TestADirectorStartsForwardingWhenIPVSIsLoaded(t *testing.T) {
-	// This test is first: the IPVS library cannot follow a module that is unloaded after it was used.
+	// This test must run first: the IPVS library cannot recover if ip_vs is unloaded after its
+	// first use.
 	unblock := block(t, "ip_vs")
 	l := newLab(t)
 	d := l.director("192.0.2.2")
-	if err := d.tryPrepare(); !errors.Is(err, kernel.ErrNoIPVS) {
+	if err := d.tryPrepare(); !errors.Is(err, ipvs.ErrNoIPVS) {
 		t.Errorf("Prepare = %v, want ErrNoIPVS", err)
 	}
 	d.wantReported("ip_vs", "forwards nothing")
@@ -29,7 +32,7 @@ func TestADirectorStartsForwardingWhenIPVSIsLoaded(t *testing.T) {
 
 // relayTo makes a director relay unknown connections to another one.
 func (d *director) relayTo(other *director, address string) error {
-	return d.kernel.SetRelay(d.t.Context(), kernel.Relay{
+	return d.kernel.Guard.SetRelay(d.t.Context(), guard.Relay{
 		Interface: "eth0", Directors: []net.HardwareAddr{other.ns.MAC("eth0")},
 		To: map[netip.Addr]netip.Addr{key.Addr: netip.MustParseAddr(address)},
 	})
@@ -106,9 +109,9 @@ func TestWRRReplacesAMissingWLC(t *testing.T) {
 	d.mustProgram(base + web)
 	l.wantWeb(true, true)
 
-	// No other scheduler keeps the promises of mh.
+	// No other scheduler can replace mh.
 	outcome := d.program(base + strings.ReplaceAll(strings.ReplaceAll(web, ":80", ":81"), "wlc", "mh"))
-	if _, is := errors.AsType[kernel.SchedulerUnavailable](outcome.Err); !is || len(outcome.Refused) != 1 {
+	if _, is := errors.AsType[ipvs.SchedulerUnavailable](outcome.Err); !is || len(outcome.Refused) != 1 {
 		t.Errorf("with mh the outcome is %v, want one service refused for its scheduler", outcome.Err)
 	}
 	l.wantEcho()
@@ -132,13 +135,13 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 	wantNotEnforced(d.program(base + web + ranges))
 	l.wantEcho()
 
-	// A local server stands for the cluster's proxy: it answers whatever reaches the node.
+	// A local server simulates the cluster's proxy: it answers everything that reaches the node.
 	d.ns.ServeTCP(":80", "proxy")
 	wantNotEnforced(d.program(base + proxied + ranges))
 	if d.worker.MayAnnounce(key) {
 		t.Error("the VIP may be announced although the cluster's proxy would answer every client")
 	}
-	if _, err := d.kernel.SyncConnections(t.Context(), kernel.Sync{SyncDaemon: kernel.SyncDaemon{Interface: "eth0"}}); err == nil {
+	if _, err := d.kernel.Syncer.SyncConnections(t.Context(), ipvs.Sync{SyncDaemon: ipvs.SyncDaemon{Interface: "eth0"}}); err == nil {
 		t.Error("connections are accepted from any sender")
 	}
 
@@ -151,11 +154,11 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 	}
 }
 
-func TestADirectorNamesItsMissingDevice(t *testing.T) {
+func TestADirectorReportsAMissingDummyModule(t *testing.T) {
 	block(t, "dummy")
 	d := newLab(t).director("192.0.2.2")
 	for range 2 {
-		if module, _ := errors.AsType[kernel.ModuleMissing](d.tryPrepare()); module.Name != "dummy" {
+		if module, _ := errors.AsType[kmod.Missing](d.tryPrepare()); module.Name != "dummy" {
 			t.Errorf("Prepare names the module %q, want dummy", module.Name)
 		}
 	}

@@ -108,7 +108,7 @@ func TestAServiceClosesIfTheGuardCannotBeRebuilt(t *testing.T) {
 	l := newLab(t)
 	d := l.director("192.0.2.2").prepare()
 	d.mustProgram(base + web + ranges)
-	// A set of the guard's name and of another type makes every transaction of the director fail.
+	// A set with the guard's name but another type makes all the director's transactions fail.
 	d.changeNFTables(func(conn *nftables.Conn) error {
 		conn.FlushRuleset()
 		table := conn.AddTable(&nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet})

@@ -16,6 +16,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -89,7 +91,7 @@ func (l *lab) director(address string) *director {
 	t.Helper()
 	d := &director{t: t, ns: l.network.Host(address + "/24")}
 	var err error
-	if d.kernel, err = kernel.New(kernel.Options{NetNS: d.ns.Path(), StateDir: t.TempDir(), Timeout: timeout}); err != nil {
+	if d.kernel, err = kernel.New(netns.Options{NetNS: d.ns.Path(), StateDir: t.TempDir(), Timeout: timeout}); err != nil {
 		t.Fatal(err)
 	}
 	d.worker = programmer.New(d.kernel, func(health.Probe) health.Status { return health.Up }, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
@@ -125,7 +127,7 @@ func (d *director) prepare() *director {
 	return d
 }
 
-// program returns the outcome of a plan in the text form of netstate.
+// program applies a plan in netstate's text form and returns the outcome.
 func (d *director) program(text string) (outcome programmer.Outcome) {
 	d.t.Helper()
 	d.worker.Program(plan.Desired{Key: key, State: kerneltest.Parse(d.t, text)})
@@ -145,7 +147,7 @@ func (d *director) mustProgram(text string) {
 	}
 }
 
-// awaitProgrammed waits until the worker has retried with success.
+// awaitProgrammed waits until a retry succeeds.
 func (d *director) awaitProgrammed() {
 	d.t.Helper()
 	eventually(d.t, "programming again", func() error {
@@ -157,7 +159,7 @@ func (d *director) awaitProgrammed() {
 // wantReported checks that the facts name a module, with a feature that contains the text.
 func (d *director) wantReported(name, feature string) {
 	d.t.Helper()
-	if !slices.ContainsFunc(d.facts.Missing, func(m kernel.ModuleMissing) bool { return m.Name == name && strings.Contains(m.Feature, feature) }) {
+	if !slices.ContainsFunc(d.facts.Missing, func(m kmod.Missing) bool { return m.Name == name && strings.Contains(m.Feature, feature) }) {
 		d.t.Errorf("missing modules are %v, want %s with %q", d.facts.Missing, name, feature)
 	}
 }

@@ -9,8 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
@@ -50,7 +52,7 @@ func TestANodeForwardsToItsPodsWithoutAnOptionalModule(t *testing.T) {
 	}
 }
 
-func TestANodeNamesTheModuleThatItCannotDoWithout(t *testing.T) {
+func TestANodeReportsAMissingRequiredModule(t *testing.T) {
 	for _, module := range []string{"nft_nat", "nf_tables"} {
 		t.Run(module, func(t *testing.T) {
 			block(t, module)
@@ -65,13 +67,13 @@ func TestANodeNamesTheModuleThatItCannotDoWithout(t *testing.T) {
 func TestIPv4TunnelsOpenWithoutTheModuleForIPv6(t *testing.T) {
 	block(t, "ip6_tunnel")
 	node := netlab.NewSegment(t).Host("192.0.2.31/24", "2001:db8::31/64")
-	tunnels, err := kernel.NewTunnelEnd(kernel.Options{NetNS: node.Path(), StateDir: t.TempDir(), Timeout: timeout})
+	tunnels, err := route.NewTunnelEnd(netns.Options{NetNS: node.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = tunnels.Close() })
 	sizes, err := tunnels.Prepare(t.Context(), []netip.Addr{key.Addr, netip.MustParseAddr("2001:db8::100")}, nil)
-	if module, _ := errors.AsType[kernel.ModuleMissing](err); module.Name != "ip6_tunnel" || len(sizes) != 1 || sizes[key.Addr] == 0 {
+	if module, _ := errors.AsType[kmod.Missing](err); module.Name != "ip6_tunnel" || len(sizes) != 1 || sizes[key.Addr] == 0 {
 		t.Errorf("Prepare = %v, %v, want a size for IPv4 and the module for IPv6", sizes, err)
 	}
 }

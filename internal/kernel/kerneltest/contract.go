@@ -1,6 +1,6 @@
-// Package kerneltest helps to test what works on a kernel: a fake of package
-// kernel's client, a wrapper that makes any client fail, and the contract that
-// the fake and the real kernel both keep.
+// Package kerneltest supports tests of code that uses kernel.Client. Start with Fake, an in-memory
+// kernel. Faulty injects failures into any Kernel, and Contract holds the tests that both the fake
+// and the real client must pass.
 package kerneltest
 
 import (
@@ -17,11 +17,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Kernel is what the contract is about; kernel.Client is one.
+// Kernel is the part of kernel.Client that Contract covers.
 type Kernel interface {
 	Prepare(context.Context, netstate.Node) error
 	Restore(context.Context) error
@@ -34,38 +36,35 @@ type Kernel interface {
 	DigestOf(netstate.Key, netstate.State) (uint64, bool)
 }
 
-// ContractNode is the node that Contract prepares: what newClient returns must
-// have that interface.
+// ContractNode is the node that Contract prepares. The kernel under test must have its interface.
 var ContractNode = netstate.Node{Interface: "eth0", Guard: true}
 
-// Contract checks what every Kernel promises. newClient returns a client of a
-// network namespace in which nothing of ours is and nothing is prepared, another
-// one for each call.
+// Contract tests a Kernel. Each call of newClient must return a client of a new, unprepared
+// namespace.
 func Contract(t *testing.T, newClient func(t *testing.T) Kernel) {
 	tests := map[string]func(*testing.T, *subject){
-		"what is applied is observed":                         observesWhatIsApplied,
-		"everything can be applied twice":                     appliesTwice,
-		"an edit of what is not there adds it":                editAdds,
-		"entries are edited in place":                         editsInPlace,
-		"a destination without a service fails":               orphanFails,
-		"a service takes its destinations along":              serviceTakesDestinations,
-		"an unknown scheduler is named":                       unknownScheduler,
-		"a guard that was not prepared takes no entry":        unpreparedGuard,
-		"a link that does not exist is named":                 missingLink,
-		"a context that is done does nothing":                 doneContext,
-		"keys are what is owned":                              ownsKeys,
-		"restoring leaves nothing":                            restores,
-		"preparing again changes nothing":                     preparesAgain,
-		"interfaces that do not exist are passed over":        passesOverLinks,
-		"any state follows any other":                         anyTransition,
-		"keys may be worked on at once":                       worksAtOnce,
-		"a firewall mark is a key like a VIP":                 marks,
-		"one that fails keeps no other from being done":       failsAlone,
-		"services that others delete are missed":              missesServices,
-		"digests tell what changed":                           digests,
-		"digests of plain services are known beforehand":      predictsDigests,
-		"destinations are in canonical order for mh":          keepsOrder,
-		"thresholds the wrong way round, or a weight too big": refusesNumbers,
+		"applied entries are observed":                    observesAppliedEntries,
+		"operations are idempotent":                       appliesTwice,
+		"editing a missing entry adds it":                 editAdds,
+		"entries are edited in place":                     editsInPlace,
+		"a destination without a service fails":           orphanFails,
+		"deleting a service deletes its destinations":     serviceTakesDestinations,
+		"the error names an unknown scheduler":            unknownScheduler,
+		"a disabled guard rejects entries":                unpreparedGuard,
+		"a missing link returns ErrNoLink":                missingLink,
+		"a canceled context changes nothing":              doneContext,
+		"Keys returns the owned VIPs":                     ownsKeys,
+		"Restore removes everything":                      restores,
+		"Prepare is idempotent":                           preparesAgain,
+		"Prepare skips missing pod interfaces":            skipsMissingLinks,
+		"any state can follow any other":                  anyTransition,
+		"keys can be changed concurrently":                worksConcurrently,
+		"a failed operation does not stop the others":     failsAlone,
+		"Intact detects deleted services":                 detectsDeletion,
+		"a change affects only the digest of its key":     digests,
+		"DigestOf predicts the digests of plain services": predictsDigests,
+		"mh destinations are in canonical order":          keepsOrder,
+		"invalid weights and thresholds are rejected":     rejectsInvalidNumbers,
 	}
 	for _, name := range slices.Sorted(maps.Keys(tests)) {
 		t.Run(name, func(t *testing.T) {
@@ -74,7 +73,7 @@ func Contract(t *testing.T, newClient func(t *testing.T) Kernel) {
 	}
 }
 
-// subject is a kernel with the checks that all tests need.
+// subject is the Kernel under test, with helpers.
 type subject struct{ Kernel }
 
 // Apply performs one operation.
@@ -82,7 +81,7 @@ func (s *subject) Apply(ctx context.Context, op netstate.Op) error {
 	return s.ApplyAll(ctx, []netstate.Op{op})[0]
 }
 
-// errorf is what checks need of *testing.T and *rapid.T.
+// fataler is the common part of *testing.T and *rapid.T.
 type fataler interface {
 	Helper()
 	Fatalf(format string, args ...any)
@@ -95,8 +94,8 @@ func (s *subject) prepare(t fataler) {
 	}
 }
 
-// bring applies what leads from have to want.
-func (s *subject) bring(t fataler, have, want netstate.State) {
+// transition applies the Diff from have to want.
+func (s *subject) transition(t fataler, have, want netstate.State) {
 	t.Helper()
 	ops := netstate.Diff(have, want)
 	for i, err := range s.ApplyAll(context.Background(), ops) {
@@ -106,8 +105,8 @@ func (s *subject) bring(t fataler, have, want netstate.State) {
 	}
 }
 
-// holds checks that the kernel holds exactly want.
-func (s *subject) holds(t fataler, want netstate.State, keys ...netstate.Key) {
+// wantState checks that the kernel has exactly want, for its keys and the additional ones.
+func (s *subject) wantState(t fataler, want netstate.State, keys ...netstate.Key) {
 	t.Helper()
 	keys = append(want.Keys(), keys...)
 	all, errs := s.ObserveAll(context.Background(), keys)
@@ -117,11 +116,11 @@ func (s *subject) holds(t fataler, want netstate.State, keys ...netstate.Key) {
 			t.Fatalf("ObserveAll() = %v for %s", err, key)
 		}
 		if diff := cmp.Diff(want.Of(key), got.State, equal...); diff != "" {
-			t.Fatalf("the kernel holds something else of %s (-want +got):\n%s", key, diff)
+			t.Fatalf("state of %s (-want +got):\n%s", key, diff)
 		}
 		for k := range got.Destinations {
 			if _, ok := got.Connections[k]; !ok {
-				t.Fatalf("no connection counts of %s", k)
+				t.Fatalf("no connection counts for %s", k)
 			}
 		}
 	}
@@ -129,7 +128,7 @@ func (s *subject) holds(t fataler, want netstate.State, keys ...netstate.Key) {
 
 var equal = []cmp.Option{cmp.Comparer(func(a, b netip.Addr) bool { return a == b })}
 
-// Parse makes a state of its text form, or ends the test.
+// Parse parses the text form of a state, or fails the test.
 func Parse(t testing.TB, text string) netstate.State {
 	t.Helper()
 	var s netstate.State
@@ -179,25 +178,25 @@ destination TCP 192.0.2.1:8443 10.0.0.7:8443 DR weight 3
 destination TCP 192.0.2.1:8443 10.0.0.8:8443 DR weight 0 last 3
 `
 
-func observesWhatIsApplied(t *testing.T, s *subject) {
+func observesAppliedEntries(t *testing.T, s *subject) {
 	s.prepare(t)
 	want := Parse(t, contractState)
-	s.holds(t, netstate.New(), want.Keys()...)
-	s.bring(t, netstate.New(), want)
-	s.holds(t, want)
-	s.bring(t, want, netstate.New())
-	s.holds(t, netstate.New(), want.Keys()...)
+	s.wantState(t, netstate.New(), want.Keys()...)
+	s.transition(t, netstate.New(), want)
+	s.wantState(t, want)
+	s.transition(t, want, netstate.New())
+	s.wantState(t, netstate.New(), want.Keys()...)
 }
 
 func appliesTwice(t *testing.T, s *subject) {
 	s.prepare(t)
 	want := Parse(t, contractState)
-	s.bring(t, netstate.New(), want)
-	s.bring(t, netstate.New(), want)
-	s.holds(t, want)
-	s.bring(t, want, netstate.New())
-	s.bring(t, want, netstate.New())
-	s.holds(t, netstate.New(), want.Keys()...)
+	s.transition(t, netstate.New(), want)
+	s.transition(t, netstate.New(), want)
+	s.wantState(t, want)
+	s.transition(t, want, netstate.New())
+	s.transition(t, want, netstate.New())
+	s.wantState(t, netstate.New(), want.Keys()...)
 }
 
 func editAdds(t *testing.T, s *subject) {
@@ -208,7 +207,7 @@ func editAdds(t *testing.T, s *subject) {
 			t.Fatalf("Apply(%s) = %v", asSet(op), err)
 		}
 	}
-	s.holds(t, want)
+	s.wantState(t, want)
 }
 
 func asSet(op netstate.Op) netstate.Op {
@@ -232,21 +231,21 @@ func asSet(op netstate.Op) netstate.Op {
 func editsInPlace(t *testing.T, s *subject) {
 	s.prepare(t)
 	have := Parse(t, contractState)
-	s.bring(t, netstate.New(), have)
+	s.transition(t, netstate.New(), have)
 	for k, v := range have.Services {
 		want := have.Clone()
 		v.Scheduler, v.Flags, v.Persistence, v.OnePacket = "mh", netstate.Port, 90*time.Second, false
 		want.Services[k] = v
-		s.bring(t, have, want)
-		s.holds(t, want)
+		s.transition(t, have, want)
+		s.wantState(t, want)
 		have = want
 	}
 	for k, v := range have.Destinations {
 		want := have.Clone()
 		v.Weight, v.LastWeight, v.Upper, v.Lower = v.Weight/2+3, 0, 9, 7
 		want.Destinations[k] = v
-		s.bring(t, have, want)
-		s.holds(t, want)
+		s.transition(t, have, want)
+		s.wantState(t, want)
 		have = want
 	}
 	for k, v := range have.Addresses {
@@ -256,13 +255,13 @@ func editsInPlace(t *testing.T, s *subject) {
 		want := have.Clone()
 		v.Source = netip.MustParseAddr("198.51.100.3")
 		want.Addresses[k] = v
-		s.bring(t, have, want)
-		s.holds(t, want)
+		s.transition(t, have, want)
+		s.wantState(t, want)
 		v.Source = netip.Addr{}
 		last := want.Clone()
 		last.Addresses[k] = v
-		s.bring(t, want, last)
-		s.holds(t, last)
+		s.transition(t, want, last)
+		s.wantState(t, last)
 		have = last
 	}
 }
@@ -282,7 +281,7 @@ func orphanFails(t *testing.T, s *subject) {
 func serviceTakesDestinations(t *testing.T, s *subject) {
 	s.prepare(t)
 	have := Parse(t, contractState)
-	s.bring(t, netstate.New(), have)
+	s.transition(t, netstate.New(), have)
 	for k, v := range have.Services {
 		if err := s.Apply(context.Background(), netstate.ServiceChange{Verb: netstate.Del, Entry: k, Value: v}); err != nil {
 			t.Fatalf("deleting %s: %v", k, err)
@@ -290,24 +289,24 @@ func serviceTakesDestinations(t *testing.T, s *subject) {
 	}
 	clear(have.Services)
 	clear(have.Destinations)
-	s.holds(t, have)
+	s.wantState(t, have)
 }
 
 func unknownScheduler(t *testing.T, s *subject) {
 	s.prepare(t)
 	have := Parse(t, contractState)
-	s.bring(t, netstate.New(), have)
+	s.transition(t, netstate.New(), have)
 	for k, v := range have.Services {
 		v.Scheduler = noScheduler
 		for _, verb := range []netstate.Verb{netstate.Add, netstate.Set} {
 			err := s.Apply(context.Background(), netstate.ServiceChange{Verb: verb, Entry: k, Value: v})
-			var missing kernel.SchedulerUnavailable
+			var missing ipvs.SchedulerUnavailable
 			if !errors.As(err, &missing) || missing.Name != noScheduler {
 				t.Errorf("%s %s with scheduler %s = %v, want SchedulerUnavailable", verb, k, noScheduler, err)
 			}
 		}
 	}
-	s.holds(t, have)
+	s.wantState(t, have)
 }
 
 func unpreparedGuard(t *testing.T, s *subject) {
@@ -317,7 +316,7 @@ func unpreparedGuard(t *testing.T, s *subject) {
 		t.Fatalf("Prepare() = %v", err)
 	}
 	op := netstate.GuardChange{Verb: netstate.Add, Entry: netstate.GuardKey{VIP: netip.MustParseAddr("192.0.2.1")}}
-	if err := s.Apply(context.Background(), op); !errors.Is(err, kernel.ErrUnsupported) {
+	if err := s.Apply(context.Background(), op); !errors.Is(err, netns.ErrUnsupported) {
 		t.Errorf("Apply(%s) = %v, want ErrUnsupported", op, err)
 	}
 	op.Verb = netstate.Del
@@ -327,13 +326,13 @@ func unpreparedGuard(t *testing.T, s *subject) {
 }
 
 func missingLink(t *testing.T, s *subject) {
-	if err := s.Prepare(context.Background(), netstate.Node{Interface: "eth7"}); !errors.Is(err, kernel.ErrNoLink) {
+	if err := s.Prepare(context.Background(), netstate.Node{Interface: "eth7"}); !errors.Is(err, netdev.ErrNoLink) {
 		t.Errorf("Prepare() = %v, want ErrNoLink", err)
 	}
 	vip := netip.MustParseAddr("192.0.2.1")
 	for _, link := range []string{netstate.DummyLink, "eth7"} {
 		op := netstate.AddressChange{Verb: netstate.Add, Entry: netstate.AddressKey{Link: link, Addr: vip}}
-		if err := s.Apply(context.Background(), op); !errors.Is(err, kernel.ErrNoLink) {
+		if err := s.Apply(context.Background(), op); !errors.Is(err, netdev.ErrNoLink) {
 			t.Errorf("Apply(%s) = %v, want ErrNoLink", op, err)
 		}
 		op.Verb = netstate.Del
@@ -359,18 +358,18 @@ func doneContext(t *testing.T, s *subject) {
 	if _, err := s.Keys(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("Keys() = %v, want context.Canceled", err)
 	}
-	s.holds(t, netstate.New(), want.Keys()...)
+	s.wantState(t, netstate.New(), want.Keys()...)
 }
 
 func ownsKeys(t *testing.T, s *subject) {
 	s.prepare(t)
 	s.owns(t)
 	want := Parse(t, contractState)
-	s.bring(t, netstate.New(), want)
+	s.transition(t, netstate.New(), want)
 	s.owns(t, want.Keys()...)
-	s.holds(t, want)
+	s.wantState(t, want)
 	key := want.Keys()[0]
-	s.bring(t, want.Of(key), netstate.New())
+	s.transition(t, want.Of(key), netstate.New())
 	s.owns(t, want.Keys()[1:]...)
 }
 
@@ -388,28 +387,28 @@ func (s *subject) owns(t fataler, want ...netstate.Key) {
 func restores(t *testing.T, s *subject) {
 	s.prepare(t)
 	want := Parse(t, contractState)
-	s.bring(t, netstate.New(), want)
+	s.transition(t, netstate.New(), want)
 	for range 2 {
 		if err := s.Restore(context.Background()); err != nil {
 			t.Fatalf("Restore() = %v", err)
 		}
 		s.owns(t)
-		s.holds(t, netstate.New(), want.Keys()...)
+		s.wantState(t, netstate.New(), want.Keys()...)
 	}
 	s.prepare(t)
-	s.bring(t, netstate.New(), want)
-	s.holds(t, want)
+	s.transition(t, netstate.New(), want)
+	s.wantState(t, want)
 }
 
 func preparesAgain(t *testing.T, s *subject) {
 	s.prepare(t)
 	want := Parse(t, contractState)
-	s.bring(t, netstate.New(), want)
+	s.transition(t, netstate.New(), want)
 	s.prepare(t)
-	s.holds(t, want)
+	s.wantState(t, want)
 }
 
-func passesOverLinks(t *testing.T, s *subject) {
+func skipsMissingLinks(t *testing.T, s *subject) {
 	node := ContractNode
 	for _, links := range [][]string{{"veth-gone", "veth-new"}, {"veth-new"}, nil} {
 		node.Links = links
@@ -418,23 +417,14 @@ func passesOverLinks(t *testing.T, s *subject) {
 		}
 	}
 	want := Parse(t, contractState)
-	s.bring(t, netstate.New(), want)
-	s.holds(t, want)
+	s.transition(t, netstate.New(), want)
+	s.wantState(t, want)
 }
 
-func marks(t *testing.T, s *subject) {
-	s.prepare(t)
-	want := Parse(t, "service fwmark 7 wrr persistence 60\ndestination fwmark 7 10.0.0.7:0 DR weight 1")
-	s.bring(t, netstate.New(), want)
-	s.holds(t, want)
-	s.bring(t, want, netstate.New())
-	s.holds(t, netstate.New(), want.Keys()...)
-}
-
-func refusesNumbers(t *testing.T, s *subject) {
+func rejectsInvalidNumbers(t *testing.T, s *subject) {
 	s.prepare(t)
 	have := Parse(t, contractState)
-	s.bring(t, netstate.New(), have)
+	s.transition(t, netstate.New(), have)
 	for k := range have.Destinations {
 		for name, v := range map[string]netstate.Destination{
 			"weight":     {Method: netstate.DR, Weight: 65536},
@@ -442,11 +432,11 @@ func refusesNumbers(t *testing.T, s *subject) {
 			"thresholds": {Method: netstate.DR, Weight: 1, Upper: 1, Lower: 2},
 		} {
 			if err := s.Apply(context.Background(), netstate.DestinationChange{Verb: netstate.Set, Entry: k, Value: v}); err == nil {
-				t.Errorf("%s of %s is taken", name, k)
+				t.Errorf("an invalid %s for %s was accepted", name, k)
 			}
 		}
 	}
-	s.holds(t, have)
+	s.wantState(t, have)
 }
 
 func anyTransition(t *testing.T, s *subject) {
@@ -454,13 +444,13 @@ func anyTransition(t *testing.T, s *subject) {
 	have := netstate.New()
 	rapid.Check(t, func(t *rapid.T) {
 		want := StateGen().Draw(t, "want")
-		s.bring(t, have, want)
-		s.holds(t, want, have.Keys()...)
+		s.transition(t, have, want)
+		s.wantState(t, want, have.Keys()...)
 		have = want
 	})
 }
 
-func worksAtOnce(t *testing.T, s *subject) {
+func worksConcurrently(t *testing.T, s *subject) {
 	s.prepare(t)
 	var all sync.WaitGroup
 	for i := range 8 {
@@ -469,16 +459,16 @@ func worksAtOnce(t *testing.T, s *subject) {
 			want := Parse(t, fmt.Sprintf("guard %[1]s\nguard TCP %[1]s:80\naddress %[1]s dev dummy-lvs\nservice TCP %[1]s:80 rr\n"+
 				"destination TCP %[1]s:80 10.0.0.7:80 DR weight 1\ndestination TCP %[1]s:80 10.0.0.8:80 DR weight 1", vip))
 			for range 5 {
-				s.bring(errorsOnly{t}, netstate.New(), want)
-				s.holds(errorsOnly{t}, want)
-				s.bring(errorsOnly{t}, want, netstate.New())
+				s.transition(errorsOnly{t}, netstate.New(), want)
+				s.wantState(errorsOnly{t}, want)
+				s.transition(errorsOnly{t}, want, netstate.New())
 			}
 		})
 	}
 	all.Wait()
 }
 
-// errorsOnly reports failures of a goroutine that must not end its test.
+// errorsOnly turns Fatalf into Errorf, for goroutines other than the test's own.
 type errorsOnly struct{ testing.TB }
 
 func (e errorsOnly) Fatalf(format string, args ...any) {

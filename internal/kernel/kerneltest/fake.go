@@ -9,12 +9,13 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Fake is a kernel in memory. It keeps the same contract as the real one. Its
-// methods may be called concurrently.
+// Fake is an in-memory Kernel. It is safe for concurrent use.
 type Fake struct {
 	mu          sync.Mutex
 	links       map[string]bool
@@ -27,8 +28,7 @@ type Fake struct {
 	applied     []netstate.Op
 }
 
-// NewFake returns a kernel that has IPVS with all schedulers but twos, and the
-// interface eth0; interfaces adds others.
+// NewFake returns a kernel with IPVS, all schedulers except twos, eth0 and the given interfaces.
 func NewFake(interfaces ...string) *Fake {
 	f := &Fake{
 		links:       map[string]bool{ContractNode.Interface: true},
@@ -49,16 +49,16 @@ func NewFake(interfaces ...string) *Fake {
 	return f
 }
 
-// Presence says whether something is there.
+// Presence is whether a Fake has a feature.
 type Presence uint8
 
-// What a Fake has or lacks.
+// The values of Presence.
 const (
 	Missing Presence = iota
 	There
 )
 
-// SetIPVS loads or unloads IPVS. Unloading it takes all services away.
+// SetIPVS loads or unloads IPVS. Unloading deletes all services.
 func (f *Fake) SetIPVS(p Presence) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -70,37 +70,35 @@ func (f *Fake) SetIPVS(p Presence) {
 	}
 }
 
-// SetScheduler adds or takes away a scheduler.
+// SetScheduler adds or removes a scheduler.
 func (f *Fake) SetScheduler(name string, p Presence) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.schedulers[name] = p == There
 }
 
-// SetConnections makes a destination have connections, until it is deleted.
+// SetConnections sets the connection counts of a destination until it is deleted.
 func (f *Fake) SetConnections(k netstate.DestinationKey, c netstate.Connections) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.connections[k] = c
 }
 
-// State returns a copy of all that the kernel holds.
+// State returns a copy of the whole state.
 func (f *Fake) State() netstate.State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.state.Clone()
 }
 
-// Meddle changes the state behind everybody's back, as somebody with ipvsadm
-// would.
+// Mutate changes the state directly, as an administrator would with ipvsadm.
 func (f *Fake) Meddle(change func(netstate.State)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(f.state)
 }
 
-// FlushGuard takes the guard away, as `nft flush ruleset` does. Until it is
-// prepared again, or the next entry is applied, there is none.
+// FlushGuard deletes all guard entries, as `nft flush ruleset` does.
 func (f *Fake) FlushGuard() {
 	f.Meddle(func(s netstate.State) { clear(s.Guard) })
 }
@@ -112,7 +110,7 @@ func (f *Fake) Applied() []netstate.Op {
 	return slices.Clone(f.applied)
 }
 
-// Prepare is kernel.Client's.
+// Prepare implements Kernel.
 func (f *Fake) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -120,10 +118,10 @@ func (f *Fake) Prepare(ctx context.Context, node netstate.Node) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.links[node.Interface] {
-		return fmt.Errorf("%w: %s", kernel.ErrNoLink, node.Interface)
+		return fmt.Errorf("%w: %s", netdev.ErrNoLink, node.Interface)
 	}
 	if !f.ipvs {
-		return kernel.ErrNoIPVS
+		return ipvs.ErrNoIPVS
 	}
 	if node.Sloppy == nil && f.node != nil {
 		node.Sloppy = f.node.Sloppy
@@ -136,8 +134,7 @@ func (f *Fake) Prepare(ctx context.Context, node netstate.Node) error {
 	return nil
 }
 
-// Node returns what was last prepared, with what IPVS was last told of connections in their
-// middle; false if nothing was.
+// Node returns the last prepared node, with the last non-nil Sloppy, or false if there is none.
 func (f *Fake) Node() (netstate.Node, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -147,7 +144,7 @@ func (f *Fake) Node() (netstate.Node, bool) {
 	return *f.node, true
 }
 
-// Restore is kernel.Client's.
+// Restore implements Kernel.
 func (f *Fake) Restore(ctx context.Context) error {
 	keys, err := f.Keys(ctx)
 	if err != nil {
@@ -165,7 +162,7 @@ func (f *Fake) Restore(ctx context.Context) error {
 	return nil
 }
 
-// Keys is kernel.Client's.
+// Keys implements Kernel.
 func (f *Fake) Keys(ctx context.Context) ([]netstate.Key, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -184,7 +181,7 @@ func (f *Fake) Keys(ctx context.Context) ([]netstate.Key, error) {
 	return slices.SortedFunc(maps.Keys(owned), netstate.Key.Compare), nil
 }
 
-// Observe is kernel.Client's.
+// Observe implements Kernel.
 func (f *Fake) Observe(ctx context.Context, key netstate.Key) (netstate.Observation, error) {
 	if err := ctx.Err(); err != nil {
 		return netstate.Observation{}, err
@@ -197,7 +194,7 @@ func (f *Fake) Observe(ctx context.Context, key netstate.Key) (netstate.Observat
 		Order:       map[netstate.ServiceKey][]netstate.DestinationKey{},
 	}
 	if !f.ipvs && len(seen.Services) > 0 {
-		return netstate.Observation{}, kernel.ErrNoIPVS
+		return netstate.Observation{}, ipvs.ErrNoIPVS
 	}
 	for k := range seen.Destinations {
 		seen.Connections[k] = f.connections[k]
@@ -222,7 +219,7 @@ func (f *Fake) Apply(ctx context.Context, op netstate.Op) error {
 	return nil
 }
 
-// ObserveAll is kernel.Client's.
+// ObserveAll implements Kernel.
 func (f *Fake) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstate.Observation, []error) {
 	all, errs := make([]netstate.Observation, len(keys)), make([]error, len(keys))
 	for i, key := range keys {
@@ -231,7 +228,7 @@ func (f *Fake) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstate.
 	return all, errs
 }
 
-// ApplyAll is kernel.Client's.
+// ApplyAll implements Kernel.
 func (f *Fake) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 	errs := make([]error, len(ops))
 	for i, op := range ops {
@@ -240,7 +237,7 @@ func (f *Fake) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 	return errs
 }
 
-// Digests is kernel.Client's.
+// Digests implements Kernel.
 func (f *Fake) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -254,7 +251,7 @@ func (f *Fake) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	return all, nil
 }
 
-// DigestOf is kernel.Client's.
+// DigestOf implements Kernel.
 func (*Fake) DigestOf(_ netstate.Key, state netstate.State) (uint64, bool) {
 	text, err := state.MarshalText()
 	return maphash.Bytes(digestSeed, text), err == nil
@@ -262,7 +259,7 @@ func (*Fake) DigestOf(_ netstate.Key, state netstate.State) (uint64, bool) {
 
 var digestSeed = maphash.MakeSeed()
 
-// Intact is kernel.Client's.
+// Intact implements Kernel.
 func (f *Fake) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -270,10 +267,10 @@ func (f *Fake) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.ipvs {
-		return false, kernel.ErrNoIPVS
+		return false, ipvs.ErrNoIPVS
 	}
-	_, there := f.state.Services[k]
-	return there, nil
+	_, exists := f.state.Services[k]
+	return exists, nil
 }
 
 func (f *Fake) apply(op netstate.Op) error {
@@ -281,18 +278,18 @@ func (f *Fake) apply(op netstate.Op) error {
 	switch c := op.(type) {
 	case netstate.GuardChange:
 		if c.Verb != netstate.Del && (f.node == nil || !f.node.Guard) {
-			err = fmt.Errorf("%w: the guard was not prepared", kernel.ErrUnsupported)
+			err = fmt.Errorf("%w: the guard was not prepared", netns.ErrUnsupported)
 		}
 	case netstate.AddressChange:
 		if c.Verb != netstate.Del && !f.links[c.Entry.Link] {
-			err = fmt.Errorf("%w: %s", kernel.ErrNoLink, c.Entry.Link)
+			err = fmt.Errorf("%w: %s", netdev.ErrNoLink, c.Entry.Link)
 		}
 	case netstate.ServiceChange:
 		err = f.applyService(c)
 	case netstate.DestinationChange:
 		err = f.applyDestination(c)
 	default:
-		err = fmt.Errorf("%w: operation %T", kernel.ErrUnsupported, op)
+		err = fmt.Errorf("%w: operation %T", netns.ErrUnsupported, op)
 	}
 	if err == nil {
 		f.reorder(op)
@@ -304,9 +301,9 @@ func (f *Fake) apply(op netstate.Op) error {
 func (f *Fake) applyService(c netstate.ServiceChange) error {
 	switch {
 	case !f.ipvs:
-		return kernel.ErrNoIPVS
+		return ipvs.ErrNoIPVS
 	case c.Verb != netstate.Del && !f.schedulers[c.Value.Scheduler]:
-		return kernel.SchedulerUnavailable{Name: c.Value.Scheduler}
+		return ipvs.SchedulerUnavailable{Name: c.Value.Scheduler}
 	case c.Verb == netstate.Del:
 		for k := range f.state.Destinations {
 			if k.Service == c.Entry {
@@ -318,7 +315,7 @@ func (f *Fake) applyService(c netstate.ServiceChange) error {
 	return nil
 }
 
-// errNoService is what the kernel says with ESRCH, and errThresholds with ERANGE.
+// These correspond to the kernel's ESRCH and ERANGE.
 var (
 	errNoService  = errors.New("no such service")
 	errThresholds = errors.New("the lower threshold is above the upper one")
@@ -329,14 +326,14 @@ func (f *Fake) applyDestination(c netstate.DestinationChange) error {
 	vip := c.Entry.Service.Key.Addr
 	switch {
 	case !f.ipvs:
-		return kernel.ErrNoIPVS
-	case vip.IsValid() && vip.Is4() != c.Entry.Addr.Is4():
-		return fmt.Errorf("%w: a destination of another address family than its service", kernel.ErrUnsupported)
+		return ipvs.ErrNoIPVS
+	case vip.Is4() != c.Entry.Addr.Is4():
+		return fmt.Errorf("%w: the destination and its service have different address families", netns.ErrUnsupported)
 	case c.Verb == netstate.Del:
 		delete(f.connections, c.Entry)
 		return nil
 	case max(c.Value.Weight, c.Value.LastWeight) > maxWeight:
-		return fmt.Errorf("%w: weight %d is above %d", kernel.ErrUnsupported, c.Value.Weight, maxWeight)
+		return fmt.Errorf("%w: weight %d is above %d", netns.ErrUnsupported, c.Value.Weight, maxWeight)
 	case c.Value.Lower > c.Value.Upper:
 		return errThresholds
 	}

@@ -11,31 +11,31 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 var errBoom = errors.New("boom")
 
-func TestFakeKeepsTheContract(t *testing.T) {
+func TestFakeContract(t *testing.T) {
 	kerneltest.Contract(t, func(*testing.T) kerneltest.Kernel { return kerneltest.NewFake() })
 }
 
-func TestFaultyWithoutAScriptKeepsTheContract(t *testing.T) {
+func TestFaultyContractWithoutAScript(t *testing.T) {
 	kerneltest.Contract(t, func(*testing.T) kerneltest.Kernel {
 		return kerneltest.NewFaulty(kerneltest.NewFake(), errBoom)
 	})
 }
 
-func TestFakeWithoutIPVSSaysSoUntilItIsLoaded(t *testing.T) {
+func TestFakeReturnsErrNoIPVSUntilItIsLoaded(t *testing.T) {
 	f := kerneltest.NewFake()
 	f.SetIPVS(kerneltest.Missing)
-	if err := f.Prepare(t.Context(), kerneltest.ContractNode); !errors.Is(err, kernel.ErrNoIPVS) {
+	if err := f.Prepare(t.Context(), kerneltest.ContractNode); !errors.Is(err, ipvs.ErrNoIPVS) {
 		t.Fatalf("Prepare() = %v, want ErrNoIPVS", err)
 	}
 	if _, prepared := f.Node(); prepared {
-		t.Error("something was prepared")
+		t.Error("the node was prepared")
 	}
 	f.SetIPVS(kerneltest.There)
 	if err := f.Prepare(t.Context(), kerneltest.ContractNode); err != nil {
@@ -43,7 +43,7 @@ func TestFakeWithoutIPVSSaysSoUntilItIsLoaded(t *testing.T) {
 	}
 }
 
-func TestFaultyDoesWhatItsScriptSays(t *testing.T) {
+func TestFaultyFollowsItsScript(t *testing.T) {
 	op := netstate.AddressChange{
 		Verb:  netstate.Add,
 		Entry: netstate.AddressKey{Link: netstate.DummyLink, Addr: netip.MustParseAddr("192.0.2.1")},
@@ -53,10 +53,10 @@ func TestFaultyDoesWhatItsScriptSays(t *testing.T) {
 		wantErr  error
 		wantDone bool
 	}{
-		"let through":    {kerneltest.None, nil, true},
-		"fails":          {kerneltest.Fail, errBoom, false},
-		"reply lost":     {kerneltest.LoseReply, errBoom, true},
-		"hangs for ever": {kerneltest.Hang, context.DeadlineExceeded, false},
+		"no fault":   {kerneltest.None, nil, true},
+		"fails":      {kerneltest.Fail, errBoom, false},
+		"reply lost": {kerneltest.LoseReply, errBoom, true},
+		"hangs":      {kerneltest.Hang, context.DeadlineExceeded, false},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestFaultyDoesWhatItsScriptSays(t *testing.T) {
 	}
 }
 
-func TestFailuresAreMadeGoodByTheNextPass(t *testing.T) {
+func TestTheNextReconcileRepairsFailures(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ctx := context.Background()
 		fake := kerneltest.NewFake()
@@ -100,7 +100,7 @@ func TestFailuresAreMadeGoodByTheNextPass(t *testing.T) {
 		faults := rapid.SampledFrom([]kerneltest.Fault{
 			kerneltest.None, kerneltest.None, kerneltest.None, kerneltest.Fail, kerneltest.LoseReply,
 		})
-		for range rapid.IntRange(1, 4).Draw(t, "passes") {
+		for range rapid.IntRange(1, 4).Draw(t, "rounds") {
 			want := kerneltest.StateGen().Draw(t, "want")
 			faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
 				if c.Method != "Apply" {
@@ -108,21 +108,21 @@ func TestFailuresAreMadeGoodByTheNextPass(t *testing.T) {
 				}
 				return faults.Draw(t, "fault")
 			})
-			pass(t, faulty, want)
+			reconcile(t, faulty, want)
 			faulty.Script(nil)
-			if failed := pass(t, faulty, want); failed {
-				t.Fatal("a pass without faults failed")
+			if failed := reconcile(t, faulty, want); failed {
+				t.Fatal("a reconcile without faults failed")
 			}
 			equal := cmp.Comparer(func(a, b netip.Addr) bool { return a == b })
 			if diff := cmp.Diff(want, fake.State(), equal); diff != "" {
-				t.Fatalf("the kernel holds something else (-want +got):\n%s", diff)
+				t.Fatalf("final state (-want +got):\n%s", diff)
 			}
 		}
 	})
 }
 
-// pass brings every key to what is wanted, skipping the rest of one that failed.
-func pass(t *rapid.T, k kerneltest.Kernel, want netstate.State) (failed bool) {
+// reconcile applies want, and skips the rest of a key after a failure.
+func reconcile(t *rapid.T, k kerneltest.Kernel, want netstate.State) (failed bool) {
 	ctx := context.Background()
 	owned, err := k.Keys(ctx)
 	if err != nil {

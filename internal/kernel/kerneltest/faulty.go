@@ -5,38 +5,38 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Fault is what happens to one call.
+// Fault is the failure to inject into a call.
 type Fault uint8
 
 // The faults.
 const (
 	// None lets the call through.
 	None Fault = iota
-	// Fail returns an error and does nothing.
+	// Fail returns an error without making the call.
 	Fail
-	// LoseReply does what is asked and returns an error all the same.
+	// LoseReply makes the call but returns an error.
 	LoseReply
-	// Hang does nothing and returns when the context ends.
+	// Hang blocks until the context ends, without making the call.
 	Hang
 )
 
 // Call is one call of a Kernel's method.
 type Call struct {
-	// Method is "Prepare", "Restore", "Keys", "Observe" or "Apply".
+	// Method is "Prepare", "Restore", "Keys", "Observe", "Apply" or "Digests".
 	Method string
-	// Key is what Observe and Apply are about, Op what Apply is given.
+	// Key is set for Observe and Apply, and Op for Apply.
 	Key netstate.Key
 	Op  netstate.Op
 }
 
-// Faulty wraps a Kernel and makes calls of it go wrong.
+// Faulty injects failures into the calls of a Kernel.
 type Faulty struct {
 	Kernel Kernel
-	// Err is what failing calls return.
+	// Err is the error that failing calls return.
 	Err error
 
 	mu     sync.Mutex
@@ -44,28 +44,27 @@ type Faulty struct {
 	calls  []Call
 }
 
-// NewFaulty wraps k; err is what failing calls return. Without a script nothing
-// fails.
+// NewFaulty wraps k. No call fails until Script is called.
 func NewFaulty(k Kernel, err error) *Faulty {
 	return &Faulty{Kernel: k, Err: err}
 }
 
-// Script decides from now on what happens to each call; nil lets all through.
-// It is called for one call at a time.
+// Script sets the function that selects each call's fault; nil selects None. It is never called
+// concurrently.
 func (f *Faulty) Script(decide func(Call) Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.decide = decide
 }
 
-// Calls returns all calls so far, also those that failed.
+// Calls returns all calls so far, including failed ones.
 func (f *Faulty) Calls() []Call {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]Call(nil), f.calls...)
 }
 
-// fault notes a call and decides about it.
+// fault records a call and selects its fault.
 func (f *Faulty) fault(c Call) Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,8 +75,8 @@ func (f *Faulty) fault(c Call) Fault {
 	return f.decide(c)
 }
 
-// meet makes a call meet its fault.
-func meet[T any](ctx context.Context, f *Faulty, c Call, do func() (T, error)) (T, error) {
+// inject runs do subject to the call's fault.
+func inject[T any](ctx context.Context, f *Faulty, c Call, do func() (T, error)) (T, error) {
 	var zero T
 	switch f.fault(c) {
 	case Fail:
@@ -95,35 +94,35 @@ func meet[T any](ctx context.Context, f *Faulty, c Call, do func() (T, error)) (
 	}
 }
 
-// Prepare calls the wrapped kernel's, or goes wrong.
+// Prepare implements Kernel.
 func (f *Faulty) Prepare(ctx context.Context, node netstate.Node) error {
-	_, err := meet(ctx, f, Call{Method: "Prepare"}, func() (struct{}, error) {
+	_, err := inject(ctx, f, Call{Method: "Prepare"}, func() (struct{}, error) {
 		return struct{}{}, f.Kernel.Prepare(ctx, node)
 	})
 	return err
 }
 
-// Restore calls the wrapped kernel's, or goes wrong.
+// Restore implements Kernel.
 func (f *Faulty) Restore(ctx context.Context) error {
-	_, err := meet(ctx, f, Call{Method: "Restore"}, func() (struct{}, error) {
+	_, err := inject(ctx, f, Call{Method: "Restore"}, func() (struct{}, error) {
 		return struct{}{}, f.Kernel.Restore(ctx)
 	})
 	return err
 }
 
-// Keys calls the wrapped kernel's, or goes wrong.
+// Keys implements Kernel.
 func (f *Faulty) Keys(ctx context.Context) ([]netstate.Key, error) {
-	return meet(ctx, f, Call{Method: "Keys"}, func() ([]netstate.Key, error) { return f.Kernel.Keys(ctx) })
+	return inject(ctx, f, Call{Method: "Keys"}, func() ([]netstate.Key, error) { return f.Kernel.Keys(ctx) })
 }
 
-// Observe calls the wrapped kernel's, or goes wrong.
+// Observe implements Kernel.
 func (f *Faulty) Observe(ctx context.Context, key netstate.Key) (netstate.Observation, error) {
-	return meet(ctx, f, Call{Method: "Observe", Key: key}, func() (netstate.Observation, error) {
+	return inject(ctx, f, Call{Method: "Observe", Key: key}, func() (netstate.Observation, error) {
 		return f.Kernel.Observe(ctx, key)
 	})
 }
 
-// ObserveAll has each key be a call of its own, of the method "Observe".
+// ObserveAll treats each key as a separate "Observe" call.
 func (f *Faulty) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstate.Observation, []error) {
 	all, errs := make([]netstate.Observation, len(keys)), make([]error, len(keys))
 	for i, key := range keys {
@@ -132,37 +131,35 @@ func (f *Faulty) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstat
 	return all, errs
 }
 
-// ApplyAll has each operation be a call of its own, of the method "Apply". When the
-// kernel does not answer, the others are not tried.
+// ApplyAll treats each operation as a separate "Apply" call. It skips the rest after a lost reply.
 func (f *Faulty) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 	errs := make([]error, len(ops))
 	for i, op := range ops {
 		if errs[i] = ctx.Err(); errs[i] != nil {
 			continue
 		}
-		if i > 0 && errors.Is(errs[i-1], kernel.ErrLostReply) {
+		if i > 0 && errors.Is(errs[i-1], netns.ErrLostReply) {
 			errs[i] = errs[i-1]
 			continue
 		}
-		_, errs[i] = meet(ctx, f, Call{Method: "Apply", Key: op.Key(), Op: op}, func() (struct{}, error) {
+		_, errs[i] = inject(ctx, f, Call{Method: "Apply", Key: op.Key(), Op: op}, func() (struct{}, error) {
 			return struct{}{}, f.Kernel.ApplyAll(ctx, []netstate.Op{op})[0]
 		})
 	}
 	return errs
 }
 
-// Intact calls the wrapped kernel's. It never goes wrong, and is no Call: it is asked all
-// the time.
+// Intact never fails and is not recorded, because callers poll it.
 func (f *Faulty) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error) {
 	return f.Kernel.Intact(ctx, k)
 }
 
-// DigestOf is the wrapped kernel's.
+// DigestOf implements Kernel.
 func (f *Faulty) DigestOf(key netstate.Key, state netstate.State) (uint64, bool) {
 	return f.Kernel.DigestOf(key, state)
 }
 
-// Digests calls the wrapped kernel's, or goes wrong.
+// Digests implements Kernel.
 func (f *Faulty) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
-	return meet(ctx, f, Call{Method: "Digests"}, func() (map[netstate.Key]uint64, error) { return f.Kernel.Digests(ctx) })
+	return inject(ctx, f, Call{Method: "Digests"}, func() (map[netstate.Key]uint64, error) { return f.Kernel.Digests(ctx) })
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// StateGen makes states that a plan could want and every kernel can hold.
+// StateGen generates consistent states that every Kernel accepts.
 func StateGen() *rapid.Generator[netstate.State] {
 	vips := rapid.SampledFrom([]netip.Addr{
 		netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("2001:db8::1"),
@@ -69,7 +69,7 @@ func addService(t *rapid.T, s netstate.State, vip netip.Addr) {
 	if rapid.Bool().Draw(t, "internal") {
 		s.Guard[netstate.GuardKey{VIP: vip, Protocol: k.Protocol, Port: k.Port, Internal: true}] = netstate.Present{}
 	}
-	// A marked service and the unmarked one of its name refuse the same clients.
+	// A marked service and its unmarked counterpart share their source ranges.
 	clients := refusedGen(vip).Draw(t, "refused")
 	for entry := range s.Guard {
 		if entry.Refused != "" && entry.VIP == vip && entry.Protocol == k.Protocol && entry.Port == k.Port {
@@ -84,7 +84,7 @@ func addService(t *rapid.T, s netstate.State, vip netip.Addr) {
 	}
 }
 
-// refusedGen makes lists of clients that overlap with those of other lists.
+// refusedGen generates lists of source ranges that overlap between lists.
 func refusedGen(vip netip.Addr) *rapid.Generator[[]netstate.Clients] {
 	if vip.Is6() {
 		return rapid.SampledFrom([][]netstate.Clients{nil, nil, {"::-2001:db8::", "2001:db8::2-ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"}, {"::-2001:db8::1"}})

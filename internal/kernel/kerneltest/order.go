@@ -9,12 +9,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// orderOf returns the destinations of a service in the order in which they were
-// added; those that somebody else put in (Meddle) come last.
+// orderOf returns the destinations of a service in insertion order. Those added by Mutate come
+// last.
 func (f *Fake) orderOf(service netstate.ServiceKey) []netstate.DestinationKey {
 	var order []netstate.DestinationKey
 	for _, k := range f.order[service] {
-		if _, there := f.state.Destinations[k]; there {
+		if _, exists := f.state.Destinations[k]; exists {
 			order = append(order, k)
 		}
 	}
@@ -27,7 +27,7 @@ func (f *Fake) orderOf(service netstate.ServiceKey) []netstate.DestinationKey {
 	})...)
 }
 
-// reorder does to the order what op is about to do to the kernel.
+// reorder updates the insertion order before op is applied.
 func (f *Fake) reorder(op netstate.Op) {
 	switch change := op.(type) {
 	case netstate.ServiceChange:
@@ -48,8 +48,7 @@ func (f *Fake) reorder(op netstate.Op) {
 	}
 }
 
-// keepsOrder brings a service to have its destinations in canonical order,
-// whatever was there before.
+// keepsOrder checks that the order is canonical after any history.
 func keepsOrder(t *testing.T, s *subject) {
 	s.prepare(t)
 	const before = `
@@ -77,13 +76,13 @@ destination TCP 192.0.2.1:80 10.0.0.9:80 DR weight 0 last 7
 				t.Fatalf("Apply(%s) = %v", op, err)
 			}
 		}
-		s.holds(t, want)
+		s.wantState(t, want)
 		seen, err = s.Observe(context.Background(), key)
 		if err != nil {
 			t.Fatalf("Observe(%s) = %v", key, err)
 		}
 		if ops := seen.Diff(want); len(ops) > 0 {
-			t.Fatalf("there is more to do: %v; the order is %v", ops, seen.Order)
+			t.Fatalf("a second Diff returns %v; the order is %v", ops, seen.Order)
 		}
 		for _, order := range seen.Order {
 			inOrder := slices.IsSortedFunc(order, func(a, b netstate.DestinationKey) int { return a.Addr.Compare(b.Addr) })

@@ -7,14 +7,14 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// noScheduler is one that no kernel has.
+// noScheduler is a name that no kernel has.
 const noScheduler = "nosuch"
 
-// failsAlone applies everything at once with a service that no kernel can schedule.
+// failsAlone applies one batch that includes a service with an unknown scheduler.
 func failsAlone(t *testing.T, s *subject) {
 	s.prepare(t)
 	want := Parse(t, contractState)
@@ -30,19 +30,18 @@ func failsAlone(t *testing.T, s *subject) {
 		if fails != (err != nil) {
 			t.Errorf("%s = %v, want an error: %t", ops[i], err, fails)
 		}
-		var missing kernel.SchedulerUnavailable
+		var missing ipvs.SchedulerUnavailable
 		if isService && fails && !errors.As(err, &missing) {
 			t.Errorf("%s = %v, want SchedulerUnavailable", ops[i], err)
 		}
 	}
-	s.holds(t, want)
+	s.wantState(t, want)
 }
 
-// missesServices deletes a service with another client, as somebody with ipvsadm would.
-func missesServices(t *testing.T, s *subject) {
+func detectsDeletion(t *testing.T, s *subject) {
 	s.prepare(t)
 	want := Parse(t, contractState)
-	s.bring(t, netstate.New(), want)
+	s.transition(t, netstate.New(), want)
 	for k, v := range want.Services {
 		for range 2 {
 			if intact, err := s.Intact(context.Background(), k); err != nil || !intact {
@@ -53,12 +52,12 @@ func missesServices(t *testing.T, s *subject) {
 			t.Fatal(err)
 		}
 		if intact, err := s.Intact(context.Background(), k); err != nil || intact {
-			t.Fatalf("Intact(%s) = %t, %v when it was deleted", k, intact, err)
+			t.Fatalf("Intact(%s) = %t, %v after the deletion", k, intact, err)
 		}
 	}
 }
 
-// digests looks for what changed after each operation of several histories.
+// digests checks which digests change after each operation.
 func digests(t *testing.T, s *subject) {
 	s.prepare(t)
 	read := func() map[netstate.Key]uint64 {
@@ -96,11 +95,11 @@ destination TCP 192.0.2.1:80 10.0.0.8:80 DR weight 65535
 		}
 	}
 	if again := read(); !maps.Equal(before, again) {
-		t.Errorf("nothing changed, and the digests are %v, before %v", again, before)
+		t.Errorf("the digests changed without an operation: %v, previously %v", again, before)
 	}
 }
 
-// predictsDigests has what most VIPs have, in both families.
+// predictsDigests uses typical VIPs of both families.
 func predictsDigests(t *testing.T, s *subject) {
 	s.prepare(t)
 	state := Parse(t, `
@@ -119,18 +118,18 @@ destination TCP 192.0.2.1:80 10.0.0.171:80 DR weight 0
 destination UDP 192.0.2.1:53 10.0.0.7:53 TUN weight 65535
 destination TCP [2001:db8::a1]:443 [2001:db8::b]:443 DR weight 1
 `)
-	s.bring(t, netstate.New(), state)
+	s.transition(t, netstate.New(), state)
 	read, err := s.Digests(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, key := range state.Keys() {
-		its := state.Of(key)
-		if digest, known := s.DigestOf(key, its); !known || digest != read[key] {
+		part := state.Of(key)
+		if digest, known := s.DigestOf(key, part); !known || digest != read[key] {
 			t.Errorf("DigestOf(%s) = %d, %t; the kernel's is %d", key, digest, known, read[key])
 		}
-		clear(its.Services)
-		if digest, _ := s.DigestOf(key, its); digest == read[key] {
+		clear(part.Services)
+		if digest, _ := s.DigestOf(key, part); digest == read[key] {
 			t.Errorf("%s has the same digest without its services", key)
 		}
 	}

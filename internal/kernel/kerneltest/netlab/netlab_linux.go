@@ -1,5 +1,5 @@
-// Package netlab builds small networks of network namespaces for tests of
-// packages that touch the kernel. It needs root and runs no program.
+// Package netlab builds small networks out of network namespaces for kernel tests. It needs root,
+// and runs no programs. Start with NewNetwork and its Host method.
 package netlab
 
 import (
@@ -18,14 +18,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NS is a network namespace, which lives as long as its test.
+// NS is a network namespace that lasts until the end of its test.
 type NS struct {
 	t      testing.TB
 	handle netns.NsHandle
 	links  *netlink.Handle
 }
 
-// New makes a namespace with lo up.
+// New creates a namespace with lo up.
 func New(t testing.TB) *NS {
 	t.Helper()
 	n := &NS{t: t}
@@ -48,8 +48,8 @@ func New(t testing.TB) *NS {
 	return n
 }
 
-// run calls fn on a thread of its own, which ends with it. The main thread would
-// not, and is held while another one does it.
+// run calls fn on a thread that exits afterwards. The main thread never exits, so it is held while
+// another thread runs fn.
 func run(fn func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -71,16 +71,16 @@ func (n *NS) must(what string, err error) {
 	}
 }
 
-// Path names the namespace for setns.
+// Path returns a path to the namespace.
 func (n *NS) Path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), int(n.handle)) }
 
-// FD is the open namespace.
+// FD returns the file descriptor of the namespace.
 func (n *NS) FD() int { return int(n.handle) }
 
-// Links speaks rtnetlink to the namespace.
+// Links returns an rtnetlink handle in the namespace.
 func (n *NS) Links() *netlink.Handle { return n.links }
 
-// Do calls fn in the namespace: sockets that it opens stay there.
+// Do calls fn inside the namespace. Sockets that it opens belong to the namespace.
 func (n *NS) Do(fn func() error) error {
 	return run(func() error {
 		if err := unix.Setns(int(n.handle), unix.CLONE_NEWNET); err != nil {
@@ -107,8 +107,7 @@ func (n *NS) Addresses(link string, family int) []netlink.Addr {
 	return addrs
 }
 
-// Dump calls a function that lists something of the kernel until no change
-// came in between.
+// Dump repeats a netlink dump until no concurrent change interrupts it.
 func Dump[T any](list func() ([]T, error)) ([]T, error) {
 	for {
 		found, err := list()
@@ -118,7 +117,7 @@ func Dump[T any](list func() ([]T, error)) ([]T, error) {
 	}
 }
 
-// MAC of a link.
+// MAC returns the MAC address of a link.
 func (n *NS) MAC(name string) net.HardwareAddr {
 	n.t.Helper()
 	return n.Link(name).Attrs().HardwareAddr
@@ -145,7 +144,7 @@ func (n *NS) Dummy(name string) {
 	n.Up(name)
 }
 
-// Address puts an address on a link. An IPv6 one is there at once (nodad).
+// Address adds an address to a link, without duplicate address detection.
 func (n *NS) Address(link, prefix string) {
 	n.t.Helper()
 	addr, err := netlink.ParseAddr(prefix)
@@ -156,14 +155,14 @@ func (n *NS) Address(link, prefix string) {
 	n.must("adding "+prefix+" to "+link, n.links.AddrAdd(n.Link(link), addr))
 }
 
-// Neighbor makes a permanent neighbour entry.
+// Neighbor adds a permanent neighbor entry.
 func (n *NS) Neighbor(link, addr string, mac net.HardwareAddr) {
 	n.t.Helper()
 	family := netlink.FAMILY_V4
 	if netip.MustParseAddr(addr).Is6() {
 		family = netlink.FAMILY_V6
 	}
-	n.must("adding neighbour "+addr, n.links.NeighSet(&netlink.Neigh{
+	n.must("adding neighbor "+addr, n.links.NeighSet(&netlink.Neigh{
 		LinkIndex: n.Link(link).Attrs().Index, Family: family, State: netlink.NUD_PERMANENT,
 		IP: net.ParseIP(addr), HardwareAddr: mac,
 	}))
@@ -174,7 +173,7 @@ func (n *NS) Table(name string) string {
 	n.t.Helper()
 	var text string
 	n.must("reading "+name, n.Do(func() error {
-		// The thread's own: /proc/net is that of the whole process.
+		// /proc/net would show the namespace of the main thread.
 		data, err := os.ReadFile(filepath.Join("/proc/thread-self/net", name))
 		text = string(data)
 		return err
@@ -202,13 +201,13 @@ func (n *NS) SetSysctl(name, value string) {
 	}))
 }
 
-// Segment is an Ethernet segment: a bridge in a namespace of its own.
+// Network is an L2 network: a bridge in its own namespace.
 type Segment struct {
 	*NS
 	ports int
 }
 
-// NewSegment makes an empty segment.
+// NewNetwork creates a network without hosts.
 func NewSegment(t testing.TB) *Segment {
 	t.Helper()
 	s := &Segment{NS: New(t)}
@@ -219,7 +218,7 @@ func NewSegment(t testing.TB) *Segment {
 	return s
 }
 
-// Attach gives n a link on the segment, with addresses, and sets it up.
+// Attach connects n to the network through a new link with the given addresses.
 func (s *Segment) Attach(n *NS, name string, prefixes ...string) {
 	s.t.Helper()
 	s.ports++
@@ -236,11 +235,11 @@ func (s *Segment) Attach(n *NS, name string, prefixes ...string) {
 	}
 }
 
-// Host makes a namespace with eth0 on the segment.
+// Host creates a namespace whose eth0 is on the network.
 func (s *Segment) Host(prefixes ...string) *NS {
 	s.t.Helper()
 	n := New(s.t)
-	// A host that makes no link-local address of its own needs no time for it.
+	// Without duplicate address detection, the link-local address is usable immediately.
 	n.SetSysctl("ipv6/conf/default/accept_dad", "0")
 	s.Attach(n, "eth0", prefixes...)
 	return n

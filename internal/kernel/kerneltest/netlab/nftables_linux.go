@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Generation counts the transactions of a namespace (NFT_MSG_GETGEN).
+// Generation returns the nftables generation, which counts transactions (NFT_MSG_GETGEN).
 func (n *NS) Generation() uint32 {
 	n.t.Helper()
 	conn, err := mdnetlink.Dial(unix.NETLINK_NETFILTER, &mdnetlink.Config{NetNS: n.FD()})
@@ -20,7 +20,7 @@ func (n *NS) Generation() uint32 {
 		Header: mdnetlink.Header{Type: getGeneration, Flags: mdnetlink.Request}, Data: make([]byte, 4),
 	})
 	if err != nil || len(answers) != 1 {
-		n.t.Fatalf("asking for the generation: %v, %v", answers, err)
+		n.t.Fatalf("reading the generation: %v, %v", answers, err)
 	}
 	attributes, err := mdnetlink.NewAttributeDecoder(answers[0].Data[4:])
 	if err != nil {
@@ -31,6 +31,6 @@ func (n *NS) Generation() uint32 {
 			return binary.BigEndian.Uint32(attributes.Bytes())
 		}
 	}
-	n.t.Fatal("there is no generation")
+	n.t.Fatal("the reply has no generation")
 	return 0
 }

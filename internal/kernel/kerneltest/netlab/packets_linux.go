@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// LocalRoutes lists the routes of an address in the table local.
+// LocalRoutes lists the routes to addr in the local table.
 func (n *NS) LocalRoutes(addr netip.Addr) []netlink.Route {
 	n.t.Helper()
 	routes, err := Dump(func() ([]netlink.Route, error) {
@@ -31,7 +31,7 @@ func (n *NS) LocalRoutes(addr netip.Addr) []netlink.Route {
 	})
 }
 
-// DeleteLocalRoutes deletes them.
+// DeleteLocalRoutes deletes the routes to addr from the local table.
 func (n *NS) DeleteLocalRoutes(addr netip.Addr) {
 	n.t.Helper()
 	for _, r := range n.LocalRoutes(addr) {
@@ -39,12 +39,12 @@ func (n *NS) DeleteLocalRoutes(addr netip.Addr) {
 	}
 }
 
-// Ping asks for one echo.
-func (n *NS) Ping(addr string) error { return n.ping(addr, patience) }
+// Ping sends one ICMP echo request and waits for the reply.
+func (n *NS) Ping(addr string) error { return n.ping(addr, replyTimeout) }
 
-// Silent says that nobody answers for an address.
+// Silent returns an error if addr replies to a ping.
 func (n *NS) Silent(addr string) error {
-	if n.ping(addr, refusal) == nil {
+	if n.ping(addr, silenceTimeout) == nil {
 		return fmt.Errorf("%s answers", addr)
 	}
 	return nil
@@ -65,9 +65,9 @@ func (n *NS) ping(addr string, limit time.Duration) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close() //nolint:errcheck // nothing is written after the question
-	question := icmp.Message{Type: request, Body: &icmp.Echo{ID: 7, Seq: 1, Data: make([]byte, 16)}}
-	data, err := question.Marshal(nil)
+	defer conn.Close() //nolint:errcheck // nothing is written after the request
+	echo := icmp.Message{Type: request, Body: &icmp.Echo{ID: 7, Seq: 1, Data: make([]byte, 16)}}
+	data, err := echo.Marshal(nil)
 	if err != nil {
 		return err
 	}
@@ -88,8 +88,8 @@ func (n *NS) ping(addr string, limit time.Duration) error {
 	}
 }
 
-// ReceiveUDP listens on an address. The function that it returns waits for a
-// datagram that says last and returns all that came, that one included.
+// ReceiveUDP listens on an address. The returned function waits for a datagram with the payload
+// last, and returns all payloads up to and including it.
 func (n *NS) ReceiveUDP(address string) func(last string) []string {
 	n.t.Helper()
 	var conn net.PacketConn
@@ -101,20 +101,20 @@ func (n *NS) ReceiveUDP(address string) func(last string) []string {
 	n.t.Cleanup(func() { _ = conn.Close() })
 	return func(last string) []string {
 		n.t.Helper()
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
-		var heard []string
+		_ = conn.SetReadDeadline(time.Now().Add(replyTimeout))
+		var received []string
 		for buf := make([]byte, 64); ; {
 			size, _, err := conn.ReadFrom(buf)
 			n.must("waiting for "+last, err)
-			heard = append(heard, string(buf[:size]))
+			received = append(received, string(buf[:size]))
 			if string(buf[:size]) == last {
-				return heard
+				return received
 			}
 		}
 	}
 }
 
-// SendUDP sends an IPv4 datagram as a frame from eth0, from any source.
+// SendUDP sends an IPv4 datagram with any source address from eth0 to a MAC address.
 func (n *NS) SendUDP(mac net.HardwareAddr, from, to, text string) {
 	n.t.Helper()
 	source, dest := netip.MustParseAddrPort(from), netip.MustParseAddrPort(to)
@@ -138,12 +138,12 @@ func (n *NS) SendUDP(mac net.HardwareAddr, from, to, text string) {
 		if err != nil {
 			return err
 		}
-		defer unix.Close(fd) //nolint:errcheck // the frame is out
+		defer unix.Close(fd) //nolint:errcheck // the frame has been sent
 		return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: link.Index, Halen: 6})
 	}))
 }
 
-// sum is the Internet checksum's sum (RFC 1071), before it is inverted.
+// sum is the Internet checksum (RFC 1071) before inversion.
 func sum(b []byte) uint16 {
 	total := uint32(0)
 	for i := 0; i+1 < len(b); i += 2 {
@@ -155,27 +155,26 @@ func sum(b []byte) uint16 {
 	return uint16(total)
 }
 
-// Conn is a connection of a test.
+// Conn is a client connection.
 type Conn struct {
 	n    *NS
 	conn net.Conn
 }
 
-// Connect opens a connection, or ends the test.
+// Connect opens a connection, or fails the test.
 func (n *NS) Connect(network, address string) *Conn {
 	n.t.Helper()
 	c := &Conn{n: n}
 	n.must("connecting to "+address, n.Do(func() error {
 		var err error
-		c.conn, err = net.DialTimeout(network, address, patience)
+		c.conn, err = net.DialTimeout(network, address, replyTimeout)
 		return err
 	}))
 	n.t.Cleanup(func() { _ = c.conn.Close() })
 	return c
 }
 
-// ConnectFrom opens a connection (tcp, udp) from a port of the client's, any if it is
-// 0. It gives up after the limit.
+// ConnectFrom opens a TCP or UDP connection from a local port (0 for any) with a timeout.
 func (n *NS) ConnectFrom(port int, network, address string, limit time.Duration) (*Conn, error) {
 	n.t.Helper()
 	dialer := net.Dialer{Timeout: limit, LocalAddr: &net.TCPAddr{Port: port}}
@@ -195,23 +194,23 @@ func (n *NS) ConnectFrom(port int, network, address string, limit time.Duration)
 	return c, nil
 }
 
-// LocalPort is the client's port.
+// LocalPort returns the client's port.
 func (c *Conn) LocalPort() int {
 	return int(netip.MustParseAddrPort(c.conn.LocalAddr().String()).Port())
 }
 
-// Echo says text and returns what comes back.
+// Echo sends text and returns the response, or fails the test.
 func (c *Conn) Echo(text string) string {
 	c.n.t.Helper()
 	answer, err := c.Try(text)
-	c.n.must("saying "+text, err)
+	c.n.must("sending "+text, err)
 	return answer
 }
 
-// Try is Echo for a connection that may have been reset.
-func (c *Conn) Try(text string) (string, error) { return c.TryFor(text, patience) }
+// Try is like Echo, but returns the error.
+func (c *Conn) Try(text string) (string, error) { return c.TryFor(text, replyTimeout) }
 
-// TryFor is Try that gives up after the limit.
+// TryFor is Try with a timeout.
 func (c *Conn) TryFor(text string, limit time.Duration) (string, error) {
 	_ = c.conn.SetDeadline(time.Now().Add(limit))
 	if _, err := c.conn.Write([]byte(text)); err != nil {
@@ -225,28 +224,27 @@ func (c *Conn) TryFor(text string, limit time.Duration) (string, error) {
 	return string(buf[:size]), nil
 }
 
-// EchoMany says so many bytes and waits for all of them to come back.
+// EchoMany sends size bytes and waits until all have been echoed.
 func (c *Conn) EchoMany(size int) error {
-	_ = c.conn.SetDeadline(time.Now().Add(patience))
-	said := make(chan error, 1)
+	_ = c.conn.SetDeadline(time.Now().Add(replyTimeout))
+	sent := make(chan error, 1)
 	go func() {
 		_, err := c.conn.Write(make([]byte, size))
-		said <- err
+		sent <- err
 	}()
 	back, err := io.CopyN(io.Discard, c.conn, int64(size))
 	if err != nil {
 		_ = c.conn.Close()
-		return errors.Join(fmt.Errorf("%d of %d bytes came back: %w", back, size, err), <-said)
+		return errors.Join(fmt.Errorf("%d of %d bytes came back: %w", back, size, err), <-sent)
 	}
-	return <-said
+	return <-sent
 }
 
-// TooBig tells the other end what a router would that a packet of the connection is
-// too big for.
+// TooBig sends the peer the ICMP error that a router sends for an oversized packet.
 func (c *Conn) TooBig() {
 	c.n.t.Helper()
 	local, remote := netip.MustParseAddrPort(c.conn.LocalAddr().String()), netip.MustParseAddrPort(c.conn.RemoteAddr().String())
-	// The packet that did not get here: its header, and the ports of the next one.
+	// The error quotes the dropped packet's IP header and TCP ports.
 	network, lost := "ip4:icmp", []byte{0x45, 0, 0x05, 0xdc, 0, 0, 0x40, 0, 64, unix.IPPROTO_TCP, 0, 0}
 	if remote.Addr().Is6() {
 		network, lost = "ip6:ipv6-icmp", []byte{0x60, 0, 0, 0, 0x05, 0xb4, unix.IPPROTO_TCP, 64}
@@ -271,7 +269,7 @@ func (c *Conn) TooBig() {
 	}))
 }
 
-// ServeEcho sends back what each connection says, until the test ends.
+// ServeEcho runs a TCP echo server until the test ends.
 func (n *NS) ServeEcho(address string) {
 	n.t.Helper()
 	var listener net.Listener
@@ -281,8 +279,8 @@ func (n *NS) ServeEcho(address string) {
 		return err
 	}))
 	var open sync.Map
-	// What a client says last may have been lost on its way. A connection that stays keeps
-	// the namespace, and a kernel that waits for its devices makes and deletes no other.
+	// A client's FIN may have been lost. An open connection keeps the namespace alive, and a kernel
+	// that waits for its devices creates and deletes no other namespace.
 	n.t.Cleanup(func() {
 		_ = listener.Close()
 		open.Range(func(conn, _ any) bool { _ = conn.(*net.TCPConn).Close(); return true })
@@ -293,7 +291,8 @@ func (n *NS) ServeEcho(address string) {
 			if err != nil {
 				return
 			}
-			// Closing resets it: nothing is sent again to a client that is gone.
+			// Close with a reset, so that nothing is retransmitted to a client that no longer
+			// exists.
 			_ = conn.(*net.TCPConn).SetLinger(0)
 			open.Store(conn, nil)
 			go func() {
@@ -318,7 +317,7 @@ func echo(conn net.Conn) {
 	}
 }
 
-// LabelledAddress puts an address with a label on a link.
+// LabeledAddress adds an address with a label to a link.
 func (n *NS) LabelledAddress(link, prefix, label string) {
 	n.t.Helper()
 	addr, err := netlink.ParseAddr(prefix)
@@ -327,7 +326,7 @@ func (n *NS) LabelledAddress(link, prefix, label string) {
 	n.must("adding "+prefix+" to "+link, n.links.AddrAdd(n.Link(link), addr))
 }
 
-// DeleteAddress takes an address off a link.
+// DeleteAddress removes an address from a link.
 func (n *NS) DeleteAddress(link, prefix string) {
 	n.t.Helper()
 	addr, err := netlink.ParseAddr(prefix)
@@ -335,7 +334,7 @@ func (n *NS) DeleteAddress(link, prefix string) {
 	n.must("deleting "+prefix, n.links.AddrDel(n.Link(link), addr))
 }
 
-// Gateway makes a default route.
+// Gateway adds a default route.
 func (n *NS) Gateway(addr string) {
 	n.t.Helper()
 	n.must("adding a default route", n.links.RouteAdd(&netlink.Route{Gw: net.ParseIP(addr)}))

@@ -12,14 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience is how long a test waits for an answer that has to come; refusal how
-// long for one that must not.
+// replyTimeout is how long to wait for an expected reply, and silenceTimeout for an unexpected one.
 const (
-	patience = 20 * time.Second
-	refusal  = 700 * time.Millisecond
+	replyTimeout   = 20 * time.Second
+	silenceTimeout = 700 * time.Millisecond
 )
 
-// ErrNoAnswer is what Ask returns when nothing came back in time.
+// ErrNoAnswer means that a request timed out or could not connect.
 var ErrNoAnswer = errors.New("no answer")
 
 // ServeTCP answers each connection to address with name, until the test ends.
@@ -28,8 +27,7 @@ func (n *NS) ServeTCP(address, name string) {
 	n.serveTCP(address, func(net.Conn) string { return name })
 }
 
-// ServeAskers answers each connection to address with name and the address that the
-// client has here, until the test ends.
+// ServeClientAddr answers each connection with name and the client's address, until the test ends.
 func (n *NS) ServeAskers(address, name string) {
 	n.t.Helper()
 	n.serveTCP(address, func(conn net.Conn) string {
@@ -58,8 +56,8 @@ func (n *NS) serveTCP(address string, answer func(net.Conn) string) {
 	}()
 }
 
-// ServeUDP answers each datagram to address with name, until the test ends.
-// The answer's source is address, so that it must be a single one.
+// ServeUDP answers each datagram with name, until the test ends. The address must not be a
+// wildcard, because it is the source of the replies.
 func (n *NS) ServeUDP(address, name string) {
 	n.t.Helper()
 	var conn net.PacketConn
@@ -81,31 +79,29 @@ func (n *NS) ServeUDP(address, name string) {
 	}()
 }
 
-// Ask connects (tcp, udp), optionally from a source address, and returns what
-// the server says.
+// Request connects over "tcp" or "udp", from source unless that is empty, and returns the response.
 func (n *NS) Ask(network, source, address string) (string, error) {
-	return n.ask(network, source, address, 1, patience)
+	return n.request(network, source, address, 1, replyTimeout)
 }
 
-// AskLong is Ask over UDP with a question of so many bytes: one that does not
-// fit into a frame comes in fragments.
+// RequestUDP sends a datagram of the given size, fragmented if necessary, and returns the response.
 func (n *NS) AskLong(address string, size int) (string, error) {
-	return n.ask("udp", "", address, size, patience)
+	return n.request("udp", "", address, size, replyTimeout)
 }
 
-// Refused says that address does not answer: by a refusal or by silence.
+// Refused returns an error if address responds. A rejection or a timeout is success.
 func (n *NS) Refused(network, address string) error { return n.RefusedTo(network, "", address) }
 
 // RefusedTo is Refused for a source address.
 func (n *NS) RefusedTo(network, source, address string) error {
-	answer, err := n.ask(network, source, address, 1, refusal)
+	answer, err := n.request(network, source, address, 1, silenceTimeout)
 	if err == nil {
 		return fmt.Errorf("%s answers %q to %q", address, answer, source)
 	}
 	return nil
 }
 
-func (n *NS) ask(network, source, address string, size int, limit time.Duration) (string, error) {
+func (n *NS) request(network, source, address string, size int, limit time.Duration) (string, error) {
 	deadline := time.Now().Add(limit)
 	dialer := net.Dialer{Deadline: deadline}
 	if source != "" {
@@ -124,7 +120,7 @@ func (n *NS) ask(network, source, address string, size int, limit time.Duration)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
-	defer conn.Close() //nolint:errcheck // nothing is written after the question
+	defer conn.Close() //nolint:errcheck // nothing is written after the request
 	_ = conn.SetDeadline(deadline)
 	if network == "udp" {
 		if _, err := conn.Write(make([]byte, size)); err != nil {
@@ -139,8 +135,7 @@ func (n *NS) ask(network, source, address string, size int, limit time.Duration)
 	return string(buf[:length]), err
 }
 
-// Sniff counts IPv4 and IPv6 frames that come in on a link and that match, until
-// the function that it returns is called, which returns the count.
+// Sniff captures frames on a link. The returned function stops it and counts the matching frames.
 func (n *NS) Sniff(link string, match func(frame []byte) bool) func() int {
 	n.t.Helper()
 	var fd int
@@ -157,7 +152,7 @@ func (n *NS) Sniff(link string, match func(frame []byte) bool) func() int {
 		count := 0
 		buf := make([]byte, 2048)
 		for {
-			// What was captured is in the socket by now: read until it is empty.
+			// All captured frames are queued in the socket by now.
 			size, _, err := unix.Recvfrom(fd, buf, unix.MSG_DONTWAIT)
 			if err != nil {
 				return count

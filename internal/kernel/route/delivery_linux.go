@@ -1,0 +1,254 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// The veth pair to the node's own pods is created with fixed MAC addresses. Otherwise udev would
+// replace them, which would invalidate the neighbor entry.
+var (
+	ownPodsLinkMAC = net.HardwareAddr{0x02, 0x4c, 0x56, 0x53, 0, 0}
+	ownPodsEndMAC  = net.HardwareAddr{0x02, 0x4c, 0x56, 0x53, 0, 1}
+)
+
+// Routes through netstate.OwnPodsLink need a gateway, and the reverse path filter needs an address
+// on the peer.
+var (
+	ownPodsGateway = map[bool]netip.Addr{true: netip.MustParseAddr("169.254.77.2"), false: netip.MustParseAddr("fe80::4c56:5302")}
+	ownPodsAddress = netip.MustParseAddr("169.254.78.1")
+)
+
+var moduleVeth = kmod.Missing{Name: "veth", Feature: "the method Node: the director is not ready while a VirtualServer uses it"}
+
+// Delivery maintains a director's routes from delivery addresses to nodes: see
+// netstate.DeliveryAddress. It is safe for concurrent use.
+type Delivery struct {
+	ns    *netns.Namespace
+	links *netdev.Links
+
+	mu     sync.Mutex
+	uplink string
+	// nodes is nil until SetNodes is called. The routes of an earlier process stay until then.
+	nodes map[netip.Addr]netip.Addr
+}
+
+// NewDelivery returns a Delivery that changes nothing until it has both an uplink and nodes.
+func NewDelivery(ns *netns.Namespace, links *netdev.Links) *Delivery {
+	return &Delivery{ns: ns, links: links}
+}
+
+// SetUplink selects the announcement interface. It takes effect with the next Repair or SetNodes.
+func (d *Delivery) SetUplink(name string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.uplink = name
+}
+
+// SetNodes routes each delivery address to a node's address on the uplink, and deletes the routes
+// of all other delivery addresses.
+func (d *Delivery) SetNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr) error {
+	d.mu.Lock()
+	d.nodes = maps.Clone(nodes)
+	prepared := d.uplink != ""
+	d.mu.Unlock()
+	if !prepared {
+		return nil
+	}
+	if err := d.Repair(ctx); err != nil {
+		return fmt.Errorf("updating the routes to nodes: %w", err)
+	}
+	return nil
+}
+
+// Repair reconciles the routes and the veth pair that leads to the node's own pods.
+func (d *Delivery) Repair(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	nodes, uplink := d.nodes, d.uplink
+	d.mu.Unlock()
+	if nodes == nil || uplink == "" {
+		return nil
+	}
+	have, err := d.deliveryRoutes()
+	if err != nil || len(nodes)+len(have) == 0 {
+		return err
+	}
+	if len(nodes) > 0 {
+		if err := d.addRoutes(ctx, uplink, nodes, have); err != nil {
+			return err
+		}
+	}
+	for to, route := range have {
+		if _, stays := nodes[to]; stays {
+			continue
+		}
+		if err := d.ns.Route.RouteDel(&route); err != nil && !netns.IsErrno(err, unix.ESRCH) {
+			return fmt.Errorf("deleting the route to %s: %w", to, err)
+		}
+	}
+	return nil
+}
+
+// addRoutes adds or corrects the routes that differ from have.
+func (d *Delivery) addRoutes(ctx context.Context, uplink string, nodes map[netip.Addr]netip.Addr, have map[netip.Addr]netlink.Route) error {
+	link, err := d.links.ByName(uplink)
+	if err != nil {
+		return err
+	}
+	own, err := d.prepareOwnPods(ctx)
+	if err != nil {
+		return fmt.Errorf("preparing %s: %w", netstate.OwnPodsLink, err)
+	}
+	if err := d.addUnreachable(); err != nil {
+		return err
+	}
+	for to, via := range nodes {
+		desired := &netlink.Route{
+			Dst: netdev.HostNet(to), Gw: via.AsSlice(), LinkIndex: link.Attrs().Index, Flags: int(netlink.FLAG_ONLINK),
+			// systemd-networkd deletes routes of any other protocol.
+			Protocol: unix.RTPROT_KERNEL, Table: unix.RT_TABLE_MAIN,
+		}
+		if reach, err := lookUp(d.ns, via); err != nil {
+			return err
+		} else if reach.Local {
+			desired.Gw, desired.LinkIndex = ownPodsGateway[via.Is4()].AsSlice(), own
+		}
+		if before, ok := have[to]; ok && before.LinkIndex == desired.LinkIndex && before.Gw.Equal(desired.Gw) {
+			continue
+		}
+		if err := d.ns.Route.RouteReplace(desired); err != nil {
+			return fmt.Errorf("adding the route to %s: %w", via, err)
+		}
+	}
+	return nil
+}
+
+func (d *Delivery) deliveryRoutes() (map[netip.Addr]netlink.Route, error) {
+	found := map[netip.Addr]netlink.Route{}
+	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
+		routes, err := d.ns.Route.RouteListFiltered(family,
+			&netlink.Route{Table: unix.RT_TABLE_MAIN, Protocol: unix.RTPROT_KERNEL}, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_PROTOCOL)
+		if err != nil && !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP) {
+			return nil, fmt.Errorf("listing routes: %w", err)
+		}
+		for _, route := range routes {
+			if route.Dst == nil {
+				continue
+			}
+			to, _ := netip.AddrFromSlice(route.Dst.IP)
+			if ones, bits := route.Dst.Mask.Size(); ones == bits && netstate.IsDeliveryAddress(to.Unmap()) {
+				found[to.Unmap()] = route
+			}
+		}
+	}
+	return found, nil
+}
+
+// addUnreachable rejects packets for delivery addresses without a route. They would otherwise loop
+// through the default gateway.
+func (d *Delivery) addUnreachable() error {
+	for _, network := range netstate.DeliveryNetworks() {
+		err := d.ns.Route.RouteReplace(unreachableRoute(network))
+		if err != nil && (network.Addr().Is4() || !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP)) {
+			return fmt.Errorf("making %s unreachable: %w", network, err)
+		}
+	}
+	return nil
+}
+
+func unreachableRoute(network netip.Prefix) *netlink.Route {
+	const lowestPreference = 1 << 30
+	return &netlink.Route{
+		Dst:  &net.IPNet{IP: network.Addr().AsSlice(), Mask: net.CIDRMask(network.Bits(), network.Addr().BitLen())},
+		Type: unix.RTN_UNREACHABLE, Protocol: unix.RTPROT_KERNEL, Table: unix.RT_TABLE_MAIN, Priority: lowestPreference,
+	}
+}
+
+// prepareOwnPods creates the veth pair and returns the index of its sending end.
+func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.HardwareAddr = netstate.OwnPodsLink, ownPodsLinkMAC
+	err := d.links.Add(&netlink.Veth{LinkAttrs: attrs, PeerName: netstate.OwnPodsEnd, PeerHardwareAddr: ownPodsEndMAC}, moduleVeth)
+	if err != nil {
+		return 0, err
+	}
+	link, err := d.links.ByName(netstate.OwnPodsLink)
+	if err != nil {
+		return 0, err
+	}
+	end, err := d.links.ByName(netstate.OwnPodsEnd)
+	if err != nil {
+		return 0, err
+	}
+	s := sysctl.Tree{Root: d.ns.Sysctls}
+	if err := d.ns.Run(ctx, func() error {
+		return errors.Join(
+			s.Write(sysctl.ConfPath(netstate.OwnPodsEnd, "accept_local"), "1"), s.Write(sysctl.ConfPath(netstate.OwnPodsEnd, "rp_filter"), "2"),
+			s.Write(sysctl.ConfPath(netstate.OwnPodsEnd, "forwarding"), "1"),
+		)
+	}); err != nil {
+		return 0, err
+	}
+	if err := d.ns.Route.AddrReplace(end, &netlink.Addr{IPNet: netdev.HostNet(ownPodsAddress)}); err != nil {
+		return 0, err
+	}
+	for _, l := range []netlink.Link{link, end} {
+		if err := d.ns.Route.LinkSetUp(l); err != nil {
+			return 0, err
+		}
+	}
+	for is4, gateway := range ownPodsGateway {
+		// Use the current MAC address, in case something has changed it.
+		err := d.ns.Route.NeighSet(&netlink.Neigh{
+			LinkIndex: link.Attrs().Index, Family: netdev.Family(gateway), State: netlink.NUD_PERMANENT,
+			IP: gateway.AsSlice(), HardwareAddr: end.Attrs().HardwareAddr,
+		})
+		if err != nil && (is4 || !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP)) {
+			return 0, err
+		}
+	}
+	return link.Attrs().Index, nil
+}
+
+// Remove deletes the routes and the veth pair, and forgets the uplink and the nodes.
+func (d *Delivery) Remove() error {
+	have, err := d.deliveryRoutes()
+	if err != nil {
+		return err
+	}
+	for _, route := range have {
+		if err := d.ns.Route.RouteDel(&route); err != nil && !netns.IsErrno(err, unix.ESRCH) {
+			return err
+		}
+	}
+	for _, network := range netstate.DeliveryNetworks() {
+		err := d.ns.Route.RouteDel(unreachableRoute(network))
+		if err != nil && !netns.IsErrno(err, unix.ESRCH, unix.EAFNOSUPPORT, unix.EOPNOTSUPP, unix.ENOENT) {
+			return err
+		}
+	}
+	if err := d.links.Delete(netstate.OwnPodsLink); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.uplink, d.nodes = "", nil
+	return nil
+}

@@ -1,0 +1,184 @@
+package sysctl
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// arpSilent lists the values that keep the kernel from revealing the addresses of other interfaces.
+// The first is the one to set. Larger is not always stricter: arp_ignore 3 replies for global
+// addresses, and undefined values act as 0 (arp_ignore and arp_solicit in net/ipv4/arp.c).
+var arpSilent = map[string][]int{ARPIgnore: {1, 2, 8}, ARPAnnounce: {2}}
+
+// silence makes both the effective and the interface's own value of an ARP setting silent. It does
+// not rely on "all", which other software may change.
+func (s Tree) silence(link, name string) error {
+	silent := arpSilent[name]
+	own, err := s.ReadInt(ConfPath(link, name))
+	if err != nil {
+		return err
+	}
+	all, err := s.ReadInt(ConfPath("all", name))
+	if err != nil || slices.Contains(silent, own) && slices.Contains(silent, max(own, all)) {
+		return err
+	}
+	if all > silent[0] && !slices.Contains(silent, all) {
+		if err := s.spread(name, all); err != nil {
+			return err
+		}
+	}
+	return s.Set(ConfPath(link, name), strconv.Itoa(silent[0]))
+}
+
+// spread moves a value from "all" to each interface. Their behavior stays the same, and one of them
+// can then have a lower value. It skips "default", because pods inherit that and must stay silent.
+func (s Tree) spread(name string, all int) error {
+	links, err := os.ReadDir(filepath.Join(s.Root, "ipv4/conf"))
+	if err != nil {
+		return fmt.Errorf("listing the interfaces' settings: %w", err)
+	}
+	for _, link := range links {
+		if link.Name() == "default" {
+			continue
+		}
+		if err := s.atLeast(ConfPath(link.Name(), name), all); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return s.Set(ConfPath("all", name), "0")
+}
+
+// PrepareDirector applies the settings that a director's VIPs need.
+//
+// On the announcement interface (Documentation/networking/ip-sysctl.rst):
+//   - arp_ignore, arp_announce: the kernel neither answers ARP for VIPs nor uses them as senders.
+//   - accept_local, loose rp_filter: local pods and processes get replies from a VIP, although it
+//     is a local address.
+//
+// For IPVS (Documentation/networking/ipvs-sysctl.rst):
+//   - expire_nodest_conn: see ExpireNodest. It is left alone beside kube-proxy in ipvs mode, whose
+//     clients would otherwise wait for deleted pods. That mode deletes no fwmark service.
+//   - expire_quiescent_template: persistent clients of a drained server get another server.
+//   - conn_reuse_mode 2: a reused client port is rescheduled although the director, which sees one
+//     direction only, still has the old connection in FIN_WAIT. The one-second delay of this mode
+//     occurs only with the conntrack setting, which is left alone.
+//   - pmtu_disc 0: packets too large for a tunnel are fragmented. An ICMP error would lose the
+//     packet, and firewalls often block it.
+func (s Tree) PrepareDirector(link string, besideKubeProxy bool) error {
+	var errs []error
+	if !besideKubeProxy {
+		errs = append(errs, s.Set(ExpireNodest, "0"))
+	}
+	errs = append(errs,
+		s.silence(link, ARPIgnore),
+		s.silence(link, ARPAnnounce),
+		s.raise(link, "accept_local", 1),
+		s.LoosenRPFilter(link),
+		s.Set("ipv4/vs/expire_quiescent_template", "1"),
+		s.Set("ipv4/vs/conn_reuse_mode", "2"),
+		s.Set("ipv4/vs/pmtu_disc", "0"),
+	)
+	return errors.Join(errs...)
+}
+
+// RevertLink restores the settings that PrepareLinks changes on an interface.
+func (s Tree) RevertLink(link string) error {
+	return s.Revert(ConfPath(link, "accept_local"), ConfPath(link, "rp_filter"))
+}
+
+// PrepareLinks lets the given interfaces accept packets from a VIP, which the kernel would drop as
+// martians. It restores interfaces that are no longer listed. It skips and forgets an interface
+// that does not exist, because a new one of that name has its own original values.
+func (s Tree) PrepareLinks(announcement string, links []string) error {
+	file, err := s.Record.Read()
+	if err != nil {
+		return err
+	}
+	var errs []error
+	kept := links
+	for _, link := range file.Links {
+		// The announcement interface needs the same settings.
+		if slices.Contains(links, link) || link == announcement {
+			continue
+		}
+		if err := s.RevertLink(link); err != nil {
+			errs = append(errs, err)
+			kept = append(slices.Clone(kept), link)
+		}
+	}
+	// Record first, so that a crash cannot lose track of what to restore.
+	if err := s.Record.SetLinks(kept); err != nil {
+		return errors.Join(append(errs, err)...)
+	}
+	for _, link := range links {
+		err := errors.Join(s.raise(link, "accept_local", 1), s.LoosenRPFilter(link))
+		if errors.Is(err, fs.ErrNotExist) {
+			err = s.RevertLink(link)
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// PrepareRealServer keeps a real server from answering ARP for the VIPs on lo.
+func (s Tree) PrepareRealServer() error {
+	return errors.Join(
+		s.atLeast(ConfPath("lo", "arp_ignore"), 1),
+		s.atLeast(ConfPath("all", "arp_ignore"), 1),
+		s.atLeast(ConfPath("lo", "arp_announce"), 2),
+		s.atLeast(ConfPath("all", "arp_announce"), 2),
+	)
+}
+
+// The settings that let IPVS schedule a connection without having seen its first packet
+// (Documentation/networking/ipvs-sysctl.rst).
+const (
+	sloppyTCP  = "ipv4/vs/sloppy_tcp"
+	sloppySCTP = "ipv4/vs/sloppy_sctp"
+	dropEntry  = "ipv4/vs/drop_entry"
+)
+
+// PrepareSloppy enables or restores the sloppy settings; nil changes nothing. In sloppy mode any
+// packet creates an entry with the timeout of an established connection. So it also enables
+// drop_entry, which evicts entries with few packets when memory is short.
+func (s Tree) PrepareSloppy(want *netstate.Sloppy) error {
+	if want == nil {
+		return nil
+	}
+	return errors.Join(
+		s.toggle(sloppyTCP, want.TCP),
+		s.toggle(sloppySCTP, want.SCTP),
+		s.prepareDropEntry(want.TCP || want.SCTP),
+	)
+}
+
+// toggle sets a setting to 1, or restores it.
+func (s Tree) toggle(name string, on bool) error {
+	if on {
+		return s.Set(name, "1")
+	}
+	return s.Revert(name)
+}
+
+func (s Tree) prepareDropEntry(on bool) error {
+	if !on {
+		return s.Revert(dropEntry)
+	}
+	found, err := s.Read(dropEntry)
+	if err != nil || found != "0" {
+		return err
+	}
+	// The kernel changes 1 to 2 while memory is short (update_defense_level in ip_vs_ctl.c), so 2
+	// is ours too. It is recorded first, or a crash could lose it.
+	if err := s.Record.Add(dropEntry, found, "2"); err != nil {
+		return err
+	}
+	return s.Set(dropEntry, "1")
+}
