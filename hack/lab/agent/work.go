@@ -38,6 +38,11 @@ func work() error {
 	if err := unix.Sethostname([]byte(todo.Hostname)); err != nil {
 		return fmt.Errorf("naming the node: %w", err)
 	}
+	for key, value := range todo.Env {
+		if err := os.Setenv(key, value); err != nil {
+			return fmt.Errorf("setting %s: %w", key, err)
+		}
+	}
 	if err := layOutVar(); err != nil {
 		return err
 	}

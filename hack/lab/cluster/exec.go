@@ -6,24 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/lvs-operator/lvs-operator/hack/lab/node"
+	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
-)
-
-const (
-	// portPoll is how often busy lines, or a guest that boots, are tried again.
-	portPoll = 100 * time.Millisecond
-	// welcomeLimit is after how long without an answer a call is made anew: a
-	// line may be stuck in the middle of an earlier caller's frame.
-	welcomeLimit = 5 * time.Second
 )
 
 // Exec runs a command on a node, through a serial line and so whatever is cut,
@@ -40,12 +29,7 @@ func (l *Lab) Exec(ctx context.Context, name string, args []string, streams wire
 	if _, found := l.config.findNode(name); !found {
 		return -1, l.unknown(name, "a node or a host")
 	}
-	session, release, err := l.dialNode(ctx, name)
-	if err != nil {
-		return -1, fmt.Errorf("running %s on %s: %w", args[0], name, err)
-	}
-	defer release()
-	code, err := session.Run(ctx, args, streams)
+	code, err := l.agent(name).Exec(ctx, args, streams)
 	if err != nil {
 		return code, fmt.Errorf("running %s on %s: %w", args[0], name, err)
 	}
@@ -114,55 +98,10 @@ func (l *Lab) execHost(ctx context.Context, name string, args []string, streams 
 	return cmd.ProcessState.ExitCode(), nil
 }
 
-// dialNode waits for a free line to a node's agent and for its answer.
-func (l *Lab) dialNode(ctx context.Context, name string) (*wire.Session, func(), error) {
-	tick := time.NewTicker(portPoll)
-	defer tick.Stop()
-	for {
-		if _, running := l.recorded(nodeProcess(name)); !running {
-			return nil, nil, errors.New("the node is off")
-		}
-		for port := range node.Ports {
-			session, release, err := l.tryPort(ctx, name, port)
-			if err != nil {
-				return nil, nil, err
-			}
-			if session != nil {
-				return session, release, nil
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return nil, nil, ctx.Err()
-		case <-tick.C:
-		}
-	}
-}
-
-// tryPort returns no session if another caller has the line, or the agent
-// doesn't answer yet.
-func (l *Lab) tryPort(ctx context.Context, name string, port int) (*wire.Session, func(), error) {
-	lock, err := os.OpenFile(l.portSocket(name, port)+".lock", os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		return nil, nil, lock.Close() // it is taken
-	}
-	release := func() { _ = lock.Close() }
-	limited, cancel := context.WithTimeout(ctx, welcomeLimit)
-	defer cancel()
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(limited, "unix", l.portSocket(name, port))
-	if err == nil {
-		var session *wire.Session
-		if session, err = wire.Dial(limited, conn); err == nil {
-			return session, release, nil
-		}
-	}
-	release()
-	if ctx.Err() != nil {
-		return nil, nil, ctx.Err()
-	}
-	return nil, nil, nil //nolint:nilnil // documented: no session, no error
+// agent returns the connection to the agent in a node's guest.
+func (l *Lab) agent(name string) guest.Agent {
+	return guest.Agent{Dir: l.path("nodes", name), Running: func() bool {
+		_, running := l.recorded(nodeProcess(name))
+		return running
+	}}
 }

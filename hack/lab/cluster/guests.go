@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
-	"github.com/lvs-operator/lvs-operator/hack/lab/node"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
@@ -46,11 +44,6 @@ func nodeProcess(name string) string { return "node-" + name }
 
 func (l *Lab) nodePath(name, file string) string { return l.path("nodes", name, file) }
 
-// portSocket is where qemu listens for a caller of one of the agent's lines.
-func (l *Lab) portSocket(name string, port int) string {
-	return l.nodePath(name, node.PortName(port)+".sock")
-}
-
 // controlSocket is where qemu takes orders about a node's cables.
 func (l *Lab) controlSocket(name string) string { return l.nodePath(name, "qmp.sock") }
 
@@ -59,26 +52,11 @@ func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) err
 	if err := os.MkdirAll(l.path("nodes", n.Name), 0o755); err != nil {
 		return fmt.Errorf("preparing %s: %w", n.Name, err)
 	}
-	boot, err := json.Marshal(l.boot(n))
-	if err != nil {
-		return fmt.Errorf("preparing %s: %w", n.Name, err)
-	}
 	overlay, err := l.overlay(n, creds)
+	if err == nil {
+		err = guest.WriteInitrd(l.nodePath(n.Name, "initrd"), kernel, l.path("bin", "agent"), l.boot(n), overlay)
+	}
 	if err != nil {
-		return fmt.Errorf("preparing %s: %w", n.Name, err)
-	}
-	out, err := os.Create(l.nodePath(n.Name, "initrd"))
-	if err != nil {
-		return fmt.Errorf("preparing %s: %w", n.Name, err)
-	}
-	archive := guest.NewArchive(out)
-	archive.File(l.path("bin", "agent"), "/init")
-	archive.BootModules(kernel, "virtio_pci", "virtio_pmem", "nd_pmem", "virtio_net", "virtio_console", "virtio_rng", "overlay")
-	archive.Bytes(boot, node.BootFile, 0o600)
-	for name, content := range overlay {
-		archive.Bytes(content, node.Overlay+name, 0o644)
-	}
-	if err := errors.Join(archive.Close(), out.Close()); err != nil {
 		return fmt.Errorf("preparing %s: %w", n.Name, err)
 	}
 	return nil
@@ -88,13 +66,6 @@ func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) err
 // to keep time, and pods that start would take it from them. With 5 a worker on two
 // busy cores gets less than its pods need for their answers, and its kubelet nothing.
 const behindDirectors = 2
-
-// emulatedNode are the kernel's parameters of a node whose processor is emulated. Each timer
-// that it sets or takes is a call into qemu, and Go programs sleep for microseconds: without
-// high resolution they share the ticks, which are 4 ms apart. qemu translates code for each
-// address that it runs at, so libraries stay at one. The others save work in each system call.
-const emulatedNode = "highres=off norandmaps randomize_kstack_offset=off hardened_usercopy=off psi=0 audit=0 " +
-	"preempt=none cgroup.memory=nokmem,nosocket"
 
 // bootNode starts a node's guest and does not wait for it.
 func (l *Lab) bootNode(n Node, files guestFiles) error {
@@ -121,7 +92,7 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 	}
 	// Benchmarks run on bare nodes, and need their timers exact.
 	if files.Accelerator != guest.KVM && !l.config.Bare {
-		config.Parameters = emulatedNode
+		config.Parameters = guest.CoarseTimers
 	}
 	nice := 0
 	if !n.Director {
@@ -130,12 +101,7 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 		config.CPUs = 2
 		nice = behindDirectors
 	}
-	for port := range node.Ports {
-		config.Ports = append(config.Ports, guest.Port{
-			Name:    node.PortName(port),
-			Backend: "socket,path=" + l.portSocket(n.Name, port) + ",server=on,wait=off",
-		})
-	}
+	config.Ports = l.agent(n.Name).Ports()
 	return l.launch(program{
 		name: nodeProcess(n.Name), host: Control, args: append([]string{qemu}, config.Arguments()...), nice: nice,
 	})

@@ -28,6 +28,8 @@ func PortName(index int) string { return "exec" + strconv.Itoa(index) }
 // Boot is what a node does when it starts.
 type Boot struct {
 	Hostname string `json:"hostname"`
+	// Env is added to the environment of all commands and services.
+	Env map[string]string `json:"env,omitempty"`
 	// Setup runs first, each command to its end. One that fails is shown on
 	// the console and the rest runs all the same: a node that is half up can be
 	// looked at.

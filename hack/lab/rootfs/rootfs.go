@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,13 +64,37 @@ func xtablesNames() []string {
 	}
 }
 
-// Image returns the file of the disk, made if the cache has none.
+// Needs lists the Debian packages that building a disk requires.
+func Needs() []machine.Need {
+	needs := []machine.Need{{File: "mke2fs", Package: "e2fsprogs"}}
+	for _, name := range slices.Sorted(maps.Keys(debian())) {
+		needs = append(needs, machine.Need{File: debian()[name][0], Package: name})
+	}
+	return needs
+}
+
+// Image returns the path of a Kubernetes node's root disk, and builds it if it is not cached.
 func Image(ctx context.Context, tools *toolchain.Toolchain, kernel machine.Kernel) (string, error) {
 	b := &builder{tools: tools, kernel: kernel}
-	if err := b.collect(ctx); err != nil {
+	if err := b.collectKubernetes(ctx); err != nil {
 		return "", err
 	}
-	dir, err := tools.Cache.Fill(ctx, "rootfs/"+b.key, func(draft string) error {
+	return b.build(ctx)
+}
+
+// BaseImage is Image without Kubernetes, the container runtime and the CNI plugins, which take
+// minutes to compile.
+func BaseImage(ctx context.Context, tools *toolchain.Toolchain, kernel machine.Kernel) (string, error) {
+	return (&builder{tools: tools, kernel: kernel}).build(ctx)
+}
+
+func (b *builder) build(ctx context.Context) (string, error) {
+	tools := b.tools
+	key, err := b.cacheKey(ctx)
+	if err != nil {
+		return "", err
+	}
+	dir, err := tools.Cache.Fill(ctx, "rootfs/"+key, func(draft string) error {
 		fmt.Fprintln(tools.Progress, "making the nodes' disk")
 		tree := filepath.Join(draft, "tree")
 		if err := b.stage(ctx, tree); err != nil {
@@ -93,17 +118,15 @@ type builder struct {
 	kube string
 	// files maps files of this machine to their place on the disk.
 	files map[string]string
-	key   string
 }
 
-// collect gets all programs and derives the disk's key from their versions.
-func (b *builder) collect(ctx context.Context) error {
-	var err error
-	if b.kube, err = b.tools.Ensure(ctx, "kube"); err != nil {
+// collectKubernetes builds the programs of a Kubernetes node.
+func (b *builder) collectKubernetes(ctx context.Context) error {
+	kube, err := b.tools.Ensure(ctx, "kube")
+	if err != nil {
 		return err
 	}
-	b.files = map[string]string{}
-	parts := []string{layout, b.kernel.Release, b.kube}
+	b.kube, b.files = kube, map[string]string{kube: filepath.Join(BinDir, "kube")}
 	for dir, names := range map[string][]string{BinDir: nodePrograms(), CNIDir: cniPlugins()} {
 		for _, name := range names {
 			file, err := b.tools.Ensure(ctx, name)
@@ -111,25 +134,21 @@ func (b *builder) collect(ctx context.Context) error {
 				return err
 			}
 			b.files[file] = filepath.Join(dir, name)
-			parts = append(parts, file)
 		}
 	}
-	needs := []machine.Need{{File: "mke2fs", Package: "e2fsprogs"}}
-	var packages []string
-	for name, programs := range debian() {
-		needs = append(needs, machine.Need{File: programs[0], Package: name})
-		packages = append(packages, name)
-	}
-	if err := machine.Install(ctx, b.tools.Progress, needs...); err != nil {
-		return err
-	}
-	versions, err := machine.PackageVersions(ctx, append(packages, "busybox-static")...)
-	if err != nil {
-		return err
-	}
-	slices.Sort(parts)
-	b.key = cache.Key(append(parts, versions)...)
 	return nil
+}
+
+// cacheKey installs the Debian packages and derives a key from the versions of all contents.
+func (b *builder) cacheKey(ctx context.Context) (string, error) {
+	if err := machine.Install(ctx, b.tools.Progress, Needs()...); err != nil {
+		return "", err
+	}
+	versions, err := machine.PackageVersions(ctx, append(slices.Sorted(maps.Keys(debian())), "busybox-static")...)
+	if err != nil {
+		return "", err
+	}
+	return cache.Key(append(slices.Sorted(maps.Keys(b.files)), layout, b.kernel.Release, versions)...), nil
 }
 
 func (b *builder) stage(ctx context.Context, tree string) error {
@@ -141,12 +160,11 @@ func (b *builder) stage(ctx context.Context, tree string) error {
 			return err
 		}
 	}
-	if err := copyFile(b.kube, filepath.Join(tree, BinDir, "kube")); err != nil {
-		return err
-	}
-	for _, name := range []string{"kubelet", "kube-proxy", "kubectl"} {
-		if err := os.Symlink("kube", filepath.Join(tree, BinDir, name)); err != nil {
-			return err
+	if b.kube != "" {
+		for _, name := range []string{"kubelet", "kube-proxy", "kubectl"} {
+			if err := os.Symlink("kube", filepath.Join(tree, BinDir, name)); err != nil {
+				return err
+			}
 		}
 	}
 	if err := b.stageDebian(ctx, tree); err != nil {

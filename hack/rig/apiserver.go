@@ -1,0 +1,188 @@
+package rig
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/api"
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
+)
+
+// startTimeout allows for a machine that is compiling at the same time.
+const startTimeout = 3 * time.Minute
+
+// apiServer is etcd and kube-apiserver on the loopback interface, and an HTTP endpoint through
+// which the guest stops and starts kube-apiserver.
+type apiServer struct {
+	dir, port string
+	// tokens maps the users of network.Kubeconfig to their bearer tokens.
+	tokens  map[string]string
+	control net.Listener
+
+	mu          sync.Mutex
+	environment *envtest.Environment
+	stopped     bool
+}
+
+// newAPIServer reserves the ports, so that the guest can boot while the API server starts.
+func newAPIServer(ctx context.Context, dir string) (*apiServer, error) {
+	var config net.ListenConfig
+	reserved, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	defer reserved.Close()
+	s := &apiServer{dir: dir, port: portOf(reserved), tokens: map[string]string{}}
+	for _, user := range []string{"admin", "director", "realserver", "manager"} {
+		s.tokens[user] = rand.Text()
+	}
+	if s.control, err = config.Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func portOf(listener net.Listener) string {
+	_, port, _ := net.SplitHostPort(listener.Addr().String())
+	return port
+}
+
+// forwards maps the addresses that the guest can reach to ports on the loopback interface.
+func (s *apiServer) forwards() map[string]string {
+	return map[string]string{network.APIServer: s.port, network.RigControl: portOf(s.control)}
+}
+
+func (s *apiServer) kubeconfig() string { return filepath.Join(s.dir, "kubeconfig") }
+
+// start starts the API server and installs the CRDs and RBAC rules of a checkout.
+func (s *apiServer) start(ctx context.Context, assets, product string) (objects.Client, error) {
+	log.SetLogger(logr.Discard())
+	// A fixed directory keeps the certificates when kube-apiserver restarts.
+	server := &envtest.APIServer{CertDir: filepath.Join(s.dir, "certificates")}
+	server.Address, server.Port = "127.0.0.1", s.port
+	tokenFile := filepath.Join(s.dir, "tokens.csv")
+	server.Configure().
+		Set("token-auth-file", tokenFile).
+		// No node controller would remove the taint of a new Node.
+		Set("disable-admission-plugins", "ServiceAccount,TaintNodesByCondition").
+		// Without this a restart waits for the clients to close their watches.
+		Set("shutdown-watch-termination-grace-period", "1s")
+	if err := errors.Join(os.Mkdir(server.CertDir, 0o700), os.WriteFile(tokenFile, s.tokenFile(), 0o600)); err != nil {
+		return objects.Client{}, err
+	}
+	s.environment = &envtest.Environment{
+		ControlPlane: envtest.ControlPlane{APIServer: server}, BinaryAssetsDirectory: assets,
+		CRDDirectoryPaths: []string{filepath.Join(product, "config", "crd")}, ErrorIfCRDPathMissing: true,
+		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: startTimeout},
+		ControlPlaneStartTimeout: startTimeout, ControlPlaneStopTimeout: startTimeout,
+	}
+	if _, err := s.environment.Start(); err != nil {
+		return objects.Client{}, fmt.Errorf("starting the API server: %w", err)
+	}
+	if err := os.WriteFile(s.kubeconfig(), s.environment.KubeConfig, 0o600); err != nil {
+		return objects.Client{}, err
+	}
+	go func() { _ = (&http.Server{Handler: s, ReadHeaderTimeout: time.Minute}).Serve(s.control) }()
+	connected, err := api.Connect(s.kubeconfig())
+	if err == nil {
+		err = connected.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: objects.Namespace}})
+	}
+	if err == nil {
+		err = s.installRBAC(ctx, filepath.Join(assets, "kubectl"), product)
+	}
+	return objects.Client{WithWatch: connected}, err
+}
+
+func (s *apiServer) tokenFile() []byte {
+	var file []byte
+	for user, token := range s.tokens {
+		name, groups := "system:serviceaccount:"+objects.Namespace+":lvs-operator-"+user, "system:serviceaccounts"
+		if user == "admin" {
+			name, groups = user, "system:masters"
+		}
+		file = fmt.Appendf(file, "%s,%s,%s,%s\n", token, name, user, groups)
+	}
+	return file
+}
+
+func (s *apiServer) installRBAC(ctx context.Context, kubectl, product string) error {
+	args := []string{"--kubeconfig", s.kubeconfig(), "--namespace", objects.Namespace, "create", "--validate=false"}
+	// Older checkouts have no manager, so a pattern may match nothing.
+	for _, pattern := range []string{"rbac/*role*.yaml", "manager/rbac.yaml"} {
+		files, err := filepath.Glob(filepath.Join(product, "config", pattern))
+		if err != nil {
+			return err
+		}
+		for _, file := range files {
+			args = append(args, "-f", file)
+		}
+	}
+	if _, err := machine.Run(ctx, "", kubectl, args...); err != nil {
+		return fmt.Errorf("installing the RBAC rules: %w", err)
+	}
+	return nil
+}
+
+// kubeconfigScript returns a shell script that writes the guest's kubeconfigs.
+func (s *apiServer) kubeconfigScript() (string, error) {
+	script := "set -e; mkdir -p " + filepath.Dir(network.Kubeconfig("admin")) + "\n"
+	for user, token := range s.tokens {
+		content, err := clientcmd.Write(clientcmdapi.Config{
+			Clusters: map[string]*clientcmdapi.Cluster{"rig": {
+				Server: "https://" + network.APIServer, TLSServerName: "localhost", CertificateAuthorityData: s.environment.Config.CAData,
+			}},
+			AuthInfos:      map[string]*clientcmdapi.AuthInfo{user: {Token: token}},
+			Contexts:       map[string]*clientcmdapi.Context{"rig": {Cluster: "rig", AuthInfo: user}},
+			CurrentContext: "rig",
+		})
+		if err != nil {
+			return "", err
+		}
+		script += fmt.Sprintf("cat > %s <<'END'\n%sEND\n", network.Kubeconfig(user), content)
+	}
+	return script, nil
+}
+
+// ServeHTTP stops kube-apiserver for the path /stop, and starts it for /start. Both are idempotent.
+func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var err error
+	switch server := s.environment.ControlPlane.APIServer; {
+	case r.URL.Path == "/stop" && !s.stopped:
+		s.stopped, err = true, server.Stop()
+	case r.URL.Path == "/start" && s.stopped:
+		s.stopped, err = false, server.Start()
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (s *apiServer) close() error {
+	_ = s.control.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.environment == nil {
+		return nil
+	}
+	return s.environment.Stop()
+}

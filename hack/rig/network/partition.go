@@ -1,0 +1,107 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+)
+
+// Partition is a kind of network failure. Partitions are made on the bridges, so the host sees
+// nothing but silence unless stated otherwise.
+type Partition string
+
+// The partitions.
+const (
+	// API drops IP traffic between a node and the API server. ARP still passes.
+	API Partition = "api"
+	// Peers drops all traffic between a node and the other nodes, on both networks.
+	Peers Partition = "peers"
+	// Gossip drops a node's gossip and nothing else, as a firewall would.
+	Gossip Partition = "gossip"
+	// LAN disconnects eth0 without a loss of carrier.
+	LAN Partition = "lan"
+	// Cable unplugs eth0. The host sees the loss of carrier.
+	Cable Partition = "cable"
+	// All disconnects both interfaces without a loss of carrier.
+	All Partition = "all"
+)
+
+// Cut adds a partition to those that a host already has.
+func Cut(ctx context.Context, host string, partition Partition) error {
+	switch partition {
+	case LAN:
+		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort)
+	case Cable:
+		return eachPort(host, netlink.LinkSetDown, hostPort, nodePort)
+	case All:
+		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort)
+	case API, Peers, Gossip:
+		if err := os.WriteFile(filterMarker(host), nil, 0o644); err != nil {
+			return err
+		}
+		_, err := Run(ctx, "", filterRules(host, partition), "nft", "-f", "-")
+		return err
+	}
+	return fmt.Errorf("unknown partition %q", partition)
+}
+
+// Heal removes all partitions of a host on the LAN.
+func Heal(host string) error {
+	attach := func(bridge string) func(netlink.Link) error {
+		return func(port netlink.Link) error {
+			master, err := netlink.LinkByName(bridge)
+			if err != nil {
+				return err
+			}
+			return errors.Join(netlink.LinkSetMaster(port, master), netlink.LinkSetUp(port))
+		}
+	}
+	return errors.Join(
+		removeFilter(host),
+		eachPort(host, attach(lanBridge), hostPort, nodePort),
+		eachPort(host, attach(managementBridge), managementPort))
+}
+
+func eachPort(host string, change func(netlink.Link) error, prefixes ...string) error {
+	links, err := ports(host, prefixes...)
+	for _, link := range links {
+		err = errors.Join(err, change(link))
+	}
+	return err
+}
+
+// filterMarker exists while a host has an nftables table on the bridges. It saves starting nft,
+// which is slow under emulation, for each host that has none.
+func filterMarker(host string) string { return filepath.Join(StateDir(host), "filtered") }
+
+func removeFilter(host string) error {
+	if os.Remove(filterMarker(host)) != nil {
+		return nil
+	}
+	_, err := Run(context.Background(), "", "", "nft", "delete", "table", "bridge", "cut-"+host)
+	return err
+}
+
+// filterRules returns an nftables script that adds a partition to the host's table.
+func filterRules(host string, partition Partition) string {
+	own := fmt.Sprintf("{ %q, %q }", nodePort+host, managementPort+host)
+	var rules []string
+	for _, direction := range [][2]string{{"iifname", "oifname"}, {"oifname", "iifname"}} {
+		drop := func(match string) { rules = append(rules, direction[0]+" "+own+" "+match+" drop") }
+		switch partition {
+		case API:
+			drop(fmt.Sprintf("%s %q ether type { ip, ip6 }", direction[1], uplink))
+		case Peers:
+			drop(fmt.Sprintf("%s %q", direction[1], nodePort+"*"))
+			drop(fmt.Sprintf("%s %q", direction[1], managementPort+"*"))
+		default:
+			drop("meta l4proto { tcp, udp } th dport 7956")
+		}
+	}
+	return fmt.Sprintf("table bridge cut-%s {\nchain forward {\ntype filter hook forward priority 0\n%s\n}\n}\n", host, strings.Join(rules, "\n"))
+}

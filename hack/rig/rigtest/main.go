@@ -1,0 +1,81 @@
+// Package rigtest runs Go tests on the rig. A test package calls Main from TestMain, which boots
+// the rig and runs the test binary again inside the guest. Each test then calls New for an empty
+// network and API server, and adds the nodes that it needs.
+//
+// Tests that call New must not run in parallel with each other. Their subtests may.
+package rigtest
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
+	"github.com/lvs-operator/lvs-operator/hack/rig"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+)
+
+var (
+	all     = flag.Bool("all", false, "also run the long scenarios")
+	product = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
+	inGuest = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
+)
+
+// All reports whether the long scenarios are selected.
+func All() bool { return *all }
+
+// Long skips a test unless the flag -all is set.
+func Long(t *testing.T) {
+	t.Helper()
+	if !*all {
+		t.Skip("long scenario: make e2e-all runs it")
+	}
+}
+
+// Main runs the tests on a rig and exits.
+func Main(m *testing.M) {
+	flag.Parse()
+	if *inGuest || flag.Lookup("test.list").Value.String() != "" {
+		os.Exit(m.Run())
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	code, err := runInGuest(ctx)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "rig:", err)
+		code = 1
+	}
+	os.Exit(code)
+}
+
+func runInGuest(ctx context.Context) (code int, err error) {
+	began := time.Now()
+	self, err := os.Executable()
+	if err != nil {
+		return 0, err
+	}
+	r, err := rig.Start(ctx, rig.Config{
+		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
+		Files: map[string]string{"test": self}, MemoryMiB: 3072, CoarseTimers: true, Env: rig.EmulationEnv(), Progress: os.Stdout,
+	})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	fmt.Fprintf(os.Stdout, "the rig started in %s\n", time.Since(began).Round(100*time.Millisecond))
+	// go test passes a log file that exists only outside the guest.
+	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool { return strings.HasPrefix(arg, "-test.testlogfile") })
+	code, err = r.Exec(ctx, wire.Streams{Stdout: os.Stdout, Stderr: os.Stderr}, append([]string{network.BinDir + "/test", "-in-guest"}, args...)...)
+	if err != nil {
+		err = fmt.Errorf("%w\n%s", err, r.Console())
+	}
+	return code, err
+}

@@ -1,0 +1,60 @@
+package rigtest
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+)
+
+// SlowResponse is a request timeout that tolerates retransmissions, so it detects only requests
+// that are never answered. The default, load.Timeout, also detects a single lost packet.
+const SlowResponse = 30 * time.Second
+
+// HTTP returns the address of a VIP's port 80.
+func HTTP(vip string) string { return net.JoinHostPort(vip, "80") }
+
+// Requests sends n requests from the client, one after the other.
+func Requests(t *testing.T, address string, n int) load.Summary {
+	t.Helper()
+	return (&load.Asker{Address: address, Network: "tcp", Dial: network.Dial(network.Client), Timeout: SlowResponse}).Ask(t.Context(), n)
+}
+
+// Traffic sends requests from a host until the returned function is called or the test ends. That
+// function logs the summary and returns it. The default network is TCP.
+func Traffic(t *testing.T, host string, options load.Options) (stop func() load.Summary) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	began := time.Now()
+	options.Dial = network.Dial(host)
+	recorder, wait := load.Start(ctx, options)
+	stop = sync.OnceValue(func() load.Summary {
+		cancel()
+		wait()
+		sum := load.Summarize(recorder.Results(began, time.Now()))
+		t.Logf("%s to %s: %d requests, %d failed, outage %s, %v %v", host, options.Address, sum.Requests, sum.Failed, sum.Outage, sum.PerServer, sum.Errors)
+		return sum
+	})
+	t.Cleanup(func() { stop() })
+	return stop
+}
+
+// portCounter hands out source ports that no other connection of the test uses. A director could
+// otherwise mistake a new connection for an earlier one to another real server.
+type portCounter struct{ used atomic.Int32 }
+
+func (c *portCounter) next() int { return 2000 + int(c.used.Add(1)) }
+
+// Hold opens n connections from the client and keeps them open until the test ends.
+func (r *Rig) Hold(t *testing.T, address string, n int) *load.Held {
+	t.Helper()
+	held, err := load.Hold(t.Context(), load.Options{Address: address, Dial: network.DialFrom(network.Client, r.ports.next)}, n)
+	Must(t, err)
+	t.Cleanup(func() { _ = held.Close() })
+	return held
+}

@@ -1,0 +1,202 @@
+package rig
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
+	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/lab/node"
+	"github.com/lvs-operator/lvs-operator/hack/lab/rootfs"
+	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+)
+
+const (
+	// guestCPUs is 2 because with one CPU all hosts would stall while a program starts on one of them.
+	guestCPUs = 2
+	// bootTimeout is for one attempt. A boot takes less than 10 s on an idle machine.
+	bootTimeout = 90 * time.Second
+)
+
+// Needs lists the Debian packages that a rig requires. Start installs them if it runs as root.
+func Needs() []machine.Need {
+	return slices.Concat(guest.Packages(), []machine.Need{{File: "depmod", Package: "kmod"}}, rootfs.Needs())
+}
+
+// vm is a running QEMU process.
+type vm struct {
+	cancel context.CancelFunc
+	exited chan struct{}
+	stderr bytes.Buffer
+}
+
+func (v *vm) stop() {
+	v.cancel()
+	<-v.exited
+}
+
+// boot prepares the guest's disks in dir, boots it and creates its bridges. The guest can connect
+// to the keys of forwards, which lead to the given ports on the loopback interface.
+func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir string, forwards map[string]string) (*vm, error) {
+	machineConfig, err := prepare(ctx, tools, config, dir)
+	if err != nil {
+		return nil, err
+	}
+	g := Guest{Dir: dir}
+	machineConfig.Ports = g.agent().Ports()
+	// restrict=on isolates the guest. QEMU runs the command of a guestfwd once per connection.
+	netdev := "user,id=uplink,ipv6=off,restrict=on,net=10.99.0.0/24,host=10.99.0.2,dns=10.99.0.3"
+	for address, port := range forwards {
+		netdev += fmt.Sprintf(",guestfwd=tcp:%s-cmd:/bin/busybox nc 127.0.0.1 %s", address, port)
+	}
+	args := append(machineConfig.Arguments(), "-netdev", netdev, "-device", "virtio-net-pci,netdev=uplink,romfile=")
+	// On a busy machine an emulated timer can stop while the kernel boots, so a boot is tried twice.
+	for attempt := 1; ; attempt++ {
+		v, err := startQEMU(g, args)
+		if err != nil {
+			return nil, err
+		}
+		booting, cancel := context.WithTimeout(ctx, bootTimeout)
+		_, err = g.Output(booting, "sh", "-c", network.BootScript()+"\nln -s "+node.ImagesDir+" "+network.BinDir)
+		cancel()
+		if err == nil {
+			return v, nil
+		}
+		v.stop()
+		if attempt == 2 || ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+			return nil, fmt.Errorf("booting the guest: %w\n%s%s", err, &v.stderr, g.Console())
+		}
+	}
+}
+
+func startQEMU(g Guest, args []string) (*vm, error) {
+	qemu, err := machine.Program("qemu-system-x86_64")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(g.runningMarker(), nil, 0o600); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	v := &vm{cancel: cancel, exited: make(chan struct{})}
+	cmd := exec.CommandContext(ctx, qemu, args...)
+	// QEMU has its own process group so that Ctrl-C reaches only this process, which cleans up.
+	cmd.Stderr, cmd.SysProcAttr = &v.stderr, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.WaitDelay = time.Second
+	go func() {
+		defer close(v.exited)
+		// Pdeathsig fires when the starting thread exits, so the thread must live as long as QEMU.
+		runtime.LockOSThread()
+		if err := cmd.Run(); err != nil && ctx.Err() == nil {
+			fmt.Fprintln(&v.stderr, "QEMU:", err)
+		}
+		_ = os.Remove(g.runningMarker())
+	}()
+	return v, nil
+}
+
+// prepare builds the programs while it downloads the kernel and the Debian packages.
+func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir string) (guest.Config, error) {
+	c := guest.Config{
+		CPUs: guestCPUs, MemoryMiB: cmp.Or(config.MemoryMiB, 2048),
+		Initrd: filepath.Join(dir, "initrd"), Console: filepath.Join(dir, "console"),
+	}
+	var root, agent string
+	var files map[string]string
+	group, preparing := errgroup.WithContext(ctx)
+	group.Go(func() (err error) {
+		if err := machine.Install(preparing, tools.Progress, Needs()...); err != nil {
+			return err
+		}
+		if c.Kernel, err = machine.DebianKernel(preparing, tools.Cache, tools.Progress); err != nil {
+			return err
+		}
+		if c.Accelerator, err = guest.ChooseAccelerator(preparing, guest.Auto, tools.Cache, c.Kernel, tools.Progress); err != nil {
+			return err
+		}
+		root, err = rootfs.BaseImage(preparing, tools, c.Kernel)
+		return err
+	})
+	group.Go(func() (err error) {
+		if agent, err = build(preparing, tools, tools.Root, "./hack/lab/agent"); err != nil {
+			return err
+		}
+		files, err = buildPrograms(preparing, tools, config)
+		return err
+	})
+	if err := group.Wait(); err != nil {
+		return c, err
+	}
+	if config.CoarseTimers && c.Accelerator != guest.KVM {
+		c.Parameters = guest.CoarseTimers
+	}
+	programs, err := packFiles(ctx, files, dir)
+	if err != nil {
+		return c, err
+	}
+	for _, file := range []string{root, programs} {
+		disk, err := guest.OpenDisk(file)
+		if err != nil {
+			return c, err
+		}
+		c.Disks = append(c.Disks, disk)
+	}
+	return c, guest.WriteInitrd(c.Initrd, c.Kernel, agent, node.Boot{Hostname: "rig", Env: config.Env}, nil)
+}
+
+// buildPrograms returns Config.Files together with the programs that the Config names.
+func buildPrograms(ctx context.Context, tools *toolchain.Toolchain, config Config) (files map[string]string, err error) {
+	files = map[string]string{}
+	for _, command := range config.Commands {
+		if files[command], err = build(ctx, tools, config.Product, "./cmd/"+command); err != nil {
+			return nil, err
+		}
+	}
+	for _, pkg := range config.Tools {
+		if files[path.Base(pkg)], err = build(ctx, tools, tools.Root, pkg); err != nil {
+			return nil, err
+		}
+	}
+	maps.Copy(files, config.Files)
+	return files, nil
+}
+
+// build builds a package of a checkout. The output path is stable, so Go skips the link step when
+// nothing has changed.
+func build(ctx context.Context, tools *toolchain.Toolchain, checkout, pkg string) (string, error) {
+	file := filepath.Join(tools.Root, "out", "rig", cache.Key(checkout, pkg), path.Base(pkg))
+	source := *tools
+	source.Root = checkout
+	return file, source.Own(ctx, pkg, file)
+}
+
+// packFiles writes the disk that the guest sees at network.BinDir.
+func packFiles(ctx context.Context, files map[string]string, dir string) (string, error) {
+	tree, disk := filepath.Join(dir, "files"), filepath.Join(dir, "files.ext4")
+	if err := os.Mkdir(tree, 0o755); err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(tree)
+	for name, file := range files {
+		if _, err := machine.Run(ctx, "", "cp", "-RL", "--reflink=auto", file, filepath.Join(tree, name)); err != nil {
+			return "", fmt.Errorf("adding %s to the guest: %w", name, err)
+		}
+	}
+	return disk, rootfs.Disk(ctx, tree, disk)
+}

@@ -1,0 +1,119 @@
+//go:build rig
+
+package rig
+
+import (
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+)
+
+// TestLANFaults covers faults that are caused by other hosts, the switch or a host firewall.
+func TestLANFaults(t *testing.T) {
+	rigtest.Long(t)
+	p := newPair(t)
+	p.run(t, "the switch drops announcements", reportsDroppedAnnouncements)
+	p.runWithoutAgreement(t, "the nodes get a host firewall", movesAwayFromFirewall)
+	p.run(t, "another host answers for the VIP", toleratesForeignAnswers)
+}
+
+// toleratesForeignAnswers lets the router first answer for the VIP and then announce it. The
+// director reports the conflict, and no role changes.
+func toleratesForeignAnswers(t *testing.T, p pool) {
+	active, _ := p.roles(t)
+	p.wantStableRoles(t, func() {
+		rigtest.Sh(t, network.Router, "ip address add "+webVIP+"/32 dev eth0")
+		conflict := active.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonAddressClaimed)
+		wantMentions(t, conflict, webVIP, network.Outside()[0].MAC)
+		active.AwaitWarning(t, v1alpha1.ReasonAddressClaimed)
+		rigtest.Sh(t, network.Router, "busybox arping -U -c 20 -I eth0 "+webVIP)
+		time.Sleep(time.Minute)
+		later := meta.FindStatusCondition(active.DirectorStatus(t).Conditions, v1alpha1.ConditionAddressConflict)
+		if conflict.Status != metav1.ConditionTrue || later.Status != metav1.ConditionTrue || !later.LastTransitionTime.Equal(&conflict.LastTransitionTime) {
+			t.Errorf("the condition was %+v and is %+v, want it to stay True", conflict, later)
+		}
+	})
+	rigtest.Sh(t, network.Router, "ip address del "+webVIP+"/32 dev eth0")
+	active.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonNoConflict)
+}
+
+// reportsDroppedAnnouncements drops the announcements on their way to the standby, as port security does.
+func reportsDroppedAnnouncements(t *testing.T, p pool) {
+	active, standby := p.roles(t)
+	p.PatchPool(t, `{"spec":{"announcement":{"refreshInterval":"10s"}}}`)
+	defer p.PatchPool(t, `{"spec":{"announcement":{"refreshInterval":null}}}`)
+	standby.AwaitCondition(t, v1alpha1.ConditionAnnouncementsSeen, v1alpha1.ReasonAnnouncementsSeen)
+	if standby.HasWarning(t, v1alpha1.ReasonAnnouncementNotSeen) {
+		t.Error("announcements were reported missing before any was dropped")
+	}
+	rigtest.Sh(t, standby.Name, `nft 'table netdev switch { chain in { type filter hook ingress device eth0 priority 0;
+		arp saddr ip { `+webVIP+`, `+mhVIP+` } drop; ether saddr `+active.MAC+` icmpv6 type nd-neighbor-advert drop; }; }'`)
+	wantMentions(t, standby.AwaitCondition(t, v1alpha1.ConditionAnnouncementsSeen, v1alpha1.ReasonAnnouncementNotSeen), active.Name)
+	standby.AwaitWarning(t, v1alpha1.ReasonAnnouncementNotSeen)
+	rigtest.Sh(t, standby.Name, "nft delete table netdev switch")
+	standby.AwaitCondition(t, v1alpha1.ConditionAnnouncementsSeen, v1alpha1.ReasonAnnouncementsSeen)
+	p.stillHolds(t, active)
+}
+
+// movesAwayFromFirewall gives first the active node and then the standby a firewall that has no
+// rule for the VIPs.
+func movesAwayFromFirewall(t *testing.T, p pool) {
+	const disable = "nft delete table inet host-firewall"
+	const enable = `nft 'table inet host-firewall { chain input { type filter hook input priority filter; policy drop;
+		ct state established,related accept; ct state invalid drop; iifname { lo, eth1 } accept; meta l4proto { 1, 58 } accept;
+		tcp dport { 22, 7956, 10250 } accept; udp dport { 7956, 8848 } accept; }; }'`
+	first, second := p.roles(t)
+	wantServedBy := func(node *rigtest.Node) {
+		t.Helper()
+		p.AwaitHolder(t, node)
+		p.AwaitReady(t, "web")
+		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(webVIP), 9))
+	}
+	rigtest.Sh(t, first.Name, enable)
+	wantServedBy(second)
+	rigtest.Sh(t, second.Name, enable)
+	wantMentions(t, p.AwaitCondition(t, "web", v1alpha1.ConditionReady, v1alpha1.ReasonDroppedBeforeIPVS), "chain input of table inet host-firewall", webVIP)
+	rigtest.Sh(t, first.Name, disable)
+	wantServedBy(first)
+	rigtest.Sh(t, second.Name, disable)
+	p.AwaitCandidates(t)
+}
+
+// TestJoinBesideDeadProcess adds a second director while the first one's process is dead. The first
+// director was alone, so its kernel still answers for the VIP.
+func TestJoinBesideDeadProcess(t *testing.T) {
+	rigtest.Long(t)
+	p := pool{rigtest.New(t)}
+	first := p.AddDirector(t)
+	p.Serve(t, rigtest.Web("web", webVIP))
+	first.AwaitCondition(t, v1alpha1.ConditionKernelAnswers, v1alpha1.ReasonAlone)
+	var second *rigtest.Node
+	p.wantNoLoss(t, func() {
+		first.Director.Kill(t)
+		rigtest.Must(t, p.API.SetNodeReady(t.Context(), first.Name, corev1.ConditionUnknown))
+		second = p.AddDirector(t)
+		p.AwaitHolder(t, second)
+		conflict := second.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonKernelAnswersElsewhere)
+		wantMentions(t, conflict, webVIP, first.MAC, first.Name)
+		second.AwaitWarning(t, v1alpha1.ReasonKernelAnswersElsewhere)
+		time.Sleep(10 * time.Second)
+		rigtest.Must(t, p.API.SetNodeReady(t.Context(), first.Name, corev1.ConditionTrue))
+		first.Director.Start(t)
+		p.AwaitCandidates(t)
+	})
+	if !p.stillHolds(t, second) {
+		return
+	}
+	p.wantOnlyAnnouncer(t, second)
+	awaitOutput(t, 0, first.Name, "ip -o address show dev eth0", webVIP, false)
+	second.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonNoConflict)
+	first.AwaitCondition(t, v1alpha1.ConditionAlive, v1alpha1.ReasonAlive)
+	awaitOnlyResponder(t, webVIP, second)
+}

@@ -1,0 +1,66 @@
+//go:build rig
+
+package rig
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+)
+
+// TestService runs all three programs: the manager gives a Service an address, the director
+// forwards it to the nodes, and their agents deliver it to the pods.
+func TestService(t *testing.T) {
+	const vip = "192.168.11.200"
+	r := rigtest.New(t, func(spec *v1alpha1.DirectorPoolSpec) {
+		spec.Allow = []v1alpha1.AllowRule{{Name: "services", Services: v1alpha1.ServicesAutomatic, Addresses: []v1alpha1.AddressRange{vip}}}
+	})
+	director, worker := r.AddDirector(t), r.AddNode(t, network.Worker(1), nil)
+	worker.Manager.Start(t)
+	labels := map[string]string{"app": "web"}
+	service := &corev1.Service{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Spec: corev1.ServiceSpec{
+			Type: corev1.ServiceTypeLoadBalancer, Selector: labels, Ports: []corev1.ServicePort{{Port: 8000, TargetPort: intstr.FromInt32(80)}},
+		},
+	}
+	slice := &discoveryv1.EndpointSlice{
+		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web", Labels: map[string]string{discoveryv1.LabelServiceName: service.Name}},
+		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Port: new(int32(80))}},
+	}
+	for name, node := range map[string]*rigtest.Node{"web-a": director, "web-b": worker} {
+		node.Agent.Start(t)
+		pod := node.AddPod(t, name, labels)
+		slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
+			Addresses: []string{pod.Status.PodIP}, NodeName: &node.Name, Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
+			TargetRef: &corev1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
+		})
+	}
+	r.Create(t, service)
+	r.Create(t, slice)
+
+	rigtest.Eventually(t, 2*time.Minute, func() error {
+		rigtest.Must(t, r.API.Get(t.Context(), client.ObjectKeyFromObject(service), service))
+		if ingress := service.Status.LoadBalancer.Ingress; len(ingress) != 1 || ingress[0].IP != vip {
+			return fmt.Errorf("the Service's status is %+v, want the address %s", service.Status, vip)
+		}
+		return nil
+	})
+	var servers v1alpha1.VirtualServerList
+	rigtest.Must(t, r.API.List(t.Context(), &servers))
+	r.AwaitReady(t, servers.Items[0].Name)
+	wantAnswers(t, vip+":8000", map[string]int{"web-a": 5, "web-b": 5})
+	if got := rigtest.Get(t, network.Far, "http://"+vip+":8000/client"); got != "192.168.12.10" {
+		t.Errorf("the pod sees the client %s, want its own address 192.168.12.10", got)
+	}
+}
