@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,51 +8,41 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/hack/demo/plan"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/hack/rig"
 )
 
-// visitor is the client of the set-up, which opens connections all the time.
-type visitor struct {
-	ask     io.WriteCloser
-	answers *bufio.Reader
+// loadClient controls the client in the guest, which opens connections at a steady rate.
+type loadClient struct {
+	requests  io.Writer
+	summaries *json.Decoder
 }
 
-// startVisitor has the client begin. It goes on until ctx ends or it is closed.
-func startVisitor(ctx context.Context, vm *virtualMachine) *visitor {
-	input, ask := io.Pipe()
-	answers, output := io.Pipe()
+// startClient starts the client. It runs until the guest stops.
+func startClient(ctx context.Context, guest rig.Guest) *loadClient {
+	stdin, requests := io.Pipe()
+	summaries, stdout := io.Pipe()
 	go func() {
-		code, err := vm.exec(ctx, wire.Streams{Stdin: input, Stdout: output, Stderr: os.Stderr},
-			plan.Program, plan.InCommand, plan.Client, plan.Program, plan.LoadCommand)
-		if err == nil && code != 0 {
-			err = fmt.Errorf("exit status %d", code)
-		}
-		_ = output.CloseWithError(errors.Join(errors.New("the client ended"), err))
+		code, err := guest.Exec(ctx, wire.Streams{Stdin: stdin, Stdout: stdout, Stderr: os.Stderr}, guestProgram, "load", vip, strconv.Itoa(rate))
+		err = errors.Join(fmt.Errorf("the client exited with status %d", code), err)
+		_, _ = stdout.CloseWithError(err), stdin.CloseWithError(err)
 	}()
-	return &visitor{ask: ask, answers: bufio.NewReader(answers)}
+	return &loadClient{requests: requests, summaries: json.NewDecoder(summaries)}
 }
 
-// seen tells what became of the requests since it was called last.
-func (v *visitor) seen() (load.Summary, error) {
-	var sum load.Summary
-	if _, err := io.WriteString(v.ask, "\n"); err != nil {
-		return sum, fmt.Errorf("asking the client: %w", err)
+// summary returns the results of the requests since the previous call.
+func (c *loadClient) summary() (sum load.Summary, err error) {
+	if _, err = io.WriteString(c.requests, "\n"); err == nil {
+		err = c.summaries.Decode(&sum)
 	}
-	line, err := v.answers.ReadBytes('\n')
-	if err != nil {
-		return sum, fmt.Errorf("asking the client: %w", err)
-	}
-	if err := json.Unmarshal(line, &sum); err != nil {
-		return sum, fmt.Errorf("asking the client: %w", err)
-	}
-	return sum, nil
+	return sum, err
 }
 
-// describe tells it in a line.
+// describe formats a summary as one line.
 func describe(sum load.Summary) string {
 	text := fmt.Sprintf("%d requests, %d failed", sum.Requests, sum.Failed)
 	if sum.Failed > 0 {

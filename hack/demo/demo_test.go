@@ -8,12 +8,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/hack/demo/plan"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-// What a newcomer reads first is what the demo applies, so it has to fit the demo's
-// network.
-func TestTheReadmeShowsAVirtualServerOfTheDemo(t *testing.T) {
+// The demo applies the README's example, so the example must fit the rig's network.
+func TestREADMEExampleFitsTheRig(t *testing.T) {
 	page, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)
@@ -25,16 +24,16 @@ func TestTheReadmeShowsAVirtualServerOfTheDemo(t *testing.T) {
 	if !strings.HasPrefix(manifest, "apiVersion:") || !strings.HasSuffix(manifest, "\n") {
 		t.Errorf("the manifest is %q", manifest)
 	}
-	if len(vs.Spec.Addresses) != 1 || vs.Spec.Addresses[0] != plan.VIP || vs.Namespace == "" {
-		t.Errorf("VirtualServer %s/%s has the addresses %v, want %s alone", vs.Namespace, vs.Name, vs.Spec.Addresses, plan.VIP)
+	if len(vs.Spec.Addresses) != 1 || vs.Spec.Addresses[0] != vip || vs.Namespace == "" {
+		t.Errorf("VirtualServer %s/%s has the addresses %v, want %s alone", vs.Namespace, vs.Name, vs.Spec.Addresses, vip)
 	}
 	var got, want []string
 	for _, server := range vs.Spec.RealServers {
 		got = append(got, string(server.Address))
 	}
-	for _, host := range plan.Hosts() {
-		if address, _, _ := strings.Cut(host.Address, "/"); host.RealServer {
-			want = append(want, address)
+	for _, host := range network.Outside() {
+		if host.Name == network.RS1 || host.Name == network.RS2 {
+			want = append(want, host.IP())
 		}
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -42,7 +41,7 @@ func TestTheReadmeShowsAVirtualServerOfTheDemo(t *testing.T) {
 	}
 }
 
-func TestAPageWithoutAVirtualServer(t *testing.T) {
+func TestManifestOfRejectsPagesWithoutVirtualServer(t *testing.T) {
 	for name, page := range map[string]string{
 		"no manifest":      "# Title\n",
 		"another kind":     "```yaml\nkind: DirectorPool\n```\n",
@@ -54,20 +53,20 @@ func TestAPageWithoutAVirtualServer(t *testing.T) {
 	}
 }
 
-func TestAMachineIsToldAllThatItLacks(t *testing.T) {
+func TestCheckReportsEveryUnmetRequirement(t *testing.T) {
 	good := resources{system: "linux/amd64", apt: true, diskMiB: 5000, memoryMiB: 4000}
 	for name, tc := range map[string]struct {
 		change func(*resources)
 		want   []string
 	}{
-		"nothing":                  {func(*resources) {}, nil},
-		"another system":           {func(r *resources) { r.system = "darwin/arm64" }, []string{"darwin/arm64"}},
-		"no apt":                   {func(r *resources) { r.apt = false }, []string{"Debian"}},
-		"packages without root":    {func(r *resources) { r.missing = []string{"qemu-system-x86"} }, []string{"sudo apt-get install qemu-system-x86"}},
-		"packages with root":       {func(r *resources) { r.missing, r.root = []string{"qemu-system-x86"}, true }, nil},
-		"disk and memory":          {func(r *resources) { r.diskMiB, r.memoryMiB = 3999, 3499 }, []string{"3999 MB", "3499 MB"}},
-		"enough once all is built": {func(r *resources) { r.diskMiB, r.memoryMiB, r.built = 500, 2000, true }, nil},
-		"too little though it is":  {func(r *resources) { r.diskMiB, r.built = 499, true }, []string{"499 MB"}},
+		"nothing":                    {func(*resources) {}, nil},
+		"another system":             {func(r *resources) { r.system = "darwin/arm64" }, []string{"darwin/arm64"}},
+		"no apt":                     {func(r *resources) { r.apt = false }, []string{"Debian"}},
+		"packages without root":      {func(r *resources) { r.missing = []string{"qemu-system-x86"} }, []string{"sudo apt-get install qemu-system-x86"}},
+		"packages with root":         {func(r *resources) { r.missing, r.root = []string{"qemu-system-x86"}, true }, nil},
+		"disk and memory":            {func(r *resources) { r.diskMiB, r.memoryMiB = 3999, 3499 }, []string{"3999 MB", "3499 MB"}},
+		"enough once all is built":   {func(r *resources) { r.diskMiB, r.memoryMiB, r.built = 500, 2000, true }, nil},
+		"too little disk when built": {func(r *resources) { r.diskMiB, r.built = 499, true }, []string{"499 MB"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := good
@@ -91,7 +90,7 @@ func TestAvailableMemory(t *testing.T) {
 	}
 }
 
-func TestTheCommandLine(t *testing.T) {
+func TestCommandLine(t *testing.T) {
 	for _, tc := range []struct {
 		args   []string
 		code   int
@@ -102,7 +101,7 @@ func TestTheCommandLine(t *testing.T) {
 		{[]string{"--wrong"}, 2, "", "--wrong"},
 		{[]string{"off"}, 2, "", `"off"`},
 		{[]string{"on", "client"}, 2, "", "a host and a command"},
-		{[]string{"--out", t.TempDir(), "on", "client", "ls", "-l"}, 1, "", "no demo is up"},
+		{[]string{"--out", t.TempDir(), "on", "client", "ls", "-l"}, 1, "", "no demo is running"},
 	} {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), tc.args, &stdout, &stderr); code != tc.code {

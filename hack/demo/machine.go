@@ -9,45 +9,40 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
+	"github.com/lvs-operator/lvs-operator/hack/rig"
 )
 
-// What the demo takes, and what it takes to compile the API server before.
+// Requirements of the demo, and of the first run, which compiles the API server.
 const (
 	diskMiB, buildDiskMiB     = 500, 4000
 	memoryMiB, buildMemoryMiB = 2000, 3500
 )
 
-// needs are programs that Debian brings.
-func needs() []machine.Need {
-	return append(guest.Packages(), machine.Need{File: "depmod", Package: "kmod"})
-}
-
-// resources are what a machine has to offer.
+// resources describes the machine that runs the demo.
 type resources struct {
 	system string
-	// apt says that there is apt-get, and root that we may use it.
+	// apt reports whether apt-get exists, and root whether this process may use it.
 	apt, root bool
 	// missing are Debian packages.
 	missing []string
-	// folder is where the room was asked for.
+	// folder is the directory whose free space diskMiB is.
 	folder             string
 	diskMiB, memoryMiB uint64
 	cores              int
-	// built says that the API server is there.
+	// built reports whether the API server is in the cache.
 	built bool
 }
 
-// look finds out what this machine has.
-func look(folder string, built bool) (resources, error) {
+// inspect returns the resources of this machine.
+func inspect(folder string, built bool) (resources, error) {
 	r := resources{
 		system: runtime.GOOS + "/" + runtime.GOARCH, root: os.Geteuid() == 0, cores: runtime.NumCPU(), folder: folder, built: built,
 	}
 	_, err := machine.Program("apt-get")
 	r.apt = err == nil
-	for _, need := range needs() {
+	for _, need := range rig.Needs() {
 		if !installed(need) {
 			r.missing = append(r.missing, need.Package)
 		}
@@ -57,7 +52,7 @@ func look(folder string, built bool) (resources, error) {
 	}
 	info, err := os.ReadFile("/proc/meminfo")
 	if err != nil {
-		return r, fmt.Errorf("asking for the memory: %w", err)
+		return r, fmt.Errorf("reading the available memory: %w", err)
 	}
 	r.memoryMiB = availableMiB(string(info))
 	return r, nil
@@ -83,7 +78,7 @@ func availableMiB(info string) uint64 {
 	return kib >> 10
 }
 
-// check says all that is missing, each with what helps.
+// check returns every unmet requirement with its remedy.
 func (r resources) check() error {
 	if r.system != "linux/amd64" {
 		return fmt.Errorf("this is %s: the demo needs linux/amd64", r.system)

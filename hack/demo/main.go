@@ -1,7 +1,7 @@
 // Command demo shows the classic LVS set-up at work: two directors, two web servers
 // and a client in one virtual machine with a real IPVS kernel, and a real API server
-// beside it. It needs neither a cluster nor a container, and nothing of it is left when
-// it ends.
+// beside it. It needs neither a cluster nor a container, and it removes everything when
+// it ends. events.go has the events that it plays.
 package main
 
 import (
@@ -12,19 +12,18 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/pflag"
 
-	"github.com/lvs-operator/lvs-operator/hack/demo/plan"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
+	"github.com/lvs-operator/lvs-operator/hack/rig"
 )
 
 const usage = `demo shows the classic LVS set-up at work, in one virtual machine.
 
-  demo [flags]          play it
-  demo on HOST COMMAND  run a command on a host of a demo that --keep keeps;
+  demo [flags]          run the demo
+  demo on HOST COMMAND  run a command on a host of a demo started with --keep;
                         hosts are client, director1, director2, rs1, rs2, router
 
 Flags:
@@ -34,7 +33,7 @@ Flags:
 type options struct {
 	keep bool
 	out  string
-	// on is a command for a demo that is up.
+	// on is a host and a command to run on it.
 	on []string
 }
 
@@ -45,8 +44,8 @@ func main() {
 	os.Exit(code)
 }
 
-// run returns the exit status: 0, 1 for a failure, 2 for a misuse, or that of the
-// command that it ran.
+// run returns the exit status: 0, 1 for a failure, 2 for a usage error, or the status of
+// the command that it ran.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	o, err := parse(args, stdout)
 	switch {
@@ -60,7 +59,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(o.on) > 0 {
 		code, err = runOn(ctx, o, wire.Streams{Stdout: stdout, Stderr: stderr})
 	} else {
-		err = show(ctx, o, stdout)
+		err = runDemo(ctx, o, stdout)
 	}
 	if err != nil {
 		fmt.Fprintln(stderr, "demo:", err)
@@ -74,8 +73,8 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags := pflag.NewFlagSet("demo", pflag.ContinueOnError)
 	flags.SetInterspersed(false)
 	flags.Usage = func() {}
-	flags.BoolVar(&o.keep, "keep", false, "leave everything up at the end, until an interrupt")
-	flags.StringVar(&o.out, "out", "out/demo", "`folder` for the kubeconfig and kubectl; the numbers go beside it")
+	flags.BoolVar(&o.keep, "keep", false, "keep everything running at the end, until interrupted")
+	flags.StringVar(&o.out, "out", "out/demo", "`directory` for the kubeconfig and kubectl; the results go to DIRECTORY.json")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			fmt.Fprint(help, usage, flags.FlagUsages())
@@ -94,18 +93,14 @@ func parse(args []string, help io.Writer) (options, error) {
 	return o, nil
 }
 
-// portFile says where the virtual machine takes commands.
-func portFile(dir string) string { return filepath.Join(dir, "port") }
+// rigLink is a symbolic link to the directory of the running rig.
+func rigLink(dir string) string { return filepath.Join(dir, "rig") }
 
-// runOn runs a command on a host of a demo that another process keeps up.
+// runOn runs a command on a host of a demo that another process keeps running.
 func runOn(ctx context.Context, o options, streams wire.Streams) (int, error) {
-	port, err := os.ReadFile(portFile(o.out))
-	if errors.Is(err, os.ErrNotExist) {
-		return 1, errors.New("no demo is up: start one with KEEP=1 make demo")
-	}
+	dir, err := filepath.EvalSymlinks(rigLink(o.out))
 	if err != nil {
-		return 1, fmt.Errorf("looking for the demo: %w", err)
+		return 1, errors.New("no demo is running: start one with KEEP=1 make demo")
 	}
-	vm := &virtualMachine{port: strings.TrimSpace(string(port))}
-	return vm.exec(ctx, streams, append([]string{plan.Program, plan.InCommand}, o.on...)...)
+	return rig.Guest{Dir: dir}.Exec(ctx, streams, append([]string{"ip", "netns", "exec"}, o.on...)...)
 }

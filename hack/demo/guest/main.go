@@ -1,73 +1,98 @@
-// Command guest is the first program of the demo's virtual machine. It makes the
-// machines of the set-up, each a network namespace, starts and ends what runs on
-// them, and is their client.
+// Command guest is the part of the demo that runs in the rig's guest. It starts and stops the
+// programs on the hosts, and acts as the client.
 package main
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
+	"slices"
+	"strconv"
 	"syscall"
+	"time"
 
-	"github.com/lvs-operator/lvs-operator/hack/demo/plan"
-	"github.com/lvs-operator/lvs-operator/hack/lab/guest/pid1"
+	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-// serveCommand makes this program the one that takes commands from outside.
-const serveCommand = "serve"
+const usage = `usage: guest up VIP            create the hosts and start all programs
+       guest start|stop HOST   start a host's program, or send it SIGTERM
+       guest cut|boot HOST     cut a director's power, or boot it again
+       guest load VIP RATE     open RATE connections a second; answer each input line with a summary`
 
 func main() {
-	if os.Getpid() == 1 {
-		err := boot()
-		fmt.Fprintln(os.Stderr, "guest:", errors.Join(err, pid1.PowerOff()))
-		os.Exit(1)
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:])
-	stop()
-	if err != nil {
+	if err := run(context.Background(), os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
 		os.Exit(1)
 	}
 }
 
+func directors() []network.Host { return []network.Host{network.Director(1), network.Director(2)} }
+
 func run(ctx context.Context, args []string) error {
+	if len(args) < 2 {
+		return errors.New(usage)
+	}
+	command, subject := args[0], args[1]
+	director := slices.IndexFunc(directors(), func(host network.Host) bool { return host.Name == subject })
 	switch {
-	case len(args) == 1 && args[0] == serveCommand:
-		return serve(ctx)
-	case len(args) == 1 && args[0] == plan.LoadCommand:
-		return load(ctx, os.Stdin, os.Stdout)
-	case len(args) > 2 && args[0] == plan.InCommand:
-		return become(args[1], args[2:])
-	case len(args) != 2:
-		return fmt.Errorf("unknown command %q", args)
+	case command == "up":
+		return up(ctx, subject)
+	case command == "start":
+		return start(subject)
+	case command == "stop":
+		pids, err := network.Processes(subject)
+		return errors.Join(err, network.Signal(pids, syscall.SIGTERM))
+	case command == "cut":
+		return network.PowerOff(ctx, subject)
+	case command == "boot" && director >= 0:
+		return errors.Join(network.Add(ctx, directors()[director]), start(subject))
+	case command == "load" && len(args) == 3:
+		rate, err := strconv.Atoi(args[2])
+		if err != nil {
+			return err
+		}
+		return sendLoad(ctx, subject, rate)
 	}
-	host, err := findHost(args[1])
-	if err != nil {
-		return err
-	}
-	switch args[0] {
-	case plan.StartCommand:
-		return start(ctx, host)
-	case plan.StopCommand:
-		return stop(host)
-	case plan.CutCommand:
-		return cut(host)
-	case plan.BootCommand:
-		return addHost(host)
-	}
-	return fmt.Errorf("unknown command %q", args[0])
+	return errors.New(usage)
 }
 
-func findHost(name string) (plan.Host, error) {
-	names := ""
-	for _, host := range plan.Hosts() {
-		if host.Name == name {
-			return host, nil
-		}
-		names += " " + host.Name
+func up(ctx context.Context, vip string) error {
+	if err := network.Add(ctx, append(network.Outside(), directors()...)...); err != nil {
+		return err
 	}
-	return plan.Host{}, fmt.Errorf("%q is no host: there are%s", name, names)
+	err := errors.Join(start(network.Director1), start(network.Director2))
+	for _, host := range []string{network.RS1, network.RS2} {
+		_, prepareErr := network.Run(ctx, host, "", network.BinDir+"/realserver", "run", "--once", "--vip", vip, "--state-dir", network.StateDir(host))
+		err = errors.Join(err, prepareErr, start(host))
+	}
+	return err
+}
+
+func start(host string) error {
+	command := network.DirectorCommand(host)
+	if host == network.RS1 || host == network.RS2 {
+		command = []string{network.BinDir + "/responder", "--name", host}
+	}
+	_, err := network.Start(host, host, command...)
+	return err
+}
+
+// sendLoad runs until standard input ends. For each input line it writes a load.Summary, as JSON,
+// of the requests that began since the previous line.
+func sendLoad(ctx context.Context, vip string, rate int) error {
+	from := time.Now()
+	recorder, _ := load.Start(ctx, load.Options{Address: vip + ":80", Rate: rate, Dial: network.Dial(network.Client)})
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		to := time.Now()
+		time.Sleep(load.Timeout + 100*time.Millisecond) // The last requests have no result before that.
+		if err := json.NewEncoder(os.Stdout).Encode(load.Summarize(recorder.Results(from, to))); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
 }
