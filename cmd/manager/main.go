@@ -82,7 +82,7 @@ func runManager(ctx context.Context, o options, stderr io.Writer) error {
 	api.Config.QPS = -1
 	mgr, err := api.NewManager(manager.Options{
 		LeaderElection: true, LeaderElectionID: electionID, LeaderElectionNamespace: o.namespace, LeaderElectionReleaseOnCancel: true,
-		Cache: service.Cached(),
+		Cache: service.CacheOptions(),
 	})
 	if err != nil {
 		return err
@@ -102,10 +102,10 @@ func runManager(ctx context.Context, o options, stderr io.Writer) error {
 
 // addControllers registers the controllers that the options enable.
 func addControllers(mgr manager.Manager, o options) error {
-	cluster := snapshot.New(&snapshot.Workloads{})
+	nodes := snapshot.NewNodeStore()
 	services := &service.Controller{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: o.withoutClass, ExtraClasses: o.extraClasses, Read: o.read,
-		Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Cluster: cluster,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: o.withoutClass, ExtraClasses: o.extraClasses, EnabledDialects: o.dialects,
+		Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Nodes: nodes,
 	}
 	if err := services.SetupWithManager(mgr); err != nil {
 		return err
@@ -118,11 +118,11 @@ func addControllers(mgr manager.Manager, o options) error {
 		return err
 	}
 	if o.directors > 0 {
-		nodes := &directornodes.Controller{
-			Client: mgr.GetClient(), Labels: o.directorLabels, Count: o.directors, Networks: cluster.Networks,
+		chooser := &directornodes.Controller{
+			Client: mgr.GetClient(), Labels: o.directorLabels, Count: o.directors, Networks: nodes.Networks,
 			Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now,
 		}
-		if err := nodes.SetupWithManager(mgr); err != nil {
+		if err := chooser.SetupWithManager(mgr); err != nil {
 			return err
 		}
 	}

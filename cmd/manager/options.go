@@ -19,14 +19,14 @@ import (
 
 // options are the flags of the program.
 type options struct {
-	flags                 *pflag.FlagSet
-	namespace, kubeconfig string
-	withoutClass          bool
-	read, extraClasses    []string
-	directors             int
-	directorLabels        map[string]string
-	metrics, health       string
-	logLevel              slog.Level
+	flags                  *pflag.FlagSet
+	namespace, kubeconfig  string
+	withoutClass           bool
+	dialects, extraClasses []string
+	directors              int
+	directorLabels         map[string]string
+	metrics, health        string
+	logLevel               slog.Level
 }
 
 func parse(args []string) (options, error) {
@@ -40,7 +40,7 @@ func parse(args []string) (options, error) {
 		"also allocate addresses to Services without a loadBalancerClass, not only to those of class "+v1alpha1.LoadBalancerClass)
 	f.StringSliceVar(&o.extraClasses, "extra-classes", nil,
 		"additional loadBalancerClass values to handle, such as the class of a load balancer that this one replaces")
-	f.StringSliceVar(&o.read, "read-annotations", service.Dialects(),
+	f.StringSliceVar(&o.dialects, "read-annotations", service.Dialects(),
 		"other load balancers whose Service annotations apply when the equivalent lvs-operator annotation is absent")
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
@@ -68,7 +68,7 @@ func (o options) validate() error {
 			return fmt.Errorf("--extra-classes: %q is not a valid loadBalancerClass: %s", class, strings.Join(errs, "; "))
 		}
 	}
-	for _, name := range o.read {
+	for _, name := range o.dialects {
 		if !slices.Contains(service.Dialects(), name) {
 			return fmt.Errorf("--read-annotations: %q must be one of %s", name, strings.Join(service.Dialects(), ", "))
 		}

@@ -44,12 +44,12 @@ func runSubcommand(ctx context.Context, args []string, stdout, stderr io.Writer)
 	switch args[0] {
 	case "test":
 		return testCommand(ctx, args[1:], stdout, stderr), true
-	case selftest.ArgAnswer:
-		err = selftest.Answer(ctx, serverAddress)
-	case selftest.ArgAsk:
+	case selftest.ArgServer:
+		err = selftest.Serve(ctx, serverAddress)
+	case selftest.ArgClient:
 		ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 		defer cancel()
-		missing := selftest.Ask(ctx, args[1:])
+		missing := selftest.Probe(ctx, args[1:])
 		err = os.WriteFile(terminationLog, []byte(strings.Join(missing, "\n")), 0o644)
 	default:
 		return 0, false

@@ -5,6 +5,7 @@ package directornodes
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -29,8 +30,8 @@ const (
 	label     = "lvs-operator.io/director"
 )
 
-// TestTheManagerLabelsNodesAndChangesNothingElseOfThem has the rights of its Deployment.
-func TestTheManagerLabelsNodesAndChangesNothingElseOfThem(t *testing.T) {
+// The controller runs with the RBAC rules and the admission policy of the manager.
+func TestManagerChangesOnlyItsNodeLabels(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	s := apiserver.New(t)
 	pool := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}, Spec: v1alpha1.DirectorPoolSpec{
@@ -46,7 +47,7 @@ func TestTheManagerLabelsNodesAndChangesNothingElseOfThem(t *testing.T) {
 	networks := map[string][]netip.Prefix{}
 	for name, network := range map[string]string{"far": "198.51.100.0/24", "lb-1": "192.0.2.0/24", "lb-2": "192.0.2.0/24"} {
 		networks[name] = []netip.Prefix{netip.MustParsePrefix(network)}
-		node := machine(name, corev1.ConditionTrue, time.Hour)
+		node := newNode(name, corev1.ConditionTrue, time.Hour)
 		status := node.Status
 		if err := s.Client.Create(t.Context(), &node); err != nil {
 			t.Fatal(err)
@@ -60,7 +61,7 @@ func TestTheManagerLabelsNodesAndChangesNothingElseOfThem(t *testing.T) {
 	rights.Impersonate = rest.ImpersonationConfig{
 		UserName: "system:serviceaccount:" + namespace + ":lvs-operator-manager", Groups: []string{"system:authenticated", "system:serviceaccounts"},
 	}
-	wantDeniedElsewhere(t, rights, s)
+	wantOtherChangesDenied(t, rights, s)
 	mgr, err := manager.New(rights, manager.Options{Scheme: s.Scheme, Metrics: server.Options{BindAddress: "0"}})
 	if err != nil {
 		t.Fatal(err)
@@ -85,45 +86,41 @@ func TestTheManagerLabelsNodesAndChangesNothingElseOfThem(t *testing.T) {
 	defer nodes.Stop()
 	apiserver.Run(t, mgr)
 	has := map[string]bool{}
-	wantLabelled(t, nodes, has, "lb-1", "lb-2")
+	wantLabeled(t, nodes, has, "lb-1", "lb-2")
 
-	// The installation is removed, and no director is there.
+	// Uninstall, with no director left.
 	before := pool.DeepCopy()
 	pool.Annotations = map[string]string{v1alpha1.AnnotationRemoval: "uid"}
 	if err := s.Client.Patch(t.Context(), pool, client.MergeFrom(before)); err != nil {
 		t.Fatal(err)
 	}
-	wantLabelled(t, nodes, has)
+	wantLabeled(t, nodes, has)
 }
 
-// wantLabelled awaits that these nodes and no others are labelled. Has is what the nodes seen so far have.
-func wantLabelled(t *testing.T, nodes watch.Interface, has map[string]bool, want ...string) {
+// wantLabeled waits until exactly the given nodes are labeled. It records each node's state in has.
+func wantLabeled(t *testing.T, nodes watch.Interface, has map[string]bool, want ...string) {
 	t.Helper()
 	for event := range nodes.ResultChan() {
-		node, is := event.Object.(*corev1.Node)
-		if !is {
+		node, ok := event.Object.(*corev1.Node)
+		if !ok {
 			t.Fatalf("watching nodes: %+v", event.Object)
 		}
 		if has[node.Name] = node.Labels[label] == "true"; has["far"] {
 			t.Fatal("a node on another network is chosen")
 		}
 		right := len(has) == 3
-		for name, labelled := range has {
-			wanted := false
-			for _, one := range want {
-				wanted = wanted || one == name
-			}
-			right = right && labelled == wanted
+		for name, isLabeled := range has {
+			right = right && isLabeled == slices.Contains(want, name)
 		}
 		if right {
 			return
 		}
 	}
-	t.Fatalf("labelled: %v, want %v", has, want)
+	t.Fatalf("labeled: %v, want %v", has, want)
 }
 
-// wantDeniedElsewhere tries what a stolen token could.
-func wantDeniedElsewhere(t *testing.T, rights *rest.Config, s *apiserver.Server) {
+// wantOtherChangesDenied checks that the manager's identity cannot change anything else on a node.
+func wantOtherChangesDenied(t *testing.T, rights *rest.Config, s *apiserver.Server) {
 	t.Helper()
 	manager, err := client.New(rights, client.Options{Scheme: s.Scheme})
 	if err != nil {
@@ -134,7 +131,7 @@ func wantDeniedElsewhere(t *testing.T, rights *rest.Config, s *apiserver.Server)
 		return manager.Patch(t.Context(), node, client.RawPatch(types.MergePatchType, []byte(text)), client.DryRunAll)
 	}
 	const cordon = `{"spec": {"unschedulable": true}}`
-	// The API server tells nobody when it begins to heed a policy.
+	// The API server does not signal when it starts enforcing a policy.
 	ticker := time.NewTicker(50 * time.Millisecond)
 	defer ticker.Stop()
 	for deadline := time.Now().Add(time.Minute); patch(cordon) == nil && time.Now().Before(deadline); {
@@ -144,9 +141,9 @@ func wantDeniedElsewhere(t *testing.T, rights *rest.Config, s *apiserver.Server)
 		"a taint":               `{"spec": {"taints": [{"key": "a", "effect": "NoExecute"}]}}`,
 		"cordon":                cordon,
 		"another label":         `{"metadata": {"labels": {"role": "admin"}}}`,
-		"a label less":          `{"metadata": {"labels": {"kubernetes.io/os": null}}}`,
+		"a removed label":       `{"metadata": {"labels": {"kubernetes.io/os": null}}}`,
 		"another annotation":    `{"metadata": {"annotations": {"flannel.alpha.coreos.com/public-ip": "192.0.2.66"}}}`,
-		"another value of ours": `{"metadata": {"labels": {"lvs-operator.io/director": "true", "kubernetes.io/os": "plan9"}}}`,
+		"our label and another": `{"metadata": {"labels": {"lvs-operator.io/director": "true", "kubernetes.io/os": "plan9"}}}`,
 	} {
 		if err := patch(text); !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) {
 			t.Errorf("%s: %v, want it denied", what, err)

@@ -6,81 +6,87 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// lostAfter is how long a node is not Ready before another one takes its place. Pods are moved
-// off a node after the same time.
+// lostAfter is how long a node must be NotReady before another replaces it. Kubernetes evicts pods
+// after the same time.
 const lostAfter = 5 * time.Minute
 
-// choice is what nodes are chosen by.
+// choice holds the criteria for choosing director nodes.
 type choice struct {
 	// labels are written onto chosen nodes. A node must already have the required ones.
 	labels, required map[string]string
-	// count is how many are wanted.
+	// count is the desired number of director nodes.
 	count int
-	// suits says whether a node can announce the addresses that there are.
-	suits func(node string) bool
-	// left says whether there is no director on a node any more.
-	left func(node string) bool
-	now  time.Time
+	// canAnnounce reports whether a node is on the network of the pools' addresses.
+	canAnnounce func(node string) bool
+	// directorGone reports whether a node no longer has a Director.
+	directorGone func(node string) bool
+	now          time.Time
 }
 
-// next returns the node that is to get the labels, or to lose them; nil if there is none.
+// next returns one node to label or one to unlabel. Both are nil if nothing must change.
 func (c choice) next(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	var chosen, others []*corev1.Node
 	for i := range nodes {
 		node := &nodes[i]
-		ours := node.Annotations[v1alpha1.AnnotationChosenDirector] != ""
+		isChosen := node.Annotations[v1alpha1.AnnotationChosenDirector] != ""
 		switch {
-		case ours && !c.isLabelled(node):
+		case isChosen && !c.isLabeled(node):
 			return nil, node // A user has changed its labels.
-		case ours:
+		case isChosen:
 			chosen = append(chosen, node)
-		case c.isLabelled(node):
-			return nil, nil // A user chooses.
+		case c.isLabeled(node):
+			return nil, nil // A user has labeled nodes, so the choice is theirs.
 		default:
 			others = append(others, node)
 		}
 	}
 	slices.SortFunc(chosen, c.compare)
-	works := 0
+	working := 0
 	for _, node := range chosen {
 		if !c.isLost(node) {
-			works++
+			working++
 		}
 	}
-	if works < c.count {
-		others = slices.DeleteFunc(others, func(node *corev1.Node) bool { return !c.isFit(node, works > 0) })
+	if working < c.count {
+		others = slices.DeleteFunc(others, func(node *corev1.Node) bool { return !c.isEligible(node, working > 0) })
 		if len(others) > 0 {
 			return slices.MinFunc(others, c.compare), nil
 		}
 		return nil, nil
 	}
 	for i := len(chosen) - 1; i >= c.count; i-- {
-		if c.count > 0 || c.left(chosen[i].Name) {
+		if c.count > 0 || c.directorGone(chosen[i].Name) {
 			return nil, chosen[i]
 		}
 	}
 	return nil, nil
 }
 
-// isLabelled reports whether the directors' whole node selector matches a node.
-func (c choice) isLabelled(node *corev1.Node) bool {
-	return hasAll(node.Labels, c.labels) && hasAll(node.Labels, c.required)
+// isLabeled reports whether the directors' whole node selector matches a node.
+func (c choice) isLabeled(node *corev1.Node) bool {
+	return matches(c.labels, node) && matches(c.required, node)
 }
 
-// isFit says whether a node can become a director. One that a user has given another value of a label
-// is not to. Where others are directors, nor is one that load balancers are to leave out.
-func (c choice) isFit(node *corev1.Node, others bool) bool {
+// isEligible reports whether a node can become a director. A user opts a node out by giving a
+// written label another value. A node that is excluded from load balancers is eligible only if
+// there are no other directors.
+func (c choice) isEligible(node *corev1.Node, others bool) bool {
 	for key := range c.labels {
-		if _, there := node.Labels[key]; there {
+		if _, ok := node.Labels[key]; ok {
 			return false
 		}
 	}
-	return hasAll(node.Labels, c.required) && isReady(node) && !node.Spec.Unschedulable && node.DeletionTimestamp == nil &&
-		node.Labels[corev1.LabelOSStable] == "linux" && (!others || !isExcluded(node)) && c.suits(node.Name)
+	return matches(c.required, node) && isReady(node) && !node.Spec.Unschedulable && node.DeletionTimestamp == nil &&
+		node.Labels[corev1.LabelOSStable] == "linux" && (!others || !isExcluded(node)) && c.canAnnounce(node.Name)
+}
+
+func matches(selector labels.Set, node *corev1.Node) bool {
+	return labels.ValidatedSetSelector(selector).Matches(labels.Set(node.Labels))
 }
 
 func isExcluded(node *corev1.Node) bool {
@@ -99,16 +105,16 @@ func readiness(node *corev1.Node) corev1.NodeCondition {
 	return corev1.NodeCondition{}
 }
 
-// isLost says whether a node does not come back, as far as anybody can tell.
+// isLost reports whether a node is being deleted or has been NotReady for lostAfter.
 func (c choice) isLost(node *corev1.Node) bool {
 	return node.DeletionTimestamp != nil || !isReady(node) && c.now.Sub(readiness(node).LastTransitionTime.Time) >= lostAfter
 }
 
-// compare puts the better node first: one that works, that load balancers may use, and that has been
-// Ready for longer.
+// compare sorts the better node first: not lost, then not excluded from load balancers, then Ready
+// for longer.
 func (c choice) compare(a, b *corev1.Node) int {
-	last := func(is bool) int {
-		if is {
+	last := func(b bool) int {
+		if b {
 			return 1
 		}
 		return 0

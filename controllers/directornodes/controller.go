@@ -1,4 +1,5 @@
-// Package directornodes labels nodes, so that directors run there, where no user has done so.
+// Package directornodes labels nodes so that directors run on them, unless a user has labeled any.
+// Start with Controller.Reconcile; choice.next makes the decision.
 package directornodes
 
 import (
@@ -27,13 +28,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// Controller keeps so many nodes labelled.
+// Controller keeps Count nodes labeled.
 type Controller struct {
 	Client client.Client
 	// Labels is the node selector of the directors. See splitSelector for which keys are written.
 	Labels map[string]string
 	Count  int
-	// Networks are those of each node, as far as nodes tell.
+	// Networks returns the networks that each node has reported.
 	Networks func() map[string][]netip.Prefix
 	Events   events.EventRecorder
 	Now      func() time.Time
@@ -42,39 +43,43 @@ type Controller struct {
 }
 
 const (
-	// patience is how long nodes may take to tell their networks. Where no agent runs nobody does.
-	patience = time.Minute
-	// again is how soon it is looked again while nodes are missing: what they tell is read elsewhere.
-	again = 5 * time.Second
-	// lookForLost is how soon it is looked again else: time alone makes a node a lost one.
-	lookForLost = time.Minute
+	// networksTimeout is how long to wait for all nodes to report their networks. Without agents,
+	// none does.
+	networksTimeout = time.Minute
+	// retryInterval is the delay while networks are missing, which cause no event here, and after a
+	// write.
+	retryInterval = 5 * time.Second
+	// resyncInterval is the delay otherwise. A node becomes lost without an event.
+	resyncInterval = time.Minute
 )
 
-// SetupWithManager starts the controller with the manager.
+// SetupWithManager registers the controller.
 func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	all := handler.EnqueueRequestsFromMapFunc(func(context.Context, client.Object) []reconcile.Request {
-		return []reconcile.Request{{}} // There is one choice for all.
+		return []reconcile.Request{{}} // One reconcile covers all nodes.
 	})
 	err := builder.ControllerManagedBy(mgr).Named("directornodes").
-		Watches(&corev1.Node{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: matters})).Watches(&v1alpha1.DirectorPool{}, all).Watches(&v1alpha1.Director{}, all, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&corev1.Node{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: affectsChoice})).
+		Watches(&v1alpha1.DirectorPool{}, all).
+		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Complete(c)
 	if err != nil {
-		return fmt.Errorf("making the controller of the directors' nodes: %w", err)
+		return fmt.Errorf("creating the director node controller: %w", err)
 	}
 	return nil
 }
 
-// matters says whether a change of a Node can change the choice. Nodes tell many times a minute that they
-// are alive.
-func matters(e event.UpdateEvent) bool {
-	before, was := e.ObjectOld.(*corev1.Node)
-	after, is := e.ObjectNew.(*corev1.Node)
-	return !was || !is || isReady(before) != isReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable ||
+// affectsChoice reports whether an update of a Node can change the choice. Most updates are
+// heartbeats.
+func affectsChoice(e event.UpdateEvent) bool {
+	before, okBefore := e.ObjectOld.(*corev1.Node)
+	after, okAfter := e.ObjectNew.(*corev1.Node)
+	return !okBefore || !okAfter || isReady(before) != isReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable ||
 		(before.DeletionTimestamp == nil) != (after.DeletionTimestamp == nil) ||
 		!maps.Equal(before.Labels, after.Labels) || !maps.Equal(before.Annotations, after.Annotations)
 }
 
-// Reconcile labels one node, or takes the labels off one.
+// Reconcile labels or unlabels at most one node.
 func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	if c.started.IsZero() {
 		c.started = c.Now()
@@ -92,9 +97,9 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	silent := slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return isReady(&node) && len(networks[node.Name]) == 0 })
-	if choice.count > 0 && silent && c.Now().Sub(c.started) < patience {
-		return reconcile.Result{RequeueAfter: again}, nil
+	unreported := slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return isReady(&node) && len(networks[node.Name]) == 0 })
+	if choice.count > 0 && unreported && c.Now().Sub(c.started) < networksTimeout {
+		return reconcile.Result{RequeueAfter: retryInterval}, nil
 	}
 	label, unlabel := choice.next(nodes.Items)
 	switch {
@@ -103,23 +108,23 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	case unlabel != nil:
 		err = c.write(ctx, unlabel, choice.labels, false)
 	default:
-		if choice.count > 0 && !slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return choice.isLabelled(&node) }) {
+		if choice.count > 0 && !slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return choice.isLabeled(&node) }) {
 			c.warnNoNode(ctx, pools, choice)
 		}
-		return reconcile.Result{RequeueAfter: lookForLost}, nil
+		return reconcile.Result{RequeueAfter: resyncInterval}, nil
 	}
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
-		err = nil // It has changed meanwhile.
+		err = nil // The node has changed since it was read.
 	}
-	return reconcile.Result{RequeueAfter: again}, err
+	return reconcile.Result{RequeueAfter: retryInterval}, err
 }
 
 // warnNoNode reports that no director can run. Nothing else would: directors write all other status.
-func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, of choice) {
+func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, ch choice) {
 	message := fmt.Sprintf("No node has the labels %s, and the manager can choose none: it needs a Ready, schedulable Linux node "+
 		"on the network of the pool's addresses", labels.Set(c.Labels))
-	if len(of.required) > 0 {
-		message += " that already has " + labels.Set(of.required).String()
+	if len(ch.required) > 0 {
+		message += " that already has " + labels.Set(ch.required).String()
 	}
 	log.FromContext(ctx).Info(message)
 	for i := range pools.Items {
@@ -127,16 +132,16 @@ func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPool
 	}
 }
 
-// choice reads what nodes are chosen by. Without a DirectorPool there are no directors, and the nodes
-// of an installation that is being removed are given back when their directors have left.
+// choice reads the criteria. Without a DirectorPool no director is needed. During an
+// uninstallation, a node is unlabeled once its director has left.
 func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList, networks map[string][]netip.Prefix) (choice, error) {
-	of := choice{now: c.Now()}
-	of.labels, of.required = splitSelector(c.Labels)
+	ch := choice{now: c.Now()}
+	ch.labels, ch.required = splitSelector(c.Labels)
 	var directors v1alpha1.DirectorList
 	if err := c.Client.List(ctx, &directors); err != nil {
-		return of, fmt.Errorf("listing Directors: %w", err)
+		return ch, fmt.Errorf("listing Directors: %w", err)
 	}
-	of.left = func(node string) bool {
+	ch.directorGone = func(node string) bool {
 		return !slices.ContainsFunc(directors.Items, func(d v1alpha1.Director) bool { return d.Spec.NodeName == node })
 	}
 	var addresses plan.Ranges
@@ -145,20 +150,20 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 		if pools.Items[i].Annotations[v1alpha1.AnnotationRemoval] != "" {
 			continue
 		}
-		of.count = c.Count
+		ch.count = c.Count
 		anywhere = anywhere || pools.Items[i].Spec.Interface != nil
 		for _, rule := range pools.Items[i].Spec.Allow {
 			addresses = append(addresses, plan.ParseRanges(rule.Addresses)...)
 		}
 	}
-	of.suits = func(node string) bool {
-		return anywhere || len(networks) == 0 || slices.ContainsFunc(networks[node], func(network netip.Prefix) bool { return holdsAny(network, addresses) })
+	ch.canAnnounce = func(node string) bool {
+		return anywhere || len(networks) == 0 || slices.ContainsFunc(networks[node], func(network netip.Prefix) bool { return overlapsAny(network, addresses) })
 	}
-	return of, nil
+	return ch, nil
 }
 
-// holdsAny says whether a network holds an address of one of the ranges.
-func holdsAny(network netip.Prefix, ranges plan.Ranges) bool {
+// overlapsAny reports whether a network contains an address of one of the ranges.
+func overlapsAny(network netip.Prefix, ranges plan.Ranges) bool {
 	return slices.ContainsFunc(ranges, func(r plan.Range) bool {
 		_, holds := r.Within(network)
 		return holds
@@ -168,7 +173,7 @@ func holdsAny(network netip.Prefix, ranges plan.Ranges) bool {
 // write adds the labels to a node or removes them, unless the node has changed since it was read.
 func (c *Controller) write(ctx context.Context, node *corev1.Node, written map[string]string, choose bool) error {
 	changed := node.DeepCopy()
-	did, reason := "Chosen as a node for a director", "DirectorChosen"
+	message, reason := "Chosen as a director node", "DirectorChosen"
 	if choose {
 		maps.Copy(changed.Labels, written)
 		metav1.SetMetaDataAnnotation(&changed.ObjectMeta, v1alpha1.AnnotationChosenDirector, "true")
@@ -179,12 +184,12 @@ func (c *Controller) write(ctx context.Context, node *corev1.Node, written map[s
 			}
 		}
 		delete(changed.Annotations, v1alpha1.AnnotationChosenDirector)
-		did, reason = "No node for a director any more", "DirectorReleased"
+		message, reason = "No longer a director node", "DirectorReleased"
 	}
 	if err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(node, client.MergeFromWithOptimisticLock{})); err != nil {
-		return fmt.Errorf("labelling node %s: %w", node.Name, err)
+		return fmt.Errorf("labeling node %s: %w", node.Name, err)
 	}
-	log.FromContext(ctx).Info(did, "node", node.Name)
-	c.Events.Eventf(node, nil, corev1.EventTypeNormal, reason, "LabelNode", "%s", did)
+	log.FromContext(ctx).Info(message, "node", node.Name)
+	c.Events.Eventf(node, nil, corev1.EventTypeNormal, reason, "LabelNode", "%s", message)
 	return nil
 }

@@ -25,12 +25,3 @@ func inDomain(key, domain string) bool {
 	prefix, _, hasPrefix := strings.Cut(key, "/")
 	return hasPrefix && (prefix == domain || strings.HasSuffix(prefix, "."+domain))
 }
-
-func hasAll(labels, wanted map[string]string) bool {
-	for key, value := range wanted {
-		if got, found := labels[key]; !found || got != value {
-			return false
-		}
-	}
-	return true
-}

@@ -119,7 +119,7 @@ func fakeCluster(t *testing.T, nodes map[string]labelSet, chosen string) client.
 	}
 	builder := fake.NewClientBuilder().WithScheme(scheme).WithObjects(&v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
 	for name, labels := range nodes {
-		node := machine(name, corev1.ConditionTrue, time.Hour)
+		node := newNode(name, corev1.ConditionTrue, time.Hour)
 		maps.Copy(node.Labels, labels)
 		if name == chosen {
 			node.Annotations[v1alpha1.AnnotationChosenDirector] = "true"

@@ -21,7 +21,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 )
 
-// cluster does what kubelets, the DaemonSet's controller and the manager do. Pods on lost answer nobody.
+// cluster simulates the kubelets, the DaemonSet controller and the manager. If lost is set, the
+// replies of node-b are lost.
 type cluster struct {
 	t    *testing.T
 	api  client.WithWatch
@@ -30,7 +31,7 @@ type cluster struct {
 	failed *corev1.PodStatus
 }
 
-// follow does for each new object of a kind what somebody does in a cluster.
+// follow calls do for each new object of a kind.
 func follow[T client.Object](ctx context.Context, c cluster, list client.ObjectList, do func(T) error) {
 	events, err := c.api.Watch(ctx, list)
 	if err != nil {
@@ -38,7 +39,7 @@ func follow[T client.Object](ctx context.Context, c cluster, list client.ObjectL
 		return
 	}
 	for event := range events.ResultChan() {
-		if object, is := event.Object.(T); is && event.Type == watch.Added {
+		if object, ok := event.Object.(T); ok && event.Type == watch.Added {
 			if err := do(object); err != nil && ctx.Err() == nil {
 				c.t.Error(err)
 			}
@@ -69,12 +70,12 @@ func (c cluster) run(ctx context.Context) {
 	})
 	go follow(ctx, c, &corev1.PodList{}, func(pod *corev1.Pod) error {
 		args := pod.Spec.Containers[0].Args
-		if len(args) == 0 || args[0] != ArgAsk {
+		if len(args) == 0 || args[0] != ArgClient {
 			return nil
 		}
 		message := ""
 		if c.lost != "" {
-			message = args[2] // that of node-b
+			message = args[2] // The address of node-b.
 		}
 		pod.Status.Phase = corev1.PodSucceeded
 		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
@@ -101,45 +102,45 @@ func TestRunFindsTheNodeWhoseAnswersAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, tc := range map[string]struct {
-		lost   string
-		failed *corev1.PodStatus
-		want   error
-		says   string
+		lost       string
+		failed     *corev1.PodStatus
+		want       error
+		wantOutput string
 	}{
-		"all answer":                 {says: allAnswer},
-		"answers of a node are lost": {lost: "node-b", want: ErrLost, says: "Answers of pods on node-b get lost on their way to node-a, node-b"},
+		"all answer":                 {wantOutput: successMessage},
+		"replies of a node are lost": {lost: "node-b", want: ErrLost, wantOutput: "Replies from pods on node-b do not reach node-a, node-b"},
 		"the kubelet rejects a pod": {
 			failed: &corev1.PodStatus{Phase: corev1.PodFailed, Reason: "OutOfpods", Message: "Pod was rejected"},
-			want:   errClientFailed, says: "node-b: the client pod failed: OutOfpods: Pod was rejected",
+			want:   errClientFailed, wantOutput: "node-b: the client pod failed: OutOfpods: Pod was rejected",
 		},
 		"a pod is killed": {
 			failed: &corev1.PodStatus{Phase: corev1.PodFailed, ContainerStatuses: []corev1.ContainerStatus{{
 				Name: "test", State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}},
 			}}},
-			want: errClientFailed, says: "node-b: the client pod failed: exit code 137: OOMKilled",
+			want: errClientFailed, wantOutput: "node-b: the client pod failed: exit code 137: OOMKilled",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, done := context.WithTimeout(t.Context(), time.Minute)
 			defer done()
 			cluster{t, api, tc.lost, tc.failed}.run(ctx)
-			var said strings.Builder
-			err := Test{Client: api, Pod: own, Out: &said}.Run(ctx)
-			fmt.Fprint(&said, err)
-			if !errors.Is(err, tc.want) || !strings.Contains(said.String(), tc.says) {
-				t.Errorf("%v, after %q; want %v and %q", err, said.String(), tc.want, tc.says)
+			var output strings.Builder
+			err := Test{Client: api, Pod: own, Out: &output}.Run(ctx)
+			fmt.Fprint(&output, err)
+			if !errors.Is(err, tc.want) || !strings.Contains(output.String(), tc.wantOutput) {
+				t.Errorf("%v, after %q; want %v and %q", err, output.String(), tc.want, tc.wantOutput)
 			}
 			var services corev1.ServiceList
 			if err := api.List(t.Context(), &services, client.InNamespace("default")); err != nil || len(services.Items) != 1 {
 				t.Errorf("%v, and %d Services are left besides Kubernetes' own", err, len(services.Items)-1)
 			}
-			// Pods of the test before are not there any more in a cluster.
+			// Delete this run's pods, as the garbage collector would.
 			var pods corev1.PodList
 			if err := api.List(t.Context(), &pods, client.InNamespace("default")); err != nil {
 				t.Fatal(err)
 			}
 			for i := range pods.Items {
-				if slices.Contains(pods.Items[i].Spec.Containers[0].Args, ArgAsk) {
+				if slices.Contains(pods.Items[i].Spec.Containers[0].Args, ArgClient) {
 					t.Errorf("the client pod %s was not deleted", pods.Items[i].Name)
 				}
 				if pods.Items[i].Name != own.Name {

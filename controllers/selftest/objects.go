@@ -12,16 +12,16 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// port is where the pods of the test listen.
+// port is where the server pods listen.
 const port = 8080
 
-// name is that of the DaemonSet that answers and of its address; the Services add a number.
+// name is the name of the server DaemonSet, and the sharing key. The Services append a number.
 func (t Test) name() string { return t.Pod.Name + "-answers" }
 
 func (t Test) meta(name string, labels map[string]string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Namespace: t.Pod.Namespace, Name: name, Labels: labels,
-		// All of it goes with the pod of the test, however that ends.
+		// The test's pod owns every object, so they are deleted even if the test is killed.
 		OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Pod", Name: t.Pod.Name, UID: t.Pod.UID}},
 	}
 }
@@ -30,11 +30,11 @@ func (t Test) labels() map[string]string {
 	return map[string]string{"lvs-operator.io/test": t.Pod.Name}
 }
 
-// container runs this program with other arguments, and no rights.
+// container runs the test's own image with other arguments, and without privileges.
 func (t Test) container(args ...string) corev1.Container {
-	of := t.Pod.Spec.Containers[0]
+	own := t.Pod.Spec.Containers[0]
 	return corev1.Container{
-		Name: "test", Image: of.Image, ImagePullPolicy: of.ImagePullPolicy, Command: of.Command, Args: args,
+		Name: "test", Image: own.Image, ImagePullPolicy: own.ImagePullPolicy, Command: own.Command, Args: args,
 		SecurityContext: &corev1.SecurityContext{
 			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
@@ -52,9 +52,9 @@ func (t Test) podSpec(container corev1.Container) corev1.PodSpec {
 	}
 }
 
-// answering is a pod on each node that pods run on.
-func (t Test) answering() *appsv1.DaemonSet {
-	container := t.container(ArgAnswer)
+// serverDaemonSet runs a server pod on each schedulable node.
+func (t Test) serverDaemonSet() *appsv1.DaemonSet {
+	container := t.container(ArgServer)
 	container.Ports = []corev1.ContainerPort{{Name: "answers", ContainerPort: port}}
 	container.ReadinessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port)}}}
 	return &appsv1.DaemonSet{ObjectMeta: t.meta(t.name(), t.labels()), Spec: appsv1.DaemonSetSpec{
@@ -63,27 +63,28 @@ func (t Test) answering() *appsv1.DaemonSet {
 	}}
 }
 
-// service is one for the pod of a single node: a node's own pods would answer its askers otherwise. All
-// share an address, each with a port of its own.
+// service selects the server pod of a single node, because clients would otherwise reach only their
+// own node's pod. All Services share one address, each on its own port.
 func (t Test) service(node int) *corev1.Service {
 	selector := t.labels()
 	selector[nodeLabel] = strconv.Itoa(node)
-	made := &corev1.Service{ObjectMeta: t.meta(fmt.Sprintf("%s-%d", t.name(), node), nil), Spec: corev1.ServiceSpec{
+	service := &corev1.Service{ObjectMeta: t.meta(fmt.Sprintf("%s-%d", t.name(), node), nil), Spec: corev1.ServiceSpec{
 		Type: corev1.ServiceTypeLoadBalancer, LoadBalancerClass: new(v1alpha1.LoadBalancerClass), AllocateLoadBalancerNodePorts: new(false),
 		Selector: selector, Ports: []corev1.ServicePort{{Name: "answers", Port: int32(port + node), TargetPort: intstr.FromInt32(port)}},
 	}}
-	made.Annotations = map[string]string{v1alpha1.AnnotationShare: t.name()}
-	return made
+	service.Annotations = map[string]string{v1alpha1.AnnotationShare: t.name()}
+	return service
 }
 
-// nodeLabel on a pod that answers is the number of its node.
+// nodeLabel on a server pod holds the index of its node.
 const nodeLabel = "lvs-operator.io/test-node"
 
-// asking is a pod on a node that asks these addresses, and says which do not answer.
-func (t Test) asking(node string, addresses []string) *corev1.Pod {
-	spec := t.podSpec(t.container(append([]string{ArgAsk}, addresses...)...))
+// clientPod connects to the addresses from one node, and lists the unanswered ones in its
+// termination message.
+func (t Test) clientPod(node string, addresses []string) *corev1.Pod {
+	spec := t.podSpec(t.container(append([]string{ArgClient}, addresses...)...))
 	spec.NodeName, spec.RestartPolicy = node, corev1.RestartPolicyNever
-	made := &corev1.Pod{ObjectMeta: t.meta("", nil), Spec: spec}
-	made.GenerateName = t.Pod.Name + "-asks-"
-	return made
+	pod := &corev1.Pod{ObjectMeta: t.meta("", nil), Spec: spec}
+	pod.GenerateName = t.Pod.Name + "-asks-"
+	return pod
 }

@@ -1,5 +1,6 @@
-// Package selftest tries an installation: it has a Service of type LoadBalancer answered by a pod on each
-// node, and asked by a pod on each node.
+// Package selftest implements "helm test". It runs a server pod and a client pod on each node, and
+// checks that every client reaches every server through a Service of type LoadBalancer. Start with
+// Test.Run.
 package selftest
 
 import (
@@ -23,39 +24,39 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// The arguments by which the pods of the test run this program.
+// The subcommands of the manager that the test's pods run.
 const (
-	ArgAnswer = "answer"
-	ArgAsk    = "ask"
+	ArgServer = "answer"
+	ArgClient = "ask"
 )
 
-// mostNodes is how many Services can share an address.
-const mostNodes = 64
+// maxNodes is the number of Services that can share an address.
+const maxNodes = 64
 
-// ErrLost says that not every node was answered by every node.
-var ErrLost = errors.New("not every node is answered by every node")
+// ErrLost means that some client pod got no reply from some server pod.
+var ErrLost = errors.New("some nodes get no replies from other nodes")
 
 // errClientFailed means that a node was not tested, because its client pod did not run to the end.
 var errClientFailed = errors.New("the client pod failed")
 
-// Test is what it takes to try an installation.
+// Test checks an installation.
 type Test struct {
 	Client client.WithWatch
-	// Pod is the one that the test runs in. What the test makes is deleted with it.
+	// Pod is the pod that runs the test. It owns the objects that the test creates.
 	Pod *corev1.Pod
 	Out io.Writer
 }
 
-// Run tries the installation and says what it finds. It returns ErrLost if answers got lost, and another
-// error if it could not find out until ctx ended.
+// Run performs the test and prints the result. It returns ErrLost if replies were lost, and another
+// error if the test could not finish.
 func (t Test) Run(ctx context.Context) error {
-	fmt.Fprintln(t.Out, "Waiting for a pod on each node, and for an address.")
-	answering := t.answering()
-	defer t.clean(context.WithoutCancel(ctx), answering)
-	if err := t.Client.Create(ctx, answering); err != nil {
-		return fmt.Errorf("making the pods that answer: %w", err)
+	fmt.Fprintln(t.Out, "Waiting for a server pod on each node, and for an address.")
+	servers := t.serverDaemonSet()
+	defer t.clean(context.WithoutCancel(ctx), servers)
+	if err := t.Client.Create(ctx, servers); err != nil {
+		return fmt.Errorf("creating the server pods: %w", err)
 	}
-	nodes, err := t.nodes(ctx, answering)
+	nodes, err := t.nodes(ctx, servers)
 	if err != nil {
 		return err
 	}
@@ -65,39 +66,40 @@ func (t Test) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	fmt.Fprintf(t.Out, "The address is %s. A pod on each node connects to it: %s.\n", addresses[0], strings.Join(nodes, ", "))
+	fmt.Fprintf(t.Out, "The address is %s. Connecting to it from a pod on each of these nodes: %s.\n", addresses[0], strings.Join(nodes, ", "))
 	pods := make([]*corev1.Pod, len(nodes))
 	for i, node := range nodes {
-		pods[i] = t.asking(node, addresses)
+		pods[i] = t.clientPod(node, addresses)
 		if err := t.Client.Create(ctx, pods[i]); err != nil {
-			return fmt.Errorf("asking from node %s: %w", node, err)
+			return fmt.Errorf("creating the client pod on node %s: %w", node, err)
 		}
 		defer t.remove(context.WithoutCancel(ctx), pods[i])
 	}
 	missing := map[string][]string{}
 	for i, node := range nodes {
-		silent, err := t.outcome(ctx, pods[i])
+		unanswered, err := t.outcome(ctx, pods[i])
 		if err != nil {
-			return fmt.Errorf("asking from node %s: %w", node, err)
+			return fmt.Errorf("testing from node %s: %w", node, err)
 		}
-		for _, address := range silent {
+		for _, address := range unanswered {
 			if at := slices.Index(addresses, address); at >= 0 {
 				missing[node] = append(missing[node], nodes[at])
 			}
 		}
 	}
-	said := verdict(nodes, missing)
-	fmt.Fprint(t.Out, said)
-	if said != allAnswer {
+	output := diagnose(nodes, missing)
+	fmt.Fprint(t.Out, output)
+	if output != successMessage {
 		return ErrLost
 	}
 	return nil
 }
 
-// clean deletes the DaemonSet and the Services. Their owner, the test's own pod, stays for its log.
-func (t Test) clean(ctx context.Context, answering *appsv1.DaemonSet) {
-	t.remove(ctx, answering)
-	for node := range mostNodes {
+// clean deletes the DaemonSet and the Services. Their owner, the test's own pod, stays so that its
+// log can be read.
+func (t Test) clean(ctx context.Context, servers *appsv1.DaemonSet) {
+	t.remove(ctx, servers)
+	for node := range maxNodes {
 		if !t.remove(ctx, t.service(node)) {
 			return
 		}
@@ -108,87 +110,85 @@ func (t Test) clean(ctx context.Context, answering *appsv1.DaemonSet) {
 func (t Test) remove(ctx context.Context, object client.Object) (existed bool) {
 	err := t.Client.Delete(ctx, object)
 	if client.IgnoreNotFound(err) != nil {
-		fmt.Fprintf(t.Out, "%s stays until the pod %s is deleted: %v\n", object.GetName(), t.Pod.Name, err)
+		fmt.Fprintf(t.Out, "Failed to delete %s; it stays until the pod %s is deleted: %v\n", object.GetName(), t.Pod.Name, err)
 	}
 	return !apierrors.IsNotFound(err)
 }
 
-const allAnswer = "Pods on every node are answered by pods on every node.\n"
+const successMessage = "Pods on every node get replies from pods on every node.\n"
 
-// verdict says which nodes are not answered, or do not answer, by what each asker missed.
-func verdict(nodes []string, missing map[string][]string) string {
-	said := ""
+// diagnose explains the result. For each client node, missing lists the server nodes that did not
+// answer.
+func diagnose(nodes []string, missing map[string][]string) string {
+	output := ""
 	for _, node := range nodes {
 		if len(missing[node]) == len(nodes) {
-			said += fmt.Sprintf("Pods on %s get no answer at all: does its network let them connect to the address?\n", node)
+			output += fmt.Sprintf("Pods on %s get no reply from any node. Check that their network lets them connect to the Service's address.\n", node)
 		}
 	}
 	for _, node := range nodes {
-		var askers []string
-		for _, asker := range nodes {
-			if slices.Contains(missing[asker], node) && len(missing[asker]) < len(nodes) {
-				askers = append(askers, asker)
+		var clients []string
+		for _, from := range nodes {
+			if slices.Contains(missing[from], node) && len(missing[from]) < len(nodes) {
+				clients = append(clients, from)
 			}
 		}
-		if len(askers) > 0 {
-			said += fmt.Sprintf("Answers of pods on %s get lost on their way to %s: does a firewall, or the port security of the network, "+
-				"let %s send from the address?\n", node, strings.Join(askers, ", "), node)
+		if len(clients) > 0 {
+			output += fmt.Sprintf("Replies from pods on %s do not reach %s. Check that no firewall or port security "+
+				"keeps %s from sending with the Service's address as the source.\n", node, strings.Join(clients, ", "), node)
 		}
 	}
-	if said == "" {
-		return allAnswer
-	}
-	return said
+	return cmp.Or(output, successMessage)
 }
 
-// nodes waits until each node that pods run on has one that answers, tells these pods apart, and returns the
-// nodes in order.
+// nodes waits until all server pods are ready, labels each with its index, and returns their nodes
+// sorted by name.
 func (t Test) nodes(ctx context.Context, set *appsv1.DaemonSet) ([]string, error) {
-	err := await(ctx, t.Client, &appsv1.DaemonSetList{}, set, func(now *appsv1.DaemonSet) (bool, string) {
-		status := now.Status
-		return status.ObservedGeneration >= now.Generation && status.DesiredNumberScheduled > 0 && status.NumberReady == status.DesiredNumberScheduled,
-			fmt.Sprintf("%d of %d pods of the test are ready; kubectl get pods says why", status.NumberReady, status.DesiredNumberScheduled)
+	err := await(ctx, t.Client, &appsv1.DaemonSetList{}, set, func(current *appsv1.DaemonSet) (bool, string) {
+		status := current.Status
+		return status.ObservedGeneration >= current.Generation && status.DesiredNumberScheduled > 0 && status.NumberReady == status.DesiredNumberScheduled,
+			fmt.Sprintf("%d of %d server pods are ready; see kubectl get pods", status.NumberReady, status.DesiredNumberScheduled)
 	})
 	if err != nil {
 		return nil, err
 	}
 	var pods corev1.PodList
 	if err := t.Client.List(ctx, &pods, client.InNamespace(set.Namespace), client.MatchingLabels(t.labels())); err != nil {
-		return nil, fmt.Errorf("listing the pods of the test: %w", err)
+		return nil, fmt.Errorf("listing the server pods: %w", err)
 	}
 	slices.SortFunc(pods.Items, func(a, b corev1.Pod) int { return cmp.Compare(a.Spec.NodeName, b.Spec.NodeName) })
-	if len(pods.Items) > mostNodes {
-		fmt.Fprintf(t.Out, "Only the first %d of %d nodes are tested.\n", mostNodes, len(pods.Items))
+	if len(pods.Items) > maxNodes {
+		fmt.Fprintf(t.Out, "Only the first %d of %d nodes are tested.\n", maxNodes, len(pods.Items))
 	}
 	var nodes []string
-	for i := range pods.Items[:min(len(pods.Items), mostNodes)] {
+	for i := range pods.Items[:min(len(pods.Items), maxNodes)] {
 		before := pods.Items[i].DeepCopy()
 		pods.Items[i].Labels[nodeLabel] = strconv.Itoa(i)
 		if err := t.Client.Patch(ctx, &pods.Items[i], client.MergeFrom(before)); err != nil {
-			return nil, fmt.Errorf("labelling a pod of the test: %w", err)
+			return nil, fmt.Errorf("labeling a server pod: %w", err)
 		}
 		nodes = append(nodes, pods.Items[i].Spec.NodeName)
 	}
 	return nodes, nil
 }
 
-// address makes the Service for a node's pod, and waits until it has an address. It returns that with the
-// port.
+// address creates the Service for one node's server pod, waits for its address, and returns it as
+// host:port.
 func (t Test) address(ctx context.Context, node int) (string, error) {
 	service := t.service(node)
 	if err := t.Client.Create(ctx, service); err != nil {
-		return "", fmt.Errorf("making a Service: %w", err)
+		return "", fmt.Errorf("creating a Service: %w", err)
 	}
 	address := ""
-	err := await(ctx, t.Client, &corev1.ServiceList{}, service, func(now *corev1.Service) (bool, string) {
-		ready := meta.FindStatusCondition(now.Status.Conditions, v1alpha1.ConditionAddressReady)
+	err := await(ctx, t.Client, &corev1.ServiceList{}, service, func(current *corev1.Service) (bool, string) {
+		ready := meta.FindStatusCondition(current.Status.Conditions, v1alpha1.ConditionAddressReady)
 		switch {
 		case ready == nil:
-			return false, "no manager has looked at the Service: is range or services.enabled set?"
-		case ready.Status != metav1.ConditionTrue || len(now.Status.LoadBalancer.Ingress) == 0:
+			return false, "no manager has processed the Service; check that the chart value range or services.enabled is set"
+		case ready.Status != metav1.ConditionTrue || len(current.Status.LoadBalancer.Ingress) == 0:
 			return false, "the Service has no address: " + ready.Message
 		}
-		address = now.Status.LoadBalancer.Ingress[0].IP
+		address = current.Status.LoadBalancer.Ingress[0].IP
 		return true, ""
 	})
 	return net.JoinHostPort(address, strconv.Itoa(port+node)), err
@@ -197,9 +197,9 @@ func (t Test) address(ctx context.Context, node int) (string, error) {
 // outcome waits until a client pod has ended, and returns the addresses that did not answer it.
 func (t Test) outcome(ctx context.Context, pod *corev1.Pod) ([]string, error) {
 	var status corev1.PodStatus
-	err := await(ctx, t.Client, &corev1.PodList{}, pod, func(now *corev1.Pod) (bool, string) {
-		status = now.Status
-		return status.Phase == corev1.PodSucceeded || status.Phase == corev1.PodFailed, "its pod has not ended: " + status.Message
+	err := await(ctx, t.Client, &corev1.PodList{}, pod, func(current *corev1.Pod) (bool, string) {
+		status = current.Status
+		return status.Phase == corev1.PodSucceeded || status.Phase == corev1.PodFailed, "the client pod has not finished: " + status.Message
 	})
 	if err != nil {
 		return nil, err
@@ -214,21 +214,22 @@ func (t Test) outcome(ctx context.Context, pod *corev1.Pod) ([]string, error) {
 	return strings.Fields(ended.Message), nil
 }
 
-// await watches an object until done, which also says why not yet.
+// await watches an object until done returns true. Otherwise done returns the reason, which the
+// error includes.
 func await[T client.Object](ctx context.Context, api client.WithWatch, list client.ObjectList, object T, done func(T) (bool, string)) error {
-	why := "it is not there"
+	why := "the object does not exist"
 	for {
 		events, err := api.Watch(ctx, list, client.InNamespace(object.GetNamespace()), client.MatchingFields{"metadata.name": object.GetName()})
 		if err != nil {
 			return fmt.Errorf("watching %s: %w; %s", object.GetName(), err, why)
 		}
 		for event := range events.ResultChan() {
-			now, is := event.Object.(T)
-			if !is {
+			current, ok := event.Object.(T)
+			if !ok {
 				continue
 			}
 			var ready bool
-			if ready, why = done(now); ready {
+			if ready, why = done(current); ready {
 				events.Stop()
 				return nil
 			}

@@ -42,7 +42,7 @@ func migrated(addr string) func(*corev1.Service) {
 	}
 }
 
-func (s *setting) edit(name string, change func(*corev1.Service)) {
+func (s *fixture) edit(name string, change func(*corev1.Service)) {
 	s.t.Helper()
 	service := s.service(name)
 	change(service)
@@ -51,15 +51,15 @@ func (s *setting) edit(name string, change func(*corev1.Service)) {
 	}
 }
 
-func (s *setting) remove(name string) {
+func (s *fixture) remove(name string) {
 	s.t.Helper()
 	if err := s.api.Delete(s.t.Context(), web(name)); err != nil {
 		s.t.Fatal(err)
 	}
-	s.work(name)
+	s.settle(name)
 }
 
-func (s *setting) message(name string) string {
+func (s *fixture) message(name string) string {
 	s.t.Helper()
 	condition := meta.FindStatusCondition(s.service(name).Status.Conditions, v1alpha1.ConditionAddressReady)
 	if condition == nil {
@@ -68,15 +68,15 @@ func (s *setting) message(name string) string {
 	return condition.Message
 }
 
-func (s *setting) wantMessage(name, part string) {
+func (s *fixture) wantMessage(name, part string) {
 	s.t.Helper()
 	if got := s.message(name); !strings.Contains(got, part) {
-		s.t.Errorf("the condition of %s says %.300q, want %q in it", name, got, part)
+		s.t.Errorf("the condition of %s has the message %.300q, want %q in it", name, got, part)
 	}
 }
 
 // warnings drains the recorded events and returns the warnings.
-func (s *setting) warnings() string {
+func (s *fixture) warnings() string {
 	var all strings.Builder
 	for len(s.events.Events) > 0 {
 		if event := <-s.events.Events; strings.HasPrefix(event, corev1.EventTypeWarning) {
@@ -87,10 +87,10 @@ func (s *setting) warnings() string {
 }
 
 func TestRequestedAndPreviousAddressesComeFirst(t *testing.T) {
-	s := newSetting(t, "192.0.2.1-192.0.2.4")
+	s := newFixture(t, "192.0.2.1-192.0.2.4")
 	s.create(web("any"), web("pinned", pinned("192.0.2.1")), web("migrated", migrated("192.0.2.2")),
 		web("restored", annotated(v1alpha1.AnnotationAssignedAddresses, "192.0.2.3")), web("a/later", pinned("192.0.2.2")))
-	s.work("a/later", "any", "pinned", "migrated", "restored")
+	s.settle("a/later", "any", "pinned", "migrated", "restored")
 	s.want("pinned", "192.0.2.1")
 	s.want("migrated", "192.0.2.2")
 	s.want("restored", "192.0.2.3")
@@ -99,50 +99,50 @@ func TestRequestedAndPreviousAddressesComeFirst(t *testing.T) {
 }
 
 func TestServicesSwapAddresses(t *testing.T) {
-	s := newSetting(t, "192.0.2.1-192.0.2.2")
+	s := newFixture(t, "192.0.2.1-192.0.2.2")
 	s.create(web("one", pinned("192.0.2.1")), web("b/two", pinned("192.0.2.2")))
-	s.work("one", "b/two")
-	s.create(web("a/waiting"), web("a/rival", pinned("192.0.2.1,192.0.2.2")))
+	s.settle("one", "b/two")
+	s.create(web("a/waiting"), web("a/competing", pinned("192.0.2.1,192.0.2.2")))
 	s.edit("one", pinned("192.0.2.2"))
-	s.work("one", "b/two")
+	s.settle("one", "b/two")
 	s.want("one", "192.0.2.1")
 	s.wantCondition("one", metav1.ConditionFalse, ipam.ReasonAddressInUse)
 	s.edit("b/two", pinned("192.0.2.1"))
 	for range 2 {
-		s.work("a/waiting", "a/rival", "one", "a/rival", "b/two")
+		s.settle("a/waiting", "a/competing", "one", "a/competing", "b/two")
 	}
 	s.want("one", "192.0.2.2")
 	s.want("b/two", "192.0.2.1")
 }
 
-func TestASharingKeyJoinsAPinnedService(t *testing.T) {
+func TestSharingKeyJoinsPinnedService(t *testing.T) {
 	key := annotated("metallb.io/allow-shared-ip", "resolver")
 	t.Run("waiting together", func(t *testing.T) {
-		s := newSetting(t, "192.0.2.0/24")
+		s := newFixture(t, "192.0.2.0/24")
 		s.create(web("first", key), web("second", key, onPorts(53), pinned("192.0.2.25")))
-		s.work("first", "second")
+		s.settle("first", "second")
 		s.want("first", "192.0.2.25")
 		s.want("second", "192.0.2.25")
 		s.wantCondition("first", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	})
 	t.Run("one after the other", func(t *testing.T) {
-		s := newSetting(t, "192.0.2.0/24")
+		s := newFixture(t, "192.0.2.0/24")
 		s.create(web("first", key))
-		s.work("first")
+		s.settle("first")
 		s.create(web("second", key, onPorts(53), pinned("192.0.2.25")))
-		s.work("second", "first")
+		s.settle("second", "first")
 		s.want("first", "192.0.2.1")
 		s.wantCondition("second", metav1.ConditionFalse, "NotShared")
 		s.wantMessage("second", "shop/first")
 		s.edit("first", pinned("192.0.2.25"))
-		s.work("first", "second")
+		s.settle("first", "second")
 		s.want("first", "192.0.2.25")
 		s.wantCondition("second", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	})
 	t.Run("with the same port", func(t *testing.T) {
-		s := newSetting(t, "192.0.2.0/24")
+		s := newFixture(t, "192.0.2.0/24")
 		s.create(web("first", key), web("second", key, onPorts(80, 443)))
-		s.work("first", "second")
+		s.settle("first", "second")
 		s.want("second", "192.0.2.2")
 		s.wantCondition("second", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 		if got := s.warnings(); !strings.Contains(got, "80/TCP") {
@@ -151,12 +151,12 @@ func TestASharingKeyJoinsAPinnedService(t *testing.T) {
 	})
 }
 
-func TestAMigratedServiceKeepsItsAddress(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestMigratedServiceKeepsItsAddress(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	pool := annotated("metallb.io/address-pool", "home")
 	s.create(web("web", pool, migrated("192.0.2.77")), web("new", pool),
 		web("outside", annotated("metallb.io/allow-shared-ip", "key"), migrated("198.51.100.7")))
-	s.work("web", "new", "outside")
+	s.settle("web", "new", "outside")
 	s.want("web", "192.0.2.77")
 	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	s.wantMessage("web", "home")
@@ -165,7 +165,7 @@ func TestAMigratedServiceKeepsItsAddress(t *testing.T) {
 }
 
 func TestOnlyRequireDualStackNeedsBothFamilies(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+	s := newFixture(t, "192.0.2.0/24")
 	policy := func(policy corev1.IPFamilyPolicy) func(*corev1.Service) {
 		return func(s *corev1.Service) {
 			s.Spec.IPFamilyPolicy, s.Spec.IPFamilies = &policy, []corev1.IPFamily{corev1.IPv6Protocol, corev1.IPv4Protocol}
@@ -173,18 +173,18 @@ func TestOnlyRequireDualStackNeedsBothFamilies(t *testing.T) {
 	}
 	s.create(web("prefers", policy(corev1.IPFamilyPolicyPreferDualStack)), web("requires", policy(corev1.IPFamilyPolicyRequireDualStack)),
 		web("requests", policy(corev1.IPFamilyPolicyPreferDualStack), pinned("2001:db8::1")))
-	s.work("prefers")
+	s.settle("prefers")
 	s.wantCondition("prefers", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	if got := s.warnings(); got != "" {
 		t.Errorf("got the warnings %q", got)
 	}
-	s.work("requires", "requests")
+	s.settle("requires", "requests")
 	s.wantCondition("requires", metav1.ConditionFalse, ipam.ReasonNoRange)
 	s.wantCondition("requests", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
 }
 
-// refuse sets the status that directors write when they refuse a VirtualServer.
-func (s *setting) refuse(name, reason, message string) {
+// reject sets the status that directors write when they reject a VirtualServer.
+func (s *fixture) reject(name, reason, message string) {
 	s.t.Helper()
 	var vs v1alpha1.VirtualServer
 	if err := s.api.Get(s.t.Context(), keyOf(name), &vs); err != nil {
@@ -199,24 +199,24 @@ func (s *setting) refuse(name, reason, message string) {
 	}
 }
 
-func TestTheGatewayIsSkipped(t *testing.T) {
-	s := newSetting(t, "192.0.2.1-192.0.2.3")
-	s.waits = true
+func TestGatewayIsSkipped(t *testing.T) {
+	s := newFixture(t, "192.0.2.1-192.0.2.3")
+	s.paused = true
 	s.create(web("web"))
-	s.work("web")
-	s.refuse("web-192-0-2-1", v1alpha1.ReasonAddressReserved, "192.0.2.1 is a gateway of node lb-1")
-	s.work("web")
-	s.waits = false
+	s.settle("web")
+	s.reject("web-192-0-2-1", v1alpha1.ReasonAddressReserved, "192.0.2.1 is a gateway of node lb-1")
+	s.settle("web")
+	s.paused = false
 	s.create(web("next"))
-	s.work("web", "next")
+	s.settle("web", "next")
 	s.want("web", "192.0.2.2")
 	s.want("next", "192.0.2.3")
 
-	s.waits = true
+	s.paused = true
 	s.create(web("pinned", pinned("192.0.2.1")))
-	s.work("pinned")
-	s.refuse("pinned-192-0-2-1", v1alpha1.ReasonAddressReserved, "192.0.2.1 is a gateway of node lb-1")
-	s.work("pinned")
+	s.settle("pinned")
+	s.reject("pinned-192-0-2-1", v1alpha1.ReasonAddressReserved, "192.0.2.1 is a gateway of node lb-1")
+	s.settle("pinned")
 	s.wantCondition("pinned", metav1.ConditionFalse, ipam.ReasonAddressNotAllowed)
 	s.wantMessage("pinned", "gateway")
 }

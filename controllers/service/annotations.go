@@ -21,7 +21,8 @@ const (
 	ciliumSourcePolicy = "service.cilium.io/src-ranges-policy"
 )
 
-// dialect lists the Service annotations of one load balancer. Of several names for a setting, the first counts.
+// dialect lists the Service annotations of one load balancer. If a setting has several names, the
+// first takes precedence.
 type dialect struct {
 	// prefixes match all of the load balancer's annotations.
 	prefixes                  []string
@@ -33,13 +34,13 @@ type dialect struct {
 	harmless []string
 }
 
-// ours is always read, and comes before the others.
-var ours = dialect{
+// ownDialect is always read, and takes precedence over the others.
+var ownDialect = dialect{
 	prefixes:  []string{"lvs-operator.io/"},
 	addresses: []string{v1alpha1.AnnotationAddresses}, ranges: []string{v1alpha1.AnnotationRange}, shares: []string{v1alpha1.AnnotationShare},
 }
 
-// dialects are those of other load balancers, by their names.
+// dialects holds the annotations of other load balancers, by the names in --read-annotations.
 var dialects = map[string]dialect{
 	"metallb": {
 		prefixes:  []string{"metallb.io/", "metallb.universe.tf/"},
@@ -69,7 +70,7 @@ var dialects = map[string]dialect{
 	},
 }
 
-// Dialects are the load balancers whose annotations can be read, in order.
+// Dialects returns the names of the load balancers whose annotations can be read, sorted.
 func Dialects() []string { return slices.Sorted(maps.Keys(dialects)) }
 
 func hasAnyPrefix(name string, prefixes []string) bool {
@@ -88,7 +89,7 @@ func dialectOf(annotation string) string {
 
 // isRelevant reports whether the manager reads an annotation of Services, or warns about it.
 func isRelevant(annotation string) bool {
-	return hasAnyPrefix(annotation, ours.prefixes) || annotation == corev1.AnnotationLoadBalancerSourceRangesKey || dialectOf(annotation) != ""
+	return hasAnyPrefix(annotation, ownDialect.prefixes) || annotation == corev1.AnnotationLoadBalancerSourceRangesKey || dialectOf(annotation) != ""
 }
 
 // option is the value of a setting and the annotation that it comes from. Both are empty if it is not set.
@@ -108,7 +109,7 @@ func (o *option) read(service *corev1.Service, annotations []string) {
 
 // options are the settings in the annotations of a Service.
 type options struct {
-	addresses, named, share, shareWith option
+	addresses, rangeName, share, shareWith option
 	// restricted is set if the sharing key applies only to the namespaces in shareWith and the Service's own.
 	restricted bool
 }
@@ -116,13 +117,13 @@ type options struct {
 // optionsOf reads our annotations of a Service, and then those of the enabled dialects.
 func optionsOf(service *corev1.Service, enabled []string) options {
 	var o options
-	all := []dialect{ours}
+	all := []dialect{ownDialect}
 	for _, name := range enabled {
 		all = append(all, dialects[name])
 	}
 	for _, d := range all {
 		o.addresses.read(service, d.addresses)
-		o.named.read(service, d.ranges)
+		o.rangeName.read(service, d.ranges)
 		o.share.read(service, d.shares)
 		if len(d.shareWith) > 0 && slices.Contains(d.shares, o.share.annotation) {
 			o.restricted = true
@@ -145,7 +146,7 @@ func (o options) namespaces() []string {
 // honored returns the annotations of other load balancers that are in effect.
 func (o options) honored() []string {
 	var names []string
-	for _, set := range []option{o.addresses, o.named, o.share, o.shareWith} {
+	for _, set := range []option{o.addresses, o.rangeName, o.share, o.shareWith} {
 		if set.foreign() {
 			names = append(names, set.annotation)
 		}
@@ -182,14 +183,15 @@ func (o options) warnings(service *corev1.Service, enabled []string) []ipam.Prob
 	return warnings
 }
 
-// whyIgnored says why an annotation of another load balancer has no effect. It returns "" for all other annotations.
+// whyIgnored returns why an annotation of another load balancer has no effect, or "" for any other
+// annotation.
 func (o options) whyIgnored(name, value string, enabled []string) string {
 	owner := dialectOf(name)
 	d := dialects[owner]
 	switch {
 	case owner == "" || value == "" || hasAnyPrefix(name, d.harmless):
 		return ""
-	case name == kubeVIPIgnore: // This Service is ours, so it only keeps kube-vip away.
+	case name == kubeVIPIgnore: // This controller handles the Service, so the annotation only excludes kube-vip.
 		return ""
 	case name == ciliumSourcePolicy && (strings.EqualFold(value, "allow") || strings.EqualFold(value, "deny")):
 		return ""
@@ -197,7 +199,7 @@ func (o options) whyIgnored(name, value string, enabled []string) string {
 	for _, setting := range []struct {
 		names []string
 		set   option
-	}{{d.addresses, o.addresses}, {d.ranges, o.named}, {d.shares, o.share}, {d.shareWith, o.shareWith}} {
+	}{{d.addresses, o.addresses}, {d.ranges, o.rangeName}, {d.shares, o.share}, {d.shareWith, o.shareWith}} {
 		switch {
 		case !slices.Contains(setting.names, name):
 		case value == setting.set.value:

@@ -40,12 +40,12 @@ func TestAnnotationsOfOtherLoadBalancers(t *testing.T) {
 		"switched off":        {annotations: []string{"metallb.io/loadBalancerIPs", "192.0.2.7"}, unread: true, want: "192.0.2.1", warning: "metallb.io/loadBalancerIPs"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSetting(t, "192.0.2.0/24")
+			s := newFixture(t, "192.0.2.0/24")
 			if tc.unread {
-				s.made.Read = nil
+				s.controller.EnabledDialects = nil
 			}
 			s.create(web("web", annotated(tc.annotations...), func(s *corev1.Service) { s.Spec.LoadBalancerIP = tc.loadBalancerIP }))
-			s.work("web")
+			s.settle("web")
 			s.want("web", tc.want)
 			s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 			if got := s.warnings(); strings.Count(got, "\n") != min(len(tc.warning), 1) || !strings.Contains(got, tc.warning) {
@@ -55,25 +55,25 @@ func TestAnnotationsOfOtherLoadBalancers(t *testing.T) {
 	}
 }
 
-// TestKubeVIPsIgnore leaves a Service to a third load balancer, unless its class names this one.
-func TestKubeVIPsIgnore(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+// The annotation leaves a Service to a third load balancer, unless its class names this one.
+func TestKubeVIPIgnore(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	ignore := annotated("kube-vip.io/ignore", "true")
 	s.create(web("theirs", ignore), web("ours", ignore, func(s *corev1.Service) { s.Spec.LoadBalancerClass = new(v1alpha1.LoadBalancerClass) }))
-	s.work("theirs", "ours")
+	s.settle("theirs", "ours")
 	s.want("theirs")
 	s.want("ours", "192.0.2.1")
 }
 
-func TestCiliumsDenyList(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestCiliumDenyList(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	deny := func(ranges ...string) func(*corev1.Service) {
 		return func(s *corev1.Service) {
 			s.Annotations["service.cilium.io/src-ranges-policy"], s.Spec.LoadBalancerSourceRanges = "deny", ranges
 		}
 	}
 	s.create(web("some", deny("64.0.0.0/2", "192.0.0.0/3")), web("all", deny("0.0.0.0/1", "128.0.0.0/1")))
-	s.work("some", "all")
+	s.settle("some", "all")
 	if got, want := s.clients("some"), []string{"0.0.0.0/2", "128.0.0.0/2", "224.0.0.0/3"}; !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 		t.Errorf("the allowed clients are %v, want %v", got, want)
 	}

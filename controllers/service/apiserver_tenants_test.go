@@ -39,7 +39,7 @@ func newTestCluster(t *testing.T) testCluster {
 	t.Helper()
 	log.SetLogger(logr.Discard())
 	c := testCluster{apiserver.New(t), t}
-	furnish(t, c.Client)
+	install(t, c.Client)
 	directors, err := client.NewWithWatch(c.Config, client.Options{Scheme: c.Scheme})
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,8 @@ func (c testCluster) patch(object client.Object, patch string) {
 	c.must(c.Client.Patch(c.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))))
 }
 
-// await waits until a Service has a reason in its condition, and the given addresses if there are any.
+// await waits until a Service's condition has a reason, and its status has the addresses, if any
+// are given.
 func (c testCluster) await(name, reason string, addrs ...string) {
 	c.t.Helper()
 	var service corev1.Service
@@ -87,7 +88,7 @@ func (c testCluster) await(name, reason string, addrs ...string) {
 		service = corev1.Service{}
 		err := c.Client.Get(ctx, keyOf(name), &service)
 		condition := meta.FindStatusCondition(service.Status.Conditions, v1alpha1.ConditionAddressReady)
-		return condition != nil && condition.Reason == reason && (len(addrs) == 0 || textOf(ingress(&service)) == strings.Join(addrs, ",")), err
+		return condition != nil && condition.Reason == reason && (len(addrs) == 0 || formatList(ingress(&service)) == strings.Join(addrs, ",")), err
 	})
 	if err != nil {
 		c.t.Fatalf("%s has the status %.500s, want %s %v: %v", name, service.Status.String(), reason, addrs, err)
@@ -139,9 +140,9 @@ func TestEventsWakeWaitingServices(t *testing.T) {
 	}
 }
 
-// TestATenantNeitherStarvesNorExhaustsTheManager starts a manager on more annotations than its memory
-// limit holds, with each of the two ways in which informers get their first list.
-func TestATenantNeitherStarvesNorExhaustsTheManager(t *testing.T) {
+// The manager starts on more annotations than its memory limit holds, with each of the two ways in
+// which informers get their first list.
+func TestTenantNeitherStarvesNorExhaustsManager(t *testing.T) {
 	const services, memoryLimit = 1100, 256 << 20
 	c := newTestCluster(t)
 	large := strings.Repeat("x,", 125_000)
@@ -168,7 +169,7 @@ func TestATenantNeitherStarvesNorExhaustsTheManager(t *testing.T) {
 			if len(all.Items) > services/6 {
 				t.Errorf("%d Services got an address before the only one of another namespace", len(all.Items))
 			}
-			// The collector needs as much again.
+			// The garbage collector needs twice the live heap.
 			if bytes := peak(); bytes > memoryLimit/2 {
 				t.Errorf("the live heap reached %d MiB", bytes>>20)
 			} else {

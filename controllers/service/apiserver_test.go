@@ -24,19 +24,19 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 )
 
-var many = flag.Int("services", 300, "how many Services want an address at once")
+var serviceCount = flag.Int("services", 300, "number of Services that are created at once")
 
 const namespace = "lvs-operator-system"
 
-// TestTwoManagersGiveManyServicesAnAddressEach at once, with the rights of their Deployment. One of
-// them ends meanwhile.
-func TestTwoManagersGiveManyServicesAnAddressEach(t *testing.T) {
+// Two managers run concurrently with the RBAC rules of their Deployment, and one stops partway.
+func TestTwoManagersAllocateDistinctAddresses(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	s := apiserver.New(t)
-	furnish(t, s.Client)
+	install(t, s.Client)
 	directors, err := client.NewWithWatch(s.Config, client.Options{Scheme: s.Scheme})
 	if err != nil {
 		t.Fatal(err)
@@ -44,14 +44,14 @@ func TestTwoManagersGiveManyServicesAnAddressEach(t *testing.T) {
 	go announce(t.Context(), directors)
 
 	begin := time.Now()
-	for i := range *many {
+	for i := range *serviceCount {
 		service := web(fmt.Sprintf("web-%d", i))
 		service.UID = ""
 		if err := s.Client.Create(t.Context(), service); err != nil {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("%d Services are there after %s", *many, time.Since(begin).Round(time.Millisecond))
+	t.Logf("created %d Services in %s", *serviceCount, time.Since(begin).Round(time.Millisecond))
 	first, endFirst := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	mgr := newManager(t, s)
@@ -66,24 +66,24 @@ func TestTwoManagersGiveManyServicesAnAddressEach(t *testing.T) {
 	}
 	defer services.Stop()
 	tooLong := time.After(3 * time.Minute)
-	for len(users) < *many {
+	for len(users) < *serviceCount {
 		select {
 		case event := <-services.ResultChan():
-			service, is := event.Object.(*corev1.Service)
-			if !is {
+			service, ok := event.Object.(*corev1.Service)
+			if !ok {
 				t.Fatalf("watching Services: %+v", event.Object)
 			}
-			for _, of := range service.Status.LoadBalancer.Ingress {
-				if user := users[of.IP]; user != "" && user != service.Name {
-					t.Fatalf("%s is both %s's and %s's", of.IP, user, service.Name)
+			for _, entry := range service.Status.LoadBalancer.Ingress {
+				if user := users[entry.IP]; user != "" && user != service.Name {
+					t.Fatalf("%s is assigned to both %s and %s", entry.IP, user, service.Name)
 				}
-				users[of.IP] = service.Name
+				users[entry.IP] = service.Name
 			}
-			if len(users) == *many/3 {
+			if len(users) == *serviceCount/3 {
 				endFirst()
 			}
 		case <-tooLong:
-			t.Fatalf("%d of %d Services have an address; of the others one:\n%s", len(users), *many, missing(t, s.Client, users))
+			t.Fatalf("%d of %d Services have an address; one of the others:\n%s", len(users), *serviceCount, describeWaiting(t, s.Client, users))
 		}
 	}
 	t.Logf("all have an address after %s", time.Since(begin).Round(time.Millisecond))
@@ -93,8 +93,8 @@ func TestTwoManagersGiveManyServicesAnAddressEach(t *testing.T) {
 	}
 }
 
-// missing describes what there is of a Service that has no address.
-func missing(t *testing.T, api client.Client, users map[string]string) string {
+// describeWaiting describes the objects of one Service that has no address.
+func describeWaiting(t *testing.T, api client.Client, users map[string]string) string {
 	t.Helper()
 	for i := range len(users) + 1 {
 		name := fmt.Sprintf("web-%d", i)
@@ -116,7 +116,7 @@ func missing(t *testing.T, api client.Client, users map[string]string) string {
 	return ""
 }
 
-// newManager makes a manager that does not ask whether another one works.
+// newManager returns a manager without leader election.
 func newManager(t *testing.T, s *apiserver.Server) manager.Manager {
 	t.Helper()
 	rights := rest.CopyConfig(s.Config)
@@ -126,20 +126,23 @@ func newManager(t *testing.T, s *apiserver.Server) manager.Manager {
 		Groups:   []string{"system:authenticated", "system:serviceaccounts"},
 	}
 	mgr, err := manager.New(rights, manager.Options{
-		Scheme: s.Scheme, Metrics: server.Options{BindAddress: "0"}, Cache: Cached(), Controller: config.Controller{SkipNameValidation: new(true)},
+		Scheme: s.Scheme, Metrics: server.Options{BindAddress: "0"}, Cache: CacheOptions(), Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Controller{Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: true, Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now}
+	c := &Controller{
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: true, Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now,
+		Nodes: snapshot.NewNodeStore(),
+	}
 	if err := c.SetupWithManager(mgr); err != nil {
 		t.Fatal(err)
 	}
 	return mgr
 }
 
-// furnish makes a pool with addresses for Services, and the rights of managers.
-func furnish(t *testing.T, api client.Client) {
+// install creates a pool with a Service range, and the manager's RBAC rules.
+func install(t *testing.T, api client.Client) {
 	t.Helper()
 	objects := []client.Object{
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
@@ -155,15 +158,15 @@ func furnish(t *testing.T, api client.Client) {
 	}
 }
 
-// announce reports each VirtualServer as directors do that announce its address.
+// announce writes the status of each new VirtualServer as an announcing director would.
 func announce(ctx context.Context, api client.WithWatch) {
 	servers, err := api.Watch(ctx, &v1alpha1.VirtualServerList{})
 	if err != nil {
-		return // The test says that nobody gets an address.
+		return // The test then fails, because no Service gets an address.
 	}
 	defer servers.Stop()
 	for event := range servers.ResultChan() {
-		if vs, is := event.Object.(*v1alpha1.VirtualServer); is && event.Type == watch.Added {
+		if vs, ok := event.Object.(*v1alpha1.VirtualServer); ok && event.Type == watch.Added {
 			before := vs.DeepCopy()
 			vs.Status.Addresses = []v1alpha1.AddressStatus{{Address: string(vs.Spec.Addresses[0]), Director: "lb-1"}}
 			_ = api.Status().Patch(ctx, vs, client.MergeFrom(before))

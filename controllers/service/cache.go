@@ -19,6 +19,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
 
 const (
@@ -26,30 +27,31 @@ const (
 	pageSize = 16
 	// maxNameBytes exceeds every valid name and UID. The API server does not limit them in references.
 	maxNameBytes = 256
-	// stubMarker is the annotation that says why the cache holds only a stub of a Service. The API
-	// server accepts no annotation of this name.
+	// stubMarker is the annotation that explains why the cache holds only a stub of a Service. The
+	// API server accepts no annotation of this name.
 	stubMarker = "(oversized)"
 )
 
-// Cached returns the options of the manager's cache. Tenants decide the size of their objects, so the
-// cache keeps only the parts that the manager reads. A cached object must never be sent in an update.
-func Cached() cache.Options {
+// CacheOptions returns the options of the manager's cache. Tenants decide the size of their
+// objects, so the cache keeps only the parts that the manager reads. A cached object must never be
+// sent in an update.
+func CacheOptions() cache.Options {
 	byObject := cilium.CacheOptions()
-	byObject[&corev1.Service{}] = cache.ByObject{Transform: transform(trimService)}
-	byObject[&v1alpha1.VirtualServer{}] = cache.ByObject{Transform: transform(trimServer)}
-	byObject[&discoveryv1.EndpointSlice{}] = cache.ByObject{Transform: transform(trimSlice)}
-	byObject[&corev1.Namespace{}] = cache.ByObject{Transform: transform(trimNamespace)}
+	byObject[&corev1.Service{}] = cache.ByObject{Transform: inPlace(trimService)}
+	byObject[&v1alpha1.VirtualServer{}] = cache.ByObject{Transform: inPlace(trimServer)}
+	byObject[&discoveryv1.EndpointSlice{}] = cache.ByObject{Transform: inPlace(trimSlice)}
+	byObject[&corev1.Namespace{}] = cache.ByObject{Transform: inPlace(trimNamespace)}
 	transforms := map[reflect.Type]toolscache.TransformFunc{}
 	for object, options := range byObject {
 		transforms[reflect.TypeOf(object)] = options.Transform
 	}
 	return cache.Options{
 		DefaultTransform: cache.TransformStripManagedFields(), ByObject: byObject,
-		NewInformer: func(from toolscache.ListerWatcher, of runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
-			if trim := transforms[reflect.TypeOf(of)]; trim != nil {
-				from = listInPages(from, trim)
+		NewInformer: func(lw toolscache.ListerWatcher, kind runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+			if trim := transforms[reflect.TypeOf(kind)]; trim != nil {
+				lw = listInPages(lw, trim)
 			}
-			return toolscache.NewSharedIndexInformer(from, of, resync, by)
+			return toolscache.NewSharedIndexInformer(lw, kind, resync, indexers)
 		},
 	}
 }
@@ -91,14 +93,12 @@ func trimList(list runtime.Object, trim toolscache.TransformFunc) error {
 	return meta.SetList(list, items)
 }
 
-// transform adapts a function that trims an object in place. Trimming twice must change nothing more.
-func transform[T any](trim func(*T)) toolscache.TransformFunc {
-	return func(object any) (any, error) {
-		if typed, is := object.(*T); is {
-			trim(typed)
-		}
-		return object, nil
-	}
+// inPlace adapts a function that trims an object in place. The function must be idempotent.
+func inPlace[T any](trim func(*T)) toolscache.TransformFunc {
+	return ctrlmanager.Transform(func(object *T) *T {
+		trim(object)
+		return object
+	})
 }
 
 // identity returns the metadata of bounded size.
@@ -109,18 +109,19 @@ func identity(from *metav1.ObjectMeta) metav1.ObjectMeta {
 	}
 }
 
-// only returns the named entries of a map, clipped.
-func only(from map[string]string, names ...string) map[string]string {
+// pick returns the named entries of a map, truncated.
+func pick(from map[string]string, names ...string) map[string]string {
 	kept := map[string]string{}
 	for _, name := range names {
 		if value, found := from[name]; found {
-			kept[name] = clip(value, maxNameBytes)
+			kept[name] = truncate(value, maxNameBytes)
 		}
 	}
 	return kept
 }
 
-// isStub reports whether the cache has replaced an oversized Service by the little that is needed to refuse it.
+// isStub reports whether the cache has reduced an oversized Service to the fields needed to reject
+// it.
 func isStub(service *corev1.Service) bool { return service.Annotations[stubMarker] != "" }
 
 func trimService(service *corev1.Service) {
@@ -131,7 +132,7 @@ func trimService(service *corev1.Service) {
 	if spec.Type != corev1.ServiceTypeLoadBalancer {
 		*spec = corev1.ServiceSpec{Type: spec.Type}
 	} else if excess := oversize(service); excess != "" {
-		kept.Annotations = only(service.Annotations, v1alpha1.AnnotationAssignedAddresses, kubeVIPIgnore)
+		kept.Annotations = pick(service.Annotations, v1alpha1.AnnotationAssignedAddresses, kubeVIPIgnore)
 		kept.Annotations[stubMarker] = excess
 		*spec = corev1.ServiceSpec{Type: spec.Type, LoadBalancerClass: spec.LoadBalancerClass, IPFamilies: spec.IPFamilies}
 	} else {
@@ -152,7 +153,7 @@ func trimService(service *corev1.Service) {
 
 func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
-	kept.Labels = only(vs.Labels, v1alpha1.LabelService)
+	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
 	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" && len(owner.APIVersion)+len(owner.Name)+len(owner.UID) <= maxNameBytes {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
@@ -165,7 +166,7 @@ func trimServer(vs *v1alpha1.VirtualServer) {
 }
 
 func trimSlice(slice *discoveryv1.EndpointSlice) {
-	labels := only(slice.Labels, discoveryv1.LabelServiceName, discoveryv1.LabelManagedBy)
+	labels := pick(slice.Labels, discoveryv1.LabelServiceName, discoveryv1.LabelManagedBy)
 	slice.ObjectMeta = identity(&slice.ObjectMeta)
 	slice.Labels = labels
 	for i := range slice.Ports {
@@ -176,7 +177,7 @@ func trimSlice(slice *discoveryv1.EndpointSlice) {
 		kept := discoveryv1.Endpoint{Addresses: slices.Clone(endpoint.Addresses[:min(1, len(endpoint.Addresses))]), Conditions: endpoint.Conditions, NodeName: endpoint.NodeName}
 		if pod := endpoint.TargetRef; pod != nil && pod.Kind == "Pod" {
 			kept.TargetRef = &corev1.ObjectReference{
-				Kind: "Pod", Namespace: clip(pod.Namespace, 64), Name: clip(pod.Name, maxNameBytes), UID: types.UID(clip(string(pod.UID), 64)),
+				Kind: "Pod", Namespace: truncate(pod.Namespace, 64), Name: truncate(pod.Name, maxNameBytes), UID: types.UID(truncate(string(pod.UID), 64)),
 			}
 		}
 		slice.Endpoints[i] = kept

@@ -10,8 +10,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-func TestTheManagerFindsCiliumInAnotherNamespace(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestCiliumIsFoundInAnotherNamespace(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	s.create(web("web"), endpoints("10.244.1.7", true), &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "network", Name: "cilium-config"},
 		Data:       map[string]string{"install-no-conntrack-iptables-rules": "true"},

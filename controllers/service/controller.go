@@ -1,5 +1,9 @@
-// Package service gives Services of type LoadBalancer their addresses, and has directors serve them:
-// it makes a VirtualServer for each address. internal/ipam decides, one write after the other.
+// Package service allocates addresses to Services of type LoadBalancer, and creates a VirtualServer
+// for each address.
+//
+// Start with Controller.Reconcile. It reads a Service (request.go), gets the next step from
+// internal/ipam (planner.go), performs that write (writes.go), and repeats until no step is left.
+// It then reports the result in a condition and in events (report.go).
 package service
 
 import (
@@ -9,7 +13,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,200 +27,201 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// Controller gives Services addresses.
+// Controller allocates addresses to Services.
 type Controller struct {
-	// Client reads from a cache. Live asks the API server at each call.
+	// Client reads from the cache, and Live from the API server.
 	Client client.Client
 	Live   client.Reader
-	// WithoutClass says that Services without a class are ours too.
+	// WithoutClass makes the controller handle Services without a loadBalancerClass too.
 	WithoutClass bool
-	// ExtraClasses are further values of loadBalancerClass that the controller serves.
+	// ExtraClasses are additional values of loadBalancerClass that the controller handles.
 	ExtraClasses []string
-	// Read names the load balancers whose annotations count too: some of Dialects.
-	Read   []string
-	Events events.EventRecorder
-	Now    func() time.Time
-	// Cluster knows the addresses of nodes. The controller keeps it up to date.
-	Cluster *snapshot.Cluster
+	// EnabledDialects lists the other load balancers whose annotations apply. See Dialects.
+	EnabledDialects []string
+	Events          events.EventRecorder
+	Now             func() time.Time
+	// Nodes holds the addresses of nodes. The controller keeps it up to date.
+	Nodes *snapshot.NodeStore
 
-	ledger   *ledger
+	claims   *claimCache
 	planner  *planner
-	occupied occupied
-	mu       sync.Mutex
-	// warned has the hashes of the problems that events have reported, for each Service that has any.
-	warned  map[types.NamespacedName][]uint64
-	written map[types.NamespacedName]*written
+	occupied occupiedSet
+	// Only the controller's single worker uses the following fields.
+	//
+	// warned holds, for each Service, the hashes of the problems that events have reported.
+	warned   map[types.NamespacedName][]uint64
+	statuses map[types.NamespacedName]*statusRecord
 }
 
-// reasonNameInUse: a VirtualServer that a user has made has the name that one of a Service needs.
+// reasonNameInUse means that a user's VirtualServer has the name that a Service's VirtualServer
+// needs.
 const reasonNameInUse = "NameInUse"
 
 const (
-	// mostSteps bounds what one turn of a Service does: another turn goes on.
-	mostSteps = 64
-	// stuck is how long the manager waits for a user to change what is in the way.
-	stuck = time.Minute
-	// again is how soon a write is tried again that met another version than it started from: a
-	// cache will have it by then.
-	again = 100 * time.Millisecond
+	// maxSteps limits the writes of one reconcile. The next reconcile continues.
+	maxSteps = 64
+	// blockedRetryInterval is the delay before a step that needs a user's action is retried.
+	blockedRetryInterval = time.Minute
+	// conflictRetryInterval is the delay after a write conflict, which lets the cache catch up.
+	conflictRetryInterval = 100 * time.Millisecond
 )
 
-// Reconcile carries out the steps that are due for one Service.
+// Reconcile performs the pending steps of one Service.
 func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	if request == replanRequest {
-		return reconcile.Result{}, c.planner.refresh(ctx, c.book)
+		return reconcile.Result{}, c.planner.refresh(ctx, c.allocator)
 	}
 	result, err := c.reconcile(ctx, request.NamespacedName)
-	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) || errors.Is(err, errBehind) {
-		return reconcile.Result{RequeueAfter: again}, nil
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) || errors.Is(err, errStaleCache) {
+		return reconcile.Result{RequeueAfter: conflictRetryInterval}, nil
 	}
 	return result, err
 }
 
 func (c *Controller) reconcile(ctx context.Context, name types.NamespacedName) (reconcile.Result, error) {
-	of, err := c.read(ctx, c.Client, name, client.MatchingFields{serviceIndex: name.Name})
-	if err == nil && of.service != nil && isStub(of.service) && len(c.ledger.heldBy(name)) > 0 {
-		of, err = c.readLive(ctx, name)
+	view, err := c.read(ctx, c.Client, name, client.MatchingFields{serviceIndex: name.Name})
+	if err == nil && view.service != nil && isStub(view.service) && len(c.claims.heldBy(name)) > 0 {
+		view, err = c.readLive(ctx, name)
 	}
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	c.avoidReserved(of)
-	book, err := c.book(ctx)
+	c.avoidReserved(view)
+	allocator, err := c.allocator(ctx)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	for range mostSteps {
-		step, problems, err := c.planner.next(ctx, book, of.state(c))
+	for range maxSteps {
+		step, problems, err := c.planner.next(ctx, allocator, view.state(c))
 		if err != nil {
 			return reconcile.Result{}, err
 		}
-		if step.Do.Takes() && !of.live {
-			// A cache may miss the Service, or that it was made again.
-			if of, err = c.readLive(ctx, name); err != nil {
+		if step.Action.Destructive() && !view.live {
+			// The cache may lack the Service, or its recreation.
+			if view, err = c.readLive(ctx, name); err != nil {
 				return reconcile.Result{}, err
 			}
 			continue
 		}
-		problems = slices.Concat(of.problems, problems, of.reservedProblems())
-		if step.Do == ipam.Nothing {
-			return c.finish(ctx, book, of, problems)
+		problems = slices.Concat(view.problems, problems, view.reservedProblems())
+		if step.Action == ipam.Nothing {
+			return c.finish(ctx, allocator, view, problems)
 		}
-		err = c.carryOut(ctx, of, step)
-		if blocked, is := errors.AsType[stuckError](err); is {
-			return reconcile.Result{RequeueAfter: stuck}, c.tell(ctx, book, of, append(problems, blocked.Problem))
+		err = c.perform(ctx, view, step)
+		if blocked, ok := errors.AsType[blockedError](err); ok {
+			return reconcile.Result{RequeueAfter: blockedRetryInterval}, c.report(ctx, allocator, view, append(problems, blocked.Problem))
 		}
 		if err != nil {
 			return reconcile.Result{}, err
 		}
 	}
-	return reconcile.Result{RequeueAfter: again}, nil
+	return reconcile.Result{RequeueAfter: conflictRetryInterval}, nil
 }
 
-// finish does what is left when a Service has the addresses that it can have.
-func (c *Controller) finish(ctx context.Context, book ipam.Allocator, of *objects, problems []ipam.Problem) (reconcile.Result, error) {
-	if err := c.tell(ctx, book, of, problems); err != nil || of.service == nil {
+// finish reports on a Service that has no step left.
+func (c *Controller) finish(ctx context.Context, allocator ipam.Allocator, view *serviceView, problems []ipam.Problem) (reconcile.Result, error) {
+	if err := c.report(ctx, allocator, view, problems); err != nil || view.service == nil {
 		return reconcile.Result{}, err
 	}
-	c.occupied.forget(of.answered())
+	c.occupied.forget(view.announced())
 	if slices.ContainsFunc(problems, func(p ipam.Problem) bool { return p.Reason == ipam.ReasonPortInUse }) {
-		return reconcile.Result{RequeueAfter: stuck}, nil // No event marks the end of a port's reservation.
+		return reconcile.Result{RequeueAfter: blockedRetryInterval}, nil // No event marks the end of a port's reservation.
 	}
-	return reconcile.Result{}, c.dropFinalizer(ctx, of.service)
+	return reconcile.Result{}, c.dropFinalizer(ctx, view.service)
 }
 
-// objects are those of one Service. What is written is put back here.
-type objects struct {
+// serviceView holds a Service and its VirtualServers. Each write stores its result here.
+type serviceView struct {
 	name types.NamespacedName
-	// service is nil if there is none.
+	// service is nil if the Service does not exist.
 	service *corev1.Service
 	servers map[netip.Addr]*v1alpha1.VirtualServer
-	// live says that all of it comes from the API server itself.
+	// live is set if the objects were read from the API server, bypassing the cache.
 	live bool
-	// proxied says why connections are left to the cluster's own proxy; empty if they are not.
-	proxied string
-	// besideProxy are the pools in which that proxy serves the internal clients alone.
-	besideProxy map[string]bool
-	// problems are what cannot be understood of what the Service asks for.
+	// proxyReason is why connections are left to the cluster's service proxy, or empty.
+	proxyReason string
+	// proxyPools are the pools in which that proxy handles only the clients inside the cluster.
+	proxyPools map[string]bool
+	// problems are the invalid parts of the Service's request.
 	problems []ipam.Problem
 }
 
-// read reads a Service and its VirtualServers, which are those of its namespace that made selects.
-func (c *Controller) read(ctx context.Context, reader client.Reader, name types.NamespacedName, made client.ListOption) (*objects, error) {
-	of := &objects{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}}
+// read reads a Service, and the VirtualServers in its namespace that match filter.
+func (c *Controller) read(ctx context.Context, reader client.Reader, name types.NamespacedName, filter client.ListOption) (*serviceView, error) {
+	view := &serviceView{name: name, servers: map[netip.Addr]*v1alpha1.VirtualServer{}}
 	var service corev1.Service
 	err := reader.Get(ctx, name, &service)
 	if client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("reading Service %s: %w", name, err)
 	}
 	if err == nil {
-		of.service = &service
-		if of.besideProxy, err = c.poolsBesideProxy(ctx, &service); err != nil {
+		view.service = &service
+		if view.proxyPools, err = c.internalProxyPools(ctx, &service); err != nil {
 			return nil, err
 		}
-		if of.proxied, err = c.whyProxied(ctx, &service); err != nil {
+		if view.proxyReason, err = c.whyProxied(ctx, &service); err != nil {
 			return nil, err
 		}
 	}
 	var servers v1alpha1.VirtualServerList
-	if err := reader.List(ctx, &servers, client.InNamespace(name.Namespace), made); err != nil {
+	if err := reader.List(ctx, &servers, client.InNamespace(name.Namespace), filter); err != nil {
 		return nil, fmt.Errorf("listing the VirtualServers of Service %s: %w", name, err)
 	}
 	for i := range servers.Items {
-		if addr, is := generatedFor(&servers.Items[i]); is && servers.Items[i].DeletionTimestamp == nil {
-			of.servers[addr] = &servers.Items[i]
+		if addr, ok := generatedFor(&servers.Items[i]); ok && servers.Items[i].DeletionTimestamp == nil {
+			view.servers[addr] = &servers.Items[i]
 		}
 	}
-	return of, nil
+	return view, nil
 }
 
-// readLive asks the API server itself, for the claims of the Service's addresses too.
-func (c *Controller) readLive(ctx context.Context, name types.NamespacedName) (*objects, error) {
-	of, err := c.read(ctx, c.Live, name, client.MatchingLabels{v1alpha1.LabelService: name.Name})
+// readLive is like read, but bypasses the cache, and refreshes the Service's AddressClaims too.
+func (c *Controller) readLive(ctx context.Context, name types.NamespacedName) (*serviceView, error) {
+	view, err := c.read(ctx, c.Live, name, client.MatchingLabels{v1alpha1.LabelService: name.Name})
 	if err != nil {
 		return nil, err
 	}
-	of.live = true
-	for _, addr := range slices.Concat(c.ledger.heldBy(name), slices.Collect(maps.Keys(of.servers))) {
+	view.live = true
+	for _, addr := range slices.Concat(c.claims.heldBy(name), slices.Collect(maps.Keys(view.servers))) {
 		var claim v1alpha1.AddressClaim
 		err := c.Live.Get(ctx, types.NamespacedName{Name: v1alpha1.AddressClaimName(addr)}, &claim)
 		if client.IgnoreNotFound(err) != nil {
-			return nil, fmt.Errorf("reading the claim of %s: %w", addr, err)
+			return nil, fmt.Errorf("reading the AddressClaim of %s: %w", addr, err)
 		}
 		if err == nil {
-			c.ledger.set(&claim, true)
+			c.claims.set(&claim, true)
 		}
 	}
-	return of, nil
+	return view, nil
 }
 
-// state is what the decision goes by.
-func (of *objects) state(c *Controller) ipam.State {
-	state := ipam.State{Name: of.name, Serving: map[netip.Addr]ipam.Serving{}}
-	of.problems = nil
-	held := c.ledger.heldBy(of.name)
-	if of.service != nil {
-		state.Noted = noted(of.service)
-		// What somebody else gave the Service is not ours to take away.
-		state.Shown = slices.DeleteFunc(of.given(), func(addr netip.Addr) bool { return !slices.Contains(held, addr) })
-		if c.isOurs(of.service) {
-			state.Service, of.problems = requestOf(of.service, c.Read)
+// state returns the allocator's input, and resets view.problems.
+func (view *serviceView) state(c *Controller) ipam.State {
+	state := ipam.State{Name: view.name, Servers: map[netip.Addr]ipam.Server{}}
+	view.problems = nil
+	held := c.claims.heldBy(view.name)
+	if view.service != nil {
+		state.Recorded = recordedAddresses(view.service)
+		// Addresses that another load balancer assigned must not be removed.
+		state.Published = slices.DeleteFunc(view.published(), func(addr netip.Addr) bool { return !slices.Contains(held, addr) })
+		if c.manages(view.service) {
+			state.Service, view.problems = requestOf(view.service, c.EnabledDialects)
 		}
 	}
 	if state.Service != nil && state.Service.Frozen {
-		if problem := refusesAll(of.service, c.ledger.portCount(state.Service)); problem != nil {
-			state.Service, of.problems = nil, []ipam.Problem{*problem}
+		if problem := sourceRangeProblem(view.service, c.claims.portCount(state.Service)); problem != nil {
+			state.Service, view.problems = nil, []ipam.Problem{*problem}
 		}
 	}
 	if state.Service != nil {
-		of.problems = append(of.problems, of.misdelivery()...)
+		view.problems = append(view.problems, view.forwardingProblems()...)
 	}
-	for addr, vs := range of.servers {
-		_, its, _ := serving(vs)
+	for addr, vs := range view.servers {
+		server := serverState(vs, addr)
 		if state.Service != nil {
-			its.Outdated = update(vs.DeepCopy(), of.serverOf(addr, vs.Spec.DirectorPoolName, its.Ports))
+			server.Outdated = update(vs.DeepCopy(), view.desiredServer(addr, vs.Spec.DirectorPoolName, server.Ports))
 		}
-		state.Serving[addr] = its
+		state.Servers[addr] = server
 	}
 	return state
 }

@@ -19,42 +19,43 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// Counter writes into the status of each DirectorPool how many addresses Services have.
+// Counter writes the usage of the Service ranges into the status of each DirectorPool.
 type Counter struct {
 	Client client.Client
 	Now    func() time.Time
 
-	// counted is when each DirectorPool's were counted last.
+	// counted holds the time of each pool's last count.
 	counted map[string]time.Time
 }
 
-// countEvery is how often they are counted at most: thousands of Services at once change a count each.
-const countEvery = time.Second
+// countInterval is the minimum time between two counts of a pool. Thousands of Services may be
+// created at once.
+const countInterval = time.Second
 
-// SetupWithManager starts the controller with the manager.
+// SetupWithManager registers the controller.
 func (c *Counter) SetupWithManager(mgr manager.Manager) error {
 	c.Client = client.WithFieldOwner(c.Client, fieldManager)
-	its := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
-		claim, is := object.(*v1alpha1.AddressClaim)
-		if !is {
+	ofPool := handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
+		claim, ok := object.(*v1alpha1.AddressClaim)
+		if !ok {
 			return nil
 		}
 		return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: claim.Spec.DirectorPoolName}}}
 	})
 	err := builder.ControllerManagedBy(mgr).Named("counts").
 		WithOptions(controller.Options{MaxConcurrentReconciles: 1}).
-		For(&v1alpha1.DirectorPool{}).Watches(&v1alpha1.AddressClaim{}, its).
+		For(&v1alpha1.DirectorPool{}).Watches(&v1alpha1.AddressClaim{}, ofPool).
 		Complete(c)
 	if err != nil {
-		return fmt.Errorf("making the controller of counts: %w", err)
+		return fmt.Errorf("creating the range usage controller: %w", err)
 	}
 	return nil
 }
 
-// Reconcile counts for one DirectorPool.
+// Reconcile updates the status of one DirectorPool.
 func (c *Counter) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	if since := c.Now().Sub(c.counted[request.Name]); since < countEvery {
-		return reconcile.Result{RequeueAfter: countEvery - since}, nil
+	if since := c.Now().Sub(c.counted[request.Name]); since < countInterval {
+		return reconcile.Result{RequeueAfter: countInterval - since}, nil
 	}
 	if c.counted == nil {
 		c.counted = map[string]time.Time{}
@@ -79,16 +80,16 @@ func (c *Counter) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	return reconcile.Result{}, nil
 }
 
-// countsOf counts the addresses of a pool's entries for Services.
+// countsOf counts the total and the used addresses in each Service range of a pool.
 func countsOf(pool *v1alpha1.DirectorPool, all []v1alpha1.AddressClaim) v1alpha1.DirectorPoolStatus {
 	var status v1alpha1.DirectorPoolStatus
 	total, used := int64(0), int32(0)
 	for i := range pool.Spec.Allow {
 		rule := &pool.Spec.Allow[i]
-		if rule.Services != v1alpha1.ServicesAutomatic && rule.Services != v1alpha1.ServicesOnRequest {
+		if !forServices(rule) {
 			continue
 		}
-		ranges, of := plan.ParseRanges(rule.Addresses), v1alpha1.RangeStatus{Name: rule.Name}
+		ranges, usage := plan.ParseRanges(rule.Addresses), v1alpha1.RangeStatus{Name: rule.Name}
 		size := int64(0)
 		for _, r := range ranges {
 			size = min(size+r.Size(), math.MaxInt32)
@@ -96,12 +97,12 @@ func countsOf(pool *v1alpha1.DirectorPool, all []v1alpha1.AddressClaim) v1alpha1
 		for j := range all {
 			addr := parseList(string(all[j].Spec.Address))
 			if len(all[j].Spec.Holders) > 0 && all[j].Spec.DirectorPoolName == pool.Name && len(addr) == 1 && ranges.Contains(addr[0]) {
-				of.Used++
+				usage.Used++
 			}
 		}
-		of.Addresses = int32(size)
-		total, used = total+size, used+of.Used
-		status.Ranges = append(status.Ranges, of)
+		usage.Addresses = int32(size)
+		total, used = total+size, used+usage.Used
+		status.Ranges = append(status.Ranges, usage)
 	}
 	if len(status.Ranges) > 0 {
 		status.Used = fmt.Sprintf("%d/%d", used, total)

@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// reasonTooLong: a Service exceeds one of the limits below.
+// reasonTooLong means that a Service exceeds one of the limits below.
 const reasonTooLong = "TooLong"
 
 // The limits of a Service. Those of ports, ranges and the key are also those of the API types.
@@ -22,8 +22,8 @@ const (
 	maxRangesTimesPorts        = 16384
 	// maxRequested limits the entries of a list of requested addresses.
 	maxRequested = 1024
-	// maxNoteBytes exceeds every annotation of assigned addresses that the manager writes.
-	maxNoteBytes = 256
+	// maxRecordBytes exceeds every annotation of assigned addresses that the manager writes.
+	maxRecordBytes = 256
 	// maxTextBytes limits the free text that the cache holds for a Service, as counted by textSize.
 	maxTextBytes = 32 << 10
 	// entryBytes is what textSize adds for each entry of a list or map, which takes memory even if it is empty.

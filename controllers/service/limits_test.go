@@ -30,33 +30,33 @@ func manyRanges(n int) func(*corev1.Service) {
 	}
 }
 
-func TestAllPortsUpToTheLimitAreServed(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestPortLimit(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	s.create(web("most", manyPorts(1024), manyRanges(16)), web("more", manyPorts(1025)))
-	s.work("most", "more")
+	s.settle("most", "more")
 	s.wantCondition("most", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	s.wantCondition("more", metav1.ConditionFalse, reasonTooLong)
 	if most, more := len(s.ports("most")), len(s.ports("more")); most != 1024 || more != 0 {
-		t.Errorf("%d and %d ports are served, want 1024 and 0", most, more)
+		t.Errorf("%d and %d ports are forwarded, want 1024 and 0", most, more)
 	}
 }
 
-func TestAServiceThatOutgrowsALimitKeepsWhatItHas(t *testing.T) {
+func TestOversizedServiceKeepsAddressAndPorts(t *testing.T) {
 	for name, change := range map[string]func(*corev1.Service){
 		"ports":              manyPorts(1025),
 		"ranges times ports": func(s *corev1.Service) { manyPorts(1024)(s); manyRanges(64)(s) },
 		"annotations":        annotated(v1alpha1.AnnotationAddresses, strings.Repeat("192.0.2.9,", 12000)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSetting(t, "192.0.2.0/24")
+			s := newFixture(t, "192.0.2.0/24")
 			s.create(web("web", manyRanges(1)))
-			s.work("web")
+			s.settle("web")
 			s.edit("web", change)
-			s.work("web")
+			s.settle("web")
 			s.want("web", "192.0.2.1")
 			s.wantCondition("web", metav1.ConditionFalse, reasonTooLong)
 			if got := s.ports("web"); !slices.Equal(got, []int32{80}) {
-				t.Errorf("%d ports are served, want port 80 alone", len(got))
+				t.Errorf("%d ports are forwarded, want only port 80", len(got))
 			}
 			if got, want := len(s.clients("web")), len(s.service("web").Spec.LoadBalancerSourceRanges); got != want {
 				t.Errorf("the VirtualServer has %d source ranges, want %d", got, want)
@@ -65,11 +65,11 @@ func TestAServiceThatOutgrowsALimitKeepsWhatItHas(t *testing.T) {
 	}
 }
 
-func TestABadAnnotationCausesOneShortWarning(t *testing.T) {
+func TestBadAnnotationCausesOneShortWarning(t *testing.T) {
 	for _, text := range []string{strings.Repeat("x,", 500), strings.Repeat("x", 20000)} {
-		s := newSetting(t, "192.0.2.0/24")
+		s := newFixture(t, "192.0.2.0/24")
 		s.create(web("web", pinned(text)))
-		s.work("web")
+		s.settle("web")
 		if got := s.warnings(); strings.Count(got, "\n") != 1 || len(got) > 1024 {
 			t.Errorf("got %d warnings of %d bytes in all", strings.Count(got, "\n"), len(got))
 		}

@@ -14,29 +14,30 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// avoided is for how long new Services pass over an address that another host answered for.
-const avoided = time.Hour
+// avoidDuration is how long new Services skip an address that another host answered for.
+const avoidDuration = time.Hour
 
-// occupied remembers such addresses: directors tell of one only while a VirtualServer has it. A new manager
-// finds them again, which costs a Service some seconds for each. Its methods may be called concurrently.
-type occupied struct {
+// occupiedSet remembers the addresses of other hosts, because directors report one only while a
+// VirtualServer lists it. A new manager rediscovers them, which delays a Service by a few seconds
+// for each. It is safe for concurrent use.
+type occupiedSet struct {
 	mu    sync.Mutex
 	found map[netip.Addr]time.Time
 }
 
 // add reports whether the address is new.
-func (o *occupied) add(addr netip.Addr, now time.Time) bool {
+func (o *occupiedSet) add(addr netip.Addr, now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.found == nil {
 		o.found = map[netip.Addr]time.Time{}
 	}
-	_, known := o.found[addr]
+	_, cached := o.found[addr]
 	o.found[addr] = now
-	return !known
+	return !cached
 }
 
-func (o *occupied) forget(addrs []netip.Addr) {
+func (o *occupiedSet) forget(addrs []netip.Addr) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, addr := range addrs {
@@ -44,11 +45,11 @@ func (o *occupied) forget(addrs []netip.Addr) {
 	}
 }
 
-// at returns those that are avoided at a time.
-func (o *occupied) at(now time.Time) map[netip.Addr]bool {
+// at returns the addresses to avoid at the given time.
+func (o *occupiedSet) at(now time.Time) map[netip.Addr]bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	maps.DeleteFunc(o.found, func(_ netip.Addr, at time.Time) bool { return now.Sub(at) >= avoided })
+	maps.DeleteFunc(o.found, func(_ netip.Addr, at time.Time) bool { return now.Sub(at) >= avoidDuration })
 	all := make(map[netip.Addr]bool, len(o.found))
 	for addr := range o.found {
 		all[addr] = true
@@ -56,7 +57,8 @@ func (o *occupied) at(now time.Time) map[netip.Addr]bool {
 	return all
 }
 
-// occupiedChanged takes in the addresses that a director has newly found another host at, and names their Services.
+// occupiedChanged records the addresses at which a director has newly found another host, and
+// returns their Services.
 func (c *Controller) occupiedChanged(before, after *v1alpha1.Director) []types.NamespacedName {
 	if after == nil {
 		return nil
@@ -67,17 +69,17 @@ func (c *Controller) occupiedChanged(before, after *v1alpha1.Director) []types.N
 		if err == nil && (before == nil || !slices.Contains(before.Status.OccupiedAddresses, text)) {
 			c.occupied.add(addr, c.Now())
 			c.planner.invalidate()
-			names = append(names, c.ledger.holdersOf(addr)...)
+			names = append(names, c.claims.holdersOf(addr)...)
 		}
 	}
 	return names
 }
 
-// reserved returns why directors refuse addresses of a Service as reserved. Only directors know some
-// of these addresses, such as their gateways.
-func (of *objects) reserved() map[netip.Addr]string {
+// reserved returns the messages with which directors reject addresses of a Service as reserved.
+// Only directors know some of these addresses, such as their gateways.
+func (view *serviceView) reserved() map[netip.Addr]string {
 	messages := map[netip.Addr]string{}
-	for addr, vs := range of.servers {
+	for addr, vs := range view.servers {
 		if accepted := meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionAccepted); accepted != nil && accepted.Reason == v1alpha1.ReasonAddressReserved {
 			messages[addr] = accepted.Message
 		}
@@ -86,18 +88,18 @@ func (of *objects) reserved() map[netip.Addr]string {
 }
 
 // avoidReserved treats the reserved addresses of a Service as occupied, so that it gets the next address.
-func (c *Controller) avoidReserved(of *objects) {
-	for addr := range of.reserved() {
-		if slices.Contains(c.ledger.holdersOf(addr), of.name) && c.occupied.add(addr, c.Now()) {
+func (c *Controller) avoidReserved(view *serviceView) {
+	for addr := range view.reserved() {
+		if slices.Contains(c.claims.holdersOf(addr), view.name) && c.occupied.add(addr, c.Now()) {
 			c.planner.invalidate()
 		}
 	}
 }
 
-// reservedProblems reports the reserved addresses that a Service stays with.
-func (of *objects) reservedProblems() []ipam.Problem {
+// reservedProblems reports the reserved addresses that a Service still holds.
+func (view *serviceView) reservedProblems() []ipam.Problem {
 	var problems []ipam.Problem
-	for _, message := range slices.Sorted(maps.Values(of.reserved())) {
+	for _, message := range slices.Sorted(maps.Values(view.reserved())) {
 		problems = append(problems, ipam.Problem{Reason: ipam.ReasonAddressNotAllowed, Message: message})
 	}
 	return problems

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// replanDelay collects the events that outdate a plan.
+	// replanDelay batches the events that invalidate a plan.
 	replanDelay = 250 * time.Millisecond
 	// provisionalInterval is the lifetime of a plan whose own execution can help a waiting request.
 	provisionalInterval = time.Second
@@ -32,7 +32,7 @@ var replanRequest = reconcile.Request{}
 // Services whose outcome has changed. Only invalidate may be called outside the controller's one worker.
 type planner struct {
 	reader client.Reader
-	ledger *ledger
+	claims *claimCache
 	// parse returns the request of a Service, or nil if it has none.
 	parse func(*corev1.Service) *ipam.Service
 	// queue is nil until the controller starts.
@@ -40,7 +40,7 @@ type planner struct {
 
 	plan     ipam.Plan
 	outdated atomic.Bool
-	// parsed saves parsing a Service again until it changes.
+	// parsed caches the request of each Service until the Service changes.
 	parsed map[types.NamespacedName]parsedRequest
 }
 
@@ -65,38 +65,38 @@ func (p *planner) invalidate() {
 }
 
 // next returns the next step of a Service. It computes a new plan if the step depends on an outdated one.
-func (p *planner) next(ctx context.Context, book ipam.Allocator, state ipam.State) (decision, []ipam.Problem, error) {
+func (p *planner) next(ctx context.Context, allocator ipam.Allocator, state ipam.State) (decision, []ipam.Problem, error) {
 	plan := p.plan
 	if p.outdated.Load() {
 		plan = ipam.Plan{}
 	}
-	step, problems := p.ledger.next(book, state, plan)
-	if step.Do != ipam.Replan {
+	step, problems := p.claims.next(allocator, state, plan)
+	if step.Action != ipam.Replan {
 		return step, problems, nil
 	}
-	if err := p.replan(ctx, book, state.Service); err != nil {
+	if err := p.replan(ctx, allocator, state.Service); err != nil {
 		return decision{}, nil, err
 	}
-	if step, problems = p.ledger.next(book, state, p.plan); step.Do == ipam.Replan {
-		return decision{}, nil, errBehind
+	if step, problems = p.claims.next(allocator, state, p.plan); step.Action == ipam.Replan {
+		return decision{}, nil, errStaleCache
 	}
 	return step, problems, nil
 }
 
-// refresh computes a new plan if any Service waits.
+// refresh computes a new plan if any Service is waiting.
 func (p *planner) refresh(ctx context.Context, read func(context.Context) (ipam.Allocator, error)) error {
 	if !p.plan.Waiting() {
 		return nil
 	}
-	book, err := read(ctx)
+	allocator, err := read(ctx)
 	if err != nil {
 		return err
 	}
-	return p.replan(ctx, book, nil)
+	return p.replan(ctx, allocator, nil)
 }
 
 // replan computes a plan from the cached Services. A request that is not nil replaces the cached one of its Service.
-func (p *planner) replan(ctx context.Context, book ipam.Allocator, own *ipam.Service) error {
+func (p *planner) replan(ctx context.Context, allocator ipam.Allocator, own *ipam.Service) error {
 	p.outdated.Store(false)
 	var services corev1.ServiceList
 	if err := p.reader.List(ctx, &services, client.UnsafeDisableDeepCopy); err != nil {
@@ -115,7 +115,7 @@ func (p *planner) replan(ctx context.Context, book ipam.Allocator, own *ipam.Ser
 		requests = append(slices.DeleteFunc(requests, func(s *ipam.Service) bool { return s.Service == own.Service }), own)
 	}
 	before := p.plan
-	p.plan, p.parsed = p.ledger.plan(book, requests), parsed
+	p.plan, p.parsed = p.claims.plan(allocator, requests), parsed
 	if p.queue == nil {
 		return nil
 	}
@@ -131,8 +131,8 @@ func (p *planner) replan(ctx context.Context, book ipam.Allocator, own *ipam.Ser
 }
 
 func (p *planner) lookup(service *corev1.Service) parsedRequest {
-	if known, found := p.parsed[client.ObjectKeyFromObject(service)]; found && known.uid == service.UID && known.version == service.ResourceVersion {
-		return known
+	if cached, found := p.parsed[client.ObjectKeyFromObject(service)]; found && cached.uid == service.UID && cached.version == service.ResourceVersion {
+		return cached
 	}
 	return parsedRequest{service.UID, service.ResourceVersion, p.parse(service)}
 }

@@ -19,54 +19,58 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// book returns what is known of addresses, but for the claims: the entries of DirectorPools that have
-// some for Services, in the order of the pools' names and their own.
-func (c *Controller) book(ctx context.Context) (ipam.Allocator, error) {
+// allocator returns an Allocator without Claims. Its sources are the Service ranges of all
+// DirectorPools, ordered by pool name and then as listed.
+func (c *Controller) allocator(ctx context.Context) (ipam.Allocator, error) {
 	var pools v1alpha1.DirectorPoolList
 	if err := c.Client.List(ctx, &pools); err != nil {
 		return ipam.Allocator{}, fmt.Errorf("listing DirectorPools: %w", err)
 	}
 	slices.SortFunc(pools.Items, func(a, b v1alpha1.DirectorPool) int { return cmp.Compare(a.Name, b.Name) })
-	nodes, on := c.Cluster.Reserved(), networks(c.Cluster.AllNetworks())
+	nodes, nets := c.Nodes.Reserved(), networks(c.Nodes.AllNetworks())
 	namespaces := namespaceLabels(ctx, c.Client)
 	users := &users{reader: c.Client, pools: pools.Items, namespaces: namespaces, now: c.Now()}
-	book := ipam.Allocator{
+	allocator := ipam.Allocator{
 		Now:          c.Now(),
-		Reserved:     func(addr netip.Addr) string { return cmp.Or(nodes[addr], on.edge(addr)) },
-		Users:        memoized(func(addr netip.Addr) []ipam.User { return users.of(ctx, addr) }),
+		Reserved:     func(addr netip.Addr) string { return cmp.Or(nodes[addr], nets.describeSpecial(addr)) },
+		Users:        memoized(func(addr netip.Addr) []ipam.User { return users.lookup(ctx, addr) }),
 		Request:      func(name types.NamespacedName) *ipam.Service { return c.planner.request(ctx, name) },
 		HasNamespace: func(name string) bool { return namespaces(name) != nil },
 	}
-	book.Occupied = c.occupied.at(book.Now)
+	allocator.Occupied = c.occupied.at(allocator.Now)
 	for i := range pools.Items {
 		for j := range pools.Items[i].Spec.Allow {
 			rule := &pools.Items[i].Spec.Allow[j]
-			if rule.Services == v1alpha1.ServicesAutomatic || rule.Services == v1alpha1.ServicesOnRequest {
+			if forServices(rule) {
 				source := c.source(ctx, pools.Items[i].Name, rule, namespaces)
-				if pools.Items[i].Spec.Interface == nil && len(on) > 0 {
-					on.bound(&source, rule)
+				if pools.Items[i].Spec.Interface == nil && len(nets) > 0 {
+					nets.restrict(&source, rule)
 				}
-				book.Sources = append(book.Sources, source)
+				allocator.Sources = append(allocator.Sources, source)
 			}
 		}
 	}
-	return book, nil
+	return allocator, nil
 }
 
-// memoized remembers the results of a function. A book uses it, because a plan repeats its questions.
+func forServices(rule *v1alpha1.AllowRule) bool {
+	return rule.Services == v1alpha1.ServicesAutomatic || rule.Services == v1alpha1.ServicesOnRequest
+}
+
+// memoized caches the results of a function. A plan repeats the same lookups many times.
 func memoized[K comparable, V any](compute func(K) V) func(K) V {
-	known := map[K]V{}
+	cached := map[K]V{}
 	return func(key K) V {
-		value, found := known[key]
+		value, found := cached[key]
 		if !found {
 			value = compute(key)
-			known[key] = value
+			cached[key] = value
 		}
 		return value
 	}
 }
 
-// labelsOf returns the labels of an object, or nil if it does not exist. They must not be changed.
+// labelsOf returns the labels of an object, or nil if it does not exist. They must not be modified.
 func labelsOf(ctx context.Context, reader client.Reader, name types.NamespacedName, object client.Object) labels.Labels {
 	if err := reader.Get(ctx, name, object, client.UnsafeDisableDeepCopy); err != nil {
 		return nil
@@ -102,7 +106,7 @@ func inFamily(ranges plan.Ranges, family ipam.Family) iter.Seq[netip.Addr] {
 	return func(yield func(netip.Addr) bool) {
 		for _, r := range ranges {
 			if ipam.FamilyOf(r.First()) != family {
-				continue // One of IPv6 has more than can be passed over.
+				continue // An IPv6 range is too large to filter address by address.
 			}
 			for addr := range r.All() {
 				if !yield(addr) {
@@ -115,7 +119,7 @@ func inFamily(ranges plan.Ranges, family ipam.Family) iter.Seq[netip.Addr] {
 
 // selects reports whether a selector matches the labels of an object. Only the empty selector matches an
 // unknown object, whose labels are nil.
-func selects(selector *metav1.LabelSelector, of labels.Labels) bool {
+func selects(selector *metav1.LabelSelector, set labels.Labels) bool {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
-	return err == nil && (parsed.Empty() || of != nil && parsed.Matches(of))
+	return err == nil && (parsed.Empty() || set != nil && parsed.Matches(set))
 }

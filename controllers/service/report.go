@@ -22,8 +22,8 @@ import (
 // maxMessageBytes is the API's limit for the note of an event. It applies to each problem.
 const maxMessageBytes = 1024
 
-// clip shortens a text to at most so many bytes.
-func clip(text string, bytes int) string {
+// truncate shortens a text to at most the given number of bytes.
+func truncate(text string, bytes int) string {
 	if len(text) <= bytes {
 		return text
 	}
@@ -31,59 +31,57 @@ func clip(text string, bytes int) string {
 }
 
 // warn emits an event for each problem that is new since the last call for the Service.
-func (c *Controller) warn(of *objects, problems []ipam.Problem) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	before := c.warned[of.name]
-	delete(c.warned, of.name)
-	if of.service == nil {
-		delete(c.written, of.name)
+func (c *Controller) warn(view *serviceView, problems []ipam.Problem) {
+	before := c.warned[view.name]
+	delete(c.warned, view.name)
+	if view.service == nil {
+		delete(c.statuses, view.name)
 		return
 	}
 	for _, problem := range problems {
 		if problem.Severity == ipam.Notice {
 			continue
 		}
-		hash := maphash.String(problemSeed, string(of.service.UID)+problem.Reason+problem.Message)
-		c.warned[of.name] = append(c.warned[of.name], hash)
+		hash := maphash.String(problemSeed, string(view.service.UID)+problem.Reason+problem.Message)
+		c.warned[view.name] = append(c.warned[view.name], hash)
 		if !slices.Contains(before, hash) {
-			c.Events.Eventf(of.service, nil, corev1.EventTypeWarning, problem.Reason, "GiveAddress", "%s", clip(problem.Message, maxMessageBytes))
+			c.Events.Eventf(view.service, nil, corev1.EventTypeWarning, problem.Reason, "GiveAddress", "%s", truncate(problem.Message, maxMessageBytes))
 		}
 	}
 }
 
 var problemSeed = maphash.MakeSeed()
 
-// tell reports the problems of a Service in its condition and in events.
-func (c *Controller) tell(ctx context.Context, book ipam.Allocator, of *objects, problems []ipam.Problem) error {
-	c.warn(of, problems)
-	if of.service == nil {
+// report publishes the problems of a Service in its condition and in events.
+func (c *Controller) report(ctx context.Context, allocator ipam.Allocator, view *serviceView, problems []ipam.Problem) error {
+	c.warn(view, problems)
+	if view.service == nil {
 		return nil
 	}
-	changed := of.service.DeepCopy()
-	if !c.isOurs(of.service) {
+	changed := view.service.DeepCopy()
+	if !c.manages(view.service) {
 		meta.RemoveStatusCondition(&changed.Status.Conditions, v1alpha1.ConditionAddressReady)
 	} else {
-		meta.SetStatusCondition(&changed.Status.Conditions, c.condition(book, of, problems))
+		meta.SetStatusCondition(&changed.Status.Conditions, c.condition(allocator, view, problems))
 	}
-	if equality.Semantic.DeepEqual(changed.Status, of.service.Status) {
+	if equality.Semantic.DeepEqual(changed.Status, view.service.Status) {
 		return nil
 	}
-	return c.writeStatus(ctx, of, changed)
+	return c.writeStatus(ctx, view, changed)
 }
 
-// condition says whether a Service has what it asks for.
-func (c *Controller) condition(book ipam.Allocator, of *objects, problems []ipam.Problem) metav1.Condition {
+// condition returns the AddressReady condition of a Service.
+func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, problems []ipam.Problem) metav1.Condition {
 	condition := metav1.Condition{
 		Type: v1alpha1.ConditionAddressReady, Status: metav1.ConditionFalse, LastTransitionTime: metav1.NewTime(c.Now()),
-		ObservedGeneration: of.service.Generation,
+		ObservedGeneration: view.service.Generation,
 	}
-	shown, families := of.answered(), len(of.service.Spec.IPFamilies)
+	announced, families := view.announced(), len(view.service.Spec.IPFamilies)
 	problems = slices.Clone(problems)
 	slices.SortStableFunc(problems, func(a, b ipam.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	var messages []string
 	for _, problem := range problems {
-		messages = append(messages, clip(problem.Message, maxMessageBytes))
+		messages = append(messages, truncate(problem.Message, maxMessageBytes))
 		if problem.Family != 0 {
 			families--
 		}
@@ -91,47 +89,47 @@ func (c *Controller) condition(book ipam.Allocator, of *objects, problems []ipam
 	switch {
 	case len(problems) > 0 && problems[0].Severity == ipam.Failure:
 		condition.Reason = problems[0].Reason
-	case len(shown) >= families:
+	case len(announced) >= families:
 		condition.Status, condition.Reason = metav1.ConditionTrue, v1alpha1.ReasonAnnounced
-		condition.Message = "directors answer for " + textOf(shown)
-		if outside := book.Outside(of.name, shown); len(outside) > 0 {
+		condition.Message = "directors announce " + formatList(announced)
+		if outside := allocator.Outside(view.name, announced); len(outside) > 0 {
 			condition.Reason = v1alpha1.ReasonAddressOutsideRange
-			condition.Message += fmt.Sprintf("; no range has %s for the Service any more, and it keeps what it has", textOf(outside))
+			condition.Message += fmt.Sprintf("; the Service keeps %s, although no range offers it any longer", formatList(outside))
 		}
-		if of.proxied != "" {
-			condition.Message += "; they leave connections to the cluster's own proxy, which may hide clients' addresses, since " + of.proxied
+		if view.proxyReason != "" {
+			condition.Message += "; connections are left to the cluster's service proxy, which may hide client addresses, because " + view.proxyReason
 		}
 	default:
-		condition.Reason, condition.Message = v1alpha1.ReasonNotAnnounced, "no director announces it yet"
-		for addr, vs := range of.servers {
-			if !slices.Contains(shown, addr) {
-				condition.Message = fmt.Sprintf("no director announces %s yet; VirtualServer %s says why", addr, vs.Name)
+		condition.Reason, condition.Message = v1alpha1.ReasonNotAnnounced, "no director announces the address yet"
+		for addr, vs := range view.servers {
+			if !slices.Contains(announced, addr) {
+				condition.Message = fmt.Sprintf("no director announces %s yet; see the status of VirtualServer %s", addr, vs.Name)
 			}
 		}
 	}
 	if condition.Message != "" {
 		messages = slices.Insert(messages, 0, condition.Message)
 	}
-	condition.Message = clip(strings.Join(messages, "; "), 4*maxMessageBytes)
+	condition.Message = truncate(strings.Join(messages, "; "), 4*maxMessageBytes)
 	return condition
 }
 
-// answered returns the addresses in a Service's status that directors answer for, or once did. Other load
-// balancers write the mode VIP too, so such an entry alone proves nothing.
-func (of *objects) answered() []netip.Addr {
-	if meta.IsStatusConditionTrue(of.service.Status.Conditions, v1alpha1.ConditionAddressReady) {
-		return of.given()
+// announced returns the addresses in a Service's status that directors announce, or once did. Other
+// load balancers also write ipMode VIP, so such an entry alone proves nothing.
+func (view *serviceView) announced() []netip.Addr {
+	if meta.IsStatusConditionTrue(view.service.Status.Conditions, v1alpha1.ConditionAddressReady) {
+		return view.published()
 	}
-	return slices.DeleteFunc(of.given(), func(addr netip.Addr) bool {
-		return of.ipMode(addr) == corev1.LoadBalancerIPModeVIP && announcing(of.servers[addr], addr) == ""
+	return slices.DeleteFunc(view.published(), func(addr netip.Addr) bool {
+		return view.ipMode(addr) == corev1.LoadBalancerIPModeVIP && announcingDirector(view.servers[addr], addr) == ""
 	})
 }
 
-// writeStatus writes the status of a Service, if nobody has changed the Service since it was read.
-func (c *Controller) writeStatus(ctx context.Context, of *objects, changed *corev1.Service) error {
-	if err := c.Client.Status().Patch(ctx, changed, client.MergeFromWithOptions(of.service, client.MergeFromWithOptimisticLock{})); err != nil {
-		return fmt.Errorf("writing the status of Service %s: %w", of.name, err)
+// writeStatus writes the status of a Service, unless the Service has changed since it was read.
+func (c *Controller) writeStatus(ctx context.Context, view *serviceView, changed *corev1.Service) error {
+	if err := c.Client.Status().Patch(ctx, changed, client.MergeFromWithOptions(view.service, client.MergeFromWithOptimisticLock{})); err != nil {
+		return fmt.Errorf("writing the status of Service %s: %w", view.name, err)
 	}
-	of.service = changed
+	view.service = changed
 	return nil
 }

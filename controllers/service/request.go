@@ -14,20 +14,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// isOurs reports whether the controller must give a Service addresses.
-func (c *Controller) isOurs(service *corev1.Service) bool {
-	return service.DeletionTimestamp == nil && c.asksUs(service)
+// manages reports whether the controller must allocate addresses to a Service.
+func (c *Controller) manages(service *corev1.Service) bool {
+	return service.DeletionTimestamp == nil && c.matchesClass(service)
 }
 
-// asksUs is isOurs, also while the Service is being deleted.
-func (c *Controller) asksUs(service *corev1.Service) bool {
+// matchesClass is like manages, but also true for a Service that is being deleted.
+func (c *Controller) matchesClass(service *corev1.Service) bool {
 	class := service.Spec.LoadBalancerClass
 	switch {
 	case service.Spec.Type != corev1.ServiceTypeLoadBalancer:
 		return false
 	case class != nil && *class == v1alpha1.LoadBalancerClass:
 		return true
-	case service.Annotations[kubeVIPIgnore] == "true" && slices.Contains(c.Read, "kube-vip"):
+	case service.Annotations[kubeVIPIgnore] == "true" && slices.Contains(c.EnabledDialects, "kube-vip"):
 		return false
 	case class == nil:
 		return c.WithoutClass
@@ -36,10 +36,10 @@ func (c *Controller) asksUs(service *corev1.Service) bool {
 	}
 }
 
-// requestOf returns the request of one of our Services, and the parts of it that are invalid or have no
-// effect. The request is nil if no client may connect.
+// requestOf returns the request of a managed Service, and the parts of it that are invalid or have
+// no effect. The request is nil if no client may connect.
 func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam.Problem) {
-	if problem := refusesAll(service, 1); problem != nil {
+	if problem := sourceRangeProblem(service, 1); problem != nil {
 		return nil, []ipam.Problem{*problem}
 	}
 	request := baseRequest(service)
@@ -48,14 +48,14 @@ func requestOf(service *corev1.Service, enabled []string) (*ipam.Service, []ipam
 		return request, []ipam.Problem{{Reason: reasonTooLong, Message: excess + "; the Service keeps the addresses and ports that it has, and gets no others"}}
 	}
 	o := optionsOf(service, enabled)
-	request.Range, request.ForeignRange = o.named.value, o.named.foreign()
+	request.Range, request.ForeignRange = o.rangeName.value, o.rangeName.foreign()
 	request.Share, request.ShareWith = o.share.value, o.namespaces()
 	// Only our own annotations are a request to leave an address of another load balancer.
-	if o.named.value != "" && !o.named.foreign() || o.share.value != "" && !o.share.foreign() {
+	if o.rangeName.value != "" && !o.rangeName.foreign() || o.share.value != "" && !o.share.foreign() {
 		request.Foreign = nil
 	}
 	var problems []ipam.Problem
-	request.Asked, problems = parseRequested(service, o.addresses, request.Families)
+	request.Requested, problems = parseRequested(service, o.addresses, request.Families)
 	if len(request.Share) > maxShareKey {
 		problems = append(problems, ipam.Problem{Reason: reasonTooLong, Message: fmt.Sprintf("the sharing key is longer than %d characters", maxShareKey)})
 		request.Share = ""
@@ -78,7 +78,7 @@ func baseRequest(service *corev1.Service) *ipam.Service {
 		request.Ports = append(request.Ports, portOf(port))
 	}
 	slices.Sort(request.Ports)
-	request.Before = slices.Concat(noted(service), request.Current)
+	request.Previous = slices.Concat(recordedAddresses(service), request.Current)
 	for _, entry := range service.Status.LoadBalancer.Ingress {
 		if entry.IPMode == nil || *entry.IPMode != corev1.LoadBalancerIPModeProxy {
 			request.Foreign = append(request.Foreign, parseList(entry.IP)...)
@@ -124,16 +124,16 @@ func parseRequested(service *corev1.Service, from option, families []ipam.Family
 	return addrs, problems
 }
 
-// noted returns the addresses in a Service's annotation of assigned addresses.
-func noted(service *corev1.Service) []netip.Addr {
+// recordedAddresses returns the addresses in a Service's annotation of assigned addresses.
+func recordedAddresses(service *corev1.Service) []netip.Addr {
 	text := service.Annotations[v1alpha1.AnnotationAssignedAddresses]
-	if len(text) > maxNoteBytes {
+	if len(text) > maxRecordBytes {
 		return nil
 	}
 	return parseList(text)
 }
 
-// parseList reads addresses with commas between them; what is none is passed over.
+// parseList parses comma-separated addresses, and skips invalid ones.
 func parseList(text string) []netip.Addr {
 	var addrs []netip.Addr
 	for part := range strings.SplitSeq(text, ",") {
@@ -144,22 +144,22 @@ func parseList(text string) []netip.Addr {
 	return addrs
 }
 
-// ingress returns the addresses in a Service's status, whoever wrote them.
+// ingress returns all addresses in a Service's status, including those of other load balancers.
 func ingress(service *corev1.Service) []netip.Addr {
 	var addrs []netip.Addr
-	for _, of := range service.Status.LoadBalancer.Ingress {
-		addrs = append(addrs, parseList(of.IP)...)
+	for _, entry := range service.Status.LoadBalancer.Ingress {
+		addrs = append(addrs, parseList(entry.IP)...)
 	}
 	return addrs
 }
 
-// given returns the addresses in a Service's status that the manager wrote, which it marks by their ipMode.
-// What another load balancer wrote stays until directors announce the address.
-func (of *objects) given() []netip.Addr {
+// published returns the addresses in a Service's status that the manager wrote, which it recognizes
+// by their ipMode. An entry of another load balancer stays until directors announce the address.
+func (view *serviceView) published() []netip.Addr {
 	var addrs []netip.Addr
-	for _, entry := range of.service.Status.LoadBalancer.Ingress {
+	for _, entry := range view.service.Status.LoadBalancer.Ingress {
 		for _, addr := range parseList(entry.IP) {
-			if entry.IPMode != nil && *entry.IPMode == of.ipMode(addr) {
+			if entry.IPMode != nil && *entry.IPMode == view.ipMode(addr) {
 				addrs = append(addrs, addr)
 			}
 		}

@@ -44,7 +44,7 @@ func FuzzDenyList(f *testing.F) {
 	f.Add("10.0.0.0/8,10.1.0.0/16", "10.1.2.3")
 	f.Add("2001:db8::1/128", "2001:db8::1")
 	f.Fuzz(func(t *testing.T, list, text string) {
-		denied, err := clientsOf(web("web", annotated(corev1.AnnotationLoadBalancerSourceRangesKey, list)))
+		denied, err := allowedClients(web("web", annotated(corev1.AnnotationLoadBalancerSourceRangesKey, list)))
 		client, _ := netip.ParseAddr(text)
 		if err != nil || !client.IsValid() || client.Zone() != "" || !slices.ContainsFunc(denied, func(p netip.Prefix) bool { return p.Addr().Is4() == client.Is4() }) {
 			return

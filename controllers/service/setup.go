@@ -18,14 +18,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// SetupWithManager starts the controller with the manager.
+// SetupWithManager registers the controller and its indexes.
 func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	c.Client = client.WithFieldOwner(c.Client, fieldManager)
-	c.begin()
+	c.initState()
 	for name, index := range indexes {
 		if err := mgr.GetFieldIndexer().IndexField(context.Background(), &v1alpha1.VirtualServer{}, name, index); err != nil {
 			return fmt.Errorf("indexing VirtualServers: %w", err)
@@ -36,7 +35,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	}
 	err := builder.ControllerManagedBy(mgr).
 		Named("service").
-		// One at a time: two Services that want an address at once would choose the same.
+		// Two concurrent reconciles would choose the same address.
 		WithOptions(controller.Options{MaxConcurrentReconciles: 1, NewQueue: c.planner.newQueue}).
 		Watches(&corev1.Service{}, onEvents(c.serviceChanged)).
 		Watches(&corev1.Namespace{}, onEvents(c.namespaceChanged)).
@@ -44,39 +43,39 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&v1alpha1.AddressClaim{}, onEvents(c.claimChanged)).
 		Watches(&v1alpha1.DirectorPool{}, onEvents(func(_, _ *v1alpha1.DirectorPool) []types.NamespacedName {
 			c.planner.invalidate()
-			return c.ledger.holders() // Their addresses may be in no range any more.
+			return c.claims.holders() // Their addresses may no longer be in a range.
 		}), builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Watches(&discoveryv1.EndpointSlice{}, onEvents(endpointsChanged)).
 		Watches(&corev1.ConfigMap{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
 		Watches(&rbacv1.ClusterRoleBinding{}, handler.EnqueueRequestsFromMapFunc(c.ciliumChanged)).
-		Watches(&corev1.Node{}, onEvents(readdress[*corev1.Node](c))).
-		Watches(&v1alpha1.Director{}, onEvents(readdress[*v1alpha1.Director](c))).
-		Watches(&v1alpha1.Director{}, onEvents(c.proxyChanged)).
+		Watches(&corev1.Node{}, onEvents(c.nodeChanged)).
+		Watches(&v1alpha1.Director{}, onEvents(c.nodeChanged)).
+		Watches(&v1alpha1.Director{}, onEvents(c.proxyModeChanged)).
 		Watches(&v1alpha1.Director{}, onEvents(c.occupiedChanged)).
-		Watches(&v1alpha1.RealServerNode{}, onEvents(readdress[*v1alpha1.RealServerNode](c))).
+		Watches(&v1alpha1.RealServerNode{}, onEvents(c.nodeChanged)).
 		Complete(c)
 	if err != nil {
-		return fmt.Errorf("making the controller of Services: %w", err)
+		return fmt.Errorf("creating the Service controller: %w", err)
 	}
 	return nil
 }
 
-// fieldManager is by whose name the API server knows what the manager has written.
+// fieldManager owns the manager's writes in managed fields.
 const fieldManager = "lvs-manager"
 
 const (
-	// serviceIndex leads from the name of a Service to its VirtualServers, and to its EndpointSlices.
+	// serviceIndex finds VirtualServers and EndpointSlices by the name of their Service.
 	serviceIndex = "service"
-	// addressIndex leads from an address to the VirtualServers that users made for it.
+	// addressIndex finds users' VirtualServers by address.
 	addressIndex = "address"
 )
 
-// indexes are those of VirtualServers.
+// indexes are the field indexes of VirtualServers.
 var indexes = map[string]client.IndexerFunc{serviceIndex: indexService, addressIndex: indexAddresses}
 
 func indexAddresses(object client.Object) []string {
-	vs, is := object.(*v1alpha1.VirtualServer)
-	if !is {
+	vs, ok := object.(*v1alpha1.VirtualServer)
+	if !ok {
 		return nil
 	}
 	if _, generated := generatedFor(vs); generated {
@@ -102,38 +101,31 @@ func indexEndpoints(object client.Object) []string {
 	return []string{object.GetLabels()[discoveryv1.LabelServiceName]}
 }
 
-// begin makes what the controller remembers.
-func (c *Controller) begin() {
-	c.ledger, c.warned, c.written = newLedger(), map[types.NamespacedName][]uint64{}, map[types.NamespacedName]*written{}
-	c.planner = &planner{reader: c.Client, ledger: c.ledger, parse: func(service *corev1.Service) *ipam.Service {
-		if !c.isOurs(service) {
+// initState creates the controller's in-memory state.
+func (c *Controller) initState() {
+	c.claims, c.warned, c.statuses = newClaimCache(), map[types.NamespacedName][]uint64{}, map[types.NamespacedName]*statusRecord{}
+	c.planner = &planner{reader: c.Client, claims: c.claims, parse: func(service *corev1.Service) *ipam.Service {
+		if !c.manages(service) {
 			return nil
 		}
-		request, _ := requestOf(service, c.Read)
+		request, _ := requestOf(service, c.EnabledDialects)
 		return request
 	}}
-	if c.Cluster == nil {
-		c.Cluster = snapshot.New(&snapshot.Workloads{})
-	}
 }
 
-// onEvents takes in what happens to objects of a kind, and has the Services looked at that changed
-// names. Before is nil for a new object, and after for one that is gone.
-func onEvents[T interface {
-	client.Object
-	comparable
-}](changed func(before, after T) []types.NamespacedName) handler.Funcs {
+// onEvents returns a handler that queues the Services that changed returns. Before is nil for a new
+// object, and after is nil for a deleted one.
+func onEvents[T client.Object](changed func(before, after T) []types.NamespacedName) handler.Funcs {
 	enqueue := func(q queue, before, after client.Object) {
-		was, _ := before.(T)
-		is, _ := after.(T)
-		for _, name := range changed(was, is) {
+		oldObject, _ := before.(T)
+		newObject, _ := after.(T)
+		for _, name := range changed(oldObject, newObject) {
 			q.Add(reconcile.Request{NamespacedName: name})
 		}
 	}
 	return handler.Funcs{
-		CreateFunc:  func(_ context.Context, e event.CreateEvent, q queue) { enqueue(q, nil, e.Object) },
-		UpdateFunc:  func(_ context.Context, e event.UpdateEvent, q queue) { enqueue(q, e.ObjectOld, e.ObjectNew) },
-		DeleteFunc:  func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(q, e.Object, nil) },
-		GenericFunc: func(context.Context, event.GenericEvent, queue) {},
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) { enqueue(q, nil, e.Object) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) { enqueue(q, e.ObjectOld, e.ObjectNew) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) { enqueue(q, e.Object, nil) },
 	}
 }

@@ -29,7 +29,7 @@ func generatedFor(vs *v1alpha1.VirtualServer) (netip.Addr, bool) {
 	return addr, err == nil && vs.Name == serverName(service, addr)
 }
 
-// users finds the VirtualServers of users that are entitled to an address.
+// users finds the user-created VirtualServers that are entitled to an address.
 type users struct {
 	reader     client.Reader
 	pools      []v1alpha1.DirectorPool
@@ -37,15 +37,15 @@ type users struct {
 	now        time.Time
 }
 
-// of returns the newest entitled VirtualServer of each namespace that has one for an address.
-func (u *users) of(ctx context.Context, addr netip.Addr) []ipam.User {
+// lookup returns the newest entitled VirtualServer of each namespace that has one for an address.
+func (u *users) lookup(ctx context.Context, addr netip.Addr) []ipam.User {
 	var servers v1alpha1.VirtualServerList
 	if err := u.reader.List(ctx, &servers, client.MatchingFields{addressIndex: addr.String()}, client.UnsafeDisableDeepCopy); err != nil {
 		return []ipam.User{{Created: u.now}} // The address may be in use.
 	}
 	var found []ipam.User
 	for i := range servers.Items {
-		if vs := &servers.Items[i]; vs.DeletionTimestamp == nil && u.allowed(vs, addr) && !u.refused(vs) {
+		if vs := &servers.Items[i]; vs.DeletionTimestamp == nil && u.allowed(vs, addr) && !u.rejected(vs) {
 			found = append(found, ipam.User{Name: client.ObjectKeyFromObject(vs), Created: vs.CreationTimestamp.Time})
 		}
 	}
@@ -63,9 +63,9 @@ func (u *users) allowed(vs *v1alpha1.VirtualServer, addr netip.Addr) bool {
 	})
 }
 
-// refused reports whether directors refuse a VirtualServer for its own spec. An edited VirtualServer
+// rejected reports whether directors reject a VirtualServer because of its spec. An edited VirtualServer
 // has a grace period, so that a typing error does not cost it its address.
-func (u *users) refused(vs *v1alpha1.VirtualServer) bool {
+func (u *users) rejected(vs *v1alpha1.VirtualServer) bool {
 	accepted := meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionAccepted)
 	if accepted == nil || accepted.Status != metav1.ConditionFalse || accepted.ObservedGeneration != vs.Generation {
 		return false

@@ -16,17 +16,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// defaultAffinity is what Kubernetes takes for a Service with session affinity that says no time.
+// defaultAffinity is Kubernetes' default timeout for session affinity.
 const defaultAffinity = 10800 * time.Second
 
-// serverName is the name of a Service's VirtualServer for an address. A Service that is restored from a
-// backup finds its own again.
+// serverName returns the name of a Service's VirtualServer for an address. It is deterministic, so
+// a Service that is restored from a backup finds its VirtualServer again.
 func serverName(service string, addr netip.Addr) string {
 	return service + "-" + strings.NewReplacer(":", "-", ".", "-").Replace(addr.StringExpanded())
 }
 
-// serverOf returns the VirtualServer of a Service for an address, with these of its ports.
-func serverOf(service *corev1.Service, addr netip.Addr, pool string, ports []ipam.Port) *v1alpha1.VirtualServer {
+// desiredServer returns the VirtualServer of a Service for an address and a subset of its ports.
+func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipam.Port) *v1alpha1.VirtualServer {
+	service := view.service
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: service.Namespace, Name: serverName(service.Name, addr),
@@ -54,65 +55,51 @@ func serverOf(service *corev1.Service, addr netip.Addr, pool string, ports []ipa
 		}
 		vs.Spec.Persistence = &v1alpha1.Persistence{Timeout: metav1.Duration{Duration: timeout}, IPv4PrefixLength: 32, IPv6PrefixLength: 128}
 	}
-	return vs
-}
-
-// serverOf is serverOf for the Service as it is delivered.
-func (of *objects) serverOf(addr netip.Addr, pool string, ports []ipam.Port) *v1alpha1.VirtualServer {
-	vs := serverOf(of.service, addr, pool, ports)
-	vs.Spec.ForwardingMethod, _ = methodOf(of.service)
-	if of.proxied != "" {
+	vs.Spec.ForwardingMethod, _ = methodOf(service)
+	if view.proxyReason != "" {
 		vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
-	} else if of.besideProxy[pool] {
+	} else if view.proxyPools[pool] {
 		vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
 	}
 	return vs
 }
 
-// portOf is a port of a Service as claims have it.
+// portOf formats a port as in an AddressClaim.
 func portOf(port corev1.ServicePort) ipam.Port {
 	return ipam.Port(fmt.Sprintf("%d/%s", port.Port, cmp.Or(port.Protocol, corev1.ProtocolTCP)))
 }
 
-// update makes a VirtualServer that is there what is wanted, and says whether anything of it was
-// otherwise. What users add to it by hand, such as health checks, stays.
-func update(vs, wanted *v1alpha1.VirtualServer) (differs bool) {
+// update copies the fields that the manager owns from desired, and reports whether any changed.
+// Fields that users add, such as health checks, stay.
+func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	before := vs.DeepCopy()
 	if vs.Labels == nil {
 		vs.Labels = map[string]string{}
 	}
-	vs.Labels[v1alpha1.LabelService] = wanted.Labels[v1alpha1.LabelService]
-	vs.OwnerReferences = wanted.OwnerReferences
-	vs.Spec.Ports, vs.Spec.ServiceName, vs.Spec.Persistence = wanted.Spec.Ports, wanted.Spec.ServiceName, wanted.Spec.Persistence
-	vs.Spec.SourceRanges = wanted.Spec.SourceRanges
-	vs.Spec.ForwardingMethod, vs.Spec.InternalClients = wanted.Spec.ForwardingMethod, wanted.Spec.InternalClients
+	vs.Labels[v1alpha1.LabelService] = desired.Labels[v1alpha1.LabelService]
+	vs.OwnerReferences = desired.OwnerReferences
+	vs.Spec.Ports, vs.Spec.ServiceName, vs.Spec.Persistence = desired.Spec.Ports, desired.Spec.ServiceName, desired.Spec.Persistence
+	vs.Spec.SourceRanges = desired.Spec.SourceRanges
+	vs.Spec.ForwardingMethod, vs.Spec.InternalClients = desired.Spec.ForwardingMethod, desired.Spec.InternalClients
 	return !equality.Semantic.DeepEqual(before, vs)
 }
 
-// serving is what a VirtualServer of a Service serves.
-func serving(vs *v1alpha1.VirtualServer) (netip.Addr, ipam.Serving, bool) {
-	if len(vs.Spec.Addresses) != 1 {
-		return netip.Addr{}, ipam.Serving{}, false
-	}
-	addr, err := netip.ParseAddr(string(vs.Spec.Addresses[0]))
-	if err != nil {
-		return netip.Addr{}, ipam.Serving{}, false
-	}
-	var of ipam.Serving
+// serverState returns the allocator's view of a Service's VirtualServer for an address.
+func serverState(vs *v1alpha1.VirtualServer, addr netip.Addr) ipam.Server {
+	state := ipam.Server{Announced: announcingDirector(vs, addr) != ""}
 	if owner := metav1.GetControllerOf(vs); owner != nil {
-		of.Owner = owner.UID
+		state.Owner = owner.UID
 	}
 	for _, port := range vs.Spec.Ports {
-		of.Ports = append(of.Ports, ipam.Port(fmt.Sprintf("%d/%s", port.Port, port.Protocol)))
+		state.Ports = append(state.Ports, ipam.Port(fmt.Sprintf("%d/%s", port.Port, port.Protocol)))
 	}
-	slices.Sort(of.Ports)
-	of.Announced = announcing(vs, addr) != ""
-	return addr, of, true
+	slices.Sort(state.Ports)
+	return state
 }
 
-// announcing returns which director announces an address of a VirtualServer, by its status; "" if none
-// does. It is only passed on to people: what is served does not depend on it.
-func announcing(vs *v1alpha1.VirtualServer, addr netip.Addr) string {
+// announcingDirector returns the director that announces an address according to a VirtualServer's
+// status, or "". Forwarding does not depend on it.
+func announcingDirector(vs *v1alpha1.VirtualServer, addr netip.Addr) string {
 	for _, status := range vs.Status.Addresses {
 		if status.Address == addr.String() {
 			return status.Director

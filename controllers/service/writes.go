@@ -17,59 +17,59 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// carryOut makes one write. It starts from the objects as they were read: if one has changed since,
-// the API server refuses it.
-func (c *Controller) carryOut(ctx context.Context, of *objects, step decision) error {
-	switch step.Do {
+// perform makes the one write of a step. The API server rejects it if the object has changed since
+// it was read.
+func (c *Controller) perform(ctx context.Context, view *serviceView, step decision) error {
+	switch step.Action {
 	case ipam.Take, ipam.Release:
-		return c.writeClaim(ctx, of, step)
-	case ipam.Note:
-		return c.note(ctx, of, step.Addresses)
-	case ipam.Serve:
-		err := c.serve(ctx, of, step)
+		return c.writeClaim(ctx, view, step)
+	case ipam.Record:
+		return c.record(ctx, view, step.Addresses)
+	case ipam.ApplyServer:
+		err := c.applyServer(ctx, view, step)
 		if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) { // For example by a quota, or by an older CRD.
-			return stuckError{ipam.Problem{Reason: v1alpha1.ReasonInvalid, Message: err.Error()}}
+			return blockedError{ipam.Problem{Reason: v1alpha1.ReasonInvalid, Message: err.Error()}}
 		}
 		return err
-	case ipam.Show:
-		return c.show(ctx, of, step.Addresses)
-	case ipam.Withdraw:
-		return c.withdraw(ctx, of, step.Addr)
+	case ipam.Publish:
+		return c.publish(ctx, view, step.Addresses)
+	case ipam.DeleteServer:
+		return c.deleteServer(ctx, view, step.Addr)
 	default:
 		return nil
 	}
 }
 
-func (c *Controller) writeClaim(ctx context.Context, of *objects, step decision) error {
+func (c *Controller) writeClaim(ctx context.Context, view *serviceView, step decision) error {
 	before := step.claim
 	if before == nil {
-		if step.Do == ipam.Release {
+		if step.Action == ipam.Release {
 			return nil
 		}
-		made := &v1alpha1.AddressClaim{
+		created := &v1alpha1.AddressClaim{
 			ObjectMeta: metav1.ObjectMeta{Name: v1alpha1.AddressClaimName(step.Addr)},
-			Spec:       specOf(step.Addr, ipam.Claim{}.After(step.Step, of.name, c.Now())),
+			Spec:       specOf(step.Addr, ipam.Claim{}.After(step.Step, view.name, c.Now())),
 		}
-		if err := c.Client.Create(ctx, made); err != nil {
-			return fmt.Errorf("claiming %s for Service %s: %w", step.Addr, of.name, err)
+		if err := c.Client.Create(ctx, created); err != nil {
+			return fmt.Errorf("creating the AddressClaim of %s for Service %s: %w", step.Addr, view.name, err)
 		}
-		c.ledger.set(made, true)
+		c.claims.set(created, true)
 		return nil
 	}
 	changed := before.DeepCopy()
-	changed.Spec = specOf(step.Addr, claimOf(before).After(step.Step, of.name, c.Now()))
+	changed.Spec = specOf(step.Addr, claimOf(before).After(step.Step, view.name, c.Now()))
 	if err := c.Client.Update(ctx, changed); err != nil {
-		return fmt.Errorf("changing who has %s for Service %s: %w", step.Addr, of.name, err)
+		return fmt.Errorf("updating the AddressClaim of %s for Service %s: %w", step.Addr, view.name, err)
 	}
-	c.ledger.set(changed, true)
+	c.claims.set(changed, true)
 	if !addsHolder(before, changed) {
 		c.planner.invalidate()
 	}
 	return nil
 }
 
-// textOf lists addresses with commas between them.
-func textOf(addrs []netip.Addr) string {
+// formatList is the inverse of parseList.
+func formatList(addrs []netip.Addr) string {
 	texts := make([]string, len(addrs))
 	for i, addr := range addrs {
 		texts[i] = addr.String()
@@ -77,60 +77,60 @@ func textOf(addrs []netip.Addr) string {
 	return strings.Join(texts, ",")
 }
 
-// note writes on the Service which addresses it has.
-func (c *Controller) note(ctx context.Context, of *objects, addrs []netip.Addr) error {
-	changed := of.service.DeepCopy()
-	metav1.SetMetaDataAnnotation(&changed.ObjectMeta, v1alpha1.AnnotationAssignedAddresses, textOf(addrs))
-	if err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(of.service, client.MergeFromWithOptimisticLock{})); err != nil {
-		return fmt.Errorf("writing its addresses on Service %s: %w", of.name, err)
+// record writes the annotation of assigned addresses.
+func (c *Controller) record(ctx context.Context, view *serviceView, addrs []netip.Addr) error {
+	changed := view.service.DeepCopy()
+	metav1.SetMetaDataAnnotation(&changed.ObjectMeta, v1alpha1.AnnotationAssignedAddresses, formatList(addrs))
+	if err := c.Client.Patch(ctx, changed, client.MergeFromWithOptions(view.service, client.MergeFromWithOptimisticLock{})); err != nil {
+		return fmt.Errorf("annotating Service %s with its addresses: %w", view.name, err)
 	}
-	of.service = changed
+	view.service = changed
 	return nil
 }
 
-// show writes the addresses into the Service's status.
-func (c *Controller) show(ctx context.Context, of *objects, addrs []netip.Addr) error {
-	if err := c.checkRival(ctx, of); err != nil {
+// publish writes the addresses into the Service's status.
+func (c *Controller) publish(ctx context.Context, view *serviceView, addrs []netip.Addr) error {
+	if err := c.checkOverwrites(ctx, view); err != nil {
 		return err
 	}
-	changed := of.service.DeepCopy()
+	changed := view.service.DeepCopy()
 	changed.Status.LoadBalancer.Ingress = nil
 	for _, addr := range addrs {
 		changed.Status.LoadBalancer.Ingress = append(changed.Status.LoadBalancer.Ingress, corev1.LoadBalancerIngress{
-			IP: addr.String(), IPMode: new(of.ipMode(addr)),
+			IP: addr.String(), IPMode: new(view.ipMode(addr)),
 		})
 	}
-	before, found := of.given(), of.service.Status.LoadBalancer
-	if err := c.writeStatus(ctx, of, changed); err != nil {
+	before, found := view.published(), view.service.Status.LoadBalancer
+	if err := c.writeStatus(ctx, view, changed); err != nil {
 		return err
 	}
-	c.remember(of, found)
-	heeded := ""
-	if read := optionsOf(of.service, c.Read).honored(); len(read) > 0 {
-		heeded = ", as asked for by " + strings.Join(read, ", ")
+	c.recordStatus(view, found)
+	source := ""
+	if read := optionsOf(view.service, c.EnabledDialects).honored(); len(read) > 0 {
+		source = ", as requested by " + strings.Join(read, ", ")
 	}
 	for _, addr := range addrs {
-		if vs := of.servers[addr]; vs != nil && !slices.Contains(before, addr) {
-			c.Events.Eventf(of.service, vs, corev1.EventTypeNormal, v1alpha1.ReasonAnnounced, "GiveAddress", "%s is announced by director %s%s", addr, announcing(vs, addr), heeded)
+		if vs := view.servers[addr]; vs != nil && !slices.Contains(before, addr) {
+			c.Events.Eventf(view.service, vs, corev1.EventTypeNormal, v1alpha1.ReasonAnnounced, "GiveAddress", "%s is announced by director %s%s", addr, announcingDirector(vs, addr), source)
 		}
 	}
 	return nil
 }
 
-// serve makes the VirtualServer of an address, or changes it.
-func (c *Controller) serve(ctx context.Context, of *objects, step decision) error {
+// applyServer creates or updates the VirtualServer of an address.
+func (c *Controller) applyServer(ctx context.Context, view *serviceView, step decision) error {
 	pool := step.claim.Spec.DirectorPoolName
-	wanted := of.serverOf(step.Addr, pool, step.Ports)
-	before := of.servers[step.Addr]
+	desired := view.desiredServer(step.Addr, pool, step.Ports)
+	before := view.servers[step.Addr]
 	if before == nil {
-		err := c.Client.Create(ctx, wanted)
+		err := c.Client.Create(ctx, desired)
 		if apierrors.IsAlreadyExists(err) {
-			return c.adopt(ctx, of, step.Addr, wanted)
+			return c.adopt(ctx, view, step.Addr, desired)
 		}
 		if err != nil {
-			return fmt.Errorf("making VirtualServer %s/%s: %w", wanted.Namespace, wanted.Name, err)
+			return fmt.Errorf("creating VirtualServer %s/%s: %w", desired.Namespace, desired.Name, err)
 		}
-		of.servers[step.Addr] = wanted
+		view.servers[step.Addr] = desired
 		return nil
 	}
 	// The cache lacks parts of the object, which an update would delete.
@@ -139,48 +139,46 @@ func (c *Controller) serve(ctx context.Context, of *objects, step decision) erro
 		return fmt.Errorf("reading VirtualServer %s/%s: %w", before.Namespace, before.Name, err)
 	}
 	if changed.ResourceVersion != before.ResourceVersion {
-		return errBehind
+		return errStaleCache
 	}
-	update(changed, wanted)
-	if err := c.Client.Update(ctx, changed); err != nil {
-		return fmt.Errorf("changing VirtualServer %s/%s: %w", changed.Namespace, changed.Name, err)
+	return c.updateServer(ctx, view, step.Addr, changed, desired)
+}
+
+func (c *Controller) updateServer(ctx context.Context, view *serviceView, addr netip.Addr, live, desired *v1alpha1.VirtualServer) error {
+	update(live, desired)
+	if err := c.Client.Update(ctx, live); err != nil {
+		return fmt.Errorf("updating VirtualServer %s/%s: %w", live.Namespace, live.Name, err)
 	}
-	of.servers[step.Addr] = changed
+	view.servers[addr] = live
 	return nil
 }
 
-// adopt takes a VirtualServer that is there already, unless a cache is behind that does not have it
-// yet, or a user has made one of that name.
-func (c *Controller) adopt(ctx context.Context, of *objects, addr netip.Addr, wanted *v1alpha1.VirtualServer) error {
-	var there v1alpha1.VirtualServer
-	if err := c.Live.Get(ctx, client.ObjectKeyFromObject(wanted), &there); err != nil {
-		return fmt.Errorf("reading VirtualServer %s/%s: %w", wanted.Namespace, wanted.Name, err)
+// adopt handles a VirtualServer that exists although the cache lacks it. Either the cache is stale,
+// or the label was removed, or a user has created a VirtualServer of that name.
+func (c *Controller) adopt(ctx context.Context, view *serviceView, addr netip.Addr, desired *v1alpha1.VirtualServer) error {
+	var existing v1alpha1.VirtualServer
+	if err := c.Live.Get(ctx, client.ObjectKeyFromObject(desired), &existing); err != nil {
+		return fmt.Errorf("reading VirtualServer %s/%s: %w", desired.Namespace, desired.Name, err)
 	}
-	if _, generated := generatedFor(&there); generated {
-		return errBehind
+	if _, generated := generatedFor(&existing); generated {
+		return errStaleCache
 	}
-	if metav1.IsControlledBy(&there, of.service) { // Somebody took its label off.
-		update(&there, wanted)
-		if err := c.Client.Update(ctx, &there); err != nil {
-			return fmt.Errorf("changing VirtualServer %s/%s: %w", there.Namespace, there.Name, err)
-		}
-		of.servers[addr] = &there
-		return nil
+	if metav1.IsControlledBy(&existing, view.service) {
+		return c.updateServer(ctx, view, addr, &existing, desired)
 	}
-	return stuckError{ipam.Problem{Reason: reasonNameInUse, Message: fmt.Sprintf(
-		"VirtualServer %s is in the way: it was not made for this Service; rename or delete it", wanted.Name)}}
+	return blockedError{ipam.Problem{Reason: reasonNameInUse, Message: fmt.Sprintf(
+		"VirtualServer %s already exists and does not belong to this Service: rename or delete it", desired.Name)}}
 }
 
-// errBehind says that a cache is behind.
-var errBehind = errors.New("the cache is behind")
+var errStaleCache = errors.New("the cache is stale")
 
-// withdraw deletes the VirtualServer of an address, if it is still the one that was read.
-func (c *Controller) withdraw(ctx context.Context, of *objects, addr netip.Addr) error {
-	vs := of.servers[addr]
+// deleteServer deletes the VirtualServer of an address, unless it has changed since it was read.
+func (c *Controller) deleteServer(ctx context.Context, view *serviceView, addr netip.Addr) error {
+	vs := view.servers[addr]
 	err := c.Client.Delete(ctx, vs, client.Preconditions{UID: &vs.UID, ResourceVersion: &vs.ResourceVersion})
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("deleting VirtualServer %s/%s: %w", vs.Namespace, vs.Name, err)
 	}
-	delete(of.servers, addr)
+	delete(view.servers, addr)
 	return nil
 }

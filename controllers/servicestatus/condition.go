@@ -31,8 +31,9 @@ type observation struct {
 	lossyNodes []v1alpha1.RealServerNode
 }
 
-// addressCondition returns the allocator's condition, or nil if the Service is not ours. The allocator sets it
-// on exactly the Services that it manages, so the rules for classes and annotations exist in one place.
+// addressCondition returns the allocator's condition, or nil for an unmanaged Service. The
+// allocator sets it on exactly the Services that it manages, so the rules for classes and
+// annotations exist in one place.
 func addressCondition(service *corev1.Service) *metav1.Condition {
 	if service.Spec.Type != corev1.ServiceTypeLoadBalancer {
 		return nil
@@ -40,8 +41,8 @@ func addressCondition(service *corev1.Service) *metav1.Condition {
 	return meta.FindStatusCondition(service.Status.Conditions, v1alpha1.ConditionAddressReady)
 }
 
-// readyCondition returns the Service's condition without its transition time, or nil if the Service is not ours.
-// The first failure wins, then the first pending result.
+// readyCondition returns the Service's condition without its transition time, or nil for an
+// unmanaged Service. The first failure wins, then the first pending result.
 func readyCondition(o observation) *metav1.Condition {
 	address := addressCondition(o.service)
 	if address == nil {
@@ -119,8 +120,8 @@ func serverResult(vs *v1alpha1.VirtualServer) metav1.Condition {
 	return result
 }
 
-// proxyResult checks the endpoints of a VirtualServer that is left to the cluster's proxy. Directors do not read
-// those endpoints, so the VirtualServer is Ready without any.
+// proxyResult checks the endpoints of a VirtualServer that is left to the cluster's service proxy.
+// Directors do not read those endpoints, so the VirtualServer is Ready without any.
 func proxyResult(vs *v1alpha1.VirtualServer, endpoints []discoveryv1.EndpointSlice) metav1.Condition {
 	if vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodClusterProxy || len(vs.Spec.Addresses) == 0 {
 		return ready()
@@ -142,7 +143,7 @@ func proxyResult(vs *v1alpha1.VirtualServer, endpoints []discoveryv1.EndpointSli
 	for _, port := range vs.Spec.Ports {
 		if !answered[port.Name] {
 			return failed(v1alpha1.ReasonNoReadyEndpoints, fmt.Sprintf(
-				"the Service is left to the cluster's own proxy, and port %d has no ready %s endpoint", port.Port, family))
+				"the Service is left to the cluster's service proxy, and port %d has no ready %s endpoint", port.Port, family))
 		}
 	}
 	return ready()
@@ -154,8 +155,8 @@ func acceptsConnections(endpoint discoveryv1.Endpoint) bool {
 	return valueOr(state.Ready, true) || valueOr(state.Serving, true) && valueOr(state.Terminating, false)
 }
 
-// nodesResult reports the nodes that lose answers. It ignores nodes without an endpoint of the Service, because
-// the last report of a failed node stays after its pods have moved.
+// nodesResult reports the nodes that lose replies. It ignores nodes without an endpoint of the
+// Service, because the last report of a failed node stays after its pods have moved.
 func nodesResult(o observation) metav1.Condition {
 	if len(o.lossyNodes) == 0 {
 		return ready()
@@ -185,7 +186,7 @@ func nodesResult(o observation) metav1.Condition {
 	return failed(v1alpha1.ReasonAnswersLost, fmt.Sprintf("RealServerNode %s: %s", strings.Join(names, ", "), cause))
 }
 
-// answersLost returns the condition by which a node reports lost answers, or nil.
+// answersLost returns the condition with which a node reports lost replies, or nil.
 func answersLost(node *v1alpha1.RealServerNode) *metav1.Condition {
 	tracked := meta.FindStatusCondition(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
 	if tracked == nil || tracked.Status != metav1.ConditionFalse || tracked.Reason != v1alpha1.ReasonAnswersLost {

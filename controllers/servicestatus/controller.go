@@ -1,5 +1,7 @@
-// Package servicestatus reports on each Service of type LoadBalancer whether its clients get answers. It sums
-// up the reports of directors and agents in one condition and in events. Forwarding does not depend on it.
+// Package servicestatus reports on each Service of type LoadBalancer whether its clients get
+// replies. It sums up the reports of directors and agents in one condition and in events.
+// Forwarding does not depend on it. Start with Controller.Reconcile; readyCondition and decide hold
+// the rules.
 package servicestatus
 
 import (
@@ -90,7 +92,7 @@ func (c *Controller) observe(ctx context.Context, service *corev1.Service) (obse
 		var nodes v1alpha1.RealServerNodeList
 		affected := client.MatchingFields{lossIndex: client.ObjectKeyFromObject(&o.servers[i]).String()}
 		if err := c.Client.List(ctx, &nodes, affected, client.UnsafeDisableDeepCopy); err != nil {
-			return o, fmt.Errorf("listing the nodes that lose answers: %w", err)
+			return o, fmt.Errorf("listing the nodes that lose replies: %w", err)
 		}
 		o.lossyNodes = append(o.lossyNodes, nodes.Items...)
 	}

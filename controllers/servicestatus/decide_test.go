@@ -93,7 +93,7 @@ func TestReadyCondition(t *testing.T) {
 	}{
 		"working":          {nil, "True Ready"},
 		"checks overruled": {[]change{reports(condition("Ready", "True", "ChecksOverruled"))}, "True ChecksOverruled"},
-		"refused": {
+		"rejected": {
 			[]change{addressFails("NotAnnounced"), reports(notReady("NotAccepted"), condition("Accepted", "False", "AddressInUse"))},
 			"False AddressInUse",
 		},
@@ -167,7 +167,7 @@ func TestWritesAndEventsOverTime(t *testing.T) {
 		"the allocator's event is not repeated": {
 			map[int]change{0: addressFails("PortInUse"), 20: unchanged}, []string{"0 write PortInUse"},
 		},
-		"the Service is no longer ours": {
+		"the Service is no longer managed": {
 			map[int]change{0: down, 15: func(o *observation) { o.service.Spec.Type = corev1.ServiceTypeClusterIP }, 16: unchanged},
 			[]string{"0 write AllRealServersDown", "10 Warning AllRealServersDown", "15 write removal"},
 		},

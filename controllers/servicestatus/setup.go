@@ -29,7 +29,8 @@ const (
 	ownerIndex = "servicestatus.owner"
 	// sliceIndex finds EndpointSlices by the name of their Service.
 	sliceIndex = "servicestatus.service"
-	// lossIndex finds the RealServerNodes that lose answers by the NAMESPACE/NAME of a VirtualServer.
+	// lossIndex finds the RealServerNodes that lose replies by the NAMESPACE/NAME of a
+	// VirtualServer.
 	lossIndex = "servicestatus.answersLost"
 )
 
@@ -76,7 +77,7 @@ func ownerUID(vs client.Object) []string {
 	return nil
 }
 
-// affectedServers returns the VirtualServers whose answers a RealServerNode loses.
+// affectedServers returns the VirtualServers whose replies a RealServerNode loses.
 func affectedServers(object client.Object) []string {
 	if node, ok := object.(*v1alpha1.RealServerNode); ok && answersLost(node) != nil {
 		return node.Status.VirtualServers

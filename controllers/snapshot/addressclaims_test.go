@@ -10,25 +10,25 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-func TestAnAddressClaimBindsAVirtualServerWithoutLabel(t *testing.T) {
+func TestAddressClaimAppliesToVirtualServerWithoutLabel(t *testing.T) {
 	const vip = "192.168.11.200"
 	claim := &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: vip}, Spec: v1alpha1.AddressClaimSpec{
 		Address: vip, DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: "other", Service: "web"}},
 	}}
 	c := read(t, all|AddressClaims, snapshottest.Cluster(claim, snapshottest.Server("web", vip))...)
-	s, _, err := c.Of(t.Context(), Site{}, "default", keys(vip)[0])
+	s, _, err := c.Snapshot(t.Context(), Site{}, "default", keys(vip)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, rejections := plan.For(s); len(rejections) != 1 || rejections[0].Reason != v1alpha1.ReasonAddressInUse {
-		t.Errorf("refused: %v", rejections)
+		t.Errorf("rejections = %v, want one for AddressInUse", rejections)
 	}
 	changed := claim.DeepCopy()
 	changed.Spec.Holders[0].Ports = []string{"80/TCP"}
-	touchedBy(t, c.holdersChanged(claim, changed), vip)
+	wantAffected(t, c.claimChanged(claim, changed), vip)
 }
 
-func TestAcceptanceTouchesOnlyContestedAddresses(t *testing.T) {
+func TestAcceptanceAffectsOnlyContestedAddresses(t *testing.T) {
 	vs, rival := snapshottest.Server("web", "192.168.11.200"), snapshottest.Server("web", "192.168.11.200")
 	rival.Namespace = "other"
 	c := read(t, all, snapshottest.Cluster(vs)...)
@@ -37,8 +37,8 @@ func TestAcceptanceTouchesOnlyContestedAddresses(t *testing.T) {
 		reported.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: status}}
 		return c.Set(t.Context(), reported).Keys
 	}
-	touchedBy(t, report(metav1.ConditionTrue))
+	wantAffected(t, report(metav1.ConditionTrue))
 	c.Set(t.Context(), rival)
-	touchedBy(t, report(metav1.ConditionTrue))
-	touchedBy(t, report(metav1.ConditionFalse), "192.168.11.200")
+	wantAffected(t, report(metav1.ConditionTrue))
+	wantAffected(t, report(metav1.ConditionFalse), "192.168.11.200")
 }

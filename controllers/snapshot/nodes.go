@@ -1,488 +1,295 @@
 package snapshot
 
 import (
-	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
+	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// node is what plans depend on of a Node.
-type node struct {
-	// internal are the addresses that the kubelet takes for the node's own, others all
-	// else, such as one by which it is reached from outside.
-	internal, others []netip.Addr
-	// state is the annotation v1alpha1.AnnotationState, if it is set.
-	state    string
-	hasState bool
-}
+// NodeStore merges the Node, the Director and the RealServerNode of each node. It is safe for
+// concurrent use. Callers must not modify the values that it returns.
+type NodeStore struct {
+	mu        sync.Mutex
+	nodes     map[string]nodeInfo
+	directors map[string]directorInfo
+	agents    map[string]agentInfo
 
-// agent is what plans depend on of a RealServerNode, but for the pods that are prepared.
-type agent struct {
-	// addresses are the node's own.
-	addresses []netip.Addr
-	// handsOn are the VirtualServers whose connections the node gives to its pods.
-	handsOn map[types.NamespacedName]struct{}
-	// pods are those that the agent knows for them.
-	pods map[types.UID]struct{}
-	// problem is why it gives them to none.
-	problem string
-	// serviceDNAT is plan.Node.ServiceDNAT.
-	serviceDNAT bool
-	// networks are those that the node has an address of.
-	networks []netip.Prefix
-}
-
-// director is what plans depend on of a Director.
-type director struct {
-	pool string
-	// addresses are those on the announcement interface, own all of the node.
-	addresses, own []netip.Addr
-	// segment are the networks of the first.
-	segment []netip.Prefix
-	// marked says that its services have to be marked.
-	marked bool
-	// unready is why it cannot serve, empty if it can.
-	unready string
-	// networks are those that the node has an address of.
-	networks []netip.Prefix
-}
-
-// shared is what all plans have in common. Each part is made when a plan first needs it
-// and never changed; an event that outdates it sets it to nil.
-type shared struct {
-	namespaces map[string]map[string]string
-	states     map[string]string
-	// reserved are the addresses of nodes and those of the site of node.
+	// All plans share the following values. Each is computed on first use and never modified. A
+	// change that outdates one resets it to nil.
+	states    map[string]string
+	planNodes map[string]plan.Node
+	byPool    map[string]poolDirectors
+	networks  []netip.Prefix
 	reserved  map[netip.Addr]string
-	node      string
-	site      map[netip.Addr]string
-	directors map[string]poolDirectors
-	// nodes are what the agents say of their nodes.
-	nodes map[string]plan.Node
-	// networks are those of all nodes; nil if they are to be gathered again.
-	networks []netip.Prefix
+	// reservedFor is the site that reserved was computed for.
+	reservedFor Site
 }
 
-// poolDirectors are the names of a pool's directors by their addresses, and why those that
-// cannot serve cannot.
+// poolDirectors summarizes the directors of one pool.
 type poolDirectors struct {
-	addresses map[netip.Addr]string
-	starting  map[string]string
-	segment   []netip.Prefix
-	marked    bool
+	// byAddress has the directors' names, and notReady the reasons by name.
+	byAddress  map[netip.Addr]string
+	notReady   map[string]string
+	subnets    []netip.Prefix
+	needsMarks bool
 }
 
-// setNode returns true if the node's pods are to be in another state than before.
-func (c *Cluster) setNode(object *corev1.Node, there bool, touched Keys) (moved bool) {
-	before, now := c.nodes[object.Name], node{}
-	if there {
-		now = nodeOf(object)
-	}
-	c.readdress(object.Name, touched, func() { setOrDelete(c.nodes, object.Name, now, there) })
-	if !slices.Equal(before.internal, now.internal) {
-		c.shared.nodes = nil
-		c.havingWorkloads(func(s *server) { touched.add(keysOf(s.vs)...) })
-	}
-	if before.state == now.state && before.hasState == now.hasState {
-		return false
-	}
-	c.shared.states = nil
-	return true
+// nodeChange describes the effect of one event on a NodeStore. Its zero value means no effect.
+type nodeChange struct {
+	// reserved are the addresses that the node gained or lost.
+	reserved []netip.Addr
+	// directors are the old and the new version of a director that changed.
+	directors []directorInfo
+	// marksPool is a pool that started or stopped using firewall marks.
+	marksPool string
+	// allWorkloads is set if the way in which the node forwards to any pod may have changed.
+	allWorkloads bool
+	// forwarded and pods are the entries that the node's agent added or removed.
+	forwarded []types.NamespacedName
+	pods      []types.UID
+	// state is set if the node's state annotation changed. It applies to all pods of the node.
+	state bool
 }
 
-func setOrDelete[V any](all map[string]V, name string, value V, there bool) {
-	if there {
-		all[name] = value
-	} else {
-		delete(all, name)
-	}
+// NewNodeStore returns an empty NodeStore.
+func NewNodeStore() *NodeStore {
+	return &NodeStore{nodes: map[string]nodeInfo{}, directors: map[string]directorInfo{}, agents: map[string]agentInfo{}}
 }
 
-func nodeOf(object *corev1.Node) node {
-	var n node
-	n.state, n.hasState = object.Annotations[v1alpha1.AnnotationState]
-	for _, address := range object.Status.Addresses {
-		addr, err := netip.ParseAddr(address.Address)
-		switch {
-		case err != nil: // a name
-		case address.Type == corev1.NodeInternalIP:
-			n.internal = append(n.internal, addr.Unmap())
-		default:
-			n.others = append(n.others, addr.Unmap())
+// Set stores a Node, a Director or a RealServerNode.
+func (n *NodeStore) Set(object client.Object) { n.update(object, true) }
+
+// Delete removes a Node, a Director or a RealServerNode.
+func (n *NodeStore) Delete(object client.Object) { n.update(object, false) }
+
+// Reserved returns the addresses of all nodes, which cannot be VIPs, each with a description.
+func (n *NodeStore) Reserved() map[netip.Addr]string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.reservedAt(&Site{})
+}
+
+// Networks returns the networks of each node whose agent or director reports any.
+func (n *NodeStore) Networks() map[string][]netip.Prefix {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.networksByNode()
+}
+
+// AllNetworks returns the distinct networks of all nodes, sorted.
+func (n *NodeStore) AllNetworks() []netip.Prefix {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.networks == nil {
+		all := []netip.Prefix{}
+		for _, networks := range n.networksByNode() {
+			all = append(all, networks...)
 		}
+		slices.SortFunc(all, netip.Prefix.Compare)
+		n.networks = slices.Compact(all)
 	}
-	return n
+	return n.networks
 }
 
-// setAgent takes up what the agent of a node says of the node's addresses.
-func (c *Cluster) setAgent(object *v1alpha1.RealServerNode, there bool, touched Keys) {
-	before, known := c.agents[object.Name]
-	now := agent{}
-	if there {
-		now = agent{
-			addresses: ownAddresses(object.Status.Addresses), handsOn: handsOn(object), pods: handsOnTo(object),
-			problem: object.Status.HandOnProblem, networks: networksIn(object.Status.Addresses),
-			serviceDNAT: slices.Contains(object.Status.Capabilities, v1alpha1.CapabilityServiceDNAT),
-		}
-	}
-	c.readdress(object.Name, touched, func() { setOrDelete(c.agents, object.Name, now, there) })
-	c.renetwork(before.networks, now.networks)
-	affectsAll := !slices.Equal(before.addresses, now.addresses) || before.problem != now.problem || before.serviceDNAT != now.serviceDNAT
-	if known == there && !affectsAll && maps.Equal(before.handsOn, now.handsOn) && maps.Equal(before.pods, now.pods) {
-		return
-	}
-	c.shared.nodes = nil
-	if affectsAll {
-		// Other nodes may be told apart from this one by its address.
-		c.havingWorkloads(func(s *server) { touched.add(keysOf(s.vs)...) })
-		return
-	}
-	differing(before.handsOn, now.handsOn, func(name types.NamespacedName) {
-		if s := c.servers[name]; s != nil {
-			touched.add(keysOf(s.vs)...)
-		}
-	})
+// addTo fills in the fields of a snapshot that describe nodes.
+func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	directors := n.directorsOf(pool)
+	s.Directors, s.Starting, s.Segment = directors.byAddress, directors.notReady, directors.subnets
+	s.Marked = site.NeedsMarks || directors.needsMarks
+	s.Reserved, s.NodeStates, s.Nodes = n.reservedAt(site), n.nodeStates(), n.agentNodes()
 }
 
-// havingWorkloads calls each with the VirtualServers that select pods or name a Service.
-func (c *Cluster) havingWorkloads(each func(*server)) {
-	if len(c.selecting)+len(c.byService) == 0 {
-		return
+func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	oldAddrs := n.addressesOf(object.GetName())
+	var change nodeChange
+	switch object := object.(type) {
+	case *corev1.Node:
+		change = n.updateNode(object, exists)
+	case *v1alpha1.RealServerNode:
+		change = n.updateAgent(object, exists)
+	case *v1alpha1.Director:
+		change = n.updateDirector(object, exists)
 	}
-	for _, s := range c.servers {
-		if s.vs.Spec.PodSelector != nil || len(plan.Services(&s.vs.Spec)) > 0 {
-			each(s)
-		}
+	if addrs := n.addressesOf(object.GetName()); !slices.Equal(oldAddrs, addrs) {
+		n.reserved, change.reserved = nil, symmetricDifference(sets.New(oldAddrs...), sets.New(addrs...))
 	}
+	return change
 }
 
-// handsOn reads which VirtualServers' connections a node gives to its pods.
-func handsOn(object *v1alpha1.RealServerNode) map[types.NamespacedName]struct{} {
-	all := make(map[types.NamespacedName]struct{}, len(object.Status.VirtualServers))
-	for _, text := range object.Status.VirtualServers {
-		if namespace, name, is := strings.Cut(text, "/"); is {
-			all[types.NamespacedName{Namespace: namespace, Name: name}] = struct{}{}
-		}
+// The caller of each remaining method holds n.mu.
+
+func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
+	old, info := n.nodes[node.Name], nodeInfo{}
+	if exists {
+		info = parseNode(node)
 	}
-	return all
+	setOrDelete(n.nodes, node.Name, info, exists)
+	var change nodeChange
+	if !slices.Equal(old.internal, info.internal) {
+		n.planNodes, change.allWorkloads = nil, true
+	}
+	if old.state != info.state || old.hasState != info.hasState {
+		n.states, change.state = nil, true
+	}
+	return change
 }
 
-// handsOnTo reads which pods the agent of a node knows for them.
-func handsOnTo(object *v1alpha1.RealServerNode) map[types.UID]struct{} {
-	all := make(map[types.UID]struct{}, len(object.Status.HandedOnPods))
-	for _, uid := range object.Status.HandedOnPods {
-		all[types.UID(uid)] = struct{}{}
+func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) nodeChange {
+	old, existed := n.agents[node.Name]
+	var info agentInfo
+	if exists {
+		info = parseAgent(node)
 	}
-	return all
+	setOrDelete(n.agents, node.Name, info, exists)
+	if !slices.Equal(old.host.networks, info.host.networks) {
+		n.networks = nil
+	}
+	change := nodeChange{
+		// The node's addresses affect all workloads, because plans may identify nodes by address.
+		allWorkloads: !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || old.serviceDNAT != info.serviceDNAT,
+		forwarded:    symmetricDifference(old.forwarded, info.forwarded),
+		pods:         symmetricDifference(old.pods, info.pods),
+	}
+	if existed != exists || change.allWorkloads || len(change.forwarded)+len(change.pods) > 0 {
+		n.planNodes = nil
+	}
+	return change
 }
 
-// handingOn returns what the agents say of their nodes. The lock is held.
-func (c *Cluster) handingOn() map[string]plan.Node {
-	if c.shared.nodes == nil {
-		c.shared.nodes = make(map[string]plan.Node, len(c.agents))
-		for name, of := range c.agents {
-			c.shared.nodes[name] = plan.Node{Addresses: of.addresses, Internal: c.nodes[name].internal, HandsOn: of.handsOn, Pods: of.pods, Problem: of.problem, ServiceDNAT: of.serviceDNAT}
-		}
+func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nodeChange {
+	old, existed := n.directors[director.Name]
+	pool := director.Spec.DirectorPoolName
+	neededMarks := n.directorsOf(pool).needsMarks
+	var info directorInfo
+	if exists {
+		info = parseDirector(director)
 	}
-	return c.shared.nodes
+	setOrDelete(n.directors, director.Name, info, exists)
+	if !slices.Equal(old.host.networks, info.host.networks) {
+		n.networks = nil
+	}
+	if existed == exists && old.pool == info.pool && old.notReady == info.notReady && slices.Equal(old.addrs, info.addrs) &&
+		slices.Equal(old.subnets, info.subnets) && old.needsMarks == info.needsMarks {
+		return nodeChange{}
+	}
+	n.byPool = nil
+	change := nodeChange{directors: []directorInfo{old, info}}
+	if n.directorsOf(pool).needsMarks != neededMarks {
+		change.marksPool = pool
+	}
+	return change
 }
 
-// readdress changes what is known of a node's addresses.
-func (c *Cluster) readdress(node string, touched Keys, change func()) {
-	before := c.addressesOf(node)
-	change()
-	now := c.addressesOf(node)
-	if slices.Equal(before, now) {
-		return
-	}
-	c.shared.reserved = nil
-	for pool := range c.pools {
-		c.naming(pool, symmetricDifference(before, now), touched)
-	}
-}
-
-// addressesOf returns, in order, the addresses of a node, which no VIP may be. Its director
-// and its agent know them. The kubelet is asked only where neither tells: without --node-ip
-// it takes a VIP for the node's own that the director has on the announcement interface.
-func (c *Cluster) addressesOf(name string) []netip.Addr {
-	node := c.nodes[name]
-	own := slices.Concat(c.directors[name].own, c.agents[name].addresses)
+// addressesOf returns the addresses of a node, sorted. The Node's internal addresses count only if
+// neither a director nor an agent reports any: without --node-ip, the kubelet can mistake a VIP on
+// the announcement interface for the node's own address.
+func (n *NodeStore) addressesOf(name string) []netip.Addr {
+	own := slices.Concat(n.directors[name].host.addrs, n.agents[name].host.addrs)
 	if len(own) == 0 {
-		own = node.internal
+		own = n.nodes[name].internal
 	}
-	all := slices.Concat(own, node.others)
+	all := slices.Concat(own, n.nodes[name].external)
 	slices.SortFunc(all, netip.Addr.Compare)
 	return slices.Compact(all)
 }
 
-// ownAddresses reads what a director or an agent says of its node: addresses with the
-// lengths of their prefixes.
-func ownAddresses(texts []string) []netip.Addr {
-	var own []netip.Addr
-	for _, text := range texts {
-		if prefix, err := netip.ParsePrefix(text); err == nil {
-			own = append(own, prefix.Addr().Unmap())
+// reservedAt returns the addresses of all nodes and those that the site reserves. For the site's own
+// node, Site.Reserved replaces the reported addresses.
+func (n *NodeStore) reservedAt(site *Site) map[netip.Addr]string {
+	if n.reserved != nil && n.reservedFor.Node == site.Node && maps.Equal(n.reservedFor.Reserved, site.Reserved) {
+		return n.reserved
+	}
+	names := sets.KeySet(n.nodes).Union(sets.KeySet(n.directors)).Union(sets.KeySet(n.agents))
+	n.reserved, n.reservedFor = make(map[netip.Addr]string, len(site.Reserved)+len(names)), *site
+	maps.Copy(n.reserved, site.Reserved)
+	for _, name := range sets.List(names) {
+		addrs := n.addressesOf(name)
+		if name == site.Node && len(site.Reserved) > 0 {
+			addrs = n.nodes[name].external
+		}
+		for _, addr := range addrs {
+			n.reserved[addr] = "an address of node " + name
 		}
 	}
-	return own
+	return n.reserved
 }
 
-// networksIn reads the networks of a node from its addresses. A single address is none.
-func networksIn(texts []string) []netip.Prefix {
-	var networks []netip.Prefix
-	for _, text := range texts {
-		if prefix, err := netip.ParsePrefix(text); err == nil && !prefix.IsSingleIP() && prefix.Addr().IsGlobalUnicast() {
-			networks = append(networks, prefix.Masked())
-		}
-	}
-	return networks
-}
-
-// renetwork takes note of a node's networks.
-func (c *Cluster) renetwork(before, now []netip.Prefix) {
-	if !slices.Equal(before, now) {
-		c.shared.networks = nil
-	}
-}
-
-// AllNetworks returns, in order, the networks that nodes have an address of. The list is not to be
-// changed.
-func (c *Cluster) AllNetworks() []netip.Prefix {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.shared.networks == nil {
-		all := []netip.Prefix{}
-		for _, of := range c.agents {
-			all = append(all, of.networks...)
-		}
-		for _, of := range c.directors {
-			all = append(all, of.networks...)
-		}
-		slices.SortFunc(all, netip.Prefix.Compare)
-		c.shared.networks = slices.Compact(all)
-	}
-	return c.shared.networks
-}
-
-// Networks returns the networks of each node whose agent or director tells of them.
-func (c *Cluster) Networks() map[string][]netip.Prefix {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	all := make(map[string][]netip.Prefix, len(c.agents))
-	add := func(node string, networks []netip.Prefix) {
-		if len(networks) > 0 {
-			all[node] = append(slices.Clip(all[node]), networks...)
-		}
-	}
-	for name, of := range c.agents {
-		add(name, of.networks)
-	}
-	for name, of := range c.directors {
-		add(name, of.networks)
-	}
-	return all
-}
-
-// naming adds the keys that depend on whether these addresses may be VIPs of a pool.
-func (c *Cluster) naming(pool string, addrs []netip.Addr, touched Keys) {
-	for _, addr := range addrs {
-		if key := (Key{pool, netstate.Key{Addr: addr}}); len(c.byAddress[key]) > 0 {
-			c.spread([]Key{key}, touched)
-		}
-	}
-}
-
-// symmetricDifference returns the addresses that are in one of the lists alone.
-func symmetricDifference(a, b []netip.Addr) []netip.Addr {
-	var changed []netip.Addr
-	for _, lists := range [][2][]netip.Addr{{a, b}, {b, a}} {
-		for _, addr := range lists[0] {
-			if !slices.Contains(lists[1], addr) {
-				changed = append(changed, addr)
-			}
-		}
-	}
-	return changed
-}
-
-// setDirector returns the pool's name if all of its services are to be marked from now on, or
-// none need be any more.
-func (c *Cluster) setDirector(object *v1alpha1.Director, there bool, touched Keys) (pool string) {
-	marked := func() bool { return c.directorsOf(object.Spec.DirectorPoolName).marked }
-	before, known := c.directors[object.Name]
-	wasMarked := marked()
-	var now director
-	if there {
-		now = director{
-			pool: object.Spec.DirectorPoolName, addresses: DirectorAddresses(object), own: ownAddresses(object.Status.Addresses),
-			segment: SegmentOf(object), unready: unready(object), marked: object.Status.KubeProxyMode == v1alpha1.KubeProxyIPVS,
-			networks: networksIn(object.Status.Addresses),
-		}
-	}
-	c.readdress(object.Name, touched, func() { setOrDelete(c.directors, object.Name, now, there) })
-	c.renetwork(before.networks, now.networks)
-	if known == there && before.pool == now.pool && before.unready == now.unready && slices.Equal(before.addresses, now.addresses) &&
-		slices.Equal(before.segment, now.segment) && before.marked == now.marked {
-		return ""
-	}
-	c.shared.directors = nil
-	c.directorChanged(before, touched)
-	c.directorChanged(now, touched)
-	if marked() != wasMarked {
-		return object.Spec.DirectorPoolName
-	}
-	return ""
-}
-
-// directorChanged adds the keys that depend on a director: those of VIPs and real servers
-// with its addresses, and of all whose real servers are found by workloads, since a pod may
-// run in its network.
-func (c *Cluster) directorChanged(of director, touched Keys) {
-	c.naming(of.pool, of.addresses, touched)
-	for _, addr := range of.addresses {
-		for _, s := range c.byRealServer[addr] {
-			if s.vs.Spec.DirectorPoolName == of.pool {
-				c.spread(keysOf(s.vs), touched)
-			}
-		}
-	}
-	c.havingWorkloads(func(s *server) {
-		if s.vs.Spec.DirectorPoolName == of.pool {
-			touched.add(keysOf(s.vs)...)
-		}
-	})
-}
-
-// DirectorAddresses returns the addresses that a director tells of: those on its
-// announcement interface.
-func DirectorAddresses(director *v1alpha1.Director) []netip.Addr {
-	var all []netip.Addr
-	for _, text := range []string{director.Status.Address, director.Status.IPv6Address} {
-		if addr, err := netip.ParseAddr(text); err == nil {
-			all = append(all, addr.Unmap())
+func (n *NodeStore) networksByNode() map[string][]netip.Prefix {
+	all := make(map[string][]netip.Prefix, len(n.agents))
+	for name := range sets.KeySet(n.agents).Union(sets.KeySet(n.directors)) {
+		if networks := slices.Concat(n.agents[name].host.networks, n.directors[name].host.networks); len(networks) > 0 {
+			all[name] = networks
 		}
 	}
 	return all
 }
 
-// SegmentOf returns the networks that a director announces on: those of its addresses on the
-// announcement interface.
-func SegmentOf(director *v1alpha1.Director) []netip.Prefix {
-	on := DirectorAddresses(director)
-	var networks []netip.Prefix
-	for _, text := range director.Status.Addresses {
-		if prefix, err := netip.ParsePrefix(text); err == nil && slices.Contains(on, prefix.Addr()) {
-			networks = append(networks, prefix.Masked())
-		}
+func (n *NodeStore) directorsOf(pool string) poolDirectors {
+	if cached, ok := n.byPool[pool]; ok {
+		return cached
 	}
-	return networks
-}
-
-// unready returns why a director says that it cannot serve, or "".
-func unready(director *v1alpha1.Director) string {
-	ready := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionReady)
-	switch {
-	case ready == nil:
-		return v1alpha1.ReasonStarting
-	case ready.Status == metav1.ConditionTrue:
-		return ""
-	default:
-		return cmp.Or(ready.Reason, v1alpha1.ReasonStarting)
-	}
-}
-
-// directorsOf returns the directors of a pool. The lock is held.
-func (c *Cluster) directorsOf(pool string) poolDirectors {
-	if known, made := c.shared.directors[pool]; made {
-		return known
-	}
-	of := poolDirectors{addresses: map[netip.Addr]string{}, starting: map[string]string{}}
-	for _, name := range slices.Sorted(maps.Keys(c.directors)) {
-		d := c.directors[name]
+	summary := poolDirectors{byAddress: map[netip.Addr]string{}, notReady: map[string]string{}}
+	for _, name := range slices.Sorted(maps.Keys(n.directors)) {
+		d := n.directors[name]
 		if d.pool != pool {
 			continue
 		}
-		for _, addr := range d.addresses {
-			of.addresses[addr] = name
+		for _, addr := range d.addrs {
+			summary.byAddress[addr] = name
 		}
-		if d.unready != "" {
-			of.starting[name] = d.unready
+		if d.notReady != "" {
+			summary.notReady[name] = d.notReady
 		}
-		of.segment = append(of.segment, d.segment...)
-		of.marked = of.marked || d.marked
+		summary.subnets = append(summary.subnets, d.subnets...)
+		summary.needsMarks = summary.needsMarks || d.needsMarks
 	}
-	slices.SortFunc(of.segment, netip.Prefix.Compare)
-	of.segment = slices.Compact(of.segment)
-	if c.shared.directors == nil {
-		c.shared.directors = map[string]poolDirectors{}
+	slices.SortFunc(summary.subnets, netip.Prefix.Compare)
+	summary.subnets = slices.Compact(summary.subnets)
+	if n.byPool == nil {
+		n.byPool = map[string]poolDirectors{}
 	}
-	c.shared.directors[pool] = of
-	return of
+	n.byPool[pool] = summary
+	return summary
 }
 
-// reserved returns the addresses of every node, and those of a site, which knows its own
-// node's itself. The lock is held.
-func (c *Cluster) reserved(site *Site) map[netip.Addr]string {
-	if c.shared.reserved != nil && c.shared.node == site.Node && maps.Equal(c.shared.site, site.Reserved) {
-		return c.shared.reserved
-	}
-	names := map[string]struct{}{}
-	addKeys(names, c.nodes)
-	addKeys(names, c.directors)
-	addKeys(names, c.agents)
-	all := make(map[netip.Addr]string, len(site.Reserved)+len(names))
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		own := c.addressesOf(name)
-		if name == site.Node && len(site.Reserved) > 0 {
-			own = c.nodes[name].others
-		}
-		for _, addr := range own {
-			all[addr] = "an address of node " + name
-		}
-	}
-	for addr, what := range site.Reserved {
-		if _, known := all[addr]; !known {
-			all[addr] = what
-		}
-	}
-	c.shared.reserved, c.shared.node, c.shared.site = all, site.Node, site.Reserved
-	return all
-}
-
-func addKeys[V any](to map[string]struct{}, from map[string]V) {
-	for name := range from {
-		to[name] = struct{}{}
-	}
-}
-
-// states returns the states that nodes put their pods into. The lock is held.
-func (c *Cluster) states() map[string]string {
-	if c.shared.states == nil {
-		c.shared.states = map[string]string{}
-		for name, node := range c.nodes {
+func (n *NodeStore) nodeStates() map[string]string {
+	if n.states == nil {
+		n.states = map[string]string{}
+		for name, node := range n.nodes {
 			if node.hasState {
-				c.shared.states[name] = node.state
+				n.states[name] = node.state
 			}
 		}
 	}
-	return c.shared.states
+	return n.states
 }
 
-// labels returns the labels of every namespace. The lock is held.
-func (c *Cluster) labels() map[string]map[string]string {
-	if c.shared.namespaces == nil {
-		c.shared.namespaces = maps.Clone(c.namespaces)
+func (n *NodeStore) agentNodes() map[string]plan.Node {
+	if n.planNodes == nil {
+		n.planNodes = make(map[string]plan.Node, len(n.agents))
+		for name, agent := range n.agents {
+			n.planNodes[name] = plan.Node{
+				Addresses: agent.host.addrs, Internal: n.nodes[name].internal,
+				HandsOn: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT,
+			}
+		}
 	}
-	return c.shared.namespaces
+	return n.planNodes
+}
+
+func symmetricDifference[K comparable, V any](a, b map[K]V) []K {
+	return sets.KeySet(a).SymmetricDifference(sets.KeySet(b)).UnsortedList()
 }

@@ -23,11 +23,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// The addresses of the clusters that are drawn: few, so that VIPs, real servers, nodes, pods
-// and directors meet.
-var drawn = []string{"192.168.11.2", "192.168.11.3", "192.168.11.4", "192.168.11.200", "192.168.11.201"}
+// addressPool is small, so that the addresses of VIPs, real servers, nodes, pods and directors
+// often collide.
+var addressPool = []string{"192.168.11.2", "192.168.11.3", "192.168.11.4", "192.168.11.200", "192.168.11.201"}
 
-// follower keeps a Cluster and the plans of all keys by events alone.
+// follower maintains a Cluster and the plans of all keys from events only.
 type follower struct {
 	cluster *Cluster
 	reader  *snapshottest.Reader
@@ -40,9 +40,8 @@ type planned struct {
 	Rejections []plan.Rejection
 }
 
-// set does to an object what the API server and a cache would do, and returns what that
-// touches.
-func (f *follower) set(t *rapid.T, now client.Object) Touched {
+// set applies a change as the API server and a cache would, and returns the affected plans.
+func (f *follower) set(t *rapid.T, now client.Object) Affected {
 	f.version++
 	now.SetGeneration(f.version)
 	switch after := now.(type) {
@@ -50,20 +49,20 @@ func (f *follower) set(t *rapid.T, now client.Object) Touched {
 		return changed(f, after, &corev1.Pod{}, func(before, after *corev1.Pod) Keys { return f.cluster.podChanged(t.Context(), before, after) })
 	case *discoveryv1.EndpointSlice:
 		return changed(f, after, &discoveryv1.EndpointSlice{}, func(before, after *discoveryv1.EndpointSlice) Keys {
-			return f.cluster.sliceChanged(t.Context(), before, after)
+			return f.cluster.sliceChanged(before, after)
 		})
 	case *v1alpha1.RealServerNode:
 		return changed(f, after, &v1alpha1.RealServerNode{}, func(before, after *v1alpha1.RealServerNode) Keys {
-			touched := f.cluster.preparationsChanged(t.Context(), before, after)
+			affected := f.cluster.preparationsChanged(t.Context(), before, after)
 			if after == nil {
-				maps.Copy(touched, f.cluster.Delete(t.Context(), before).Keys)
+				maps.Copy(affected, f.cluster.Delete(t.Context(), before).Keys)
 			} else {
-				maps.Copy(touched, f.cluster.Set(t.Context(), after).Keys)
+				maps.Copy(affected, f.cluster.Set(t.Context(), after).Keys)
 			}
-			return touched
+			return affected
 		})
 	}
-	if rapid.IntRange(0, 3).Draw(t, "gone") == 0 {
+	if rapid.IntRange(0, 3).Draw(t, "deleted") == 0 {
 		f.reader.Delete(now)
 		return f.cluster.Delete(t.Context(), now)
 	}
@@ -74,27 +73,26 @@ func (f *follower) set(t *rapid.T, now client.Object) Touched {
 func changed[T any, P interface {
 	*T
 	client.Object
-}](f *follower, after, before P, touched func(before, after P) Keys) Touched {
+}](f *follower, after, before P, affected func(before, after P) Keys) Affected {
 	if f.reader.Get(context.Background(), client.ObjectKeyFromObject(after), before) != nil {
 		before = nil
 	}
-	if len(after.GetFinalizers()) > 0 { // it is to go
+	if len(after.GetFinalizers()) > 0 { // withDeletion uses a finalizer to mark a deletion.
 		f.reader.Delete(after)
 		after = nil
 	} else {
 		f.reader.Set(after)
 	}
 	if before == nil && after == nil {
-		return Touched{}
+		return Affected{}
 	}
-	return Touched{Keys: touched(before, after)}
+	return Affected{Keys: affected(before, after)}
 }
 
-// plan makes the plan of a key.
 func planOf(t *rapid.T, c *Cluster, key Key) planned {
-	s, lacking, err := c.Of(t.Context(), siteOfNode1(), key.Pool, key.Key)
-	if err != nil || lacking != 0 {
-		t.Fatalf("lacking %b, %v", lacking, err)
+	s, missing, err := c.Snapshot(t.Context(), siteOfNode1(), key.Pool, key.Key)
+	if err != nil || missing != 0 {
+		t.Fatalf("missing %b, %v", missing, err)
 	}
 	desired, rejections := plan.For(s)
 	return planned{desired, rejections}
@@ -109,16 +107,16 @@ func siteOfNode1() Site {
 func allKeys() []Key {
 	var all []Key
 	for _, pool := range []string{"default", "another"} {
-		for _, text := range drawn {
+		for _, text := range addressPool {
 			all = append(all, Key{pool, netstate.Key{Addr: netip.MustParseAddr(text)}})
 		}
 	}
 	return all
 }
 
-// After any events the cluster is as if it had been read from nothing, and the keys that
-// events touch are all of which the plan is another.
-func TestEventsKeepWhatReadingFromNothingGives(t *testing.T) {
+// After any sequence of events, the Cluster equals a freshly read one, and every key whose plan
+// changed was reported as affected.
+func TestEventsMatchFreshRead(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		reader := snapshottest.NewReader(indexes, snapshottest.Cluster()...)
 		f := &follower{reader: reader, plans: map[Key]planned{}}
@@ -130,22 +128,22 @@ func TestEventsKeepWhatReadingFromNothingGives(t *testing.T) {
 			f.plans[key] = planOf(t, f.cluster, key)
 		}
 		for range rapid.IntRange(1, 12).Draw(t, "events") {
-			touched := f.set(t, drawObject(t))
+			affected := f.set(t, drawObject(t))
 			fresh, err := Read(t.Context(), reader, all)
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, key := range allKeys() {
-				if _, is := touched.Keys[key]; is || touched.Pool == key.Pool {
+				if _, ok := affected.Keys[key]; ok || affected.Pool == key.Pool {
 					f.plans[key] = planOf(t, f.cluster, key)
 				}
-				kept, _, _ := f.cluster.Of(t.Context(), siteOfNode1(), key.Pool, key.Key)
-				read, _, _ := fresh.Of(t.Context(), siteOfNode1(), key.Pool, key.Key)
+				kept, _, _ := f.cluster.Snapshot(t.Context(), siteOfNode1(), key.Pool, key.Key)
+				read, _, _ := fresh.Snapshot(t.Context(), siteOfNode1(), key.Pool, key.Key)
 				if diff := cmp.Diff(read, kept, addresses, cmpopts.EquateEmpty()); diff != "" {
-					t.Fatalf("%v (-read from nothing +kept by events):\n%s", key, diff)
+					t.Fatalf("%v (-fresh read +updated by events):\n%s", key, diff)
 				}
 				if diff := cmp.Diff(planOf(t, fresh, key), f.plans[key], addresses, cmpopts.EquateEmpty()); diff != "" {
-					t.Fatalf("%v was not touched, or too early (-plan +what was planned):\n%s", key, diff)
+					t.Fatalf("%v has a stale plan (-want +got):\n%s", key, diff)
 				}
 			}
 		}
@@ -163,7 +161,7 @@ func drawObject(t *rapid.T) client.Object {
 	}).Draw(t, "kind")](t, number)
 }
 
-func drawAddress(t *rapid.T) string { return rapid.SampledFrom(drawn).Draw(t, "address") }
+func drawAddress(t *rapid.T) string { return rapid.SampledFrom(addressPool).Draw(t, "address") }
 
 func drawServer(t *rapid.T, number int) client.Object {
 	name := fmt.Sprintf("vs-%d", number)
@@ -171,9 +169,9 @@ func drawServer(t *rapid.T, number int) client.Object {
 	var vs *v1alpha1.VirtualServer
 	switch rapid.IntRange(0, 3).Draw(t, "real servers") {
 	case 0:
-		vs = snapshottest.Selecting(name, "web", vip)
+		vs = snapshottest.WithSelector(name, "web", vip)
 	case 1:
-		vs = snapshottest.Naming(name, "web", vip)
+		vs = snapshottest.WithService(name, "web", vip)
 	default:
 		vs = snapshottest.Server(name, vip)
 		vs.Spec.RealServers[0].Address = v1alpha1.IPAddress(drawAddress(t))
@@ -204,16 +202,16 @@ func drawPool(t *rapid.T, number int) client.Object {
 func drawDirector(t *rapid.T, number int) client.Object {
 	ready := rapid.SampledFrom([]metav1.ConditionStatus{"", metav1.ConditionTrue, metav1.ConditionFalse}).Draw(t, "ready")
 	director := snapshottest.Director(fmt.Sprintf("node-%d", number), "default", drawAddress(t), "", ready)
-	director.Status.Addresses = drawOwn(t)
+	director.Status.Addresses = drawHostAddresses(t)
 	if rapid.IntRange(0, 3).Draw(t, "kube-proxy") == 0 {
 		director.Status.KubeProxyMode = v1alpha1.KubeProxyIPVS
 	}
 	return director
 }
 
-// drawOwn draws what a director or an agent says of its node's addresses.
-func drawOwn(t *rapid.T) []string {
-	if rapid.Bool().Draw(t, "tells of addresses") {
+// drawHostAddresses draws the status.addresses of a director or an agent.
+func drawHostAddresses(t *rapid.T) []string {
+	if rapid.Bool().Draw(t, "reports addresses") {
 		return []string{drawAddress(t) + "/24"}
 	}
 	return nil
@@ -234,9 +232,9 @@ func drawNamespace(t *rapid.T, _ int) client.Object {
 	}}
 }
 
-// leaving marks one object in four as one that is to go.
-func leaving[T client.Object](t *rapid.T, object T) T {
-	if rapid.IntRange(0, 3).Draw(t, "leaves") == 0 {
+// withDeletion marks one object in four for deletion.
+func withDeletion[T client.Object](t *rapid.T, object T) T {
+	if rapid.IntRange(0, 3).Draw(t, "deleted") == 0 {
 		object.SetFinalizers([]string{"test.example/gone"})
 	}
 	return object
@@ -245,7 +243,7 @@ func leaving[T client.Object](t *rapid.T, object T) T {
 func drawPod(t *rapid.T, number int) client.Object {
 	pod := snapshottest.Pod(fmt.Sprintf("web-%d", number), rapid.SampledFrom([]string{"web", "mail"}).Draw(t, "app"), fmt.Sprintf("node-%d", number), drawAddress(t))
 	pod.Spec.HostNetwork = rapid.Bool().Draw(t, "host network")
-	return leaving(t, pod)
+	return withDeletion(t, pod)
 }
 
 func drawSlice(t *rapid.T, number int) client.Object {
@@ -253,24 +251,24 @@ func drawSlice(t *rapid.T, number int) client.Object {
 	if rapid.Bool().Draw(t, "bare") {
 		endpoint.TargetRef = nil
 	}
-	return leaving(t, snapshottest.Slice(fmt.Sprintf("slice-%d", number), rapid.SampledFrom([]string{"web", "mail"}).Draw(t, "service"), endpoint))
+	return withDeletion(t, snapshottest.Slice(fmt.Sprintf("slice-%d", number), rapid.SampledFrom([]string{"web", "mail"}).Draw(t, "service"), endpoint))
 }
 
 func drawAgent(t *rapid.T, number int) client.Object {
 	agent := snapshottest.Agent(fmt.Sprintf("node-%d", number))
-	agent.Status.Addresses = drawOwn(t)
+	agent.Status.Addresses = drawHostAddresses(t)
 	for i := 1; i <= 3; i++ {
-		if rapid.Bool().Draw(t, "hands on") {
+		if rapid.Bool().Draw(t, "forwards") {
 			agent.Status.VirtualServers = append(agent.Status.VirtualServers, fmt.Sprintf("shop/vs-%d", i))
 		}
-		if rapid.Bool().Draw(t, "knows") {
+		if rapid.Bool().Draw(t, "has pod") {
 			agent.Status.HandedOnPods = append(agent.Status.HandedOnPods, fmt.Sprintf("uid-web-%d", i))
 		}
 		if rapid.Bool().Draw(t, "prepared") {
 			agent.Status.Pods = append(agent.Status.Pods, v1alpha1.PreparedPod{
-				UID: string(types.UID(fmt.Sprintf("uid-web-%d", i))), PodAddresses: drawn[:3], Addresses: []string{drawAddress(t)},
+				UID: string(types.UID(fmt.Sprintf("uid-web-%d", i))), PodAddresses: addressPool[:3], Addresses: []string{drawAddress(t)},
 			})
 		}
 	}
-	return leaving(t, agent)
+	return withDeletion(t, agent)
 }

@@ -60,7 +60,7 @@ func SlimPod(pod *corev1.Pod) *corev1.Pod {
 	return slim
 }
 
-// NamedPorts returns the containers of a pod that have named ports, reduced to those ports.
+// namedPorts returns the containers of a pod that have named ports, reduced to those ports.
 func NamedPorts(pod *corev1.Pod) []corev1.Container {
 	var containers []corev1.Container
 	for i := range pod.Spec.Containers {

@@ -22,25 +22,26 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// serverStream watches VirtualServers. Every status that is written comes back to every director, and a user's
-// edit waits behind these. client-go parses each event five times to find its frame and kind; this does it once.
+// serverStream watches VirtualServers with less decoding than client-go, which parses each event
+// five times to find its frame and kind. That matters because every status write is echoed to every
+// director, and a user's edit queues behind those events.
 type serverStream struct{ client rest.Interface }
 
 func newServerStream(mgr manager.Manager) (serverStream, error) {
 	client, err := apiutil.RESTClientForGVK(v1alpha1.GroupVersion.WithKind("VirtualServer"), true, false,
 		mgr.GetConfig(), serializer.NewCodecFactory(mgr.GetScheme()), mgr.GetHTTPClient())
 	if err != nil {
-		return serverStream{}, fmt.Errorf("making the client that watches VirtualServers: %w", err)
+		return serverStream{}, fmt.Errorf("creating the client that watches VirtualServers: %w", err)
 	}
 	return serverStream{client}, nil
 }
 
-// newInformer makes the informers of a cache that holds all VirtualServers.
-func (s serverStream) newInformer(from toolscache.ListerWatcher, of runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
-	if _, is := of.(*v1alpha1.VirtualServer); is {
-		from = &toolscache.ListWatch{ListWithContextFunc: toolscache.ToListerWithContext(from).ListWithContext, WatchFuncWithContext: s.watch}
+// newInformer implements cache.Options.NewInformer. It replaces the watch of VirtualServers only.
+func (s serverStream) newInformer(lw toolscache.ListerWatcher, kind runtime.Object, resync time.Duration, indexers toolscache.Indexers) toolscache.SharedIndexInformer {
+	if _, ok := kind.(*v1alpha1.VirtualServer); ok {
+		lw = &toolscache.ListWatch{ListWithContextFunc: toolscache.ToListerWithContext(lw).ListWithContext, WatchFuncWithContext: s.watch}
 	}
-	return toolscache.NewSharedIndexInformer(from, of, resync, by)
+	return toolscache.NewSharedIndexInformer(lw, kind, resync, indexers)
 }
 
 func (s serverStream) watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
@@ -48,7 +49,7 @@ func (s serverStream) watch(ctx context.Context, options metav1.ListOptions) (wa
 	body, err := s.client.Get().Resource("virtualservers").SetHeader("Accept", runtime.ContentTypeJSON).
 		SpecificallyVersionedParams(&options, metav1.ParameterCodec, metav1.SchemeGroupVersion).Stream(ctx)
 	if utilnet.IsProbableEOF(err) || utilnet.IsTimeout(err) {
-		return watch.NewEmptyWatch(), nil // As rest.Request.Watch does: the informer watches again.
+		return watch.NewEmptyWatch(), nil // As in rest.Request.Watch: the informer then retries.
 	}
 	if err != nil {
 		return nil, fmt.Errorf("watching VirtualServers: %w", err)
@@ -56,7 +57,7 @@ func (s serverStream) watch(ctx context.Context, options metav1.ListOptions) (wa
 	return watchServers(body), nil
 }
 
-// watchServers reads the answer to a watch.
+// watchServers decodes the response to a watch request.
 func watchServers(body io.ReadCloser) watch.Interface {
 	return watch.NewStreamWatcher(serverDecoder{json.NewDecoder(body), body},
 		apierrors.NewClientErrorReporter(http.StatusInternalServerError, http.MethodGet, "ClientWatchDecoding"))
@@ -74,7 +75,7 @@ func (d serverDecoder) Decode() (watch.EventType, runtime.Object, error) {
 		Object struct {
 			v1alpha1.VirtualServer
 
-			// The object of an error is a metav1.Status.
+			// The object of an error event is a metav1.Status.
 			Code    int32
 			Reason  metav1.StatusReason
 			Message string
@@ -82,11 +83,11 @@ func (d serverDecoder) Decode() (watch.EventType, runtime.Object, error) {
 		}
 	}
 	err := d.events.Decode(&event)
-	of := &event.Object
-	if event.Type == watch.Error { // Its field status is a text, which err complains of.
-		return event.Type, &metav1.Status{Status: metav1.StatusFailure, Code: of.Code, Reason: of.Reason, Message: of.Message, Details: of.Details}, nil
+	object := &event.Object
+	if event.Type == watch.Error { // Ignore err: a metav1.Status has a string in the field status.
+		return event.Type, &metav1.Status{Status: metav1.StatusFailure, Code: object.Code, Reason: object.Reason, Message: object.Message, Details: object.Details}, nil
 	}
-	return event.Type, &of.VirtualServer, err
+	return event.Type, &object.VirtualServer, err
 }
 
 // Close implements watch.Decoder.

@@ -6,7 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/types"
+	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -19,15 +19,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
 
-// OfManager returns the Cluster that a manager's controllers share. It has VirtualServers
-// and workloads in a cache of its own, which the manager starts and stops, and all else in
-// the manager's. It is empty until a controller has started the Sources.
-func OfManager(mgr manager.Manager) (*Cluster, error) {
+// ForManager returns the Cluster that a manager's controllers share. VirtualServers and workloads
+// go into a separate cache, which the manager starts and stops; all other kinds use the manager's
+// cache. The Cluster is empty until a controller starts its Sources.
+func ForManager(mgr manager.Manager) (*Cluster, error) {
 	stream, err := newServerStream(mgr)
 	if err != nil {
 		return nil, err
 	}
-	shared := true
 	own, err := cache.New(mgr.GetConfig(), cache.Options{
 		HTTPClient:  mgr.GetHTTPClient(),
 		Scheme:      mgr.GetScheme(),
@@ -39,12 +38,12 @@ func OfManager(mgr manager.Manager) (*Cluster, error) {
 			&discoveryv1.EndpointSlice{}: {Transform: ctrlmanager.Transform(slimSlice)},
 			&v1alpha1.RealServerNode{}:   {Transform: ctrlmanager.Transform(slimRealServerNode)},
 		},
-		DefaultUnsafeDisableDeepCopy: &shared,
-		// Whoever reads too early gets an error, and does not start a watch.
+		DefaultUnsafeDisableDeepCopy: new(true),
+		// A premature read must fail instead of starting a watch.
 		ReaderFailOnMissingInformer: true,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("making the cache of VirtualServers and workloads: %w", err)
+		return nil, fmt.Errorf("creating the cache of VirtualServers and workloads: %w", err)
 	}
 	if err := mgr.Add(own); err != nil {
 		return nil, fmt.Errorf("adding the cache of VirtualServers and workloads: %w", err)
@@ -52,54 +51,81 @@ func OfManager(mgr manager.Manager) (*Cluster, error) {
 	return New(&Workloads{reader: own, cache: own}), nil
 }
 
-// VirtualServer returns a VirtualServer as the cache has it, which events may have yet to
-// tell of. It is shared with the cache.
-func (c *Cluster) VirtualServer(ctx context.Context, name types.NamespacedName) (*v1alpha1.VirtualServer, error) {
-	vs := &v1alpha1.VirtualServer{}
-	if err := c.reader.Get(ctx, name, vs); err != nil {
-		return nil, fmt.Errorf("reading VirtualServer %s: %w", name, err)
-	}
-	return vs, nil
-}
-
-// queue is that of a controller.
 type queue[request comparable] = workqueue.TypedRateLimitingInterface[request]
 
-// VirtualServers is a source of the events of VirtualServers.
-func VirtualServers[request comparable](c *Cluster, to handler.TypedEventHandler[*v1alpha1.VirtualServer, request]) source.TypedSyncingSource[request] {
-	return source.TypedKind(c.cache, &v1alpha1.VirtualServer{}, to)
+// VirtualServers returns a source of VirtualServer events.
+func VirtualServers[request comparable](c *Cluster, h handler.TypedEventHandler[*v1alpha1.VirtualServer, request]) source.TypedSyncingSource[request] {
+	return source.TypedKind(c.Workloads.cache, &v1alpha1.VirtualServer{}, h)
 }
 
-// Sources keep a Cluster of OfManager from when a controller has started them. It starts
-// its work when all there is has been read. From then on touched is told of each change.
+// Sources returns the sources that keep a Cluster from ForManager up to date. The controller that
+// watches them starts reconciling once the initial lists are stored. They call onChange for each
+// later event.
 func Sources[request comparable](
-	c *Cluster, mgr manager.Manager, touched func(context.Context, Touched, queue[request]),
+	c *Cluster, mgr manager.Manager, onChange func(Affected, queue[request]),
 ) []source.TypedSource[request] {
+	h := handler.TypedFuncs[client.Object, request]{
+		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue[request]) {
+			if affected := c.Set(ctx, e.Object); !e.IsInInitialList {
+				onChange(affected, q)
+			}
+		},
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue[request]) { onChange(c.Set(ctx, e.ObjectNew), q) },
+		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue[request]) { onChange(c.Delete(ctx, e.Object), q) },
+	}
+	from := func(informers cache.Cache, kind client.Object) source.TypedSource[request] {
+		return source.TypedKind[client.Object, request](informers, kind, h)
+	}
 	return []source.TypedSource[request]{
-		VirtualServers(c, following[*v1alpha1.VirtualServer](c, touched)),
-		source.TypedKind(c.cache, &v1alpha1.RealServerNode{}, following[*v1alpha1.RealServerNode](c, touched)),
-		source.TypedKind(mgr.GetCache(), &v1alpha1.DirectorPool{}, following[*v1alpha1.DirectorPool](c, touched)),
-		source.TypedKind(mgr.GetCache(), &v1alpha1.Director{}, following[*v1alpha1.Director](c, touched)),
-		source.TypedKind(mgr.GetCache(), &corev1.Node{}, following[*corev1.Node](c, touched)),
-		source.TypedKind(mgr.GetCache(), &corev1.Namespace{}, following[*corev1.Namespace](c, touched)),
+		from(c.Workloads.cache, &v1alpha1.VirtualServer{}),
+		from(c.Workloads.cache, &v1alpha1.RealServerNode{}),
+		from(mgr.GetCache(), &v1alpha1.DirectorPool{}),
+		from(mgr.GetCache(), &v1alpha1.Director{}),
+		from(mgr.GetCache(), &corev1.Node{}),
+		from(mgr.GetCache(), &corev1.Namespace{}),
 	}
 }
 
-// following takes up the events of a kind.
-func following[T client.Object, request comparable](
-	c *Cluster, touched func(context.Context, Touched, queue[request]),
-) handler.TypedEventHandler[T, request] {
-	return handler.TypedFuncs[T, request]{
-		CreateFunc: func(ctx context.Context, e event.TypedCreateEvent[T], to queue[request]) {
-			if change := c.Set(ctx, e.Object); !e.IsInInitialList {
-				touched(ctx, change, to)
+// Watch starts watching one kind of workloads, and returns when it has synced or ctx is canceled. It
+// calls onChange for each event after the initial list, so the caller must then plan all keys.
+func (c *Cluster) Watch(ctx context.Context, kind Kinds, onChange func(Keys)) error {
+	var h toolscache.ResourceEventHandler
+	switch kind {
+	case Pods:
+		h = changeHandler(func(before, after *corev1.Pod) { onChange(c.podChanged(ctx, before, after)) })
+	case EndpointSlices:
+		h = changeHandler(func(before, after *discoveryv1.EndpointSlice) { onChange(c.sliceChanged(before, after)) })
+	case AddressClaims:
+		h = changeHandler(func(before, after *v1alpha1.AddressClaim) { onChange(c.claimChanged(before, after)) })
+	default:
+		h = changeHandler(func(before, after *v1alpha1.RealServerNode) { onChange(c.preparationsChanged(ctx, before, after)) })
+	}
+	return c.Workloads.watch(ctx, kind, h)
+}
+
+// changeHandler calls changed for each event after the initial list. Before is nil for a new
+// object, and after is nil for a deleted one.
+func changeHandler[T any](changed func(before, after *T)) toolscache.ResourceEventHandler {
+	return toolscache.ResourceEventHandlerDetailedFuncs{
+		AddFunc: func(object any, initial bool) {
+			if after, ok := object.(*T); ok && !initial {
+				changed(nil, after)
 			}
 		},
-		UpdateFunc: func(ctx context.Context, e event.TypedUpdateEvent[T], to queue[request]) {
-			touched(ctx, c.Set(ctx, e.ObjectNew), to)
+		UpdateFunc: func(oldObject, newObject any) {
+			before, okBefore := oldObject.(*T)
+			after, okAfter := newObject.(*T)
+			if okBefore && okAfter {
+				changed(before, after)
+			}
 		},
-		DeleteFunc: func(ctx context.Context, e event.TypedDeleteEvent[T], to queue[request]) {
-			touched(ctx, c.Delete(ctx, e.Object), to)
+		DeleteFunc: func(object any) {
+			if tombstone, ok := object.(toolscache.DeletedFinalStateUnknown); ok {
+				object = tombstone.Obj
+			}
+			if before, ok := object.(*T); ok {
+				changed(before, nil)
+			}
 		},
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -16,10 +17,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// Kinds is a set of the kinds of objects that real servers are found by.
+// Kinds is a set of kinds of workloads.
 type Kinds uint8
 
-// The kinds that real servers are found by.
+// The kinds that Workloads watches on demand.
 const (
 	Pods Kinds = 1 << iota
 	EndpointSlices
@@ -27,10 +28,9 @@ const (
 	AddressClaims
 )
 
-// every lists the kinds one by one.
-var every = [...]Kinds{Pods, EndpointSlices, RealServerNodes, AddressClaims}
+var allKinds = [...]Kinds{Pods, EndpointSlices, RealServerNodes, AddressClaims}
 
-// The indexes of what Workloads holds.
+// Names of the cache's field indexes.
 const (
 	podNodeIndex      = "spec.nodeName"
 	podUIDIndex       = "metadata.uid"
@@ -38,51 +38,56 @@ const (
 	slicePodIndex     = "endpoints.targetRef.name"
 )
 
-// informerRetry is how soon a kind is asked for again that the API server does
-// not have.
-const informerRetry = 10 * time.Second
+// informerRetryInterval is the delay between attempts to watch a kind that the API server lacks.
+const informerRetryInterval = 10 * time.Second
 
-// Workloads holds what real servers are found by when they are not written down:
-// the pods, EndpointSlices and RealServerNodes of the whole cluster. None of
-// them is asked for before a plan needs it, for most of it is nobody's business
-// here. Its methods may be called concurrently.
+// Workloads reads the pods, EndpointSlices, RealServerNodes and AddressClaims of the whole cluster.
+// A kind is watched only once a plan needs it, because most of these objects are irrelevant to load
+// balancing. It is safe for concurrent use.
 type Workloads struct {
-	// reader reads what has been filled, and VirtualServers. What it returns is shared:
-	// it must not be changed.
+	// reader reads the synced kinds, and VirtualServers. Its results must not be modified.
 	reader client.Reader
 	cache  cache.Cache
 
-	mu            sync.Mutex
-	asked, filled Kinds
+	mu                sync.Mutex
+	requested, synced Kinds
 }
 
-// lacking returns which of the kinds it does not have, or not all of yet.
-func (w *Workloads) lacking(needed Kinds) Kinds {
+// Request marks kinds as needed, and returns those that were not requested before. The caller must
+// pass each of them to Cluster.Watch.
+func (w *Workloads) Request(kinds Kinds) []Kinds {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return needed &^ w.filled
-}
-
-// Ask notes that the kinds are needed, and returns those that were not until
-// now.
-func (w *Workloads) Ask(needed Kinds) []Kinds {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var fresh []Kinds
-	for _, kind := range every {
-		if needed&kind != 0 && w.asked&kind == 0 {
-			fresh = append(fresh, kind)
+	var added []Kinds
+	for _, kind := range allKinds {
+		if kinds&kind != 0 && w.requested&kind == 0 {
+			added = append(added, kind)
 		}
 	}
-	w.asked |= needed
-	return fresh
+	w.requested |= kinds
+	return added
 }
 
-// Fill watches a kind and returns once all of it is there, or with ctx's end as
-// an error. Touched is told of what each change touches until ctx ends, but not of
-// what there is to begin with: then everything is to be planned.
-func (c *Cluster) Fill(ctx context.Context, kind Kinds, touched func(Keys)) error {
-	w := c.Workloads
+// missing returns the kinds that have not synced yet.
+func (w *Workloads) missing(kinds Kinds) Kinds {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return kinds &^ w.synced
+}
+
+// listIfSynced leaves the list empty for a kind that has not synced. Either no plan needs that kind,
+// or all keys are planned once it has synced.
+func (w *Workloads) listIfSynced(ctx context.Context, kind Kinds, list client.ObjectList, options ...client.ListOption) {
+	if w.missing(kind) != 0 {
+		return
+	}
+	if err := w.reader.List(ctx, list, options...); err != nil {
+		log.FromContext(ctx).Error(err, "Failed to list cached workloads", "kind", fmt.Sprintf("%T", list))
+	}
+}
+
+// watch starts the informer of a kind, and returns when it has synced or ctx is canceled.
+func (w *Workloads) watch(ctx context.Context, kind Kinds, handler toolscache.ResourceEventHandler) error {
 	object, indexes := Indexes(kind)
 	informer, err := w.informer(ctx, object)
 	if err != nil {
@@ -93,38 +98,36 @@ func (c *Cluster) Fill(ctx context.Context, kind Kinds, touched func(Keys)) erro
 			return fmt.Errorf("indexing by %s: %w", name, err)
 		}
 	}
-	registration, err := informer.AddEventHandler(c.handler(ctx, kind, touched))
+	registration, err := informer.AddEventHandler(handler)
 	if err != nil {
-		return fmt.Errorf("watching: %w", err)
+		return fmt.Errorf("adding the event handler: %w", err)
 	}
 	if !toolscache.WaitForCacheSync(ctx.Done(), registration.HasSynced) {
-		return fmt.Errorf("waiting for all there is: %w", ctx.Err())
+		return fmt.Errorf("waiting for the cache to sync: %w", ctx.Err())
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.filled |= kind
+	w.synced |= kind
 	return nil
 }
 
-// informer begins to watch a kind. A cluster that does not have it may get it.
+// informer retries until ctx is canceled, because a missing CRD may be installed later.
 func (w *Workloads) informer(ctx context.Context, object client.Object) (cache.Informer, error) {
 	for {
 		informer, err := w.cache.GetInformer(ctx, object, cache.BlockUntilSynced(false))
 		if err == nil {
 			return informer, nil
 		}
-		log.FromContext(ctx).Error(err, "Watching what real servers are found by; trying again", "kind", fmt.Sprintf("%T", object))
-		timer := time.NewTimer(informerRetry)
+		log.FromContext(ctx).Error(err, "Failed to watch workloads; retrying", "kind", fmt.Sprintf("%T", object))
 		select {
 		case <-ctx.Done():
-			timer.Stop()
-			return nil, fmt.Errorf("beginning to watch: %w", ctx.Err())
-		case <-timer.C:
+			return nil, fmt.Errorf("starting the informer: %w", ctx.Err())
+		case <-time.After(informerRetryInterval):
 		}
 	}
 }
 
-// Indexes returns an object of a kind, and the field indexes by which it is read.
+// Indexes returns an empty object of a kind, and the field indexes that Workloads needs for it.
 func Indexes(kind Kinds) (client.Object, map[string]client.IndexerFunc) {
 	switch kind {
 	case Pods:
@@ -154,20 +157,15 @@ func indexSliceService(object client.Object) []string {
 	return nil
 }
 
-// indexSlicePods returns the names of the pods that the slice's endpoints say
-// that they are, each once.
+// indexSlicePods returns the distinct names of the pods that a slice's endpoints refer to.
 func indexSlicePods(object client.Object) []string {
 	slice, ok := object.(*discoveryv1.EndpointSlice)
 	if !ok {
 		return nil
 	}
-	seen := map[string]bool{}
-	var names []string
+	names := sets.New[string]()
 	for _, endpoint := range slice.Endpoints {
-		if name := podOf(endpoint).Name; name != "" && !seen[name] {
-			seen[name] = true
-			names = append(names, name)
-		}
+		names.Insert(podOf(endpoint).Name)
 	}
-	return names
+	return sets.List(names.Delete(""))
 }

@@ -1,8 +1,8 @@
 package snapshot
 
 import (
-	"maps"
 	"net/netip"
+	"reflect"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -28,12 +28,12 @@ func newClient(t testing.TB, objects ...client.Object) client.WithWatch {
 }
 
 func indexes(index func(client.Object, map[string]client.IndexerFunc)) {
-	for _, kind := range every {
+	for _, kind := range allKinds {
 		index(Indexes(kind))
 	}
 }
 
-// read returns the cluster that has the objects, with these kinds of workloads.
+// read returns a Cluster of the objects, in which the given kinds of workloads have synced.
 func read(t testing.TB, has Kinds, objects ...client.Object) *Cluster {
 	t.Helper()
 	c, err := Read(t.Context(), newClient(t, objects...), has)
@@ -58,7 +58,7 @@ func keys(texts ...string) []netstate.Key {
 	return all
 }
 
-func TestASnapshotHasThePodsEndpointsAndPreparations(t *testing.T) {
+func TestSnapshotHasPodsEndpointsAndPreparations(t *testing.T) {
 	web1, web2 := snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1"), snapshottest.Pod("web-2", "web", "node-2", "10.0.0.2")
 	mail := snapshottest.Pod("mail", "mail", "node-1", "10.0.0.3")
 	db := snapshottest.Pod("db", "db", "", "")
@@ -67,22 +67,22 @@ func TestASnapshotHasThePodsEndpointsAndPreparations(t *testing.T) {
 	elsewhere.Namespace = "other"
 	leaving := snapshottest.EndpointOf(web2)
 	leaving.Conditions = discoveryv1.EndpointConditions{Ready: new(false), Serving: new(true), Terminating: new(true)}
-	gone := snapshottest.EndpointOf(snapshottest.Pod("gone", "mail", "node-1", "10.0.0.9"))
+	deleted := snapshottest.EndpointOf(snapshottest.Pod("gone", "mail", "node-1", "10.0.0.9"))
 	plain := discoveryv1.Endpoint{Addresses: []string{"192.168.11.77", "192.168.11.78"}, Conditions: discoveryv1.EndpointConditions{Ready: new(false)}}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1", Annotations: map[string]string{v1alpha1.AnnotationState: "Drained"}}}
 	c := read(t, all, snapshottest.Cluster(
-		snapshottest.Selecting("web", "web", "192.168.11.200"), snapshottest.Naming("mail", "mail", "192.168.11.200"),
+		snapshottest.WithSelector("web", "web", "192.168.11.200"), snapshottest.WithService("mail", "mail", "192.168.11.200"),
 		web1, web2, mail, db, elsewhere, node,
-		snapshottest.Slice("mail-1", "mail", snapshottest.EndpointOf(mail), leaving), snapshottest.Slice("mail-2", "mail", gone, plain), snapshottest.Slice("db-1", "db", snapshottest.EndpointOf(db)),
-		// An agent speaks for its own node's pods alone.
+		snapshottest.Slice("mail-1", "mail", snapshottest.EndpointOf(mail), leaving), snapshottest.Slice("mail-2", "mail", deleted, plain), snapshottest.Slice("db-1", "db", snapshottest.EndpointOf(db)),
+		// The report on web2 must be ignored: that pod is on another node.
 		snapshottest.Agent("node-1", snapshottest.PreparedWith(web1, "192.168.11.200"), snapshottest.PreparedWith(web2, "192.168.11.200"), snapshottest.PreparedWith(mail)),
 	)...)
 
 	site := siteOfDefault()
 	site.Reach = func(netip.Addr) (plan.Reach, bool) { return plan.Reach{Link: "eth0"}, true }
-	s, lacking, err := c.Of(t.Context(), site, "default", keys("192.168.11.200")[0])
-	if err != nil || lacking != 0 {
-		t.Fatalf("lacking %b, %v", lacking, err)
+	s, missing, err := c.Snapshot(t.Context(), site, "default", keys("192.168.11.200")[0])
+	if err != nil || missing != 0 {
+		t.Fatalf("missing %b, %v", missing, err)
 	}
 	weight := map[string]string{v1alpha1.AnnotationWeight: "5"}
 	addr := netip.MustParseAddr
@@ -128,31 +128,29 @@ func TestASnapshotHasThePodsEndpointsAndPreparations(t *testing.T) {
 	}
 }
 
-// A pod that is asked about real servers is found as one that is a real server.
-func TestASnapshotHasWhoIsAsked(t *testing.T) {
+func TestSnapshotHasHealthCheckEndpoints(t *testing.T) {
 	checker := snapshottest.Pod("scripts", "scripts", "node-1", "10.0.0.1")
-	asking := snapshottest.Server("web", "192.168.11.200")
-	asking.Spec.HealthChecks = []v1alpha1.HealthCheck{{
+	checked := snapshottest.Server("web", "192.168.11.200")
+	checked.Spec.HealthChecks = []v1alpha1.HealthCheck{{
 		Type: v1alpha1.HealthCheckHTTP, Port: 8080, HTTP: &v1alpha1.HTTPCheck{Endpoint: &v1alpha1.HTTPEndpoint{ServiceName: "scripts"}},
 	}}
-	c := read(t, all, snapshottest.Cluster(asking, checker, snapshottest.Slice("scripts-1", "scripts", snapshottest.EndpointOf(checker)))...)
-	s, lacking, err := c.Of(t.Context(), siteOfDefault(), "default", keys("192.168.11.200")[0])
-	if err != nil || lacking != 0 {
-		t.Fatalf("lacking %b, %v", lacking, err)
+	c := read(t, all, snapshottest.Cluster(checked, checker, snapshottest.Slice("scripts-1", "scripts", snapshottest.EndpointOf(checker)))...)
+	s, missing, err := c.Snapshot(t.Context(), siteOfDefault(), "default", keys("192.168.11.200")[0])
+	if err != nil || missing != 0 {
+		t.Fatalf("missing %b, %v", missing, err)
 	}
 	if found := s.Endpoints[types.NamespacedName{Namespace: "shop", Name: "scripts"}]; len(found) != 1 || found[0].Pod != checker.UID {
 		t.Errorf("the endpoints are %+v, want the pod's", s.Endpoints)
 	}
 	if len(s.Pods) != 1 || s.Pods[0].UID != checker.UID {
-		t.Errorf("the pods are %+v, want the one that is asked", s.Pods)
+		t.Errorf("pods = %+v, want the health check's pod", s.Pods)
 	}
 }
 
-// What is kept of an object in the cache must be all that plans depend on.
-func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
+func TestSlimmingKeepsPlanInput(t *testing.T) {
 	pod := snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1")
 	pod.Spec.HostNetwork, pod.ManagedFields, pod.DeletionTimestamp = true, []metav1.ManagedFieldsEntry{{Manager: "m"}}, new(metav1.Now())
-	pod.Annotations["lvs-operator.io/unknown"] = "a tenant's ballast"
+	pod.Annotations["lvs-operator.io/unknown"] = "irrelevant"
 	slim := SlimPod(pod.DeepCopy())
 	if diff := cmp.Diff(PlanPod(pod), PlanPod(slim), addresses); diff != "" {
 		t.Errorf("pod (-want +got):\n%s", diff)
@@ -182,11 +180,11 @@ func TestNothingThatPlansDependOnIsStripped(t *testing.T) {
 	if diff := cmp.Diff(preparations(agent), preparations(node), addresses); diff != "" {
 		t.Errorf("RealServerNode (-want +got):\n%s", diff)
 	}
-	if !maps.Equal(handsOn(agent), handsOn(node)) || !maps.Equal(handsOnTo(agent), handsOnTo(node)) {
-		t.Errorf("it hands on %v to %v", node.Status.VirtualServers, node.Status.HandedOnPods)
+	if !reflect.DeepEqual(parseAgent(agent), parseAgent(node)) {
+		t.Errorf("forwards %v to %v", node.Status.VirtualServers, node.Status.HandedOnPods)
 	}
 	if node.Status.HandOnProblem != agent.Status.HandOnProblem {
-		t.Errorf("its problem is %q", node.Status.HandOnProblem)
+		t.Errorf("problem = %q", node.Status.HandOnProblem)
 	}
 	if len(node.Status.Conditions) > 0 || node.Status.Pods[0].Sandbox != "" {
 		t.Errorf("kept %+v", node)
@@ -219,10 +217,10 @@ func TestEndpointPorts(t *testing.T) {
 		port discoveryv1.EndpointPort
 		want []plan.EndpointPort
 	}{
-		"nothing is said: all ports of TCP": {want: []plan.EndpointPort{{Protocol: netstate.TCP}}},
-		"UDP":                               {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolUDP), Port: new(int32(53))}, []plan.EndpointPort{{Protocol: netstate.UDP, Number: 53}}},
-		"SCTP":                              {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolSCTP), Port: new(int32(9))}, []plan.EndpointPort{{Protocol: netstate.SCTP, Number: 9}}},
-		"a protocol that nobody knows":      {discoveryv1.EndpointPort{Protocol: new(corev1.Protocol("QUIC")), Port: new(int32(9))}, nil},
+		"defaults to all TCP ports": {want: []plan.EndpointPort{{Protocol: netstate.TCP}}},
+		"UDP":                       {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolUDP), Port: new(int32(53))}, []plan.EndpointPort{{Protocol: netstate.UDP, Number: 53}}},
+		"SCTP":                      {discoveryv1.EndpointPort{Protocol: new(corev1.ProtocolSCTP), Port: new(int32(9))}, []plan.EndpointPort{{Protocol: netstate.SCTP, Number: 9}}},
+		"unknown protocol":          {discoveryv1.EndpointPort{Protocol: new(corev1.Protocol("QUIC")), Port: new(int32(9))}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if diff := cmp.Diff(tc.want, planPorts([]discoveryv1.EndpointPort{tc.port})); diff != "" {

@@ -20,7 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// successor is a director whose term begins when it is told.
+// successor is a director whose term starts with a call of begin.
 type successor struct {
 	mu    sync.Mutex
 	epoch int64
@@ -49,15 +49,15 @@ func (s *successor) begin(epoch int64) {
 	s.epoch, s.since = epoch, time.Now()
 }
 
-// show writes a director's status as that director does.
-func show(t *testing.T, name string, groups ...v1alpha1.GroupStatus) {
+// writeOwnStatus writes a Director's status as that director would.
+func writeOwnStatus(t *testing.T, name string, groups ...v1alpha1.GroupStatus) {
 	t.Helper()
 	var director v1alpha1.Director
 	if err := apiServer.Client.Get(t.Context(), client.ObjectKey{Name: name}, &director); err != nil {
 		t.Fatal(err)
 	}
-	wanted := conditions.Director(conditions.DirectorOutcome{Director: &director, Now: time.Now(), Groups: groups, TotalGroups: 1})
-	apply, err := conditions.DirectorApply(&director, wanted)
+	desired := conditions.Director(conditions.DirectorOutcome{Director: &director, Now: time.Now(), Groups: groups, TotalGroups: 1})
+	apply, err := conditions.DirectorApply(&director, desired)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func show(t *testing.T, name string, groups ...v1alpha1.GroupStatus) {
 	}
 }
 
-func TestASupersededDirectorIsShownUntilItSpeaks(t *testing.T) {
+func TestSupersededDirectorIsMarkedUntilItReports(t *testing.T) {
 	const dead = "lb-7"
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: dead}}
 	pod := &corev1.Pod{
@@ -87,10 +87,10 @@ func TestASupersededDirectorIsShownUntilItSpeaks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	show(t, dead, v1alpha1.GroupStatus{Epoch: 6, Since: metav1.Now()})
+	writeOwnStatus(t, dead, v1alpha1.GroupStatus{Epoch: 6, Since: metav1.Now()})
 
-	who := &successor{}
-	terms := judgeAlive(t, who)
+	stub := &successor{}
+	terms := startAlive(t, stub)
 	reason := func() string {
 		var director v1alpha1.Director
 		if err := apiServer.Client.Get(t.Context(), client.ObjectKey{Name: dead}, &director); err != nil {
@@ -111,12 +111,12 @@ func TestASupersededDirectorIsShownUntilItSpeaks(t *testing.T) {
 		})
 	}
 	if now := reason(); now != "" {
-		t.Errorf("condition Alive has reason %s, and nobody is active", now)
+		t.Errorf("condition Alive has reason %s although no director is active", now)
 	}
-	who.begin(7)
+	stub.begin(7)
 	terms <- event.TypedGenericEvent[netstate.Key]{}
 	becomes(v1alpha1.ReasonSuperseded)
-	if _, since := who.Term(0); time.Since(since) < time.Second {
+	if _, since := stub.Term(0); time.Since(since) < time.Second {
 		t.Errorf("superseded %s after the takeover: no director could have written by then", time.Since(since))
 	}
 	var director v1alpha1.Director
@@ -124,19 +124,19 @@ func TestASupersededDirectorIsShownUntilItSpeaks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(director.Status.Groups) != 1 || director.Status.Display.Active != "1/1 groups" {
-		t.Errorf("what the director said of itself was changed: %+v", director.Status)
+		t.Errorf("the director's own status was changed: %+v", director.Status)
 	}
-	show(t, dead)
+	writeOwnStatus(t, dead)
 	becomes(v1alpha1.ReasonAlive)
 }
 
-// judgeAlive runs the controller for a director, whose term's changes are to be
-// sent to the returned channel.
-func judgeAlive(t *testing.T, who directorcontroller.Serving) chan<- event.TypedGenericEvent[netstate.Key] {
+// startAlive runs the Alive controller for a director. The caller signals changes of term on the
+// returned channel.
+func startAlive(t *testing.T, stub directorcontroller.Serving) chan<- event.TypedGenericEvent[netstate.Key] {
 	t.Helper()
 	mgr := newManager(t)
 	terms := make(chan event.TypedGenericEvent[netstate.Key], 1)
-	alive := &directorcontroller.Alive{Client: mgr.GetClient(), Node: "lb-8", Director: who, Changed: terms, Now: time.Now}
+	alive := &directorcontroller.Alive{Client: mgr.GetClient(), Node: "lb-8", Director: stub, Changed: terms, Now: time.Now}
 	if err := alive.SetupWithManager(mgr); err != nil {
 		t.Fatal(err)
 	}

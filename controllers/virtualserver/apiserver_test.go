@@ -36,7 +36,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 )
 
-// apiServer is the one that the tests share.
+// apiServer is shared by all tests.
 var apiServer *apiserver.Server
 
 func TestMain(m *testing.M) { apiserver.Main(m, func(s *apiserver.Server) { apiServer = s }) }
@@ -55,7 +55,7 @@ func create(t *testing.T, objects ...client.Object) {
 	}
 }
 
-// eventually waits until check finds nothing missing.
+// eventually waits until check returns nil.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
 	ticker := time.NewTicker(50 * time.Millisecond)
@@ -74,38 +74,38 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// obedient is a director that brings about at once what is planned.
-type obedient struct {
+// fakeDirector applies every plan immediately.
+type fakeDirector struct {
 	mu     sync.Mutex
 	node   string
 	active bool
 	plans  map[netip.Addr]plan.Desired
 	synced int
-	// servers tells the reporter.
-	servers chan event.TypedGenericEvent[netstate.Key]
+	// changed is the Reporter's Changed channel.
+	changed chan event.TypedGenericEvent[netstate.Key]
 }
 
-func (o *obedient) Site() Site {
+func (o *fakeDirector) Site() Site {
 	site := siteOfDefault()
 	site.Node = o.node
 	return site
 }
 
-func (o *obedient) Program(d plan.Desired) {
+func (o *fakeDirector) Program(d plan.Desired) {
 	o.mu.Lock()
 	o.plans[d.Key.Addr] = d
 	o.mu.Unlock()
-	o.servers <- event.TypedGenericEvent[netstate.Key]{Object: d.Key}
+	o.changed <- event.TypedGenericEvent[netstate.Key]{Object: d.Key}
 }
 
-func (o *obedient) Remove(key netstate.Key) {
+func (o *fakeDirector) Remove(key netstate.Key) {
 	o.mu.Lock()
 	delete(o.plans, key.Addr)
 	o.mu.Unlock()
-	o.servers <- event.TypedGenericEvent[netstate.Key]{Object: key}
+	o.changed <- event.TypedGenericEvent[netstate.Key]{Object: key}
 }
 
-func (o *obedient) Served() []netstate.Key {
+func (o *fakeDirector) Served() []netstate.Key {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var all []netstate.Key
@@ -115,61 +115,60 @@ func (o *obedient) Served() []netstate.Key {
 	return all
 }
 
-func (o *obedient) Synced(string) {
+func (o *fakeDirector) Synced(string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.synced++
 }
 
-func (o *obedient) Group(netip.Addr) int32 { return 0 }
+func (o *fakeDirector) Group(netip.Addr) int32 { return 0 }
 
-func (o *obedient) Active(int32) bool {
+func (o *fakeDirector) Active(int32) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.active
 }
 
-func (o *obedient) Term(int32) (int64, time.Time) { return 1, time.Time{} }
+func (o *fakeDirector) Term(int32) (int64, time.Time) { return 1, time.Time{} }
 
-func (o *obedient) Plan(vip netip.Addr) (plan.Desired, bool) {
+func (o *fakeDirector) Plan(vip netip.Addr) (plan.Desired, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	d, served := o.plans[vip]
-	return d, served
+	d, programmed := o.plans[vip]
+	return d, programmed
 }
 
-func (o *obedient) Address(vip netip.Addr) conditions.Address {
-	d, served := o.Plan(vip)
-	if !served {
+func (o *fakeDirector) Address(vip netip.Addr) conditions.Address {
+	d, programmed := o.Plan(vip)
+	if !programmed {
 		return conditions.Address{}
 	}
 	return conditions.Address{Programmed: true, State: d.State, Director: o.node}
 }
 
-func (o *obedient) Report(health.Probe) health.Report { return health.Report{} }
+func (o *fakeDirector) Report(health.Probe) health.Report { return health.Report{} }
 
-// setActive changes the director's part, and tells the reporter.
-func (o *obedient) setActive(active bool) {
+// setActive changes the director's role and notifies the Reporter.
+func (o *fakeDirector) setActive(active bool) {
 	o.mu.Lock()
 	o.active = active
 	o.mu.Unlock()
-	o.servers <- event.TypedGenericEvent[netstate.Key]{}
+	o.changed <- event.TypedGenericEvent[netstate.Key]{}
 }
 
-func newObedient(node string) *obedient {
-	return &obedient{node: node, plans: map[netip.Addr]plan.Desired{}, servers: make(chan event.TypedGenericEvent[netstate.Key], 1024)}
+func newFakeDirector(node string) *fakeDirector {
+	return &fakeDirector{node: node, plans: map[netip.Addr]plan.Desired{}, changed: make(chan event.TypedGenericEvent[netstate.Key], 1024)}
 }
 
-// direct runs planner and reporter of a director.
-func direct(t *testing.T, node string) (*obedient, *events.FakeRecorder) {
+// startDirector runs a Planner and a Reporter for a new fakeDirector.
+func startDirector(t *testing.T, node string) (*fakeDirector, *events.FakeRecorder) {
 	t.Helper()
-	o, recorder := newObedient(node), events.NewFakeRecorder(1024)
+	o, recorder := newFakeDirector(node), events.NewFakeRecorder(1024)
 	runReporter(t, o, o, recorder)
 	return o, recorder
 }
 
-// runReporter runs planner and reporter of a director.
-func runReporter(t testing.TB, reported Observed, planned *obedient, recorder events.EventRecorder) {
+func runReporter(t testing.TB, reported Observed, planned *fakeDirector, recorder events.EventRecorder) {
 	t.Helper()
 	mgr := newManager(t)
 	shared, err := NewWorkloads(mgr)
@@ -180,7 +179,7 @@ func runReporter(t testing.TB, reported Observed, planned *obedient, recorder ev
 	sites <- event.TypedGenericEvent[netstate.Key]{}
 	for _, s := range []interface{ SetupWithManager(manager.Manager) error }{
 		&Planner{Live: apiServer.Client, Director: planned, Workloads: shared, SiteChanged: sites},
-		&Reporter{Client: mgr.GetClient(), Director: reported, Changed: planned.servers, Workloads: shared, Events: recorder, Now: time.Now},
+		&Reporter{Client: mgr.GetClient(), Director: reported, Changed: planned.changed, Workloads: shared, Events: recorder, Now: time.Now},
 	} {
 		if err := s.SetupWithManager(mgr); err != nil {
 			t.Fatal(err)
@@ -189,8 +188,7 @@ func runReporter(t testing.TB, reported Observed, planned *obedient, recorder ev
 	startManager(t, mgr)
 }
 
-// newManager makes a manager that does not run yet; its controllers may have the
-// names of another's.
+// newManager returns a manager that is not started. Its controllers may reuse names.
 func newManager(t testing.TB) manager.Manager {
 	t.Helper()
 	skip := true
@@ -217,8 +215,8 @@ func startManager(t testing.TB, mgr manager.Manager) {
 	})
 }
 
-// told takes the events so far that hold a text.
-func told(recorder *events.FakeRecorder, text string) (found []string) {
+// drainEvents returns the recorded events that contain text, and discards the others.
+func drainEvents(recorder *events.FakeRecorder, text string) (found []string) {
 	for {
 		select {
 		case e := <-recorder.Events:
@@ -231,9 +229,9 @@ func told(recorder *events.FakeRecorder, text string) (found []string) {
 	}
 }
 
-// is fails unless the VirtualServer has the conditions (as "True Ready") and is
-// announced by the director; empty for none.
-func is(name, director string, want ...string) func() error {
+// hasStatus returns a check that the VirtualServer has the conditions, such as "True Ready", and is
+// announced by the director. An empty director means none.
+func hasStatus(name, director string, want ...string) func() error {
 	return func() error {
 		var vs v1alpha1.VirtualServer
 		if err := apiServer.Client.Get(context.Background(), client.ObjectKey{Namespace: "shop", Name: name}, &vs); err != nil {
@@ -256,8 +254,8 @@ func is(name, director string, want ...string) func() error {
 	}
 }
 
-// writers lists who owns a part of the status.
-func writers(t *testing.T, name string) []string {
+// statusManagers returns the field managers of the status, sorted.
+func statusManagers(t *testing.T, name string) []string {
 	t.Helper()
 	var vs v1alpha1.VirtualServer
 	if err := apiServer.Client.Get(t.Context(), client.ObjectKey{Namespace: "shop", Name: name}, &vs); err != nil {
@@ -272,9 +270,9 @@ func writers(t *testing.T, name string) []string {
 	return slices.Sorted(slices.Values(all))
 }
 
-// writeAsBefore writes a status as directors of earlier versions did, by two managers. One of
-// them has an address that the spec has no more.
-func writeAsBefore(t *testing.T, vs *v1alpha1.VirtualServer) {
+// writeLegacyStatus writes a status as earlier versions did, with two field managers. One of them
+// owns an address that is no longer in the spec.
+func writeLegacyStatus(t *testing.T, vs *v1alpha1.VirtualServer) {
 	t.Helper()
 	status := v1alpha1.VirtualServerStatus{
 		Addresses:  []v1alpha1.AddressStatus{{Address: string(vs.Spec.Addresses[0]), Director: "lb-1"}, {Address: "192.168.11.209", Director: "lb-1"}},
@@ -295,17 +293,17 @@ func writeAsBefore(t *testing.T, vs *v1alpha1.VirtualServer) {
 	}
 }
 
-func TestStatusFromTheFirstDirectorToTheNext(t *testing.T) {
+func TestStatusAcrossHandover(t *testing.T) {
 	create(t, snapshottest.Cluster()[:2]...)
 	web := snapshottest.Server("web", "192.168.11.200")
 	web.UID = ""
 	create(t, web)
-	first, firstTold := direct(t, "lb-1")
-	second, secondTold := direct(t, "lb-2")
+	first, firstEvents := startDirector(t, "lb-1")
+	second, secondEvents := startDirector(t, "lb-2")
 	first.setActive(true)
 	good := []string{"True Accepted", "True Programmed", "True Ready"}
-	eventually(t, is("web", "lb-1", good...))
-	if got := writers(t, "web"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
+	eventually(t, hasStatus("web", "lb-1", good...))
+	if got := statusManagers(t, "web"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
 		t.Errorf("the status is written by %v", got)
 	}
 
@@ -317,83 +315,84 @@ func TestStatusFromTheFirstDirectorToTheNext(t *testing.T) {
 	if err := apiServer.Client.Update(t.Context(), web); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, is("web", "lb-1", good...))
-	if found := told(firstTold, "Programmed"); len(found) > 1 {
-		t.Errorf("an edit was an event: %v", found)
+	eventually(t, hasStatus("web", "lb-1", good...))
+	if found := drainEvents(firstEvents, "Programmed"); len(found) > 1 {
+		t.Errorf("an edit caused events: %v", found)
 	}
 
-	// A successor takes the entries over; nobody is left with ghosts.
+	// The successor takes over the entries, and leaves no stale field managers.
 	first.setActive(false)
 	second.setActive(true)
-	eventually(t, is("web", "lb-2", good...))
-	if got := writers(t, "web"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
+	eventually(t, hasStatus("web", "lb-2", good...))
+	if got := statusManagers(t, "web"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
 		t.Errorf("the status is written by %v", got)
 	}
-	// An event follows what it tells of.
+	// The event follows the status write.
 	var found []string
 	eventually(t, func() error {
-		if found = append(found, told(secondTold, conditions.EventDirectorChanged)...); len(found) == 0 {
-			return errors.New("nobody was told who serves now")
+		if found = append(found, drainEvents(secondEvents, conditions.EventDirectorChanged)...); len(found) == 0 {
+			return errors.New("no event reports the new director")
 		}
 		return nil
 	})
 	if len(found) != 1 || !strings.Contains(found[0], "lb-2, before lb-1") {
-		t.Errorf("told %q", found)
+		t.Errorf("events = %q", found)
 	}
 
-	// Of two that claim one VIP and port the older serves, and the other says why.
+	// Of two VirtualServers with the same VIP and port, the older is accepted and the other reports
+	// why it is not.
 	younger := snapshottest.Server("younger", "192.168.11.200")
 	younger.UID = ""
-	// Ages are counted in seconds.
+	// Creation timestamps have a resolution of one second.
 	time.Sleep(time.Until(web.CreationTimestamp.Add(1100 * time.Millisecond)))
 	create(t, younger)
-	eventually(t, is("younger", "", "False Conflict", "False NotAccepted", "False NotAccepted"))
+	eventually(t, hasStatus("younger", "", "False Conflict", "False NotAccepted", "False NotAccepted"))
 	if err := apiServer.Client.Get(t.Context(), client.ObjectKeyFromObject(younger), younger); err != nil {
 		t.Fatal(err)
 	}
 	if c := meta.FindStatusCondition(younger.Status.Conditions, "Accepted"); !strings.Contains(c.Message, "shop/web") {
 		t.Errorf("message = %q", c.Message)
 	}
-	eventually(t, is("web", "lb-2", good...))
+	eventually(t, hasStatus("web", "lb-2", good...))
 	if err := apiServer.Client.Delete(t.Context(), web); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, is("younger", "lb-2", good...))
+	eventually(t, hasStatus("younger", "lb-2", good...))
 	if err := apiServer.Client.Delete(t.Context(), younger); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, func() error {
-		if served := append(first.Served(), second.Served()...); len(served) > 0 {
-			return fmt.Errorf("still served: %v", served)
+		if programmed := append(first.Served(), second.Served()...); len(programmed) > 0 {
+			return fmt.Errorf("still programmed: %v", programmed)
 		}
 		return nil
 	})
 	if first.synced == 0 || second.synced == 0 {
-		t.Error("a planner has not handed everything over")
+		t.Error("a planner has not synced")
 	}
 
 	old := snapshottest.Server("old", "192.168.11.200")
 	old.UID = ""
 	create(t, old)
-	writeAsBefore(t, old)
-	eventually(t, is("old", "lb-2", good...))
+	writeLegacyStatus(t, old)
+	eventually(t, hasStatus("old", "lb-2", good...))
 	eventually(t, func() error {
-		if got := writers(t, "old"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
+		if got := statusManagers(t, "old"); !slices.Equal(got, []string{"lvs-director/reporter"}) {
 			return fmt.Errorf("a status of an earlier version is written by %v", got)
 		}
 		return nil
 	})
 }
 
-func TestTheDirectorObject(t *testing.T) {
+func TestDirectorObject(t *testing.T) {
 	create(t, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "lb-9"}})
-	who := &reported{pool: "default"}
+	stub := &stubDirector{pool: "default"}
 	recorder := events.NewFakeRecorder(100)
 	now := time.Date(2026, 1, 2, 12, 0, 0, 999, time.UTC)
 	reporter := &directorcontroller.Reporter{
-		Client: apiServer.Client, Live: apiServer.Client, Node: "lb-9", Director: who, Events: recorder, Now: func() time.Time { return now },
+		Client: apiServer.Client, Live: apiServer.Client, Node: "lb-9", Director: stub, Events: recorder, Now: func() time.Time { return now },
 	}
-	look := func() *v1alpha1.Director {
+	reconcileOnce := func() *v1alpha1.Director {
 		t.Helper()
 		now = now.Add(2 * time.Second)
 		if _, err := reporter.Reconcile(t.Context(), reconcile.Request{}); err != nil {
@@ -406,15 +405,15 @@ func TestTheDirectorObject(t *testing.T) {
 		}
 		return &director
 	}
-	if d := look(); d.Name != "" {
-		t.Error("made before it is known which pool it is in")
+	if d := reconcileOnce(); d.Name != "" {
+		t.Error("created before the pool is known")
 	}
-	who.decided = true
-	d := look()
+	stub.decided = true
+	d := reconcileOnce()
 	if len(d.OwnerReferences) != 1 || d.OwnerReferences[0].Kind != "Node" || d.OwnerReferences[0].Name != "lb-9" || d.Spec.DirectorPoolName != "default" {
 		t.Errorf("director = %+v", d)
 	}
-	who.outcome = conditions.DirectorOutcome{
+	stub.outcome = conditions.DirectorOutcome{
 		Address: netip.MustParseAddr("192.168.11.19"), Interface: "eth0", MAC: "02:00:00:00:00:19", KernelVersion: "7.1",
 		Schedulers: []string{"wrr", "rr"}, TotalGroups: 1, Programmed: true, IPVS: conditions.IPVSAvailable, API: conditions.APIReachable,
 		Groups: []v1alpha1.GroupStatus{{Epoch: 3, Since: metav1.NewTime(now)}},
@@ -423,55 +422,55 @@ func TestTheDirectorObject(t *testing.T) {
 		},
 		Lacking: conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: `the kernel has no scheduler "mh"`},
 	}
-	d = look()
+	d = reconcileOnce()
 	if !meta.IsStatusConditionTrue(d.Status.Conditions, "Ready") || !meta.IsStatusConditionFalse(d.Status.Conditions, "IPVSAvailable") {
 		t.Errorf("conditions = %+v", d.Status.Conditions)
 	}
-	if found := told(recorder, "SchedulerUnavailable"); len(found) != 1 {
-		t.Errorf("told %q", found)
+	if found := drainEvents(recorder, "SchedulerUnavailable"); len(found) != 1 {
+		t.Errorf("events = %q", found)
 	}
-	// What is written once is not written again.
+	// An unchanged status is not written again.
 	for range 3 {
-		if again := look(); again.ResourceVersion != d.ResourceVersion {
+		if again := reconcileOnce(); again.ResourceVersion != d.ResourceVersion {
 			t.Errorf("written again: %+v", again.Status)
 			d = again
 		}
 	}
-	if found := told(recorder, ""); len(found) > 0 {
-		t.Errorf("told again: %q", found)
+	if found := drainEvents(recorder, ""); len(found) > 0 {
+		t.Errorf("repeated events: %q", found)
 	}
 
-	// One that somebody deletes is made again; of another pool it is another.
+	// A deleted Director is recreated, and so is one whose pool changes.
 	if err := apiServer.Client.Delete(t.Context(), d); err != nil {
 		t.Fatal(err)
 	}
-	if again := look(); again.UID == d.UID || again.Status.MAC != d.Status.MAC {
-		t.Errorf("made again: %+v", again)
+	if again := reconcileOnce(); again.UID == d.UID || again.Status.MAC != d.Status.MAC {
+		t.Errorf("recreated: %+v", again)
 	}
-	who.pool = "another"
-	look()
-	if d = look(); d.Spec.DirectorPoolName != "another" {
+	stub.pool = "another"
+	reconcileOnce()
+	if d = reconcileOnce(); d.Spec.DirectorPoolName != "another" {
 		t.Errorf("in another pool: %+v", d)
 	}
-	// Without a pool there is none; while it is not known, it stays.
-	who.pool, who.decided = "", false
-	if d = look(); d.Name == "" {
-		t.Error("deleted while it is not known which pool it is in")
+	// The Director is deleted when the node has no pool, but stays while that is unknown.
+	stub.pool, stub.decided = "", false
+	if d = reconcileOnce(); d.Name == "" {
+		t.Error("deleted while the pool is unknown")
 	}
-	who.decided = true
-	if d = look(); d.Name != "" {
-		t.Errorf("still there: %+v", d)
+	stub.decided = true
+	if d = reconcileOnce(); d.Name != "" {
+		t.Errorf("not deleted: %+v", d)
 	}
 }
 
-// reported is a director that says what it is told.
-type reported struct {
+// stubDirector returns fixed values.
+type stubDirector struct {
 	pool    string
 	decided bool
 	outcome conditions.DirectorOutcome
 }
 
-func (r *reported) PoolName() string                    { return r.pool }
-func (r *reported) Marked() bool                        { return false }
-func (r *reported) Decided() bool                       { return r.decided }
-func (r *reported) Outcome() conditions.DirectorOutcome { return r.outcome }
+func (r *stubDirector) PoolName() string                    { return r.pool }
+func (r *stubDirector) Marked() bool                        { return false }
+func (r *stubDirector) Decided() bool                       { return r.decided }
+func (r *stubDirector) Outcome() conditions.DirectorOutcome { return r.outcome }

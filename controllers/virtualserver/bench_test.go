@@ -20,8 +20,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// bigCluster is one with so many VirtualServers of 10 real servers each, on 250 hosts that are
-// nodes, three of which are directors.
+// bigCluster has the given number of VirtualServers with 10 real servers each, 250 nodes and three
+// directors.
 func bigCluster(servers int) []client.Object {
 	objects := snapshottest.Cluster()
 	host := func(i int) string { return fmt.Sprintf("10.1.%d.%d", i/200, 10+i%200) }
@@ -50,30 +50,30 @@ func bigCluster(servers int) []client.Object {
 	return objects
 }
 
-// carryingOut is a director that has everything in its kernel at once.
-type carryingOut struct{ programmer }
+// benchDirector applies every plan immediately, and takes no locks.
+type benchDirector struct{ fakeProgrammer }
 
-func (*carryingOut) Group(netip.Addr) int32        { return 0 }
-func (*carryingOut) Active(int32) bool             { return true }
-func (*carryingOut) Term(int32) (int64, time.Time) { return 1, time.Time{} }
-func (c *carryingOut) Plan(vip netip.Addr) (plan.Desired, bool) {
-	desired, served := c.programs[netstate.Key{Addr: vip}]
-	return desired, served
+func (*benchDirector) Group(netip.Addr) int32        { return 0 }
+func (*benchDirector) Active(int32) bool             { return true }
+func (*benchDirector) Term(int32) (int64, time.Time) { return 1, time.Time{} }
+func (c *benchDirector) Plan(vip netip.Addr) (plan.Desired, bool) {
+	desired, programmed := c.programs[netstate.Key{Addr: vip}]
+	return desired, programmed
 }
 
-func (c *carryingOut) Address(vip netip.Addr) conditions.Address {
+func (c *benchDirector) Address(vip netip.Addr) conditions.Address {
 	return conditions.Address{Programmed: true, State: c.programs[netstate.Key{Addr: vip}].State, Director: "lb-1"}
 }
 
-func (*carryingOut) Report(health.Probe) health.Report { return health.Report{Status: health.Up} }
+func (*benchDirector) Report(health.Probe) health.Report { return health.Report{Status: health.Up} }
 
 var sizes = []int{500, 2000, 10000}
 
-// BenchmarkEdit is what the edit of one VirtualServer costs the planner.
+// BenchmarkEdit measures the Planner's cost for an edit of one VirtualServer.
 func BenchmarkEdit(b *testing.B) {
 	for _, n := range sizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			planner := &Planner{Director: &programmer{site: siteOfDefault()}, Workloads: filled(b, snapshottest.NewReader(indexes, bigCluster(n)...), 0)}
+			planner := &Planner{Director: &fakeProgrammer{site: siteOfDefault()}, Workloads: readShared(b, snapshottest.NewReader(indexes, bigCluster(n)...), 0)}
 			b.ReportAllocs()
 			i := 0
 			for b.Loop() {
@@ -87,14 +87,14 @@ func BenchmarkEdit(b *testing.B) {
 	}
 }
 
-// BenchmarkLook is what it costs to find that a status need not be written.
-func BenchmarkLook(b *testing.B) {
+// BenchmarkUnchangedStatus measures the cost of finding that a status needs no write.
+func BenchmarkUnchangedStatus(b *testing.B) {
 	for _, n := range sizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			director := &carryingOut{programmer{site: siteOfDefault()}}
+			director := &benchDirector{fakeProgrammer{site: siteOfDefault()}}
 			objects := bigCluster(n)
-			shared := filled(b, snapshottest.NewReader(indexes, objects...), 0)
-			if _, err := (&Planner{Director: director, Workloads: shared}).Reconcile(b.Context(), synced); err != nil {
+			shared := readShared(b, snapshottest.NewReader(indexes, objects...), 0)
+			if _, err := (&Planner{Director: director, Workloads: shared}).Reconcile(b.Context(), allKeys); err != nil {
 				b.Fatal(err)
 			}
 			now := time.Now()
@@ -102,11 +102,11 @@ func BenchmarkLook(b *testing.B) {
 			vs := objects[len(objects)-7].(*v1alpha1.VirtualServer)
 			outcome, known := r.outcome(vs)
 			if !known {
-				b.Fatal("the outcome is not known")
+				b.Fatal("the outcome is unknown")
 			}
 			vs.Status = conditions.VirtualServer(outcome)
 			name := client.ObjectKeyFromObject(vs)
-			r.remember(name, report{written: now, terms: map[int32]int64{0: 1}})
+			r.setState(name, writeState{written: now, terms: map[int32]int64{0: 1}})
 			b.ReportAllocs()
 			for b.Loop() {
 				if result, err := r.Reconcile(b.Context(), reconcile.Request{NamespacedName: name}); err != nil || result.RequeueAfter > 0 {

@@ -33,9 +33,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// prompt is a director that has everything in its kernel at once, whose real servers are all
-// up or all down.
-type prompt struct {
+// instantDirector applies every plan immediately. Its real servers are all up or all down.
+type instantDirector struct {
 	mu      sync.Mutex
 	plans   map[netip.Addr]plan.Desired
 	synced  int
@@ -43,26 +42,26 @@ type prompt struct {
 	changed chan event.TypedGenericEvent[netstate.Key]
 }
 
-func (*prompt) Site() Site                    { return siteOfDefault() }
-func (*prompt) Group(netip.Addr) int32        { return 0 }
-func (*prompt) Active(int32) bool             { return true }
-func (*prompt) Term(int32) (int64, time.Time) { return 1, time.Time{} }
+func (*instantDirector) Site() Site                    { return siteOfDefault() }
+func (*instantDirector) Group(netip.Addr) int32        { return 0 }
+func (*instantDirector) Active(int32) bool             { return true }
+func (*instantDirector) Term(int32) (int64, time.Time) { return 1, time.Time{} }
 
-func (p *prompt) Program(d plan.Desired) {
+func (p *instantDirector) Program(d plan.Desired) {
 	p.mu.Lock()
 	p.plans[d.Key.Addr] = d
 	p.mu.Unlock()
 	p.changed <- event.TypedGenericEvent[netstate.Key]{Object: d.Key}
 }
 
-func (p *prompt) Remove(key netstate.Key) {
+func (p *instantDirector) Remove(key netstate.Key) {
 	p.mu.Lock()
 	delete(p.plans, key.Addr)
 	p.mu.Unlock()
 	p.changed <- event.TypedGenericEvent[netstate.Key]{Object: key}
 }
 
-func (p *prompt) Served() []netstate.Key {
+func (p *instantDirector) Served() []netstate.Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var all []netstate.Key
@@ -72,29 +71,29 @@ func (p *prompt) Served() []netstate.Key {
 	return all
 }
 
-func (p *prompt) Synced(string) {
+func (p *instantDirector) Synced(string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.synced++
 }
 
-func (p *prompt) Plan(vip netip.Addr) (plan.Desired, bool) {
+func (p *instantDirector) Plan(vip netip.Addr) (plan.Desired, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	d, served := p.plans[vip]
-	return d, served
+	d, programmed := p.plans[vip]
+	return d, programmed
 }
 
-func (p *prompt) Address(vip netip.Addr) conditions.Address {
-	d, served := p.Plan(vip)
-	address := conditions.Address{Programmed: served, State: d.State, Director: "lb-1"}
+func (p *instantDirector) Address(vip netip.Addr) conditions.Address {
+	d, programmed := p.Plan(vip)
+	address := conditions.Address{Programmed: programmed, State: d.State, Director: "lb-1"}
 	if p.Report(health.Probe{}).Status == health.Down {
 		address.State.Destinations = nil
 	}
 	return address
 }
 
-func (p *prompt) Report(health.Probe) health.Report {
+func (p *instantDirector) Report(health.Probe) health.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.down {
@@ -103,8 +102,8 @@ func (p *prompt) Report(health.Probe) health.Report {
 	return health.Report{Status: health.Up}
 }
 
-// turn has all real servers go down or come up.
-func (p *prompt) turn(down bool) {
+// setDown takes all real servers down, or brings them up.
+func (p *instantDirector) setDown(down bool) {
 	p.mu.Lock()
 	p.down = down
 	p.mu.Unlock()
@@ -113,9 +112,8 @@ func (p *prompt) turn(down bool) {
 	}
 }
 
-// manage runs planner and reporter of a director beside an API in memory that has the
-// objects.
-func manage(t testing.TB, objects ...client.Object) (*prompt, *snapshottest.API, *Workloads) {
+// startWithFakeAPI runs a Planner and a Reporter against an in-memory API with the objects.
+func startWithFakeAPI(t testing.TB, objects ...client.Object) (*instantDirector, *snapshottest.API, *Workloads) {
 	t.Helper()
 	scheme := newClient(t).Scheme()
 	api := snapshottest.NewAPI(t, scheme, []client.Object{
@@ -135,7 +133,7 @@ func manage(t testing.TB, objects ...client.Object) (*prompt, *snapshottest.API,
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &prompt{plans: map[netip.Addr]plan.Desired{}, changed: make(chan event.TypedGenericEvent[netstate.Key], 64)}
+	p := &instantDirector{plans: map[netip.Addr]plan.Desired{}, changed: make(chan event.TypedGenericEvent[netstate.Key], 64)}
 	sites := make(chan event.TypedGenericEvent[netstate.Key], 1)
 	sites <- event.TypedGenericEvent[netstate.Key]{}
 	for _, s := range []interface{ SetupWithManager(manager.Manager) error }{
@@ -158,10 +156,10 @@ func manage(t testing.TB, objects ...client.Object) (*prompt, *snapshottest.API,
 	return p, api, shared
 }
 
-// ready counts the VirtualServers whose condition Ready has a status, as the cache has them.
-func ready(t testing.TB, shared *Workloads, status metav1.ConditionStatus) (n int) {
+// countReady counts the cached VirtualServers whose Ready condition has a status.
+func countReady(t testing.TB, shared *Workloads, status metav1.ConditionStatus) (n int) {
 	t.Helper()
-	for _, name := range shared.cluster.All() {
+	for _, name := range shared.cluster.Servers.Names(nil) {
 		vs, err := shared.cluster.VirtualServer(context.Background(), name)
 		if err != nil {
 			t.Fatal(err)
@@ -173,22 +171,22 @@ func ready(t testing.TB, shared *Workloads, status metav1.ConditionStatus) (n in
 	return n
 }
 
-// await looks until so many VirtualServers have that status.
-func await(t testing.TB, shared *Workloads, n int, status metav1.ConditionStatus) {
+// awaitReady polls until n VirtualServers have that status.
+func awaitReady(t testing.TB, shared *Workloads, n int, status metav1.ConditionStatus) {
 	t.Helper()
-	// To look costs as much as there is.
+	// The cost of a poll grows with n.
 	ticker := time.NewTicker(20*time.Millisecond + time.Duration(n)*100*time.Microsecond)
 	defer ticker.Stop()
 	for end := time.Now().Add(2*time.Minute + time.Duration(n)*100*time.Millisecond); ; <-ticker.C {
-		if is := ready(t, shared, status); is == n {
+		if got := countReady(t, shared, status); got == n {
 			return
 		} else if time.Now().After(end) {
-			t.Fatalf("%d of %d are %s", is, n, status)
+			t.Fatalf("%d of %d are %s", got, n, status)
 		}
 	}
 }
 
-// wantWrites waits until there have been so many, and wants no more.
+// wantWrites waits for the given number of writes, and fails if there are more.
 func wantWrites(t *testing.T, api *snapshottest.API, want int) {
 	t.Helper()
 	ticker := time.NewTicker(20 * time.Millisecond)
@@ -200,21 +198,22 @@ func wantWrites(t *testing.T, api *snapshottest.API, want int) {
 	}
 }
 
-func TestEachVirtualServerIsWrittenOnceForEachChange(t *testing.T) {
+func TestOneWritePerChange(t *testing.T) {
 	const n = 40
-	director, api, shared := manage(t, bigCluster(n)...)
-	await(t, shared, n, metav1.ConditionTrue)
-	// Its addresses and all else have different owners, which do not wait for each other.
+	director, api, shared := startWithFakeAPI(t, bigCluster(n)...)
+	awaitReady(t, shared, n, metav1.ConditionTrue)
+	// The addresses and the rest of the status have different field managers, which do not wait for
+	// each other.
 	wantWrites(t, api, 2*n)
-	director.turn(true)
-	await(t, shared, n, metav1.ConditionFalse)
+	director.setDown(true)
+	awaitReady(t, shared, n, metav1.ConditionFalse)
 	wantWrites(t, api, 3*n)
-	// What is new, changed or gone while it runs.
+	// Objects that are added while the controllers run.
 	added := snapshottest.Server("added", "10.2.9.9")
 	added.Spec.RealServers[0].Address = "10.1.0.10"
 	added.Spec.HealthChecks = []v1alpha1.HealthCheck{{Type: "TCP"}}
 	api.Set(t, added)
-	await(t, shared, n+1, metav1.ConditionFalse)
+	awaitReady(t, shared, n+1, metav1.ConditionFalse)
 	api.Set(t, &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: "new"},
 		Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.2.9.9"}}},
@@ -235,7 +234,7 @@ func TestEachVirtualServerIsWrittenOnceForEachChange(t *testing.T) {
 	t.Error("a VIP that has become the address of a node is still accepted")
 }
 
-// BenchmarkMemory tells what VirtualServers cost in memory: caches, plans and reports.
+// BenchmarkMemory measures the memory that VirtualServers take in caches, plans and write states.
 func BenchmarkMemory(b *testing.B) {
 	for _, n := range []int{2000, 10000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -244,17 +243,17 @@ func BenchmarkMemory(b *testing.B) {
 				objects := bigCluster(n)
 				goruntime.GC()
 				goruntime.ReadMemStats(&before)
-				_, api, shared := manage(b, objects...)
-				await(b, shared, n, metav1.ConditionTrue)
-				atRest(&after)
+				_, api, shared := startWithFakeAPI(b, objects...)
+				awaitReady(b, shared, n, metav1.ConditionTrue)
+				readSettledMemory(&after)
 				b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc-uint64(api.Size()))/1e6, "MB")
 			}
 		})
 	}
 }
 
-// atRest reads the memory when it does not become less any more.
-func atRest(stats *goruntime.MemStats) {
+// readSettledMemory reads the statistics once the heap has stopped shrinking.
+func readSettledMemory(stats *goruntime.MemStats) {
 	for before := uint64(0); ; before = stats.HeapAlloc {
 		<-time.After(2 * time.Second)
 		goruntime.GC()
@@ -265,27 +264,27 @@ func atRest(stats *goruntime.MemStats) {
 	}
 }
 
-// BenchmarkStatuses changes Ready of all VirtualServers, and compares how long it takes until
-// each status says so with as many bare writes of the same statuses, so many at once.
+// BenchmarkStatuses flips Ready on all VirtualServers. It compares the time until all statuses are
+// written with that of bare writes of the same statuses at the same concurrency.
 func BenchmarkStatuses(b *testing.B) {
 	for _, n := range []int{500, 2000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			director, api, shared := manage(b, bigCluster(n)...)
-			await(b, shared, n, metav1.ConditionTrue)
+			director, api, shared := startWithFakeAPI(b, bigCluster(n)...)
+			awaitReady(b, shared, n, metav1.ConditionTrue)
 			bare := bareWrites(b, api, shared)
 			var reported, written time.Duration
 			down := false
 			for b.Loop() {
-				// Each is written once a second at most.
-				<-time.After(urgentEvery + 100*time.Millisecond)
+				// Each status is written at most once a second.
+				<-time.After(urgentInterval + 100*time.Millisecond)
 				down = !down
 				begun, before := time.Now(), api.Writes()
-				director.turn(down)
+				director.setDown(down)
 				for api.Writes() < before+n {
 					<-time.After(time.Millisecond)
 				}
 				reported += time.Since(begun)
-				await(b, shared, n, map[bool]metav1.ConditionStatus{true: metav1.ConditionFalse, false: metav1.ConditionTrue}[down])
+				awaitReady(b, shared, n, map[bool]metav1.ConditionStatus{true: metav1.ConditionFalse, false: metav1.ConditionTrue}[down])
 				begun = time.Now()
 				bare()
 				written += time.Since(begun)
@@ -297,11 +296,11 @@ func BenchmarkStatuses(b *testing.B) {
 	}
 }
 
-// bareWrites returns a function that applies to each VirtualServer the status that it has.
+// bareWrites returns a function that applies each VirtualServer's current status again.
 func bareWrites(b *testing.B, api *snapshottest.API, shared *Workloads) func() {
-	unbound := api.Config()
-	unbound.QPS = -1
-	c, err := client.New(unbound, client.Options{Scheme: newClient(b).Scheme(), Mapper: api.Mapper()})
+	unlimited := api.Config()
+	unlimited.QPS = -1
+	c, err := client.New(unlimited, client.Options{Scheme: newClient(b).Scheme(), Mapper: api.Mapper()})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -309,7 +308,7 @@ func bareWrites(b *testing.B, api *snapshottest.API, shared *Workloads) func() {
 	return func() {
 		names := make(chan types.NamespacedName)
 		var running sync.WaitGroup
-		for range writesAtOnce {
+		for range maxConcurrentWrites {
 			running.Go(func() {
 				for name := range names {
 					vs, err := shared.cluster.VirtualServer(b.Context(), name)
@@ -323,7 +322,7 @@ func bareWrites(b *testing.B, api *snapshottest.API, shared *Workloads) func() {
 				}
 			})
 		}
-		for _, name := range shared.cluster.All() {
+		for _, name := range shared.cluster.Servers.Names(nil) {
 			names <- name
 		}
 		close(names)

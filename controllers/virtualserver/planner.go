@@ -1,5 +1,6 @@
-// Package virtualserver turns VirtualServers into the plans of a director, and
-// what became of them into their status.
+// Package virtualserver has the director's two controllers for VirtualServers. Planner computes the
+// desired state of each VIP and passes it to the director. Reporter writes the outcome into the
+// status. Start with Planner.Reconcile, then read Reporter.Reconcile.
 package virtualserver
 
 import (
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,112 +29,116 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// Programmer is the director that carries plans out.
+// Programmer is the part of the director that applies plans.
 type Programmer interface {
-	// Site returns what plans need to know of the node, as it is now.
+	// Site returns the current description of the node.
 	Site() Site
-	// Program makes the plan of a key the one to bring about.
+	// Program sets the desired state of one VIP.
 	Program(plan.Desired)
-	// Remove says that no VirtualServer names the key any more; the director
-	// makes sure of that before it takes it out of service.
+	// Remove reports that a VIP has no desired state. The director confirms this before it removes
+	// the VIP.
 	Remove(netstate.Key)
-	// Served lists the keys that the director serves or has adopted.
+	// Keys returns the VIPs that the director has programmed or adopted.
 	Served() []netstate.Key
-	// Synced says that every key that the API knows of the pool has been handed
-	// over by Program since the director joined it.
+	// Synced reports that every VIP of the pool has been planned since the director joined it.
 	Synced(pool string)
 }
 
-// Planner makes the plan of each VIP of the director's pool.
+// Planner computes the plan of each VIP in the director's pool. It plans one key at a time.
 type Planner struct {
-	// Live asks the API server at each call.
+	// Live reads from the API server, bypassing the cache.
 	Live     client.Reader
 	Director Programmer
-	// Workloads are those of the reporter.
+	// Shared must be the same value as the Reporter's.
 	Workloads *Workloads
-	// SiteChanged has an event whenever Site returns something new.
+	// SiteChanged delivers an event whenever the result of Director.Site changes.
 	SiteChanged <-chan event.TypedGenericEvent[netstate.Key]
 
-	// watch adds a source of keys to the planner while it runs.
+	// watch adds a source to the running controller.
 	watch func(source.TypedSource[netstate.Key]) error
-	// complete says that all keys have been handed over, and nothing was lacking.
+	// complete is set while every VIP of the pool has a plan.
 	complete bool
-	// reached is what plans were told of how the node gets to addresses.
-	reached map[netip.Addr]reached
+	// routes holds the results of Site.Reach that plans were computed from.
+	routes map[netip.Addr]route
 }
 
-// reached is what Site.Reach returns.
-type reached struct {
+// route is a result of Site.Reach.
+type route struct {
 	plan.Reach
 	known bool
 }
 
-// siteGather is how long changes of the site are gathered: each VIP that the kernel gets
-// is one, and changes nothing for plans.
-const siteGather = 20 * time.Millisecond
+const (
+	// siteChangeDelay batches site changes. Every VIP that is added to the kernel causes one, and
+	// those do not affect any plan.
+	siteChangeDelay = 20 * time.Millisecond
+	// poolRetryInterval is the delay before all keys are planned again while the DirectorPool is missing.
+	poolRetryInterval = time.Second
+	// maxRoutes is the number of routes above which unused ones, such as those of deleted pods, are dropped.
+	maxRoutes = 4096
+)
 
-// SetupWithManager starts the planner with the manager.
+// These queue keys are not VIPs.
+var (
+	// allKeys plans every key, and then calls Programmer.Synced.
+	allKeys = netstate.Key{}
+	// siteKey plans the keys that a site change affects.
+	siteKey = netstate.Key{Addr: netip.IPv6Unspecified()}
+)
+
+type keyQueue = workqueue.TypedRateLimitingInterface[netstate.Key]
+
+// SetupWithManager registers the controller.
 func (p *Planner) SetupWithManager(mgr manager.Manager) error {
 	if p.Workloads == nil {
-		return errors.New("the planner has no Workloads")
+		return errors.New("the planner has no shared state")
 	}
-	making := builder.TypedControllerManagedBy[netstate.Key](mgr).
+	b := builder.TypedControllerManagedBy[netstate.Key](mgr).
 		Named("plan").
 		WithOptions(controller.TypedOptions[netstate.Key]{MaxConcurrentReconciles: 1}).
 		WatchesRawSource(source.TypedChannel(p.SiteChanged, handler.TypedFuncs[netstate.Key, netstate.Key]{
-			GenericFunc: func(_ context.Context, _ event.TypedGenericEvent[netstate.Key], queue workqueue.TypedRateLimitingInterface[netstate.Key]) {
-				queue.AddAfter(moved, siteGather)
+			GenericFunc: func(_ context.Context, _ event.TypedGenericEvent[netstate.Key], queue keyQueue) {
+				queue.AddAfter(siteKey, siteChangeDelay)
 			},
 		}))
-	for _, from := range snapshot.Sources(p.Workloads.cluster, mgr, p.touched) {
-		making = making.WatchesRawSource(from)
+	for _, from := range snapshot.Sources(p.Workloads.cluster, mgr, p.enqueue) {
+		b = b.WatchesRawSource(from)
 	}
-	running, err := making.Build(p)
+	c, err := b.Build(p)
 	if err != nil {
-		return fmt.Errorf("making the planner: %w", err)
+		return fmt.Errorf("creating the planner: %w", err)
 	}
-	p.watch = running.Watch
+	p.watch = c.Watch
 	return nil
 }
 
-// touched has planned anew what a change touches.
-func (p *Planner) touched(_ context.Context, by snapshot.Touched, queue workqueue.TypedRateLimitingInterface[netstate.Key]) {
-	pool := p.Workloads.plans.current().Pool
-	if by.Pool != "" && by.Pool == pool {
-		queue.Add(synced)
+// enqueue queues the keys that a change affects.
+func (p *Planner) enqueue(affected snapshot.Affected, queue keyQueue) {
+	pool := p.Workloads.plans.currentSite().Pool
+	if affected.Pool != "" {
+		if affected.Pool == pool {
+			queue.Add(allKeys)
+		}
+		p.Workloads.plans.notify(p.Workloads.cluster.Servers.Names(func(name string) bool { return name == affected.Pool }))
 	}
-	if by.Pool != "" {
-		p.Workloads.plans.tell(p.Workloads.cluster.InPool(by.Pool))
-	}
-	// Before the first site is known nothing is planned, and then everything.
-	for _, key := range by.Keys.In(pool) {
+	// Nothing is queued until the site is known. The first site then plans all keys.
+	for _, key := range affected.Keys.In(pool) {
 		queue.Add(key)
 	}
 }
 
-// The keys of no VIP. The turn of synced plans all keys, and says that they have been
-// planned; that of moved does so if the site has changed in a way that touches all of them.
-var (
-	synced = netstate.Key{}
-	moved  = netstate.Key{Addr: netip.IPv6Unspecified()}
-)
-
-// poolPatience is how soon all keys are planned again while there is no
-// DirectorPool.
-const poolPatience = time.Second
-
-// Reconcile plans one key, or takes it out of service if nothing names it.
+// Reconcile plans one key, or removes it if no accepted VirtualServer lists it.
 func (p *Planner) Reconcile(ctx context.Context, key netstate.Key) (reconcile.Result, error) {
 	switch key {
-	case synced:
+	case allKeys:
 		return p.planAll(ctx, p.Director.Site())
-	case moved:
-		return p.move(ctx)
+	case siteKey:
+		return p.planSiteChange(ctx)
 	}
-	site := p.Workloads.plans.current()
+	site := p.Workloads.plans.currentSite()
 	if site.Pool == "" {
 		site = p.Director.Site()
-		p.Workloads.plans.begin(site)
+		p.Workloads.plans.setSite(site)
 	}
 	if site.Pool == "" {
 		return reconcile.Result{}, nil
@@ -141,36 +147,33 @@ func (p *Planner) Reconcile(ctx context.Context, key netstate.Key) (reconcile.Re
 	return reconcile.Result{}, err
 }
 
-// planAll plans every key that the API knows of the pool, and every key that the
-// director has.
+// planAll plans the VIPs of the pool's VirtualServers and those that the director has.
 func (p *Planner) planAll(ctx context.Context, site Site) (reconcile.Result, error) {
-	p.Workloads.plans.begin(site)
-	p.complete, p.reached = false, map[netip.Addr]reached{}
+	p.Workloads.plans.setSite(site)
+	p.complete, p.routes = false, map[netip.Addr]route{}
 	if site.Pool == "" {
 		return reconcile.Result{}, nil
 	}
-	keys := p.Workloads.cluster.Wanted(site.Pool)
-	for _, key := range p.Director.Served() {
-		keys[key] = struct{}{}
-	}
-	// Nobody plans what names no pool that there is, and it is told so nevertheless.
-	p.Workloads.plans.tell(p.Workloads.cluster.WithoutPool())
-	return p.planEach(ctx, site, sortedKeys(keys))
+	cluster := p.Workloads.cluster
+	// VirtualServers of a missing pool get no plan, but they need a status.
+	p.Workloads.plans.notify(cluster.Servers.Names(func(pool string) bool { return cluster.Pool(pool) == nil }))
+	return p.planEach(ctx, site, append(cluster.Servers.VIPs(site.Pool), p.Director.Served()...))
 }
 
-// planEach plans the keys, after which all of the pool have been planned.
+// planEach plans keys in address order. All other VIPs of the pool must have a current plan.
 func (p *Planner) planEach(ctx context.Context, site Site, keys []netstate.Key) (reconcile.Result, error) {
 	p.complete = false
 	complete := true
-	for _, key := range keys {
+	slices.SortFunc(keys, netstate.Key.Compare)
+	for _, key := range slices.Compact(keys) {
 		result, err := p.plan(ctx, site, key)
 		if err != nil {
 			return reconcile.Result{}, err
 		}
 		if result == poolMissing {
-			return reconcile.Result{RequeueAfter: poolPatience}, nil
+			return reconcile.Result{RequeueAfter: poolRetryInterval}, nil
 		}
-		complete = complete && result == handedOver
+		complete = complete && result == planned
 	}
 	if p.complete = complete; complete {
 		p.Director.Synced(site.Pool)
@@ -178,153 +181,138 @@ func (p *Planner) planEach(ctx context.Context, site Site, keys []netstate.Key) 
 	return reconcile.Result{}, nil
 }
 
-// move plans what a change of the site touches.
-func (p *Planner) move(ctx context.Context) (reconcile.Result, error) {
-	before, site := p.Workloads.plans.current(), p.Director.Site()
+// planSiteChange plans the keys that a change of the site affects.
+func (p *Planner) planSiteChange(ctx context.Context) (reconcile.Result, error) {
+	before, site := p.Workloads.plans.currentSite(), p.Director.Site()
 	if !p.complete || site.Node != before.Node || site.Pool != before.Pool ||
-		site.Interface != before.Interface || site.Source != before.Source || site.NeedsMarks != before.NeedsMarks || p.forgotten() {
+		site.Interface != before.Interface || site.Source != before.Source || site.NeedsMarks != before.NeedsMarks || p.directorLostPlans() {
 		return p.planAll(ctx, site)
 	}
-	p.Workloads.plans.begin(site)
-	keys := p.Workloads.cluster.Naming(site.Pool, changedIn(before.Reserved, site.Reserved))
-	for _, key := range p.rerouted(site) {
-		keys[key] = struct{}{}
-	}
-	return p.planEach(ctx, site, sortedKeys(keys))
+	p.Workloads.plans.setSite(site)
+	keys := p.Workloads.cluster.Servers.AffectedVIPs(site.Pool, changedAddresses(before.Reserved, site.Reserved))
+	return p.planEach(ctx, site, append(keys, p.rerouted(site)...))
 }
 
-// forgotten says whether the director does not have all that was handed over: it left the
-// pool meanwhile, and joined it again.
-func (p *Planner) forgotten() bool {
-	served := map[netstate.Key]struct{}{}
-	for _, key := range p.Director.Served() {
-		served[key] = struct{}{}
-	}
-	return len(p.Workloads.plans.matching(func(key netstate.Key, of *made) bool {
-		_, there := served[key]
-		return len(of.desired.State.Services) > 0 && !there
+// directorLostPlans reports whether the director lacks a planned VIP, which happens when it leaves
+// the pool and joins it again.
+func (p *Planner) directorLostPlans() bool {
+	programmed := sets.New(p.Director.Served()...)
+	return len(p.Workloads.plans.matching(func(key netstate.Key, stored *storedPlan) bool {
+		return len(stored.desired.State.Services) > 0 && !programmed.Has(key)
 	})) > 0
 }
 
-// changedIn returns the addresses that are in one of the maps alone, or stand for something
-// else there.
-func changedIn(a, b map[netip.Addr]string) []netip.Addr {
+// changedAddresses returns the addresses that were added, removed or given another description.
+func changedAddresses(a, b map[netip.Addr]string) []netip.Addr {
 	var changed []netip.Addr
-	for addr, what := range a {
-		if b[addr] != what {
+	for addr, description := range a {
+		if b[addr] != description {
 			changed = append(changed, addr)
 		}
 	}
 	for addr := range b {
-		if _, known := a[addr]; !known {
+		if _, ok := a[addr]; !ok {
 			changed = append(changed, addr)
 		}
 	}
 	return changed
 }
 
-// rerouted returns the keys whose plans asked how the node gets to an address, and were
-// told something else than is true now.
+// rerouted returns the keys whose plans used a route that has changed.
 func (p *Planner) rerouted(site Site) []netstate.Key {
 	if site.Reach == nil {
 		return nil
 	}
 	changed := map[netip.Addr]bool{}
-	for addr, before := range p.reached {
+	for addr, before := range p.routes {
 		reach, known := site.Reach(addr)
-		if now := (reached{reach, known}); now != before {
-			p.reached[addr], changed[addr] = now, true
+		if current := (route{reach, known}); current != before {
+			p.routes[addr], changed[addr] = current, true
 		}
 	}
-	if len(p.reached) > manyReached {
-		p.forgetReached()
+	if len(p.routes) > maxRoutes {
+		p.pruneRoutes()
 	}
 	if len(changed) == 0 {
 		return nil
 	}
-	return p.Workloads.plans.matching(func(_ netstate.Key, of *made) bool {
-		return slices.ContainsFunc(of.asked, func(addr netip.Addr) bool { return changed[addr] })
+	return p.Workloads.plans.matching(func(_ netstate.Key, stored *storedPlan) bool {
+		return slices.ContainsFunc(stored.routed, func(addr netip.Addr) bool { return changed[addr] })
 	})
 }
 
-// manyReached is how many answers are remembered before those are forgotten that no plan
-// depends on any more: pods come and go.
-const manyReached = 4096
-
-func (p *Planner) forgetReached() {
-	asked := map[netip.Addr]reached{}
-	p.Workloads.plans.matching(func(_ netstate.Key, of *made) bool {
-		for _, addr := range of.asked {
-			asked[addr] = p.reached[addr]
+func (p *Planner) pruneRoutes() {
+	used := map[netip.Addr]route{}
+	p.Workloads.plans.matching(func(_ netstate.Key, stored *storedPlan) bool {
+		for _, addr := range stored.routed {
+			used[addr] = p.routes[addr]
 		}
 		return false
 	})
-	p.reached = asked
+	p.routes = used
 }
 
-// progress is how far the planning of a key got.
+// progress is the result of planning one key.
 type progress int
 
 const (
-	// handedOver: the director has the plan.
-	handedOver progress = iota
-	// waiting: what the plan depends on is not there yet. All keys are planned
-	// when it is.
+	// planned means that the director has the plan.
+	planned progress = iota
+	// waiting means that workloads have not synced. All keys are planned once they have.
 	waiting
-	// poolMissing: there is no DirectorPool.
+	// poolMissing means that the DirectorPool does not exist.
 	poolMissing
 )
 
-// plan hands the plan of a key to the director. It does not while there is no
-// DirectorPool (what is served stays for a while then, and the director's
-// membership decides), nor while not all is known that the plan depends on.
+// plan passes the plan of a key to the director, unless an input is missing. Without a DirectorPool
+// the VIP stays as it is, and the director's membership controller decides when to remove it.
 func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progress, error) {
-	s, lacking, err := p.Workloads.cluster.Of(ctx, site, site.Pool, key)
+	s, missing, err := p.Workloads.cluster.Snapshot(ctx, site, site.Pool, key)
 	switch {
 	case err != nil:
-		return waiting, fmt.Errorf("reading what the plan of %s depends on: %w", key, err)
+		return waiting, fmt.Errorf("reading the snapshot of %s: %w", key, err)
 	case s.Pool == nil:
 		return poolMissing, nil
-	case lacking != 0:
+	case missing != 0:
 		p.complete = false
-		return waiting, p.ask(lacking)
+		return waiting, p.watchWorkloads(missing)
 	}
-	now := made{of: versions(s.VirtualServers)}
-	s.Reach = p.remembering(site.Reach, &now.asked)
-	now.desired, now.rejections = plan.For(s)
-	now.asked = slices.Clone(now.asked) // It is kept, and has grown beyond its length.
-	for _, rejection := range now.rejections {
-		log.FromContext(ctx).V(1).Info("Refused", "virtualServer", rejection.VirtualServer, "reason", rejection.Reason)
+	result := storedPlan{versions: versionsOf(s.VirtualServers)}
+	s.Reach = p.recordRoutes(site.Reach, &result.routed)
+	result.desired, result.rejections = plan.For(s)
+	result.routed = slices.Clone(result.routed) // Drop the spare capacity, since the slice is retained.
+	for _, rejection := range result.rejections {
+		log.FromContext(ctx).V(1).Info("VirtualServer rejected", "virtualServer", rejection.VirtualServer, "reason", rejection.Reason)
 	}
-	before, _ := p.Workloads.plans.of(key)
-	// Whoever is told of the outcome finds the plan that it is of.
-	p.Workloads.plans.keep(key, now)
-	if len(now.desired.State.Services) == 0 {
+	before, _ := p.Workloads.plans.get(key)
+	// Store the plan first, so that the reporter finds it when the director signals the outcome.
+	p.Workloads.plans.set(key, result)
+	if len(result.desired.State.Services) == 0 {
 		p.Director.Remove(key)
 	} else {
-		p.Director.Program(now.desired)
+		p.Director.Program(result.desired)
 	}
-	p.Workloads.plans.tell(namesOf(before.of, now.of))
-	return handedOver, nil
+	p.Workloads.plans.notify(namesOf(before.versions, result.versions))
+	return planned, nil
 }
 
-// remembering notes of which addresses it is asked how the node gets there, and the answers.
-func (p *Planner) remembering(reach func(netip.Addr) (plan.Reach, bool), asked *[]netip.Addr) func(netip.Addr) (plan.Reach, bool) {
+// recordRoutes wraps reach. It stores each result in p.routes, and appends the address to routed.
+func (p *Planner) recordRoutes(reach func(netip.Addr) (plan.Reach, bool), routed *[]netip.Addr) func(netip.Addr) (plan.Reach, bool) {
 	if reach == nil {
 		return nil
 	}
-	if p.reached == nil {
-		p.reached = map[netip.Addr]reached{}
+	if p.routes == nil {
+		p.routes = map[netip.Addr]route{}
 	}
 	return func(addr netip.Addr) (plan.Reach, bool) {
 		found, known := reach(addr)
-		p.reached[addr] = reached{found, known}
-		*asked = append(*asked, addr)
+		p.routes[addr] = route{found, known}
+		*routed = append(*routed, addr)
 		return found, known
 	}
 }
 
-// namesOf returns the VirtualServers of both lists, each once.
+// namesOf returns the distinct names in two lists.
 func namesOf(a, b []version) []types.NamespacedName {
 	names := make([]types.NamespacedName, 0, len(b))
 	for _, v := range slices.Concat(a, b) {
@@ -335,28 +323,24 @@ func namesOf(a, b []version) []types.NamespacedName {
 	return names
 }
 
-// ask begins to watch the kinds that nobody needed until now.
-func (p *Planner) ask(needed snapshot.Kinds) error {
-	for _, kind := range p.Workloads.cluster.Ask(needed) {
-		if err := p.watch(p.source(kind)); err != nil {
-			return fmt.Errorf("watching what real servers are found by: %w", err)
+// watchWorkloads starts watching the kinds that are needed for the first time, and plans all keys
+// when one has synced.
+func (p *Planner) watchWorkloads(kinds snapshot.Kinds) error {
+	for _, kind := range p.Workloads.cluster.Workloads.Request(kinds) {
+		err := p.watch(source.TypedFunc[netstate.Key](func(ctx context.Context, queue keyQueue) error {
+			go func() {
+				err := p.Workloads.cluster.Watch(ctx, kind, func(keys snapshot.Keys) { p.enqueue(snapshot.Affected{Keys: keys}, queue) })
+				if err == nil {
+					queue.Add(allKeys)
+				} else if ctx.Err() == nil {
+					log.FromContext(ctx).Error(err, "Failed to sync workloads")
+				}
+			}()
+			return nil
+		}))
+		if err != nil {
+			return fmt.Errorf("watching workloads: %w", err)
 		}
 	}
 	return nil
-}
-
-// source watches a kind that Workloads did not have, and has everything planned
-// when all of it is there.
-func (p *Planner) source(kind snapshot.Kinds) source.TypedSource[netstate.Key] {
-	return source.TypedFunc[netstate.Key](func(ctx context.Context, queue workqueue.TypedRateLimitingInterface[netstate.Key]) error {
-		go func() {
-			err := p.Workloads.cluster.Fill(ctx, kind, func(keys snapshot.Keys) { p.touched(ctx, snapshot.Touched{Keys: keys}, queue) })
-			if err == nil {
-				queue.Add(synced)
-			} else if ctx.Err() == nil {
-				log.FromContext(ctx).Error(err, "Reading what real servers are found by")
-			}
-		}()
-		return nil
-	})
 }

@@ -21,28 +21,32 @@ import (
 
 var addresses = cmpopts.EquateComparable(netip.Addr{})
 
-// programmer is a director that does nothing.
-type programmer struct {
+// fakeProgrammer records the Planner's calls.
+type fakeProgrammer struct {
 	site     Site
 	programs map[netstate.Key]plan.Desired
 	removed  []netstate.Key
-	served   []netstate.Key
+	adopted  []netstate.Key
 	synced   []string
 }
 
-func (p *programmer) Site() Site { return p.site }
-func (p *programmer) Program(d plan.Desired) {
+func (p *fakeProgrammer) Site() Site { return p.site }
+func (p *fakeProgrammer) Program(d plan.Desired) {
 	if p.programs == nil {
 		p.programs = map[netstate.Key]plan.Desired{}
 	}
 	p.programs[d.Key] = d
 }
-func (p *programmer) Remove(key netstate.Key) { p.removed = append(p.removed, key) }
-func (p *programmer) Served() []netstate.Key  { return p.served }
-func (p *programmer) Synced(pool string)      { p.synced = append(p.synced, pool) }
+func (p *fakeProgrammer) Remove(key netstate.Key) { p.removed = append(p.removed, key) }
+func (p *fakeProgrammer) Served() []netstate.Key  { return p.adopted }
+func (p *fakeProgrammer) Synced(pool string)      { p.synced = append(p.synced, pool) }
 
-func (p *programmer) programmed() []netstate.Key {
+func (p *fakeProgrammer) programmed() []netstate.Key {
 	return slices.SortedFunc(maps.Keys(p.programs), netstate.Key.Compare)
+}
+
+func sortedKeys(keys map[netstate.Key]struct{}) []netstate.Key {
+	return slices.SortedFunc(maps.Keys(keys), netstate.Key.Compare)
 }
 
 func keys(texts ...string) []netstate.Key {
@@ -60,16 +64,16 @@ func siteOfDefault() Site {
 	}
 }
 
-func TestThePlannerHandsEverythingOverAndSaysSo(t *testing.T) {
+func TestPlannerPlansAllKeysAndSyncs(t *testing.T) {
 	other := snapshottest.Server("other", "192.168.11.203")
 	other.Spec.DirectorPoolName = "another"
 	c := newClient(t, snapshottest.Cluster(
 		snapshottest.Server("web", "192.168.11.200"), snapshottest.Server("mail", "192.168.11.201"), other,
 		snapshottest.Server("gateway", "192.168.11.1"), snapshottest.Server("node", "192.168.11.3"),
 	)...)
-	p := &programmer{site: siteOfDefault(), served: keys("192.168.11.250")}
-	planner := &Planner{Live: c, Director: p, Workloads: filled(t, c, 0)}
-	if _, err := planner.Reconcile(t.Context(), synced); err != nil {
+	p := &fakeProgrammer{site: siteOfDefault(), adopted: keys("192.168.11.250")}
+	planner := &Planner{Live: c, Director: p, Workloads: readShared(t, c, 0)}
+	if _, err := planner.Reconcile(t.Context(), allKeys); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(keys("192.168.11.200", "192.168.11.201"), p.programmed(), addresses); diff != "" {
@@ -83,9 +87,9 @@ func TestThePlannerHandsEverythingOverAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestThePlannerSaysNothingThatItDoesNotKnow(t *testing.T) {
+func TestPlannerDoesNothingWithoutInput(t *testing.T) {
 	broken := errors.New("the cache is broken")
-	failing := interceptor.NewClient(newClient(t, snapshottest.Cluster(snapshottest.Selecting("web", "web", "192.168.11.200"))...), interceptor.Funcs{
+	failing := interceptor.NewClient(newClient(t, snapshottest.Cluster(snapshottest.WithSelector("web", "web", "192.168.11.200"))...), interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, into client.ObjectList, options ...client.ListOption) error {
 			if _, pods := into.(*corev1.PodList); pods {
 				return broken
@@ -94,23 +98,23 @@ func TestThePlannerSaysNothingThatItDoesNotKnow(t *testing.T) {
 		},
 	})
 	for name, tc := range map[string]struct {
-		reader   client.Reader
-		site     Site
-		wantErr  error
-		wantTurn bool
+		reader      client.Reader
+		site        Site
+		wantErr     error
+		wantRequeue bool
 	}{
-		"while the node is not known": {reader: newClient(t, snapshottest.Cluster(snapshottest.Server("web", "192.168.11.200"))...)},
-		"when it cannot read":         {reader: failing, site: siteOfDefault(), wantErr: broken},
-		"while there is no pool":      {reader: newClient(t, snapshottest.Server("web", "192.168.11.200")), site: siteOfDefault(), wantTurn: true},
+		"unknown node": {reader: newClient(t, snapshottest.Cluster(snapshottest.Server("web", "192.168.11.200"))...)},
+		"read error":   {reader: failing, site: siteOfDefault(), wantErr: broken},
+		"missing pool": {reader: newClient(t, snapshottest.Server("web", "192.168.11.200")), site: siteOfDefault(), wantRequeue: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := &programmer{site: tc.site, served: keys("192.168.11.200")}
-			result, err := (&Planner{Live: tc.reader, Director: p, Workloads: filled(t, tc.reader, all)}).Reconcile(t.Context(), synced)
-			if !errors.Is(err, tc.wantErr) || (result.RequeueAfter > 0) != tc.wantTurn {
+			p := &fakeProgrammer{site: tc.site, adopted: keys("192.168.11.200")}
+			result, err := (&Planner{Live: tc.reader, Director: p, Workloads: readShared(t, tc.reader, all)}).Reconcile(t.Context(), allKeys)
+			if !errors.Is(err, tc.wantErr) || (result.RequeueAfter > 0) != tc.wantRequeue {
 				t.Errorf("result %+v, err %v", result, err)
 			}
 			if len(p.synced)+len(p.removed)+len(p.programs) > 0 {
-				t.Errorf("said %+v", p)
+				t.Errorf("the director got calls: %+v", p)
 			}
 		})
 	}
@@ -124,21 +128,21 @@ func TestConfirm(t *testing.T) {
 		want         []netstate.Key
 		wantErr      bool
 	}{
-		"what the API names and the plan serves": {cached: all, live: all, site: siteOfDefault(), want: keys("192.168.11.200")},
-		"nothing":                                {cached: snapshottest.Cluster(), live: snapshottest.Cluster(), site: siteOfDefault()},
-		"a cache that is behind removes nothing": {cached: snapshottest.Cluster(), live: all, site: siteOfDefault(), want: keys("192.168.11.3", "192.168.11.200")},
-		"a cache that is ahead":                  {cached: all, live: snapshottest.Cluster(), site: siteOfDefault()},
-		"the pool is gone":                       {cached: all[3:], live: all, site: siteOfDefault(), wantErr: true},
-		"the node is not known":                  {cached: all, live: all, wantErr: true},
+		"only accepted VIPs stay":       {cached: all, live: all, site: siteOfDefault(), want: keys("192.168.11.200")},
+		"no VirtualServers":             {cached: snapshottest.Cluster(), live: snapshottest.Cluster(), site: siteOfDefault()},
+		"a stale cache removes nothing": {cached: snapshottest.Cluster(), live: all, site: siteOfDefault(), want: keys("192.168.11.3", "192.168.11.200")},
+		"deleted but still cached":      {cached: all, live: snapshottest.Cluster(), site: siteOfDefault()},
+		"missing pool":                  {cached: all[3:], live: all, site: siteOfDefault(), wantErr: true},
+		"unknown node":                  {cached: all, live: all, wantErr: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			planner := &Planner{Live: newClient(t, tc.live...), Director: &programmer{site: tc.site}, Workloads: filled(t, newClient(t, tc.cached...), 0)}
+			planner := &Planner{Live: newClient(t, tc.live...), Director: &fakeProgrammer{site: tc.site}, Workloads: readShared(t, newClient(t, tc.cached...), 0)}
 			got, err := planner.Confirm(t.Context())
 			if (err != nil) != tc.wantErr {
 				t.Fatalf("err = %v", err)
 			}
 			if diff := cmp.Diff(tc.want, sortedKeys(got), addresses, cmpopts.EquateEmpty()); diff != "" {
-				t.Errorf("wanted (-want +got):\n%s", diff)
+				t.Errorf("confirmed (-want +got):\n%s", diff)
 			}
 		})
 	}

@@ -22,7 +22,7 @@ func withoutNodeReplies(report func(health.Probe) health.Report, shared *Workloa
 // isInfrastructure reports whether a connection to the address ends at a node, a gateway or the API server. A VIP
 // is a local address of every director.
 func isInfrastructure(shared *Workloads, addr netip.Addr) bool {
-	site := shared.plans.current()
+	site := shared.plans.currentSite()
 	_, reserved := shared.cluster.WithoutWorkloads(site, site.Pool, netstate.Key{}).Reserved[addr]
-	return reserved || len(shared.cluster.Named(site.Pool, netstate.Key{Addr: addr})) > 0
+	return reserved || len(shared.cluster.Servers.WithVIP(site.Pool, netstate.Key{Addr: addr})) > 0
 }

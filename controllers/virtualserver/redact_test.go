@@ -16,33 +16,33 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// quoting is a director whose checks all fail with a quotation from the reply.
-type quoting struct{ incumbent }
+// quotingDirector fails every health check with an error that quotes the reply.
+type quotingDirector struct{ activeDirector }
 
-func (*quoting) Report(health.Probe) health.Report {
+func (*quotingDirector) Report(health.Probe) health.Report {
 	return health.Report{Status: health.Down, LastError: `its body lacks "x"; it begins "secret"`, RedactedError: `its body lacks "x"`}
 }
 
-func TestStatusQuotesNoNode(t *testing.T) {
+func TestStatusOmitsRepliesOfNodes(t *testing.T) {
 	const vip, node, host = "192.168.11.200", "192.168.11.77", "192.168.11.78"
-	for asked, quoted := range map[v1alpha1.IPAddress]bool{host: true, node: false, "192.168.11.201": false} {
+	for routed, quoted := range map[v1alpha1.IPAddress]bool{host: true, node: false, "192.168.11.201": false} {
 		vs := snapshottest.Server("web", vip)
 		vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{
-			Type: v1alpha1.HealthCheckHTTP, Port: 10249, HTTP: &v1alpha1.HTTPCheck{Endpoint: &v1alpha1.HTTPEndpoint{Address: asked}},
+			Type: v1alpha1.HealthCheckHTTP, Port: 10249, HTTP: &v1alpha1.HTTPCheck{Endpoint: &v1alpha1.HTTPEndpoint{Address: routed}},
 		}}
-		shared := filled(t, newClient(t, snapshottest.Cluster(vs, snapshottest.Server("other", "192.168.11.201"), &corev1.Node{
+		shared := readShared(t, newClient(t, snapshottest.Cluster(vs, snapshottest.Server("other", "192.168.11.201"), &corev1.Node{
 			ObjectMeta: metav1.ObjectMeta{Name: "worker"},
 			Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: node}}},
 		})...), 0)
-		planning := &programmer{site: siteOfDefault()}
-		if _, err := (&Planner{Director: planning, Workloads: shared}).Reconcile(t.Context(), synced); err != nil {
+		planning := &fakeProgrammer{site: siteOfDefault()}
+		if _, err := (&Planner{Director: planning, Workloads: shared}).Reconcile(t.Context(), allKeys); err != nil {
 			t.Fatal(err)
 		}
-		director := &quoting{incumbent{term: 1, desired: planning.programs[netstate.Key{Addr: netip.MustParseAddr(vip)}]}}
+		director := &quotingDirector{activeDirector{term: 1, desired: planning.programs[netstate.Key{Addr: netip.MustParseAddr(vip)}]}}
 		outcome, _ := (&Reporter{Director: director, Workloads: shared, Now: time.Now}).outcome(vs)
 		reason := conditions.VirtualServer(outcome).RealServers[0].Reason
 		if !strings.Contains(reason, "its body lacks") || strings.Contains(reason, "secret") != quoted {
-			t.Errorf("a check of %s is reported as: %s", asked, reason)
+			t.Errorf("a check of %s is reported as: %s", routed, reason)
 		}
 	}
 }

@@ -1,13 +1,10 @@
 package virtualserver
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -18,102 +15,99 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// Site is what a plan needs to know of the node that it is for.
+// Site describes the node that a plan is for.
 type Site = snapshot.Site
 
-// Workloads is what the planner and the reporter of one director share: what they read of
-// the cluster, and what was planned. So each plan is made once.
+// Shared is the state that a director's Planner and Reporter share, so that each plan is computed
+// once.
 type Workloads struct {
 	cluster *snapshot.Cluster
-	plans   plans
+	plans   planStore
 }
 
-// NewWorkloads returns what a manager's planner and reporter are to share.
+// NewShared returns the shared state for the controllers of one manager.
 func NewWorkloads(mgr manager.Manager) (*Workloads, error) {
-	cluster, err := snapshot.OfManager(mgr)
+	cluster, err := snapshot.ForManager(mgr)
 	if err != nil {
 		return nil, err
 	}
 	return &Workloads{cluster: cluster}, nil
 }
 
-// plans are what was last planned of each key.
-type plans struct {
+// planStore holds the latest plan of each VIP. It is safe for concurrent use.
+type planStore struct {
 	mu    sync.Mutex
 	site  Site
-	byKey map[netstate.Key]made
-	// wake has VirtualServers looked at; nil while nobody reports.
-	wake func([]types.NamespacedName)
+	byKey map[netstate.Key]storedPlan
+	// listener queues VirtualServers for the Reporter. It is nil until the Reporter starts.
+	listener func([]types.NamespacedName)
 }
 
-// made is the plan of a key, with what it was made of.
-type made struct {
+// storedPlan is the plan of a VIP, with the inputs that it was computed from.
+type storedPlan struct {
 	desired    plan.Desired
 	rejections []plan.Rejection
-	of         []version
-	// asked are the addresses of which the plan asked how the node gets there.
-	asked []netip.Addr
+	versions   []version
+	// routed are the addresses whose routes the plan used.
+	routed []netip.Addr
 }
 
-// version is a VirtualServer as a plan knew it.
+// version identifies one generation of a VirtualServer.
 type version struct {
 	name       types.NamespacedName
 	uid        types.UID
 	generation int64
 }
 
-// versions returns what a plan is made of.
-func versions(servers []v1alpha1.VirtualServer) []version {
-	of := make([]version, len(servers))
+func versionsOf(servers []v1alpha1.VirtualServer) []version {
+	versions := make([]version, len(servers))
 	for i := range servers {
-		of[i] = version{client.ObjectKeyFromObject(&servers[i]), servers[i].UID, servers[i].Generation}
+		versions[i] = version{client.ObjectKeyFromObject(&servers[i]), servers[i].UID, servers[i].Generation}
 	}
-	return of
+	return versions
 }
 
-// knows says whether the plan is made of the VirtualServer as it is now.
-func (m *made) knows(vs *v1alpha1.VirtualServer) bool {
-	return slices.ContainsFunc(m.of, func(v version) bool { return v.uid == vs.UID && v.generation >= vs.Generation })
+// covers reports whether the plan includes the current generation of a VirtualServer.
+func (s *storedPlan) covers(vs *v1alpha1.VirtualServer) bool {
+	return slices.ContainsFunc(s.versions, func(v version) bool { return v.uid == vs.UID && v.generation >= vs.Generation })
 }
 
-// keep remembers a plan. One that is made of nothing is none.
-func (p *plans) keep(key netstate.Key, now made) {
+// set stores a plan, or deletes it if it has no VirtualServers.
+func (p *planStore) set(key netstate.Key, stored storedPlan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(now.of) == 0 {
+	if len(stored.versions) == 0 {
 		delete(p.byKey, key)
 		return
 	}
 	if p.byKey == nil {
-		p.byKey = map[netstate.Key]made{}
+		p.byKey = map[netstate.Key]storedPlan{}
 	}
-	p.byKey[key] = now
+	p.byKey[key] = stored
 }
 
-func (p *plans) of(key netstate.Key) (made, bool) {
+func (p *planStore) get(key netstate.Key) (storedPlan, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	of, known := p.byKey[key]
-	return of, known
+	stored, ok := p.byKey[key]
+	return stored, ok
 }
 
-// matching returns, in order, the keys whose plans match.
-func (p *plans) matching(match func(netstate.Key, *made) bool) []netstate.Key {
+// matching returns the keys whose plans match, in no particular order.
+func (p *planStore) matching(match func(netstate.Key, *storedPlan) bool) []netstate.Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var keys []netstate.Key
-	for key, of := range p.byKey {
-		if match(key, &of) {
+	for key, stored := range p.byKey {
+		if match(key, &stored) {
 			keys = append(keys, key)
 		}
 	}
-	slices.SortFunc(keys, netstate.Key.Compare)
 	return keys
 }
 
-// begin notes the site that plans are for from now on. Those of another pool are
-// forgotten.
-func (p *plans) begin(site Site) {
+// setSite records the site for later plans. It drops all plans if the pool has changed.
+func (p *planStore) setSite(site Site) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.site.Pool != site.Pool {
@@ -122,44 +116,25 @@ func (p *plans) begin(site Site) {
 	p.site = site
 }
 
-// current returns the site that plans are for; its Pool is empty before the first.
-func (p *plans) current() Site {
+// currentSite returns the latest site. Its Pool is empty before the first call of setSite.
+func (p *planStore) currentSite() Site {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.site
 }
 
-// onWake sets who is to look at VirtualServers.
-func (p *plans) onWake(wake func([]types.NamespacedName)) {
+func (p *planStore) setListener(listener func([]types.NamespacedName)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.wake = wake
+	p.listener = listener
 }
 
-// tell has VirtualServers looked at.
-func (p *plans) tell(names []types.NamespacedName) {
+// notify passes VirtualServers whose status may have changed to the listener.
+func (p *planStore) notify(names []types.NamespacedName) {
 	p.mu.Lock()
-	wake := p.wake
+	listener := p.listener
 	p.mu.Unlock()
-	if wake != nil && len(names) > 0 {
-		wake(names)
+	if listener != nil && len(names) > 0 {
+		listener(names)
 	}
-}
-
-// sortedKeys returns the keys in order.
-func sortedKeys(keys map[netstate.Key]struct{}) []netstate.Key {
-	return slices.SortedFunc(maps.Keys(keys), netstate.Key.Compare)
-}
-
-// PlanPod is snapshot.PlanPod.
-func PlanPod(pod *corev1.Pod) plan.Pod { return snapshot.PlanPod(pod) }
-
-// PlanEndpoints is snapshot.PlanEndpoints.
-func PlanEndpoints(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
-	return snapshot.PlanEndpoints(slice)
-}
-
-// DirectorAddresses is snapshot.DirectorAddresses.
-func DirectorAddresses(director *v1alpha1.Director) []netip.Addr {
-	return snapshot.DirectorAddresses(director)
 }

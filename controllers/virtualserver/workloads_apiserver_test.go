@@ -28,61 +28,61 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// farmer is a director of pool farm that counts what is planned.
-type farmer struct {
+// countingDirector is a director of the pool farm that counts the Planner's calls.
+type countingDirector struct {
 	mu      sync.Mutex
 	planned map[netip.Addr]int
 	removed int
 	synced  int
 }
 
-func (f *farmer) Site() Site {
+func (f *countingDirector) Site() Site {
 	site := siteOfDefault()
 	site.Pool = "farm"
 	return site
 }
 
-func (f *farmer) Program(d plan.Desired) {
+func (f *countingDirector) Program(d plan.Desired) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.planned[d.Key.Addr]++
 }
 
-func (f *farmer) Remove(netstate.Key) {
+func (f *countingDirector) Remove(netstate.Key) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.removed++
 }
 
-func (f *farmer) Served() []netstate.Key { return nil }
+func (f *countingDirector) Served() []netstate.Key { return nil }
 
-func (f *farmer) Synced(string) {
+func (f *countingDirector) Synced(string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.synced++
 }
 
-func (f *farmer) counts() map[netip.Addr]int {
+func (f *countingDirector) counts() map[netip.Addr]int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.planned)
 }
 
-// asked records which resources a manager asks the API server for.
-type asked struct {
+// requestRecorder records which resources a manager requests.
+type requestRecorder struct {
 	http.RoundTripper
 	mu        sync.Mutex
 	resources map[string]bool
 }
 
-func (a *asked) RoundTrip(request *http.Request) (*http.Response, error) {
+func (a *requestRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
 	a.mu.Lock()
 	a.resources[path.Base(request.URL.Path)] = true
 	a.mu.Unlock()
 	return a.RoundTripper.RoundTrip(request)
 }
 
-func (a *asked) workloads() []string {
+func (a *requestRecorder) workloads() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var all []string
@@ -94,10 +94,9 @@ func (a *asked) workloads() []string {
 	return all
 }
 
-// farm runs a planner.
-func farm(t *testing.T) (*farmer, *Planner, *asked) {
+func startPlanner(t *testing.T) (*countingDirector, *Planner, *requestRecorder) {
 	t.Helper()
-	watching := &asked{resources: map[string]bool{}}
+	watching := &requestRecorder{resources: map[string]bool{}}
 	watched := rest.CopyConfig(apiServer.Config)
 	watched.Wrap(func(rt http.RoundTripper) http.RoundTripper { watching.RoundTripper = rt; return watching })
 	skip := true
@@ -111,7 +110,7 @@ func farm(t *testing.T) (*farmer, *Planner, *asked) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &farmer{planned: map[netip.Addr]int{}}
+	f := &countingDirector{planned: map[netip.Addr]int{}}
 	sites := make(chan event.TypedGenericEvent[netstate.Key], 1)
 	sites <- event.TypedGenericEvent[netstate.Key]{}
 	planner := &Planner{Live: apiServer.Client, Director: f, Workloads: workloads, SiteChanged: sites}
@@ -122,7 +121,7 @@ func farm(t *testing.T) (*farmer, *Planner, *asked) {
 	return f, planner, watching
 }
 
-// inFarm moves what the other tests make to a namespace and pool of their own.
+// inFarm moves a test object to the namespace and pool farm.
 func inFarm[T client.Object](object T) T {
 	object.SetNamespace("farm")
 	object.SetUID("")
@@ -132,8 +131,8 @@ func inFarm[T client.Object](object T) T {
 	return object
 }
 
-// grow creates a pod and says of it what a kubelet would.
-func grow(t *testing.T, pod *corev1.Pod) {
+// createPod creates a pod and writes its status, as a kubelet would.
+func createPod(t *testing.T, pod *corev1.Pod) {
 	t.Helper()
 	status := pod.Status
 	create(t, pod)
@@ -143,7 +142,7 @@ func grow(t *testing.T, pod *corev1.Pod) {
 	}
 }
 
-func TestWorkloadsFromTheAPIServer(t *testing.T) {
+func TestWorkloadsFromAPIServer(t *testing.T) {
 	create(t,
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "farm"}},
 		&v1alpha1.DirectorPool{
@@ -155,10 +154,10 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 		inFarm(snapshottest.Server("static", "192.168.11.230")),
 	)
 	static, selected, named := netip.MustParseAddr("192.168.11.230"), netip.MustParseAddr("192.168.11.231"), netip.MustParseAddr("192.168.11.232")
-	f, planner, watching := farm(t)
+	f, planner, watching := startPlanner(t)
 	seen := func(vip netip.Addr) plan.Snapshot {
-		s, lacking, err := planner.Workloads.cluster.Of(t.Context(), f.Site(), "farm", netstate.Key{Addr: vip})
-		if err != nil || lacking != 0 {
+		s, missing, err := planner.Workloads.cluster.Snapshot(t.Context(), f.Site(), "farm", netstate.Key{Addr: vip})
+		if err != nil || missing != 0 {
 			return plan.Snapshot{}
 		}
 		return s
@@ -172,7 +171,8 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 		}
 	}
 
-	// Nobody needs pods: nobody asks for them. RealServerNodes tell which addresses are taken.
+	// Pods are not requested until a plan needs them. RealServerNodes always are, for the addresses
+	// of nodes.
 	eventually(t, plannedAgain(static, nil))
 	eventually(t, func() error {
 		f.mu.Lock()
@@ -183,26 +183,26 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 		return nil
 	})
 	if got := watching.workloads(); !slices.Equal(got, []string{"realservernodes"}) {
-		t.Fatalf("asked for %v", got)
+		t.Fatalf("requested %v", got)
 	}
 
-	// The first that selects pods needs no EndpointSlices.
-	create(t, inFarm(snapshottest.Selecting("selecting", "web", "192.168.11.231")))
+	// A podSelector needs no EndpointSlices.
+	create(t, inFarm(snapshottest.WithSelector("selecting", "web", "192.168.11.231")))
 	eventually(t, plannedAgain(selected, nil))
 	if got := watching.workloads(); !slices.Equal(got, []string{"pods", "realservernodes"}) {
-		t.Errorf("asked for %v", got)
+		t.Errorf("requested %v", got)
 	}
-	create(t, inFarm(snapshottest.Naming("naming", "web", "192.168.11.232")))
+	create(t, inFarm(snapshottest.WithService("naming", "web", "192.168.11.232")))
 	eventually(t, plannedAgain(named, nil))
 	if got := watching.workloads(); len(got) != 3 {
-		t.Errorf("asked for %v", got)
+		t.Errorf("requested %v", got)
 	}
 
-	// From nothing to two pods.
+	// Scale from zero to two pods.
 	web1, web2 := inFarm(snapshottest.Pod("web-1", "web", "node-1", "10.0.0.1")), inFarm(snapshottest.Pod("web-2", "web", "node-1", "10.0.0.2"))
 	web2.Finalizers = []string{"test.example/stay"}
-	grow(t, web1)
-	grow(t, web2)
+	createPod(t, web1)
+	createPod(t, web2)
 	ready := func(n int) func() error {
 		return func() error {
 			var up int
@@ -219,7 +219,7 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 	}
 	eventually(t, ready(2))
 
-	// What the agent says.
+	// The agent's report reaches the plan.
 	agent := snapshottest.Agent("node-1")
 	create(t, agent)
 	before := f.counts()
@@ -235,7 +235,7 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 	})
 	eventually(t, plannedAgain(selected, before))
 
-	// A slice and its change touch what names its Service, and nothing else.
+	// A slice affects only the VirtualServers that refer to its Service.
 	slice := inFarm(snapshottest.Slice("web-abcde", "web", snapshottest.EndpointOf(web1), snapshottest.EndpointOf(web2)))
 	for i := range slice.Endpoints {
 		slice.Endpoints[i].TargetRef.Namespace = "farm"
@@ -250,14 +250,14 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 	}
 	eventually(t, plannedAgain(named, before))
 	if s := seen(named); len(s.Pods) != 2 || len(s.Endpoints) != 1 {
-		t.Errorf("seen %+v", s)
+		t.Errorf("snapshot = %+v", s)
 	}
 	after := f.counts()
 	if after[static] != before[static] || after[selected] != before[selected] {
 		t.Errorf("planned %v, before the slice %v", after, before)
 	}
 
-	// A pod's heartbeat is no work; its termination is.
+	// An irrelevant status update of a pod causes no plan, but a termination does.
 	before = f.counts()
 	web1.Status.Message = "still here"
 	if err := apiServer.Client.Status().Update(t.Context(), web1); err != nil {
@@ -273,7 +273,7 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 		t.Errorf("planned %v, before the termination %v", after, before)
 	}
 
-	// To zero, and back.
+	// Scale to zero, and back.
 	if err := apiServer.Client.Get(t.Context(), client.ObjectKeyFromObject(web2), web2); err != nil {
 		t.Fatal(err)
 	}
@@ -294,10 +294,10 @@ func TestWorkloadsFromTheAPIServer(t *testing.T) {
 		return nil
 	})
 	before = f.counts()
-	grow(t, inFarm(snapshottest.Pod("web-3", "web", "node-1", "10.0.0.3")))
+	createPod(t, inFarm(snapshottest.Pod("web-3", "web", "node-1", "10.0.0.3")))
 	eventually(t, ready(1))
 	eventually(t, plannedAgain(selected, before))
 	if f.removed > 0 {
-		t.Errorf("%d keys were taken out of service", f.removed)
+		t.Errorf("%d keys were removed", f.removed)
 	}
 }

@@ -30,8 +30,8 @@ func indexes(index func(client.Object, map[string]client.IndexerFunc)) {
 	}
 }
 
-// filled is what is read of c, with these kinds of workloads.
-func filled(t testing.TB, c client.Reader, has snapshot.Kinds) *Workloads {
+// readShared returns the state read from c, in which the given kinds of workloads have synced.
+func readShared(t testing.TB, c client.Reader, has snapshot.Kinds) *Workloads {
 	t.Helper()
 	cluster, err := snapshot.Read(t.Context(), c, has)
 	if err != nil {
@@ -40,32 +40,31 @@ func filled(t testing.TB, c client.Reader, has snapshot.Kinds) *Workloads {
 	return &Workloads{cluster: cluster}
 }
 
-// What needs workloads that are not there yet is neither planned nor removed;
-// all else is.
-func TestAPlanWaitsForTheWorkloadsThatItNeeds(t *testing.T) {
+// A key whose workloads have not synced is neither planned nor removed. Other keys are planned.
+func TestPlannerWaitsForWorkloads(t *testing.T) {
 	c := newClient(t, snapshottest.Cluster(
-		snapshottest.Selecting("web", "web", "192.168.11.200"), snapshottest.Naming("mail", "mail", "192.168.11.201"), snapshottest.Server("static", "192.168.11.202"),
+		snapshottest.WithSelector("web", "web", "192.168.11.200"), snapshottest.WithService("mail", "mail", "192.168.11.201"), snapshottest.Server("static", "192.168.11.202"),
 	)...)
 	for name, tc := range map[string]struct {
 		has                         snapshot.Kinds
 		wantPlanned                 []netstate.Key
 		wantWatched, wantSyncedCall int
 	}{
-		"nothing is there":         {0, keys("192.168.11.202"), 3, 0},
-		"the slices are missing":   {pods | realServerNodes, keys("192.168.11.200", "192.168.11.202"), 1, 0},
-		"the agents' word is":      {pods | endpointSlices, keys("192.168.11.202"), 1, 0},
-		"everything is there":      {all, keys("192.168.11.200", "192.168.11.201", "192.168.11.202"), 0, 1},
-		"the pods alone are there": {pods, keys("192.168.11.202"), 2, 0},
+		"nothing synced":          {0, keys("192.168.11.202"), 3, 0},
+		"EndpointSlices missing":  {pods | realServerNodes, keys("192.168.11.200", "192.168.11.202"), 1, 0},
+		"RealServerNodes missing": {pods | endpointSlices, keys("192.168.11.202"), 1, 0},
+		"everything synced":       {all, keys("192.168.11.200", "192.168.11.201", "192.168.11.202"), 0, 1},
+		"only pods synced":        {pods, keys("192.168.11.202"), 2, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := &programmer{site: siteOfDefault(), served: keys("192.168.11.200", "192.168.11.201")}
+			p := &fakeProgrammer{site: siteOfDefault(), adopted: keys("192.168.11.200", "192.168.11.201")}
 			watched := 0
 			planner := &Planner{
-				Live: c, Director: p, Workloads: filled(t, c, tc.has),
+				Live: c, Director: p, Workloads: readShared(t, c, tc.has),
 				watch: func(source.TypedSource[netstate.Key]) error { watched++; return nil },
 			}
-			for range 2 { // what is asked for once is not asked for again
-				if _, err := planner.Reconcile(t.Context(), synced); err != nil {
+			for range 2 { // The second run must start no further watches.
+				if _, err := planner.Reconcile(t.Context(), allKeys); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -75,54 +74,53 @@ func TestAPlanWaitsForTheWorkloadsThatItNeeds(t *testing.T) {
 			if len(p.removed) > 0 {
 				t.Errorf("removed %v", p.removed)
 			}
-			if unasked := planner.Workloads.cluster.Ask(all); len(unasked) > 0 || watched != tc.wantWatched || len(p.synced) != 2*tc.wantSyncedCall {
-				t.Errorf("not asked for %b, watches %d, synced %v", unasked, watched, p.synced)
+			if unrequested := planner.Workloads.cluster.Workloads.Request(all); len(unrequested) > 0 || watched != tc.wantWatched || len(p.synced) != 2*tc.wantSyncedCall {
+				t.Errorf("not requested %b, watches %d, synced %v", unrequested, watched, p.synced)
 			}
-			// Nor does a director take out of service what it cannot plan yet.
-			wanted, err := planner.Confirm(t.Context())
+			// Confirm also keeps the keys that cannot be planned yet.
+			desired, err := planner.Confirm(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(keys("192.168.11.200", "192.168.11.201", "192.168.11.202"), sortedKeys(wanted), addresses); diff != "" {
+			if diff := cmp.Diff(keys("192.168.11.200", "192.168.11.201", "192.168.11.202"), sortedKeys(desired), addresses); diff != "" {
 				t.Errorf("confirmed (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// Even what would be refused is not taken out of service before all is known that
-// its plan depends on.
-func TestNothingIsRemovedForLackOfWorkloads(t *testing.T) {
-	c := newClient(t, snapshottest.Cluster(snapshottest.Selecting("gateway", "web", "192.168.11.1"))...)
+// Even a VIP that will be rejected stays until all inputs of its plan have synced.
+func TestNothingIsRemovedBeforeWorkloadsSync(t *testing.T) {
+	c := newClient(t, snapshottest.Cluster(snapshottest.WithSelector("gateway", "web", "192.168.11.1"))...)
 	for has, want := range map[snapshot.Kinds][]netstate.Key{0: keys("192.168.11.1"), all: nil} {
-		p := &programmer{site: siteOfDefault()}
+		p := &fakeProgrammer{site: siteOfDefault()}
 		planner := &Planner{
-			Live: c, Director: p, Workloads: filled(t, c, has),
+			Live: c, Director: p, Workloads: readShared(t, c, has),
 			watch: func(source.TypedSource[netstate.Key]) error { return nil },
 		}
 		if _, err := planner.Reconcile(t.Context(), keys("192.168.11.1")[0]); err != nil {
 			t.Fatal(err)
 		}
-		wanted, err := planner.Confirm(t.Context())
+		desired, err := planner.Confirm(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := sortedKeys(wanted); !slices.Equal(got, want) || (len(p.removed) == 0) != (has == 0) {
+		if got := sortedKeys(desired); !slices.Equal(got, want) || (len(p.removed) == 0) != (has == 0) {
 			t.Errorf("with %b: confirmed %v, want %v; removed %v", has, got, want, p.removed)
 		}
 	}
 }
 
-func TestNothingIsWatchedThatNobodyNeeds(t *testing.T) {
-	other := snapshottest.Selecting("other", "web", "192.168.11.201")
+func TestUnneededWorkloadsAreNotWatched(t *testing.T) {
+	other := snapshottest.WithSelector("other", "web", "192.168.11.201")
 	other.Spec.DirectorPoolName = "another"
 	c := newClient(t, snapshottest.Cluster(snapshottest.Server("static", "192.168.11.200"), other)...)
-	p := &programmer{site: siteOfDefault()}
-	planner := &Planner{Live: c, Director: p, Workloads: filled(t, c, 0)}
-	if _, err := planner.Reconcile(t.Context(), synced); err != nil {
+	p := &fakeProgrammer{site: siteOfDefault()}
+	planner := &Planner{Live: c, Director: p, Workloads: readShared(t, c, 0)}
+	if _, err := planner.Reconcile(t.Context(), allKeys); err != nil {
 		t.Fatal(err)
 	}
-	if unasked := planner.Workloads.cluster.Ask(all); len(unasked) != 3 || len(p.synced) != 1 {
-		t.Errorf("not asked for %b, synced %v", unasked, p.synced)
+	if unrequested := planner.Workloads.cluster.Workloads.Request(all); len(unrequested) != 3 || len(p.synced) != 1 {
+		t.Errorf("not requested %b, synced %v", unrequested, p.synced)
 	}
 }

@@ -15,10 +15,11 @@ const (
 	checkCost = 40
 )
 
-// candidates lists the addresses that a need can have beside the holders that stay. It accounts for the
-// work by namespace, so that the requests of one tenant cannot delay those of another for long.
+// candidates lists the addresses that a need can have, given the holders that stay.
+// It accounts for work by namespace, so that the requests of one tenant cannot delay those of
+// another for long.
 type candidates struct {
-	book Allocator
+	allocator Allocator
 	// claims are the projected claims.
 	claims map[netip.Addr]Claim
 	// planned are the needs that have been placed, by address.
@@ -45,14 +46,14 @@ func (c *candidates) addKey(key string, addr netip.Addr) {
 // check returns the obstacle between a need and an address, ignoring the other needs.
 func (c *candidates) check(n *need, addr netip.Addr) obstacle {
 	claim := c.claims[addr]
-	cost := checkCost + len(n.asked)/8 + len(claim.HeldFor) + len(n.request.Ports)*(1+len(claim.Holders))
+	cost := checkCost + len(n.requested)/8 + len(claim.HeldFor) + len(n.request.Ports)*(1+len(claim.Holders))
 	for _, h := range claim.Holders {
 		cost += len(h.Ports)
 	}
 	if !c.spend(cost) {
 		return full
 	}
-	return c.book.obstacle(n.request, addr, claim)
+	return c.allocator.obstacle(n.request, addr, claim)
 }
 
 // usable yields the addresses of a list that have no obstacle.
@@ -66,18 +67,18 @@ func (c *candidates) usable(n *need, addrs []netip.Addr) iter.Seq[netip.Addr] {
 	}
 }
 
-// named returns the addresses that a need has had or requests, or else those of its sharing key.
-func (c *candidates) named(n *need) []netip.Addr {
-	if len(n.asked) == 0 {
+// explicit returns the addresses that a need has had or requests, or else those of its sharing key.
+func (c *candidates) explicit(n *need) []netip.Addr {
+	if len(n.requested) == 0 {
 		return slices.Concat(n.previous, c.shared(n))
 	}
-	if !c.spend(4 * len(n.asked)) {
+	if !c.spend(4 * len(n.requested)) {
 		return nil
 	}
-	// An address that is free comes before one that its holder is still to release.
+	// A free address comes before an address whose holder has yet to release it.
 	addrs, leaving := slices.Clone(n.previous), []netip.Addr(nil)
-	for _, addr := range n.asked {
-		if len(c.book.Claims[addr].Holders) > len(c.claims[addr].Holders) {
+	for _, addr := range n.requested {
+		if len(c.allocator.Claims[addr].Holders) > len(c.claims[addr].Holders) {
 			leaving = append(leaving, addr)
 		} else {
 			addrs = append(addrs, addr)
@@ -94,7 +95,7 @@ func (c *candidates) shared(n *need) []netip.Addr {
 		if !c.spend(checkCost) {
 			break
 		}
-		if FamilyOf(addr) != n.family || c.book.avoids(s, addr) || s.Range != "" && !c.book.isNamed(s, addr) {
+		if FamilyOf(addr) != n.family || c.allocator.avoids(s, addr) || s.Range != "" && !c.allocator.inRequestedRange(s, addr) {
 			continue
 		}
 		if len(c.claims[addr].Holders) > 0 || slices.ContainsFunc(c.planned[addr], func(other *need) bool { return s.sharesKey(other.request) }) {
@@ -118,7 +119,7 @@ func (c *candidates) unplanned(n *need) netip.Addr {
 			if len(c.planned[addr]) > 0 || c.check(n, addr) != none {
 				continue
 			}
-			if c.book.Claims[addr].isFree(c.book.Now) {
+			if c.allocator.Claims[addr].isFree(c.allocator.Now) {
 				return addr
 			}
 			second = cmp.Or(second, addr) // A later range may have a free address.
@@ -136,8 +137,8 @@ func (c *candidates) conflicts(n *need, addr netip.Addr) []*need {
 		holders, ports = holders+1, ports+len(h.Ports)
 	}
 	for _, other := range c.planned[addr] {
-		c.spend(4 + len(n.request.Ports) + len(other.request.Ports) + (len(n.asked)+len(other.asked))/8)
-		if holders < maxHolders && ports+len(other.request.Ports) <= maxAddressPorts && c.book.compatible(n.request, other.request, addr) {
+		c.spend(4 + len(n.request.Ports) + len(other.request.Ports) + (len(n.requested)+len(other.requested))/8)
+		if holders < maxHolders && ports+len(other.request.Ports) <= maxAddressPorts && c.allocator.compatible(n.request, other.request, addr) {
 			holders, ports = holders+1, ports+len(other.request.Ports)
 		} else {
 			conflicts = append(conflicts, other)

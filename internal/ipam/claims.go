@@ -1,5 +1,6 @@
-// Package ipam allocates addresses to Services of type LoadBalancer. It does no I/O: Book.Plan
-// matches all waiting requests to addresses, and Book.Next returns the next write for one Service.
+// Package ipam allocates addresses to Services of type LoadBalancer. It does no I/O. Start with
+// Allocator.Next, which returns the next write for one Service, and Allocator.Plan, which matches
+// all waiting requests to addresses.
 //
 // Both depend only on stored objects, so a manager can stop between any two writes. Each address
 // has at most one AddressClaim, which is written before anything else and so decides every race.
@@ -15,9 +16,9 @@ import (
 )
 
 const (
-	// Kept is how long an address stays reserved for a deleted Service, so that a reinstalled
-	// application gets the same address.
-	Kept = 24 * time.Hour
+	// ReservationPeriod is how long an address stays reserved for a deleted Service, so that a
+	// reinstalled application gets the same address.
+	ReservationPeriod = 24 * time.Hour
 	// GracePeriod is how long a reservation holds against another namespace that has no other
 	// address left, or that shares the address and wants the port. It is short, because a namespace
 	// could otherwise block a whole range for a day by creating and deleting Services.
@@ -55,7 +56,7 @@ type Claim struct {
 	HeldFor []Former
 }
 
-// Former is a Service that had an address until some time.
+// Former is a Service that held an address until the given time.
 type Former struct {
 	Service types.NamespacedName
 	Until   time.Time
@@ -65,11 +66,11 @@ type Former struct {
 
 // isFree reports whether the address has neither a holder nor a reservation.
 func (c Claim) isFree(now time.Time) bool {
-	return len(c.Holders) == 0 && !slices.ContainsFunc(c.HeldFor, func(f Former) bool { return now.Sub(f.Until) < Kept })
+	return len(c.Holders) == 0 && !slices.ContainsFunc(c.HeldFor, func(f Former) bool { return now.Sub(f.Until) < ReservationPeriod })
 }
 
-// of returns the entry of a Service among the holders.
-func (c Claim) of(service types.NamespacedName) (Holder, bool) {
+// holder returns the entry of a Service among the holders.
+func (c Claim) holder(service types.NamespacedName) (Holder, bool) {
 	if i := slices.IndexFunc(c.Holders, func(h Holder) bool { return h.Service == service }); i >= 0 {
 		return c.Holders[i], true
 	}
@@ -84,25 +85,25 @@ func (c Claim) former(service types.NamespacedName) (Former, bool) {
 	return Former{}, false
 }
 
-// keptFor reports whether the address is still reserved for a Service.
-func (c Claim) keptFor(service types.NamespacedName, now time.Time) bool {
+// reservedFor reports whether the address is still reserved for a Service.
+func (c Claim) reservedFor(service types.NamespacedName, now time.Time) bool {
 	former, found := c.former(service)
-	return found && now.Sub(former.Until) < Kept
+	return found && now.Sub(former.Until) < ReservationPeriod
 }
 
 // After returns the claim after a Service's Take or Release.
 func (c Claim) After(step Step, service types.NamespacedName, now time.Time) Claim {
-	holder, holds := c.of(service)
+	holder, holds := c.holder(service)
 	after := Claim{
 		Pool:    c.Pool,
 		Holders: slices.DeleteFunc(slices.Clone(c.Holders), func(h Holder) bool { return h.Service == service }),
 		HeldFor: slices.DeleteFunc(slices.Clone(c.HeldFor), func(f Former) bool { return f.Service == service }),
 	}
 	switch {
-	case step.Do == Release && holds && step.Reserve:
+	case step.Action == Release && holds && step.Reserve:
 		after.HeldFor = withFormer(after.HeldFor, Former{service, now, holder.Ports})
-	case step.Do == Take:
-		if len(c.Holders) == 0 && !c.keptFor(service, now) {
+	case step.Action == Take:
+		if len(c.Holders) == 0 && !c.reservedFor(service, now) {
 			// A reservation is also the right to share the address, which the new holder has not granted.
 			after.HeldFor = slices.DeleteFunc(after.HeldFor, func(f Former) bool {
 				return !step.Requested || f.Service.Namespace != service.Namespace
@@ -131,7 +132,7 @@ func withFormer(formers []Former, added Former) []Former {
 // Family is an address family.
 type Family int
 
-// The families.
+// The address families.
 const (
 	IPv4 Family = 4
 	IPv6 Family = 6
@@ -163,11 +164,11 @@ type Service struct {
 	Families []Family
 	// OneFamilySuffices is set for the IP family policy PreferDualStack.
 	OneFamilySuffices bool
-	// Asked are the requested addresses, in order of preference.
-	Asked []netip.Addr
-	// Before are the addresses in the Service's status and in its annotation of assigned addresses.
-	// Clients may know them. A tenant can forge the annotation, so they grant no rights.
-	Before []netip.Addr
+	// Requested are the requested addresses, in order of preference.
+	Requested []netip.Addr
+	// Previous are the addresses in the Service's status and in its annotation of assigned
+	// addresses. Clients may know them. A tenant can forge the annotation, so they grant no rights.
+	Previous []netip.Addr
 	// Current are the addresses in the Service's status, which tenants cannot write.
 	Current []netip.Addr
 	// Foreign are addresses that another load balancer assigned, and that must not be replaced.
@@ -176,23 +177,25 @@ type Service struct {
 	ForeignRange bool
 	// ShareWith lists the other namespaces with which the key is shared, sorted. Nil means all.
 	ShareWith []string
-	// Frozen is set for a Service beyond a size limit. It keeps its addresses and ports and gets no more.
+	// Frozen is set for a Service beyond a size limit. It keeps its addresses and ports and gets no others.
 	Frozen bool
 }
 
-// asks reports whether the Service requests this address.
-func (s *Service) asks(addr netip.Addr) bool { return slices.Contains(s.Asked, addr) }
+// requests reports whether the Service requests this address.
+func (s *Service) requests(addr netip.Addr) bool { return slices.Contains(s.Requested, addr) }
 
-// names reports whether the Service requests this address or says that it had it.
-func (s *Service) names(addr netip.Addr) bool { return slices.Contains(s.Before, addr) || s.asks(addr) }
+// mentions reports whether the Service requests this address or lists it as a previous one.
+func (s *Service) mentions(addr netip.Addr) bool {
+	return slices.Contains(s.Previous, addr) || s.requests(addr)
+}
 
 // pinned reports whether the Service requests specific addresses of a family.
 func (s *Service) pinned(family Family) bool {
-	return slices.ContainsFunc(s.Asked, func(addr netip.Addr) bool { return FamilyOf(addr) == family })
+	return slices.ContainsFunc(s.Requested, func(addr netip.Addr) bool { return FamilyOf(addr) == family })
 }
 
-// inOrder returns addresses sorted and without duplicates.
-func inOrder(addrs []netip.Addr) []netip.Addr {
+// sortedUnique returns addresses sorted and without duplicates.
+func sortedUnique(addrs []netip.Addr) []netip.Addr {
 	sorted := slices.SortedFunc(slices.Values(addrs), netip.Addr.Compare)
 	return slices.Compact(sorted)
 }

@@ -62,9 +62,9 @@ func (s search) enter(place any) bool {
 	return first
 }
 
-func newMatcher(b Allocator, claims map[netip.Addr]Claim, needs []*need) *matcher {
+func newMatcher(a Allocator, claims map[netip.Addr]Claim, needs []*need) *matcher {
 	m := &matcher{needs: needs, candidates: candidates{
-		book: b, claims: claims, planned: map[netip.Addr][]*need{}, byKey: map[string][]netip.Addr{}, work: map[string]int{},
+		allocator: a, claims: claims, planned: map[netip.Addr][]*need{}, byKey: map[string][]netip.Addr{}, work: map[string]int{},
 	}}
 	for addr, claim := range claims {
 		for _, h := range claim.Holders {
@@ -74,16 +74,16 @@ func newMatcher(b Allocator, claims map[netip.Addr]Claim, needs []*need) *matche
 		}
 	}
 	for key, addrs := range m.byKey {
-		m.byKey[key] = inOrder(addrs)
+		m.byKey[key] = sortedUnique(addrs)
 	}
-	m.supplies = b.findSupplies(needs, claims)
+	m.supplies = a.findSupplies(needs, claims)
 	return m
 }
 
 // findSupplies resets the placements and gives each need its ranges, which it also returns. Services with
 // a sharing key try the range first that most of them may use.
-func (b Allocator) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*supply {
-	supplies := map[Family][]*supply{IPv4: make([]*supply, len(b.Sources)), IPv6: make([]*supply, len(b.Sources))}
+func (a Allocator) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*supply {
+	supplies := map[Family][]*supply{IPv4: make([]*supply, len(a.Sources)), IPv6: make([]*supply, len(a.Sources))}
 	votes := map[string]map[*supply]int{}
 	for _, n := range needs {
 		n.placement = placement{}
@@ -91,12 +91,12 @@ func (b Allocator) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*s
 		if votes[key] == nil {
 			votes[key] = map[*supply]int{}
 		}
-		for i, source := range b.Sources {
-			if len(n.asked) > 0 || !source.offers(n.request) {
+		for i, source := range a.Sources {
+			if len(n.requested) > 0 || !source.offers(n.request) {
 				continue
 			}
 			if supplies[n.family][i] == nil {
-				supplies[n.family][i] = b.newSupply(source, n.family, claims, len(needs))
+				supplies[n.family][i] = a.newSupply(source, n.family, claims, len(needs))
 			}
 			n.supplies = append(n.supplies, supplies[n.family][i])
 			votes[key][supplies[n.family][i]]++
@@ -104,7 +104,7 @@ func (b Allocator) findSupplies(needs []*need, claims map[netip.Addr]Claim) []*s
 	}
 	for _, n := range needs {
 		if key := n.request.Share; key != "" {
-			slices.SortStableFunc(n.supplies, func(a, b *supply) int { return cmp.Compare(votes[key][b], votes[key][a]) })
+			slices.SortStableFunc(n.supplies, func(x, y *supply) int { return cmp.Compare(votes[key][y], votes[key][x]) })
 		}
 	}
 	return slices.DeleteFunc(slices.Concat(supplies[IPv4], supplies[IPv6]), func(from *supply) bool { return from == nil })
@@ -119,7 +119,8 @@ func (m *matcher) match() {
 	for _, keepPrevious := range []bool{true, false} {
 		s := search{keepPrevious: keepPrevious, visited: map[any]bool{}, limit: maxWork}
 		m.eachUnplaced(func(n *need) {
-			// What a failed search has visited is of no use to the next, until a placement changes.
+			// The places that a failed search visited are useless to the next search too, until a
+			// placement changes.
 			if m.place([]*need{n}, s) {
 				clear(s.visited)
 			}
@@ -127,7 +128,7 @@ func (m *matcher) match() {
 		})
 	}
 	m.backtrack()
-	m.gather()
+	m.joinSharers()
 	m.eachUnplaced(m.placePartly)
 }
 
@@ -153,25 +154,25 @@ func (m *matcher) backtrack() {
 	})
 }
 
-// place finds addresses for all needs of the agenda, moving other needs if necessary. If it fails,
-// it changes nothing.
-func (m *matcher) place(agenda []*need, s search) bool {
-	if len(agenda) == 0 {
+// place finds addresses for all pending needs, moving other needs if necessary. If it fails, it
+// changes nothing.
+func (m *matcher) place(pending []*need, s search) bool {
+	if len(pending) == 0 {
 		return true
 	}
 	if m.work[m.payer] > s.limit {
 		return false
 	}
-	n := agenda[0]
+	n := pending[0]
 	var contested []netip.Addr
-	for addr := range m.usable(n, m.named(n)) {
+	for addr := range m.usable(n, m.explicit(n)) {
 		if len(m.conflicts(n, addr)) > 0 {
 			contested = append(contested, addr)
-		} else if m.try(agenda, addr, s) {
+		} else if m.try(pending, addr, s) {
 			return true
 		}
 	}
-	if addr := m.unplanned(n); addr.IsValid() && m.try(agenda, addr, s) {
+	if addr := m.unplanned(n); addr.IsValid() && m.try(pending, addr, s) {
 		return true
 	}
 	for _, from := range n.supplies {
@@ -180,13 +181,14 @@ func (m *matcher) place(agenda []*need, s search) bool {
 		}
 	}
 	return slices.ContainsFunc(contested, func(addr netip.Addr) bool {
-		return m.work[m.payer] <= s.limit && !s.visited[addr] && m.check(n, addr) == none && s.enter(addr) && m.try(agenda, addr, s)
+		return m.work[m.payer] <= s.limit && !s.visited[addr] && m.check(n, addr) == none && s.enter(addr) && m.try(pending, addr, s)
 	})
 }
 
-// try puts the first need of the agenda on an address, and places the rest and the needs that it displaces.
-func (m *matcher) try(agenda []*need, addr netip.Addr, s search) bool {
-	n, displaced := agenda[0], m.conflicts(agenda[0], addr)
+// try puts the first pending need on an address, and places the rest and the needs that it
+// displaces.
+func (m *matcher) try(pending []*need, addr netip.Addr, s search) bool {
+	n, displaced := pending[0], m.conflicts(pending[0], addr)
 	if slices.ContainsFunc(displaced, func(other *need) bool { return other.fixed || s.keepPrevious && slices.Contains(other.previous, addr) }) {
 		return false
 	}
@@ -196,11 +198,11 @@ func (m *matcher) try(agenda []*need, addr netip.Addr, s search) bool {
 		m.move(other, netip.Addr{})
 	}
 	n.fixed = true
-	placed := m.place(slices.Concat(displaced, agenda[1:]), s)
+	placed := m.place(slices.Concat(displaced, pending[1:]), s)
 	n.fixed = false
 	if !placed {
-		for _, made := range slices.Backward(m.log[mark:]) {
-			m.move(made.need, made.from)
+		for _, logged := range slices.Backward(m.log[mark:]) {
+			m.move(logged.need, logged.from)
 		}
 		m.log = m.log[:mark]
 	}
@@ -242,11 +244,11 @@ func (m *matcher) placeAmong(n *need, addrs []netip.Addr) bool {
 	return false
 }
 
-// gather moves needs that can have any address to a Service with their sharing key that cannot.
-func (m *matcher) gather() {
+// joinSharers moves needs that can have any address to a Service with their sharing key that cannot.
+func (m *matcher) joinSharers() {
 	anchored := func(addr netip.Addr) bool {
 		return len(m.claims[addr].Holders) > 0 ||
-			slices.ContainsFunc(m.planned[addr], func(n *need) bool { return len(n.asked) > 0 || slices.Contains(n.previous, addr) })
+			slices.ContainsFunc(m.planned[addr], func(n *need) bool { return len(n.requested) > 0 || slices.Contains(n.previous, addr) })
 	}
 	for _, n := range m.needs {
 		if n.request.Share != "" && n.addr.IsValid() && !anchored(n.addr) {
@@ -256,11 +258,12 @@ func (m *matcher) gather() {
 	}
 }
 
-// placePartly puts a need on an address where only some of its ports are available. It leaves addresses
-// that are changing hands to a later plan, because the order of the writes would decide about the ports.
+// placePartly puts a need on an address where only some of its ports are available. It leaves
+// addresses whose holders are changing to a later plan, because the order of the writes would
+// decide who gets the ports.
 func (m *matcher) placePartly(n *need) {
-	for _, addr := range m.named(n) {
-		settled := len(m.planned[addr]) == 0 && len(m.claims[addr].Holders) == len(m.book.Claims[addr].Holders)
+	for _, addr := range m.explicit(n) {
+		settled := len(m.planned[addr]) == 0 && len(m.claims[addr].Holders) == len(m.allocator.Claims[addr].Holders)
 		if settled && m.check(n, addr) == somePortsInUse {
 			m.move(n, addr)
 			n.partial = true

@@ -8,155 +8,156 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Action is what a Step does. Each is one write.
+// Action is the kind of a Step. Each action is at most one write.
 type Action int
 
-// The actions, in the order in which they give an address and then take another one back.
+// The actions, in the order in which they assign a new address and release an old one.
 const (
-	// Nothing: all is as it should be.
+	// Nothing means that no write is needed.
 	Nothing Action = iota
-	// Take makes Holder a holder of Addr. It creates the AddressClaim if the book has none.
+	// Take adds Holder to the AddressClaim of Addr, which it creates if necessary.
 	Take
-	// Serve makes the VirtualServer of Addr, or changes it, to serve Ports.
-	Serve
-	// Note writes Addresses on the Service, for whoever restores it from a backup.
-	Note
-	// Show writes Addresses into the Service's status.
-	Show
-	// Withdraw deletes the VirtualServer of Addr.
-	Withdraw
+	// ApplyServer creates or updates the VirtualServer of Addr, with Ports.
+	ApplyServer
+	// Record writes Addresses into an annotation of the Service, so that backups include them.
+	Record
+	// Publish writes Addresses into the Service's status.
+	Publish
+	// DeleteServer deletes the VirtualServer of Addr.
+	DeleteServer
 	// Release removes the Service from the holders of Addr.
 	Release
 	// Replan writes nothing. The Service needs an address, and the plan has no current decision about it.
 	Replan
 )
 
-// Takes says whether an action takes something away. What it rests on has to be read from the API
-// server and not from a cache: that may miss a Service, or a claim.
-func (a Action) Takes() bool { return a == Withdraw || a == Release }
+// Destructive reports whether an action removes something. Such a step must be based on a live
+// read, because a cache may lack a Service or an AddressClaim.
+func (a Action) Destructive() bool { return a == DeleteServer || a == Release }
 
-// Step is what to do next for a Service.
+// Step is the next write for a Service.
 type Step struct {
-	Do   Action
-	Addr netip.Addr
-	// Pool is the DirectorPool of an address that is taken.
+	Action Action
+	Addr   netip.Addr
+	// Pool is the DirectorPool of the address in a Take.
 	Pool      string
 	Holder    Holder
 	Ports     []Port
 	Addresses []netip.Addr
-	// Requested is set in a Take of an address that the Service names.
+	// Requested is set in a Take of an address that the Service requests or had before.
 	Requested bool
 	// Reserve is set in a Release after which the address stays reserved for the Service.
 	Reserve bool
 }
 
-// State is what is written about a Service.
+// State is the stored state of a Service.
 type State struct {
 	Name types.NamespacedName
-	// Service is what it wants; nil if it is gone, or is to have no address any more.
+	// Service is its request. It is nil if the Service is deleted or no longer needs an address.
 	Service *Service
-	// Serving are the VirtualServers that it has, by their addresses.
-	Serving map[netip.Addr]Serving
-	// Noted are the addresses that are written on it, Shown those in its status.
-	Noted, Shown []netip.Addr
+	// Servers are its VirtualServers, by address.
+	Servers map[netip.Addr]Server
+	// Recorded are the addresses in its annotation, and Published those in its status.
+	Recorded, Published []netip.Addr
 }
 
-// Serving is a VirtualServer of a Service.
-type Serving struct {
+// Server is the state of a Service's VirtualServer.
+type Server struct {
 	// Owner is the UID of the Service that owns it.
 	Owner types.UID
 	Ports []Port
-	// Outdated says that something else of it is not as the Service wants it.
+	// Outdated is set if another field differs from what the Service requires.
 	Outdated bool
-	// Announced says that a director answers for the address.
+	// Announced is set if a director announces the address.
 	Announced bool
 }
 
 // Next returns the next step for a Service, and the parts of its request that are not satisfied.
 // The caller repeats it after each step. It never returns Replan for a plan of the current state.
-func (b Allocator) Next(s State, plan Plan) (Step, []Problem) {
-	held := b.HeldBy(s.Name)
+func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
+	held := a.HeldBy(s.Name)
 	if s.Service == nil {
-		if len(s.Shown) > 0 {
-			return Step{Do: Show}, nil
+		if len(s.Published) > 0 {
+			return Step{Action: Publish}, nil
 		}
-		return s.takeBack(slices.Concat(held, slices.Collect(maps.Keys(s.Serving)))), nil
+		return s.releaseStep(slices.Concat(held, slices.Collect(maps.Keys(s.Servers)))), nil
 	}
-	wanted, step, problems := b.wanted(s.Service, held, plan)
-	if step.Do != Nothing {
+	desired, step, problems := a.desiredAddresses(s.Service, held, plan)
+	if step.Action != Nothing {
 		return step, problems
 	}
-	for _, addr := range wanted {
-		holder := b.holder(s.Service, addr)
-		problems = append(problems, b.review(s.Service, addr, holder)...)
-		if now, _ := b.Claims[addr].of(s.Name); !now.equal(holder) {
-			return Step{Do: Take, Addr: addr, Pool: b.Claims[addr].Pool, Holder: holder}, problems
+	for _, addr := range desired {
+		holder := a.holder(s.Service, addr)
+		problems = append(problems, a.review(s.Service, addr, holder)...)
+		if current, _ := a.Claims[addr].holder(s.Name); !current.equal(holder) {
+			return Step{Action: Take, Addr: addr, Pool: a.Claims[addr].Pool, Holder: holder}, problems
 		}
 	}
-	if step := b.serve(s, wanted); step.Do != Nothing {
+	if step := a.serverStep(s, desired); step.Action != Nothing {
 		return step, problems
 	}
-	shown := s.toShow(wanted, held)
-	if noted := s.toNote(shown); !slices.Equal(noted, inOrder(s.Noted)) {
-		return Step{Do: Note, Addresses: noted}, problems
+	published := s.toPublish(desired, held)
+	if recorded := s.toRecord(published); !slices.Equal(recorded, sortedUnique(s.Recorded)) {
+		return Step{Action: Record, Addresses: recorded}, problems
 	}
-	if !slices.Equal(shown, inOrder(s.Shown)) {
-		return Step{Do: Show, Addresses: shown}, problems
+	if !slices.Equal(published, sortedUnique(s.Published)) {
+		return Step{Action: Publish, Addresses: published}, problems
 	}
-	surplus := slices.DeleteFunc(slices.Concat(held, slices.Collect(maps.Keys(s.Serving))), func(addr netip.Addr) bool {
-		return slices.Contains(wanted, addr) || slices.Contains(shown, addr)
+	surplus := slices.DeleteFunc(slices.Concat(held, slices.Collect(maps.Keys(s.Servers))), func(addr netip.Addr) bool {
+		return slices.Contains(desired, addr) || slices.Contains(published, addr)
 	})
-	return s.takeBack(surplus), problems
+	return s.releaseStep(surplus), problems
 }
 
-// wanted returns the addresses that a Service keeps, sorted, or else the step by which it gets another.
-// A Service keeps its old address until it has the new one, unless the plan has it yield.
-func (b Allocator) wanted(s *Service, held []netip.Addr, plan Plan) (wanted []netip.Addr, step Step, problems []Problem) {
+// desiredAddresses returns the addresses that a Service keeps, sorted, or else the step by which it
+// gets another. A Service keeps its old address until it has the new one, unless the plan makes it
+// yield.
+func (a Allocator) desiredAddresses(s *Service, held []netip.Addr, plan Plan) (desired []netip.Addr, step Step, problems []Problem) {
 	for _, family := range s.Families {
 		has := ofFamily(held, family)
-		if keep := b.fitting(s, family, has); keep.IsValid() {
-			wanted = append(wanted, keep)
+		if keep := a.fitting(s, family, has); keep.IsValid() {
+			desired = append(desired, keep)
 			continue
 		}
 		if s.Frozen {
 			continue
 		}
-		o, current := plan.outcomeFor(b, s, family)
+		o, current := plan.outcomeFor(a, s, family)
 		if !current {
-			return nil, Step{Do: Replan}, nil
+			return nil, Step{Action: Replan}, nil
 		}
 		if o.ready {
-			return nil, Step{Do: Take, Addr: o.addr, Pool: b.poolOf(s, o.addr), Holder: b.holder(s, o.addr), Requested: s.names(o.addr)}, problems
+			return nil, Step{Action: Take, Addr: o.addr, Pool: a.poolOf(s, o.addr), Holder: a.holder(s, o.addr), Requested: s.mentions(o.addr)}, problems
 		}
 		problems = append(problems, o.problem)
 		if len(has) > 0 && !o.yield {
-			wanted = append(wanted, s.preferred(has))
+			desired = append(desired, s.preferred(has))
 		}
 	}
-	forgiveFamily(s, wanted, problems)
-	return inOrder(wanted), Step{}, problems
+	relaxMissingFamily(s, desired, problems)
+	return sortedUnique(desired), Step{}, problems
 }
 
-// preferred returns the address that clients know, or else the first, of a list that is not empty.
+// preferred returns the address that clients know, or else the first. The list must not be empty.
 func (s *Service) preferred(has []netip.Addr) netip.Addr {
-	return has[max(0, slices.IndexFunc(has, func(addr netip.Addr) bool { return slices.Contains(s.Before, addr) }))]
+	return has[max(0, slices.IndexFunc(has, func(addr netip.Addr) bool { return slices.Contains(s.Previous, addr) }))]
 }
 
 // fitting returns the address that satisfies a Service's request, among those that it has of a family.
 // A range that has changed since the assignment takes nothing away.
-func (b Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
+func (a Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Addr {
 	pinned := s.pinned(family)
 	fits := slices.DeleteFunc(slices.Clone(has), func(addr netip.Addr) bool {
-		now, _ := b.Claims[addr].of(s.Service)
+		current, _ := a.Claims[addr].holder(s.Service)
 		switch {
 		case s.Frozen:
 			return false
-		case len(has) > 1 && addr != s.preferred(has) && len(b.Claims[addr].availablePorts(s, b.Now)) == 0:
+		case len(has) > 1 && addr != s.preferred(has) && len(a.Claims[addr].availablePorts(s, a.Now)) == 0:
 			return true // Without a port the address is never announced, so the move would never end.
 		case pinned:
-			return !s.asks(addr)
+			return !s.requests(addr)
 		default:
-			return b.avoids(s, addr) || now.Range != s.Range && !b.mayKeep(s, addr)
+			return a.avoids(s, addr) || current.Range != s.Range && !a.mayKeep(s, addr)
 		}
 	})
 	if len(fits) == 0 {
@@ -166,71 +167,72 @@ func (b Allocator) fitting(s *Service, family Family, has []netip.Addr) netip.Ad
 }
 
 // holder returns the entry of a Service in the claim of an address.
-func (b Allocator) holder(s *Service, addr netip.Addr) Holder {
+func (a Allocator) holder(s *Service, addr netip.Addr) Holder {
 	holder := s.Holder
-	now, _ := b.Claims[addr].of(s.Service)
-	if !b.isNamed(s, addr) {
-		holder.Range = now.Range
+	current, _ := a.Claims[addr].holder(s.Service)
+	if !a.inRequestedRange(s, addr) {
+		holder.Range = current.Range
 	}
 	if s.Frozen {
-		holder.Share = now.Share
+		holder.Share = current.Share
 	}
-	holder.Ports = b.Claims[addr].availablePorts(s, b.Now)
+	holder.Ports = a.Claims[addr].availablePorts(s, a.Now)
 	return holder
 }
 
-// serve returns what makes the VirtualServers of the addresses right.
-func (b Allocator) serve(s State, wanted []netip.Addr) Step {
-	for _, addr := range wanted {
-		ports := b.holder(s.Service, addr).Ports
-		now, there := s.Serving[addr]
+// serverStep returns the next step that brings the VirtualServers of the addresses up to date.
+func (a Allocator) serverStep(s State, desired []netip.Addr) Step {
+	for _, addr := range desired {
+		ports := a.holder(s.Service, addr).Ports
+		current, exists := s.Servers[addr]
 		switch {
-		case len(ports) == 0 && there:
-			return Step{Do: Withdraw, Addr: addr}
-		case len(ports) > 0 && (!there || now.Outdated || now.Owner != s.Service.UID || !slices.Equal(now.Ports, ports)):
-			return Step{Do: Serve, Addr: addr, Ports: ports}
+		case len(ports) == 0 && exists:
+			return Step{Action: DeleteServer, Addr: addr}
+		case len(ports) > 0 && (!exists || current.Outdated || current.Owner != s.Service.UID || !slices.Equal(current.Ports, ports)):
+			return Step{Action: ApplyServer, Addr: addr, Ports: ports}
 		}
 	}
 	return Step{}
 }
 
-// toShow returns, in order, the addresses that belong into the status: one of each family, the one
-// before until a director answers for the new one. What was shown once is not taken away because
-// no director answers at the moment.
-func (s State) toShow(wanted, held []netip.Addr) []netip.Addr {
-	var shown []netip.Addr
-	for _, addr := range wanted {
-		if s.Serving[addr].Announced || slices.Contains(s.Shown, addr) {
-			shown = append(shown, addr)
+// toPublish returns the addresses for the status, sorted, with one for each family. An old address
+// stays until a director announces the new one. A published address stays even while no director
+// announces it.
+func (s State) toPublish(desired, held []netip.Addr) []netip.Addr {
+	var published []netip.Addr
+	for _, addr := range desired {
+		if s.Servers[addr].Announced || slices.Contains(s.Published, addr) {
+			published = append(published, addr)
 			continue
 		}
-		for _, before := range s.Shown {
+		for _, before := range s.Published {
 			if FamilyOf(before) == FamilyOf(addr) && slices.Contains(held, before) {
-				shown = append(shown, before)
+				published = append(published, before)
 				break
 			}
 		}
 	}
-	return inOrder(shown)
+	return sortedUnique(published)
 }
 
-// toNote returns, in order, the addresses that clients may know: those to be shown, and of the Service's
-// other families what is noted already. A restored Service has only its note until a director answers.
-func (s State) toNote(shown []netip.Addr) []netip.Addr {
-	return inOrder(append(slices.DeleteFunc(slices.Clone(s.Noted), func(addr netip.Addr) bool {
-		replaced := slices.ContainsFunc(shown, func(now netip.Addr) bool { return FamilyOf(now) == FamilyOf(addr) })
+// toRecord returns the addresses that clients may know, sorted: those to publish, plus the recorded
+// ones of the Service's other families. A restored Service has only its annotation until a director
+// announces the address.
+func (s State) toRecord(published []netip.Addr) []netip.Addr {
+	return sortedUnique(append(slices.DeleteFunc(slices.Clone(s.Recorded), func(addr netip.Addr) bool {
+		replaced := slices.ContainsFunc(published, func(other netip.Addr) bool { return FamilyOf(other) == FamilyOf(addr) })
 		return replaced || !slices.Contains(s.Service.Families, FamilyOf(addr))
-	}), shown...))
+	}), published...))
 }
 
-// takeBack returns the next step by which a Service gives addresses up.
-func (s State) takeBack(addrs []netip.Addr) Step {
+// releaseStep returns the next step by which a Service gives up addresses.
+func (s State) releaseStep(addrs []netip.Addr) Step {
 	if len(addrs) == 0 {
 		return Step{}
 	}
 	addr := slices.MinFunc(addrs, netip.Addr.Compare)
-	if _, there := s.Serving[addr]; there {
-		return Step{Do: Withdraw, Addr: addr}
+	if _, exists := s.Servers[addr]; exists {
+		return Step{Action: DeleteServer, Addr: addr}
 	}
-	return Step{Do: Release, Addr: addr, Reserve: s.Service.reserves(addr)}
+	return Step{Action: Release, Addr: addr, Reserve: s.Service.reserves(addr)}
 }

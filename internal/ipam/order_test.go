@@ -27,7 +27,7 @@ var modelRanges = []struct {
 var modelNumbers = []int{1, 3, 4, 5, 6, 7}
 
 func newOrderModel() *cluster {
-	c := &cluster{claims: map[netip.Addr]Claim{}, versions: map[netip.Addr]int{}, services: map[types.NamespacedName]object{}, servers: map[place]server{}}
+	c := &cluster{claims: map[netip.Addr]Claim{}, versions: map[netip.Addr]int{}, services: map[types.NamespacedName]storedService{}, servers: map[place]server{}}
 	for _, r := range modelRanges {
 		var addrs []netip.Addr
 		for _, n := range r.numbers {
@@ -52,7 +52,7 @@ func (c *cluster) edit(t *rapid.T) {
 	switch rapid.IntRange(0, 3).Draw(t, "request") {
 	case 0, 1:
 		for _, n := range rapid.SliceOfNDistinct(rapid.SampledFrom(modelNumbers), 1, 2, rapid.ID).Draw(t, "addresses") {
-			s.Asked = append(s.Asked, addressOf(IPv4, n))
+			s.Requested = append(s.Requested, addressOf(IPv4, n))
 		}
 	case 2:
 		s.Range = rapid.SampledFrom([]string{"common", "public"}).Draw(t, "range")
@@ -62,17 +62,17 @@ func (c *cluster) edit(t *rapid.T) {
 
 func (c *cluster) set(s Service) {
 	o := c.services[s.Service]
-	o.wants, o.ours, o.version = s, true, o.version+1
+	o.request, o.managed, o.version = s, true, o.version+1
 	c.services[s.Service] = o
 }
 
 // rotate makes some Services request each other's addresses.
 func (c *cluster) rotate(t *rapid.T) {
-	names := slices.DeleteFunc(rapid.Permutation(c.names()).Draw(t, "order"), func(name types.NamespacedName) bool { return len(c.services[name].shown) == 0 })
+	names := slices.DeleteFunc(rapid.Permutation(c.names()).Draw(t, "order"), func(name types.NamespacedName) bool { return len(c.services[name].published) == 0 })
 	names = names[:min(len(names), rapid.IntRange(0, 4).Draw(t, "rotating"))]
 	for i, name := range names {
-		s := c.services[name].wants
-		s.Asked = c.services[names[(i+1)%len(names)]].shown
+		s := c.services[name].request
+		s.Requested = c.services[names[(i+1)%len(names)]].published
 		c.set(s)
 	}
 }
@@ -84,8 +84,8 @@ func acceptable(s Service, addr netip.Addr, holds bool) bool {
 			continue
 		}
 		switch {
-		case len(s.Asked) > 0:
-			return slices.Contains(s.Asked, addr)
+		case len(s.Requested) > 0:
+			return slices.Contains(s.Requested, addr)
 		case s.Range != "":
 			return s.Range == r.name
 		default:
@@ -105,8 +105,8 @@ func (c *cluster) satisfiable(assigned map[types.NamespacedName]netip.Addr, stay
 		addr := addressOf(IPv4, n)
 		fits := acceptable(s, addr, false)
 		for name, at := range assigned {
-			other := c.services[name].wants
-			neighbors := name.Namespace == s.Service.Namespace && s.asks(addr) && (other.asks(addr) || stay[name] == addr)
+			other := c.services[name].request
+			neighbors := name.Namespace == s.Service.Namespace && s.requests(addr) && (other.requests(addr) || stay[name] == addr)
 			overlap := slices.ContainsFunc(s.Ports, func(p Port) bool { return slices.Contains(other.Ports, p) })
 			fits = fits && (at != addr || !overlap && (neighbors || s.Share != "" && s.Share == other.Share))
 		}
@@ -119,9 +119,9 @@ func (c *cluster) satisfiable(assigned map[types.NamespacedName]netip.Addr, stay
 	return false
 }
 
-// work carries out up to so many steps in random order. It keeps a plan as long as the manager does,
-// and sometimes loses it as a manager does in a restart.
-func (c *cluster) work(t *rapid.T, steps int) {
+// run performs up to the given number of steps in random order. It keeps a plan as long as the
+// manager does, and sometimes loses it as a manager does in a restart.
+func (c *cluster) run(t *rapid.T, steps int) {
 	var plan Plan
 	for range steps {
 		switch rapid.IntRange(0, 9).Draw(t, "event") {
@@ -131,12 +131,12 @@ func (c *cluster) work(t *rapid.T, steps int) {
 			c.announce()
 		}
 		name := rapid.SampledFrom(c.names()).Draw(t, "service")
-		step, _ := c.book().Next(c.state(name), plan)
-		if step.Do == Replan {
+		step, _ := c.allocator().Next(c.state(name), plan)
+		if step.Action == Replan {
 			plan = c.plan()
-			step, _ = c.book().Next(c.state(name), plan)
+			step, _ = c.allocator().Next(c.state(name), plan)
 		}
-		if _, holds := c.claims[step.Addr].of(name); step.Do == Release || step.Do == Take && holds {
+		if _, holds := c.claims[step.Addr].holder(name); step.Action == Release || step.Action == Take && holds {
 			plan = Plan{}
 		}
 		c.apply(t, write{step, name, c.clone()})
@@ -144,8 +144,8 @@ func (c *cluster) work(t *rapid.T, steps int) {
 	}
 }
 
-// TestRequestsThatCanAllBeSatisfiedAre, after any history and in any order, and no assigned address moves.
-func TestRequestsThatCanAllBeSatisfiedAre(t *testing.T) {
+// This holds after any history and in any order, and no assigned address moves.
+func TestSatisfiableRequestsAreSatisfied(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := newOrderModel()
 		for range rapid.IntRange(1, 5).Draw(t, "rounds") {
@@ -154,12 +154,12 @@ func TestRequestsThatCanAllBeSatisfiedAre(t *testing.T) {
 			}
 			c.rotate(t)
 			if rapid.IntRange(0, 3).Draw(t, "interrupted") == 0 {
-				c.work(t, rapid.IntRange(0, 40).Draw(t, "steps"))
+				c.run(t, rapid.IntRange(0, 40).Draw(t, "steps"))
 				continue
 			}
 			stay, waiting := c.split()
 			feasible := c.satisfiable(stay, stay, waiting)
-			c.work(t, rapid.IntRange(0, 80).Draw(t, "steps"))
+			c.run(t, rapid.IntRange(0, 80).Draw(t, "steps"))
 			c.settle(t)
 			c.checkOrder(t, stay, feasible)
 		}
@@ -171,10 +171,10 @@ func (c *cluster) split() (stay map[types.NamespacedName]netip.Addr, waiting []S
 	stay = map[types.NamespacedName]netip.Addr{}
 	for _, name := range c.names() {
 		s := c.state(name).Service
-		held := c.book().HeldBy(name)
+		held := c.allocator().HeldBy(name)
 		if len(held) == 1 && acceptable(*s, held[0], true) {
 			stay[name] = held[0]
-		} else if addr := c.book().fitting(s, IPv4, held); len(held) > 1 && addr.IsValid() {
+		} else if addr := c.allocator().fitting(s, IPv4, held); len(held) > 1 && addr.IsValid() {
 			stay[name] = addr // The Service is in the middle of a move.
 		} else {
 			waiting = append(waiting, *s)
@@ -185,18 +185,18 @@ func (c *cluster) split() (stay map[types.NamespacedName]netip.Addr, waiting []S
 
 func (c *cluster) checkOrder(t *rapid.T, stay map[types.NamespacedName]netip.Addr, feasible bool) {
 	for _, name := range c.names() {
-		o, held := c.services[name], c.book().HeldBy(name)
+		o, held := c.services[name], c.allocator().HeldBy(name)
 		_, problems := c.next(name)
 		failed := slices.ContainsFunc(problems, func(p Problem) bool { return p.Severity == Failure && p.Reason != ReasonNotShared })
-		satisfied := len(held) == 1 && slices.Equal(held, o.shown) && acceptable(o.wants, held[0], true)
+		satisfied := len(held) == 1 && slices.Equal(held, o.published) && acceptable(o.request, held[0], true)
 		addr, stays := stay[name]
 		switch {
 		case stays && !slices.Contains(held, addr) && !failed:
 			t.Fatalf("%s moved from %s to %v", name, addr, held)
 		case !satisfied && !failed:
-			t.Fatalf("%s has %v, shows %v and does not say why", name, held, o.shown)
+			t.Fatalf("%s holds %v, publishes %v and reports no problem", name, held, o.published)
 		case feasible && !stays && (failed || !satisfied):
-			t.Fatalf("all requests can be satisfied, but %s (%+v) has %v: %+v\nclaims: %+v", name, o.wants, held, problems, c.claims)
+			t.Fatalf("all requests can be satisfied, but %s (%+v) has %v: %+v\nclaims: %+v", name, o.request, held, problems, c.claims)
 		}
 	}
 }

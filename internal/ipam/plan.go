@@ -13,7 +13,7 @@ import (
 // maxRounds limits how often a plan is recomputed because a Service that wants to move has to stay.
 const maxRounds = 4
 
-// slot is the place for one address of a Service.
+// slot identifies the address of a Service in one family.
 type slot struct {
 	service types.NamespacedName
 	family  Family
@@ -39,7 +39,7 @@ type Plan struct {
 	outcomes map[slot]outcome
 }
 
-// Waiting reports whether the plan has any request.
+// Waiting reports whether any Service in the plan needs an address.
 func (p Plan) Waiting() bool { return len(p.outcomes) > 0 }
 
 // Provisional reports whether carrying out the plan can change the outcome of a request that has to wait.
@@ -51,17 +51,17 @@ func (p Plan) Provisional() bool {
 	return ready && waiting
 }
 
-// Changed returns the Services whose outcome differs from that in an earlier plan. It omits a change
-// from one available address to another, since that Service is already due.
+// Changed returns the Services whose outcome differs from that in an earlier plan. It omits a
+// change from one available address to another, since that Service is already queued.
 func (p Plan) Changed(before Plan) []types.NamespacedName {
 	var names []types.NamespacedName
-	for at, now := range p.outcomes {
-		if was, known := before.outcomes[at]; !known || was.ready != now.ready || was.yield != now.yield || was.problem != now.problem {
+	for at, o := range p.outcomes {
+		if old, ok := before.outcomes[at]; !ok || old.ready != o.ready || old.yield != o.yield || old.problem != o.problem {
 			names = append(names, at.service)
 		}
 	}
-	for at, was := range before.outcomes {
-		if _, known := p.outcomes[at]; !known && !was.ready {
+	for at, old := range before.outcomes {
+		if _, ok := p.outcomes[at]; !ok && !old.ready {
 			names = append(names, at.service)
 		}
 	}
@@ -70,59 +70,59 @@ func (p Plan) Changed(before Plan) []types.NamespacedName {
 }
 
 // outcomeFor returns the decision about a request, unless the request or the address has changed since.
-func (p Plan) outcomeFor(b Allocator, s *Service, family Family) (outcome, bool) {
+func (p Plan) outcomeFor(a Allocator, s *Service, family Family) (outcome, bool) {
 	o, found := p.outcomes[slot{s.Service, family}]
-	return o, found && reflect.DeepEqual(o.request, s) && (!o.ready || b.canTake(s, o))
+	return o, found && reflect.DeepEqual(o.request, s) && (!o.ready || a.canTake(s, o))
 }
 
-func (b Allocator) canTake(s *Service, o outcome) bool {
-	found := b.obstacle(s, o.addr, b.Claims[o.addr])
+func (a Allocator) canTake(s *Service, o outcome) bool {
+	found := a.obstacle(s, o.addr, a.Claims[o.addr])
 	return found == none || o.partial && found == somePortsInUse
 }
 
 // Plan matches the waiting requests among all Services to the addresses that are free or that their
 // holders are giving up. The result does not depend on the order of services.
-func (b Allocator) Plan(services []*Service) Plan {
+func (a Allocator) Plan(services []*Service) Plan {
 	requests := make(map[types.NamespacedName]*Service, len(services))
 	for _, s := range services {
 		requests[s.Service] = s
 	}
-	b.Request = func(name types.NamespacedName) *Service { return requests[name] }
-	b.held = map[types.NamespacedName][]netip.Addr{}
-	kept := map[types.NamespacedName][]netip.Addr{}
-	for addr, claim := range b.Claims {
+	a.Request = func(name types.NamespacedName) *Service { return requests[name] }
+	a.held = map[types.NamespacedName][]netip.Addr{}
+	reserved := map[types.NamespacedName][]netip.Addr{}
+	for addr, claim := range a.Claims {
 		for _, h := range claim.Holders {
-			b.held[h.Service] = append(b.held[h.Service], addr)
+			a.held[h.Service] = append(a.held[h.Service], addr)
 		}
 		for _, f := range claim.HeldFor {
-			kept[f.Service] = append(kept[f.Service], addr)
+			reserved[f.Service] = append(reserved[f.Service], addr)
 		}
 	}
-	needs, stays := b.needsOf(services, kept)
+	needs, stays := a.needsOf(services, reserved)
 	if len(needs) == 0 {
 		return Plan{}
 	}
 	// A Service gives up its address only if it gets another. Assume that all do, and correct the assumption.
 	for round := 1; ; round++ {
-		m := newMatcher(b, b.projected(stays), needs)
+		m := newMatcher(a, a.projected(stays), needs)
 		m.match()
-		if !b.strand(needs, stays, round >= maxRounds) {
+		if !a.strand(needs, stays, round >= maxRounds) {
 			return m.plan()
 		}
 	}
 }
 
 // needsOf returns the slots that lack an address, in order of priority, and the address that each other slot keeps.
-func (b Allocator) needsOf(services []*Service, kept map[types.NamespacedName][]netip.Addr) ([]*need, map[slot]netip.Addr) {
+func (a Allocator) needsOf(services []*Service, reserved map[types.NamespacedName][]netip.Addr) ([]*need, map[slot]netip.Addr) {
 	var needs []*need
 	stays := map[slot]netip.Addr{}
 	for _, s := range services {
 		for _, family := range s.Families {
-			has := ofFamily(b.held[s.Service], family)
-			if addr := b.fitting(s, family, inOrder(has)); addr.IsValid() {
+			has := ofFamily(a.held[s.Service], family)
+			if addr := a.fitting(s, family, sortedUnique(has)); addr.IsValid() {
 				stays[slot{s.Service, family}] = addr
 			} else if !s.Frozen {
-				needs = append(needs, b.newNeed(s, family, inOrder(has), ofFamily(kept[s.Service], family)))
+				needs = append(needs, a.newNeed(s, family, sortedUnique(has), ofFamily(reserved[s.Service], family)))
 			}
 		}
 	}
@@ -131,8 +131,8 @@ func (b Allocator) needsOf(services []*Service, kept map[types.NamespacedName][]
 }
 
 // strand records the Services that must stay because they got no new address, and reports whether
-// there are new ones. With all set, one such Service makes all stay, which ends the computation.
-func (b Allocator) strand(needs []*need, stays map[slot]netip.Addr, all bool) bool {
+// there are new ones. If all is set, one such Service makes all stay, which ends the computation.
+func (a Allocator) strand(needs []*need, stays map[slot]netip.Addr, all bool) bool {
 	arriving := map[netip.Addr][]*need{}
 	for _, n := range needs {
 		if len(n.has) == 0 || stays[n.slot()].IsValid() {
@@ -153,7 +153,7 @@ func (b Allocator) strand(needs []*need, stays map[slot]netip.Addr, all bool) bo
 		stays[n.slot()] = addr
 		// A Service that can go nowhere else stays too. Following such chains here saves a round for each link.
 		for _, behind := range arriving[addr] {
-			if len(behind.asked) == 1 && !stays[behind.slot()].IsValid() && !b.compatible(behind.request, n.request, addr) {
+			if len(behind.requested) == 1 && !stays[behind.slot()].IsValid() && !a.compatible(behind.request, n.request, addr) {
 				stranded = append(stranded, behind)
 			}
 		}
@@ -163,24 +163,24 @@ func (b Allocator) strand(needs []*need, stays map[slot]netip.Addr, all bool) bo
 }
 
 // projected returns the claims as they will be when all holders have acted on their current requests.
-func (b Allocator) projected(stays map[slot]netip.Addr) map[netip.Addr]Claim {
-	claims := make(map[netip.Addr]Claim, len(b.Claims))
-	for addr, claim := range b.Claims {
+func (a Allocator) projected(stays map[slot]netip.Addr) map[netip.Addr]Claim {
+	claims := make(map[netip.Addr]Claim, len(a.Claims))
+	for addr, claim := range a.Claims {
 		after := Claim{Pool: claim.Pool, HeldFor: slices.Clip(claim.HeldFor)}
 		for _, h := range claim.Holders {
-			s := b.Request(h.Service)
+			s := a.Request(h.Service)
 			switch {
 			case s.reserves(addr):
-				after.HeldFor = append(after.HeldFor, Former{h.Service, b.Now, h.Ports})
+				after.HeldFor = append(after.HeldFor, Former{h.Service, a.Now, h.Ports})
 			case stays[slot{h.Service, FamilyOf(addr)}] == addr:
 				after.Holders = append(after.Holders, h)
 			}
 		}
 		for i, h := range after.Holders {
-			s := b.Request(h.Service)
+			s := a.Request(h.Service)
 			if !s.Frozen && !h.equal(s.Holder) {
 				after.Holders[i] = s.Holder
-				after.Holders[i].Ports = Claim{Holders: []Holder{h}, HeldFor: after.HeldFor}.availablePorts(s, b.Now)
+				after.Holders[i].Ports = Claim{Holders: []Holder{h}, HeldFor: after.HeldFor}.availablePorts(s, a.Now)
 			}
 		}
 		claims[addr] = after
@@ -200,8 +200,9 @@ type need struct {
 	family  Family
 	// has are the addresses that the Service will give up.
 	has []netip.Addr
-	// asked are the requested addresses, and previous the acceptable addresses that the Service had.
-	asked, previous []netip.Addr
+	// requested are the requested addresses, and previous the acceptable addresses that the Service
+	// had.
+	requested, previous []netip.Addr
 	// foreign is valid if the Service is left with the address of another load balancer.
 	foreign netip.Addr
 	// established is set if clients may know the Service by an address of the family.
@@ -212,40 +213,41 @@ type need struct {
 
 func (n *need) slot() slot { return slot{n.request.Service, n.family} }
 
-// newNeed returns the need of a slot. Kept are the addresses whose claims list the Service as a former holder.
-func (b Allocator) newNeed(s *Service, family Family, has, kept []netip.Addr) *need {
-	n := &need{request: s, family: family, has: has, asked: ofFamily(s.Asked, family)}
-	n.established = len(has)+len(ofFamily(s.Before, family)) > 0
-	slices.SortFunc(kept, func(one, other netip.Addr) int {
-		a, _ := b.Claims[one].former(s.Service)
-		z, _ := b.Claims[other].former(s.Service)
-		return cmp.Or(z.Until.Compare(a.Until), one.Compare(other))
+// newNeed returns the need of a slot. The AddressClaims of reserved list the Service as a former
+// holder.
+func (a Allocator) newNeed(s *Service, family Family, has, reserved []netip.Addr) *need {
+	n := &need{request: s, family: family, has: has, requested: ofFamily(s.Requested, family)}
+	n.established = len(has)+len(ofFamily(s.Previous, family)) > 0
+	slices.SortFunc(reserved, func(one, other netip.Addr) int {
+		first, _ := a.Claims[one].former(s.Service)
+		second, _ := a.Claims[other].former(s.Service)
+		return cmp.Or(second.Until.Compare(first.Until), one.Compare(other))
 	})
-	for _, addr := range ofFamily(slices.Concat(s.Current, s.Before, kept), family) {
-		acceptable := s.asks(addr)
-		if len(n.asked) == 0 {
-			// A recreated Service that requests nothing does not return to a range that is given on request.
-			offered := s.Range != "" || slices.Contains(s.Before, addr) || s.Share != "" ||
-				slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
-			acceptable = offered && b.mayKeep(s, addr) && !b.avoids(s, addr)
+	for _, addr := range ofFamily(slices.Concat(s.Current, s.Previous, reserved), family) {
+		acceptable := s.requests(addr)
+		if len(n.requested) == 0 {
+			// A recreated Service that requests nothing does not return to an OnRequest range.
+			offered := s.Range != "" || slices.Contains(s.Previous, addr) || s.Share != "" ||
+				slices.ContainsFunc(a.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
+			acceptable = offered && a.mayKeep(s, addr) && !a.avoids(s, addr)
 		}
 		if acceptable && !slices.Contains(n.previous, addr) {
 			n.previous = append(n.previous, addr)
 		}
 	}
-	if len(n.asked) == 0 {
-		n.foreign = b.foreign(s, family)
+	if len(n.requested) == 0 {
+		n.foreign = a.foreign(s, family)
 	}
 	return n
 }
 
-// compareNeeds orders needs by who is served when not all can be. A Service that releases its address
-// in a swap stays established, so it keeps its rank.
+// compareNeeds orders needs by priority in a shortage. A Service that releases its address in a
+// swap stays established, so it keeps its rank.
 func compareNeeds(a, b *need) int {
 	optional := func(n *need) bool { return n.request.OneFamilySuffices && n.family != n.request.Families[0] }
 	return cmp.Or(
 		trueFirst(a.established, b.established),
-		trueFirst(len(a.asked) > 0, len(b.asked) > 0),
+		trueFirst(len(a.requested) > 0, len(b.requested) > 0),
 		trueFirst(!optional(a), !optional(b)),
 		trueFirst(a.request.Range != "", b.request.Range != ""),
 		a.request.Created.Compare(b.request.Created),
@@ -257,10 +259,10 @@ func compareNeeds(a, b *need) int {
 // plan turns the placements into outcomes.
 func (m *matcher) plan() Plan {
 	p := Plan{outcomes: make(map[slot]outcome, len(m.needs))}
-	yields := m.book.breakCycles(m.needs)
+	yields := m.allocator.breakCycles(m.needs)
 	for _, n := range m.needs {
 		o := outcome{request: n.request, addr: n.addr, partial: n.partial, yield: yields[n]}
-		o.ready = n.addr.IsValid() && m.book.canTake(n.request, o)
+		o.ready = n.addr.IsValid() && m.allocator.canTake(n.request, o)
 		if !o.ready {
 			o.problem = m.explain(n)
 			o.problem.Family = n.family
@@ -270,17 +272,17 @@ func (m *matcher) plan() Plan {
 	return p
 }
 
-// explain says why a need cannot take an address now.
+// explain returns why a need cannot take an address now.
 func (m *matcher) explain(n *need) Problem {
 	switch {
 	case n.addr.IsValid():
 		return problemf(ReasonAddressInUse, "the Service gets %s as soon as another Service has released it", n.addr)
 	case n.foreign.IsValid():
-		return problemf(ReasonAnotherLoadBalancer, "it has %s of another load balancer, which is in no range for it: add it to one, or ask for another address", n.foreign)
+		return problemf(ReasonAnotherLoadBalancer, "another load balancer assigned %s, which is in no range for this Service: add it to a range, or request another address", n.foreign)
 	case n.deferred:
 		return problemf(ReasonTooManyRequests, "too many Services of namespace %s are waiting for an address: delete those that cannot get one", n.request.Service.Namespace)
-	case len(n.asked) > 0:
-		return m.book.refusal(n.request, n.asked[0])
+	case len(n.requested) > 0:
+		return m.allocator.refusal(n.request, n.requested[0])
 	default:
 		return shortage(n.request, n.family, n.supplies)
 	}
@@ -288,7 +290,7 @@ func (m *matcher) explain(n *need) Problem {
 
 // breakCycles returns the needs that must release their old addresses before they get new ones, because
 // they wait for each other. All other Services keep their old address until the new one is announced.
-func (b Allocator) breakCycles(needs []*need) map[*need]bool {
+func (a Allocator) breakCycles(needs []*need) map[*need]bool {
 	moving := map[netip.Addr][]*need{}
 	for _, n := range needs {
 		for _, addr := range n.has {
@@ -303,7 +305,7 @@ func (b Allocator) breakCycles(needs []*need) map[*need]bool {
 		visited[n], onPath[n] = true, true
 		for _, other := range moving[n.addr] {
 			switch {
-			case yields[other] || !b.blocks(other, n):
+			case yields[other] || !a.blocks(other, n):
 			case onPath[other]:
 				yields[other] = true
 			case !visited[other]:
@@ -321,8 +323,8 @@ func (b Allocator) breakCycles(needs []*need) map[*need]bool {
 }
 
 // blocks reports whether a moving holder keeps a need from its new address.
-func (b Allocator) blocks(holder, n *need) bool {
-	claim := b.Claims[n.addr]
-	h, _ := claim.of(holder.request.Service)
-	return !b.mayJoin(n.request, n.addr, claim, h) || commonPort(n.request.Ports, h.Ports) != "" || len(claim.Holders) >= maxHolders
+func (a Allocator) blocks(holder, n *need) bool {
+	claim := a.Claims[n.addr]
+	h, _ := claim.holder(holder.request.Service)
+	return !a.mayJoin(n.request, n.addr, claim, h) || commonPort(n.request.Ports, h.Ports) != "" || len(claim.Holders) >= maxHolders
 }

@@ -16,10 +16,11 @@ func nth(n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{198, 18, byte(n / 250), byte(1 + n%250)})
 }
 
-// largeBook has one range of so many addresses. It counts the lookups, as a measure of work that does not depend on the machine.
-func largeBook(size int, lookups *int) Allocator {
-	book := bookOf(map[netip.Addr]Claim{})
-	book.Sources = []Source{{
+// largeAllocator has one range of the given size. It counts lookups, as a measure of work that does
+// not depend on the hardware.
+func largeAllocator(size int, lookups *int) Allocator {
+	allocator := newAllocator(map[netip.Addr]Claim{})
+	allocator.Sources = []Source{{
 		Pool: "default", Name: "large", Mode: Automatic,
 		Addresses: func(Family) iter.Seq[netip.Addr] {
 			return func(yield func(netip.Addr) bool) {
@@ -30,12 +31,12 @@ func largeBook(size int, lookups *int) Allocator {
 		Contains: func(addr netip.Addr) bool { *lookups++; return addr.Compare(nth(size)) < 0 },
 		Admits:   func(types.NamespacedName) bool { return true },
 	}}
-	return book
+	return allocator
 }
 
-// TestThePlanForManyServices checks that ordinary requests fit the work limit of their namespace, and that
-// costly ones use up only their own.
-func TestThePlanForManyServices(t *testing.T) {
+// Ordinary requests must fit the work limit of their namespace, and costly ones must not affect
+// other namespaces.
+func TestPlanForManyServices(t *testing.T) {
 	const services = 5000
 	everything := make([]netip.Addr, 1000)
 	for i := range everything {
@@ -47,18 +48,18 @@ func TestThePlanForManyServices(t *testing.T) {
 		costly      bool
 	}{
 		"automatic":       {size: 6000, ready: services, change: func(int, *Service) {}},
-		"pinned":          {size: 6000, ready: services, change: func(i int, s *Service) { s.Asked = []netip.Addr{nth(i)} }},
-		"restored":        {size: 6000, ready: services, change: func(i int, s *Service) { s.Before = []netip.Addr{nth(i)} }},
+		"pinned":          {size: 6000, ready: services, change: func(i int, s *Service) { s.Requested = []netip.Addr{nth(i)} }},
+		"restored":        {size: 6000, ready: services, change: func(i int, s *Service) { s.Previous = []netip.Addr{nth(i)} }},
 		"pairs with keys": {size: 6000, ready: services, change: func(i int, s *Service) { s.Share, s.Ports = fmt.Sprint(i/2), []Port{Port(fmt.Sprint(i%2, "/TCP"))} }},
 		"a small range":   {size: 250, ready: 249, change: func(int, *Service) {}},
-		"long lists":      {size: 6000, costly: true, change: func(_ int, s *Service) { s.Asked = everything }},
+		"long lists":      {size: 6000, costly: true, change: func(_ int, s *Service) { s.Requested = everything }},
 		"one key":         {size: 6000, costly: true, change: func(_ int, s *Service) { s.Share = "key" }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			victim := service("victim", "web", "", "80/TCP")
 			victim.Created = time.Unix(1, 0)
 			if tc.size < services {
-				victim.Asked = []netip.Addr{nth(0)}
+				victim.Requested = []netip.Addr{nth(0)}
 			}
 			all := []*Service{&victim}
 			for i := range services {
@@ -69,7 +70,7 @@ func TestThePlanForManyServices(t *testing.T) {
 			lookups, begin := 0, time.Now()
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			plan := largeBook(tc.size, &lookups).Plan(all)
+			plan := largeAllocator(tc.size, &lookups).Plan(all)
 			runtime.ReadMemStats(&after)
 			allocated := (after.TotalAlloc - before.TotalAlloc) >> 20
 			t.Logf("%d lookups and %d MiB in %s", lookups, allocated, time.Since(begin))
@@ -94,7 +95,7 @@ func TestThePlanForManyServices(t *testing.T) {
 	}
 }
 
-func TestATenantCannotPushOutTheReservationOfAnother(t *testing.T) {
+func TestTenantCannotEvictReservationOfAnother(t *testing.T) {
 	victim := Former{Service: types.NamespacedName{Namespace: "victim", Name: "web"}, Ports: []Port{"80/TCP"}}
 	for _, ports := range []int{1, 1024} {
 		formers := []Former{victim}
@@ -111,10 +112,10 @@ func TestATenantCannotPushOutTheReservationOfAnother(t *testing.T) {
 func TestTwoPairsMakeRoom(t *testing.T) {
 	request := func(namespace, name string, port Port, addrs ...netip.Addr) *Service {
 		s := service(namespace, name, "", port)
-		s.Asked = addrs
+		s.Requested = addrs
 		return &s
 	}
-	plan := largeBook(3, new(int)).Plan([]*Service{
+	plan := largeAllocator(3, new(int)).Plan([]*Service{
 		request("a", "first-http", "80/TCP", nth(0), nth(1)), request("a", "first-https", "443/TCP", nth(0), nth(1)),
 		request("a", "second-http", "80/TCP", nth(1), nth(2)), request("a", "second-https", "443/TCP", nth(1), nth(2)),
 		request("b", "pinned", "80/TCP", nth(0)),

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Severity says how a Problem is reported.
+// Severity determines how a Problem is reported.
 type Severity int
 
 const (
@@ -36,11 +36,13 @@ const (
 	ReasonAddressInUse      = "AddressInUse"
 	ReasonAddressNotAllowed = "AddressNotAllowed"
 	ReasonPortInUse         = "PortInUse"
-	// ReasonAnotherLoadBalancer: another controller assigns addresses to the Service, or did.
+	// ReasonAnotherLoadBalancer means that another controller assigns, or assigned, addresses to
+	// the Service.
 	ReasonAnotherLoadBalancer = "AnotherLoadBalancer"
-	// ReasonNotShared: Services with one sharing key have different addresses.
+	// ReasonNotShared means that Services with one sharing key have different addresses.
 	ReasonNotShared = "NotShared"
-	// ReasonTooManyRequests: the waiting Services of a namespace exceed its share of the allocator's work.
+	// ReasonTooManyRequests means that a namespace's waiting Services exceed its share of the
+	// allocator's work.
 	ReasonTooManyRequests = "TooManyRequests"
 )
 
@@ -49,38 +51,38 @@ func problemf(reason, format string, args ...any) Problem {
 }
 
 // refusal explains why a Service does not get an address that it requests.
-func (b Allocator) refusal(s *Service, addr netip.Addr) Problem {
-	claim := b.Claims[addr]
-	switch b.obstacle(s, addr, claim) {
+func (a Allocator) refusal(s *Service, addr netip.Addr) Problem {
+	claim := a.Claims[addr]
+	switch a.obstacle(s, addr, claim) {
 	case notAllowed:
-		return problemf(ReasonAddressNotAllowed, "no DirectorPool has %s for this Service of namespace %s", addr, s.Service.Namespace)
-	case reserved:
-		return problemf(ReasonAddressNotAllowed, "%s is %s", addr, b.Reserved(addr))
+		return problemf(ReasonAddressNotAllowed, "no DirectorPool offers %s to this Service in namespace %s", addr, s.Service.Namespace)
+	case reservedAddress:
+		return problemf(ReasonAddressNotAllowed, "%s is %s", addr, a.Reserved(addr))
 	case unreachable:
 		return problemf(ReasonRangeUnreachable, "no node is on the network of %s", addr)
 	case usedByServer:
-		if user, _ := b.userOf(s, addr, claim); user.Name.Namespace == s.Service.Namespace {
+		if user, _ := a.userOf(s, addr, claim); user.Name.Namespace == s.Service.Namespace {
 			return problemf(ReasonAddressNotAllowed, "%s is used by VirtualServer %s", addr, user.Name)
 		}
 		return problemf(ReasonAddressNotAllowed, "%s is used by a VirtualServer of another namespace", addr)
-	case keptForAnother:
+	case reservedForAnother:
 		return problemf(ReasonAddressInUse, "%s is reserved for a deleted Service of another namespace until %s; an administrator can delete its AddressClaim to release it",
-			addr, b.reservedUntil(s, addr, claim).UTC().Format(time.RFC3339))
+			addr, a.reservedUntil(s, addr, claim).UTC().Format(time.RFC3339))
 	case notShared:
 		return problemf(ReasonAddressInUse, "%s is used by %s; to share it, give all of its Services the annotation lvs-operator.io/share with the same key",
 			addr, describeHolders(claim.Holders, s))
 	case full:
 		return problemf(ReasonAddressInUse, "%s is shared by %d Services, which is the limit", addr, maxHolders)
 	case allPortsInUse, somePortsInUse:
-		return problemf(ReasonAddressInUse, "%s", b.portProblem(s, addr, claim.availablePorts(s, b.Now)).Message)
+		return problemf(ReasonAddressInUse, "%s", a.portProblem(s, addr, claim.availablePorts(s, a.Now)).Message)
 	default:
-		return problemf(ReasonAddressInUse, "%s goes to another Service, whose request comes first", addr)
+		return problemf(ReasonAddressInUse, "%s is allocated to another Service, whose request has priority", addr)
 	}
 }
 
 // portProblem explains the first port of a Service that is not among those that it has on an address.
-func (b Allocator) portProblem(s *Service, addr netip.Addr, has []Port) Problem {
-	claim := b.Claims[addr]
+func (a Allocator) portProblem(s *Service, addr netip.Addr, has []Port) Problem {
+	claim := a.Claims[addr]
 	for _, port := range s.Ports {
 		if hasPort(has, port) {
 			continue
@@ -88,7 +90,7 @@ func (b Allocator) portProblem(s *Service, addr netip.Addr, has []Port) Problem 
 		if i := slices.IndexFunc(claim.Holders, func(h Holder) bool { return hasPort(h.Ports, port) }); i >= 0 {
 			return problemf(ReasonPortInUse, "%s on %s is used by %s", port, addr, describeHolders(claim.Holders[i:i+1], s))
 		}
-		if slices.ContainsFunc(claim.HeldFor, func(f Former) bool { return hasPort(f.Ports, port) && b.Now.Sub(f.Until) < GracePeriod }) {
+		if slices.ContainsFunc(claim.HeldFor, func(f Former) bool { return hasPort(f.Ports, port) && a.Now.Sub(f.Until) < GracePeriod }) {
 			return problemf(ReasonPortInUse, "%s on %s is reserved for a deleted Service, for up to %.0f minutes", port, addr, GracePeriod.Minutes())
 		}
 	}
@@ -114,14 +116,14 @@ func shortage(s *Service, family Family, supplies []*supply) Problem {
 	var exhausted, unreached []string
 	hint := ""
 	for _, from := range supplies {
-		name := fmt.Sprintf("%s of DirectorPool %s", from.source.Name, from.source.Pool)
+		name := fmt.Sprintf("range %s of DirectorPool %s", from.source.Name, from.source.Pool)
 		if from.reachable {
 			exhausted = append(exhausted, name)
 		}
 		if from.unreachable.IsValid() {
 			unreached = append(unreached, fmt.Sprintf("%s, which is in %s", from.unreachable, name))
 		}
-		if len(from.kept) > 0 {
+		if len(from.reserved) > 0 {
 			hint = "; addresses of recently deleted Services are reserved for their namespaces"
 		}
 	}
@@ -130,62 +132,62 @@ func shortage(s *Service, family Family, supplies []*supply) Problem {
 		hint += "; no node is on the network of " + strings.Join(unreached, ", ")
 		fallthrough
 	case len(exhausted) > 0:
-		return problemf(ReasonRangeExhausted, "all addresses are taken of %s%s", strings.Join(exhausted, ", "), hint)
+		return problemf(ReasonRangeExhausted, "no address is free in %s%s", strings.Join(exhausted, ", "), hint)
 	case len(unreached) > 0:
 		return problemf(ReasonRangeUnreachable, "no node is on the network of %s", strings.Join(unreached, ", "))
 	case len(supplies) > 0:
 		return problemf(ReasonNoRange, "no range that this Service may use has IPv%d addresses", family)
 	case s.Range != "":
-		return problemf(ReasonNoRange, "no DirectorPool has addresses named %.253s for this Service of namespace %s: give a range that name, or remove the annotation",
+		return problemf(ReasonNoRange, "no DirectorPool has a range named %.253s for this Service in namespace %s: give a range that name, or remove the annotation",
 			s.Range, s.Service.Namespace)
 	default:
-		return problemf(ReasonNoRange, "no DirectorPool gives addresses to this Service of namespace %s, which asks for none", s.Service.Namespace)
+		return problemf(ReasonNoRange, "no DirectorPool has an Automatic range for this Service in namespace %s, and the Service requests no address or range", s.Service.Namespace)
 	}
 }
 
 // review returns the parts of a request that an assigned address does not satisfy.
-func (b Allocator) review(s *Service, addr netip.Addr, holder Holder) []Problem {
+func (a Allocator) review(s *Service, addr netip.Addr, holder Holder) []Problem {
 	if s.Frozen {
 		return nil
 	}
 	var problems []Problem
 	if len(holder.Ports) < len(s.Ports) {
-		problems = append(problems, b.portProblem(s, addr, holder.Ports))
+		problems = append(problems, a.portProblem(s, addr, holder.Ports))
 	}
-	if s.Range != "" && holder.Range != s.Range && (s.asks(addr) || b.mayKeep(s, addr)) {
+	if s.Range != "" && holder.Range != s.Range && (s.requests(addr) || a.mayKeep(s, addr)) {
 		problem := problemf(ReasonNoRange, "the Service requests the range %.253s, but no range of that name has its address %s", s.Range, addr)
 		problem.Severity = Warning
 		problems = append(problems, problem)
 	}
-	if mate, at := b.separatedFrom(s, addr); mate != nil {
-		problems = append(problems, b.separation(s, addr, mate, at))
+	if peer, at := a.separatedFrom(s, addr); peer != nil {
+		problems = append(problems, a.separation(s, addr, peer, at))
 	}
 	return problems
 }
 
-// separation explains why a Service does not share an address with another of its key. That is a failure
-// only for the later request, which the assigned address of the other Service does not follow.
-func (b Allocator) separation(s *Service, addr netip.Addr, mate *Service, at netip.Addr) Problem {
-	problem := problemf(ReasonNotShared, "the Service has %s, but %s with the same sharing key has %s", addr, describeHolders([]Holder{mate.Holder}, s), at)
+// separation explains why a Service does not share an address with another that has its key. That
+// is a failure only for the later request, since an assigned address does not move.
+func (a Allocator) separation(s *Service, addr netip.Addr, peer *Service, at netip.Addr) Problem {
+	problem := problemf(ReasonNotShared, "the Service has %s, but %s with the same sharing key has %s", addr, describeHolders([]Holder{peer.Holder}, s), at)
 	problem.Severity = Warning
-	if port := commonPort(s.Ports, mate.Ports); port != "" {
+	if port := commonPort(s.Ports, peer.Ports); port != "" {
 		problem.Message += fmt.Sprintf(": both use %s", port)
 		return problem
 	}
 	problem.Message += ": an assigned address does not move, so request the same address for both"
-	if s.asks(addr) && len(b.Claims[at].Holders) == 1 && !s.Created.Before(mate.Created) {
+	if s.requests(addr) && len(a.Claims[at].Holders) == 1 && !s.Created.Before(peer.Created) {
 		problem.Severity = Failure
 	}
 	return problem
 }
 
-// forgiveFamily lowers the severity of a missing family for a Service that needs only one address and has one.
-func forgiveFamily(s *Service, wanted []netip.Addr, problems []Problem) {
-	if !s.OneFamilySuffices || len(wanted) == 0 {
+// relaxMissingFamily lowers the severity of a missing family for a Service that needs only one address and has one.
+func relaxMissingFamily(s *Service, desired []netip.Addr, problems []Problem) {
+	if !s.OneFamilySuffices || len(desired) == 0 {
 		return
 	}
 	for i, problem := range problems {
-		if problem.Family == 0 || s.pinned(problem.Family) || len(ofFamily(wanted, problem.Family)) > 0 {
+		if problem.Family == 0 || s.pinned(problem.Family) || len(ofFamily(desired, problem.Family)) > 0 {
 			continue
 		}
 		problems[i].Severity = Warning

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Mode says which Services get addresses of a range.
+// Mode determines which Services get addresses of a range.
 type Mode int
 
 const (
@@ -19,7 +19,8 @@ const (
 	Automatic
 )
 
-// Source is an entry of a DirectorPool that has addresses for Services.
+// Source is a Service range: an entry in a DirectorPool's allow list that has addresses for
+// Services.
 type Source struct {
 	// Pool is the name of the DirectorPool, Name that of the entry.
 	Pool, Name string
@@ -41,13 +42,13 @@ func (s Source) offers(to *Service) bool {
 	return (to.Range == "" && s.Mode == Automatic || to.Range != "" && to.Range == s.Name) && s.Admits(to.Service)
 }
 
-// User is a VirtualServer that names an address and was not created for a Service.
+// User is a VirtualServer that lists an address and was not created for a Service.
 type User struct {
 	Name    types.NamespacedName
 	Created time.Time
 }
 
-// Allocator is the state of all addresses.
+// Allocator holds the inputs of allocation. Its methods do not modify them.
 type Allocator struct {
 	Claims map[netip.Addr]Claim
 	// Sources are in order of preference.
@@ -56,7 +57,7 @@ type Allocator struct {
 	Reserved func(netip.Addr) string
 	// Users returns the VirtualServers that are entitled to an address.
 	Users func(netip.Addr) []User
-	// Request returns the request of a Service, or nil if the Service is gone or needs no address.
+	// Request returns the request of a Service, or nil if the Service is deleted or needs no address.
 	Request func(types.NamespacedName) *Service
 	// HasNamespace reports whether a namespace exists.
 	HasNamespace func(string) bool
@@ -69,28 +70,29 @@ type Allocator struct {
 }
 
 // HeldBy returns the addresses of a Service, sorted.
-func (b Allocator) HeldBy(name types.NamespacedName) []netip.Addr {
-	if b.held != nil {
-		return inOrder(b.held[name])
+func (a Allocator) HeldBy(name types.NamespacedName) []netip.Addr {
+	if a.held != nil {
+		return sortedUnique(a.held[name])
 	}
 	var held []netip.Addr
-	for addr, claim := range b.Claims {
-		if _, holds := claim.of(name); holds {
+	for addr, claim := range a.Claims {
+		if _, holds := claim.holder(name); holds {
 			held = append(held, addr)
 		}
 	}
-	return inOrder(held)
+	return sortedUnique(held)
 }
 
-// avoids reports whether a Service should get another address than an occupied one. It waits for an
-// address that clients know: the other host may be the load balancer or cluster that it is moving from.
-func (b Allocator) avoids(s *Service, addr netip.Addr) bool {
-	return b.Occupied[addr] && !slices.Contains(s.Before, addr)
+// avoids reports whether a Service should move off an occupied address. It waits for an address
+// that clients know: the other host may be the load balancer or cluster that it is migrating from.
+func (a Allocator) avoids(s *Service, addr netip.Addr) bool {
+	return a.Occupied[addr] && !slices.Contains(s.Previous, addr)
 }
 
-// allowed reports whether a range has the address for a Service, and whether clients can reach it.
-func (b Allocator) allowed(service types.NamespacedName, addr netip.Addr) (allowed, reached bool) {
-	for _, source := range b.Sources {
+// allowed reports whether a range offers the address to a Service, and whether clients can reach
+// it.
+func (a Allocator) allowed(service types.NamespacedName, addr netip.Addr) (allowed, reached bool) {
+	for _, source := range a.Sources {
 		if source.Contains(addr) && source.Admits(service) {
 			allowed, reached = true, reached || source.reaches(addr)
 		}
@@ -98,10 +100,11 @@ func (b Allocator) allowed(service types.NamespacedName, addr netip.Addr) (allow
 	return allowed, reached
 }
 
-// Outside returns the addresses of a Service that no range has for it any more. The Service keeps them.
-func (b Allocator) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
+// Outside returns the addresses of a Service that no range offers to it any longer. The Service
+// keeps them.
+func (a Allocator) Outside(service types.NamespacedName, addrs []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addrs), func(addr netip.Addr) bool {
-		allowed, _ := b.allowed(service, addr)
+		allowed, _ := a.allowed(service, addr)
 		return allowed
 	})
 }
@@ -109,9 +112,9 @@ func (b Allocator) Outside(service types.NamespacedName, addrs []netip.Addr) []n
 // foreign returns an address that another load balancer assigned to a Service and that is in none of
 // its ranges. Clients may use it, so it is not replaced. Some load balancers report the addresses of
 // nodes, and those are replaced.
-func (b Allocator) foreign(s *Service, family Family) netip.Addr {
-	for _, addr := range b.Outside(s.Service, ofFamily(s.Foreign, family)) {
-		if _, holds := b.Claims[addr].of(s.Service); !holds && b.Reserved(addr) == "" {
+func (a Allocator) foreign(s *Service, family Family) netip.Addr {
+	for _, addr := range a.Outside(s.Service, ofFamily(s.Foreign, family)) {
+		if _, holds := a.Claims[addr].holder(s.Service); !holds && a.Reserved(addr) == "" {
 			return addr
 		}
 	}
@@ -120,11 +123,11 @@ func (b Allocator) foreign(s *Service, family Family) netip.Addr {
 
 // poolOf returns the DirectorPool for an address that a Service takes: that of the address's holders,
 // or else the first that has the address for the Service.
-func (b Allocator) poolOf(s *Service, addr netip.Addr) string {
-	if claim := b.Claims[addr]; len(claim.Holders) > 0 {
+func (a Allocator) poolOf(s *Service, addr netip.Addr) string {
+	if claim := a.Claims[addr]; len(claim.Holders) > 0 {
 		return claim.Pool
 	}
-	for _, source := range b.Sources {
+	for _, source := range a.Sources {
 		if source.Contains(addr) && source.Admits(s.Service) {
 			return source.Pool
 		}
@@ -132,16 +135,16 @@ func (b Allocator) poolOf(s *Service, addr netip.Addr) string {
 	return ""
 }
 
-// isNamed reports whether an address is in a range of the name that a Service requests.
-func (b Allocator) isNamed(s *Service, addr netip.Addr) bool {
-	return s.Range != "" && slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
+// inRequestedRange reports whether an address is in a range of the name that a Service requests.
+func (a Allocator) inRequestedRange(s *Service, addr netip.Addr) bool {
+	return s.Range != "" && slices.ContainsFunc(a.Sources, func(source Source) bool { return source.offers(s) && source.Contains(addr) })
 }
 
 // mayKeep reports whether the requested range lets a Service keep an address that it has or had. A Service
 // that names a pool of another load balancer keeps its address as long as no range has that name.
-func (b Allocator) mayKeep(s *Service, addr netip.Addr) bool {
-	return s.Range == "" || b.isNamed(s, addr) ||
-		s.ForeignRange && !slices.ContainsFunc(b.Sources, func(source Source) bool { return source.offers(s) })
+func (a Allocator) mayKeep(s *Service, addr netip.Addr) bool {
+	return s.Range == "" || a.inRequestedRange(s, addr) ||
+		s.ForeignRange && !slices.ContainsFunc(a.Sources, func(source Source) bool { return source.offers(s) })
 }
 
 // isEdge reports whether an IPv4 address ends in 0 or 255, or an IPv6 address is the first of its /64.
@@ -161,10 +164,10 @@ type obstacle int
 const (
 	none obstacle = iota
 	notAllowed
-	reserved
+	reservedAddress
 	unreachable
 	usedByServer
-	keptForAnother
+	reservedForAnother
 	notShared
 	full
 	allPortsInUse
@@ -173,27 +176,27 @@ const (
 )
 
 // obstacle returns why a Service cannot take an address that has the given claim.
-func (b Allocator) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
-	allowed, reached := b.allowed(s.Service, addr)
-	_, holds := claim.of(s.Service)
-	_, used := b.userOf(s, addr, claim)
+func (a Allocator) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
+	allowed, reached := a.allowed(s.Service, addr)
+	_, holds := claim.holder(s.Service)
+	_, used := a.userOf(s, addr, claim)
 	switch {
 	case !allowed:
 		return notAllowed
-	case b.Reserved(addr) != "":
-		return reserved
-	case !reached && (s.asks(addr) || !slices.Contains(s.Before, addr)):
+	case a.Reserved(addr) != "":
+		return reservedAddress
+	case !reached && (s.requests(addr) || !slices.Contains(s.Previous, addr)):
 		return unreachable
 	case used:
 		return usedByServer
-	case b.reservedUntil(s, addr, claim).After(b.Now):
-		return keptForAnother
-	case slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service != s.Service && !b.mayJoin(s, addr, claim, h) }):
+	case a.reservedUntil(s, addr, claim).After(a.Now):
+		return reservedForAnother
+	case slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service != s.Service && !a.mayJoin(s, addr, claim, h) }):
 		return notShared
 	case !holds && len(claim.Holders) >= maxHolders:
 		return full
 	}
-	switch len(claim.availablePorts(s, b.Now)) {
+	switch len(claim.availablePorts(s, a.Now)) {
 	case len(s.Ports):
 		return none
 	case 0:
@@ -203,15 +206,15 @@ func (b Allocator) obstacle(s *Service, addr netip.Addr, claim Claim) obstacle {
 	}
 }
 
-// userOf returns a VirtualServer that keeps a Service from an address. Directors refuse a VirtualServer
+// userOf returns a VirtualServer that keeps a Service from an address. Directors reject a VirtualServer
 // while another namespace holds its address, so such a VirtualServer gains no rights by waiting.
-func (b Allocator) userOf(s *Service, addr netip.Addr, claim Claim) (User, bool) {
+func (a Allocator) userOf(s *Service, addr netip.Addr, claim Claim) (User, bool) {
 	former, _ := claim.former(s.Service)
-	for _, user := range b.Users(addr) {
+	for _, user := range a.Users(addr) {
 		namespace := user.Name.Namespace
-		refused := len(claim.Holders) > 0 && !slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service.Namespace == namespace })
-		waited := namespace != s.Service.Namespace && claim.keptFor(s.Service, b.Now) && !user.Created.After(former.Until)
-		if !refused && !waited {
+		rejected := len(claim.Holders) > 0 && !slices.ContainsFunc(claim.Holders, func(h Holder) bool { return h.Service.Namespace == namespace })
+		waited := namespace != s.Service.Namespace && claim.reservedFor(s.Service, a.Now) && !user.Created.After(former.Until)
+		if !rejected && !waited {
 			return user, true
 		}
 	}

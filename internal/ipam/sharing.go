@@ -34,7 +34,7 @@ func hasPort(sorted []Port, port Port) bool {
 // availablePorts returns the ports that a Service can have on an address: those that it has there,
 // and those that are neither used nor reserved by another Service.
 func (c Claim) availablePorts(s *Service, now time.Time) []Port {
-	own, _ := c.of(s.Service)
+	own, _ := c.holder(s.Service)
 	ports, used := slices.Clone(s.Ports), 0
 	exclude := func(taken []Port) {
 		if commonPort(ports, taken) != "" {
@@ -48,7 +48,7 @@ func (c Claim) availablePorts(s *Service, now time.Time) []Port {
 		}
 	}
 	for _, f := range c.HeldFor {
-		if len(c.Holders) > 0 && f.Service.Namespace != s.Service.Namespace && now.Sub(f.Until) < GracePeriod && !c.keptFor(s.Service, now) {
+		if len(c.Holders) > 0 && f.Service.Namespace != s.Service.Namespace && now.Sub(f.Until) < GracePeriod && !c.reservedFor(s.Service, now) {
 			exclude(f.Ports)
 		}
 	}
@@ -59,10 +59,10 @@ func (c Claim) availablePorts(s *Service, now time.Time) []Port {
 }
 
 // PortCount returns the largest number of ports that a Service can have on one of its addresses.
-func (b Allocator) PortCount(s *Service) int {
+func (a Allocator) PortCount(s *Service) int {
 	count := 0
-	for _, addr := range b.HeldBy(s.Service) {
-		count = max(count, len(b.Claims[addr].availablePorts(s, b.Now)))
+	for _, addr := range a.HeldBy(s.Service) {
+		count = max(count, len(a.Claims[addr].availablePorts(s, a.Now)))
 	}
 	return count
 }
@@ -82,36 +82,36 @@ func (s *Service) sharesKey(other *Service) bool {
 }
 
 // sharesKeyWith is sharesKey for the holder of an address.
-func (b Allocator) sharesKeyWith(s *Service, h Holder) bool {
-	return s.Share != "" && s.Share == h.Share && (h.Service.Namespace == s.Service.Namespace || s.sharesKey(b.Request(h.Service)))
+func (a Allocator) sharesKeyWith(s *Service, h Holder) bool {
+	return s.Share != "" && s.Share == h.Share && (h.Service.Namespace == s.Service.Namespace || s.sharesKey(a.Request(h.Service)))
 }
 
 // mayJoin reports whether a Service may use an address beside one of its holders, ports aside.
-func (b Allocator) mayJoin(s *Service, addr netip.Addr, claim Claim, h Holder) bool {
-	return claim.keptFor(s.Service, b.Now) || h.Service.Namespace == s.Service.Namespace && s.names(addr) || b.sharesKeyWith(s, h)
+func (a Allocator) mayJoin(s *Service, addr netip.Addr, claim Claim, h Holder) bool {
+	return claim.reservedFor(s.Service, a.Now) || h.Service.Namespace == s.Service.Namespace && s.mentions(addr) || a.sharesKeyWith(s, h)
 }
 
 // compatible reports whether two waiting Services can both take an address, in either order.
-func (b Allocator) compatible(s, other *Service, addr netip.Addr) bool {
-	claim := b.Claims[addr]
-	kept, otherKept := claim.keptFor(s.Service, b.Now), claim.keptFor(other.Service, b.Now)
-	neighbors := s.Service.Namespace == other.Service.Namespace && (kept || s.names(addr)) && (otherKept || other.names(addr))
-	return (neighbors || kept && otherKept || s.sharesKey(other)) && commonPort(s.Ports, other.Ports) == ""
+func (a Allocator) compatible(s, other *Service, addr netip.Addr) bool {
+	claim := a.Claims[addr]
+	reserved, otherReserved := claim.reservedFor(s.Service, a.Now), claim.reservedFor(other.Service, a.Now)
+	neighbors := s.Service.Namespace == other.Service.Namespace && (reserved || s.mentions(addr)) && (otherReserved || other.mentions(addr))
+	return (neighbors || reserved && otherReserved || s.sharesKey(other)) && commonPort(s.Ports, other.Ports) == ""
 }
 
-// reservedUntil returns when the reservations that keep a Service from an address without holders
-// end. The result is not after b.Now if there are none.
-func (b Allocator) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.Time {
+// reservedUntil returns the end of the reservations that keep a Service from an address without
+// holders. The result is not after a.Now if there are none.
+func (a Allocator) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.Time {
 	var end time.Time
-	if len(claim.Holders) > 0 || claim.keptFor(s.Service, b.Now) {
+	if len(claim.Holders) > 0 || claim.reservedFor(s.Service, a.Now) {
 		return end
 	}
 	for _, f := range claim.HeldFor {
 		until := f.Until.Add(GracePeriod)
-		if s.names(addr) {
-			until = f.Until.Add(Kept)
+		if s.mentions(addr) {
+			until = f.Until.Add(ReservationPeriod)
 		}
-		if f.Service.Namespace != s.Service.Namespace && until.After(b.Now) && until.After(end) && b.mayReturn(f.Service, addr) && !s.sharesKey(b.Request(f.Service)) {
+		if f.Service.Namespace != s.Service.Namespace && until.After(a.Now) && until.After(end) && a.mayReturn(f.Service, addr) && !s.sharesKey(a.Request(f.Service)) {
 			end = until
 		}
 	}
@@ -119,15 +119,15 @@ func (b Allocator) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.
 }
 
 // mayReturn reports whether a former holder could still need an address.
-func (b Allocator) mayReturn(service types.NamespacedName, addr netip.Addr) bool {
-	return b.HasNamespace(service.Namespace) && len(ofFamily(b.HeldBy(service), FamilyOf(addr))) == 0
+func (a Allocator) mayReturn(service types.NamespacedName, addr netip.Addr) bool {
+	return a.HasNamespace(service.Namespace) && len(ofFamily(a.HeldBy(service), FamilyOf(addr))) == 0
 }
 
 // SoleHolders returns the Services with a sharing key that have an address to themselves. Whether they
 // report ReasonNotShared depends on the other Services with that key.
-func (b Allocator) SoleHolders(key string) []types.NamespacedName {
+func (a Allocator) SoleHolders(key string) []types.NamespacedName {
 	var names []types.NamespacedName
-	for _, claim := range b.Claims {
+	for _, claim := range a.Claims {
 		if len(claim.Holders) == 1 && claim.Holders[0].Share == key {
 			names = append(names, claim.Holders[0].Service)
 		}
@@ -137,11 +137,11 @@ func (b Allocator) SoleHolders(key string) []types.NamespacedName {
 
 // separatedFrom returns a Service that has the sharing key of s but another address, unless both
 // have requested their addresses.
-func (b Allocator) separatedFrom(s *Service, addr netip.Addr) (mate *Service, at netip.Addr) {
-	if s.Share == "" || len(b.Claims[addr].Holders) > 1 {
+func (a Allocator) separatedFrom(s *Service, addr netip.Addr) (peer *Service, at netip.Addr) {
+	if s.Share == "" || len(a.Claims[addr].Holders) > 1 {
 		return nil, at
 	}
-	for other, claim := range b.Claims {
+	for other, claim := range a.Claims {
 		if other == addr || FamilyOf(other) != FamilyOf(addr) || at.IsValid() && at.Less(other) {
 			continue
 		}
@@ -149,10 +149,10 @@ func (b Allocator) separatedFrom(s *Service, addr netip.Addr) (mate *Service, at
 			if h.Share != s.Share || h.Service == s.Service {
 				continue
 			}
-			if request := b.Request(h.Service); s.sharesKey(request) && (!s.asks(addr) || !request.pinned(FamilyOf(addr))) {
-				mate, at = request, other
+			if request := a.Request(h.Service); s.sharesKey(request) && (!s.requests(addr) || !request.pinned(FamilyOf(addr))) {
+				peer, at = request, other
 			}
 		}
 	}
-	return mate, at
+	return peer, at
 }

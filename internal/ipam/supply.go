@@ -10,8 +10,8 @@ type supply struct {
 	source Source
 	// addrs are in order of preference: free addresses, reserved ones, and those that holders are giving up.
 	addrs []netip.Addr
-	// kept are the reserved addresses among them.
-	kept []netip.Addr
+	// reserved is the reserved subset of addrs.
+	reserved []netip.Addr
 	// next is an index into addrs. All addresses before it are assigned in the plan.
 	next int
 	// reachable is set if a node is on the network of any address. Unreachable is an address for which none is.
@@ -21,7 +21,7 @@ type supply struct {
 
 // newSupply lists the addresses that have no holder in the projected claims. It stops after enough
 // free addresses, because an IPv6 range is too large to list.
-func (b Allocator) newSupply(source Source, family Family, projected map[netip.Addr]Claim, enough int) *supply {
+func (a Allocator) newSupply(source Source, family Family, projected map[netip.Addr]Claim, enough int) *supply {
 	s := &supply{source: source}
 	var leaving []netip.Addr
 	for addr := range source.Addresses(family) {
@@ -33,10 +33,10 @@ func (b Allocator) newSupply(source Source, family Family, projected map[netip.A
 		}
 		s.reachable = true
 		switch {
-		case len(projected[addr].Holders) > 0, isEdge(addr), b.Occupied[addr], b.Reserved(addr) != "", len(b.Users(addr)) > 0:
-		case !projected[addr].isFree(b.Now):
-			s.kept = append(s.kept, addr)
-		case len(b.Claims[addr].Holders) > 0:
+		case len(projected[addr].Holders) > 0, isEdge(addr), a.Occupied[addr], a.Reserved(addr) != "", len(a.Users(addr)) > 0:
+		case !projected[addr].isFree(a.Now):
+			s.reserved = append(s.reserved, addr)
+		case len(a.Claims[addr].Holders) > 0:
 			leaving = append(leaving, addr)
 		default:
 			s.addrs = append(s.addrs, addr)
@@ -45,6 +45,6 @@ func (b Allocator) newSupply(source Source, family Family, projected map[netip.A
 			break
 		}
 	}
-	s.addrs = slices.Concat(s.addrs, s.kept, leaving)
+	s.addrs = slices.Concat(s.addrs, s.reserved, leaving)
 	return s
 }

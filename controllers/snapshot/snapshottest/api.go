@@ -23,9 +23,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
 
-// API is an API server in memory that lists, watches and takes applied statuses. It costs
-// next to nothing, so that what a controller costs can be measured beside it. It validates
-// nothing: tests of behaviour need a real one.
+// API is an in-memory API server that supports list, watch and status apply. It is cheap enough not
+// to distort measurements of a controller. It validates nothing, so tests of behavior need a real
+// API server.
 type API struct {
 	scheme *runtime.Scheme
 	mapper *meta.DefaultRESTMapper
@@ -33,16 +33,14 @@ type API struct {
 
 	mu      sync.Mutex
 	version int
-	// objects are JSON, by resource and name.
+	// objects holds JSON by resource and name.
 	objects map[string]map[string][]byte
-	// watches have events until their requests end.
+	// watches maps each watch's event channel to the done channel of its request, by resource.
 	watches map[string]map[chan []byte]<-chan struct{}
-	// writes is how many statuses were applied.
-	writes int
+	writes  int
 }
 
-// NewAPI starts an API that has these objects, until the test ends. Kinds are those that it
-// knows without having any.
+// NewAPI starts an API that runs until the test ends. It supports the given kinds.
 func NewAPI(t testing.TB, scheme *runtime.Scheme, kinds []client.Object, objects ...client.Object) *API {
 	t.Helper()
 	a := &API{
@@ -71,10 +69,10 @@ func NewAPI(t testing.TB, scheme *runtime.Scheme, kinds []client.Object, objects
 	return a
 }
 
-// Config is how to reach it.
+// Config returns the client configuration.
 func (a *API) Config() *rest.Config { return &rest.Config{Host: a.server.URL} }
 
-// Mapper knows its kinds.
+// Mapper returns a RESTMapper for the supported kinds.
 func (a *API) Mapper() meta.RESTMapper { return a.mapper }
 
 // Writes returns how many statuses were applied.
@@ -84,7 +82,7 @@ func (a *API) Writes() int {
 	return a.writes
 }
 
-// Set adds an object, or exchanges it.
+// Set adds or replaces an object.
 func (a *API) Set(t testing.TB, object client.Object) {
 	t.Helper()
 	gvk, err := apiutil.GVKForObject(object, a.scheme)
@@ -106,20 +104,20 @@ func resourceOf(gvk schema.GroupVersionKind) string {
 	return plural.Resource
 }
 
-// Size returns how much memory the objects take here, in bytes.
+// Size returns the memory that the stored objects take, in bytes.
 func (a *API) Size() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	size := 0
-	for _, of := range a.objects {
-		for _, object := range of {
+	for _, byName := range a.objects {
+		for _, object := range byName {
 			size += len(object)
 		}
 	}
 	return size
 }
 
-// put stores an object and tells those who watch. The lock is held.
+// put stores an object and notifies the watches. The caller holds a.mu.
 func (a *API) put(resource, name string, fields map[string]any) []byte {
 	event := "MODIFIED"
 	if a.objects[resource] == nil {
@@ -170,7 +168,7 @@ func (a *API) list(w io.Writer, resource string) {
 	fmt.Fprintf(w, `{"metadata":{"resourceVersion":"%d"},"items":[%s]}`, a.version, bytes.Join(objects, []byte(",")))
 }
 
-// watch streams events, and first what there is if it is asked for.
+// watch streams events, preceded by the existing objects if the client requests them.
 func (a *API) watch(w http.ResponseWriter, r *http.Request) {
 	resource := path.Base(r.URL.Path)
 	events := make(chan []byte, 1<<12)
@@ -191,10 +189,10 @@ func (a *API) watch(w http.ResponseWriter, r *http.Request) {
 		delete(a.watches[resource], events)
 	}()
 	for _, object := range initial {
-		_, _ = w.Write(frame("ADDED", object)) // whoever is gone is seen below
+		_, _ = w.Write(frame("ADDED", object)) // The loop below detects a disconnected client.
 	}
 	if r.URL.Query().Get("sendInitialEvents") == "true" {
-		_, _ = w.Write(a.end(r.URL.Path, version))
+		_, _ = w.Write(a.initialEventsEnd(r.URL.Path, version))
 	}
 	for {
 		w.(http.Flusher).Flush()
@@ -207,12 +205,12 @@ func (a *API) watch(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// end says that all there is has been told.
-func (a *API) end(of string, version int) []byte {
-	folders := strings.Split(strings.Trim(of, "/"), "/")
-	group, resource := schema.GroupVersion{Version: folders[1]}, folders[len(folders)-1]
-	if folders[0] == "apis" {
-		group = schema.GroupVersion{Group: folders[1], Version: folders[2]}
+// initialEventsEnd returns the bookmark that follows the initial events.
+func (a *API) initialEventsEnd(urlPath string, version int) []byte {
+	parts := strings.Split(strings.Trim(urlPath, "/"), "/")
+	group, resource := schema.GroupVersion{Version: parts[1]}, parts[len(parts)-1]
+	if parts[0] == "apis" {
+		group = schema.GroupVersion{Group: parts[1], Version: parts[2]}
 	}
 	gvk, err := a.mapper.KindFor(group.WithResource(resource))
 	if err != nil {
@@ -223,15 +221,15 @@ func (a *API) end(of string, version int) []byte {
 		group, gvk.Kind, version))
 }
 
-// apply takes the status of a VirtualServer from one of its two writers: the addresses of its
-// group, or all else.
+// apply merges the status of a VirtualServer. The reporter's field manager owns everything but the
+// addresses, which belong to the other field managers.
 func (a *API) apply(w io.Writer, r *http.Request) {
 	var applied map[string]any
 	if err := json.NewDecoder(r.Body).Decode(&applied); err != nil {
 		panic(err)
 	}
-	folders := strings.Split(r.URL.Path, "/") // .../namespaces/NAMESPACE/RESOURCE/NAME/status
-	resource, name := folders[len(folders)-3], folders[len(folders)-4]+"/"+folders[len(folders)-2]
+	parts := strings.Split(r.URL.Path, "/") // .../namespaces/NAMESPACE/RESOURCE/NAME/status
+	resource, name := parts[len(parts)-3], parts[len(parts)-4]+"/"+parts[len(parts)-2]
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var object map[string]any
@@ -251,5 +249,5 @@ func (a *API) apply(w io.Writer, r *http.Request) {
 	}
 	object["status"] = status
 	a.writes++
-	_, _ = w.Write(a.put(resource, name, object)) // whoever is gone needs no answer
+	_, _ = w.Write(a.put(resource, name, object)) // The client may have disconnected.
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// Client returns a client of an API server in memory that has the objects. Indexes returns
-// one after the other the kinds that are read by field, and the fields; it is
-// snapshot.Indexes for each kind of workloads.
+// Client returns a fake client with the objects. The indexes function must pass the results of
+// snapshot.Indexes to its argument, because this package cannot import snapshot.
 func Client(t testing.TB, indexes func(index func(client.Object, map[string]client.IndexerFunc)), objects ...client.Object) client.WithWatch {
 	t.Helper()
 	scheme := runtime.NewScheme()

@@ -1,4 +1,5 @@
-// Package snapshottest makes the objects of the clusters that tests plan for.
+// Package snapshottest provides API objects and fake API servers for tests of planning. Start with
+// Cluster and Server.
 package snapshottest
 
 import (
@@ -11,7 +12,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// Cluster is what planning needs to accept VirtualServers of namespace shop.
+// Cluster returns the objects needed to accept VirtualServers in the namespace shop, followed by
+// more.
 func Cluster(more ...client.Object) []client.Object {
 	return append([]client.Object{
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
@@ -28,7 +30,7 @@ func Cluster(more ...client.Object) []client.Object {
 	}, more...)
 }
 
-// Server makes a VirtualServer of the namespace shop with one real server.
+// Server returns a VirtualServer in the namespace shop with one real server.
 func Server(name string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
 	return &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)},
@@ -40,23 +42,23 @@ func Server(name string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
 	}
 }
 
-// Selecting makes a VirtualServer that selects pods by the label app.
-func Selecting(name, app string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
+// WithSelector returns a VirtualServer that selects pods by the label app.
+func WithSelector(name, app string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
 	vs := Server(name, vips...)
 	vs.Spec.RealServers = nil
 	vs.Spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}
 	return vs
 }
 
-// Naming makes a VirtualServer that names a Service.
-func Naming(name, service string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
+// WithService returns a VirtualServer that refers to a Service.
+func WithService(name, service string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
 	vs := Server(name, vips...)
 	vs.Spec.RealServers = nil
 	vs.Spec.ServiceName = service
 	return vs
 }
 
-// Pod makes one that runs and is ready, with the label app.
+// Pod returns a running, ready pod with the label app.
 func Pod(name, app, node, ip string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
@@ -71,7 +73,7 @@ func Pod(name, app, node, ip string) *corev1.Pod {
 	}
 }
 
-// Slice makes an EndpointSlice of a Service.
+// Slice returns an EndpointSlice of a Service.
 func Slice(name, service string, endpoints ...discoveryv1.Endpoint) *discoveryv1.EndpointSlice {
 	return &discoveryv1.EndpointSlice{
 		ObjectMeta: metav1.ObjectMeta{
@@ -83,7 +85,7 @@ func Slice(name, service string, endpoints ...discoveryv1.Endpoint) *discoveryv1
 	}
 }
 
-// EndpointOf returns the endpoint that a pod is.
+// EndpointOf returns an endpoint that refers to a pod.
 func EndpointOf(pod *corev1.Pod) discoveryv1.Endpoint {
 	return discoveryv1.Endpoint{
 		Addresses: []string{pod.Status.PodIP}, NodeName: &pod.Spec.NodeName, Zone: new("a"),
@@ -91,7 +93,7 @@ func EndpointOf(pod *corev1.Pod) discoveryv1.Endpoint {
 	}
 }
 
-// Agent makes what the agent of a node says of pods.
+// Agent returns the RealServerNode of a node.
 func Agent(node string, pods ...v1alpha1.PreparedPod) *v1alpha1.RealServerNode {
 	return &v1alpha1.RealServerNode{
 		ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.RealServerNodeSpec{NodeName: node},
@@ -99,12 +101,13 @@ func Agent(node string, pods ...v1alpha1.PreparedPod) *v1alpha1.RealServerNode {
 	}
 }
 
-// PreparedWith says that a pod has VIPs.
+// PreparedWith returns an agent's report that a pod has the VIPs.
 func PreparedWith(pod *corev1.Pod, vips ...string) v1alpha1.PreparedPod {
 	return v1alpha1.PreparedPod{UID: string(pod.UID), Name: pod.Name, Sandbox: "s1", PodAddresses: []string{pod.Status.PodIP}, Addresses: vips}
 }
 
-// Director makes one whose condition Ready has that status, or is not there.
+// Director returns a Director whose Ready condition has the given status, or is absent if that is
+// empty.
 func Director(name, pool, address, address6 string, ready metav1.ConditionStatus) *v1alpha1.Director {
 	d := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.DirectorSpec{DirectorPoolName: pool}}
 	d.Status.Address, d.Status.IPv6Address = address, address6

@@ -16,15 +16,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Reader reads objects from memory as a cache does that makes no copies. It is much faster
-// than a Client.
+// Reader reads objects from memory without copying them, like a cache. It is much faster than
+// Client.
 type Reader struct {
-	// fields are the indexes by which objects are read, by their kinds.
+	// fields holds the field indexes opts each kind.
 	fields  map[reflect.Type]map[string]client.IndexerFunc
 	objects map[reflect.Type]map[types.NamespacedName]client.Object
 }
 
-// NewReader returns a Reader of the objects. Indexes is that of Client.
+// NewReader returns a Reader of the objects. See Client for indexes.
 func NewReader(indexes func(index func(client.Object, map[string]client.IndexerFunc)), objects ...client.Object) *Reader {
 	r := &Reader{fields: map[reflect.Type]map[string]client.IndexerFunc{}, objects: map[reflect.Type]map[types.NamespacedName]client.Object{}}
 	indexes(func(object client.Object, by map[string]client.IndexerFunc) { r.fields[reflect.TypeOf(object)] = by })
@@ -34,7 +34,7 @@ func NewReader(indexes func(index func(client.Object, map[string]client.IndexerF
 	return r
 }
 
-// Set adds an object, or exchanges it.
+// Set adds or replaces an object.
 func (r *Reader) Set(object client.Object) {
 	kind := reflect.TypeOf(object)
 	if r.objects[kind] == nil {
@@ -43,7 +43,7 @@ func (r *Reader) Set(object client.Object) {
 	r.objects[kind][client.ObjectKeyFromObject(object)] = object
 }
 
-// Delete takes an object out.
+// Delete removes an object.
 func (r *Reader) Delete(object client.Object) {
 	delete(r.objects[reflect.TypeOf(object)], client.ObjectKeyFromObject(object))
 }
@@ -60,8 +60,8 @@ func (r *Reader) Get(_ context.Context, key client.ObjectKey, into client.Object
 
 // List implements client.Reader.
 func (r *Reader) List(_ context.Context, into client.ObjectList, options ...client.ListOption) error {
-	var of client.ListOptions
-	of.ApplyOptions(options)
+	var opts client.ListOptions
+	opts.ApplyOptions(options)
 	items, err := meta.GetItemsPtr(into)
 	if err != nil {
 		return fmt.Errorf("listing: %w", err)
@@ -69,24 +69,24 @@ func (r *Reader) List(_ context.Context, into client.ObjectList, options ...clie
 	kind := reflect.PointerTo(reflect.TypeOf(items).Elem().Elem())
 	var found []runtime.Object
 	for _, object := range r.objects[kind] {
-		if r.matches(kind, object, &of) {
+		if r.matches(kind, object, &opts) {
 			found = append(found, object)
 		}
 	}
 	return meta.SetList(into, found)
 }
 
-func (r *Reader) matches(kind reflect.Type, object client.Object, of *client.ListOptions) bool {
-	if of.Namespace != "" && object.GetNamespace() != of.Namespace ||
-		of.LabelSelector != nil && !of.LabelSelector.Matches(labels.Set(object.GetLabels())) {
+func (r *Reader) matches(kind reflect.Type, object client.Object, opts *client.ListOptions) bool {
+	if opts.Namespace != "" && object.GetNamespace() != opts.Namespace ||
+		opts.LabelSelector != nil && !opts.LabelSelector.Matches(labels.Set(object.GetLabels())) {
 		return false
 	}
-	if of.FieldSelector == nil {
+	if opts.FieldSelector == nil {
 		return true
 	}
-	for _, by := range of.FieldSelector.Requirements() {
-		index, known := r.fields[kind][by.Field]
-		if !known {
+	for _, by := range opts.FieldSelector.Requirements() {
+		index, ok := r.fields[kind][by.Field]
+		if !ok {
 			panic(fmt.Sprintf("%s is not indexed by %s, but by %v", kind, by.Field, slices.Collect(maps.Keys(r.fields[kind]))))
 		}
 		if !slices.Contains(index(object), by.Value) {

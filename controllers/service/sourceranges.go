@@ -13,11 +13,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// reasonSourceRanges: loadBalancerSourceRanges cannot be read.
+// reasonSourceRanges means that loadBalancerSourceRanges is invalid.
 const reasonSourceRanges = "SourceRangesInvalid"
 
-// clientsOf returns the networks from which clients may connect to a Service, or none if all may.
-func clientsOf(service *corev1.Service) ([]netip.Prefix, error) {
+// allowedClients returns the networks from which clients may connect to a Service. An empty result
+// allows all.
+func allowedClients(service *corev1.Service) ([]netip.Prefix, error) {
 	texts := service.Spec.LoadBalancerSourceRanges
 	if len(texts) == 0 {
 		texts = strings.SplitN(service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey], ",", maxRangeEntries+1)
@@ -33,7 +34,7 @@ func clientsOf(service *corev1.Service) ([]netip.Prefix, error) {
 		}
 		network, err := netip.ParsePrefix(text)
 		if err != nil {
-			return nil, fmt.Errorf("%.64q is no network", text)
+			return nil, fmt.Errorf("%.64q is not a valid CIDR", text)
 		}
 		clients = append(clients, network.Masked())
 	}
@@ -98,10 +99,10 @@ func subtract(rest []netip.Prefix, network netip.Prefix, denied []netip.Prefix) 
 	return subtract(rest, netip.PrefixFrom(upper, bits+1), denied)
 }
 
-// sourceRanges returns the clients of a Service for one of its addresses. Everybody may connect to an
-// address whose family the Service does not name: kube-proxy does the same.
+// sourceRanges returns the allowed clients for one address of a Service. As in kube-proxy, all
+// clients may connect to an address whose family has no range.
 func sourceRanges(service *corev1.Service, addr netip.Addr) []v1alpha1.AddressRange {
-	clients, _ := clientsOf(service) // A Service that cannot be read has no VirtualServer.
+	clients, _ := allowedClients(service) // A Service with invalid ranges has no VirtualServer.
 	var ranges []v1alpha1.AddressRange
 	for _, network := range clients {
 		if network.Addr().Is4() != addr.Is4() {
@@ -115,11 +116,11 @@ func sourceRanges(service *corev1.Service, addr netip.Addr) []v1alpha1.AddressRa
 	return ranges
 }
 
-// refusesAll returns why the source ranges of a Service cannot be enforced on so many ports, or nil.
-// Such a Service is not forwarded at all, because it would be open to other clients.
-func refusesAll(service *corev1.Service, ports int) *ipam.Problem {
+// sourceRangeProblem returns why the source ranges of a Service cannot be enforced on that many
+// ports, or nil. Such a Service is not forwarded at all, because it would be open to other clients.
+func sourceRangeProblem(service *corev1.Service, ports int) *ipam.Problem {
 	const consequence = "so no client can connect"
-	if _, err := clientsOf(service); err != nil {
+	if _, err := allowedClients(service); err != nil {
 		problem := &ipam.Problem{Reason: reasonSourceRanges, Message: fmt.Sprintf("loadBalancerSourceRanges: %v, %s", err, consequence)}
 		if errors.Is(err, errTooManyRanges) {
 			problem.Reason = reasonTooLong
@@ -132,9 +133,9 @@ func refusesAll(service *corev1.Service, ports int) *ipam.Problem {
 	return nil
 }
 
-// tooManyRules describes how the source ranges of a Service times so many ports exceed their limit, or returns "".
+// tooManyRules describes how source ranges times ports exceed their limit, or returns "".
 func tooManyRules(service *corev1.Service, ports int) string {
-	clients, _ := clientsOf(service)
+	clients, _ := allowedClients(service)
 	if ranges := largestFamily(clients); ranges*ports > maxRangesTimesPorts {
 		return fmt.Sprintf("%d loadBalancerSourceRanges times %d ports exceed the limit of %d", ranges, ports, maxRangesTimesPorts)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -20,74 +21,106 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// needs returns the kinds that real servers of the VirtualServers are found by.
-func needs(servers []v1alpha1.VirtualServer) Kinds {
-	var needed Kinds
-	for i := range servers {
-		if servers[i].Spec.PodSelector != nil {
-			needed |= Pods | RealServerNodes
-		}
-		if len(plan.Services(&servers[i].Spec)) > 0 {
-			needed |= Pods | RealServerNodes | EndpointSlices
-		}
-		if servers[i].Labels[v1alpha1.LabelService] != "" {
-			needed |= AddressClaims
-		}
+// addTo adds to a snapshot the workloads that its VirtualServers depend on. If some of the required
+// kinds have not synced yet, it adds nothing and returns those.
+func (w *Workloads) addTo(ctx context.Context, s *plan.Snapshot) (missing Kinds, err error) {
+	required := requiredKinds(s.VirtualServers)
+	if missing = w.missing(required); missing != 0 {
+		return missing, nil
 	}
-	return needed
+	// AddressClaims are watched once any VirtualServer belongs to a Service, and then apply to all.
+	if w.missing(AddressClaims) == 0 {
+		s.AddressClaims, err = addressClaims(ctx, w.reader, s.VirtualServers)
+	}
+	if required == 0 || err != nil {
+		return 0, err
+	}
+	c := collector{reader: w.reader, pods: map[types.UID]plan.Pod{}, endpoints: map[types.NamespacedName][]plan.Endpoint{}}
+	return 0, c.collect(ctx, s)
 }
 
-// gathering collects what the real servers of one snapshot are found by.
-type gathering struct {
+func requiredKinds(servers []v1alpha1.VirtualServer) Kinds {
+	var required Kinds
+	for i := range servers {
+		if servers[i].Spec.PodSelector != nil {
+			required |= Pods | RealServerNodes
+		}
+		if len(plan.Services(&servers[i].Spec)) > 0 {
+			required |= Pods | RealServerNodes | EndpointSlices
+		}
+		if servers[i].Labels[v1alpha1.LabelService] != "" {
+			required |= AddressClaims
+		}
+	}
+	return required
+}
+
+// addressClaims reads the AddressClaim of each VIP. The value is nil for a VIP without one.
+func addressClaims(ctx context.Context, reader client.Reader, servers []v1alpha1.VirtualServer) (map[netip.Addr]*v1alpha1.AddressClaimSpec, error) {
+	claims := map[netip.Addr]*v1alpha1.AddressClaimSpec{}
+	for i := range servers {
+		for _, key := range plan.Keys(&servers[i]) {
+			if _, done := claims[key.Addr]; done {
+				continue
+			}
+			var claim v1alpha1.AddressClaim
+			switch err := reader.Get(ctx, types.NamespacedName{Name: v1alpha1.AddressClaimName(key.Addr)}, &claim); {
+			case apierrors.IsNotFound(err):
+				claims[key.Addr] = nil
+			case err != nil:
+				return nil, fmt.Errorf("reading the AddressClaim of %s: %w", key.Addr, err)
+			default:
+				claims[key.Addr] = &claim.Spec
+			}
+		}
+	}
+	return claims, nil
+}
+
+// collector reads the pods and endpoints of one snapshot.
+type collector struct {
 	reader    client.Reader
 	pods      map[types.UID]plan.Pod
 	endpoints map[types.NamespacedName][]plan.Endpoint
 }
 
-// gather adds to a snapshot the pods and endpoints of its VirtualServers. All
-// kinds that they need must be there.
-func (w *Workloads) gather(ctx context.Context, s *plan.Snapshot) error {
-	g := gathering{reader: w.reader, pods: map[types.UID]plan.Pod{}, endpoints: map[types.NamespacedName][]plan.Endpoint{}}
+func (c *collector) collect(ctx context.Context, s *plan.Snapshot) error {
 	for i := range s.VirtualServers {
 		vs := &s.VirtualServers[i]
-		if err := g.selected(ctx, vs); err != nil {
+		if err := c.addSelected(ctx, vs); err != nil {
 			return err
 		}
 		for _, name := range plan.Services(&vs.Spec) {
-			if err := g.ofService(ctx, types.NamespacedName{Namespace: vs.Namespace, Name: name}); err != nil {
+			if err := c.addService(ctx, types.NamespacedName{Namespace: vs.Namespace, Name: name}); err != nil {
 				return err
 			}
 		}
 	}
-	for _, pod := range g.pods {
-		s.Pods = append(s.Pods, pod)
-	}
-	slices.SortFunc(s.Pods, func(a, b plan.Pod) int {
+	s.Pods = slices.SortedFunc(maps.Values(c.pods), func(a, b plan.Pod) int {
 		return cmp.Or(cmp.Compare(a.Name.String(), b.Name.String()), cmp.Compare(a.UID, b.UID))
 	})
-	s.Endpoints = g.endpoints
+	s.Endpoints = c.endpoints
 	var err error
-	s.Prepared, err = g.prepared(ctx, s.Pods)
+	s.Prepared, err = c.prepared(ctx, s.Pods)
 	return err
 }
 
-// selected adds the pods that a VirtualServer selects.
-func (g *gathering) selected(ctx context.Context, vs *v1alpha1.VirtualServer) error {
+func (c *collector) addSelected(ctx context.Context, vs *v1alpha1.VirtualServer) error {
 	if vs.Spec.PodSelector == nil {
 		return nil
 	}
 	var list corev1.PodList
-	if err := g.reader.List(ctx, &list, client.InNamespace(vs.Namespace), client.MatchingLabelsSelector{Selector: selectorOf(vs)}); err != nil {
+	if err := c.reader.List(ctx, &list, client.InNamespace(vs.Namespace), client.MatchingLabelsSelector{Selector: selectorOf(vs)}); err != nil {
 		return fmt.Errorf("listing the pods that VirtualServer %s/%s selects: %w", vs.Namespace, vs.Name, err)
 	}
 	for i := range list.Items {
-		g.pods[list.Items[i].UID] = PlanPod(&list.Items[i])
+		c.pods[list.Items[i].UID] = PlanPod(&list.Items[i])
 	}
 	return nil
 }
 
-// selectorOf returns what a VirtualServer's podSelector matches: nothing if there
-// is none, or if it cannot be understood, which the plan refuses.
+// selectorOf returns the podSelector of a VirtualServer. An absent selector matches nothing, and so
+// does an invalid one, which admission rejects.
 func selectorOf(vs *v1alpha1.VirtualServer) labels.Selector {
 	selector, err := metav1.LabelSelectorAsSelector(vs.Spec.PodSelector)
 	if err != nil {
@@ -96,69 +129,57 @@ func selectorOf(vs *v1alpha1.VirtualServer) labels.Selector {
 	return selector
 }
 
-// ofService adds the endpoints of a Service that a VirtualServer names, and the
-// pods that they say they are.
-func (g *gathering) ofService(ctx context.Context, service types.NamespacedName) error {
-	if _, known := g.endpoints[service]; known {
+// addService adds the endpoints of a Service and the pods that they refer to.
+func (c *collector) addService(ctx context.Context, service types.NamespacedName) error {
+	if _, done := c.endpoints[service]; done {
 		return nil
 	}
 	var list discoveryv1.EndpointSliceList
-	if err := g.reader.List(ctx, &list, client.InNamespace(service.Namespace), client.MatchingFields{sliceServiceIndex: service.Name}); err != nil {
+	if err := c.reader.List(ctx, &list, client.InNamespace(service.Namespace), client.MatchingFields{sliceServiceIndex: service.Name}); err != nil {
 		return fmt.Errorf("listing the EndpointSlices of Service %s: %w", service, err)
 	}
 	slices.SortFunc(list.Items, func(a, b discoveryv1.EndpointSlice) int { return cmp.Compare(a.Name, b.Name) })
-	g.endpoints[service] = nil
+	c.endpoints[service] = nil
 	for i := range list.Items {
-		g.endpoints[service] = append(g.endpoints[service], PlanEndpoints(&list.Items[i])...)
-		if err := g.named(ctx, &list.Items[i]); err != nil {
+		c.endpoints[service] = append(c.endpoints[service], PlanEndpoints(&list.Items[i])...)
+		if err := c.addReferencedPods(ctx, &list.Items[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// HoldersOf returns the Services that have the address of a claim.
-func HoldersOf(claim *v1alpha1.AddressClaim) []types.NamespacedName {
-	var names []types.NamespacedName
-	for _, holder := range claim.Spec.Holders {
-		names = append(names, types.NamespacedName{Namespace: holder.Namespace, Name: holder.Service})
-	}
-	return names
-}
-
-// named adds the pods that a slice's endpoints say they are.
-func (g *gathering) named(ctx context.Context, slice *discoveryv1.EndpointSlice) error {
+func (c *collector) addReferencedPods(ctx context.Context, slice *discoveryv1.EndpointSlice) error {
 	for _, endpoint := range slice.Endpoints {
 		ref := podOf(endpoint)
-		if _, known := g.pods[ref.UID]; known || ref.Name == "" {
+		if _, done := c.pods[ref.UID]; done || ref.Name == "" {
 			continue
 		}
 		var pod corev1.Pod
-		err := g.reader.Get(ctx, types.NamespacedName{Namespace: slice.Namespace, Name: ref.Name}, &pod)
+		err := c.reader.Get(ctx, types.NamespacedName{Namespace: slice.Namespace, Name: ref.Name}, &pod)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
 		if err != nil {
 			return fmt.Errorf("reading pod %s/%s: %w", slice.Namespace, ref.Name, err)
 		}
-		// It may be one of the same name that came later; the plan looks at the UID.
-		g.pods[pod.UID] = PlanPod(&pod)
+		// This may be a newer pod of the same name. The plan compares UIDs.
+		c.pods[pod.UID] = PlanPod(&pod)
 	}
 	return nil
 }
 
-// prepared returns what the agents say of pods of their own nodes. No agent is
-// believed about others'.
-func (g *gathering) prepared(ctx context.Context, of []plan.Pod) (map[types.UID]plan.Preparation, error) {
+// prepared returns the agents' reports on pods. An agent is trusted only for its own node's pods.
+func (c *collector) prepared(ctx context.Context, pods []plan.Pod) (map[types.UID]plan.Preparation, error) {
 	byNode := map[string]map[types.UID]plan.Preparation{}
 	all := map[types.UID]plan.Preparation{}
-	for _, pod := range of {
+	for _, pod := range pods {
 		if pod.Node == "" {
 			continue
 		}
-		if _, known := byNode[pod.Node]; !known {
+		if _, done := byNode[pod.Node]; !done {
 			var node v1alpha1.RealServerNode
-			if err := g.reader.Get(ctx, types.NamespacedName{Name: pod.Node}, &node); client.IgnoreNotFound(err) != nil {
+			if err := c.reader.Get(ctx, types.NamespacedName{Name: pod.Node}, &node); client.IgnoreNotFound(err) != nil {
 				return nil, fmt.Errorf("reading RealServerNode %s: %w", pod.Node, err)
 			}
 			byNode[pod.Node] = preparations(&node)
@@ -170,7 +191,7 @@ func (g *gathering) prepared(ctx context.Context, of []plan.Pod) (map[types.UID]
 	return all, nil
 }
 
-// PlanPod returns what plans depend on of a pod.
+// PlanPod converts a pod to the form that plans use.
 func PlanPod(pod *corev1.Pod) plan.Pod {
 	p := plan.Pod{
 		Name: client.ObjectKeyFromObject(pod), UID: pod.UID, Node: pod.Spec.NodeName, Labels: pod.Labels,
@@ -197,8 +218,8 @@ func PlanPod(pod *corev1.Pod) plan.Pod {
 	return p
 }
 
-// PlanEndpoints returns the endpoints of a slice, one for each: further addresses of
-// an endpoint have no meaning that is defined (discovery.k8s.io/v1).
+// PlanEndpoints converts the endpoints of a slice to the form that plans use. It takes the first
+// address of each, because discovery.k8s.io/v1 defines no meaning for the others.
 func PlanEndpoints(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
 	ports := planPorts(slice.Ports)
 	var all []plan.Endpoint
@@ -207,7 +228,7 @@ func PlanEndpoints(slice *discoveryv1.EndpointSlice) []plan.Endpoint {
 			continue
 		}
 		addr, err := netip.ParseAddr(endpoint.Addresses[0])
-		if err != nil { // a name, in a slice of address type FQDN
+		if err != nil { // The slice has the address type FQDN.
 			continue
 		}
 		conditions := endpoint.Conditions
@@ -248,17 +269,20 @@ func planPorts(ports []discoveryv1.EndpointPort) []plan.EndpointPort {
 	return all
 }
 
-// preparations returns what a node's agent says of each pod.
+// preparations returns an agent's report on each pod. The node may be nil.
 func preparations(node *v1alpha1.RealServerNode) map[types.UID]plan.Preparation {
+	if node == nil {
+		return nil
+	}
 	all := make(map[types.UID]plan.Preparation, len(node.Status.Pods))
 	for _, pod := range node.Status.Pods {
-		all[types.UID(pod.UID)] = plan.Preparation{PodAddresses: parsed(pod.PodAddresses), VIPs: parsed(pod.Addresses), Reason: pod.Reason}
+		all[types.UID(pod.UID)] = plan.Preparation{PodAddresses: parseAddrs(pod.PodAddresses), VIPs: parseAddrs(pod.Addresses), Reason: pod.Reason}
 	}
 	return all
 }
 
-// parsed returns the texts that are addresses.
-func parsed(texts []string) []netip.Addr {
+// parseAddrs skips the texts that are not IP addresses.
+func parseAddrs(texts []string) []netip.Addr {
 	var addrs []netip.Addr
 	for _, text := range texts {
 		if addr, err := netip.ParseAddr(text); err == nil {

@@ -27,10 +27,10 @@ func endpoints(addr string, pod bool) *discoveryv1.EndpointSlice {
 	return slice
 }
 
-// wantMethod wants that directors serve the Service web in a way, and that kube-proxy knows.
-func (s *setting) wantMethod(method v1alpha1.ForwardingMethod, mode corev1.LoadBalancerIPMode) {
+// wantMethod checks the forwarding method and the ipMode of the Service web.
+func (s *fixture) wantMethod(method v1alpha1.ForwardingMethod, mode corev1.LoadBalancerIPMode) {
 	s.t.Helper()
-	s.work("web")
+	s.settle("web")
 	s.want("web", "192.0.2.1")
 	if got := s.servers()[0].Spec.ForwardingMethod; got != method {
 		s.t.Errorf("the method is %q, want %q", got, method)
@@ -40,19 +40,18 @@ func (s *setting) wantMethod(method v1alpha1.ForwardingMethod, mode corev1.LoadB
 	}
 }
 
-// TestEndpointsThatAreNoPodsAreLeftToTheClustersProxy, unless the Service says that they have the VIP.
-func TestEndpointsThatAreNoPodsAreLeftToTheClustersProxy(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestNonPodEndpointsUseClusterProxy(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	slice := endpoints("198.51.100.9", false)
 	s.create(web("web"), slice)
 	s.wantMethod(v1alpha1.ForwardingMethodClusterProxy, corev1.LoadBalancerIPModeVIP)
 	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 	ready := meta.FindStatusCondition(s.service("web").Status.Conditions, v1alpha1.ConditionAddressReady)
-	if !strings.Contains(ready.Message, "198.51.100.9 is no pod") {
-		t.Errorf("the condition says %q", ready.Message)
+	if !strings.Contains(ready.Message, "198.51.100.9 is not a pod") {
+		t.Errorf("message = %q", ready.Message)
 	}
 
-	// Hosts that have the VIP can be reached without it.
+	// Hosts that have the VIP can be reached by direct routing.
 	service := s.service("web")
 	metav1.SetMetaDataAnnotation(&service.ObjectMeta, v1alpha1.AnnotationForwardingMethod, "DR")
 	if err := s.api.Update(t.Context(), service); err != nil {
@@ -61,16 +60,15 @@ func TestEndpointsThatAreNoPodsAreLeftToTheClustersProxy(t *testing.T) {
 	s.wantMethod(v1alpha1.ForwardingMethodDR, corev1.LoadBalancerIPModeProxy)
 }
 
-// TestPodsThatDirectorsCannotFindAreLeftToTheClustersProxy has hand-written EndpointSlices that
-// kube-proxy accepts.
-func TestPodsThatDirectorsCannotFindAreLeftToTheClustersProxy(t *testing.T) {
+// kube-proxy accepts these hand-written EndpointSlices.
+func TestUnresolvablePodsUseClusterProxy(t *testing.T) {
 	for name, pod := range map[string]*corev1.ObjectReference{
 		"without a UID":        {Kind: "Pod", Namespace: "shop", Name: "web"},
 		"without a name":       {Kind: "Pod", UID: "1"},
 		"in another namespace": {Kind: "Pod", Namespace: "blog", Name: "web", UID: "1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, slice := newSetting(t, "192.0.2.0/24"), endpoints("10.244.1.7", true)
+			s, slice := newFixture(t, "192.0.2.0/24"), endpoints("10.244.1.7", true)
 			slice.Endpoints[0].TargetRef = pod
 			s.create(web("web"), slice)
 			s.wantMethod(v1alpha1.ForwardingMethodClusterProxy, corev1.LoadBalancerIPModeVIP)
@@ -78,8 +76,8 @@ func TestPodsThatDirectorsCannotFindAreLeftToTheClustersProxy(t *testing.T) {
 	}
 }
 
-func TestServicesOfPodsAreLeftToTheClustersProxy(t *testing.T) {
-	asks := func(text string) func(*corev1.Service) {
+func TestForwardingMethodForPods(t *testing.T) {
+	withMethod := func(text string) func(*corev1.Service) {
 		return func(s *corev1.Service) { s.Annotations[v1alpha1.AnnotationForwardingMethod] = text }
 	}
 	const none, proxy = v1alpha1.ForwardingMethod(""), v1alpha1.ForwardingMethodClusterProxy
@@ -89,14 +87,14 @@ func TestServicesOfPodsAreLeftToTheClustersProxy(t *testing.T) {
 		want    v1alpha1.ForwardingMethod
 		reason  string
 	}{
-		"never":                           {service: web("web", policyLocal), reason: v1alpha1.ReasonAnnounced},
-		"if they ask for it":              {service: web("web", asks(" clusterproxy")), want: proxy, reason: v1alpha1.ReasonAnnounced},
-		"not for another word":            {service: web("web", asks("NAT")), want: none, reason: v1alpha1.ReasonInvalid},
-		"if Cilium hides their answers":   {service: web("web"), cilium: map[string]string{"install-no-conntrack-iptables-rules": "true"}, want: proxy, reason: v1alpha1.ReasonAnnounced},
-		"and warned of where it is Local": {service: web("web", asks("ClusterProxy"), policyLocal), want: proxy, reason: reasonLocalOnly},
+		"default":                          {service: web("web", policyLocal), reason: v1alpha1.ReasonAnnounced},
+		"on request":                       {service: web("web", withMethod(" clusterproxy")), want: proxy, reason: v1alpha1.ReasonAnnounced},
+		"invalid annotation":               {service: web("web", withMethod("NAT")), want: none, reason: v1alpha1.ReasonInvalid},
+		"Cilium hides the replies":         {service: web("web"), cilium: map[string]string{"install-no-conntrack-iptables-rules": "true"}, want: proxy, reason: v1alpha1.ReasonAnnounced},
+		"with externalTrafficPolicy Local": {service: web("web", withMethod("ClusterProxy"), policyLocal), want: proxy, reason: reasonLocalOnly},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSetting(t, "192.0.2.0/24")
+			s := newFixture(t, "192.0.2.0/24")
 			s.create(tc.service, endpoints("10.244.1.7", true))
 			if tc.cilium != nil {
 				s.create(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name}, Data: tc.cilium})
@@ -114,15 +112,15 @@ func TestServicesOfPodsAreLeftToTheClustersProxy(t *testing.T) {
 	}
 }
 
-// TestOnlyEndpointsThatAreNoPodsMatter: pods come and go all the time.
-func TestOnlyEndpointsThatAreNoPodsMatter(t *testing.T) {
+// Pods change constantly, and must not cause a reconcile each.
+func TestOnlyNonPodEndpointsRequeue(t *testing.T) {
 	if names := endpointsChanged(endpoints("10.244.1.7", true), endpoints("10.244.1.8", true)); len(names) > 0 {
-		t.Errorf("%v are looked at for a pod", names)
+		t.Errorf("a pod change queued %v", names)
 	}
 	want := types.NamespacedName{Namespace: "shop", Name: "web"}
 	for _, after := range []*discoveryv1.EndpointSlice{nil, endpoints("10.244.1.7", true)} {
 		if names := endpointsChanged(endpoints("198.51.100.9", false), after); !slices.Contains(names, want) {
-			t.Errorf("%v are looked at when an endpoint that is no pod goes", names)
+			t.Errorf("the removal of a non-pod endpoint queued %v", names)
 		}
 	}
 }

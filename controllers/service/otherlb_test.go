@@ -7,8 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-func TestTheFinalizerOfAnEarlierLoadBalancerGoesWithOurServicesAlone(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestCleanupFinalizerIsRemovedOnlyFromManagedServices(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	both := []string{"example.com/backup", cleanupFinalizer}
 	held := func(s *corev1.Service) { s.Finalizers = both }
 	s.create(web("stays", held), web("ours", held),
@@ -17,13 +17,13 @@ func TestTheFinalizerOfAnEarlierLoadBalancerGoesWithOurServicesAlone(t *testing.
 			s.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "198.51.100.7"}}
 		}))
 	for name, want := range map[string][]string{"stays": both, "ours": both[:1], "class": both, "cloud": both} {
-		s.work(name)
+		s.settle(name)
 		if name != "stays" {
 			if err := s.api.Delete(t.Context(), web(name)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		s.work(name)
+		s.settle(name)
 		if diff := cmp.Diff(want, s.service(name).Finalizers); diff != "" {
 			t.Errorf("the finalizers of %s (-want +got):\n%s", name, diff)
 		}

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// answerTime is how long one answer may take.
-const answerTime = 3 * time.Second
+// connTimeout limits one connection, on both the client and the server.
+const connTimeout = 3 * time.Second
 
-// greeting is what a pod of the test answers.
+// greeting is the response of a server pod.
 const greeting = "lvs-operator test\n"
 
-// Answer greets each connection to an address until ctx ends.
-func Answer(ctx context.Context, address string) error {
+// Serve sends the greeting on each connection to an address, until ctx is canceled.
+func Serve(ctx context.Context, address string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
 		return fmt.Errorf("listening: %w", err)
@@ -31,25 +31,26 @@ func Answer(ctx context.Context, address string) error {
 		if err != nil {
 			return fmt.Errorf("accepting a connection: %w", err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(answerTime))
+		_ = conn.SetDeadline(time.Now().Add(connTimeout))
 		_, _ = io.WriteString(conn, greeting)
 		_ = conn.Close()
 	}
 }
 
-// Ask connects to all of these addresses until each has answered, or ctx ends. It returns, in order, those
-// that have not.
-func Ask(ctx context.Context, addresses []string) (missing []string) {
+// Probe connects to each address until it has answered or ctx is canceled. It returns the addresses
+// that have not answered, in their original order.
+func Probe(ctx context.Context, addresses []string) (missing []string) {
 	answered := make([]bool, len(addresses))
 	var all sync.WaitGroup
 	for i, address := range addresses {
 		all.Go(func() {
 			for !answered[i] && ctx.Err() == nil {
 				if answered[i] = answers(ctx, address); !answered[i] {
-					// What is refused is refused at once.
-					pause, done := context.WithTimeout(ctx, answerTime/10)
-					<-pause.Done()
-					done()
+					// A refused connection fails at once, so pause before the retry.
+					select {
+					case <-ctx.Done():
+					case <-time.After(connTimeout / 10):
+					}
 				}
 			}
 		})
@@ -63,9 +64,9 @@ func Ask(ctx context.Context, addresses []string) (missing []string) {
 	return missing
 }
 
-// answers says whether an address sends anything to who connects.
+// answers reports whether a connection to an address returns the greeting.
 func answers(ctx context.Context, address string) bool {
-	ctx, done := context.WithTimeout(ctx, answerTime)
+	ctx, done := context.WithTimeout(ctx, connTimeout)
 	defer done()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {

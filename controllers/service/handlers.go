@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
@@ -32,20 +31,20 @@ func (c *Controller) serviceChanged(before, after *corev1.Service) []types.Names
 		}
 		return c.planner.parse(service)
 	}
-	was, is := request(before), request(after)
-	if was != nil && is != nil && maps.Equal(before.Labels, after.Labels) {
-		if len(c.ledger.heldBy(name)) > 0 { // The manager's own writes must not cost a plan each.
-			was.Before, was.Current, was.Foreign = is.Before, is.Current, is.Foreign
+	oldRequest, newRequest := request(before), request(after)
+	if oldRequest != nil && newRequest != nil && maps.Equal(before.Labels, after.Labels) {
+		if len(c.claims.heldBy(name)) > 0 { // The manager's own writes must not each cause a new plan.
+			oldRequest.Previous, oldRequest.Current, oldRequest.Foreign = newRequest.Previous, newRequest.Current, newRequest.Foreign
 		}
-		if reflect.DeepEqual(was, is) {
+		if reflect.DeepEqual(oldRequest, newRequest) {
 			return names
 		}
 	}
-	if was != nil || is != nil {
+	if oldRequest != nil || newRequest != nil {
 		c.planner.invalidate()
 	}
-	if was != nil && was.Share != "" {
-		names = append(names, c.ledger.soleHolders(was.Share)...)
+	if oldRequest != nil && oldRequest.Share != "" {
+		names = append(names, c.claims.soleHolders(oldRequest.Share)...)
 	}
 	return names
 }
@@ -70,19 +69,19 @@ func (c *Controller) serverChanged(before, after *v1alpha1.VirtualServer) []type
 		return nil
 	}
 	// A Service may have been waiting for the name.
-	return slices.DeleteFunc(c.ledger.holders(), func(name types.NamespacedName) bool {
+	return slices.DeleteFunc(c.claims.holders(), func(name types.NamespacedName) bool {
 		return name.Namespace != vs.Namespace || !strings.HasPrefix(vs.Name, name.Name+"-")
 	})
 }
 
-// addsHolder reports whether a change of a claim is a Service taking the address, which leaves a plan valid.
+// addsHolder reports whether a Service has taken the address. Such a change leaves the plan valid.
 func addsHolder(before, after *v1alpha1.AddressClaim) bool {
 	return after != nil && (before == nil || len(after.Spec.Holders) > len(before.Spec.Holders))
 }
 
 // claimChanged includes the former holders: another manager may have released an address that this one counts on.
 func (c *Controller) claimChanged(before, after *v1alpha1.AddressClaim) []types.NamespacedName {
-	c.ledger.set(cmp.Or(after, before), after != nil)
+	c.claims.set(cmp.Or(after, before), after != nil)
 	if !addsHolder(before, after) {
 		c.planner.invalidate()
 	}
@@ -92,10 +91,10 @@ func (c *Controller) claimChanged(before, after *v1alpha1.AddressClaim) []types.
 		if claim == nil {
 			continue
 		}
-		names = append(names, snapshot.HoldersOf(claim)...)
 		for _, holder := range claim.Spec.Holders {
+			names = append(names, types.NamespacedName{Namespace: holder.Namespace, Name: holder.Service})
 			if !keys[holder.Share] {
-				keys[holder.Share], names = true, append(names, c.ledger.soleHolders(holder.Share)...)
+				keys[holder.Share], names = true, append(names, c.claims.soleHolders(holder.Share)...)
 			}
 		}
 	}
@@ -104,31 +103,26 @@ func (c *Controller) claimChanged(before, after *v1alpha1.AddressClaim) []types.
 
 // ciliumChanged requeues all Services with an address, except for a tenant's ConfigMap that has the name of Cilium's.
 func (c *Controller) ciliumChanged(ctx context.Context, object client.Object) []reconcile.Request {
-	if config, is := object.(*corev1.ConfigMap); is && !cilium.IsConfig(ctx, c.Client, config) {
+	if config, ok := object.(*corev1.ConfigMap); ok && !cilium.IsConfig(ctx, c.Client, config) {
 		return nil
 	}
 	var requests []reconcile.Request
-	for _, name := range c.ledger.holders() {
+	for _, name := range c.claims.holders() {
 		requests = append(requests, reconcile.Request{NamespacedName: name})
 	}
 	return requests
 }
 
-// readdress records the addresses of nodes.
-func readdress[T interface {
-	client.Object
-	comparable
-}](c *Controller) func(before, after T) []types.NamespacedName {
-	return func(before, after T) []types.NamespacedName {
-		reserved, networks := c.Cluster.Reserved(), c.Cluster.AllNetworks()
-		if none := *new(T); after != none {
-			c.Cluster.Set(context.Background(), after)
-		} else {
-			c.Cluster.Delete(context.Background(), before)
-		}
-		if !maps.Equal(reserved, c.Cluster.Reserved()) || !slices.Equal(networks, c.Cluster.AllNetworks()) {
-			c.planner.invalidate()
-		}
-		return nil
+// nodeChanged handles Nodes, Directors and RealServerNodes, which all report the addresses of a node.
+func (c *Controller) nodeChanged(before, after client.Object) []types.NamespacedName {
+	reserved, networks := c.Nodes.Reserved(), c.Nodes.AllNetworks()
+	if after != nil {
+		c.Nodes.Set(after)
+	} else {
+		c.Nodes.Delete(before)
 	}
+	if !maps.Equal(reserved, c.Nodes.Reserved()) || !slices.Equal(networks, c.Nodes.AllNetworks()) {
+		c.planner.invalidate()
+	}
+	return nil
 }

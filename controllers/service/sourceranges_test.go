@@ -11,14 +11,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestAServiceForSomeClientsIsForThemAlone as its VirtualServers say, also when they change.
-func TestAServiceForSomeClientsIsForThemAlone(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+func TestSourceRangesReachVirtualServer(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	for name, tc := range map[string]struct {
 		ranges, want []string
 		annotation   string
 	}{
-		"everybody":             {ranges: []string{"10.0.0.0/8", "0.0.0.0/0"}},
+		"all-clients":           {ranges: []string{"10.0.0.0/8", "0.0.0.0/0"}},
 		"two-networks":          {ranges: []string{"192.168.0.0/16", " 10.1.2.3/8 ", "10.0.0.0/8"}, want: []string{"10.0.0.0/8", "192.168.0.0/16"}},
 		"of-the-other-family":   {ranges: []string{"2001:db8::/32"}},
 		"by-the-old-annotation": {annotation: "10.0.0.0/8, 2001:db8::/32", want: []string{"10.0.0.0/8"}},
@@ -27,7 +26,7 @@ func TestAServiceForSomeClientsIsForThemAlone(t *testing.T) {
 			service := web(name, func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = tc.ranges })
 			service.Annotations[corev1.AnnotationLoadBalancerSourceRangesKey] = tc.annotation
 			s.create(service)
-			s.work(name)
+			s.settle(name)
 			if got := s.clients(name); !slices.Equal(got, tc.want) {
 				t.Errorf("clients %v, want %v", got, tc.want)
 			}
@@ -36,7 +35,7 @@ func TestAServiceForSomeClientsIsForThemAlone(t *testing.T) {
 			if err := s.api.Update(t.Context(), changed); err != nil {
 				t.Fatal(err)
 			}
-			s.work(name)
+			s.settle(name)
 			if got := s.clients(name); !slices.Equal(got, []string{"172.16.0.0/12"}) {
 				t.Errorf("clients %v after the change", got)
 			}
@@ -44,12 +43,12 @@ func TestAServiceForSomeClientsIsForThemAlone(t *testing.T) {
 	}
 }
 
-// clients are those that the VirtualServer of a Service is for.
-func (s *setting) clients(of string) []string {
+// clients returns the source ranges of a Service's VirtualServer.
+func (s *fixture) clients(name string) []string {
 	s.t.Helper()
-	servers := slices.DeleteFunc(s.servers(), func(vs v1alpha1.VirtualServer) bool { return vs.Labels[v1alpha1.LabelService] != of })
+	servers := slices.DeleteFunc(s.servers(), func(vs v1alpha1.VirtualServer) bool { return vs.Labels[v1alpha1.LabelService] != name })
 	if len(servers) != 1 {
-		s.t.Fatalf("%s has %d VirtualServers", of, len(servers))
+		s.t.Fatalf("%s has %d VirtualServers", name, len(servers))
 	}
 	var ranges []string
 	for _, clients := range servers[0].Spec.SourceRanges {
@@ -58,9 +57,9 @@ func (s *setting) clients(of string) []string {
 	return ranges
 }
 
-// TestAServiceWhoseClientsCannotBeToldIsServedToNobody rather than to everybody.
-func TestAServiceWhoseClientsCannotBeToldIsServedToNobody(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+// Such a Service must be closed to all clients, not open to all.
+func TestInvalidSourceRangesFailClosed(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	many := make([]string, maxRanges+1)
 	for i := range many {
 		many[i] = fmt.Sprintf("10.%d.%d.0/24", i/256, i%256)
@@ -69,7 +68,7 @@ func TestAServiceWhoseClientsCannotBeToldIsServedToNobody(t *testing.T) {
 		web("unreadable", func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = []string{"10.0.0.0/8", "the office"} }),
 		web("too-many", func(s *corev1.Service) { s.Spec.LoadBalancerSourceRanges = many }),
 	)
-	s.work("unreadable", "too-many")
+	s.settle("unreadable", "too-many")
 	s.wantCondition("unreadable", metav1.ConditionFalse, reasonSourceRanges)
 	s.wantCondition("too-many", metav1.ConditionFalse, reasonTooLong)
 	if servers := s.servers(); len(servers) != 0 {

@@ -26,14 +26,14 @@ func directorsWith(modes ...v1alpha1.KubeProxyMode) []client.Object {
 	return all
 }
 
-func (s *setting) patch(object client.Object, patch string) {
+func (s *fixture) patch(object client.Object, patch string) {
 	s.t.Helper()
 	if err := s.api.Patch(s.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func TestWhoServesInternalClients(t *testing.T) {
+func TestInternalClients(t *testing.T) {
 	const rules = v1alpha1.KubeProxyIPTables
 	replaced := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name}, Data: map[string]string{"kube-proxy-replacement": "true"},
@@ -53,7 +53,7 @@ func TestWhoServesInternalClients(t *testing.T) {
 		"directors with source ranges":      {web("web", policyLocal, forSome), directorsWith(rules), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSetting(t, "192.0.2.0/24")
+			s := newFixture(t, "192.0.2.0/24")
 			s.create(append(tc.others, tc.service)...)
 			mode, by := corev1.LoadBalancerIPModeProxy, v1alpha1.InternalClients("")
 			if tc.proxy {
@@ -67,11 +67,11 @@ func TestWhoServesInternalClients(t *testing.T) {
 	}
 }
 
-// TestTheModeFollowsEachEdit: the manager does not take its own changes for another load balancer's.
-func TestTheModeFollowsEachEdit(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
+// The manager must not mistake its own writes for those of another load balancer.
+func TestIPModeFollowsEachEdit(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
 	s.create(append(directorsWith(v1alpha1.KubeProxyIPTables), web("web"))...)
-	for range mostChanges {
+	for range maxOverwrites {
 		s.patch(web("web"), `{"spec":{"externalTrafficPolicy":"Cluster"}}`)
 		s.wantMethod("", corev1.LoadBalancerIPModeProxy)
 		s.patch(web("web"), `{"spec":{"externalTrafficPolicy":"Local"}}`)
@@ -81,10 +81,9 @@ func TestTheModeFollowsEachEdit(t *testing.T) {
 	s.wantMethod("", corev1.LoadBalancerIPModeProxy)
 }
 
-// TestTheSameModeOfAnotherLoadBalancerMakesNoServiceReady before a director announces its address.
-func TestTheSameModeOfAnotherLoadBalancerMakesNoServiceReady(t *testing.T) {
-	s := newSetting(t, "192.0.2.0/24")
-	s.waits = true
+func TestForeignEntryWithSameIPModeIsNotReady(t *testing.T) {
+	s := newFixture(t, "192.0.2.0/24")
+	s.paused = true
 	service := web("web", policyLocal)
 	s.create(append(directorsWith(v1alpha1.KubeProxyIPTables), service)...)
 	service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "192.0.2.1", IPMode: new(corev1.LoadBalancerIPModeVIP)}}
@@ -93,7 +92,7 @@ func TestTheSameModeOfAnotherLoadBalancerMakesNoServiceReady(t *testing.T) {
 	}
 	s.wantMethod("", corev1.LoadBalancerIPModeVIP)
 	s.wantCondition("web", metav1.ConditionFalse, v1alpha1.ReasonNotAnnounced)
-	s.waits = false
-	s.work("web")
+	s.paused = false
+	s.settle("web")
 	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 }

@@ -17,26 +17,27 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
 )
 
-// Nodes hand connections on to pods whose answers they see. What else a Service has is left to the cluster's
-// own proxy, as other load balancers do with all Services.
+// Nodes can forward connections only to pods whose replies they see. Any other Service is left to
+// the cluster's service proxy, as other load balancers do with all Services.
 
-// reasonLocalOnly: only directors on some nodes would answer for the Service.
+// reasonLocalOnly means that the Service works only while the active director's node has an
+// endpoint.
 const reasonLocalOnly = "TrafficPolicyLocal"
 
-// whyProxied says why directors leave the connections of a Service to the cluster's own proxy; empty if they
-// do not.
+// whyProxied returns why the connections of a Service are left to the cluster's service proxy, or
+// "".
 func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (string, error) {
-	if !c.isOurs(service) {
+	if !c.manages(service) {
 		return "", nil
 	}
 	method, _ := methodOf(service)
 	if method == v1alpha1.ForwardingMethodClusterProxy {
-		return "an annotation of the Service asks for it", nil
+		return "an annotation of the Service requests it", nil
 	}
 	if method != "" {
 		return "", nil
 	}
-	settings, err := c.ciliumSettings(ctx)
+	settings, err := cilium.Settings(ctx, c.Client)
 	if err != nil {
 		return "", err
 	}
@@ -48,21 +49,16 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 		return "", fmt.Errorf("listing the endpoints of Service %s/%s: %w", service.Namespace, service.Name, err)
 	}
 	for i := range all.Items {
-		if others := withoutPods(&all.Items[i]); len(others) > 0 {
-			return fmt.Sprintf("its endpoint %s is no pod of its namespace", others[0]), nil
+		if others := nonPodEndpoints(&all.Items[i]); len(others) > 0 {
+			return fmt.Sprintf("its endpoint %s is not a pod in its namespace", others[0]), nil
 		}
 	}
 	return "", nil
 }
 
-// ciliumSettings returns how Cilium is set up; nothing in a cluster without it.
-func (c *Controller) ciliumSettings(ctx context.Context) (map[string]string, error) {
-	return cilium.Settings(ctx, c.Client)
-}
-
-// withoutPods lists, in order, the endpoints of a slice that directors cannot match to a pod. They
-// find a pod by its UID, and only in the Service's namespace.
-func withoutPods(slice *discoveryv1.EndpointSlice) []netip.Addr {
+// nonPodEndpoints returns the sorted addresses of the endpoints that directors cannot match to a
+// pod. They find a pod by its UID, and only in the Service's namespace.
+func nonPodEndpoints(slice *discoveryv1.EndpointSlice) []netip.Addr {
 	var addrs []netip.Addr
 	if slice == nil {
 		return nil
@@ -79,9 +75,9 @@ func withoutPods(slice *discoveryv1.EndpointSlice) []netip.Addr {
 	return addrs
 }
 
-// endpointsChanged names the Service of an EndpointSlice if other endpoints than pods have come or gone.
+// endpointsChanged returns the Service of an EndpointSlice if its non-pod endpoints have changed.
 func endpointsChanged(before, after *discoveryv1.EndpointSlice) []types.NamespacedName {
-	if slices.Equal(withoutPods(before), withoutPods(after)) {
+	if slices.Equal(nonPodEndpoints(before), nonPodEndpoints(after)) {
 		return nil
 	}
 	var names []types.NamespacedName
@@ -93,9 +89,9 @@ func endpointsChanged(before, after *discoveryv1.EndpointSlice) []types.Namespac
 	return names
 }
 
-// methodOf reads the forwarding method that a Service asks for, empty if it asks for none, and says whether
-// there is such a one.
-func methodOf(service *corev1.Service) (method v1alpha1.ForwardingMethod, is bool) {
+// methodOf returns the forwarding method that a Service requests, or "", and whether the annotation
+// is valid or absent.
+func methodOf(service *corev1.Service) (method v1alpha1.ForwardingMethod, valid bool) {
 	text := strings.TrimSpace(service.Annotations[v1alpha1.AnnotationForwardingMethod])
 	for _, method := range methods {
 		if strings.EqualFold(text, string(method)) {
@@ -107,16 +103,16 @@ func methodOf(service *corev1.Service) (method v1alpha1.ForwardingMethod, is boo
 
 var methods = []v1alpha1.ForwardingMethod{v1alpha1.ForwardingMethodDR, v1alpha1.ForwardingMethodNode, v1alpha1.ForwardingMethodClusterProxy}
 
-// misdelivery says what of a Service keeps connections from some of its endpoints.
-func (of *objects) misdelivery() []ipam.Problem {
-	_, is := methodOf(of.service)
+// forwardingProblems returns the problems with the forwarding method of a Service.
+func (view *serviceView) forwardingProblems() []ipam.Problem {
+	_, valid := methodOf(view.service)
 	switch {
-	case !is:
+	case !valid:
 		return []ipam.Problem{{Reason: v1alpha1.ReasonInvalid, Message: fmt.Sprintf(
-			"the annotation %s is %q, and can be DR, Node or ClusterProxy", v1alpha1.AnnotationForwardingMethod, of.service.Annotations[v1alpha1.AnnotationForwardingMethod])}}
-	case of.proxied != "" && of.service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
-		return []ipam.Problem{{Reason: reasonLocalOnly, Message: "connections are left to the cluster's own proxy, since " + of.proxied +
-			"; with externalTrafficPolicy Local it answers only where an endpoint is on the director's node: set Cluster"}}
+			"the annotation %s is %q, but must be DR, Node or ClusterProxy", v1alpha1.AnnotationForwardingMethod, view.service.Annotations[v1alpha1.AnnotationForwardingMethod])}}
+	case view.proxyReason != "" && view.service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
+		return []ipam.Problem{{Reason: reasonLocalOnly, Message: "connections are left to the cluster's service proxy because " + view.proxyReason +
+			"; with externalTrafficPolicy Local, that works only while the active director's node has an endpoint: use Cluster"}}
 	default:
 		return nil
 	}

@@ -1,0 +1,88 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/cilium"
+)
+
+// A pod that reaches a VIP through a director is masqueraded by its network plugin, but
+// externalTrafficPolicy Local promises to preserve the pod's address, as kube-proxy does. So
+// kube-proxy handles the internal clients of such a Service, wherever it can know the VIP without
+// affecting external clients.
+
+// ipMode returns VIP if the cluster's service proxy must handle an address, and Proxy if it must
+// ignore it.
+func (view *serviceView) ipMode(addr netip.Addr) corev1.LoadBalancerIPMode {
+	vs := view.servers[addr]
+	if vs != nil && (vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy || vs.Spec.InternalClients == v1alpha1.InternalClientsClusterProxy) {
+		return corev1.LoadBalancerIPModeVIP
+	}
+	return corev1.LoadBalancerIPModeProxy
+}
+
+// internalProxyPools returns the pools in which kube-proxy must handle the internal clients of a
+// Service.
+func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Service) (map[string]bool, error) {
+	proxyPools := map[string]bool{}
+	method, _ := methodOf(service)
+	// With source ranges, kube-proxy drops the packets that directors relay after a takeover.
+	clients, _ := allowedClients(service)
+	if !c.manages(service) || service.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal || method != "" || len(clients) > 0 {
+		return proxyPools, nil
+	}
+	settings, err := cilium.Settings(ctx, c.Client)
+	if err != nil || cilium.ReplacesProxy(settings) {
+		return proxyPools, err
+	}
+	var directors v1alpha1.DirectorList
+	var pools v1alpha1.DirectorPoolList
+	for _, list := range []client.ObjectList{&directors, &pools} {
+		if err := c.Client.List(ctx, list); err != nil {
+			return nil, fmt.Errorf("reading the mode of kube-proxy: %w", err)
+		}
+	}
+	if kubeProxyUsesRules(directors.Items) {
+		for i := range pools.Items {
+			// The guard keeps external clients away from kube-proxy.
+			proxyPools[pools.Items[i].Name] = pools.Items[i].Spec.Guard != v1alpha1.GuardDisabled
+		}
+	}
+	return proxyPools, nil
+}
+
+// kubeProxyUsesRules reports whether directors have found kube-proxy, and none has found it in ipvs
+// mode. That mode assigns the VIP to all nodes, which then answer ARP for it.
+func kubeProxyUsesRules(directors []v1alpha1.Director) bool {
+	found := false
+	for i := range directors {
+		mode := directors[i].Status.KubeProxyMode
+		if mode == v1alpha1.KubeProxyIPVS {
+			return false
+		}
+		found = found || mode != ""
+	}
+	return found
+}
+
+// proxyModeChanged returns all Services with an address when a director reports another mode of
+// kube-proxy.
+func (c *Controller) proxyModeChanged(before, after *v1alpha1.Director) []types.NamespacedName {
+	modeOf := func(director *v1alpha1.Director) v1alpha1.KubeProxyMode {
+		if director == nil {
+			return ""
+		}
+		return director.Status.KubeProxyMode
+	}
+	if modeOf(before) == modeOf(after) {
+		return nil
+	}
+	return c.claims.holders()
+}

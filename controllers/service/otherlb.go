@@ -1,0 +1,103 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/ipam"
+)
+
+const (
+	// maxOverwrites is how often within overwriteWindow another controller may replace the
+	// manager's status before the manager stops writing it. Otherwise the two would alternate
+	// forever.
+	maxOverwrites   = 3
+	overwriteWindow = time.Minute
+)
+
+// statusRecord is the status that the manager last wrote for a Service.
+type statusRecord struct {
+	status corev1.LoadBalancerStatus
+	// overwrites are the times at which the manager found another status and wrote its own again.
+	overwrites []time.Time
+}
+
+// blockedError is the reason why a step cannot succeed until a user changes something.
+type blockedError struct{ ipam.Problem }
+
+func (e blockedError) Error() string { return e.Message }
+
+// checkOverwrites returns a blockedError if another controller keeps replacing the status of a
+// Service.
+func (c *Controller) checkOverwrites(ctx context.Context, view *serviceView) error {
+	last := c.statuses[view.name]
+	if last == nil {
+		return nil
+	}
+	last.overwrites = slices.DeleteFunc(last.overwrites, func(at time.Time) bool { return c.Now().Sub(at) > overwriteWindow })
+	if len(last.overwrites) < maxOverwrites || equality.Semantic.DeepEqual(last.status, view.service.Status.LoadBalancer) {
+		return nil
+	}
+	var service corev1.Service
+	if err := c.Live.Get(ctx, view.name, &service); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("reading Service %s: %w", view.name, err)
+	}
+	return blockedError{ipam.Problem{Reason: ipam.ReasonAnotherLoadBalancer, Message: fmt.Sprintf(
+		"%s also assigns addresses to this Service: set the Service's loadBalancerClass, or remove that load balancer", writerOf(&service))}}
+}
+
+// recordStatus records a write of the Service's status, which replaced before.
+func (c *Controller) recordStatus(view *serviceView, before corev1.LoadBalancerStatus) {
+	last := c.statuses[view.name]
+	if last == nil {
+		last = &statusRecord{}
+		c.statuses[view.name] = last
+	} else if !equality.Semantic.DeepEqual(last.status, before) {
+		last.overwrites = append(last.overwrites, c.Now())
+	}
+	last.status = view.service.Status.LoadBalancer
+}
+
+// writerOf returns the field manager of the latest status write by another controller.
+func writerOf(service *corev1.Service) string {
+	name, last := "another controller", time.Time{}
+	for _, entry := range service.ManagedFields {
+		if entry.Subresource == "status" && entry.Manager != fieldManager && entry.Time != nil && !entry.Time.Time.Before(last) {
+			name, last = entry.Manager, entry.Time.Time
+		}
+	}
+	return name
+}
+
+// cleanupFinalizer is added to Services by cloud providers, such as those of k3s and kube-vip.
+const cleanupFinalizer = "service.kubernetes.io/load-balancer-cleanup"
+
+// dropFinalizer removes cleanupFinalizer from a deleted Service that was migrated from such a load
+// balancer, which is no longer there to do it. A Service that never got an address from this
+// controller remains the other's to clean up.
+func (c *Controller) dropFinalizer(ctx context.Context, service *corev1.Service) error {
+	if service.DeletionTimestamp == nil || !c.matchesClass(service) || service.Annotations[v1alpha1.AnnotationAssignedAddresses] == "" {
+		return nil
+	}
+	if !controllerutil.ContainsFinalizer(service, cleanupFinalizer) {
+		return nil
+	}
+	// The cache lacks the other finalizers, and a patch replaces the whole list.
+	var live corev1.Service
+	err := c.Live.Get(ctx, client.ObjectKeyFromObject(service), &live)
+	if changed := live.DeepCopy(); err == nil && live.UID == service.UID && controllerutil.RemoveFinalizer(changed, cleanupFinalizer) {
+		err = c.Client.Patch(ctx, changed, client.MergeFromWithOptions(&live, client.MergeFromWithOptimisticLock{}))
+	}
+	if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("removing %s from Service %s: %w", cleanupFinalizer, client.ObjectKeyFromObject(service), err)
+	}
+	return nil
+}
