@@ -3,7 +3,7 @@ package health
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // It is what keepalived's digests are.
+	"crypto/md5" //nolint:gosec // keepalived's digests are MD5.
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// bodyCheck compares the body of an HTTP response with what a check expects.
+// bodyCheck validates the body of an HTTP response.
 type bodyCheck struct {
 	expected            *v1alpha1.HTTPBody
 	required, forbidden *pattern
@@ -37,21 +37,21 @@ func newBodyCheck(expected *v1alpha1.HTTPBody) (*bodyCheck, error) {
 
 func (c *bodyCheck) check(ctx context.Context, from io.Reader) error {
 	meterOf(ctx).beginBody()
-	body, err := io.ReadAll(io.LimitReader(from, mostBody+1))
+	body, err := io.ReadAll(io.LimitReader(from, maxBodyBytes+1))
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return failed("it closed the connection in the middle of its body")
+		return failed("connection closed before the end of the response body")
 	case err != nil:
 		return httpError(err)
 	case !bytes.Contains(body, []byte(c.expected.Contains)):
-		return failure{"its body lacks " + quoted(c.expected.Contains), beginning(body)}
+		return failure{"response body does not contain " + quoted(c.expected.Contains), excerpt(body)}
 	}
 	if err := c.checkPatterns(ctx, body); err != nil {
 		return err
 	}
 	switch {
-	case len(body) > mostBody && (c.expected.MD5 != "" || c.forbidden != nil):
-		return failed(fmt.Sprintf("its body is longer than %d MiB", mostBody>>20))
+	case len(body) > maxBodyBytes && (c.expected.MD5 != "" || c.forbidden != nil):
+		return failed(fmt.Sprintf("response body is larger than %d MiB", maxBodyBytes>>20))
 	case c.expected.MD5 != "":
 		return checkDigest(body, c.expected.MD5)
 	default:
@@ -65,10 +65,10 @@ func (c *bodyCheck) checkPatterns(ctx context.Context, body []byte) error {
 		return err
 	}
 	if c.required != nil && !found {
-		return failure{"its body does not match " + quoted(c.expected.Matches), beginning(body)}
+		return failure{"response body does not match " + quoted(c.expected.Matches), excerpt(body)}
 	}
 	if found, err = c.forbidden.match(ctx, body); err == nil && found {
-		return failed("its body matches " + quoted(c.expected.MatchesNot))
+		return failed("response body matches the forbidden pattern " + quoted(c.expected.MatchesNot))
 	}
 	return err
 }
@@ -76,15 +76,15 @@ func (c *bodyCheck) checkPatterns(ctx context.Context, body []byte) error {
 func checkDigest(body []byte, expected string) error {
 	sum := md5.Sum(body) //nolint:gosec // See the import.
 	if digest := hex.EncodeToString(sum[:]); !strings.EqualFold(digest, expected) {
-		return fmt.Errorf("its body has the digest %s, expected %s", digest, strings.ToLower(expected))
+		return fmt.Errorf("response body has MD5 digest %s, expected %s", digest, strings.ToLower(expected))
 	}
 	return nil
 }
 
-// beginning quotes the start of a body.
-func beginning(body []byte) string {
+// excerpt quotes the start of a body for an error message.
+func excerpt(body []byte) string {
 	if len(body) == 0 {
-		return "; it is empty"
+		return "; the body is empty"
 	}
-	return "; it begins " + quoted(string(body[:min(len(body), mostQuoted)]))
+	return "; the body starts with " + quoted(string(body[:min(len(body), maxQuotedBytes)]))
 }

@@ -7,24 +7,25 @@ import (
 )
 
 const (
-	// defaultSlots is the most that one namespace can occupy. A slot stands for a socket and about 32 KiB.
+	// defaultSlots is the maximum for one namespace. A slot stands for a socket and about 32 KiB.
 	defaultSlots = 1024
-	// guaranteedSlots and guaranteedBytes are available to a namespace whatever the others use.
+	// guaranteedSlots and guaranteedBytes are available to a namespace regardless of the others.
 	guaranteedSlots, guaranteedBytes = 16, 1 << 20
-	// maxReplyBytes is the memory for the replies of all running tries. One namespace can use half of it.
+	// maxReplyBytes is the memory for the replies of all running attempts. One namespace can use
+	// half.
 	maxReplyBytes = 48 << 20
 	// maxBurst is how far a namespace may run ahead of its rate limit. A busy process resumes queues late, so a
 	// small burst also slows namespaces down when the processor is the bottleneck.
 	maxBurst = 10 * time.Millisecond
-	// overBudgetPause is how long a namespace starts no try after its replies have exceeded the budget.
-	// Otherwise its tries would fail and repeat as fast as the processor allows.
+	// overBudgetPause is how long a namespace starts no attempt after its replies have exceeded the
+	// budget. Otherwise its attempts would fail and repeat as fast as the processor allows.
 	overBudgetPause = time.Second
 )
 
-// cost is what one try takes from its namespace's budget.
+// cost is what one attempt takes from its namespace's budget.
 type cost struct {
 	slots int
-	// spacing is the inverse of the rate limit. It is roughly the processor time of the try.
+	// spacing is the inverse of the rate limit. It is roughly the CPU time of the attempt.
 	spacing time.Duration
 }
 
@@ -41,8 +42,9 @@ func costOf(target Target) cost {
 	}
 }
 
-// resource is shared among namespaces. Beyond its guarantee, a namespace may hold no more than remains free. A
-// greedy namespace therefore leaves room for the next one, and no running try has to be preempted.
+// resource is shared among namespaces. Beyond its guarantee, a namespace may hold no more than
+// remains free. A greedy namespace therefore leaves room for the next one, and no running attempt
+// has to be preempted.
 type resource struct{ total, guaranteed, used int }
 
 // take adds n to held, a namespace's share, if the namespace may have it.
@@ -56,12 +58,13 @@ func (r *resource) take(held *int, n int) bool {
 
 func (r *resource) release(held *int, n int) { *held, r.used = *held-n, r.used-n }
 
-// account is the usage of one namespace. It exists while the namespace has tries that run or wait.
+// account is the usage of one namespace. It exists while the namespace has running or queued
+// attempts.
 type account struct {
 	namespace    string
 	slots, bytes int
 	queue        list.List
-	// next is when the rate limit has caught up with the tries that started.
+	// next is when the rate limit has caught up with the attempts that started.
 	next time.Time
 	// pacer resumes the queue after the rate limit has stopped it.
 	pacer *time.Timer
@@ -69,10 +72,10 @@ type account struct {
 	matching chan struct{}
 }
 
-// task is a try that is due.
+// task is an attempt that is due.
 type task struct {
 	cost cost
-	// start must not block. The try must end with a call of the meter's finish.
+	// start must not block. The attempt must end with a call of meter.finish.
 	start func(*meter)
 
 	// account and position are set while the task waits.
@@ -80,8 +83,8 @@ type task struct {
 	position *list.Element
 }
 
-// budget decides when tries start, so that no namespace can starve another one or exhaust the process's memory.
-// The tries of one namespace start in order. Its methods may be called concurrently.
+// budget decides when attempts start, so that no namespace can starve another one or exhaust the
+// process's memory. The attempts of one namespace start in order. It is safe for concurrent use.
 type budget struct {
 	mu           sync.Mutex
 	slots, bytes resource

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// stalling is the schedule that holds a slot for longest.
+// stalling is the schedule that holds a slot the longest.
 var stalling = Schedule{Interval: 100 * time.Millisecond, Timeout: 5 * time.Minute, RetryInterval: 10 * time.Millisecond, FailureThreshold: 1, SuccessThreshold: 1}
 
 // manyProbes returns distinct probes of one target. Probes with different ids never coincide.
@@ -23,11 +23,11 @@ func manyProbes(of Target, namespace string, id, count int) map[Probe]string {
 	return probes
 }
 
-func TestStalledNamespacesDelayNobodyElse(t *testing.T) {
+func TestStalledNamespacesDoNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slow, quick := newScript(), newScript()
+		slow, quick := newFakeChecker(), newFakeChecker()
 		slow.slow(time.Hour)
-		s := NewScheduler(Options{Checkers: Checkers{HTTP: slow, TCP: quick, Node: quick}, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{HTTP: slow, TCP: quick, Node: quick}, Jitter: noJitter})
 		defer s.Close()
 		for id := range 20 {
 			namespace := fmt.Sprint("hostile-", id)
@@ -40,41 +40,41 @@ func TestStalledNamespacesDelayNobodyElse(t *testing.T) {
 		s.SetForNamespaces("victim", map[Probe]string{own: "victim", copied: "victim"})
 		time.Sleep(10500 * time.Millisecond)
 		for name, probe := range map[string]Probe{"the victim's probe": own, "a probe that was copied": copied, "a node's probe": node} {
-			if tries := len(quick.startsOf(probe.Target)); tries < 10 {
-				t.Errorf("%s ran %d times in 10 s", name, tries)
+			if attempts := len(quick.startsOf(probe.Target)); attempts < 10 {
+				t.Errorf("%s ran %d times in 10 s", name, attempts)
 			}
 		}
-		if _, most := slow.concurrency(); most > 2*defaultSlots+20*guaranteedSlots {
-			t.Errorf("%d tries ran at once", most)
+		if _, peak := slow.concurrency(); peak > 2*defaultSlots+20*guaranteedSlots {
+			t.Errorf("%d attempts ran at once", peak)
 		}
 	})
 }
 
-func TestRateOfANamespaceIsLimited(t *testing.T) {
+func TestNamespaceRateIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
+		checker := newFakeChecker()
 		checker.slow(time.Millisecond)
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
 		probes := manyProbes(Target{Type: TCP, Question: QuestionOf(`{"tls":{}}`)}, "busy", 0, 1000)
 		s.SetForNamespaces("busy", probes)
 		time.Sleep(5 * time.Second)
-		tries := 0
+		attempts := 0
 		for probe := range probes {
-			tries += len(checker.startsOf(probe.Target))
+			attempts += len(checker.startsOf(probe.Target))
 		}
-		if tries < 4900 || tries > 5200 {
-			t.Errorf("%d TLS tries in 5 s, want about 5,000", tries)
+		if attempts < 4900 || attempts > 5200 {
+			t.Errorf("%d TLS attempts in 5 s, want about 5,000", attempts)
 		}
 	})
 }
 
-func TestBudgetIsReturnedWhateverOwnersDo(t *testing.T) {
+func TestBudgetDoesNotLeak(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		changes := rapid.SliceOfN(rapid.SliceOfN(rapid.IntRange(0, 20), 4, 4), 1, 20).Draw(rt, "changes")
 		leaked := false
 		synctest.Test(t, func(*testing.T) {
-			checker := newScript()
+			checker := newFakeChecker()
 			checker.slow(30 * time.Millisecond)
 			s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, MaxInFlight: 3})
 			defer s.Close()

@@ -9,34 +9,32 @@ import (
 
 // Checker performs checks of one type.
 type Checker interface {
-	// Check tries the target once and returns no error if it answered as it should.
-	// It returns when ctx is done at the latest; ctx carries the timeout of the
-	// try. The text of the error is shown to users as the reason why a server
-	// is down, so it is short and names neither the address nor the timeout. An
-	// error that wraps ErrInconclusive is no failure of the target. Many
-	// goroutines call Check at once.
+	// Check probes the target once, and returns nil if it is healthy. It must return when ctx ends,
+	// which carries the attempt's timeout, and must be safe for concurrent use.
+	//
+	// Users see the error as the reason why a server is down, so it must be short and omit the
+	// address and the timeout. An error that wraps ErrInconclusive does not count as a failure.
 	Check(ctx context.Context, target Target) (Answer, error)
 }
 
-// Answer is what a target said of itself when it passed.
+// Feedback is the data that a healthy target returned about itself.
 type Answer struct {
-	// Weight is the one that the target asks for, if Weighed is set.
+	// Weight is the weight that the target requests. It is valid if HasWeight is set.
 	Weight  uint32
 	Weighed bool
 }
 
-// ErrInconclusive marks an error that says nothing of the target.
+// ErrInconclusive marks an error that reveals nothing about the target's health.
 var ErrInconclusive = errors.New("inconclusive")
 
-// Checkers holds the checker of each type of check. A probe of a type that it
-// lacks stays Unknown, with an error that says so.
+// Checkers holds the Checker for each type. A probe of any other type stays Unknown, with an error.
 type Checkers map[Type]Checker
 
-// Standard returns the checks that the API offers.
+// Standard returns the checkers for the types that the API offers.
 func Standard() Checkers {
 	checkers := Checkers{}
-	for kind, read := range offered {
-		checkers[kind] = &asker{read: read}
+	for kind, parse := range parsers {
+		checkers[kind] = &cachingChecker{parse: parse}
 	}
 	return checkers
 }
@@ -53,16 +51,16 @@ func resultOf(err error) Result {
 	}
 }
 
-// userAgent tells a server's log who asks.
+// userAgent identifies the checks in a server's log.
 const userAgent = "lvs-operator"
 
-// mostQuoted bounds, in bytes, what is shown of a text that a server sent.
-const mostQuoted = 60
+// maxQuotedBytes limits how much of a server's reply is shown to users.
+const maxQuotedBytes = 60
 
-// quoted returns a text of a server as users may see it: short, and without control characters.
+// quoted truncates and escapes a server's text for an error message.
 func quoted(text string) string {
-	if len(text) > mostQuoted {
-		return strconv.Quote(strings.ToValidUTF8(text[:mostQuoted], "")) + "..."
+	if len(text) > maxQuotedBytes {
+		return strconv.Quote(strings.ToValidUTF8(text[:maxQuotedBytes], "")) + "..."
 	}
 	return strconv.Quote(text)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"strconv"
 	"strings"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -13,45 +14,45 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// recordTypes are those that can be asked for (IANA, DNS parameters).
+// recordTypes are the supported query types (IANA, DNS parameters).
 var recordTypes = map[v1alpha1.DNSType]dnsmessage.Type{
 	"A": dnsmessage.TypeA, "AAAA": dnsmessage.TypeAAAA, "CNAME": dnsmessage.TypeCNAME, "DNSKEY": 48, "MX": dnsmessage.TypeMX,
 	"NS": dnsmessage.TypeNS, "PTR": dnsmessage.TypePTR, "RRSIG": 46, "SOA": dnsmessage.TypeSOA, "SRV": dnsmessage.TypeSRV,
 	"TXT": dnsmessage.TypeTXT,
 }
 
-// readDNS reads a question to a name server.
-func readDNS(check *v1alpha1.HealthCheck) (try, error) {
-	asked := check.DNS
-	if asked == nil {
-		asked = &v1alpha1.DNSCheck{}
+// parseDNS builds a check that sends a DNS query over UDP.
+func parseDNS(check *v1alpha1.HealthCheck) (checkFunc, error) {
+	spec := check.DNS
+	if spec == nil {
+		spec = &v1alpha1.DNSCheck{}
 	}
-	name, err := dnsmessage.NewName(strings.TrimSuffix(asked.Name, ".") + ".")
+	name, err := dnsmessage.NewName(strings.TrimSuffix(spec.Name, ".") + ".")
 	if err != nil {
 		return nil, fmt.Errorf("dns.name: %w", err)
 	}
-	kind, known := recordTypes[cmp.Or(asked.Type, "SOA")]
-	if !known {
-		return nil, fmt.Errorf("dns.type %q is unknown", asked.Type)
+	kind, ok := recordTypes[cmp.Or(spec.Type, "SOA")]
+	if !ok {
+		return nil, fmt.Errorf("dns.type %q is unknown", spec.Type)
 	}
 	question := dnsmessage.Question{Name: name, Type: kind, Class: dnsmessage.ClassINET}
-	if _, err := packed(question, 0); err != nil {
-		return nil, fmt.Errorf("dns.name %q: %w", asked.Name, err)
+	if _, err := packQuery(question, 0); err != nil {
+		return nil, fmt.Errorf("dns.name %q: %w", spec.Name, err)
 	}
-	return plain(func(ctx context.Context, server netip.AddrPort) error {
-		id := uint16(rand.Uint32()) //nolint:gosec // It tells answers apart.
-		query, err := packed(question, id)
+	return passFail(func(ctx context.Context, server netip.AddrPort) error {
+		id := uint16(rand.Uint32()) //nolint:gosec // The ID only matches responses to queries.
+		query, err := packQuery(question, id)
 		if err != nil {
 			return err
 		}
-		return exchange(ctx, server, query, func(answer []byte) (bool, error) {
+		return exchange(ctx, server, query, func(response []byte) (bool, error) {
 			var parser dnsmessage.Parser
-			header, err := parser.Start(answer)
+			header, err := parser.Start(response)
 			switch {
 			case err != nil || header.ID != id || !header.Response:
-				return false, nil // It is not the answer to this question.
+				return false, nil // This is not the response to this query.
 			case header.RCode != dnsmessage.RCodeSuccess:
-				return true, failed("it answered " + rcode(header.RCode) + ", expected NOERROR")
+				return true, failed("DNS response code " + rcode(header.RCode) + ", expected NOERROR")
 			default:
 				return true, nil
 			}
@@ -59,7 +60,7 @@ func readDNS(check *v1alpha1.HealthCheck) (try, error) {
 	}), nil
 }
 
-func packed(question dnsmessage.Question, id uint16) ([]byte, error) {
+func packQuery(question dnsmessage.Question, id uint16) ([]byte, error) {
 	message := dnsmessage.Message{Header: dnsmessage.Header{ID: id, RecursionDesired: true}, Questions: []dnsmessage.Question{question}}
 	return message.Pack()
 }
@@ -70,5 +71,5 @@ func rcode(code dnsmessage.RCode) string {
 		dnsmessage.RCodeFormatError: "FORMERR", dnsmessage.RCodeServerFailure: "SERVFAIL", dnsmessage.RCodeNameError: "NXDOMAIN",
 		dnsmessage.RCodeNotImplemented: "NOTIMP", dnsmessage.RCodeRefused: "REFUSED",
 	}
-	return cmp.Or(names[code], fmt.Sprintf("code %d", code))
+	return cmp.Or(names[code], strconv.Itoa(int(code)))
 }

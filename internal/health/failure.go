@@ -16,13 +16,13 @@ func failed(summary string) error { return failure{summary: summary} }
 // redact describes an error without the server's reply. Errors of libraries may quote the reply, so an error of
 // unknown origin gets a generic text.
 func redact(kind Type, err error) string {
-	var known failure
+	var classified failure
 	switch {
-	case errors.As(err, &known):
-		return known.summary
+	case errors.As(err, &classified):
+		return classified.summary
 	case kind.checksNode(), kind == VIP, kind == ICMP, errors.Is(err, ErrInconclusive), errors.As(err, new(syscall.Errno)):
 		return err.Error()
 	default:
-		return "its reply is not the expected one"
+		return "unexpected response"
 	}
 }

@@ -16,12 +16,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// mostMessage bounds an answer, in bytes: the right one has two.
-const mostMessage = 4 << 10
+// maxMessageBytes limits a response. A valid one has two bytes.
+const maxMessageBytes = 4 << 10
 
-// readGRPC reads a check by the protocol that Kubernetes' own gRPC probes use
+// parseGRPC builds a check that uses the same protocol as Kubernetes' gRPC probes
 // (github.com/grpc/grpc, doc/health-checking.md).
-func readGRPC(check *v1alpha1.HealthCheck) (try, error) {
+func parseGRPC(check *v1alpha1.HealthCheck) (checkFunc, error) {
 	config, err := tlsConfig(check.TLS, "")
 	if err != nil {
 		return nil, err
@@ -30,10 +30,10 @@ func readGRPC(check *v1alpha1.HealthCheck) (try, error) {
 	if check.GRPC != nil {
 		service = check.GRPC.Service
 	}
-	return plain(func(ctx context.Context, server netip.AddrPort) error {
+	return passFail(func(ctx context.Context, server netip.AddrPort) error {
 		transport := insecure.NewCredentials()
 		if config != nil {
-			transport = credentials.NewTLS(named(config, server))
+			transport = credentials.NewTLS(forServer(config, server))
 		}
 		var dialErr error
 		client, err := grpc.NewClient("passthrough:///"+server.String(),
@@ -44,41 +44,41 @@ func readGRPC(check *v1alpha1.HealthCheck) (try, error) {
 				return conn, err
 			}),
 			grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(userAgent),
-			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(mostMessage)), grpc.WithMaxHeaderListSize(mostHeaders),
+			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes)), grpc.WithMaxHeaderListSize(maxHeaderBytes),
 		)
 		if err != nil {
 			return err
 		}
-		answer, err := healthpb.NewHealthClient(client).Check(ctx, &healthpb.HealthCheckRequest{Service: service})
+		response, err := healthpb.NewHealthClient(client).Check(ctx, &healthpb.HealthCheckRequest{Service: service})
 		_ = client.Close()
 		switch {
 		case err != nil:
 			return grpcError(ctx, err, dialErr, service)
-		case answer.GetStatus() != healthpb.HealthCheckResponse_SERVING:
-			return failed(fmt.Sprintf("it answered %s, expected SERVING", answer.GetStatus()))
+		case response.GetStatus() != healthpb.HealthCheckResponse_SERVING:
+			return failed(fmt.Sprintf("gRPC health status %s, expected SERVING", response.GetStatus()))
 		default:
 			return nil
 		}
 	}), nil
 }
 
-// grpcError replaces an error of a call by the words that users see. Connecting is why no
-// connection was made.
-func grpcError(ctx context.Context, err, connecting error, service string) error {
+// grpcError converts the error of a call to a message for users. dialErr is the dialer's error, if
+// any.
+func grpcError(ctx context.Context, err, dialErr error, service string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	switch code := status.Code(err); code {
 	case codes.Unavailable:
-		if connecting != nil {
-			return connecting
+		if dialErr != nil {
+			return dialErr
 		}
-		return failure{"no gRPC connection", ": " + quoted(status.Convert(err).Message())}
+		return failure{"gRPC connection failed", ": " + quoted(status.Convert(err).Message())}
 	case codes.Unimplemented:
-		return failed("it does not offer grpc.health.v1.Health")
+		return failed("server does not implement grpc.health.v1.Health")
 	case codes.NotFound:
-		return failed("it does not know the service " + quoted(service))
+		return failed("unknown gRPC service " + quoted(service))
 	default:
-		return failure{"it answered " + code.String(), ": " + quoted(status.Convert(err).Message())}
+		return failure{"gRPC error " + code.String(), ": " + quoted(status.Convert(err).Message())}
 	}
 }

@@ -11,37 +11,37 @@ import (
 )
 
 func TestGRPCCheck(t *testing.T) {
-	served := health.NewServer()
-	served.SetServingStatus("up", healthpb.HealthCheckResponse_SERVING)
-	served.SetServingStatus("down", healthpb.HealthCheckResponse_NOT_SERVING)
+	healthServer := health.NewServer()
+	healthServer.SetServingStatus("up", healthpb.HealthCheckResponse_SERVING)
+	healthServer.SetServingStatus("down", healthpb.HealthCheckResponse_NOT_SERVING)
 	start := func(register bool) string {
 		l := listen(t)
 		server := grpc.NewServer()
 		if register {
-			healthpb.RegisterHealthServer(server, served)
+			healthpb.RegisterHealthServer(server, healthServer)
 		}
 		go func() { _ = server.Serve(l) }()
 		t.Cleanup(server.Stop)
 		return l.Addr().String()
 	}
 	with, without := start(true), start(false)
-	gone := listen(t)
-	_ = gone.Close()
+	closed := listen(t)
+	_ = closed.Close()
 	for name, tc := range map[string]struct{ server, service, want string }{
-		"the server as a whole": {with, "", ""},
-		"a service":             {with, "up", ""},
-		"one that is down":      {with, "down", "it answered NOT_SERVING, expected SERVING"},
-		"one that it lacks":     {with, "other", `it does not know the service "other"`},
-		"no health service":     {without, "", "it does not offer grpc.health.v1.Health"},
-		"nobody":                {gone.Addr().String(), "", "connection refused"},
-		"another protocol":      {answer(t, "HTTP/1.1 400 Bad Request\r\n\r\n", ""), "", "no gRPC connection: "},
+		"the server as a whole":  {with, "", ""},
+		"a service":              {with, "up", ""},
+		"a service that is down": {with, "down", "gRPC health status NOT_SERVING, expected SERVING"},
+		"an unknown service":     {with, "other", `unknown gRPC service "other"`},
+		"no health service":      {without, "", "server does not implement grpc.health.v1.Health"},
+		"a closed port":          {closed.Addr().String(), "", "connection refused"},
+		"another protocol":       {rawServer(t, "HTTP/1.1 400 Bad Request\r\n\r\n", ""), "", "gRPC connection failed: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			check := v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckGRPC}
 			if tc.service != "" {
 				check.GRPC = &v1alpha1.GRPCCheck{Service: tc.service}
 			}
-			wantOutcome(t, ask(t, tc.server, check), tc.want)
+			wantOutcome(t, checkOnce(t, tc.server, check), tc.want)
 		})
 	}
 }

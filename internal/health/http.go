@@ -20,45 +20,45 @@ import (
 )
 
 const (
-	// mostHeaders and mostBody bound how much of an answer is read, in bytes.
-	mostHeaders, mostBody = 64 << 10, 1 << 20
-	// serverHeader names the real server to one who is asked about it.
+	// maxHeaderBytes and maxBodyBytes limit how much of a response is read.
+	maxHeaderBytes, maxBodyBytes = 64 << 10, 1 << 20
+	// serverHeader names the real server when another endpoint is queried about it.
 	serverHeader = "X-Real-Server"
-	// weightHeader is the one by which kube-proxy tells how many endpoints its node has.
+	// weightHeader is the header in which kube-proxy reports the number of endpoints on its node.
 	weightHeader = "X-Load-Balancing-Endpoint-Weight"
-	// mostWeight is the API's default.
-	mostWeight = 255
+	// defaultMaxWeight is the API's default.
+	defaultMaxWeight = 255
 )
 
-// statuses is a range of them.
-type statuses struct{ first, last int }
+// statusRange is an inclusive range of status codes.
+type statusRange struct{ first, last int }
 
-func (s statuses) String() string {
+func (s statusRange) String() string {
 	if s.first == s.last {
 		return strconv.Itoa(s.first)
 	}
 	return fmt.Sprintf("%d-%d", s.first, s.last)
 }
 
-// readHTTP reads an HTTP check.
-func readHTTP(check *v1alpha1.HealthCheck) (try, error) {
-	page := check.HTTP
-	if page == nil {
-		page = &v1alpha1.HTTPCheck{}
+// parseHTTP builds an HTTP or HTTPS check.
+func parseHTTP(check *v1alpha1.HealthCheck) (checkFunc, error) {
+	spec := check.HTTP
+	if spec == nil {
+		spec = &v1alpha1.HTTPCheck{}
 	}
-	request, err := requestOf(page, check.TLS != nil)
+	template, err := newRequest(spec, check.TLS != nil)
 	if err != nil {
 		return nil, err
 	}
-	expected, err := statusesOf(page.Statuses)
+	expected, err := parseStatuses(spec.Statuses)
 	if err != nil {
 		return nil, err
 	}
-	body, err := newBodyCheck(page.Body)
+	body, err := newBodyCheck(spec.Body)
 	if err != nil {
 		return nil, err
 	}
-	config, err := tlsConfig(check.TLS, nameOf(request.Host))
+	config, err := tlsConfig(check.TLS, serverName(template.Host))
 	if err != nil {
 		return nil, err
 	}
@@ -67,10 +67,10 @@ func readHTTP(check *v1alpha1.HealthCheck) (try, error) {
 			return Answer{}, fmt.Errorf("%w: no endpoint of the Service is ready", ErrInconclusive)
 		}
 		server := netip.AddrPortFrom(target.Addr, target.Port)
-		asked := request.Clone(ctx)
-		asked.URL.Host = server.String()
+		request := template.Clone(ctx)
+		request.URL.Host = server.String()
 		if target.Server.IsValid() {
-			asked.Header.Set(serverHeader, target.Server.String())
+			request.Header.Set(serverHeader, target.Server.String())
 		}
 		conn, err := dial(ctx, server, config)
 		if err != nil {
@@ -78,68 +78,68 @@ func readHTTP(check *v1alpha1.HealthCheck) (try, error) {
 		}
 		defer func() { _ = conn.Close() }()
 		defer interruptWhenDone(ctx, conn)()
-		answer, err := exchangePages(conn, asked)
+		response, err := roundTrip(conn, request)
 		if err != nil {
 			return Answer{}, err
 		}
-		if err := judgeStatus(answer, expected); err != nil {
+		if err := checkStatus(response, expected); err != nil {
 			return Answer{}, err
 		}
 		if body != nil {
-			if err := body.check(ctx, answer.Body); err != nil {
+			if err := body.check(ctx, response.Body); err != nil {
 				return Answer{}, err
 			}
 		}
-		return weightOf(answer.Header, page.Weight)
+		return weightOf(response.Header, spec.Weight)
 	}, nil
 }
 
-// weightOf returns the weight that an answer asks for, within its bounds.
-func weightOf(answer http.Header, bounds *v1alpha1.HTTPWeight) (Answer, error) {
+// weightOf returns the weight that a response requests, clamped to bounds.
+func weightOf(header http.Header, bounds *v1alpha1.HTTPWeight) (Answer, error) {
 	if bounds == nil {
 		return Answer{}, nil
 	}
-	text := answer.Get(weightHeader)
+	text := header.Get(weightHeader)
 	if text == "" {
 		return Answer{}, nil
 	}
 	weight, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
-		return Answer{}, fmt.Errorf("its weight %s is no number", quoted(text))
+		return Answer{}, fmt.Errorf("weight %s in the response is not a number", quoted(text))
 	}
-	least, most := int64(bounds.Minimum), int64(cmp.Or(bounds.Maximum, mostWeight))
-	return Answer{Weight: uint32(min(max(weight, least, 0), most)), Weighed: true}, nil
+	minWeight, maxWeight := int64(bounds.Minimum), int64(cmp.Or(bounds.Maximum, defaultMaxWeight))
+	return Answer{Weight: uint32(min(max(weight, minWeight, 0), maxWeight)), Weighed: true}, nil
 }
 
-func requestOf(page *v1alpha1.HTTPCheck, secure bool) (*http.Request, error) {
-	target, err := url.ParseRequestURI(cmp.Or(page.Path, "/"))
+func newRequest(spec *v1alpha1.HTTPCheck, secure bool) (*http.Request, error) {
+	target, err := url.ParseRequestURI(cmp.Or(spec.Path, "/"))
 	if err != nil || target.Host != "" || target.Scheme != "" {
-		return nil, fmt.Errorf("http.path %q must be a path that begins with /", page.Path)
+		return nil, fmt.Errorf("http.path %q must be a path that begins with /", spec.Path)
 	}
 	target.Scheme = "http"
 	if secure {
 		target.Scheme = "https"
 	}
 	request := &http.Request{
-		Method: string(cmp.Or(page.Method, v1alpha1.HTTPMethodGet)), URL: target, Host: page.Host,
+		Method: string(cmp.Or(spec.Method, v1alpha1.HTTPMethodGet)), URL: target, Host: spec.Host,
 		Header: http.Header{"User-Agent": {userAgent}, "Accept": {"*/*"}}, Close: true,
 	}
-	given := http.Header{}
-	for _, header := range page.Headers {
+	custom := http.Header{}
+	for _, header := range spec.Headers {
 		if strings.EqualFold(header.Name, "Host") {
-			request.Host = cmp.Or(page.Host, header.Value)
+			request.Host = cmp.Or(spec.Host, header.Value)
 			continue
 		}
-		given.Add(header.Name, header.Value)
+		custom.Add(header.Name, header.Value)
 	}
-	for name, values := range given {
+	for name, values := range custom {
 		request.Header[name] = values
 	}
 	return request, nil
 }
 
-// nameOf returns a host without its port, and nothing of an address, which TLS has no name for.
-func nameOf(host string) string {
+// serverName returns host without its port, or "" for an IP address, which SNI cannot carry.
+func serverName(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -149,46 +149,46 @@ func nameOf(host string) string {
 	return host
 }
 
-// exchangePages sends a request and reads the headers of its answer. The body is read from the connection
-// later, and no more of it than a bodyCheck may need. (An http.Transport would log what a server sends unasked.)
-func exchangePages(conn net.Conn, request *http.Request) (*http.Response, error) {
+// roundTrip sends a request and reads the response headers. The caller may then read a limited
+// amount of the body. An http.Transport is not used, because it logs unsolicited data.
+func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
 	if err := request.Write(conn); err != nil {
 		return nil, httpError(err)
 	}
-	left := &io.LimitedReader{R: conn, N: mostHeaders}
-	from := bufio.NewReader(left)
+	limited := &io.LimitedReader{R: conn, N: maxHeaderBytes}
+	reader := bufio.NewReader(limited)
 	for {
-		answer, err := http.ReadResponse(from, request)
+		response, err := http.ReadResponse(reader, request)
 		switch {
-		case err != nil && left.N <= 0:
-			return nil, failed(fmt.Sprintf("its headers are longer than %d KiB", mostHeaders>>10))
+		case err != nil && limited.N <= 0:
+			return nil, failed(fmt.Sprintf("response headers are larger than %d KiB", maxHeaderBytes>>10))
 		case err != nil:
 			return nil, httpError(err)
-		case answer.StatusCode >= 200 || answer.StatusCode == http.StatusSwitchingProtocols:
-			left.N = 8 * mostBody // A body may come in small pieces, each with its length.
-			return answer, nil
+		case response.StatusCode >= 200 || response.StatusCode == http.StatusSwitchingProtocols:
+			limited.N = 8 * maxBodyBytes // Chunked encoding adds overhead to the body.
+			return response, nil
 		}
 	}
 }
 
-// httpError replaces an error of a connection by the words that users see.
+// httpError converts a connection error to a message for users.
 func httpError(err error) error {
 	text := err.Error()
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return failed("it closed the connection without an answer")
+		return failed("connection closed without a response")
 	case strings.Contains(text, "malformed"):
-		return failed("it does not speak HTTP")
+		return failed("response is not valid HTTP")
 	default:
 		return connectError(err)
 	}
 }
 
-func statusesOf(texts []intstr.IntOrString) ([]statuses, error) {
+func parseStatuses(texts []intstr.IntOrString) ([]statusRange, error) {
 	if len(texts) == 0 {
-		return []statuses{{200, 299}}, nil
+		return []statusRange{{200, 299}}, nil
 	}
-	ranges := make([]statuses, 0, len(texts))
+	ranges := make([]statusRange, 0, len(texts))
 	for _, text := range texts {
 		from, to, isRange := strings.Cut(text.String(), "-")
 		first, err := strconv.Atoi(strings.TrimSpace(from))
@@ -199,22 +199,22 @@ func statusesOf(texts []intstr.IntOrString) ([]statuses, error) {
 		if err != nil || first < 100 || last > 599 || last < first {
 			return nil, fmt.Errorf("http.statuses: %q must be a status from 100 to 599, or a range like 200-299", text.String())
 		}
-		ranges = append(ranges, statuses{first, last})
+		ranges = append(ranges, statusRange{first, last})
 	}
 	return ranges, nil
 }
 
-func judgeStatus(answer *http.Response, expected []statuses) error {
+func checkStatus(response *http.Response, expected []statusRange) error {
 	texts := make([]string, 0, len(expected))
 	for _, s := range expected {
-		if s.first <= answer.StatusCode && answer.StatusCode <= s.last {
+		if s.first <= response.StatusCode && response.StatusCode <= s.last {
 			return nil
 		}
 		texts = append(texts, s.String())
 	}
-	refusal := failure{summary: fmt.Sprintf("it answered %d", answer.StatusCode), detail: ", expected " + strings.Join(texts, ", ")}
-	if location := answer.Header.Get("Location"); location != "" {
-		refusal.detail = " to " + quoted(location) + refusal.detail
+	err := failure{summary: fmt.Sprintf("response status %d", response.StatusCode), detail: ", expected " + strings.Join(texts, ", ")}
+	if location := response.Header.Get("Location"); location != "" {
+		err.detail = " with Location " + quoted(location) + err.detail
 	}
-	return refusal
+	return err
 }

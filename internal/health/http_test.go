@@ -2,7 +2,7 @@ package health
 
 import (
 	"context"
-	"crypto/md5" //nolint:gosec // It is what keepalived's digests are.
+	"crypto/md5" //nolint:gosec // keepalived's digests are MD5.
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
@@ -40,7 +40,7 @@ func TestHTTPCheck(t *testing.T) {
 	})
 	mux.HandleFunc("HEAD /head", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("/large", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, "begin"+strings.Repeat("x", 2*mostBody))
+		_, _ = io.WriteString(w, "begin"+strings.Repeat("x", 2*maxBodyBytes))
 	})
 	mux.HandleFunc("/strange", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "\x1b[31m<b>"+strings.Repeat("é", 100))
@@ -63,25 +63,25 @@ func TestHTTPCheck(t *testing.T) {
 		want  string
 	}{
 		"without a block":      {v1alpha1.HealthCheck{Type: "HTTP"}, ""},
-		"a failure":            {page(v1alpha1.HTTPCheck{Path: "/broken"}), "it answered 503, expected 200-299"},
+		"a failure":            {page(v1alpha1.HTTPCheck{Path: "/broken"}), "response status 503, expected 200-299"},
 		"an expected failure":  {page(v1alpha1.HTTPCheck{Path: "/broken", Statuses: statuses(404, "500-503")}), ""},
-		"other statuses":       {page(v1alpha1.HTTPCheck{Statuses: statuses(404, "500-503")}), "it answered 200, expected 404, 500-503"},
-		"a redirect":           {page(v1alpha1.HTTPCheck{Path: "/moved"}), `it answered 302 to "/", expected 200-299`},
+		"other statuses":       {page(v1alpha1.HTTPCheck{Statuses: statuses(404, "500-503")}), "response status 200, expected 404, 500-503"},
+		"a redirect":           {page(v1alpha1.HTTPCheck{Path: "/moved"}), `response status 302 with Location "/", expected 200-299`},
 		"an expected redirect": {page(v1alpha1.HTTPCheck{Path: "/moved", Statuses: statuses("200-399")}), ""},
 		"a HEAD":               {page(v1alpha1.HTTPCheck{Path: "/head", Method: v1alpha1.HTTPMethodHead}), ""},
-		"no HEAD":              {page(v1alpha1.HTTPCheck{Path: "/head"}), "it answered 405"},
+		"no HEAD":              {page(v1alpha1.HTTPCheck{Path: "/head"}), "response status 405"},
 		"text":                 {body(v1alpha1.HTTPBody{Contains: "ok"}), ""},
-		"other text":           {body(v1alpha1.HTTPBody{Contains: "good"}), `its body lacks "good"; it begins "status: ok\nload: 3\n"`},
+		"other text":           {body(v1alpha1.HTTPBody{Contains: "good"}), `response body does not contain "good"; the body starts with "status: ok\nload: 3\n"`},
 		"a match":              {body(v1alpha1.HTTPBody{Matches: `(?m)^load: [0-9]$`}), ""},
-		"no match":             {body(v1alpha1.HTTPBody{Matches: `^load`}), `its body does not match "^load"`},
-		"a match that is bad":  {body(v1alpha1.HTTPBody{MatchesNot: `load`}), `its body matches "load"`},
-		"no bad match":         {body(v1alpha1.HTTPBody{MatchesNot: `fail`}), ""},
+		"no match":             {body(v1alpha1.HTTPBody{Matches: `^load`}), `response body does not match "^load"`},
+		"a forbidden match":    {body(v1alpha1.HTTPBody{MatchesNot: `load`}), `response body matches the forbidden pattern "load"`},
+		"no forbidden match":   {body(v1alpha1.HTTPBody{MatchesNot: `fail`}), ""},
 		"a digest":             {body(v1alpha1.HTTPBody{MD5: strings.ToUpper(hex.EncodeToString(sum[:]))}), ""},
-		"another digest":       {body(v1alpha1.HTTPBody{MD5: strings.Repeat("0", 32)}), "its body has the digest " + hex.EncodeToString(sum[:])},
+		"another digest":       {body(v1alpha1.HTTPBody{MD5: strings.Repeat("0", 32)}), "response body has MD5 digest " + hex.EncodeToString(sum[:])},
 		"a long body":          {page(v1alpha1.HTTPCheck{Path: "/large", Body: &v1alpha1.HTTPBody{Contains: "begin"}}), ""},
-		"a long body's digest": {page(v1alpha1.HTTPCheck{Path: "/large", Body: &v1alpha1.HTTPBody{MD5: strings.Repeat("0", 32)}}), "its body is longer than 1 MiB"},
-		"strange text":         {page(v1alpha1.HTTPCheck{Path: "/strange", Body: &v1alpha1.HTTPBody{Contains: "ok"}}), `it begins "\x1b[31m<b>`},
-		"what is sent": {page(v1alpha1.HTTPCheck{
+		"a long body's digest": {page(v1alpha1.HTTPCheck{Path: "/large", Body: &v1alpha1.HTTPBody{MD5: strings.Repeat("0", 32)}}), "response body is larger than 1 MiB"},
+		"control characters":   {page(v1alpha1.HTTPCheck{Path: "/strange", Body: &v1alpha1.HTTPBody{Contains: "ok"}}), `the body starts with "\x1b[31m<b>`},
+		"request contents": {page(v1alpha1.HTTPCheck{
 			Path: "/echo?a=1", Host: "www.example.com", Headers: []v1alpha1.HTTPHeader{{Name: "X-Tag", Value: "1"}, {Name: "x-tag", Value: "2"}},
 			Body: &v1alpha1.HTTPBody{Contains: "GET www.example.com a=1 lvs-operator [1 2]"},
 		}), ""},
@@ -89,9 +89,9 @@ func TestHTTPCheck(t *testing.T) {
 			Path: "/echo", Headers: []v1alpha1.HTTPHeader{{Name: "host", Value: "a.example"}, {Name: "user-agent", Value: "me"}},
 			Body: &v1alpha1.HTTPBody{Contains: "GET a.example  me"},
 		}), ""},
-		"TLS": {v1alpha1.HealthCheck{Type: "HTTP", TLS: &v1alpha1.TLSCheck{}}, "it does not speak TLS"},
+		"TLS": {v1alpha1.HealthCheck{Type: "HTTP", TLS: &v1alpha1.TLSCheck{}}, "response is not valid TLS"},
 	} {
-		t.Run(name, func(t *testing.T) { wantOutcome(t, ask(t, server.Listener.Addr().String(), tc.check), tc.want) })
+		t.Run(name, func(t *testing.T) { wantOutcome(t, checkOnce(t, server.Listener.Addr().String(), tc.check), tc.want) })
 	}
 }
 
@@ -112,34 +112,33 @@ func TestHTTPSCheck(t *testing.T) {
 		"a name":              {v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{ServerName: "b.example"}}, "", "b.example"},
 		"the CA":              {v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: ca, ServerName: "example.com"}}, "", "example.com"},
 		"the CA from Windows": {v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: strings.ReplaceAll(ca, "\n", "\r\n")}}, "", ""},
-		"another name":        {v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: ca, ServerName: "b.example"}}, "its certificate is not for b.example", ""},
-		"without TLS":         {v1alpha1.HealthCheck{}, "it answered 400", ""},
+		"another name":        {v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: ca, ServerName: "b.example"}}, "certificate is not valid for b.example", ""},
+		"without TLS":         {v1alpha1.HealthCheck{}, "response status 400", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.check.Type = v1alpha1.HealthCheckHTTP
-			err := ask(t, server.Listener.Addr().String(), tc.check)
+			err := checkOnce(t, server.Listener.Addr().String(), tc.check)
 			wantOutcome(t, err, tc.want)
 			if err != nil {
 				return
 			}
 			if got := <-names; got != tc.name {
-				t.Errorf("the server was asked for %q, want %q", got, tc.name)
+				t.Errorf("SNI = %q, want %q", got, tc.name)
 			}
 		})
 	}
-	t.Run("another CA", func(t *testing.T) {
+	t.Run("an invalid CA", func(t *testing.T) {
 		if _, _, err := Read(&v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: other}}); err == nil {
-			t.Error("a certificate that nobody can read is taken")
+			t.Error("an invalid certificate was accepted")
 		}
 	})
 	t.Run("a TCP check with TLS", func(t *testing.T) {
-		wantOutcome(t, ask(t, server.Listener.Addr().String(), v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: ca}}), "")
+		wantOutcome(t, checkOnce(t, server.Listener.Addr().String(), v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: ca}}), "")
 	})
 }
 
-// answer serves every connection by writing first, and then, if there is any, again without end. With
-// nothing to write it is silent.
-func answer(t *testing.T, first, again string) string {
+// rawServer writes first on each connection, and then repeats again forever unless it is empty.
+func rawServer(t *testing.T, first, again string) string {
 	t.Helper()
 	l := listen(t)
 	go func() {
@@ -168,7 +167,7 @@ func answer(t *testing.T, first, again string) string {
 	return l.Addr().String()
 }
 
-func TestBrokenAnswersAreBounded(t *testing.T) {
+func TestMalformedResponsesAreBounded(t *testing.T) {
 	closed := func() string {
 		l := listen(t)
 		go func() {
@@ -187,13 +186,15 @@ func TestBrokenAnswersAreBounded(t *testing.T) {
 		return l.Addr().String()
 	}()
 	for name, tc := range map[string]struct{ server, want string }{
-		"another protocol":  {answer(t, "SSH-2.0-OpenSSH_9.2\r\n", ""), "it does not speak HTTP"},
-		"nothing":           {closed, "it closed the connection without an answer"},
-		"endless headers":   {answer(t, "HTTP/1.1 200 OK\r\n", "A: "+strings.Repeat("b", 1000)+"\r\n"), "its headers are longer than 64 KiB"},
-		"an endless line":   {answer(t, "HTTP/1.1 200 OK", strings.Repeat("x", 1000)), "its headers are longer than 64 KiB"},
-		"endless greetings": {answer(t, "", "103 Early Hints\r\n"), "it does not speak HTTP"},
+		"another protocol":  {rawServer(t, "SSH-2.0-OpenSSH_9.2\r\n", ""), "response is not valid HTTP"},
+		"nothing":           {closed, "connection closed without a response"},
+		"endless headers":   {rawServer(t, "HTTP/1.1 200 OK\r\n", "A: "+strings.Repeat("b", 1000)+"\r\n"), "response headers are larger than 64 KiB"},
+		"an endless line":   {rawServer(t, "HTTP/1.1 200 OK", strings.Repeat("x", 1000)), "response headers are larger than 64 KiB"},
+		"endless greetings": {rawServer(t, "", "103 Early Hints\r\n"), "response is not valid HTTP"},
 	} {
-		t.Run(name, func(t *testing.T) { wantOutcome(t, ask(t, tc.server, v1alpha1.HealthCheck{Type: "HTTP"}), tc.want) })
+		t.Run(name, func(t *testing.T) {
+			wantOutcome(t, checkOnce(t, tc.server, v1alpha1.HealthCheck{Type: "HTTP"}), tc.want)
+		})
 	}
 	t.Run("an endless body", func(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -204,28 +205,28 @@ func TestBrokenAnswersAreBounded(t *testing.T) {
 			}
 		}))
 		defer server.Close()
-		wantOutcome(t, ask(t, server.Listener.Addr().String(), body(v1alpha1.HTTPBody{Contains: "ok"})), "its body lacks")
+		wantOutcome(t, checkOnce(t, server.Listener.Addr().String(), body(v1alpha1.HTTPBody{Contains: "ok"})), "response body does not contain")
 	})
 	t.Run("half a body", func(t *testing.T) {
-		half := answer(t, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nok", "")
-		wantOutcome(t, ask(t, half, body(v1alpha1.HTTPBody{Contains: "ok"})), "in the middle of its body")
+		half := rawServer(t, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nok", "")
+		wantOutcome(t, checkOnce(t, half, body(v1alpha1.HTTPBody{Contains: "ok"})), "before the end of the response body")
 	})
-	t.Run("an answer that does not come", func(t *testing.T) {
-		_, question, err := Read(&v1alpha1.HealthCheck{Type: "HTTP"})
+	t.Run("no response", func(t *testing.T) {
+		_, params, err := Read(&v1alpha1.HealthCheck{Type: "HTTP"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		silent := answer(t, "", "")
+		silent := rawServer(t, "", "")
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		target := targetOf(silent, HTTP, question)
+		target := targetOf(silent, HTTP, params)
 		if _, err := Standard()[HTTP].Check(ctx, target); !errors.Is(err, errTimedOut) && !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the check says %v, want a timeout", err)
+			t.Errorf("Check() = %v, want a timeout", err)
 		}
 	})
 }
 
-func TestAnAnswerMaySayTheWeight(t *testing.T) {
+func TestResponseCanSetWeight(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if weight := r.URL.Query().Get("weight"); weight != "" {
 			w.Header().Set("X-Load-Balancing-Endpoint-Weight", weight)
@@ -239,35 +240,35 @@ func TestAnAnswerMaySayTheWeight(t *testing.T) {
 		want   Answer
 		fails  string
 	}{
-		"a weight":          {"/?weight=7", &v1alpha1.HTTPWeight{}, Answer{7, true}, ""},
-		"none is asked for": {"/?weight=7", nil, Answer{}, ""},
-		"too much":          {"/?weight=1000", &v1alpha1.HTTPWeight{Maximum: 100}, Answer{100, true}, ""},
-		"far too much":      {"/?weight=99999999999999999999", &v1alpha1.HTTPWeight{}, Answer{255, true}, ""},
-		"too little":        {"/?weight=0", &v1alpha1.HTTPWeight{Minimum: 2, Maximum: 9}, Answer{2, true}, ""},
-		"less than nothing": {"/?weight=-3", &v1alpha1.HTTPWeight{}, Answer{0, true}, ""},
-		"it is no number":   {"/?weight=high", &v1alpha1.HTTPWeight{}, Answer{}, `its weight "high" is no number`},
+		"a weight":             {"/?weight=7", &v1alpha1.HTTPWeight{}, Answer{7, true}, ""},
+		"weights are disabled": {"/?weight=7", nil, Answer{}, ""},
+		"above the maximum":    {"/?weight=1000", &v1alpha1.HTTPWeight{Maximum: 100}, Answer{100, true}, ""},
+		"integer overflow":     {"/?weight=99999999999999999999", &v1alpha1.HTTPWeight{}, Answer{255, true}, ""},
+		"below the minimum":    {"/?weight=0", &v1alpha1.HTTPWeight{Minimum: 2, Maximum: 9}, Answer{2, true}, ""},
+		"negative":             {"/?weight=-3", &v1alpha1.HTTPWeight{}, Answer{0, true}, ""},
+		"not a number":         {"/?weight=high", &v1alpha1.HTTPWeight{}, Answer{}, `weight "high" in the response is not a number`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, question, err := Read(&v1alpha1.HealthCheck{Type: "HTTP", HTTP: &v1alpha1.HTTPCheck{
+			_, params, err := Read(&v1alpha1.HealthCheck{Type: "HTTP", HTTP: &v1alpha1.HTTPCheck{
 				Path: tc.path, Weight: tc.bounds, Body: &v1alpha1.HTTPBody{Matches: `^10\.0\.0\.1:80$`},
 			}})
 			if err != nil {
 				t.Fatal(err)
 			}
-			target := targetOf(server.Listener.Addr().String(), HTTP, question)
+			target := targetOf(server.Listener.Addr().String(), HTTP, params)
 			target.Server = netip.MustParseAddrPort("10.0.0.1:80")
 			got, err := Standard()[HTTP].Check(t.Context(), target)
 			wantOutcome(t, err, tc.fails)
 			if got != tc.want {
-				t.Errorf("the answer is %+v, want %+v", got, tc.want)
+				t.Errorf("feedback = %+v, want %+v", got, tc.want)
 			}
 		})
 	}
 }
 
-func TestNobodyIsAskedWithoutAnEndpoint(t *testing.T) {
+func TestCheckWithoutEndpointIsInconclusive(t *testing.T) {
 	target := Target{Type: HTTP, Addr: netip.IPv4Unspecified(), Port: 80}
 	if _, err := Standard()[HTTP].Check(t.Context(), target); !errors.Is(err, ErrInconclusive) {
-		t.Errorf("the check says %v, want that it is inconclusive", err)
+		t.Errorf("Check() = %v, want ErrInconclusive", err)
 	}
 }

@@ -19,17 +19,17 @@ import (
 // Protocol numbers of ICMP (IANA).
 const protocolICMP, protocolICMPv6 = 1, 58
 
-// readICMP reads a check that sends an echo request. It needs CAP_NET_RAW: the sockets for
-// everybody depend on net.ipv4.ping_group_range, which is the host's.
-func readICMP(*v1alpha1.HealthCheck) (try, error) {
-	return plain(func(ctx context.Context, server netip.AddrPort) error {
+// parseICMP builds a check that sends an echo request. It needs CAP_NET_RAW, because unprivileged
+// ping sockets depend on the host's net.ipv4.ping_group_range.
+func parseICMP(*v1alpha1.HealthCheck) (checkFunc, error) {
+	return passFail(func(ctx context.Context, server netip.AddrPort) error {
 		network, protocol := "ip4:icmp", protocolICMP
 		var request, reply icmp.Type = ipv4.ICMPTypeEcho, ipv4.ICMPTypeEchoReply
 		if server.Addr().Is6() {
 			network, protocol = "ip6:ipv6-icmp", protocolICMPv6
 			request, reply = ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply
 		}
-		// The kernel gives a connected socket only what comes from its other end.
+		// A connected socket receives only the packets of its peer.
 		dialed, err := (&net.Dialer{}).DialContext(ctx, network, server.Addr().String())
 		if errors.Is(err, os.ErrPermission) {
 			return fmt.Errorf("%w: CAP_NET_RAW is missing", ErrInconclusive)
@@ -43,7 +43,7 @@ func readICMP(*v1alpha1.HealthCheck) (try, error) {
 			return fmt.Errorf("%w: no raw socket", ErrInconclusive)
 		}
 		defer interruptWhenDone(ctx, conn)()
-		id, seq := rand.IntN(1<<16), rand.IntN(1<<16) //nolint:gosec // They tell answers apart.
+		id, seq := rand.IntN(1<<16), rand.IntN(1<<16) //nolint:gosec // They only match replies to requests.
 		// The kernel computes the checksum of ICMPv6, which covers the addresses.
 		message, err := (&icmp.Message{Type: request, Body: &icmp.Echo{ID: id, Seq: seq, Data: []byte(userAgent)}}).Marshal(nil)
 		if err != nil {
@@ -57,14 +57,14 @@ func readICMP(*v1alpha1.HealthCheck) (try, error) {
 }
 
 func awaitEcho(conn *net.IPConn, protocol int, reply icmp.Type, id, seq int) error {
-	answer := make([]byte, mostDatagram)
+	buffer := make([]byte, maxDatagramBytes)
 	for {
-		// Only ReadFrom takes the IPv4 header off.
-		n, _, err := conn.ReadFrom(answer)
+		// Only ReadFrom strips the IPv4 header.
+		n, _, err := conn.ReadFrom(buffer)
 		if err != nil {
 			return connectError(err)
 		}
-		message, err := icmp.ParseMessage(protocol, answer[:n])
+		message, err := icmp.ParseMessage(protocol, buffer[:n])
 		if err != nil || message.Type != reply {
 			continue
 		}

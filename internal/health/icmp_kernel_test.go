@@ -14,9 +14,9 @@ import (
 )
 
 func TestICMPCheck(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	director, server := segment.Host("192.168.60.1/24", "fd60::1/64"), segment.Host("192.168.60.2/24", "fd60::2/64")
-	ask := func(address string, timeout time.Duration) error {
+	network := netlab.NewSegment(t)
+	director, server := network.Host("192.168.60.1/24", "fd60::1/64"), network.Host("192.168.60.2/24", "fd60::2/64")
+	checkOnce := func(address string, timeout time.Duration) error {
 		return director.Do(func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
@@ -25,13 +25,13 @@ func TestICMPCheck(t *testing.T) {
 		})
 	}
 	for _, address := range []string{"192.168.60.2", "fd60::2"} {
-		if err := ask(address, 10*time.Second); err != nil {
+		if err := checkOnce(address, 10*time.Second); err != nil {
 			t.Errorf("%s: %v", address, err)
 		}
 	}
 	server.SetSysctl("ipv4/icmp_echo_ignore_all", "1")
-	if err := ask("192.168.60.2", 50*time.Millisecond); err == nil || errors.Is(err, health.ErrInconclusive) {
-		t.Errorf("a host that answers no more: %v, want a failure", err)
+	if err := checkOnce("192.168.60.2", 50*time.Millisecond); err == nil || errors.Is(err, health.ErrInconclusive) {
+		t.Errorf("check of a silent host = %v, want a failure", err)
 	}
 	started := time.Now()
 	err := director.Do(func() error {
@@ -42,6 +42,6 @@ func TestICMPCheck(t *testing.T) {
 		return err
 	})
 	if err == nil || time.Since(started) > 10*time.Second {
-		t.Errorf("a cancelled check returned %v after %s", err, time.Since(started))
+		t.Errorf("a canceled check returned %v after %s", err, time.Since(started))
 	}
 }

@@ -32,10 +32,10 @@ const serversVariable = "HEALTH_TEST_SERVERS"
 // probes of a server that sends as much as is allowed and then stalls.
 func TestHostileChecksFitTheChartsMemoryLimit(t *testing.T) {
 	var headers strings.Builder
-	for i := 0; headers.Len() < mostHeaders-100; i++ {
+	for i := 0; headers.Len() < maxHeaderBytes-100; i++ {
 		fmt.Fprintf(&headers, "%s:\n", strconv.FormatInt(int64(i), 36))
 	}
-	long := strings.Repeat("x", mostBody-1)
+	long := strings.Repeat("x", maxBodyBytes-1)
 	for name, test := range map[string]struct {
 		check v1alpha1.HealthCheck
 		reply string
@@ -87,12 +87,12 @@ func runBesideHostileChecks(t *testing.T, check v1alpha1.HealthCheck, hostile, h
 	time.Sleep(time.Second)
 	victim := Probe{targetFor(t, healthy, body(v1alpha1.HTTPBody{Matches: "ok"})), stalling}
 	s.SetForNamespaces("victim", map[Probe]string{victim: "victim"})
-	// A try must pass within the API's default interval, at all times.
+	// An attempt must pass within the API's default interval, at all times.
 	passed := time.Now()
 	for end := passed.Add(3 * time.Second); time.Now().Before(end) && !t.Failed(); time.Sleep(10 * time.Millisecond) {
 		report := s.Report(victim)
-		if report.LastError == "" && report.LastTry.After(passed) {
-			passed = report.LastTry
+		if report.LastError == "" && report.LastAttempt.After(passed) {
+			passed = report.LastAttempt
 		}
 		if time.Since(passed) > 2*time.Second {
 			t.Errorf("the other namespace's check has not passed for 2 s: %+v", report)

@@ -3,7 +3,9 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -13,14 +15,14 @@ const parsedWeight, bufferedWeight = 24, 2
 
 var errOverBudget = fmt.Errorf("%w: the replies to this namespace's checks exceed its memory budget", ErrInconclusive)
 
-// meter charges one running try to its account. A try that runs without a Scheduler has a nil meter, which
-// limits nothing. The budget's mutex guards the fields.
+// meter charges one running attempt to its account. An attempt that runs without a Scheduler has a
+// nil meter, which limits nothing. The budget's mutex guards the fields.
 type meter struct {
 	budget  *budget
 	account *account
 
 	slots, bytes, weight int
-	// closed is set when the try has ended or exceeded the budget.
+	// closed is set when the attempt has ended or exceeded the budget.
 	closed bool
 }
 
@@ -31,8 +33,8 @@ func meterOf(ctx context.Context) *meter {
 	return m
 }
 
-// charge accounts for n bytes that were read. It fails instead of waiting, because tries that each hold part of
-// the budget would wait for each other.
+// charge accounts for n bytes that were read. It fails instead of waiting, because attempts that
+// each hold part of the budget would deadlock.
 func (m *meter) charge(n int) bool {
 	m.budget.mu.Lock()
 	defer m.budget.mu.Unlock()
@@ -57,7 +59,7 @@ func (m *meter) beginBody() {
 	m.weight = bufferedWeight
 }
 
-// lockProcessor waits until no other try of the namespace does long computations.
+// lockProcessor waits until no other attempt of the namespace runs a long computation.
 func (m *meter) lockProcessor(ctx context.Context) (unlock func(), err error) {
 	if m == nil {
 		return func() {}, nil
@@ -70,7 +72,7 @@ func (m *meter) lockProcessor(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
-// finish returns the try's resources, and reports whether the try exceeded the budget.
+// finish releases the attempt's resources, and reports whether it exceeded the budget.
 func (m *meter) finish() (exceeded bool) {
 	b := m.budget
 	b.mu.Lock()
@@ -78,11 +80,7 @@ func (m *meter) finish() (exceeded bool) {
 	exceeded, m.closed = m.closed, true
 	b.bytes.release(&m.account.bytes, m.bytes)
 	b.slots.release(&m.account.slots, m.slots)
-	blocked := make([]*account, 0, len(b.blocked))
-	for a := range b.blocked {
-		blocked = append(blocked, a)
-	}
-	for _, a := range blocked {
+	for _, a := range slices.Collect(maps.Keys(b.blocked)) { // dispatch modifies the map.
 		b.dispatch(a)
 	}
 	b.forgetIfIdle(m.account)

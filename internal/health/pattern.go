@@ -13,7 +13,8 @@ const (
 	// maxPatternSize bounds a regular expression with its repetitions expanded. 256 characters can expand to
 	// 250,000 instructions.
 	maxPatternSize = 10000
-	// maxUninterruptedSteps bounds pattern size times text length for the fast matcher, which cannot be cancelled.
+	// maxUninterruptedSteps bounds pattern size times text length for the fast matcher, which
+	// cannot be canceled.
 	maxUninterruptedSteps = 32 << 20
 )
 
@@ -67,18 +68,18 @@ func (p *pattern) match(ctx context.Context, text []byte) (bool, error) {
 	if len(text) <= maxUninterruptedSteps/p.size {
 		return p.compiled.Match(text), nil
 	}
-	return p.compiled.MatchReader(cancellableReader{bytes.NewReader(text), ctx.Err}), ctx.Err()
+	return p.compiled.MatchReader(cancelableReader{bytes.NewReader(text), ctx.Err}), ctx.Err()
 }
 
-// cancellableReader ends its text early once cancelled returns an error.
-type cancellableReader struct {
-	text      io.RuneReader
-	cancelled func() error
+// cancelableReader ends its text early once canceled returns an error.
+type cancelableReader struct {
+	text     io.RuneReader
+	canceled func() error
 }
 
 // ReadRune implements io.RuneReader.
-func (r cancellableReader) ReadRune() (rune, int, error) {
-	if err := r.cancelled(); err != nil {
+func (r cancelableReader) ReadRune() (rune, int, error) {
+	if err := r.canceled(); err != nil {
 		return 0, 0, err
 	}
 	return r.text.ReadRune()

@@ -1,6 +1,8 @@
-// Package health finds out which real servers answer. Identical probes run
-// once, however many services use them; what they find goes through a pure
-// state machine with rise and fall counts.
+// Package health runs the health checks of real servers. Identical probes run once, however many
+// services use them, and a state machine with rise and fall thresholds turns results into a Status.
+//
+// Start with Scheduler, then read Step for the state machine. To add a type of check, add a file
+// like smtp.go and an entry in parsers.
 package health
 
 import (
@@ -11,7 +13,7 @@ import (
 // Type is a kind of check.
 type Type string
 
-// The kinds of check that exist, by their API names.
+// The types of check. Those that users can configure have their API names.
 const (
 	TCP  Type = "TCP"
 	HTTP Type = "HTTP"
@@ -20,70 +22,68 @@ const (
 	DNS  Type = "DNS"
 	UDP  Type = "UDP"
 	ICMP Type = "ICMP"
-	// Node asks whether the node of a pod is there. No user asks for it: plans do, for pods
-	// that are reached through their nodes.
+	// Node checks that the node of a pod is reachable. Plans add it for pods that are reached
+	// through their nodes.
 	Node Type = "Node"
-	// RemoteNode asks the same of a node behind a router.
+	// RemoteNode is like Node, for a node behind a router.
 	RemoteNode Type = "RemoteNode"
-	// VIP asks a real server for the VIP, with the frames that direct routing sends: the VIP is the
-	// target's address, and Server says who is meant. It is a TCP check whose target is
-	// VirtualAddress.
+	// VIP is a TCP check with the target VirtualAddress. It connects to the VIP on one real server,
+	// with the frames that direct routing sends. Target.Addr is the VIP, and Target.Server the real
+	// server.
 	VIP Type = "VIP"
 )
 
-// AsksHost says whether a check of the type has no port.
+// Portless reports whether checks of this type probe a host instead of a port.
 func (t Type) AsksHost() bool { return t == ICMP }
 
 // checksNode reports whether the check is one that the operator adds for a node, not one of a tenant.
 func (t Type) checksNode() bool { return t == Node || t == RemoteNode }
 
-// Probe is one check of one address. It is comparable, and its Target is what
-// makes two probes the same: one with a changed schedule keeps its state.
+// Probe is one check of one address. It is comparable. A probe that replaces another with the same
+// Target inherits its state.
 type Probe struct {
 	Target   Target
 	Schedule Schedule
 }
 
-// Target is what is asked, and how.
+// Target describes what a probe checks, and how.
 type Target struct {
 	Type Type
 	Addr netip.Addr
-	// Port is 0 for a check that asks the host.
+	// Port is 0 for a portless check.
 	Port     uint16
 	Question Question
-	// Server is the real server that is meant if Addr is not its own; zero if it is.
+	// Server is the real server that the result applies to, if Addr is not its address.
 	Server netip.AddrPort
 }
 
-// Schedule says how often a probe runs and what its results mean. All
-// durations are positive.
+// Schedule holds the timing and the thresholds of a probe. All durations are positive.
 type Schedule struct {
-	// Interval is the time from the start of one try to the start of the next.
+	// Interval is the time from the start of one attempt to the start of the next.
 	Interval time.Duration
-	// Timeout bounds one try.
+	// Timeout bounds one attempt.
 	Timeout time.Duration
-	// RetryInterval is the time between the tries after a first failure of a
-	// server that is up.
+	// RetryInterval replaces Interval after a failure, until the server is Down.
 	RetryInterval time.Duration
-	// FailureThreshold is how many failures in a row take a server down.
+	// FailureThreshold is the number of consecutive failures that mark a server Down.
 	FailureThreshold int
-	// SuccessThreshold is how many successes in a row bring a server up.
+	// SuccessThreshold is the number of consecutive successes that mark a server Up.
 	SuccessThreshold int
 }
 
-// Status is what is known of a target.
+// Status is the health of a target.
 type Status int
 
-// Unknown is a state of its own: nobody has looked yet, or not often enough.
+// Unknown means that neither threshold has been reached yet.
 const (
 	Unknown Status = iota
 	Up
 	Down
 )
 
-// String returns the verdict's name as status shows it.
-func (v Status) String() string {
-	switch v {
+// String returns the name that the API uses.
+func (s Status) String() string {
+	switch s {
 	case Up:
 		return "Up"
 	case Down:

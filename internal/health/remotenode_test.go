@@ -9,24 +9,23 @@ import (
 	"testing"
 )
 
-// TestAHostIsThereIfItAnswersWhatever has a host that refuses, one that accepts, and firewalls.
-func TestAHostIsThereIfItAnswersWhatever(t *testing.T) {
+func TestRemoteNodeCheck(t *testing.T) {
 	const (
-		there = "there"
-		gone  = "gone"
-		open  = "open"
+		up           = "up"
+		down         = "down"
+		inconclusive = "inconclusive"
 	)
 	silence, refusal := context.DeadlineExceeded, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 	for name, tc := range map[string]struct {
-		tries []error
-		want  string
+		attempts []error
+		want     string
 	}{
-		"it accepts":                         {[]error{nil}, there},
-		"it refuses":                         {[]error{refusal}, there},
-		"a firewall drops what is sent":      {[]error{silence, silence}, open},
-		"it has answered and does no more":   {[]error{refusal, silence}, gone},
-		"a router says that it is not there": {[]error{nil, &net.OpError{Err: syscall.EHOSTUNREACH}}, gone},
-		"the director has no descriptors":    {[]error{nil, &net.OpError{Err: syscall.EMFILE}}, open},
+		"the host accepts":                {[]error{nil}, up},
+		"the host refuses":                {[]error{refusal}, up},
+		"a firewall drops all probes":     {[]error{silence, silence}, inconclusive},
+		"the host stops responding":       {[]error{refusal, silence}, down},
+		"a router reports it unreachable": {[]error{nil, &net.OpError{Err: syscall.EHOSTUNREACH}}, down},
+		"the director has no descriptors": {[]error{nil, &net.OpError{Err: syscall.EMFILE}}, inconclusive},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var next error
@@ -38,15 +37,15 @@ func TestAHostIsThereIfItAnswersWhatever(t *testing.T) {
 				return here, nil
 			}}
 			var err error
-			for _, next = range tc.tries {
+			for _, next = range tc.attempts {
 				_, err = check.Check(t.Context(), Target{Type: RemoteNode, Addr: netip.MustParseAddr("192.0.2.31"), Port: 7960})
 			}
-			got := gone
+			got := down
 			switch {
 			case err == nil:
-				got = there
+				got = up
 			case errors.Is(err, ErrInconclusive):
-				got = open
+				got = inconclusive
 			}
 			if got != tc.want {
 				t.Errorf("%s (%v), want %s", got, err, tc.want)

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 )
 
-// runner is a probe that runs. Its fields are guarded by the Scheduler's mu.
+// runner is an active probe. Scheduler.mu guards its fields.
 type runner struct {
 	probe  Probe
 	owners map[string]struct{}
@@ -16,12 +17,13 @@ type runner struct {
 	state  State
 	report Report
 
-	// A runner waits for its timer, then as a task for the budget, and then has a try that cancel interrupts.
+	// A runner waits for its timer, then queues as a task, and then runs an attempt that cancel
+	// interrupts.
 	timer   *time.Timer
 	task    task
 	cancel  context.CancelFunc
 	stopped bool
-	// stalled says that the last try was void, see void.
+	// stalled is set if discardStalled discarded the last attempt.
 	stalled bool
 }
 
@@ -46,20 +48,20 @@ func (p *payers) remove(namespace string) {
 	}
 }
 
-// newRunner schedules the first try of a probe. It inherits the state of known, which may be nil. The caller
-// holds s.mu.
-func (s *Scheduler) newRunner(probe Probe, known *runner) *runner {
+// newRunner schedules the first attempt of a probe. It inherits the state of predecessor, which may
+// be nil. The caller holds s.mu.
+func (s *Scheduler) newRunner(probe Probe, predecessor *runner) *runner {
 	r := &runner{probe: probe, owners: map[string]struct{}{}, report: Report{Since: time.Now()}}
-	if known != nil {
-		r.state, r.report = known.state, known.report
+	if predecessor != nil {
+		r.state, r.report = predecessor.state, predecessor.report
 	}
 	r.task = task{cost: costOf(probe.Target), start: func(m *meter) { s.running.Go(func() { s.run(r, m) }) }}
-	first := min(probe.Schedule.Interval, firstWithin)
+	first := min(probe.Schedule.Interval, maxInitialDelay)
 	r.timer = time.AfterFunc(time.Duration(s.options.Jitter()*float64(first)), func() { s.submit(r) })
 	return r
 }
 
-// submit queues a try that is due.
+// submit queues an attempt that is due.
 func (s *Scheduler) submit(r *runner) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +88,7 @@ func (s *Scheduler) stop(r *runner) {
 	}
 }
 
-// run performs one try and schedules the next.
+// run performs one attempt and schedules the next.
 func (s *Scheduler) run(r *runner, m *meter) {
 	started := time.Now()
 	ctx, cancel := context.WithTimeout(context.WithValue(context.Background(), meterKey{}, m), r.probe.Schedule.Timeout)
@@ -95,12 +97,12 @@ func (s *Scheduler) run(r *runner, m *meter) {
 		m.finish()
 		return
 	}
-	answer, err := s.try(ctx, r.probe.Target)
+	feedback, err := s.attempt(ctx, r.probe.Target)
 	if exceeded := m.finish(); exceeded && err != nil {
 		err = errOverBudget
 	}
 	if s.unlessStopped(r, func() { r.cancel = nil }) {
-		next := started.Add(s.record(r, started, answer, err))
+		next := started.Add(s.record(r, started, feedback, err))
 		s.unlessStopped(r, func() { r.timer.Reset(time.Until(next)) })
 	}
 }
@@ -115,72 +117,68 @@ func (s *Scheduler) unlessStopped(r *runner, do func()) bool {
 	return !r.stopped
 }
 
-// try performs the check once.
-func (s *Scheduler) try(ctx context.Context, target Target) (Answer, error) {
+// attempt performs the check once.
+func (s *Scheduler) attempt(ctx context.Context, target Target) (Answer, error) {
 	checker := s.options.Checkers[target.Type]
 	if checker == nil {
 		return Answer{}, fmt.Errorf("%w: no check of type %s", ErrInconclusive, target.Type)
 	}
-	answer, err := checker.Check(ctx, target)
+	feedback, err := checker.Check(ctx, target)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errTimedOut
 	}
-	return answer, err
+	return feedback, err
 }
 
-// void makes a timeout inconclusive that came much too late: the answer may have
-// been there, and nobody looked. A process that was stopped, or a machine that was
-// paused, would else find all its servers down when it wakes. Of two in a row the
-// second counts, or a machine that is always late would never find a server down.
-// s.mu is held.
-func (r *runner) void(err error, took time.Duration) error {
-	r.stalled = !r.stalled && errors.Is(err, errTimedOut) && took > r.probe.Schedule.Timeout+stall
+// discardStalled makes a very late timeout inconclusive, because the reply may have arrived while
+// the process was paused. Otherwise a process would find all its servers down when it resumes. The
+// second consecutive late timeout counts, so that an overloaded node still detects failures. The
+// caller holds s.mu.
+func (r *runner) discardStalled(err error, took time.Duration) error {
+	r.stalled = !r.stalled && errors.Is(err, errTimedOut) && took > r.probe.Schedule.Timeout+stallThreshold
 	if r.stalled {
-		return fmt.Errorf("%w: timed out while the director stood still", ErrInconclusive)
+		return fmt.Errorf("%w: timed out while this process was paused", ErrInconclusive)
 	}
 	return err
 }
 
-// record enters the outcome of a try, tells the owners if the verdict or the answer is
-// a new one, and returns how long after its start the next try is due.
-func (s *Scheduler) record(r *runner, started time.Time, answer Answer, err error) time.Duration {
+// record stores the result of an attempt, and notifies the owners if the status or the feedback
+// changed. It returns the delay from the start of this attempt to the next.
+func (s *Scheduler) record(r *runner, started time.Time, feedback Answer, err error) time.Duration {
 	now := time.Now()
 	schedule := r.probe.Schedule
 
 	s.mu.Lock()
-	err = r.void(err, now.Sub(started))
+	err = r.discardStalled(err, now.Sub(started))
 	before := r.state.Status
 	state, delay := Step(r.state, resultOf(err), schedule)
 	r.state = state
-	r.report.LastTry, r.report.LastDuration = started, now.Sub(started)
+	r.report.LastAttempt, r.report.LastDuration = started, now.Sub(started)
 	r.report.LastError, r.report.RedactedError = "", ""
 	changed := state.Status != before
 	if err != nil {
 		r.report.LastError, r.report.RedactedError = err.Error(), redact(r.probe.Target.Type, err)
 	} else {
-		changed = changed || answer != r.report.Answer
-		r.report.Answer = answer
+		changed = changed || feedback != r.report.Answer
+		r.report.Answer = feedback
 	}
 	if state.Status != before {
 		r.report.Status, r.report.Since = state.Status, now
 	}
-	var tell []string
+	var owners []string
 	if changed {
-		for owner := range r.owners {
-			tell = append(tell, owner)
-		}
+		owners = slices.Collect(maps.Keys(r.owners))
 	}
 	s.mu.Unlock()
 
 	if s.options.OnChange != nil {
-		for _, owner := range tell {
+		for _, owner := range owners {
 			s.options.OnChange(owner)
 		}
 	}
-	// The time between tries after a first failure is not shortened: it is how
-	// long a server may stumble without harm.
+	// Retries get no jitter, because they define how long a server may fail without being removed.
 	if state.Failures == 0 || state.Status == Down {
 		delay -= time.Duration(s.options.Jitter() * jitterShare * float64(delay))
 	}
-	return max(delay, shortestDelay)
+	return max(delay, minDelay)
 }

@@ -6,75 +6,63 @@ import (
 	"time"
 )
 
-// Report is what is known of a probe.
+// Report is the current state of a probe.
 type Report struct {
 	Status Status
-	// Since is when the verdict became what it is; for a probe without a
-	// verdict, when it was first asked for.
+	// Since is the time of the last change of Status, or of the probe's creation.
 	Since time.Time
-	// LastError is the reason of the last try's failure, empty if it passed or
-	// if there was none yet.
+	// LastError is the error of the last attempt. It is empty after a success and before any
+	// attempt.
 	LastError string
 	// RedactedError is LastError without anything that the target sent, apart from a status code.
 	RedactedError string
-	// LastDuration is how long the last try took.
+	// LastDuration is the duration of the last attempt.
 	LastDuration time.Duration
-	// LastTry is when the last try started; zero if there was none yet.
-	LastTry time.Time
-	// Answer is what the target said when it last passed.
+	// LastAttempt is the start of the last attempt, or zero.
+	LastAttempt time.Time
+	// Feedback comes from the last successful attempt.
 	Answer Answer
 }
 
-// Options of a Scheduler. The zero value is usable but for Checkers.
+// Options configures a Scheduler. Only Checkers is required.
 type Options struct {
-	// Checkers perform the tries.
 	Checkers Checkers
-	// OnChange is called after a probe of the owner got another verdict or answer, and
-	// sees it by Report. It is called on the probe's own goroutine, without any
-	// lock held, once for each owner; it must not block, and it may come after
-	// the owner has dropped the probe. Calls for one owner may overlap, so the
-	// order of two calls means nothing: whoever is called reads the reports.
+	// OnChange is called once for each owner after the status or the feedback of a probe has
+	// changed. It runs on the probe's goroutine with no lock held, and must not block. Calls can
+	// overlap, and can arrive after the owner has dropped the probe, so read the state with Report.
 	OnChange func(owner string)
-	// MaxInFlight bounds the tries of one namespace that run at once; 0 means 1024.
-	// All namespaces together get twice as many. A try that has to wait starts late.
+	// MaxInFlight limits the concurrent attempts of one namespace. 0 means 1024. All namespaces
+	// together get twice as many. Attempts above the limit start late.
 	MaxInFlight int
-	// Jitter returns a number in [0, 1) and is safe for concurrent use; nil
-	// means a random one.
+	// Jitter returns a number in [0, 1), and must be safe for concurrent use. Nil means random.
 	Jitter func() float64
 }
 
 const (
-	// firstWithin bounds the wait for the first try of a probe.
-	firstWithin = time.Second
-	// jitterShare is how much of an interval jitter may take away.
+	// maxInitialDelay bounds the wait for the first attempt of a probe.
+	maxInitialDelay = time.Second
+	// jitterShare is the largest fraction of an interval that jitter removes.
 	jitterShare = 0.1
-	// shortestDelay keeps a nonsensical schedule from becoming a busy loop.
-	shortestDelay = 10 * time.Millisecond
-	// stall is how much later than its timeout a try ends whose process stood
-	// still, or got no processor, while it ran.
-	stall = 500 * time.Millisecond
+	// minDelay keeps an invalid schedule from becoming a busy loop.
+	minDelay = 10 * time.Millisecond
+	// stallThreshold is how far past its timeout an attempt must end to indicate a paused process.
+	stallThreshold = 500 * time.Millisecond
 )
 
 var errTimedOut = failed("timed out")
 
-// Scheduler runs probes for any number of owners.
+// Scheduler runs probes for any number of owners. It is safe for concurrent use.
 //
-// A probe is its Target and its Schedule: owners that ask for the same share
-// one runner and one verdict. Owners that ask for the same Target with
-// different Schedules get a runner each: a merged schedule would give one of
-// them thresholds that it did not ask for. An owner that replaces a probe by
-// one of the same Target takes what is known over to the new schedule.
+// Owners of an identical Probe share one runner and one status. The same Target with different
+// Schedules runs twice, because a merged schedule would change one owner's thresholds. When an
+// owner replaces a probe by one with the same Target, the new probe inherits the state.
 //
-// Tries of a probe never overlap. They are on a fixed schedule from start to
-// start, a late one is not made up for. The first comes within a second (or an
-// interval, if that is shorter) at random, and each interval is shortened by
-// up to a tenth at random, so that many probes spread out, while
-// FailureThreshold and the intervals still bound the time that it takes to
-// notice a failure.
+// Attempts of one probe never overlap. Intervals run from start to start, and missed attempts are
+// skipped. To spread the load, the first attempt starts at a random time within one second or one
+// interval, whichever is shorter, and jitter shortens each interval by up to a tenth. The schedule
+// therefore still bounds the time to detect a failure.
 //
-// A probe that is not being tried has a timer and no goroutine.
-//
-// All methods may be called concurrently.
+// An idle probe has a timer and no goroutine.
 type Scheduler struct {
 	options Options
 	// Checks of nodes have a budget of their own, which tenants cannot use up.
@@ -93,8 +81,7 @@ type use struct {
 	namespace string
 }
 
-// NewScheduler returns a Scheduler that has nothing to do. Its Close must be
-// called.
+// NewScheduler returns an empty Scheduler. The caller must close it.
 func NewScheduler(options Options) *Scheduler {
 	if options.MaxInFlight <= 0 {
 		options.MaxInFlight = defaultSlots
@@ -128,10 +115,10 @@ func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 	if s.closed {
 		return
 	}
-	before, known := s.owners[owner], map[Target]*runner{}
+	before, predecessors := s.owners[owner], map[Target]*runner{}
 	for _, u := range before {
 		if _, stays := probes[u.runner.probe]; !stays {
-			u.runner.leaveTo(known)
+			u.runner.offerAsPredecessor(predecessors)
 			delete(u.runner.owners, owner)
 		}
 	}
@@ -139,7 +126,7 @@ func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 	for probe, namespace := range probes {
 		r := s.runners[probe]
 		if r == nil {
-			r = s.newRunner(probe, known[probe.Target])
+			r = s.newRunner(probe, predecessors[probe.Target])
 			s.runners[probe] = r
 		}
 		r.owners[owner] = struct{}{}
@@ -158,17 +145,15 @@ func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 	}
 }
 
-// leaveTo puts a runner that its owner gives up among those, by target, whose knowledge goes
-// over to probes of the same target. An owner may give up two of one target: then the one with
-// a verdict is preferred, and the more pessimistic of two verdicts.
-func (r *runner) leaveTo(known map[Target]*runner) {
-	if other := known[r.probe.Target]; other == nil || r.state.Status > other.state.Status {
-		known[r.probe.Target] = r
+// offerAsPredecessor lets a new probe of the same target inherit r's state. Among several
+// candidates, Down takes precedence over Up, and Up over Unknown.
+func (r *runner) offerAsPredecessor(predecessors map[Target]*runner) {
+	if other := predecessors[r.probe.Target]; other == nil || r.state.Status > other.state.Status {
+		predecessors[r.probe.Target] = r
 	}
 }
 
-// Report returns what is known of the probe; the zero Report, which is
-// Unknown, if nobody asked for it.
+// Report returns the state of a probe, or the zero Report, which is Unknown, if it has no owner.
 func (s *Scheduler) Report(probe Probe) Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,18 +163,7 @@ func (s *Scheduler) Report(probe Probe) Report {
 	return Report{}
 }
 
-// Reports returns what is known of every probe of the owner.
-func (s *Scheduler) Reports(owner string) map[Probe]Report {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	reports := make(map[Probe]Report, len(s.owners[owner]))
-	for _, u := range s.owners[owner] {
-		reports[u.runner.probe] = u.runner.report
-	}
-	return reports
-}
-
-// Failing counts the probes whose verdict is Down.
+// Failing counts the probes that are Down.
 func (s *Scheduler) Failing() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,7 +176,7 @@ func (s *Scheduler) Failing() int {
 	return failing
 }
 
-// Close ends all probes and waits for them. Their reports are gone then.
+// Close stops all probes, waits for them, and discards their reports.
 func (s *Scheduler) Close() {
 	s.mu.Lock()
 	s.closed = true

@@ -12,33 +12,33 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// script is a Checker under a test's control.
-type script struct {
-	mu      sync.Mutex
-	fails   map[Target]error
-	takes   time.Duration
-	starts  map[Target][]time.Time
-	running map[Target]int
-	overlap bool
-	most    int
-	total   int
-	answer  Answer
+// fakeChecker is a Checker that a test controls.
+type fakeChecker struct {
+	mu       sync.Mutex
+	fails    map[Target]error
+	takes    time.Duration
+	starts   map[Target][]time.Time
+	running  map[Target]int
+	overlap  bool
+	peak     int
+	total    int
+	feedback Answer
 }
 
-func newScript() *script {
-	return &script{
+func newFakeChecker() *fakeChecker {
+	return &fakeChecker{
 		fails: map[Target]error{}, starts: map[Target][]time.Time{}, running: map[Target]int{},
 	}
 }
 
-func (s *script) Check(ctx context.Context, target Target) (Answer, error) {
+func (s *fakeChecker) Check(ctx context.Context, target Target) (Answer, error) {
 	s.mu.Lock()
 	s.starts[target] = append(s.starts[target], time.Now())
 	s.running[target]++
 	s.total++
 	s.overlap = s.overlap || s.running[target] > 1
-	s.most = max(s.most, s.total)
-	takes, err, answer := s.takes, s.fails[target], s.answer
+	s.peak = max(s.peak, s.total)
+	takes, err, feedback := s.takes, s.fails[target], s.feedback
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
@@ -48,45 +48,45 @@ func (s *script) Check(ctx context.Context, target Target) (Answer, error) {
 	}()
 	select {
 	case <-ctx.Done():
-		return answer, ctx.Err()
+		return feedback, ctx.Err()
 	case <-time.After(takes):
-		return answer, err
+		return feedback, err
 	}
 }
 
-func (s *script) set(target Target, err error) {
+func (s *fakeChecker) set(target Target, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fails[target] = err
 }
 
-func (s *script) startsOf(target Target) []time.Time {
+func (s *fakeChecker) startsOf(target Target) []time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.starts[target]
 }
 
-// concurrency says whether tries of one target overlapped, and how many of all
-// targets ran at once at most.
-func (s *script) concurrency() (overlap bool, most int) {
+// concurrency reports whether attempts of one target overlapped, and the peak of concurrent
+// attempts.
+func (s *fakeChecker) concurrency() (overlap bool, peak int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.overlap, s.most
+	return s.overlap, s.peak
 }
 
-func (s *script) slow(takes time.Duration) {
+func (s *fakeChecker) slow(takes time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.takes = takes
 }
 
-// told counts the notifications of each owner.
-type told struct {
+// notifications counts the OnChange calls of each owner.
+type notifications struct {
 	mu     sync.Mutex
 	counts map[string]int
 }
 
-func (n *told) change(owner string) {
+func (n *notifications) change(owner string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.counts == nil {
@@ -95,7 +95,7 @@ func (n *told) change(owner string) {
 	n.counts[owner]++
 }
 
-func (n *told) get() map[string]int {
+func (n *notifications) get() map[string]int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	copied := map[string]int{}
@@ -109,15 +109,15 @@ func target(last byte) Target {
 	return Target{Type: TCP, Addr: netip.AddrFrom4([4]byte{192, 0, 2, last}), Port: 80}
 }
 
-// still is a Jitter that makes everything as late as it may be, for exact times.
-func still() float64 { return 0 }
+// noJitter makes all times exact.
+func noJitter() float64 { return 0 }
 
 var errRefused = failed("connection refused")
 
 func TestIdenticalProbesRunOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker, owners := newScript(), &told{}
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: still})
+		checker, owners := newFakeChecker(), &notifications{}
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter})
 		defer s.Close()
 		probe := Probe{target(1), schedule}
 		s.SetFor("a", []Probe{probe, probe})
@@ -125,10 +125,10 @@ func TestIdenticalProbesRunOnce(t *testing.T) {
 		time.Sleep(7 * time.Second)
 
 		if got := len(checker.startsOf(probe.Target)); got != 4 {
-			t.Errorf("%d tries in 7 s, want 4", got)
+			t.Errorf("%d attempts in 7 s, want 4", got)
 		}
 		if got := s.Report(probe).Status; got != Up {
-			t.Errorf("verdict %s, want Up", got)
+			t.Errorf("status = %s, want Up", got)
 		}
 		if diff := cmp.Diff(map[string]int{"a": 1, "b": 1}, owners.get()); diff != "" {
 			t.Errorf("notifications (-want +got):\n%s", diff)
@@ -138,8 +138,8 @@ func TestIdenticalProbesRunOnce(t *testing.T) {
 
 func TestOneTargetWithTwoSchedulesRunsTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+		checker := newFakeChecker()
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
 		lenient := schedule
 		lenient.FailureThreshold = 100
@@ -152,21 +152,21 @@ func TestOneTargetWithTwoSchedulesRunsTwice(t *testing.T) {
 		want := map[Probe]Status{strict: Down, tolerant: Unknown}
 		got := map[Probe]Status{strict: s.Report(strict).Status, tolerant: s.Report(tolerant).Status}
 		if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
-			t.Errorf("verdicts (-want +got):\n%s", diff)
+			t.Errorf("statuses (-want +got):\n%s", diff)
 		}
 	})
 }
 
-func TestReportTellsVerdictReasonAndTime(t *testing.T) {
+func TestReportHasStatusErrorAndTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
+		checker := newFakeChecker()
 		checker.slow(40 * time.Millisecond)
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
 		probe, begin := Probe{target(1), schedule}, time.Now()
 		s.SetFor("a", []Probe{probe})
 		if diff := cmp.Diff(Report{Since: begin}, s.Report(probe)); diff != "" {
-			t.Errorf("before the first try (-want +got):\n%s", diff)
+			t.Errorf("before the first attempt (-want +got):\n%s", diff)
 		}
 
 		time.Sleep(3 * time.Second) // Up at 2.04 s.
@@ -174,22 +174,18 @@ func TestReportTellsVerdictReasonAndTime(t *testing.T) {
 		time.Sleep(2100 * time.Millisecond) // Failures at 4, 4.5 and 5 s.
 		want := Report{
 			Status: Down, Since: begin.Add(5040 * time.Millisecond), LastError: "connection refused", RedactedError: "connection refused",
-			LastDuration: 40 * time.Millisecond, LastTry: begin.Add(5 * time.Second),
+			LastDuration: 40 * time.Millisecond, LastAttempt: begin.Add(5 * time.Second),
 		}
 		if diff := cmp.Diff(want, s.Report(probe)); diff != "" {
 			t.Errorf("down (-want +got):\n%s", diff)
 		}
-		if diff := cmp.Diff(map[Probe]Report{probe: want}, s.Reports("a"),
-			cmp.Comparer(func(a, b Probe) bool { return a == b })); diff != "" {
-			t.Errorf("Reports (-want +got):\n%s", diff)
-		}
 	})
 }
 
-func TestAChangedScheduleKeepsTheState(t *testing.T) {
+func TestChangedScheduleKeepsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker, owners := newScript(), &told{}
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: still})
+		checker, owners := newFakeChecker(), &notifications{}
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter})
 		defer s.Close()
 		before := Probe{target(1), schedule}
 		s.SetFor("a", []Probe{before})
@@ -209,7 +205,7 @@ func TestAChangedScheduleKeepsTheState(t *testing.T) {
 		}
 		s.SetFor("b", nil)
 		if diff := cmp.Diff(Report{}, s.Report(before)); diff != "" {
-			t.Errorf("a probe that nobody wants (-want +got):\n%s", diff)
+			t.Errorf("a probe without an owner (-want +got):\n%s", diff)
 		}
 		time.Sleep(time.Minute)
 		if diff := cmp.Diff(map[string]int{"a": 1, "b": 1}, owners.get()); diff != "" {
@@ -218,13 +214,13 @@ func TestAChangedScheduleKeepsTheState(t *testing.T) {
 	})
 }
 
-func TestTriesNeverOverlapAndAreNotMadeUpFor(t *testing.T) {
+func TestAttemptsNeverOverlapOrCatchUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
+		checker := newFakeChecker()
 		slow := schedule
 		slow.Timeout = 5 * time.Second
 		checker.slow(3 * time.Second)
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
 		s.SetFor("a", []Probe{{target(1), slow}})
 		begin := time.Now()
@@ -241,16 +237,16 @@ func TestTriesNeverOverlapAndAreNotMadeUpFor(t *testing.T) {
 			t.Errorf("starts (-want +got):\n%s", diff)
 		}
 		if overlap, _ := checker.concurrency(); overlap {
-			t.Error("two tries of one probe ran at once")
+			t.Error("two attempts of one probe ran at once")
 		}
 	})
 }
 
-func TestATimeoutIsAFailure(t *testing.T) {
+func TestTimeoutIsFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
+		checker := newFakeChecker()
 		checker.slow(time.Hour)
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
 		probe := Probe{target(1), schedule}
 		s.SetFor("a", []Probe{probe})
@@ -261,56 +257,56 @@ func TestATimeoutIsAFailure(t *testing.T) {
 	})
 }
 
-// A server says by its answers how much it can take. One that is late, or fails, has said nothing.
-func TestAnAnswerStaysUntilTheNext(t *testing.T) {
+// A failed or late attempt does not change the feedback.
+func TestFeedbackLastsUntilNextSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker, owners := newScript(), &told{}
-		say := func(weight uint32, takes time.Duration) {
+		checker, owners := newFakeChecker(), &notifications{}
+		setFeedback := func(weight uint32, takes time.Duration) {
 			checker.mu.Lock()
 			defer checker.mu.Unlock()
-			checker.answer, checker.takes = Answer{weight, true}, takes
+			checker.feedback, checker.takes = Answer{weight, true}, takes
 		}
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter})
 		defer s.Close()
 		probe := Probe{target(1), schedule}
-		say(5, 0)
+		setFeedback(5, 0)
 		s.SetFor("a", []Probe{probe})
 		wait := func(want uint32) {
 			t.Helper()
 			time.Sleep(2 * schedule.Interval)
 			if got := s.Report(probe).Answer; got != (Answer{want, true}) {
-				t.Errorf("the answer is %+v, want %d", got, want)
+				t.Errorf("feedback = %+v, want weight %d", got, want)
 			}
 		}
 		wait(5)
 		before := owners.get()["a"]
 		wait(5)
 		if now := owners.get()["a"]; now != before {
-			t.Errorf("the same answer was told %d times", now-before)
+			t.Errorf("unchanged feedback caused %d notifications", now-before)
 		}
-		say(7, 0)
+		setFeedback(7, 0)
 		wait(7)
 		if now := owners.get()["a"]; now != before+1 {
-			t.Errorf("another answer was told %d times, want once", now-before)
+			t.Errorf("changed feedback caused %d notifications, want 1", now-before)
 		}
-		say(9, time.Hour)
+		setFeedback(9, time.Hour)
 		wait(7)
 	})
 }
 
-// sleeper is a checker whose process is stopped while it waits.
-type sleeper struct {
+// pausedChecker simulates a process that is paused during an attempt.
+type pausedChecker struct {
 	mu      sync.Mutex
 	wakesIn time.Duration
 }
 
-func (s *sleeper) set(wakesIn time.Duration) {
+func (s *pausedChecker) set(wakesIn time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wakesIn = wakesIn
 }
 
-func (s *sleeper) Check(ctx context.Context, _ Target) (Answer, error) {
+func (s *pausedChecker) Check(ctx context.Context, _ Target) (Answer, error) {
 	s.mu.Lock()
 	wakesIn := s.wakesIn
 	s.mu.Unlock()
@@ -321,34 +317,34 @@ func (s *sleeper) Check(ctx context.Context, _ Target) (Answer, error) {
 	return Answer{}, ctx.Err()
 }
 
-func TestADirectorThatStoodStillTakesNoServerDown(t *testing.T) {
-	impatient := schedule
-	impatient.FailureThreshold = 1
+func TestPausedProcessMarksNoServerDown(t *testing.T) {
+	strict := schedule
+	strict.FailureThreshold = 1
 	for name, tc := range map[string]struct {
-		// wakesIn is how long a try takes that has a timeout of a second.
-		wakesIn time.Duration
-		tries   int
-		want    Status
+		// wakesIn is the duration of an attempt whose timeout is one second.
+		wakesIn  time.Duration
+		attempts int
+		want     Status
 	}{
-		"stopped once":                  {10 * time.Second, 1, Up},
-		"a timeout in time":             {1001 * time.Millisecond, 1, Down},
-		"a machine that is always late": {2 * time.Second, 2, Down},
+		"paused once":                {10 * time.Second, 1, Up},
+		"a punctual timeout":         {1001 * time.Millisecond, 1, Down},
+		"a node that is always late": {2 * time.Second, 2, Down},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				checker := &sleeper{}
-				s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+				checker := &pausedChecker{}
+				s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 				defer s.Close()
-				probe := Probe{target(1), impatient}
+				probe := Probe{target(1), strict}
 				s.SetFor("a", []Probe{probe})
 				time.Sleep(4100 * time.Millisecond)
 				if got := s.Report(probe); got.Status != Up {
 					t.Fatalf("report %+v, want Up", got)
 				}
 				checker.set(tc.wakesIn)
-				for range tc.tries {
-					before := s.Report(probe).LastTry
-					for s.Report(probe).LastTry.Equal(before) {
+				for range tc.attempts {
+					before := s.Report(probe).LastAttempt
+					for s.Report(probe).LastAttempt.Equal(before) {
 						time.Sleep(time.Millisecond)
 					}
 				}
@@ -362,7 +358,7 @@ func TestADirectorThatStoodStillTakesNoServerDown(t *testing.T) {
 
 func TestJitterOnlyShortensIntervals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
+		checker := newFakeChecker()
 		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: func() float64 { return 0.5 }})
 		defer s.Close()
 		begin := time.Now()
@@ -383,10 +379,10 @@ func TestJitterOnlyShortensIntervals(t *testing.T) {
 	})
 }
 
-func TestAShortageOfTheDirectorTakesNoServerDown(t *testing.T) {
+func TestLocalShortageMarksNoServerDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still})
+		checker := newFakeChecker()
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
 		probe := Probe{target(1), schedule}
 		s.SetFor("a", []Probe{probe})
@@ -399,9 +395,9 @@ func TestAShortageOfTheDirectorTakesNoServerDown(t *testing.T) {
 	})
 }
 
-func TestAnUnknownTypeStaysUnknown(t *testing.T) {
+func TestUnknownTypeStaysUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := NewScheduler(Options{Checkers: Checkers{}, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{}, Jitter: noJitter})
 		defer s.Close()
 		probe := Probe{Target{Type: "FTP", Addr: target(1).Addr, Port: 21}, schedule}
 		s.SetFor("a", []Probe{probe})
@@ -412,12 +408,12 @@ func TestAnUnknownTypeStaysUnknown(t *testing.T) {
 	})
 }
 
-func TestTriesAtOnceAreBounded(t *testing.T) {
+func TestConcurrentAttemptsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker, owners := newScript(), &told{}
+		checker, owners := newFakeChecker(), &notifications{}
 		checker.slow(100 * time.Millisecond)
 		s := NewScheduler(Options{
-			Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: still, MaxInFlight: 5,
+			Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter, MaxInFlight: 5,
 		})
 		defer s.Close()
 		var probes []Probe
@@ -426,11 +422,11 @@ func TestTriesAtOnceAreBounded(t *testing.T) {
 		}
 		s.SetFor("a", probes)
 		time.Sleep(5 * time.Second)
-		if _, most := checker.concurrency(); most != 5 {
-			t.Errorf("%d tries at once, want 5", most)
+		if _, peak := checker.concurrency(); peak != 5 {
+			t.Errorf("%d attempts ran at once, want 5", peak)
 		}
-		for probe, report := range s.Reports("a") {
-			if report.Status != Up {
+		for _, probe := range probes {
+			if report := s.Report(probe); report.Status != Up {
 				t.Fatalf("%v is %s, want Up", probe.Target, report.Status)
 			}
 		}
@@ -442,9 +438,9 @@ func TestTriesAtOnceAreBounded(t *testing.T) {
 
 func TestCloseEndsProbesInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker, owners := newScript(), &told{}
+		checker, owners := newFakeChecker(), &notifications{}
 		checker.slow(time.Hour)
-		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: still})
+		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter})
 		eager := schedule
 		eager.FailureThreshold = 1
 		s.SetFor("a", []Probe{{target(1), eager}})
@@ -456,19 +452,19 @@ func TestCloseEndsProbesInFlight(t *testing.T) {
 			t.Error("a closed scheduler started a probe")
 		}
 		if diff := cmp.Diff(map[string]int{}, owners.get()); diff != "" {
-			t.Errorf("a try that was cut off counted (-want +got):\n%s", diff)
+			t.Errorf("an interrupted attempt was recorded (-want +got):\n%s", diff)
 		}
 	})
 }
 
-// TestNotificationsSeeWhatTheyAnnounce also has the callback use the Scheduler.
-func TestNotificationsSeeWhatTheyAnnounce(t *testing.T) {
+// The callback also calls back into the Scheduler.
+func TestOnChangeSeesNewStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		checker := newScript()
+		checker := newFakeChecker()
 		probe := Probe{target(1), schedule}
 		seen := make(chan Status, 10)
 		var s *Scheduler
-		s = NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: still, OnChange: func(owner string) {
+		s = NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter, OnChange: func(owner string) {
 			seen <- s.Report(probe).Status
 			s.SetFor(owner, []Probe{probe})
 		}})
@@ -478,14 +474,14 @@ func TestNotificationsSeeWhatTheyAnnounce(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		checker.set(probe.Target, nil)
 		time.Sleep(5 * time.Second)
-		s.Close() // Nobody sends any more.
+		s.Close() // No callback runs after this.
 		close(seen)
 		var got []Status
-		for verdict := range seen {
-			got = append(got, verdict)
+		for status := range seen {
+			got = append(got, status)
 		}
 		if diff := cmp.Diff([]Status{Up, Down, Up}, got); diff != "" {
-			t.Errorf("verdicts (-want +got):\n%s", diff)
+			t.Errorf("statuses (-want +got):\n%s", diff)
 		}
 	})
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// mostGreeting bounds what is read of a mail server, in bytes.
-const mostGreeting = 16 << 10
+// maxSMTPBytes limits how much is read from a mail server.
+const maxSMTPBytes = 16 << 10
 
-// readSMTP reads a check that waits for a mail server's greeting, introduces itself and leaves.
-func readSMTP(check *v1alpha1.HealthCheck) (try, error) {
+// parseSMTP builds a check that waits for the greeting, sends EHLO and quits.
+func parseSMTP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 	config, err := tlsConfig(check.TLS, "")
 	if err != nil {
 		return nil, err
@@ -27,46 +27,46 @@ func readSMTP(check *v1alpha1.HealthCheck) (try, error) {
 	if check.SMTP != nil {
 		name = cmp.Or(check.SMTP.HelloName, name)
 	}
-	return plain(func(ctx context.Context, server netip.AddrPort) error {
+	return passFail(func(ctx context.Context, server netip.AddrPort) error {
 		conn, err := dial(ctx, server, config)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
 		defer interruptWhenDone(ctx, conn)()
-		client, err := smtp.NewClient(bounded{conn, io.LimitReader(conn, mostGreeting)}, server.Addr().String())
+		client, err := smtp.NewClient(limitedConn{conn, io.LimitReader(conn, maxSMTPBytes)}, server.Addr().String())
 		if err != nil {
 			return smtpError(err)
 		}
 		if err := client.Hello(name); err != nil {
 			return smtpError(err)
 		}
-		// It has said that it serves; some close the connection without a good-bye.
+		// The server is healthy. Some servers close the connection without replying to QUIT.
 		_ = client.Quit()
 		return nil
 	}), nil
 }
 
-// bounded is a connection of which only so much is read.
-type bounded struct {
+// limitedConn reads through a limited reader.
+type limitedConn struct {
 	net.Conn
 	from io.Reader
 }
 
 // Read implements net.Conn.
-func (b bounded) Read(p []byte) (int, error) { return b.from.Read(p) }
+func (b limitedConn) Read(p []byte) (int, error) { return b.from.Read(p) }
 
-// smtpError replaces an error of a conversation by the words that users see.
+// smtpError converts a session error to a message for users.
 func smtpError(err error) error {
-	var answer *textproto.Error
+	var reply *textproto.Error
 	var protocol textproto.ProtocolError
 	switch {
-	case errors.As(err, &answer):
-		return failure{fmt.Sprintf("it answered %d", answer.Code), " " + quoted(answer.Msg)}
+	case errors.As(err, &reply):
+		return failure{fmt.Sprintf("SMTP reply %d", reply.Code), " " + quoted(reply.Msg)}
 	case errors.As(err, &protocol):
-		return failed("it does not speak SMTP")
+		return failed("response is not valid SMTP")
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return failed("it closed the connection without a greeting")
+		return failed("connection closed without an SMTP greeting")
 	default:
 		return connectError(err)
 	}

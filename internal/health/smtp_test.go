@@ -9,7 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// mailServer greets, answers EHLO, and notes how the other end introduced itself.
+// mailServer sends a greeting, replies to each command with hello, and records the EHLO name.
 func mailServer(t *testing.T, greeting, hello string) (address string, names <-chan string) {
 	t.Helper()
 	l := listen(t)
@@ -36,22 +36,22 @@ func TestSMTPCheck(t *testing.T) {
 	const greeting, hello = "220 mx.example ESMTP\r\n", "250-mx.example\r\n250 SIZE 1000\r\n"
 	for name, tc := range map[string]struct{ greeting, hello, want string }{
 		"a server":            {greeting, hello, ""},
-		"one that is full":    {"421 4.3.2 Too busy\r\n", "", `it answered 421 "4.3.2 Too busy"`},
-		"one that is refused": {greeting, "550 Go away\r\n", `it answered 550 "Go away"`},
-		"another protocol":    {"+OK POP3 ready\r\n", "", "it does not speak SMTP"},
-		"an endless greeting": {"220-" + strings.Repeat("x", 2*mostGreeting), "", "it closed the connection without a greeting"},
+		"a busy server":       {"421 4.3.2 Too busy\r\n", "", `SMTP reply 421 "4.3.2 Too busy"`},
+		"a rejected EHLO":     {greeting, "550 Go away\r\n", `SMTP reply 550 "Go away"`},
+		"another protocol":    {"+OK POP3 ready\r\n", "", "response is not valid SMTP"},
+		"an endless greeting": {"220-" + strings.Repeat("x", 2*maxSMTPBytes), "", "connection closed without an SMTP greeting"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			address, _ := mailServer(t, tc.greeting, tc.hello)
-			wantOutcome(t, ask(t, address, v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckSMTP}), tc.want)
+			wantOutcome(t, checkOnce(t, address, v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckSMTP}), tc.want)
 		})
 	}
 	t.Run("a name", func(t *testing.T) {
 		address, names := mailServer(t, greeting, hello)
 		check := v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckSMTP, SMTP: &v1alpha1.SMTPCheck{HelloName: "lb.example"}}
-		wantOutcome(t, ask(t, address, check), "")
+		wantOutcome(t, checkOnce(t, address, check), "")
 		if name := <-names; name != "lb.example" {
-			t.Errorf("the check introduced itself as %q", name)
+			t.Errorf("EHLO name = %q, want lb.example", name)
 		}
 	})
 }

@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// tryTCP performs one check of a loopback port.
-func tryTCP(t *testing.T, address string, timeout time.Duration) error {
+// checkTCP performs one check of a loopback port.
+func checkTCP(t *testing.T, address string, timeout time.Duration) error {
 	t.Helper()
 	at := netip.MustParseAddrPort(address)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	_, err := TCPCheck{}.Check(ctx, Target{Type: TCP, Addr: at.Addr(), Port: at.Port()})
+	_, err := Standard()[TCP].Check(ctx, Target{Type: TCP, Addr: at.Addr(), Port: at.Port()})
 	return err
 }
 
@@ -32,9 +32,9 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-func TestTCPCheckPassesOnAConnectionAndClosesItInOrder(t *testing.T) {
+func TestTCPCheckConnectsAndClosesWithFIN(t *testing.T) {
 	l := listen(t)
-	if err := tryTCP(t, l.Addr().String(), 5*time.Second); err != nil {
+	if err := checkTCP(t, l.Addr().String(), 5*time.Second); err != nil {
 		t.Fatalf("check of a listener: %v", err)
 	}
 	conn, err := l.Accept()
@@ -46,28 +46,27 @@ func TestTCPCheckPassesOnAConnectionAndClosesItInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, err := conn.Read(make([]byte, 1)); n != 0 || err == nil || err.Error() != "EOF" {
-		t.Errorf("the server read %d bytes, %v; want an end in order", n, err)
+		t.Errorf("the server read %d bytes, %v; want EOF", n, err)
 	}
 }
 
-func TestTCPCheckNamesARefusal(t *testing.T) {
+func TestTCPCheckReportsRefusal(t *testing.T) {
 	l := listen(t)
 	address := l.Addr().String()
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := tryTCP(t, address, 5*time.Second); err == nil || err.Error() != "connection refused" {
+	if err := checkTCP(t, address, 5*time.Second); err == nil || err.Error() != "connection refused" {
 		t.Errorf("check of a closed port: %v, want connection refused", err)
 	}
 }
 
-// TestTCPCheckGivesUpAtTheTimeout fills the backlog of a listener that accepts
-// nothing, whereupon the kernel drops SYNs.
-func TestTCPCheckGivesUpAtTheTimeout(t *testing.T) {
+// The listener's backlog is full, so the kernel drops SYNs.
+func TestTCPCheckTimesOut(t *testing.T) {
 	address := silent(t)
 	began := time.Now()
-	err := tryTCP(t, address, 150*time.Millisecond)
-	// By this error a try is told that ran while the director stood still.
+	err := checkTCP(t, address, 150*time.Millisecond)
+	// discardStalled relies on this error.
 	if !errors.Is(err, errTimedOut) {
 		t.Errorf("check of a full backlog: %v, want errTimedOut", err)
 	}
@@ -76,7 +75,7 @@ func TestTCPCheckGivesUpAtTheTimeout(t *testing.T) {
 	}
 }
 
-// silent returns an address that answers no SYN.
+// silent returns an address that drops SYNs.
 func silent(t *testing.T) string {
 	t.Helper()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
@@ -134,10 +133,9 @@ func TestConnectErrors(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			check := TCPCheck{Dial: func(context.Context, string, string) (net.Conn, error) { return nil, tc.err }}
-			_, err := check.Check(t.Context(), target(1))
+			err := connectError(tc.err)
 			if err == nil || err.Error() != tc.want {
-				t.Errorf("Check() = %v, want %s", err, tc.want)
+				t.Errorf("connectError() = %v, want %s", err, tc.want)
 			}
 			if got := errors.Is(err, ErrInconclusive); got != tc.wantInconclusive {
 				t.Errorf("inconclusive: %t, want %t", got, tc.wantInconclusive)
@@ -146,8 +144,7 @@ func TestConnectErrors(t *testing.T) {
 	}
 }
 
-// TestStandardCheckersProbeForReal joins scheduler, state machine and check.
-func TestStandardCheckersProbeForReal(t *testing.T) {
+func TestSchedulerWithRealTCPCheck(t *testing.T) {
 	l := listen(t)
 	at := netip.MustParseAddrPort(l.Addr().String())
 	changed := make(chan struct{}, 16)
@@ -161,7 +158,7 @@ func TestStandardCheckersProbeForReal(t *testing.T) {
 	s.SetFor("a", []Probe{probe})
 	<-changed
 	if got := s.Report(probe).Status; got != Up {
-		t.Fatalf("verdict %s, want Up", got)
+		t.Fatalf("status = %s, want Up", got)
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)

@@ -14,28 +14,27 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// tlsConfig returns how a check speaks TLS; nil if it does not. Name is that of the server if
-// the check has none.
+// tlsConfig returns nil for a check without TLS. name is the default server name.
 func tlsConfig(check *v1alpha1.TLSCheck, name string) (*tls.Config, error) {
 	if check == nil {
 		return nil, nil
 	}
 	config := &tls.Config{
 		ServerName: cmp.Or(check.ServerName, name),
-		// An old server is to be found up as long as clients can use it.
-		MinVersion:   tls.VersionTLS10, //nolint:gosec // No secret is sent by it.
+		// An old server must pass as long as clients can use it.
+		MinVersion:   tls.VersionTLS10, //nolint:gosec // Checks send no secrets.
 		CipherSuites: allCipherSuites(),
 		// Some servers renegotiate to request an optional client certificate.
 		Renegotiation: tls.RenegotiateOnceAsClient,
 	}
 	if check.CABundle == "" {
-		config.InsecureSkipVerify = true //nolint:gosec // The API says so; a name may be asked for without being checked.
+		config.InsecureSkipVerify = true //nolint:gosec // The API verifies certificates only with a caBundle.
 		return config, nil
 	}
 	config.RootCAs = x509.NewCertPool()
-	// Text that comes from Windows ends its lines otherwise, and is the same.
+	// Accept Windows line endings.
 	if !config.RootCAs.AppendCertsFromPEM([]byte(strings.ReplaceAll(check.CABundle, "\r\n", "\n"))) {
-		return nil, errors.New("tls.caBundle has no certificate that can be read")
+		return nil, errors.New("tls.caBundle has no valid certificate")
 	}
 	return config, nil
 }
@@ -50,7 +49,7 @@ func allCipherSuites() []uint16 {
 	return ids
 }
 
-// dial connects to a server, by TLS if there is a config.
+// dial connects to a server, with TLS if config is not nil.
 func dial(ctx context.Context, server netip.AddrPort, config *tls.Config) (net.Conn, error) {
 	conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", server.String())
 	if err != nil {
@@ -60,7 +59,7 @@ func dial(ctx context.Context, server netip.AddrPort, config *tls.Config) (net.C
 	if config == nil {
 		return conn, nil
 	}
-	secure := tls.Client(conn, named(config, server))
+	secure := tls.Client(conn, forServer(config, server))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
 		return nil, tlsError(err)
@@ -68,8 +67,8 @@ func dial(ctx context.Context, server netip.AddrPort, config *tls.Config) (net.C
 	return secure, nil
 }
 
-// named returns the config for a server: without a name its certificate has to be of its address.
-func named(config *tls.Config, server netip.AddrPort) *tls.Config {
+// forServer verifies the certificate against the server's address if config has no server name.
+func forServer(config *tls.Config, server netip.AddrPort) *tls.Config {
 	if config.ServerName != "" || config.InsecureSkipVerify {
 		return config
 	}
@@ -78,17 +77,17 @@ func named(config *tls.Config, server netip.AddrPort) *tls.Config {
 	return config
 }
 
-// tlsError replaces an error of a handshake by the words that users see.
+// tlsError converts a handshake error to a message for users.
 func tlsError(err error) error {
 	var header tls.RecordHeaderError
 	var host x509.HostnameError
 	switch {
 	case errors.As(err, &header):
-		return failed("it does not speak TLS")
+		return failed("response is not valid TLS")
 	case errors.As(err, &host):
-		return failed("its certificate is not for " + host.Host)
+		return failed("certificate is not valid for " + host.Host)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return failed("its certificate is signed by nobody in caBundle")
+		return failed("certificate is not signed by a CA in caBundle")
 	default:
 		return connectError(err)
 	}

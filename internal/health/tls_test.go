@@ -43,7 +43,7 @@ func TestOldTLSServersPass(t *testing.T) {
 			server.Start()
 			defer server.Close()
 			check := v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckHTTP, TLS: &v1alpha1.TLSCheck{}}
-			wantOutcome(t, ask(t, server.Listener.Addr().String(), check), "")
+			wantOutcome(t, checkOnce(t, server.Listener.Addr().String(), check), "")
 		})
 	}
 }

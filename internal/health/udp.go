@@ -13,38 +13,40 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// readUDP reads a check that sends a datagram.
-func readUDP(check *v1alpha1.HealthCheck) (try, error) {
-	asked := check.UDP
-	if asked == nil {
-		asked = &v1alpha1.UDPCheck{}
+// parseUDP builds a check that sends one datagram.
+func parseUDP(check *v1alpha1.HealthCheck) (checkFunc, error) {
+	spec := check.UDP
+	if spec == nil {
+		spec = &v1alpha1.UDPCheck{}
 	}
-	payload, err := bytesOf(asked.Payload)
+	payload, err := parseHex(spec.Payload)
 	if err != nil {
 		return nil, fmt.Errorf("udp.payload: %w", err)
 	}
-	begins, err := bytesOf(asked.ReplyBegins)
+	prefix, err := parseHex(spec.ReplyBegins)
 	if err != nil {
 		return nil, fmt.Errorf("udp.replyBegins: %w", err)
 	}
-	return plain(func(ctx context.Context, server netip.AddrPort) error {
-		err := exchange(ctx, server, payload, func(answer []byte) (bool, error) {
-			if !bytes.HasPrefix(answer, begins) {
-				return true, fmt.Errorf("its answer begins %x, expected %x", answer[:min(len(answer), len(begins))], begins)
+	return passFail(func(ctx context.Context, server netip.AddrPort) error {
+		err := exchange(ctx, server, payload, func(reply []byte) (bool, error) {
+			if !bytes.HasPrefix(reply, prefix) {
+				return true, fmt.Errorf("reply starts with %x, expected %x", reply[:min(len(reply), len(prefix))], prefix)
 			}
 			return true, nil
 		})
-		if asked.Reply == v1alpha1.UDPReplyOptional && (errors.Is(err, errTimedOut) || errors.Is(err, context.DeadlineExceeded)) {
+		if spec.Reply == v1alpha1.UDPReplyOptional && (errors.Is(err, errTimedOut) || errors.Is(err, context.DeadlineExceeded)) {
 			return nil
 		}
 		return err
 	}), nil
 }
 
-func bytesOf(text string) ([]byte, error) { return hex.DecodeString(strings.ReplaceAll(text, " ", "")) }
+func parseHex(text string) ([]byte, error) {
+	return hex.DecodeString(strings.ReplaceAll(text, " ", ""))
+}
 
-// exchange sends a datagram, and returns what judge says of the first answer that it knows.
-func exchange(ctx context.Context, server netip.AddrPort, datagram []byte, judge func([]byte) (known bool, err error)) error {
+// exchange sends a datagram, and returns validate's error for the first reply that it recognizes.
+func exchange(ctx context.Context, server netip.AddrPort, datagram []byte, validate func([]byte) (recognized bool, err error)) error {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "udp", server.String())
 	if err != nil {
 		return connectError(err)
@@ -58,20 +60,20 @@ func exchange(ctx context.Context, server netip.AddrPort, datagram []byte, judge
 	if _, err := conn.Write(datagram); err != nil {
 		return connectError(err)
 	}
-	answer := make([]byte, mostDatagram)
+	reply := make([]byte, maxDatagramBytes)
 	for {
-		n, err := conn.Read(answer)
+		n, err := conn.Read(reply)
 		if errors.Is(err, net.ErrClosed) && ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
 			return connectError(err)
 		}
-		if known, err := judge(answer[:n]); known {
+		if recognized, err := validate(reply[:n]); recognized {
 			return err
 		}
 	}
 }
 
-// mostDatagram is how much is read of a datagram, in bytes.
-const mostDatagram = 4 << 10
+// maxDatagramBytes limits how much of a datagram is read.
+const maxDatagramBytes = 4 << 10

@@ -9,8 +9,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// datagrams answers each datagram by what reply makes of it; nothing if that is nil.
-func datagrams(t *testing.T, reply func([]byte) [][]byte) string {
+// udpServer responds to each datagram with the datagrams that reply returns.
+func udpServer(t *testing.T, reply func([]byte) [][]byte) string {
 	t.Helper()
 	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
 	if err != nil {
@@ -24,8 +24,8 @@ func datagrams(t *testing.T, reply func([]byte) [][]byte) string {
 			if err != nil {
 				return
 			}
-			for _, answer := range reply(buffer[:n]) {
-				_, _ = conn.WriteTo(answer, from)
+			for _, datagram := range reply(buffer[:n]) {
+				_, _ = conn.WriteTo(datagram, from)
 			}
 		}
 	}()
@@ -33,7 +33,7 @@ func datagrams(t *testing.T, reply func([]byte) [][]byte) string {
 }
 
 func TestUDPCheck(t *testing.T) {
-	echo := datagrams(t, func(in []byte) [][]byte { return [][]byte{append([]byte{0xca, 0xfe}, in...)} })
+	echo := udpServer(t, func(in []byte) [][]byte { return [][]byte{append([]byte{0xca, 0xfe}, in...)} })
 	closed, err := net.ListenPacket("udp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -44,14 +44,14 @@ func TestUDPCheck(t *testing.T) {
 		check  *v1alpha1.UDPCheck
 		want   string
 	}{
-		"an answer":         {echo, nil, ""},
-		"a beginning":       {echo, &v1alpha1.UDPCheck{Payload: "01 02", ReplyBegins: "CAFE 0102"}, ""},
-		"another beginning": {echo, &v1alpha1.UDPCheck{Payload: "01 02", ReplyBegins: "babe"}, "its answer begins cafe, expected babe"},
-		"a refusal":         {closed.LocalAddr().String(), nil, "connection refused"},
-		"an optional one":   {closed.LocalAddr().String(), &v1alpha1.UDPCheck{Reply: v1alpha1.UDPReplyOptional}, "connection refused"},
+		"any reply":                        {echo, nil, ""},
+		"a matching prefix":                {echo, &v1alpha1.UDPCheck{Payload: "01 02", ReplyBegins: "CAFE 0102"}, ""},
+		"another prefix":                   {echo, &v1alpha1.UDPCheck{Payload: "01 02", ReplyBegins: "babe"}, "reply starts with cafe, expected babe"},
+		"a refusal":                        {closed.LocalAddr().String(), nil, "connection refused"},
+		"a refusal with an optional reply": {closed.LocalAddr().String(), &v1alpha1.UDPCheck{Reply: v1alpha1.UDPReplyOptional}, "connection refused"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantOutcome(t, ask(t, tc.server, v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckUDP, UDP: tc.check}), tc.want)
+			wantOutcome(t, checkOnce(t, tc.server, v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckUDP, UDP: tc.check}), tc.want)
 		})
 	}
 }
@@ -59,40 +59,40 @@ func TestUDPCheck(t *testing.T) {
 func TestDNSCheck(t *testing.T) {
 	questions := make(chan dnsmessage.Question, 1)
 	server := func(code dnsmessage.RCode) string {
-		return datagrams(t, func(in []byte) [][]byte {
+		return udpServer(t, func(in []byte) [][]byte {
 			var query dnsmessage.Message
 			if err := query.Unpack(in); err != nil || len(query.Questions) != 1 {
 				return nil
 			}
 			questions <- query.Questions[0]
 			query.Response, query.RCode = true, code
-			answer, err := query.Pack()
+			reply, err := query.Pack()
 			if err != nil {
 				return nil
 			}
-			// What belongs to another question, or is none, is passed over.
-			other := append([]byte{answer[0] + 1}, answer[1:]...)
-			return [][]byte{{1}, other, answer}
+			// The check must skip garbage and responses to other queries.
+			other := append([]byte{reply[0] + 1}, reply[1:]...)
+			return [][]byte{{1}, other, reply}
 		})
 	}
 	for name, tc := range map[string]struct {
 		code  dnsmessage.RCode
 		check *v1alpha1.DNSCheck
-		asked string
+		name  string
 		kind  dnsmessage.Type
 		want  string
 	}{
-		"the root":         {dnsmessage.RCodeSuccess, nil, ".", dnsmessage.TypeSOA, ""},
-		"a name":           {dnsmessage.RCodeSuccess, &v1alpha1.DNSCheck{Name: "www.example.com", Type: "AAAA"}, "www.example.com.", dnsmessage.TypeAAAA, ""},
-		"a broken server":  {dnsmessage.RCodeServerFailure, nil, ".", dnsmessage.TypeSOA, "it answered SERVFAIL, expected NOERROR"},
-		"one that refuses": {dnsmessage.RCodeRefused, nil, ".", dnsmessage.TypeSOA, "it answered REFUSED"},
-		"an odd one":       {11, nil, ".", dnsmessage.TypeSOA, "it answered code 11"},
+		"the root":           {dnsmessage.RCodeSuccess, nil, ".", dnsmessage.TypeSOA, ""},
+		"a name":             {dnsmessage.RCodeSuccess, &v1alpha1.DNSCheck{Name: "www.example.com", Type: "AAAA"}, "www.example.com.", dnsmessage.TypeAAAA, ""},
+		"a broken server":    {dnsmessage.RCodeServerFailure, nil, ".", dnsmessage.TypeSOA, "DNS response code SERVFAIL, expected NOERROR"},
+		"a refused query":    {dnsmessage.RCodeRefused, nil, ".", dnsmessage.TypeSOA, "DNS response code REFUSED"},
+		"an unassigned code": {11, nil, ".", dnsmessage.TypeSOA, "DNS response code 11"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantOutcome(t, ask(t, server(tc.code), v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckDNS, DNS: tc.check}), tc.want)
-			asked := <-questions
-			if asked.Name.String() != tc.asked || asked.Type != tc.kind {
-				t.Errorf("the server was asked for %s %s, want %s %s", asked.Name, asked.Type, tc.asked, tc.kind)
+			wantOutcome(t, checkOnce(t, server(tc.code), v1alpha1.HealthCheck{Type: v1alpha1.HealthCheckDNS, DNS: tc.check}), tc.want)
+			got := <-questions
+			if got.Name.String() != tc.name || got.Type != tc.kind {
+				t.Errorf("query = %s %s, want %s %s", got.Name, got.Type, tc.name, tc.kind)
 			}
 		})
 	}

@@ -1,2 +1,3 @@
-// Package programs holds the tests of health checks against programs that people run.
+// Package programs tests the health checks against real servers such as nginx, dnsmasq and Exim.
+// The tests are in programs_test.go and need the build tag "programs".
 package programs

@@ -32,10 +32,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
-// patience is how long a program may take to start.
-const patience = 30 * time.Second
+// startupTimeout is how long a program may take to start.
+const startupTimeout = 30 * time.Second
 
-// freePort returns a port of the loopback interface that nobody listens on, for TCP and UDP.
+// freePort returns an unused loopback port, which the tests use for TCP and UDP.
 func freePort(t *testing.T) uint16 {
 	t.Helper()
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -46,15 +46,15 @@ func freePort(t *testing.T) uint16 {
 	return uint16(l.Addr().(*net.TCPAddr).Port)
 }
 
-// start runs a program of a Debian package until the test ends. In its arguments {port} and
-// {dir} stand for a port of its own and a folder.
+// start runs a program from a Debian package until the test ends. It replaces {port} and {dir} in
+// the arguments.
 func start(t *testing.T, name, program, dir string, environment []string, args ...string) (port uint16) {
 	t.Helper()
-	kept, err := cache.Default()
+	downloads, err := cache.Default()
 	if err != nil {
 		t.Fatal(err)
 	}
-	bundle, err := machine.UnpackProgram(t.Context(), kept, name, program, os.Stderr)
+	bundle, err := machine.UnpackProgram(t.Context(), downloads, name, program, os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func start(t *testing.T, name, program, dir string, environment []string, args .
 	replace := strings.NewReplacer("{port}", fmt.Sprint(port), "{dir}", dir)
 	var command []string
 	if exists(filepath.Join(dir, "passwd")) {
-		// Its own user need not be one of this machine.
+		// The program's user may not exist on this host.
 		command = []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0/passwd" /etc/passwd && mount --bind "$0/group" /etc/group && exec "$@"`, dir}
 	}
 	command = append(command, bundle.Command(bundle.Dir)...)
@@ -73,7 +73,7 @@ func start(t *testing.T, name, program, dir string, environment []string, args .
 	return port
 }
 
-// launch runs a command in a folder until the test ends. A test that fails shows what it wrote.
+// launch runs a command in dir until the test ends, and logs its output if the test fails.
 func launch(t *testing.T, name, dir string, environment, command []string) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
@@ -89,7 +89,7 @@ func launch(t *testing.T, name, dir string, environment, command []string) {
 	}
 	t.Cleanup(func() {
 		stop()
-		_ = run.Wait() // How it ends is the test's doing.
+		_ = run.Wait() // The test itself stopped the program.
 		_ = log.Close()
 		if text, err := os.ReadFile(log.Name()); err == nil && t.Failed() {
 			t.Logf("%s wrote:\n%s", name, text)
@@ -102,22 +102,23 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// ask tries a check as a director does, and again while the program starts.
-func ask(t *testing.T, port uint16, check v1alpha1.HealthCheck, server netip.AddrPort) (health.Answer, error) {
+// checkOnce runs a check as a director does, and retries while the program starts.
+func checkOnce(t *testing.T, port uint16, check v1alpha1.HealthCheck, server netip.AddrPort) (health.Answer, error) {
 	t.Helper()
-	kind, question, err := health.Read(&check)
+	kind, params, err := health.Read(&check)
 	if err != nil {
 		t.Fatal(err)
 	}
-	target := health.Target{Type: kind, Addr: netip.MustParseAddr("127.0.0.1"), Port: port, Question: question, Server: server}
+	target := health.Target{Type: kind, Addr: netip.MustParseAddr("127.0.0.1"), Port: port, Question: params, Server: server}
 	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-		answer, err := health.Standard()[kind].Check(ctx, target)
+		feedback, err := health.Standard()[kind].Check(ctx, target)
 		cancel()
-		if err == nil || !strings.Contains(err.Error(), "connection refused") || time.Since(began) > patience {
-			return answer, err
+		if err == nil || !strings.Contains(err.Error(), "connection refused") || time.Since(began) > startupTimeout {
+			return feedback, err
 		}
-		// Without a pause a socket of the check soon gets the program's port, and takes it from the program.
+		// Without a pause, a client socket soon gets the program's port as its source port, and the
+		// program cannot bind it.
 		if err := waiting.For(t.Context(), 100*time.Millisecond); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +128,7 @@ func ask(t *testing.T, port uint16, check v1alpha1.HealthCheck, server netip.Add
 func wantOutcome(t *testing.T, err error, part string) {
 	t.Helper()
 	if (err == nil) != (part == "") || err != nil && !strings.Contains(err.Error(), part) {
-		t.Errorf("the check says %v, want %q", err, part)
+		t.Errorf("error = %v, want %q", err, part)
 	}
 }
 
@@ -138,7 +139,7 @@ func write(t *testing.T, path, text string, mode os.FileMode) {
 	}
 }
 
-// certificate writes one for www.example.com that signs itself, and returns it.
+// certificate writes a self-signed certificate for www.example.com, and returns it as PEM.
 func certificate(t *testing.T, dir string) string {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -163,7 +164,7 @@ func certificate(t *testing.T, dir string) string {
 	return text
 }
 
-// nginxConfig has pages by HTTP and HTTPS, and answers as a gRPC service does.
+// nginxConfig serves pages over HTTP and HTTPS, and imitates a gRPC health service.
 const nginxConfig = `daemon off;
 user root;
 error_log stderr;
@@ -216,16 +217,16 @@ func TestNginx(t *testing.T) {
 		check v1alpha1.HealthCheck
 		want  string
 	}{
-		"a page":                {plain, v1alpha1.HealthCheck{Type: "HTTP", HTTP: page("/")}, ""},
-		"a page that is broken": {plain, v1alpha1.HealthCheck{Type: "HTTP", HTTP: page("/broken")}, "it answered 503, expected 200-299"},
-		"by TLS":                {secure, v1alpha1.HealthCheck{Type: "HTTP", HTTP: page("/"), TLS: &v1alpha1.TLSCheck{CABundle: ca}}, ""},
-		"another name":          {secure, v1alpha1.HealthCheck{Type: "HTTP", TLS: &v1alpha1.TLSCheck{CABundle: ca, ServerName: "a.example"}}, "its certificate is not for a.example"},
-		"TLS is forgotten":      {secure, v1alpha1.HealthCheck{Type: "HTTP"}, "it answered 400"},
-		"TLS is too much":       {plain, v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{}}, "it does not speak TLS"},
-		"gRPC":                  {second, v1alpha1.HealthCheck{Type: "GRPC"}, ""},
+		"a page":                    {plain, v1alpha1.HealthCheck{Type: "HTTP", HTTP: page("/")}, ""},
+		"a page that is broken":     {plain, v1alpha1.HealthCheck{Type: "HTTP", HTTP: page("/broken")}, "response status 503, expected 200-299"},
+		"over TLS":                  {secure, v1alpha1.HealthCheck{Type: "HTTP", HTTP: page("/"), TLS: &v1alpha1.TLSCheck{CABundle: ca}}, ""},
+		"another name":              {secure, v1alpha1.HealthCheck{Type: "HTTP", TLS: &v1alpha1.TLSCheck{CABundle: ca, ServerName: "a.example"}}, "certificate is not valid for a.example"},
+		"plain check of a TLS port": {secure, v1alpha1.HealthCheck{Type: "HTTP"}, "response status 400"},
+		"TLS check of a plain port": {plain, v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{}}, "response is not valid TLS"},
+		"gRPC":                      {second, v1alpha1.HealthCheck{Type: "GRPC"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := ask(t, tc.port, tc.check, netip.AddrPort{})
+			_, err := checkOnce(t, tc.port, tc.check, netip.AddrPort{})
 			wantOutcome(t, err, tc.want)
 		})
 	}
@@ -235,8 +236,8 @@ func TestDnsmasq(t *testing.T) {
 	port := start(t, "dnsmasq-base", "/usr/sbin/dnsmasq", t.TempDir(), nil,
 		"--keep-in-foreground", "--conf-file=/dev/null", "--user=", "--pid-file=", "--no-resolv", "--no-hosts", "--bind-interfaces",
 		"--listen-address=127.0.0.1", "--port={port}", "--host-record=www.example.com,192.0.2.1")
-	for name, want := range map[string]string{"www.example.com": "", "a.example": "it answered REFUSED, expected NOERROR"} {
-		_, err := ask(t, port, v1alpha1.HealthCheck{Type: "DNS", DNS: &v1alpha1.DNSCheck{Name: name, Type: "A"}}, netip.AddrPort{})
+	for name, want := range map[string]string{"www.example.com": "", "a.example": "DNS response code REFUSED, expected NOERROR"} {
+		_, err := checkOnce(t, port, v1alpha1.HealthCheck{Type: "DNS", DNS: &v1alpha1.DNSCheck{Name: name, Type: "A"}}, netip.AddrPort{})
 		wantOutcome(t, err, want)
 	}
 }
@@ -252,22 +253,22 @@ func TestExim(t *testing.T) {
 	write(t, filepath.Join(dir, "exim.conf"), "spool_directory = "+dir+
 		"/spool\nlog_file_path = "+dir+"/%slog\nprimary_hostname = mx.example\ntls_advertise_hosts =\n", 0o644)
 	port := start(t, "exim4-daemon-light", "/usr/sbin/exim4", dir, nil, "-bdf", "-C", "{dir}/exim.conf", "-oX", "127.0.0.1.{port}", "-oP", "{dir}/pid")
-	_, err := ask(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
+	_, err := checkOnce(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
 	wantOutcome(t, err, "")
 }
 
-// smtpdScript gives OpenSMTPD its users and folders, in a mount namespace. The program starts itself
-// again by its name, so it runs from its package's tree.
+// smtpdScript gives OpenSMTPD its users and directories in a mount namespace. The program
+// re-executes itself by name, so it runs from its package's tree.
 const smtpdScript = `mount --bind passwd /etc/passwd && mount --bind group /etc/group &&
 mount -t tmpfs -o mode=755 none /run && mount -t tmpfs -o mode=755 none /var/spool && mount -t tmpfs -o mode=755 none /var/lib &&
 mkdir -p /var/lib/opensmtpd/empty && exec smtpd -d -f "$PWD/smtpd.conf"`
 
 func TestOpenSMTPD(t *testing.T) {
-	kept, err := cache.Default()
+	downloads, err := cache.Default()
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree, err := machine.UnpackTree(t.Context(), kept, "opensmtpd", os.Stderr)
+	tree, err := machine.UnpackTree(t.Context(), downloads, "opensmtpd", os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -284,13 +285,13 @@ match for local action keep
 	launch(t, "opensmtpd", dir, []string{"PATH=" + tree + "/usr/sbin:/usr/sbin:/usr/bin:/bin", "LD_LIBRARY_PATH=" + tree + "/usr/lib/x86_64-linux-gnu"},
 		[]string{"unshare", "--mount", "--uts", "sh", "-c", "hostname localhost && " + smtpdScript})
 	for port, want := range map[uint16]string{open: "", closed: "421"} {
-		_, err := ask(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
+		_, err := checkOnce(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
 		wantOutcome(t, err, want)
 	}
 }
 
-// TestAnOldScriptRunsUnchanged takes the example that is shipped, and puts scripts into it.
-func TestAnOldScriptRunsUnchanged(t *testing.T) {
+// The test runs scripts through the wrapper in the shipped sample.
+func TestLegacyCheckScriptsRunUnchanged(t *testing.T) {
 	text, err := os.ReadFile("../../config/samples/script-check.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -310,19 +311,19 @@ func TestAnOldScriptRunsUnchanged(t *testing.T) {
 		want   health.Answer
 		fails  string
 	}{
-		"up":             {"exit 0", "10.0.0.1:80", health.Answer{}, ""},
-		"down":           {"exit 1", "10.0.0.1:80", health.Answer{}, "it answered 503"},
-		"a weight":       {"exit 12", "10.0.0.1:80", health.Answer{Weight: 10, Weighed: true}, ""},
-		"no new clients": {"exit 2", "10.0.0.1:80", health.Answer{Weight: 0, Weighed: true}, ""},
-		"who is meant":   {`test "$1 $2" = "10.0.0.1 80"`, "10.0.0.1:80", health.Answer{}, ""},
-		"who, by IPv6":   {`test "$1 $2" = "fd00::1 443"`, "[fd00::1]:443", health.Answer{}, ""},
+		"up":                    {"exit 0", "10.0.0.1:80", health.Answer{}, ""},
+		"down":                  {"exit 1", "10.0.0.1:80", health.Answer{}, "response status 503"},
+		"a weight":              {"exit 12", "10.0.0.1:80", health.Answer{Weight: 10, Weighed: true}, ""},
+		"no new clients":        {"exit 2", "10.0.0.1:80", health.Answer{Weight: 0, Weighed: true}, ""},
+		"server arguments":      {`test "$1 $2" = "10.0.0.1 80"`, "10.0.0.1:80", health.Answer{}, ""},
+		"IPv6 server arguments": {`test "$1 $2" = "fd00::1 443"`, "[fd00::1]:443", health.Answer{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			write(t, filepath.Join(dir, "check.sh"), "#!/bin/sh\n"+tc.script+"\n", 0o755)
-			got, err := ask(t, port, vs.Spec.HealthChecks[0], netip.MustParseAddrPort(tc.server))
+			got, err := checkOnce(t, port, vs.Spec.HealthChecks[0], netip.MustParseAddrPort(tc.server))
 			wantOutcome(t, err, tc.fails)
 			if got != tc.want {
-				t.Errorf("the answer is %+v, want %+v", got, tc.want)
+				t.Errorf("feedback = %+v, want %+v", got, tc.want)
 			}
 		})
 	}

@@ -10,36 +10,36 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// ask tries a server once, by way of the text that plans and checkpoints carry.
-func ask(t *testing.T, server string, check v1alpha1.HealthCheck) error {
+// checkOnce runs a check after a round trip through the text that plans and checkpoints carry.
+func checkOnce(t *testing.T, server string, check v1alpha1.HealthCheck) error {
 	t.Helper()
-	kind, question, err := Read(&check)
+	kind, params, err := Read(&check)
 	if err != nil {
-		t.Fatalf("reading the check: %v", err)
+		t.Fatalf("parsing the check: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	_, err = Standard()[kind].Check(ctx, targetOf(server, kind, QuestionOf(question.String())))
+	_, err = Standard()[kind].Check(ctx, targetOf(server, kind, QuestionOf(params.String())))
 	return err
 }
 
-func targetOf(server string, kind Type, question Question) Target {
+func targetOf(server string, kind Type, params Question) Target {
 	at := netip.MustParseAddrPort(server)
-	return Target{Type: kind, Addr: at.Addr(), Port: at.Port(), Question: question}
+	return Target{Type: kind, Addr: at.Addr(), Port: at.Port(), Question: params}
 }
 
-// wantOutcome compares an error with a part of its text; none means that there is no error.
+// wantOutcome checks that err contains part. An empty part means no error.
 func wantOutcome(t *testing.T, err error, part string) {
 	t.Helper()
 	switch {
 	case part == "" && err != nil:
-		t.Errorf("the check fails: %v", err)
+		t.Errorf("unexpected error: %v", err)
 	case part != "" && (err == nil || !strings.Contains(err.Error(), part)):
-		t.Errorf("the check says %v, want %q", err, part)
+		t.Errorf("error = %v, want %q", err, part)
 	}
 }
 
-func TestQuestionsAreEqualIfTheirTextsAre(t *testing.T) {
+func TestParamsEquality(t *testing.T) {
 	check := func(path string) *v1alpha1.HealthCheck {
 		return &v1alpha1.HealthCheck{Name: path, Type: v1alpha1.HealthCheckHTTP, Port: 80, HTTP: &v1alpha1.HTTPCheck{Path: path}}
 	}
@@ -50,17 +50,17 @@ func TestQuestionsAreEqualIfTheirTextsAre(t *testing.T) {
 	again := check("/a")
 	again.Name, again.Port, again.Interval.Duration = "other", 81, time.Hour
 	if _, b, _ := Read(again); a != b {
-		t.Errorf("%s and %s differ, though they ask the same", a, b)
+		t.Errorf("%s and %s differ, want equal", a, b)
 	}
 	if _, b, _ := Read(check("/b")); a == b {
 		t.Errorf("%s and %s are the same", a, b)
 	}
 	if kind, tcp, err := Read(&v1alpha1.HealthCheck{}); err != nil || kind != TCP || tcp != (Question{}) {
-		t.Errorf("an empty check is %s %q, %v; want TCP without a question", kind, tcp, err)
+		t.Errorf("an empty check is %s %q, %v; want TCP without parameters", kind, tcp, err)
 	}
 }
 
-func TestReadNamesWhatCannotBeMeant(t *testing.T) {
+func TestParseNamesInvalidField(t *testing.T) {
 	for want, check := range map[string]v1alpha1.HealthCheck{
 		`the type "FTP" is unknown`: {Type: "FTP"},
 		`http.path "x" must be`:     {Type: "HTTP", HTTP: &v1alpha1.HTTPCheck{Path: "x"}},
@@ -70,33 +70,32 @@ func TestReadNamesWhatCannotBeMeant(t *testing.T) {
 		"udp.payload: ":             {Type: "UDP", UDP: &v1alpha1.UDPCheck{Payload: "0"}},
 	} {
 		if _, _, err := Read(&check); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("Read says %v, want %q", err, want)
+			t.Errorf("error = %v, want %q", err, want)
 		}
 	}
 }
 
-// A type reads what a server is asked once, and forgets what would become too much.
-func TestAQuestionIsReadOnce(t *testing.T) {
-	reads := 0
-	a := &asker{read: func(*v1alpha1.HealthCheck) (try, error) {
-		reads++
+func TestParsedChecksAreCachedWithinLimit(t *testing.T) {
+	parses := 0
+	a := &cachingChecker{parse: func(*v1alpha1.HealthCheck) (checkFunc, error) {
+		parses++
 		return func(context.Context, Target) (Answer, error) { return Answer{}, nil }, nil
 	}}
-	question := QuestionOf(`{"http":{"path":"/a"}}`)
+	params := QuestionOf(`{"http":{"path":"/a"}}`)
 	for range 3 {
-		if _, err := a.Check(t.Context(), Target{Question: question}); err != nil {
+		if _, err := a.Check(t.Context(), Target{Question: params}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if reads != 1 {
-		t.Errorf("one question was read %d times", reads)
+	if parses != 1 {
+		t.Errorf("the parameters were parsed %d times, want 1", parses)
 	}
-	for i := range mostTries + 1 {
+	for i := range maxCachedChecks + 1 {
 		if _, err := a.Check(t.Context(), Target{Question: QuestionOf(`{"name":"` + strings.Repeat("x", i) + `"}`)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(a.tries) > mostTries {
-		t.Errorf("%d questions are remembered, want %d at most", len(a.tries), mostTries)
+	if len(a.cache) > maxCachedChecks {
+		t.Errorf("the cache has %d entries, want at most %d", len(a.cache), maxCachedChecks)
 	}
 }

@@ -32,12 +32,12 @@ func TestStep(t *testing.T) {
 			results: []Result{Failure, Failure, Failure, Failure},
 			want:    []step{{Unknown, retry}, {Unknown, retry}, {Down, interval}, {Down, interval}},
 		},
-		"a server that is up is tried again soon after a failure": {
+		"a server that is up is retried soon after a failure": {
 			from:    Up,
 			results: []Result{Failure, Success, Failure, Failure, Failure},
 			want:    []step{{Up, retry}, {Up, interval}, {Up, retry}, {Up, retry}, {Down, interval}},
 		},
-		"a server that is down is tried at the interval and a failure starts its count again": {
+		"a server that is down is probed at the interval and a failure resets its count": {
 			from:    Down,
 			results: []Result{Success, Failure, Success, Success},
 			want:    []step{{Down, interval}, {Down, interval}, {Down, interval}, {Up, interval}},
@@ -46,7 +46,7 @@ func TestStep(t *testing.T) {
 			results: []Result{Failure, Failure, Success, Failure, Failure},
 			want:    []step{{Unknown, retry}, {Unknown, retry}, {Unknown, interval}, {Unknown, retry}, {Unknown, retry}},
 		},
-		"an inconclusive try counts for nothing": {
+		"an inconclusive attempt does not count": {
 			from:    Up,
 			results: []Result{Failure, Inconclusive, Failure, Inconclusive, Failure},
 			want:    []step{{Up, retry}, {Up, retry}, {Up, retry}, {Up, retry}, {Down, interval}},
@@ -62,7 +62,7 @@ func TestStep(t *testing.T) {
 				got = append(got, step{state.Status, delay})
 			}
 			if diff := cmp.Diff(tc.want, got); diff != "" {
-				t.Errorf("verdicts and delays (-want +got):\n%s", diff)
+				t.Errorf("statuses and delays (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -80,14 +80,13 @@ func schedules() *rapid.Generator[Schedule] {
 	})
 }
 
-// TestVerdictsFollowTheResultsInARow holds each step against the whole history
-// of results, under schedules that change on the way.
-func TestVerdictsFollowTheResultsInARow(t *testing.T) {
+// Each step is compared with the whole history of results, while the schedule changes.
+func TestStatusFollowsConsecutiveResults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		current := schedules().Draw(t, "schedule")
 		var state State
 		failures, successes := 0, 0
-		for range rapid.IntRange(1, 60).Draw(t, "tries") {
+		for range rapid.IntRange(1, 60).Draw(t, "attempts") {
 			if rapid.IntRange(0, 9).Draw(t, "reschedule") == 0 {
 				current = schedules().Draw(t, "schedule")
 			}
@@ -109,7 +108,7 @@ func TestVerdictsFollowTheResultsInARow(t *testing.T) {
 				}
 			case Inconclusive:
 				if state != before {
-					t.Fatalf("an inconclusive try made %+v of %+v", state, before)
+					t.Fatalf("an inconclusive attempt gave %+v, want %+v", state, before)
 				}
 			}
 			if state.Status != want {
@@ -120,10 +119,9 @@ func TestVerdictsFollowTheResultsInARow(t *testing.T) {
 	})
 }
 
-// TestRemovalTakesAsLongAsKeepalivesTCPCheck runs delay_loop 6, retry 1,
-// delay_before_retry 3 against a port that begins to refuse at a random moment.
-// keepalived 2.2.7 takes 3 to 9 s with it.
-func TestRemovalTakesAsLongAsKeepalivesTCPCheck(t *testing.T) {
+// With delay_loop 6, retry 1 and delay_before_retry 3, keepalived 2.2.7 removes a server 3 to 9 s
+// after its port starts refusing connections.
+func TestDetectionTimeMatchesKeepalived(t *testing.T) {
 	classic := Schedule{
 		Interval: 6 * time.Second, Timeout: 10 * time.Second, RetryInterval: 3 * time.Second,
 		FailureThreshold: 2, SuccessThreshold: 1,
@@ -142,7 +140,7 @@ func TestRemovalTakesAsLongAsKeepalivesTCPCheck(t *testing.T) {
 	}
 }
 
-// timeToNotice returns how long after its death a server is down.
+// timeToNotice returns how long after its failure a server is marked Down.
 func timeToNotice(s Schedule, died time.Duration) time.Duration {
 	var state State
 	var now time.Duration
@@ -161,9 +159,9 @@ func timeToNotice(s Schedule, died time.Duration) time.Duration {
 }
 
 func TestCountingDoesNotOverflow(t *testing.T) {
-	state := State{Status: Up, Successes: enough}
+	state := State{Status: Up, Successes: maxCount}
 	state, _ = Step(state, Success, schedule)
-	if state.Successes != enough || state.Status != Up {
+	if state.Successes != maxCount || state.Status != Up {
 		t.Errorf("state is %+v", state)
 	}
 }

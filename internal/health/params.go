@@ -1,0 +1,135 @@
+package health
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"unique"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// Params holds the type-specific settings of a check as interned JSON, so comparisons take constant
+// time. The zero value selects the type's defaults.
+type Question struct{ text unique.Handle[string] }
+
+// ParamsOf is the inverse of Params.String.
+func QuestionOf(text string) Question {
+	if text == "" {
+		return Question{}
+	}
+	return Question{unique.Make(text)}
+}
+
+// String returns the JSON text, which is empty for the zero value.
+func (p Question) String() string {
+	if p == (Question{}) {
+		return ""
+	}
+	return p.text.Value()
+}
+
+// Equal reports whether both have the same text.
+func (p Question) Equal(other Question) bool { return p == other }
+
+// usesTLS relies on JSON escaping the quotation marks inside values.
+func (p Question) usesTLS() bool { return strings.Contains(p.String(), `"tls":`) }
+
+// Parse validates a check and returns its type and parameters. An error names the invalid field.
+func Read(check *v1alpha1.HealthCheck) (Type, Question, error) {
+	kind := Type(check.Type)
+	if kind == "" {
+		kind = TCP
+	}
+	parse := parsers[kind]
+	if parse == nil {
+		return "", Question{}, fmt.Errorf("the type %q is unknown", check.Type)
+	}
+	if kind == TCP && check.Target == v1alpha1.HealthCheckVirtualAddress {
+		return VIP, Question{}, nil
+	}
+	spec := v1alpha1.HealthCheck{
+		HTTP: check.HTTP, GRPC: check.GRPC, SMTP: check.SMTP, DNS: check.DNS, UDP: check.UDP, TLS: check.TLS,
+	}
+	if spec == (v1alpha1.HealthCheck{}) {
+		return kind, Question{}, nil // The common case. Every plan parses all its checks.
+	}
+	if _, err := parse(&spec); err != nil {
+		return "", Question{}, err
+	}
+	text, err := json.Marshal(spec)
+	if err != nil {
+		return "", Question{}, err
+	}
+	return kind, QuestionOf(string(text)), nil
+}
+
+// checkFunc performs one attempt, like Checker.Check. It must be safe for concurrent use.
+type checkFunc func(context.Context, Target) (Answer, error)
+
+// passFail adapts a check that returns no Feedback.
+func passFail(run func(ctx context.Context, server netip.AddrPort) error) checkFunc {
+	return func(ctx context.Context, target Target) (Answer, error) {
+		return Answer{}, run(ctx, netip.AddrPortFrom(target.Addr, target.Port))
+	}
+}
+
+// parser builds a checkFunc from the API's description of a check.
+type parser func(*v1alpha1.HealthCheck) (checkFunc, error)
+
+// parsers has an entry for each type of check that users can configure.
+var parsers = map[Type]parser{
+	TCP:  parseTCP,
+	HTTP: parseHTTP,
+	GRPC: parseGRPC,
+	SMTP: parseSMTP,
+	DNS:  parseDNS,
+	UDP:  parseUDP,
+	ICMP: parseICMP,
+}
+
+// maxCachedChecks limits the cache of one cachingChecker.
+const maxCachedChecks = 4096
+
+// cachingChecker is a Checker that parses each Params value once.
+type cachingChecker struct {
+	parse parser
+
+	mu    sync.Mutex
+	cache map[Question]checkFunc
+}
+
+// Check implements Checker.
+func (c *cachingChecker) Check(ctx context.Context, target Target) (Answer, error) {
+	run, err := c.checkFor(target.Question)
+	if err != nil {
+		return Answer{}, fmt.Errorf("%w: %w", ErrInconclusive, err)
+	}
+	return run(ctx, target)
+}
+
+func (c *cachingChecker) checkFor(params Question) (checkFunc, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if run, cached := c.cache[params]; cached {
+		return run, nil
+	}
+	var check v1alpha1.HealthCheck
+	if text := params.String(); text != "" {
+		if err := json.Unmarshal([]byte(text), &check); err != nil {
+			return nil, err
+		}
+	}
+	run, err := c.parse(&check)
+	if err != nil {
+		return nil, err
+	}
+	if c.cache == nil || len(c.cache) >= maxCachedChecks {
+		c.cache = map[Question]checkFunc{}
+	}
+	c.cache[params] = run
+	return run, nil
+}
