@@ -14,67 +14,66 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
-// patience bounds how long putting back may take when the program is told to
-// end.
-const patience = 15 * time.Second
+// restoreTimeout bounds the cleanup at exit.
+const restoreTimeout = 15 * time.Second
 
-// keep sets up; unless that is all, it keeps everything so until ctx ends and
-// then puts it back.
-func keep(ctx context.Context, o options, stderr io.Writer) error {
+// runCommand configures the host. Unless --once is set, it repairs the configuration until ctx
+// ends, and then restores the host.
+func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: o.logLevel}))
 	return withHost(ctx, o, func(host *kernel.RealServer) error {
 		dir := realserver.StateDir(o.stateDir)
-		keeper := realserver.Reconciler{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
-		if err := keeper.SetUp(ctx); err != nil {
+		reconciler := realserver.Reconciler{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
+		if err := reconciler.SetUp(ctx); err != nil {
 			return err
 		}
 		if err := dir.SaveVIPs(o.vips); err != nil {
 			return errors.Join(err, restore(ctx, dir, host))
 		}
-		log.Info("this host is a real server", "vips", o.vips)
+		log.Info("Configured this host as a real server", "vips", o.vips)
 		if o.once {
 			return nil
 		}
-		keeper.Run(ctx)
+		reconciler.Run(ctx)
 		if err := restore(ctx, dir, host); err != nil {
 			return err
 		}
-		log.Info("the host is as it was found")
+		log.Info("Restored the host's original configuration")
 		return nil
 	})
 }
 
-// putBack undoes what a process that is gone has set up.
-func putBack(ctx context.Context, o options, stdout io.Writer) error {
+// stopCommand undoes the changes of a process that has exited.
+func stopCommand(ctx context.Context, o options, stdout io.Writer) error {
 	err := withHost(ctx, o, func(host *kernel.RealServer) error {
 		return restore(ctx, realserver.StateDir(o.stateDir), host)
 	})
 	if err == nil {
-		fmt.Fprintln(stdout, "The host is as it was found.")
+		fmt.Fprintln(stdout, "Restored the host's original configuration.")
 	}
 	return err
 }
 
-// show prints what is set up and returns the exit status.
-func show(ctx context.Context, o options, stdout, stderr io.Writer) int {
-	status, err := look(ctx, o)
+// statusCommand prints the host's state and returns the exit status.
+func statusCommand(ctx context.Context, o options, stdout, stderr io.Writer) int {
+	status, err := readStatus(ctx, o)
 	if err != nil {
-		complain(stderr, err)
+		printError(stderr, err)
 		return exitUnknown
 	}
 	fmt.Fprint(stdout, status)
 	if !status.Complete() {
-		return exitNotSo
+		return exitNotConfigured
 	}
-	return exitDone
+	return exitSuccess
 }
 
-func look(ctx context.Context, o options) (status realserver.Status, err error) {
+func readStatus(ctx context.Context, o options) (status realserver.Status, err error) {
 	dir := realserver.StateDir(o.stateDir)
 	if status.VIPs, err = dir.VIPs(); err != nil {
 		return status, err
 	}
-	if status.Keeper, err = dir.Keeper(); err != nil {
+	if status.Owner, err = dir.LockHolder(); err != nil {
 		return status, err
 	}
 	host, err := open(o)
@@ -86,19 +85,19 @@ func look(ctx context.Context, o options) (status realserver.Status, err error) 
 	return status, err
 }
 
-// restore works on when ctx has ended: that is when it is needed.
+// restore ignores the cancellation of ctx, because it runs during shutdown.
 func restore(ctx context.Context, dir realserver.StateDir, host *kernel.RealServer) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
 	if err := host.Restore(ctx); err != nil {
-		return fmt.Errorf("putting back what was found: %w", err)
+		return fmt.Errorf("restoring the original configuration: %w", err)
 	}
-	return dir.ForgetVIPs()
+	return dir.ClearVIPs()
 }
 
-// withHost calls fn when nobody else changes the host.
+// withHost calls fn while it holds the host's lock.
 func withHost(ctx context.Context, o options, fn func(*kernel.RealServer) error) error {
-	if err := mayChange(); err != nil {
+	if err := checkCapability(); err != nil {
 		return err
 	}
 	lock, err := realserver.StateDir(o.stateDir).Lock(ctx)
@@ -118,15 +117,15 @@ func open(o options) (*kernel.RealServer, error) {
 	return kernel.NewRealServer(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 }
 
-// mayChange says so before anything is done by halves.
-func mayChange() error {
+// checkCapability fails early, so that a lack of privileges leaves no partial configuration.
+func checkCapability() error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
 	if err := unix.Capget(&header, &data[0]); err != nil {
 		return fmt.Errorf("reading the process's capabilities: %w", err)
 	}
 	if data[0].Effective&(1<<unix.CAP_NET_ADMIN) == 0 {
-		return errors.New("this needs root, or the capability NET_ADMIN")
+		return errors.New("this command requires root or the NET_ADMIN capability")
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
-// Command realserver makes real servers for direct routing: it puts VIPs on lo and
-// keeps the host from answering ARP for them. That is the host that it runs on,
-// outside the cluster; realserver agent does it for pods of a node.
+// Command realserver configures real servers for direct routing: it adds VIPs to lo and suppresses
+// ARP for them. The commands run, stop and status (commands.go) act on a host outside the cluster.
+// The command agent (package agent) acts on the pods of a cluster node.
 package main
 
 import (
@@ -18,30 +18,30 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/realserver/agent"
 )
 
-const usage = `realserver makes this host a real server for direct routing: VIPs are on lo, and
-four sysctls keep the host from answering ARP for them.
+const usage = `realserver configures this host as a real server for direct routing. It adds the VIPs
+to lo, and sets four sysctls that suppress ARP for them.
 
 Usage:
-  realserver run --vip ADDRESS [--vip ADDRESS ...]   set up, repair, and put back at SIGTERM
-  realserver run --once --vip ADDRESS ...            set up and leave it so
-  realserver stop                                    put everything back as it was found
-  realserver status                                  show what is set up
-  realserver agent ...                               do it for the pods of a node of a cluster;
-                                                     realserver agent --help says more
+  realserver run --vip ADDRESS [--vip ADDRESS ...]   configure, repair, and restore on SIGTERM
+  realserver run --once --vip ADDRESS ...            configure and exit
+  realserver stop                                    restore the original configuration
+  realserver status                                  show the current configuration
+  realserver agent ...                               configure the pods of a cluster node;
+                                                     see realserver agent --help
 
-Exit status: 0 done; 1 failure; 2 misuse. Of status: 0 set up and complete; 3 not so;
-4 unknown.
+Exit status: 0 success; 1 failure; 2 usage error. For status: 0 fully configured;
+3 not or partly configured; 4 unknown.
 
 Flags:
 `
 
-// The exit status; those of `status` are the LSB's for init scripts.
+// Exit statuses. Those of the status command follow the LSB convention for init scripts.
 const (
-	exitDone    = 0
-	exitFailure = 1
-	exitMisuse  = 2
-	exitNotSo   = 3
-	exitUnknown = 4
+	exitSuccess       = 0
+	exitFailure       = 1
+	exitUsage         = 2
+	exitNotConfigured = 3
+	exitUnknown       = 4
 )
 
 func main() {
@@ -59,30 +59,27 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
 		fmt.Fprint(stdout, usage, options.flags.FlagUsages())
-		return exitDone
+		return exitSuccess
 	case err != nil:
 		fmt.Fprintf(stderr, "realserver: %v\n", err)
-		return exitMisuse
+		return exitUsage
 	}
-	code := exitFailure
 	switch options.command {
 	case "run":
-		err = keep(ctx, options, stderr)
+		err = runCommand(ctx, options, stderr)
 	case "stop":
-		err = putBack(ctx, options, stdout)
+		err = stopCommand(ctx, options, stdout)
 	case "status":
-		return show(ctx, options, stdout, stderr)
+		return statusCommand(ctx, options, stdout, stderr)
 	}
-	if err == nil {
-		code = exitDone
+	if err != nil {
+		printError(stderr, err)
+		return exitFailure
 	}
-	complain(stderr, err)
-	return code
+	return exitSuccess
 }
 
-// complain prints an error on one line, also if it is several.
-func complain(stderr io.Writer, err error) {
-	if err != nil {
-		fmt.Fprintf(stderr, "realserver: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
-	}
+// printError prints err on one line, even if it joins several errors.
+func printError(stderr io.Writer, err error) {
+	fmt.Fprintf(stderr, "realserver: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
 }

@@ -15,13 +15,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
-// defaultStateDir is beside a director's: a host may be both.
+// defaultStateDir differs from the director's, because one host can run both.
 const defaultStateDir = kernel.DefaultStateDir + "/realserver"
 
-// leastInterval bounds what checks cost.
-const leastInterval = 100 * time.Millisecond
+// minInterval limits the cost of checks.
+const minInterval = 100 * time.Millisecond
 
-// options are the command line of the program.
 type options struct {
 	flags   *pflag.FlagSet
 	command string
@@ -40,11 +39,11 @@ func parse(args []string) (options, error) {
 	f := pflag.NewFlagSet("realserver", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.Usage = func() {}
-	f.StringSliceVar(&vips, "vip", nil, "run: a virtual IP address; repeat it for more")
-	f.BoolVar(&o.once, "once", false, "run: set up and exit; realserver stop puts it back")
-	f.DurationVar(&o.interval, "check-interval", 10*time.Second, "run: time between two checks, at least 100ms; addresses that go are noticed at once")
-	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory for what was found before; it must outlive the process and go with a reboot")
-	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "where the host's /proc/sys/net is mounted")
+	f.StringSliceVar(&vips, "vip", nil, "run: a virtual IP address; repeat the flag for several")
+	f.BoolVar(&o.once, "once", false, "run: configure the host and exit; undo with realserver stop")
+	f.DurationVar(&o.interval, "check-interval", 10*time.Second, "run: interval between checks, at least 100ms; a removed address is detected immediately")
+	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
+	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "mount point of the host's /proc/sys/net")
 	f.StringVar(&level, "log-level", level, "run: debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {
@@ -53,9 +52,9 @@ func parse(args []string) (options, error) {
 	commands := []string{"run", "stop", "status"}
 	switch rest := f.Args(); {
 	case len(rest) == 0:
-		return o, errors.New("name a command: run, stop, status or agent; see --help")
+		return o, errors.New("a command is required: run, stop, status or agent; see --help")
 	case rest[0] == "agent":
-		return o, errors.New("agent has flags of its own, which come after it; see realserver agent --help")
+		return o, errors.New("flags must come after \"agent\"; see realserver agent --help")
 	case !slices.Contains(commands, rest[0]):
 		return o, fmt.Errorf("unknown command %q; see --help", rest[0])
 	case len(rest) > 1:
@@ -64,7 +63,7 @@ func parse(args []string) (options, error) {
 		o.command = rest[0]
 	}
 	if err := o.logLevel.UnmarshalText([]byte(level)); err != nil {
-		return o, fmt.Errorf("--log-level %q is none of debug, info, warn, error", level)
+		return o, fmt.Errorf("--log-level %q must be debug, info, warn or error", level)
 	}
 	return o, o.validate(vips)
 }
@@ -72,7 +71,7 @@ func parse(args []string) (options, error) {
 func (o *options) validate(vips []string) error {
 	for _, path := range []struct{ flag, value string }{{"proc-sys-net", o.sysctls}, {"state-dir", o.stateDir}} {
 		if !filepath.IsAbs(path.value) {
-			return fmt.Errorf("--%s %q is no absolute path", path.flag, path.value)
+			return fmt.Errorf("--%s %q must be an absolute path", path.flag, path.value)
 		}
 	}
 	if o.command != "run" {
@@ -83,8 +82,8 @@ func (o *options) validate(vips []string) error {
 		}
 		return nil
 	}
-	if o.interval < leastInterval {
-		return fmt.Errorf("--check-interval %v is less than %v", o.interval, leastInterval)
+	if o.interval < minInterval {
+		return fmt.Errorf("--check-interval %v is less than %v", o.interval, minInterval)
 	}
 	var err error
 	if o.vips, err = realserver.ParseVIPs(vips); err != nil {

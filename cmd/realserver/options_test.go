@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-func TestMisuseIsNamedInOneLine(t *testing.T) {
+func TestUsageErrorIsOneLine(t *testing.T) {
 	tests := map[string]struct{ args, want string }{
-		"no command":             {want: "name a command"},
+		"no command":             {want: "a command is required"},
 		"unknown command":        {args: "start --vip 192.0.2.1", want: `"start"`},
 		"flags before agent":     {args: "--log-level debug agent", want: "agent --help"},
 		"unknown argument":       {args: "run 192.0.2.1", want: `"192.0.2.1"`},
@@ -28,7 +28,7 @@ func TestMisuseIsNamedInOneLine(t *testing.T) {
 		"interval":               {args: "run --vip 192.0.2.1 --check-interval 0", want: "--check-interval"},
 		"no duration":            {args: "run --vip 192.0.2.1 --check-interval soon", want: "check-interval"},
 		"a VIP to stop":          {args: "stop --vip 192.0.2.1", want: "--vip is for realserver run"},
-		"once, of status":        {args: "status --once", want: "--once is for realserver run"},
+		"--once with status":     {args: "status --once", want: "--once is for realserver run"},
 		"an argument after stop": {args: "stop now", want: `"now"`},
 	}
 	for name, tc := range tests {
@@ -43,7 +43,7 @@ func TestMisuseIsNamedInOneLine(t *testing.T) {
 	}
 }
 
-func TestHelpHelps(t *testing.T) {
+func TestHelpListsFlags(t *testing.T) {
 	for _, args := range [][]string{{"--help"}, {"run", "--help"}, {"-h"}} {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 || stderr.Len() > 0 {
@@ -51,13 +51,13 @@ func TestHelpHelps(t *testing.T) {
 		}
 		for _, word := range []string{"run --vip", "--once", "stop", "status", "--state-dir", "--proc-sys-net", "--check-interval", "--log-level"} {
 			if !strings.Contains(stdout.String(), word) {
-				t.Errorf("%v does not say %q", args, word)
+				t.Errorf("the output of %v lacks %q", args, word)
 			}
 		}
 	}
 }
 
-func TestParseTakesWhatRunNeeds(t *testing.T) {
+func TestParseRunFlags(t *testing.T) {
 	o, err := parse([]string{"run", "--vip", "192.168.11.200", "--vip=2001:db8::1,192.168.11.201"})
 	if err != nil {
 		t.Fatal(err)

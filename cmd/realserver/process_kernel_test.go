@@ -27,13 +27,13 @@ import (
 const (
 	vip  = "192.168.11.200"
 	vip6 = "2001:db8:11::200"
-	// isSetUp is what the program logs then.
-	isSetUp = "this host is a real server"
-	// patient is long enough for an emulated machine.
-	patient = time.Minute
+	// configuredMessage is logged when the host is configured.
+	configuredMessage = "Configured this host as a real server"
+	// waitTimeout is long enough for an emulated guest.
+	waitTimeout = time.Minute
 )
 
-// asProgram makes this test binary the program that it tests.
+// asProgram is the environment variable that makes the test binary run main.
 const asProgram = "REALSERVER_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// host is a host with eth0 and a state directory of its own.
+// host is a network namespace with eth0 and its own state directory.
 type host struct {
 	t   *testing.T
 	ns  *netlab.NS
@@ -57,17 +57,17 @@ func newHost(t *testing.T) host {
 	}
 }
 
-// program is the program at work.
+// program is a running realserver command.
 type program struct {
 	t              *testing.T
 	stdout, stderr output
-	cmd            *exec.Cmd          // of a process
-	stop           context.CancelFunc // in this process, as a signal does it
+	cmd            *exec.Cmd          // set if it runs as a child process
+	stop           context.CancelFunc // set if it runs in this process; acts like a signal
 	exited         chan struct{}
 	code           int
 }
 
-// output is what a process writes, to be read while it writes.
+// output is a buffer that is safe for concurrent use.
 type output struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -111,7 +111,7 @@ func (h host) start(args string) *program {
 	return p
 }
 
-// startProcess runs the program as a process, which can be killed.
+// startProcess runs the program as a child process, which can be killed.
 func (h host) startProcess(args string, change ...func(*exec.Cmd)) *program {
 	h.t.Helper()
 	p := &program{t: h.t, exited: make(chan struct{})}
@@ -121,7 +121,7 @@ func (h host) startProcess(args string, change ...func(*exec.Cmd)) *program {
 	for _, fn := range change {
 		fn(p.cmd)
 	}
-	// A child is in the namespace of the thread that makes it.
+	// A child inherits the namespace of the thread that starts it.
 	if err := h.ns.Do(p.cmd.Start); err != nil {
 		h.t.Fatal(err)
 	}
@@ -137,14 +137,14 @@ func (h host) startProcess(args string, change ...func(*exec.Cmd)) *program {
 	return p
 }
 
-// end waits for the exit status.
-func (p *program) end() int {
+// wait returns the exit status.
+func (p *program) wait() int {
 	p.t.Helper()
 	select {
 	case <-p.exited:
 		return p.code
-	case <-time.After(patient):
-		p.t.Fatalf("it does not end; it wrote %s%s", &p.stdout, &p.stderr)
+	case <-time.After(waitTimeout):
+		p.t.Fatalf("the program did not exit; output: %s%s", &p.stdout, &p.stderr)
 		return -1
 	}
 }
@@ -153,8 +153,8 @@ func (p *program) end() int {
 func (p *program) terminate(t *testing.T) {
 	t.Helper()
 	p.stop()
-	if code := p.end(); code != 0 {
-		t.Errorf("exit %d; it wrote %s", code, &p.stderr)
+	if code := p.wait(); code != 0 {
+		t.Errorf("exit status %d; output: %s", code, &p.stderr)
 	}
 }
 
@@ -163,54 +163,53 @@ func (p *program) signal(s os.Signal) int {
 	if err := p.cmd.Process.Signal(s); err != nil {
 		p.t.Fatal(err)
 	}
-	return p.end()
+	return p.wait()
 }
 
-// crash runs the program until the host is set up and kills it.
+// crash runs the program until the host is configured, and then kills it.
 func (h host) crash(args string) {
 	h.t.Helper()
 	p := h.startProcess("run " + args)
-	p.says(isSetUp)
+	p.waitForLog(configuredMessage)
 	p.signal(syscall.SIGKILL)
 }
 
-// do runs the program to its end.
+// do runs the program to completion.
 func (h host) do(args string, wantCode int) *program {
 	h.t.Helper()
 	p := h.start(args)
-	if code := p.end(); code != wantCode {
-		h.t.Fatalf("realserver %s: exit %d, want %d; it wrote %s%s", args, code, wantCode, &p.stdout, &p.stderr)
+	if code := p.wait(); code != wantCode {
+		h.t.Fatalf("realserver %s: exit status %d, want %d; output: %s%s", args, code, wantCode, &p.stdout, &p.stderr)
 	}
 	return p
 }
 
-// run starts the program and waits until the host is set up.
+// run starts the program and waits until the host is configured.
 func (h host) run(args string) *program {
 	h.t.Helper()
 	p := h.start("run " + args)
-	p.says(isSetUp)
+	p.waitForLog(configuredMessage)
 	return p
 }
 
-// says waits until the program has logged something.
-func (p *program) says(text string) {
+func (p *program) waitForLog(text string) {
 	p.t.Helper()
-	p.until("the log says "+text, func() bool { return strings.Contains(p.stderr.String(), text) })
+	p.until("the log contains "+text, func() bool { return strings.Contains(p.stderr.String(), text) })
 }
 
-// until waits for something that the process does.
+// until polls done while the program runs.
 func (p *program) until(what string, done func() bool) {
 	p.t.Helper()
 	ticker := time.NewTicker(5 * time.Millisecond)
 	defer ticker.Stop()
-	limit := time.After(patient)
+	limit := time.After(waitTimeout)
 	for !done() {
 		select {
 		case <-ticker.C:
 		case <-p.exited:
-			p.t.Fatalf("it ended before %s; it wrote %s%s", what, &p.stdout, &p.stderr)
+			p.t.Fatalf("the program exited before %s; output: %s%s", what, &p.stdout, &p.stderr)
 		case <-limit:
-			p.t.Fatalf("not so: %s; it wrote %s%s", what, &p.stdout, &p.stderr)
+			p.t.Fatalf("timed out waiting until %s; output: %s%s", what, &p.stdout, &p.stderr)
 		}
 	}
 }
@@ -219,7 +218,7 @@ var sysctls = []string{
 	"ipv4/conf/all/arp_announce", "ipv4/conf/all/arp_ignore", "ipv4/conf/lo/arp_announce", "ipv4/conf/lo/arp_ignore",
 }
 
-// snapshot is the sysctls and what is on lo.
+// snapshot returns the ARP sysctls and the addresses on lo.
 func (h host) snapshot() []string {
 	h.t.Helper()
 	var lines []string
@@ -234,22 +233,22 @@ func (h host) snapshot() []string {
 	return append(lines, onLo...)
 }
 
-func (h host) holds(want []string) {
+func (h host) expect(want []string) {
 	h.t.Helper()
 	if diff := cmp.Diff(want, h.snapshot()); diff != "" {
-		h.t.Fatalf("the host is not as it should be (-want +got):\n%s", diff)
+		h.t.Fatalf("host state (-want +got):\n%s", diff)
 	}
 }
 
-// serving is what is there when vip and vip6 are set up.
-var serving = []string{
+// configured is the snapshot of a host that has vip and vip6.
+var configured = []string{
 	"ipv4/conf/all/arp_announce 2", "ipv4/conf/all/arp_ignore 1", "ipv4/conf/lo/arp_announce 2", "ipv4/conf/lo/arp_ignore 1",
 	"127.0.0.1/8 lo", vip + "/32 lo:0", vip6 + "/128", "::1/128",
 }
 
-const both = "--vip " + vip + " --vip " + vip6
+const bothVIPs = "--vip " + vip + " --vip " + vip6
 
-func (h host) takeOff(addr string) {
+func (h host) removeAddress(addr string) {
 	h.t.Helper()
 	ip := netip.MustParseAddr(addr)
 	address := &netlink.Addr{IPNet: &net.IPNet{IP: ip.AsSlice(), Mask: net.CIDRMask(ip.BitLen(), ip.BitLen())}}
@@ -258,32 +257,32 @@ func (h host) takeOff(addr string) {
 	}
 }
 
-func TestWhatWasFoundIsPutBack(t *testing.T) {
+func TestOriginalConfigurationIsRestored(t *testing.T) {
 	tests := map[string]func(host){
 		"at the end of run": func(h host) {
-			h.run(both).terminate(h.t)
+			h.run(bothVIPs).terminate(h.t)
 		},
 		"after a crash and stop": func(h host) {
-			h.crash(both)
+			h.crash(bothVIPs)
 			h.do("stop", 0)
 		},
 		"after a crash and another run": func(h host) {
-			h.crash(both)
-			h.run(both).terminate(h.t)
+			h.crash(bothVIPs)
+			h.run(bothVIPs).terminate(h.t)
 		},
 		"after a crash, a crash of another run and stop": func(h host) {
-			h.crash(both)
+			h.crash(bothVIPs)
 			h.crash("--vip " + vip)
 			h.do("stop", 0)
 		},
 		"after run --once and stop": func(h host) {
-			h.do("run --once "+both, 0)
+			h.do("run --once "+bothVIPs, 0)
 			h.do("stop", 0)
-			h.do("status", exitNotSo)
+			h.do("status", exitNotConfigured)
 			h.do("stop", 0)
 		},
 		"when a sysctl was changed in between": func(h host) {
-			p := h.run(both + " --check-interval 100ms")
+			p := h.run(bothVIPs + " --check-interval 100ms")
 			h.ns.SetSysctl("ipv4/conf/lo/arp_ignore", "0")
 			h.ns.SetSysctl("ipv4/conf/all/arp_ignore", "0")
 			p.until("the sysctls are repaired", func() bool {
@@ -295,145 +294,145 @@ func TestWhatWasFoundIsPutBack(t *testing.T) {
 	for name, steps := range tests {
 		t.Run(name, func(t *testing.T) {
 			h := newHost(t)
-			// Values that are not the kernel's default, one of them kept as it is.
+			// These values differ from the kernel's defaults, and one of them needs no change.
 			h.ns.SetSysctl("ipv4/conf/all/arp_announce", "1")
 			h.ns.SetSysctl("ipv4/conf/all/arp_ignore", "3")
 			h.ns.SetSysctl("ipv4/conf/lo/arp_ignore", "2")
 			before := h.snapshot()
 			steps(h)
-			h.holds(before)
+			h.expect(before)
 		})
 	}
 }
 
-func TestSignalsEndAProcess(t *testing.T) {
+func TestSignalsRestoreAndExit(t *testing.T) {
 	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		h := newHost(t)
 		before := h.snapshot()
-		p := h.startProcess("run " + both)
-		p.says(isSetUp)
-		h.holds(serving)
+		p := h.startProcess("run " + bothVIPs)
+		p.waitForLog(configuredMessage)
+		h.expect(configured)
 		if code := p.signal(signal); code != 0 {
-			t.Errorf("%v: exit %d; it wrote %s", signal, code, &p.stderr)
+			t.Errorf("%v: exit status %d; output: %s", signal, code, &p.stderr)
 		}
-		h.holds(before)
+		h.expect(before)
 	}
 }
 
-func TestRunSetsUp(t *testing.T) {
+func TestRunConfiguresHost(t *testing.T) {
 	h := newHost(t)
-	h.run(both)
-	h.holds(serving)
+	h.run(bothVIPs)
+	h.expect(configured)
 	status := h.do("status", 0).stdout.String()
-	for _, want := range []string{vip + " on lo:0", vip6 + " on lo\n", "net.ipv4.conf.all.arp_ignore = 1 (found 0)", fmt.Sprintf("process %d", os.Getpid())} {
+	for _, want := range []string{vip + " on lo:0", vip6 + " on lo\n", "net.ipv4.conf.all.arp_ignore = 1 (originally 0)", fmt.Sprintf("process %d", os.Getpid())} {
 		if !strings.Contains(status, want) {
-			t.Errorf("status does not say %q: %s", want, status)
+			t.Errorf("the status lacks %q: %s", want, status)
 		}
 	}
 }
 
-func TestRunAdoptsWhatACrashLeft(t *testing.T) {
+func TestRunAdoptsStateAfterCrash(t *testing.T) {
 	h := newHost(t)
-	h.crash(both)
-	h.holds(serving)
-	if status := h.do("status", 0).stdout.String(); !strings.Contains(status, "No process keeps it so") {
-		t.Errorf("status says %s", status)
+	h.crash(bothVIPs)
+	h.expect(configured)
+	if status := h.do("status", 0).stdout.String(); !strings.Contains(status, "No process maintains this configuration") {
+		t.Errorf("unexpected status: %s", status)
 	}
-	p := h.run(both)
-	h.holds(serving)
+	p := h.run(bothVIPs)
+	h.expect(configured)
 	if log := p.stderr.String(); strings.Contains(log, "found=") {
-		t.Errorf("there was nothing to do: %s", log)
+		t.Errorf("the adoption changed the host: %s", log)
 	}
 }
 
-func TestRunTakesOffAVIPThatIsNotNamedAnyMore(t *testing.T) {
+func TestRunRemovesVIPThatIsNoLongerListed(t *testing.T) {
 	h := newHost(t)
-	h.do("run --once "+both+" --vip 192.168.11.201", 0)
-	h.run(both)
-	h.holds(serving)
+	h.do("run --once "+bothVIPs+" --vip 192.168.11.201", 0)
+	h.run(bothVIPs)
+	h.expect(configured)
 }
 
 func TestRunRepairs(t *testing.T) {
 	h := newHost(t)
-	p := h.run(both + " --check-interval 100ms")
+	p := h.run(bothVIPs + " --check-interval 100ms")
 	for _, addr := range []string{vip, vip6} {
-		h.takeOff(addr)
-		p.says("msg=repaired what=" + addr)
+		h.removeAddress(addr)
+		p.waitForLog("msg=Repaired what=" + addr)
 	}
 	for _, name := range sysctls {
 		h.ns.SetSysctl(name, "0")
-		p.says("msg=repaired what=net." + strings.ReplaceAll(name, "/", "."))
+		p.waitForLog("msg=Repaired what=net." + strings.ReplaceAll(name, "/", "."))
 	}
-	h.holds(serving)
+	h.expect(configured)
 }
 
-func TestRunRepairsAnAddressLongBeforeTheNextCheck(t *testing.T) {
+func TestRunRepairsAddressBeforeNextCheck(t *testing.T) {
 	h := newHost(t)
-	p := h.run(both + " --check-interval 1h")
-	h.takeOff(vip)
-	p.says("msg=repaired what=" + vip)
-	h.holds(serving)
+	p := h.run(bothVIPs + " --check-interval 1h")
+	h.removeAddress(vip)
+	p.waitForLog("msg=Repaired what=" + vip)
+	h.expect(configured)
 }
 
-func TestStatusSaysWhatIsWrong(t *testing.T) {
+func TestStatusListsProblems(t *testing.T) {
 	h := newHost(t)
-	h.do("run --once "+both, 0)
-	h.takeOff(vip)
-	if status := h.do("status", exitNotSo).stdout.String(); !strings.Contains(status, "wrong: "+vip+": not on lo") {
-		t.Errorf("status says %s", status)
+	h.do("run --once "+bothVIPs, 0)
+	h.removeAddress(vip)
+	if status := h.do("status", exitNotConfigured).stdout.String(); !strings.Contains(status, "problem: "+vip+": not on lo") {
+		t.Errorf("unexpected status: %s", status)
 	}
-	h.do("run --once "+both, 0)
-	h.holds(serving)
+	h.do("run --once "+bothVIPs, 0)
+	h.expect(configured)
 	h.ns.SetSysctl("ipv4/conf/all/arp_announce", "0")
-	if status := h.do("status", exitNotSo).stdout.String(); !strings.Contains(status, "wrong: net.ipv4.conf.all.arp_announce: 0") {
-		t.Errorf("status says %s", status)
+	if status := h.do("status", exitNotConfigured).stdout.String(); !strings.Contains(status, "problem: net.ipv4.conf.all.arp_announce: 0") {
+		t.Errorf("unexpected status: %s", status)
 	}
 }
 
-func TestAVIPThatWasOnLoBeforeStays(t *testing.T) {
+func TestPreexistingVIPIsKept(t *testing.T) {
 	h := newHost(t)
 	h.ns.Address("lo", vip+"/32")
 	before := h.snapshot()
-	h.do("run --once "+both, 0)
+	h.do("run --once "+bothVIPs, 0)
 	h.do("status", 0)
 	h.do("stop", 0)
-	h.holds(before)
+	h.expect(before)
 }
 
-func TestTheHostsOwnAddressIsRefused(t *testing.T) {
+func TestHostAddressIsRejectedAsVIP(t *testing.T) {
 	h := newHost(t)
 	before := h.snapshot()
 	p := h.do("run --vip "+vip+" --vip 192.168.11.135", exitFailure)
 	if got := p.stderr.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "192.168.11.135 is the host's own address on eth0") {
-		t.Errorf("it says %s", got)
+		t.Errorf("unexpected error output: %s", got)
 	}
-	h.holds(before)
+	h.expect(before)
 }
 
-func TestOnlyOneRuns(t *testing.T) {
+func TestSecondProcessIsRejected(t *testing.T) {
 	h := newHost(t)
-	h.run(both)
+	h.run(bothVIPs)
 	for _, args := range []string{"run --vip 192.168.11.201", "run --once --vip 192.168.11.201", "stop"} {
 		got := h.do(args, exitFailure).stderr.String()
 		if strings.Count(got, "\n") != 1 || !strings.Contains(got, fmt.Sprintf("process %d", os.Getpid())) {
-			t.Errorf("%s says %s", args, got)
+			t.Errorf("%s: unexpected error output: %s", args, got)
 		}
 	}
-	h.holds(serving)
+	h.expect(configured)
 }
 
-func TestWithoutTheRightNothingIsTried(t *testing.T) {
+func TestMissingCapabilityChangesNothing(t *testing.T) {
 	h := newHost(t)
 	nobody := func(cmd *exec.Cmd) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	}
-	for _, args := range []string{"run " + both, "stop"} {
+	for _, args := range []string{"run " + bothVIPs, "stop"} {
 		p := h.startProcess(args, nobody)
-		if code := p.end(); code != exitFailure || strings.Count(p.stderr.String(), "\n") != 1 || !strings.Contains(p.stderr.String(), "NET_ADMIN") {
+		if code := p.wait(); code != exitFailure || strings.Count(p.stderr.String(), "\n") != 1 || !strings.Contains(p.stderr.String(), "NET_ADMIN") {
 			t.Errorf("%s: exit %d, %s", args, code, &p.stderr)
 		}
 	}
 	if _, err := os.Stat(h.dir); !os.IsNotExist(err) {
-		t.Errorf("the state directory was made: %v", err)
+		t.Errorf("the state directory was created: %v", err)
 	}
 }

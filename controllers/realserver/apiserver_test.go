@@ -21,17 +21,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
-	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 )
 
-// apiServer is the one that the tests share.
+// apiServer is shared by all tests.
 var apiServer *apiserver.Server
 
 func TestMain(m *testing.M) { apiserver.Main(m, func(s *apiserver.Server) { apiServer = s }) }
@@ -60,7 +59,7 @@ func create(t *testing.T, objects ...client.Object) {
 	}
 }
 
-// eventually waits until check finds nothing missing.
+// eventually polls until check returns nil.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
 	ticker := time.NewTicker(50 * time.Millisecond)
@@ -79,17 +78,16 @@ func eventually(t *testing.T, check func() error) {
 	}
 }
 
-// giveRights creates what says what an agent may do.
-func giveRights(t *testing.T) {
+// installRBAC creates the agent's role, binding and admission policy.
+func installRBAC(t *testing.T) {
 	t.Helper()
-	// An installation has a namespace of its own.
+	// An installation has its own namespace.
 	for _, object := range apiserver.Manifests(t, "shop", "rbac/realserver_role.yaml", "rbac/realserver_role_binding.yaml", "admission/realserver.yaml") {
 		create(t, object)
 	}
 }
 
-// asAgent returns the configuration of a client that may do what the agent of a node
-// may and no more.
+// asAgent returns a client configuration with exactly the permissions of a node's agent.
 func asAgent(node string) *rest.Config {
 	config := rest.CopyConfig(apiServer.Config)
 	config.Impersonate = rest.ImpersonationConfig{
@@ -100,10 +98,10 @@ func asAgent(node string) *rest.Config {
 	return config
 }
 
-// start runs a controller of node-a with an agent that obeys.
-func start(t *testing.T) *obedient {
+// start runs a controller for node-a with a fake agent.
+func start(t *testing.T) *fakeAgent {
 	t.Helper()
-	giveRights(t)
+	installRBAC(t)
 	skipNames := true
 	mgr, err := manager.New(asAgent("node-a"), manager.Options{
 		Scheme: apiServer.Scheme, Metrics: server.Options{BindAddress: "0"},
@@ -113,17 +111,12 @@ func start(t *testing.T) *obedient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	changed := make(chan event.GenericEvent, 1)
-	agent := &obedient{ignored: map[types.UID]bool{}, changed: func() {
-		select {
-		case changed <- event.GenericEvent{Object: &v1alpha1.RealServerNode{}}:
-		default:
-		}
-	}}
+	agent := &fakeAgent{ignored: map[types.UID]bool{}, changed: wakeup.NewSignal()}
 	c := &Controller{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: "node-a", Agent: agent, Prepare: plan.Preparations, Changed: changed,
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: "node-a", Agent: agent, Changed: agent.changed,
+		Forwarder: fakeForwarder(mgr.GetAPIReader(), time.Now),
 		Addresses: func() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix("192.168.11.31/24")} },
-		Events:    events.NewFakeRecorder(100), Now: time.Now,
+		Events:    events.NewFakeRecorder(100), Now: time.Now, OnSynced: func() {},
 	}
 	if err := c.SetupWithManager(mgr); err != nil {
 		t.Fatal(err)
@@ -139,7 +132,7 @@ func gateIs(t *testing.T, name, want string) func() error {
 			return err
 		}
 		got := ""
-		if condition := gate(&pod); condition != nil {
+		if condition := gateCondition(&pod); condition != nil {
 			got = string(condition.Status) + " " + condition.Reason
 		}
 		if got != want {
@@ -149,7 +142,7 @@ func gateIs(t *testing.T, name, want string) func() error {
 	}
 }
 
-func TestAgainstAnAPIServer(t *testing.T) {
+func TestWithAPIServer(t *testing.T) {
 	shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}
 	if err := apiServer.Client.Create(t.Context(), shop); err != nil {
 		t.Fatal(err)
@@ -161,12 +154,12 @@ func TestAgainstAnAPIServer(t *testing.T) {
 	elsewhere := pod("elsewhere", "web")
 	elsewhere.Spec.NodeName = "node-b"
 	web, db := pod("web", "web"), pod("db", "db")
-	// The kubelet's own conditions stay what they are.
+	// The kubelet's conditions must be preserved.
 	web.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, Reason: "ReadinessGatesNotReady", LastTransitionTime: metav1.Now()}}
-	create(t, web, db, elsewhere, selecting("first", "web", "192.0.2.1"))
+	create(t, web, db, elsewhere, selectorServer("first", "web", "192.0.2.1"))
 	agent := start(t)
 
-	t.Run("the gate of a pod that is not ready opens", func(t *testing.T) {
+	t.Run("the gate of an unready pod opens", func(t *testing.T) {
 		eventually(t, gateIs(t, "web", "True Prepared"))
 		eventually(t, gateIs(t, "db", "True NotSelected"))
 		eventually(t, gateIs(t, "elsewhere", ""))
@@ -184,85 +177,84 @@ func TestAgainstAnAPIServer(t *testing.T) {
 		}
 	})
 
-	t.Run("the node says so, and goes with its Node", func(t *testing.T) {
-		eventually(t, func() error { return says(t, web.UID, "192.0.2.1") })
+	t.Run("the RealServerNode lists the pod and is owned by the Node", func(t *testing.T) {
+		eventually(t, func() error { return statusLists(t, web.UID, "192.0.2.1") })
 	})
 
 	t.Run("the endpoints of a Service", func(t *testing.T) {
 		api := pod("api", "api")
-		vs, service := naming("second", "api", "api", "192.0.2.2")
+		vs, service := serviceServer("second", "api", "api", "192.0.2.2")
 		create(t, vs, service, api)
 		eventually(t, gateIs(t, "api", "False NotPrepared"))
 		create(t, endpoints("api", api))
 		eventually(t, gateIs(t, "api", "True Prepared"))
-		eventually(t, func() error { return says(t, api.UID, "192.0.2.2") })
+		eventually(t, func() error { return statusLists(t, api.UID, "192.0.2.2") })
 	})
 
-	t.Run("a Service that gets its address after its VirtualServer is there", func(t *testing.T) {
-		shown := pod("shown", "shown")
-		vs, service := naming("shown-192-0-2-3", "shown", "shown", "192.0.2.3")
+	t.Run("an AddressClaim that is created after its VirtualServer", func(t *testing.T) {
+		balanced := pod("shown", "shown")
+		vs, service := serviceServer("shown-192-0-2-3", "shown", "shown", "192.0.2.3")
 		vs.Labels = map[string]string{v1alpha1.LabelService: "shown"}
-		create(t, service, shown)
-		create(t, endpoints("shown", shown), vs)
+		create(t, service, balanced)
+		create(t, endpoints("shown", balanced), vs)
 		eventually(t, gateIs(t, "shown", "True NotNeeded"))
 		create(t, &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: "192.0.2.3"}, Spec: v1alpha1.AddressClaimSpec{
 			Address: "192.0.2.3", DirectorPoolName: "default", Holders: []v1alpha1.AddressHolder{{Namespace: "shop", Service: "shown", UID: "uid"}},
 		}})
-		eventually(t, func() error { return says(t, shown.UID, "192.0.2.3") })
+		eventually(t, func() error { return statusLists(t, balanced.UID, "192.0.2.3") })
 	})
 
-	t.Run("an agent cannot speak of another node", func(t *testing.T) {
-		stranger, err := client.New(asAgent("node-b"), client.Options{Scheme: apiServer.Scheme})
+	t.Run("an agent cannot write for another node", func(t *testing.T) {
+		otherAgent, err := client.New(asAgent("node-b"), client.Options{Scheme: apiServer.Scheme})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &Controller{Client: stranger, Now: time.Now}
 		closed := corev1.PodCondition{Type: v1alpha1.PodConditionRealServerReady, Status: corev1.ConditionFalse, LastTransitionTime: metav1.Now()}
-		// A policy counts from a moment after it was made.
+		// An admission policy takes effect shortly after its creation.
 		eventually(t, func() error {
-			if err := c.write(t.Context(), db, nil, closed); !apierrors.IsInvalid(err) && !apierrors.IsForbidden(err) {
+			if err := applyCondition(t.Context(), otherAgent, db, closed); !apierrors.IsInvalid(err) && !apierrors.IsForbidden(err) {
 				return fmt.Errorf("writing the gate of a pod of node-a: %w", err)
 			}
 			return nil
 		})
 		own := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: "node-c"}, Spec: v1alpha1.RealServerNodeSpec{NodeName: "node-c"}}
-		if err := stranger.Create(t.Context(), own); !apierrors.IsInvalid(err) && !apierrors.IsForbidden(err) {
-			t.Errorf("making the RealServerNode of another node: %v, want that it is refused", err)
+		if err := otherAgent.Create(t.Context(), own); !apierrors.IsInvalid(err) && !apierrors.IsForbidden(err) {
+			t.Errorf("creating the RealServerNode of another node: %v, want a rejection", err)
 		}
-		eventually(t, gateIs(t, "db", "True NotSelected")) // its own agent puts it right
+		eventually(t, gateIs(t, "db", "True NotSelected")) // Its own agent repairs it.
 	})
 
 	t.Run("another pod of the same name is not touched", func(t *testing.T) {
 		old := db.DeepCopy()
 		old.UID = "uid-of-another"
-		c := &Controller{Client: apiServer.Client, Now: time.Now}
-		if err := c.write(t.Context(), old, nil, corev1.PodCondition{Type: v1alpha1.PodConditionRealServerReady, Status: corev1.ConditionFalse, LastTransitionTime: metav1.Now()}); err == nil {
-			t.Error("it was written without an error")
+		if err := applyCondition(t.Context(), apiServer.Client, old, corev1.PodCondition{Type: v1alpha1.PodConditionRealServerReady, Status: corev1.ConditionFalse, LastTransitionTime: metav1.Now()}); err == nil {
+			t.Error("the write succeeded, want an error")
 		}
 		if err := gateIs(t, "db", "True NotSelected")(); err != nil {
 			t.Error(err)
 		}
 		old.Name = "gone"
-		if err := c.write(t.Context(), old, nil, corev1.PodCondition{Type: v1alpha1.PodConditionRealServerReady, Status: corev1.ConditionFalse, LastTransitionTime: metav1.Now()}); err != nil {
+		if err := applyCondition(t.Context(), apiServer.Client, old, corev1.PodCondition{Type: v1alpha1.PodConditionRealServerReady, Status: corev1.ConditionFalse, LastTransitionTime: metav1.Now()}); err != nil {
 			t.Error(err)
 		}
 	})
 
-	t.Run("what is not wanted any more is taken back", func(t *testing.T) {
-		if err := apiServer.Client.Delete(t.Context(), selecting("first", "")); err != nil && !strings.Contains(err.Error(), "not found") {
+	t.Run("the VIP of a deleted VirtualServer is removed", func(t *testing.T) {
+		if err := apiServer.Client.Delete(t.Context(), selectorServer("first", "")); err != nil && !strings.Contains(err.Error(), "not found") {
 			t.Fatal(err)
 		}
 		eventually(t, func() error {
-			if got := agent.has(web.UID); got != nil {
-				return fmt.Errorf("the pod is to have %v", got)
+			if got := agent.vips(web.UID); got != nil {
+				return fmt.Errorf("desired VIPs = %v, want none", got)
 			}
 			return nil
 		})
 	})
 }
 
-// says looks whether the node's object lists a VIP of a pod, and who made it.
-func says(t *testing.T, uid types.UID, vip string) error {
+// statusLists checks that the RealServerNode is ready, is owned by its Node and lists the pod's
+// VIP.
+func statusLists(t *testing.T, uid types.UID, vip string) error {
 	var node v1alpha1.RealServerNode
 	if err := apiServer.Client.Get(t.Context(), types.NamespacedName{Name: "node-a"}, &node); err != nil {
 		return err

@@ -2,7 +2,6 @@ package realserver
 
 import (
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -14,65 +13,34 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
 
-// maxAnnotationBytes exceeds every valid weight and state. The API server allows 256 KiB.
-const maxAnnotationBytes = 64
-
-// CacheOptions are what a node's Controller has in its cache: of pods those of
-// the node alone, and of all objects what it goes by and no more.
+// CacheOptions restricts the Controller's cache to the node's own pods, and to the fields that the
+// Controller reads.
 func CacheOptions(node string) map[client.Object]cache.ByObject {
 	strip := cache.TransformStripManagedFields()
 	return map[client.Object]cache.ByObject{
 		&corev1.Pod{}: {
 			Field:     fields.OneTermEqualSelector("spec.nodeName", node),
-			Transform: slim(slimPod),
+			Transform: ctrlmanager.Transform(snapshot.SlimPod),
 		},
-		&corev1.Node{}:               {Transform: slim(slimNode)},
+		&corev1.Node{}:               {Transform: ctrlmanager.Transform(slimNode)},
 		&corev1.Namespace{}:          {Transform: strip},
-		&v1alpha1.VirtualServer{}:    {Transform: slim(slimVirtualServer)},
-		&v1alpha1.Director{}:         {Transform: slim(slimDirector)},
+		&v1alpha1.VirtualServer{}:    {Transform: ctrlmanager.Transform(slimVirtualServer)},
+		&v1alpha1.Director{}:         {Transform: ctrlmanager.Transform(slimDirector)},
 		&v1alpha1.DirectorPool{}:     {Transform: strip},
 		&v1alpha1.RealServerNode{}:   {Field: fields.OneTermEqualSelector("metadata.name", node), Transform: strip},
-		&discoveryv1.EndpointSlice{}: {Transform: slim(func(slice *discoveryv1.EndpointSlice) *discoveryv1.EndpointSlice { return slimSlice(slice, node) })},
+		&discoveryv1.EndpointSlice{}: {Transform: ctrlmanager.Transform(func(slice *discoveryv1.EndpointSlice) *discoveryv1.EndpointSlice { return slimSlice(slice, node) })},
 	}
 }
 
-func slim[T any](cut func(T) T) func(any) (any, error) {
-	return func(object any) (any, error) {
-		if of, ok := object.(T); ok {
-			return cut(of), nil
-		}
-		return object, nil
-	}
-}
-
-// identity is what is kept of all metadata that is not asked for.
-func identity(of metav1.ObjectMeta) metav1.ObjectMeta {
+// identity returns the metadata that is cached for every kind.
+func identity(from metav1.ObjectMeta) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
-		Name: of.Name, Namespace: of.Namespace, UID: of.UID, ResourceVersion: of.ResourceVersion, Generation: of.Generation,
-		CreationTimestamp: of.CreationTimestamp, DeletionTimestamp: of.DeletionTimestamp,
+		Name: from.Name, Namespace: from.Namespace, UID: from.UID, ResourceVersion: from.ResourceVersion, Generation: from.Generation,
+		CreationTimestamp: from.CreationTimestamp, DeletionTimestamp: from.DeletionTimestamp,
 	}
-}
-
-func slimPod(pod *corev1.Pod) *corev1.Pod {
-	slim := &corev1.Pod{ObjectMeta: identity(pod.ObjectMeta)}
-	slim.Labels = pod.Labels
-	for _, name := range []string{v1alpha1.AnnotationWeight, v1alpha1.AnnotationState} {
-		if value, ok := pod.Annotations[name]; ok {
-			metav1.SetMetaDataAnnotation(&slim.ObjectMeta, name, strings.Clone(value[:min(len(value), maxAnnotationBytes)]))
-		}
-	}
-	slim.Spec.NodeName, slim.Spec.HostNetwork = pod.Spec.NodeName, pod.Spec.HostNetwork
-	slim.Spec.ReadinessGates = pod.Spec.ReadinessGates
-	slim.Spec.Containers = snapshot.NamedPorts(pod)
-	slim.Status.Phase, slim.Status.PodIPs = pod.Status.Phase, pod.Status.PodIPs
-	for _, condition := range pod.Status.Conditions {
-		if condition.Type == corev1.PodReady || condition.Type == v1alpha1.PodConditionRealServerReady {
-			slim.Status.Conditions = append(slim.Status.Conditions, condition)
-		}
-	}
-	return slim
 }
 
 func slimNode(node *corev1.Node) *corev1.Node {

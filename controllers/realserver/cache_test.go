@@ -10,9 +10,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 )
 
-func TestTheAgentSeesEveryInputOfAdmission(t *testing.T) {
+func TestAdmissionInputsTriggerReconcile(t *testing.T) {
 	reporting := func(kind string) v1alpha1.VirtualServer {
 		return v1alpha1.VirtualServer{Status: v1alpha1.VirtualServerStatus{Conditions: []metav1.Condition{{Type: kind, Status: metav1.ConditionFalse}}}}
 	}
@@ -32,9 +33,9 @@ func TestTheAgentSeesEveryInputOfAdmission(t *testing.T) {
 	}
 }
 
-func TestTheCacheDropsOversizedTenantInput(t *testing.T) {
-	pod := slimPod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationWeight: strings.Repeat("x", 200<<10)}}})
-	if size := len(pod.Annotations[v1alpha1.AnnotationWeight]); size != maxAnnotationBytes {
+func TestCacheDropsOversizedTenantInput(t *testing.T) {
+	pod := snapshot.SlimPod(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{v1alpha1.AnnotationWeight: strings.Repeat("x", 200<<10)}}})
+	if size := len(pod.Annotations[v1alpha1.AnnotationWeight]); size != 64 {
 		t.Errorf("the cache keeps %d bytes of an annotation", size)
 	}
 	slice := slimSlice(&discoveryv1.EndpointSlice{Endpoints: []discoveryv1.Endpoint{{Addresses: make([]string, 100)}}}, "node-1")

@@ -1,285 +1,140 @@
+// Package realserver is the controller of the agent, which turns the pods of one node into real
+// servers. Start with Controller.Reconcile. It reads the inputs, and then runs four parts in order:
+//   - vipSyncer assigns VIPs to the pods that receive traffic by direct routing.
+//   - Forwarder programs the node to forward traffic to its other pods (the last hop).
+//   - statusWriter publishes the result in the node's RealServerNode.
+//   - gateWriter sets the readiness gates of pods that wait for their VIPs.
 package realserver
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
-	"reflect"
-	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/client-go/util/workqueue"
-	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
-	"sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
-	"github.com/lvs-operator/lvs-operator/internal/removal"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
 const (
-	// gather is how long events are gathered before they are worked on, so that a
-	// burst of them costs one pass.
-	gather = 50 * time.Millisecond
-	// audit is how often everything is looked at without any event.
-	audit = time.Minute
-	// settling is how long after a start the agent may take to look at what an
-	// earlier process left. What that reported stays so long.
-	settling = 10 * time.Second
-	// firstRetry and lastRetry bound the time between two tries when the API
-	// server refuses or is away.
-	firstRetry, lastRetry = 100 * time.Millisecond, 10 * time.Second
+	// resyncInterval is how often the controller reconciles when no event arrives.
+	resyncInterval = time.Minute
+	// startupGracePeriod is how long a new agent may take to inspect the pods. Until then the
+	// status that the previous agent wrote remains valid.
+	startupGracePeriod = 10 * time.Second
 )
 
-// Controller tells the agent of one node what its pods are to have, and the API
-// what they have. It is the only writer of the node's RealServerNode and of the
-// readiness gate of the node's pods. There is one request for all: a node has
-// few pods, and what is told of one depends on the others.
+// Agent configures the network namespaces of the node's pods. pods.Agent implements it.
+type Agent interface {
+	// SetDesired replaces the list of pods that need VIPs. Other VIPs are removed after their
+	// linger time. Nothing is removed before the first call.
+	SetDesired([]podstate.Pod)
+	// Reports returns the state of each pod that needs or has VIPs. An error means that the
+	// container runtime is unavailable, and that the reports may be stale or missing.
+	Reports() ([]podstate.Report, error)
+	// ManagedNamespaces counts the network namespaces that have changes to undo. The count is
+	// unknown until the agent has adopted the state of its predecessor.
+	ManagedNamespaces() (count int, known bool)
+}
+
+// Controller reconciles one node. It is the only writer of the node's RealServerNode and of the
+// readiness gates of its pods. All events map to one request, because a node has few pods and the
+// result for one pod depends on the others.
 type Controller struct {
-	// Client reads from the cache that CacheOptions are for. Live asks the API
-	// server at each call.
-	Client client.Client
-	Live   client.Reader
-	Node   string
-	Agent  Agent
-	// LastHop hands on to pods what directors send to the node; nil if nothing is.
-	LastHop LastHop
-	// Tunnels bring what is sent from behind a router; nil if there are none.
-	Tunnels Tunnels
-	// Replies bring answers back to clients; nil if they take the default route.
-	Replies Replies
-	// Connections tells of those that pods get by LastHop; nil if nobody asks.
-	Connections Connections
-	// Health checks the pods that get them; without it all are healthy.
-	Health Health
-	// TracksReplies is plan.Seen.TracksReplies.
-	TracksReplies func(pod netip.Addr) bool
-	// Prepare is plan.Preparations.
-	Prepare func(plan.Snapshot) map[types.UID][]netip.Addr
-	// Reserved are addresses that no VIP may be, and what they are, besides those of
-	// nodes and directors.
+	// Client reads from a cache configured with CacheOptions. Live bypasses the cache.
+	Client    client.Client
+	Live      client.Reader
+	Node      string
+	Agent     Agent
+	Forwarder *Forwarder
+	// Reserved describes addresses that cannot be VIPs, besides those of nodes and directors.
 	Reserved map[netip.Addr]string
-	// Addresses returns the node's own addresses; none while they are not known.
+	// Addresses returns the node's own addresses, or none while they are unknown.
 	Addresses func() []netip.Prefix
-	// Changed has an event whenever Agent.Reports, Agent.Kept, Addresses or Health.Report returns something new.
-	Changed <-chan event.GenericEvent
+	// Changed triggers a reconcile. Signal it when a result of Agent, Addresses or Health changes.
+	Changed <-chan struct{}
 	Events  events.EventRecorder
 	Now     func() time.Time
-	// HandedOver is called each time that the agent has been told what is wanted,
-	// by caches that have synced.
-	HandedOver func()
+	// OnSynced is called whenever the agent has a desired state computed from synced caches.
+	OnSynced func()
 
-	// last is what the agent was told to want, for the first time when it started;
-	// nil before it was.
-	last    wants
-	started time.Time
-	losses  removal.Guard
-	handed  handing
-	plugin  plugin
-	tracks  tracking
-	// later are the watches that have not begun.
-	later []laterWatch
+	// startupEnd is the end of startupGracePeriod, which begins with the first desired state.
+	startupEnd time.Time
+	vips       vipSyncer
+	watches    deferredWatches
 }
 
-// laterWatch is a watch that begins with the first VirtualServer that needs it.
-type laterWatch struct {
-	needed func(v1alpha1.VirtualServer) bool
-	begin  func() error
-}
-
-// SetupWithManager starts the controller with the manager.
-func (c *Controller) SetupWithManager(mgr manager.Manager) error {
-	all := gathered(reconcile.Request{NamespacedName: types.NamespacedName{Name: c.Node}})
-	running, err := builder.ControllerManagedBy(mgr).
-		Named("realserver").
-		WithOptions(controller.Options{
-			MaxConcurrentReconciles: 1,
-			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](firstRetry, lastRetry),
-		}).
-		Watches(&corev1.Pod{}, all, builder.WithPredicates(changed(func(pod *corev1.Pod) any { return versionless(pod.DeepCopy()) }))).
-		Watches(&v1alpha1.VirtualServer{}, all, builder.WithPredicates(changed(admissionInputs))).
-		Watches(&v1alpha1.DirectorPool{}, all, builder.WithPredicates(
-			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
-		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
-		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return node.Status.Addresses }))).
-		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any {
-			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.Capabilities, dead(d)}
-		}))).
-		Watches(&v1alpha1.RealServerNode{}, all).
-		WatchesRawSource(source.Channel(c.Changed, all)).
-		Build(c)
-	if err != nil {
-		return fmt.Errorf("making the controller: %w", err)
-	}
-	// Most clusters have very many EndpointSlices, and none that concerns us. One where no Service
-	// gets an address may lack the kind AddressClaim.
-	c.later = []laterWatch{
-		{func(vs v1alpha1.VirtualServer) bool { return vs.Spec.ServiceName != "" }, func() error {
-			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &discoveryv1.EndpointSlice{}, all,
-				changed(func(slice *discoveryv1.EndpointSlice) any { return versionless(slice.DeepCopy()) })))
-		}},
-		{madeForService, func() error {
-			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &v1alpha1.AddressClaim{}, all, predicate.GenerationChangedPredicate{}))
-		}},
-	}
-	return nil
-}
-
-// gathered enqueues one request for all events, a moment after the first.
-func gathered(request reconcile.Request) handler.EventHandler {
-	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
-	return handler.Funcs{
-		CreateFunc:  func(_ context.Context, _ event.CreateEvent, q queue) { q.AddAfter(request, gather) },
-		UpdateFunc:  func(_ context.Context, _ event.UpdateEvent, q queue) { q.AddAfter(request, gather) },
-		DeleteFunc:  func(_ context.Context, _ event.DeleteEvent, q queue) { q.AddAfter(request, gather) },
-		GenericFunc: func(_ context.Context, _ event.GenericEvent, q queue) { q.AddAfter(request, gather) },
-	}
-}
-
-// changed lets through updates that change a part of an object.
-func changed[T client.Object](part func(T) any) predicate.Predicate {
-	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		before, ok := e.ObjectOld.(T)
-		after, okAfter := e.ObjectNew.(T)
-		return !ok || !okAfter || !equality.Semantic.DeepEqual(part(before), part(after))
-	}}
-}
-
-// versionless returns an object without what changes whenever anything does, be
-// it in a part that the cache does not keep.
-func versionless(object client.Object) client.Object {
-	object.SetResourceVersion("")
-	object.SetGeneration(0)
-	return object
-}
-
-// Reconcile tells the agent what is wanted, then the API what there is. That the
-// API server does not take the one keeps nobody from the other.
+// Reconcile configures the pods and the node, and then publishes their state. A failure of one of
+// these steps does not skip the others.
 func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
-	w, err := c.world(ctx)
+	if err := c.watches.startNeeded(ctx, c.Client); err != nil {
+		return reconcile.Result{}, err
+	}
+	in, err := c.read(ctx, c.Client)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	next := wantsOf(w, c.Prepare)
-	found, unknown := c.found()
-	again, err := c.handOver(ctx, next, found, unknown)
-	soon, failed := c.handOn(ctx, w)
-	again = soonest(again, soon)
-	err = errors.Join(err, failed)
-	told := c.report(ctx, found, unknown)
-	if told == nil {
-		// Directors know of a pod by the report: it is there before the pod is ready.
-		told = c.setGates(ctx, w, next, found)
+	desired, observed := desiredVIPs(in), observe(c.Agent)
+	vipsWait, vipsErr := c.vips.sync(ctx, c.Agent, desired, observed, c.readLive, c.Now())
+	if c.startupEnd.IsZero() {
+		c.startupEnd = c.Now().Add(startupGracePeriod)
 	}
-	if err := errors.Join(err, told); err != nil {
+	c.OnSynced()
+	forwardWait, forwardErr := c.Forwarder.sync(ctx, in, c.readLive, c.startupEnd)
+
+	state := nodeState{desired: c.vips.applied, observed: observed, starting: c.Now().Before(c.startupEnd)}
+	state.outcome = c.Forwarder.outcome()
+	state.outcome.Addresses, state.outcome.Now = in.addresses, c.Now()
+	state.outcome.Namespaces, state.namespacesKnown = c.Agent.ManagedNamespaces()
+	writeErr := statusWriter{client: c.Client, events: c.Events, node: c.Node}.write(ctx, state)
+	if writeErr == nil {
+		// Directors learn of a pod from the status, so it is written before the pod becomes ready.
+		gates := gateWriter{client: c.Client, live: c.Live, now: c.Now}
+		writeErr = gates.writeAll(ctx, in, desired, observed.reports)
+	}
+	if err := errors.Join(vipsErr, forwardErr, writeErr); err != nil {
 		return reconcile.Result{}, err
 	}
-	return reconcile.Result{RequeueAfter: soonest(soonest(audit, again), c.started.Add(settling).Sub(c.Now()))}, nil
+	return reconcile.Result{RequeueAfter: soonest(resyncInterval, vipsWait, forwardWait, c.startupEnd.Sub(c.Now()))}, nil
 }
 
-// soonest returns the shorter of two waits; 0 is none.
-func soonest(a, b time.Duration) time.Duration {
-	if b > 0 && (a == 0 || b < a) {
-		return b
-	}
-	return a
+func (c *Controller) read(ctx context.Context, reader client.Reader, podFilter ...client.ListOption) (*inputs, error) {
+	in := &inputs{node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved}
+	return in, in.read(ctx, reader, podFilter...)
 }
 
-// world reads the caches, and first begins the watches that are needed by now.
-func (c *Controller) world(ctx context.Context) (*world, error) {
-	if len(c.later) > 0 {
-		var servers v1alpha1.VirtualServerList
-		if err := list(ctx, c.Client, &servers); err != nil {
-			return nil, fmt.Errorf("listing VirtualServers: %w", err)
-		}
-		var failed error
-		c.later = slices.DeleteFunc(c.later, func(watch laterWatch) bool {
-			if !slices.ContainsFunc(servers.Items, watch.needed) {
-				return false
-			}
-			err := watch.begin()
-			failed = errors.Join(failed, err)
-			return err == nil
-		})
-		if failed != nil {
-			return nil, fmt.Errorf("watching what VirtualServers need: %w", failed)
-		}
-	}
-	return c.read(ctx, c.Client)
-}
+// liveReader reads the inputs from the API server, bypassing the cache.
+type liveReader func(context.Context) (*inputs, error)
 
-// handOver tells the agent what is wanted, and returns how soon to look again.
-func (c *Controller) handOver(ctx context.Context, next wants, found map[types.UID]Report, unknown error) (again time.Duration, err error) {
-	last := c.last
-	if unknown == nil {
-		last = last.thatHave(found)
-	}
-	removed := last.removals(next)
-	removed.listLive = func() (func(podVIP) bool, error) {
-		live, err := c.look(ctx)
-		return func(entry podVIP) bool { return live.has(entry.pod, entry.vip.Addr) }, err
-	}
-	retained, again, err := removed.retained(ctx, &c.losses, c.Now())
-	give := next.with(last, retained)
-	if c.last == nil || !reflect.DeepEqual(give.pods(), c.last.pods()) {
-		c.Agent.Want(give.pods())
-	}
-	if c.last == nil {
-		c.started = c.Now()
-	}
-	c.last = give
-	if c.HandedOver != nil {
-		c.HandedOver()
-	}
-	if err != nil {
-		return again, fmt.Errorf("asking the API server before VIPs are taken off pods: %w", err)
-	}
-	return again, nil
-}
-
-// read reads the world; podsOf are what narrows a list of pods to those of the node.
-func (c *Controller) read(ctx context.Context, reader client.Reader, podsOf ...client.ListOption) (*world, error) {
-	site := snapshot.Site{Node: c.Node, Reserved: map[netip.Addr]string{}}
-	for _, prefix := range c.Addresses() {
-		site.Reserved[prefix.Addr()] = "an address of node " + c.Node
-	}
-	return readWorld(ctx, reader, site, c.Reserved, podsOf...)
-}
-
-// look decides anew by what the API server itself says.
-func (c *Controller) look(ctx context.Context) (wants, error) {
-	w, err := c.readLive(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return wantsOf(w, c.Prepare), nil
-}
-
-// readLive reads the world from the API server itself.
-func (c *Controller) readLive(ctx context.Context) (*world, error) {
+func (c *Controller) readLive(ctx context.Context) (*inputs, error) {
 	return c.read(ctx, c.Live, client.MatchingFields{"spec.nodeName": c.Node})
 }
 
-// found returns the agent's reports by pod; with an error they may be old.
-func (c *Controller) found() (map[types.UID]Report, error) {
-	reports, err := c.Agent.Reports()
-	found := make(map[types.UID]Report, len(reports))
+// observedPods is the result of Agent.Reports, indexed by pod.
+type observedPods struct {
+	reports    map[types.UID]podstate.Report
+	runtimeErr error
+}
+
+func observe(agent Agent) observedPods {
+	reports, err := agent.Reports()
+	observed := observedPods{reports: make(map[types.UID]podstate.Report, len(reports)), runtimeErr: err}
 	for _, report := range reports {
-		found[report.UID] = report
+		observed.reports[types.UID(report.UID)] = report
 	}
-	return found, err
+	return observed
+}
+
+// soonest returns the shortest positive duration, or 0 if there is none.
+func soonest(waits ...time.Duration) (shortest time.Duration) {
+	for _, wait := range waits {
+		if wait > 0 && (shortest == 0 || wait < shortest) {
+			shortest = wait
+		}
+	}
+	return shortest
 }

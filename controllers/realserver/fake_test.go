@@ -3,7 +3,9 @@ package realserver
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -20,89 +22,83 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
-// obedient is an agent that prepares pods when it is told to, of those that it
-// does not ignore.
-type obedient struct {
+// fakeAgent prepares pods as soon as it receives them, except for the ignored ones.
+type fakeAgent struct {
 	mu      sync.Mutex
-	wanted  [][]Pod
-	reports map[types.UID]Report
+	history [][]podstate.Pod
+	reports map[types.UID]podstate.Report
 	ignored map[types.UID]bool
-	// stacks are pods that have a network stack of their own.
-	stacks  map[types.UID]bool
-	err     error
-	changed func()
-	// kept is how many namespaces it keeps, unless it is starting.
-	kept     int
-	starting bool
+	// ownStack marks pods that have their own network stack.
+	ownStack map[types.UID]bool
+	err      error
+	changed  wakeup.Signal
+	// namespaces is the result of ManagedNamespaces. It is unknown while starting is set.
+	namespaces int
+	starting   bool
 }
 
-func (o *obedient) Kept() (int, bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.kept, !o.starting
+func (a *fakeAgent) ManagedNamespaces() (int, bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.namespaces, !a.starting
 }
 
-func (o *obedient) Want(pods []Pod) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.wanted = append(o.wanted, pods)
+func (a *fakeAgent) SetDesired(pods []podstate.Pod) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.history = append(a.history, pods)
 	for _, pod := range pods {
-		report := Report{UID: pod.UID, Namespace: pod.Namespace, Name: pod.Name, Problem: "it is ignored"}
-		if o.stacks[pod.UID] {
-			report.Sandbox, report.OwnStack = "sandbox-"+string(pod.UID), true
-		} else if !o.ignored[pod.UID] {
-			report.Sandbox, report.Problem = "sandbox-"+string(pod.UID), ""
-			for _, vip := range pod.VIPs {
-				report.VIPs = append(report.VIPs, vip.Addr)
-			}
+		uid := types.UID(pod.UID)
+		report := podstate.Report{UID: pod.UID, Namespace: pod.Namespace, Name: pod.Name, Problem: "it is ignored"}
+		if a.ownStack[uid] {
+			report.Sandbox, report.OwnStack = "sandbox-"+pod.UID, true
+		} else if !a.ignored[uid] {
+			report.Sandbox, report.Problem = "sandbox-"+pod.UID, ""
+			report.VIPs = desiredPod{Pod: pod}.vipAddresses()
 		}
-		if o.reports == nil {
-			o.reports = map[types.UID]Report{}
+		if a.reports == nil {
+			a.reports = map[types.UID]podstate.Report{}
 		}
-		o.reports[pod.UID] = report
+		a.reports[uid] = report
 	}
-	if o.changed != nil {
-		o.changed()
-	}
+	a.changed.Notify()
 }
 
-func (o *obedient) Reports() ([]Report, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	var all []Report
-	for _, report := range o.reports {
-		all = append(all, report)
-	}
-	return all, o.err
+func (a *fakeAgent) Reports() ([]podstate.Report, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Collect(maps.Values(a.reports)), a.err
 }
 
-// has is what the agent was last told that a pod is to have.
-func (o *obedient) has(uid types.UID) []string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.wanted) == 0 {
+// vips returns a pod's VIPs in the latest desired state.
+func (a *fakeAgent) vips(uid types.UID) (texts []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.history) == 0 {
 		return nil
 	}
-	for _, pod := range o.wanted[len(o.wanted)-1] {
-		if pod.UID == uid {
-			return vipsOf(pod)
+	for _, pod := range a.history[len(a.history)-1] {
+		for _, vip := range pod.VIPs {
+			if pod.UID == string(uid) {
+				texts = append(texts, vip.Addr.String())
+			}
 		}
-	}
-	return nil
-}
-
-func vipsOf(pod Pod) []string {
-	var texts []string
-	for _, vip := range pod.VIPs {
-		texts = append(texts, vip.Addr.String())
 	}
 	return texts
 }
 
-// pool allows what the tests' VirtualServers ask for, but 198.51.100.0/24.
+func fakeForwarder(live client.Reader, now func() time.Time) *Forwarder {
+	return &Forwarder{
+		LastHop: &fakeLastHop{}, Tunnels: &fakeTunnels{}, Replies: &fakeReplies{}, Connections: &fakeConnections{}, Health: &fakeHealth{},
+		Live: live, Now: now,
+	}
+}
+
+// pool allows all VIPs of these tests except 198.51.100.0/24.
 func pool() *v1alpha1.DirectorPool {
 	return &v1alpha1.DirectorPool{
 		ObjectMeta: metav1.ObjectMeta{Name: "default"},
@@ -113,28 +109,27 @@ func pool() *v1alpha1.DirectorPool {
 	}
 }
 
-// setting is a node with a controller, on a fake API server and a clock of its
-// own.
-type setting struct {
-	t      *testing.T
-	api    client.WithWatch
-	agent  *obedient
-	now    time.Time
-	made   *Controller
-	broken bool
+// fixture is a Controller with a fake API server and a fake clock.
+type fixture struct {
+	t          *testing.T
+	api        client.WithWatch
+	agent      *fakeAgent
+	now        time.Time
+	controller *Controller
+	liveFails  bool
 	// addresses are the node's own.
 	addresses []netip.Prefix
 }
 
-var errAway = errors.New("the API server is away")
+var errUnavailable = errors.New("the API server is unavailable")
 
-func newSetting(t *testing.T, objects ...client.Object) *setting {
+func newFixture(t *testing.T, objects ...client.Object) *fixture {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
-	s := &setting{t: t, agent: &obedient{ignored: map[types.UID]bool{}}, now: time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)}
+	f := &fixture{t: t, agent: &fakeAgent{ignored: map[types.UID]bool{}}, now: time.Date(2026, 11, 27, 12, 0, 0, 0, time.UTC)}
 	objects = append(objects,
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-a", UID: "node-uid"}, Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "10.0.0.1"}},
@@ -142,84 +137,85 @@ func newSetting(t *testing.T, objects ...client.Object) *setting {
 		pool(),
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}},
 	)
-	s.api = fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
+	f.api = fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).
 		WithStatusSubresource(&corev1.Pod{}, &v1alpha1.RealServerNode{}).
 		WithIndex(&corev1.Pod{}, "spec.nodeName", func(o client.Object) []string { return []string{o.(*corev1.Pod).Spec.NodeName} }).
 		Build()
-	s.restart()
-	return s
+	f.restart()
+	return f
 }
 
-// restart makes the controller anew; the agent stays as it is.
-func (s *setting) restart() {
-	live := interceptor.NewClient(s.api, interceptor.Funcs{
+// restart replaces the Controller and keeps the agent.
+func (f *fixture) restart() {
+	live := interceptor.NewClient(f.api, interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
-			if s.broken {
-				return errAway
+			if f.liveFails {
+				return errUnavailable
 			}
 			return c.List(ctx, list, opts...)
 		},
 	})
-	s.made = &Controller{
-		Client: s.api, Live: live, Node: "node-a", Agent: s.agent, Prepare: plan.Preparations,
-		Addresses: func() []netip.Prefix { return s.addresses },
-		Events:    events.NewFakeRecorder(100), Now: func() time.Time { return s.now },
+	now := func() time.Time { return f.now }
+	f.controller = &Controller{
+		Client: f.api, Live: live, Node: "node-a", Agent: f.agent, Forwarder: fakeForwarder(live, now),
+		Addresses: func() []netip.Prefix { return f.addresses },
+		Events:    events.NewFakeRecorder(100), Now: now, OnSynced: func() {},
 	}
 }
 
-// pass lets time go by and the controller work twice: what the agent does in
-// the first is seen in the second.
-func (s *setting) pass(after time.Duration) {
-	s.t.Helper()
-	s.now = s.now.Add(after)
+// reconcileAfter advances the clock and reconciles twice. The second reconcile sees how the agent
+// reacted to the first.
+func (f *fixture) reconcileAfter(after time.Duration) {
+	f.t.Helper()
+	f.now = f.now.Add(after)
 	for range 2 {
-		if _, err := s.made.Reconcile(s.t.Context(), request); err != nil {
-			s.t.Fatal(err)
+		if _, err := f.controller.Reconcile(f.t.Context(), request); err != nil {
+			f.t.Fatal(err)
 		}
 	}
 }
 
-func (s *setting) create(objects ...client.Object) {
-	s.t.Helper()
+func (f *fixture) create(objects ...client.Object) {
+	f.t.Helper()
 	for _, object := range objects {
-		if err := s.api.Create(s.t.Context(), object); err != nil {
-			s.t.Fatal(err)
+		if err := f.api.Create(f.t.Context(), object); err != nil {
+			f.t.Fatal(err)
 		}
 	}
 }
 
-func (s *setting) delete(objects ...client.Object) {
-	s.t.Helper()
+func (f *fixture) delete(objects ...client.Object) {
+	f.t.Helper()
 	for _, object := range objects {
-		if err := s.api.Delete(s.t.Context(), object); err != nil {
-			s.t.Fatal(err)
+		if err := f.api.Delete(f.t.Context(), object); err != nil {
+			f.t.Fatal(err)
 		}
 	}
 }
 
 // gate returns the status and reason of a pod's gate: "True Prepared".
-func (s *setting) gate(name string) string {
-	s.t.Helper()
+func (f *fixture) gate(name string) string {
+	f.t.Helper()
 	var pod corev1.Pod
-	if err := s.api.Get(s.t.Context(), types.NamespacedName{Namespace: "shop", Name: name}, &pod); err != nil {
-		s.t.Fatal(err)
+	if err := f.api.Get(f.t.Context(), types.NamespacedName{Namespace: "shop", Name: name}, &pod); err != nil {
+		f.t.Fatal(err)
 	}
-	if condition := gate(&pod); condition != nil {
+	if condition := gateCondition(&pod); condition != nil {
 		return string(condition.Status) + " " + condition.Reason
 	}
 	return ""
 }
 
-func (s *setting) node() v1alpha1.RealServerNode {
-	s.t.Helper()
+func (f *fixture) node() v1alpha1.RealServerNode {
+	f.t.Helper()
 	var node v1alpha1.RealServerNode
-	if err := s.api.Get(s.t.Context(), types.NamespacedName{Name: "node-a"}, &node); err != nil {
-		s.t.Fatal(err)
+	if err := f.api.Get(f.t.Context(), types.NamespacedName{Name: "node-a"}, &node); err != nil {
+		f.t.Fatal(err)
 	}
 	return node
 }
 
-// pod makes a pod of the node with the gate; app is its label.
+// pod returns a pod on the node, with the readiness gate and the label app.
 func pod(name, app string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": app}},
@@ -232,8 +228,8 @@ func pod(name, app string) *corev1.Pod {
 	}
 }
 
-// selecting makes a VirtualServer that selects pods by their label app.
-func selecting(name, app string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
+// selectorServer returns a VirtualServer that selects pods by the label app.
+func selectorServer(name, app string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)}}
 	vs.Spec.DirectorPoolName = "default"
 	vs.Spec.Addresses = vips
@@ -242,10 +238,9 @@ func selecting(name, app string, vips ...v1alpha1.IPAddress) *v1alpha1.VirtualSe
 	return vs
 }
 
-// naming makes a VirtualServer that names a Service, and the Service, which
-// selects pods by their label app.
-func naming(name, service, app string, vips ...v1alpha1.IPAddress) (*v1alpha1.VirtualServer, *corev1.Service) {
-	vs := selecting(name, app, vips...)
+// serviceServer returns a VirtualServer and its Service, which selects pods by the label app.
+func serviceServer(name, service, app string, vips ...v1alpha1.IPAddress) (*v1alpha1.VirtualServer, *corev1.Service) {
+	vs := selectorServer(name, app, vips...)
 	vs.Spec.PodSelector, vs.Spec.ServiceName = nil, service
 	return vs, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: service},
@@ -253,7 +248,7 @@ func naming(name, service, app string, vips ...v1alpha1.IPAddress) (*v1alpha1.Vi
 	}
 }
 
-// endpoints makes a slice of a Service with these pods.
+// endpoints returns an EndpointSlice that lists the pods.
 func endpoints(service string, pods ...*corev1.Pod) *discoveryv1.EndpointSlice {
 	node := "node-a"
 	slice := &discoveryv1.EndpointSlice{

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
@@ -20,71 +18,66 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
-// setGates sets the readiness gate of each pod that declares it. A pod waits
-// until it has every VIP that is wanted of it, which does not wait for the pod to
-// be ready.
-func (c *Controller) setGates(ctx context.Context, w *world, wanted wants, found map[types.UID]Report) error {
-	services := map[types.NamespacedName]*corev1.Service{}
-	var failed error
-	for i := range w.pods {
-		if err := c.setGate(ctx, w, i, wanted, found, services); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("setting the readiness gate of pod %s: %w", w.planned[i].Name, err))
-		}
-	}
-	return failed
+// gateWriter sets the readiness gate of each pod that declares it. A gate opens when the pod has
+// all its VIPs, which are assigned whether or not the pod is ready. Use one gateWriter for each
+// reconcile, because it caches Services.
+type gateWriter struct {
+	client client.Client
+	live   client.Reader
+	now    func() time.Time
+
+	// services holds the Services read so far. One that does not exist is empty.
+	services map[types.NamespacedName]*corev1.Service
 }
 
-func (c *Controller) setGate(ctx context.Context, w *world, i int, wanted wants, found map[types.UID]Report, services map[types.NamespacedName]*corev1.Service) error {
-	pod, planned := &w.pods[i], &w.planned[i]
-	// What a pod is to have depends on the families of its addresses.
-	if !declaresGate(pod) || planned.Finished || planned.Terminating || len(planned.Addresses) == 0 {
-		return nil
+func (g *gateWriter) writeAll(ctx context.Context, in *inputs, desired desiredPods, reports map[types.UID]podstate.Report) (errs error) {
+	g.services = map[types.NamespacedName]*corev1.Service{}
+	gate := corev1.PodReadinessGate{ConditionType: v1alpha1.PodConditionRealServerReady}
+	for i, pod := range in.planPods {
+		// A pod's VIPs depend on its address families, so the gate waits for an address.
+		if !slices.Contains(in.pods[i].Spec.ReadinessGates, gate) || pod.Finished || pod.Terminating || len(pod.Addresses) == 0 {
+			continue
+		}
+		if err := g.write(ctx, in, &in.pods[i], desired, reports[pod.UID]); err != nil {
+			errs = errors.Join(errs, fmt.Errorf("setting the readiness gate of pod %s: %w", pod.Name, err))
+		}
 	}
-	selection, selected := wanted[pod.UID]
-	report, before := found[pod.UID], gate(pod)
-	asked := conditions.Gate{Existing: before, Wanted: selection.addresses(), Have: report.VIPs, Problem: problemOf(report), OwnStack: report.OwnStack, Now: c.Now()}
-	if selected {
-		asked.Selection = conditions.Selected
+	return errs
+}
+
+func (g *gateWriter) write(ctx context.Context, in *inputs, pod *corev1.Pod, desired desiredPods, report podstate.Report) error {
+	before := gateCondition(pod)
+	state := conditions.Gate{
+		Existing: before, Wanted: desired[pod.UID].vipAddresses(), Have: report.VIPs, Problem: problemOf(report), OwnStack: report.OwnStack, Now: g.now(),
 	}
-	verdict := conditions.PodGate(asked)
-	if verdict.Status == corev1.ConditionTrue && (before == nil || before.Status != corev1.ConditionTrue) {
-		service, err := c.awaited(ctx, w, planned, services)
+	if _, selected := desired[pod.UID]; selected {
+		state.Selection = conditions.Selected
+	}
+	after := conditions.PodGate(state)
+	if after.Status == corev1.ConditionTrue && (before == nil || before.Status != corev1.ConditionTrue) {
+		service, err := g.pendingService(ctx, in, pod)
 		if err != nil {
 			return err
 		}
 		if service != "" {
-			verdict = notEndpointYet(before, service, verdict.LastTransitionTime)
+			after.Status, after.Reason = corev1.ConditionFalse, v1alpha1.ReasonNotPrepared
+			after.Message = "waiting for the pod to become an endpoint of Service " + service
+			if before != nil {
+				after.LastTransitionTime = before.LastTransitionTime
+			}
 		}
 	}
-	return c.write(ctx, pod, before, verdict)
+	if before != nil && before.Status == after.Status && before.Reason == after.Reason && before.Message == after.Message {
+		return nil
+	}
+	return applyCondition(ctx, g.client, pod, after)
 }
 
-// notEndpointYet is the condition of a pod that is to be an endpoint of a Service.
-func notEndpointYet(before *corev1.PodCondition, service string, now metav1.Time) corev1.PodCondition {
-	condition := corev1.PodCondition{
-		Type: v1alpha1.PodConditionRealServerReady, Status: corev1.ConditionFalse, Reason: v1alpha1.ReasonNotPrepared,
-		Message: "waits to be an endpoint of Service " + service, LastTransitionTime: now,
-	}
-	if before != nil {
-		condition.LastTransitionTime = before.LastTransitionTime
-	}
-	return condition
-}
-
-// declaresGate says whether the pod waits for the condition.
-func declaresGate(pod *corev1.Pod) bool {
-	for _, gate := range pod.Spec.ReadinessGates {
-		if gate.ConditionType == v1alpha1.PodConditionRealServerReady {
-			return true
-		}
-	}
-	return false
-}
-
-// gate returns the pod's condition, or nil.
-func gate(pod *corev1.Pod) *corev1.PodCondition {
+// gateCondition returns the condition of the pod's readiness gate, or nil.
+func gateCondition(pod *corev1.Pod) *corev1.PodCondition {
 	for i := range pod.Status.Conditions {
 		if pod.Status.Conditions[i].Type == v1alpha1.PodConditionRealServerReady {
 			return &pod.Status.Conditions[i]
@@ -93,60 +86,40 @@ func gate(pod *corev1.Pod) *corev1.PodCondition {
 	return nil
 }
 
-// awaited names a Service that a VirtualServer names and that selects the pod,
-// while the pod is not among its endpoints: EndpointSlices come a moment after
-// the pod, and without this the gate would open in that moment. It is asked once
-// in a pod's life or so, which is less than a watch of all Services.
-func (c *Controller) awaited(ctx context.Context, w *world, pod *plan.Pod, known map[types.NamespacedName]*corev1.Service) (string, error) {
-	for _, name := range slices.SortedFunc(maps.Keys(w.services()), compareNames) {
-		if name.Namespace != pod.Name.Namespace || w.isEndpoint(name, pod.UID) {
+// pendingService returns a VirtualServer's Service that selects the pod but does not list it as an
+// endpoint yet, or "". EndpointSlices lag behind pods, and the gate must not open in between. This
+// runs about once for each pod, which is cheaper than watching all Services.
+func (g *gateWriter) pendingService(ctx context.Context, in *inputs, pod *corev1.Pod) (string, error) {
+	for _, name := range slices.SortedFunc(maps.Keys(in.services()), func(a, b types.NamespacedName) int { return cmp.Compare(a.Name, b.Name) }) {
+		if name.Namespace != pod.Namespace || slices.ContainsFunc(in.endpoints[name], func(e plan.Endpoint) bool { return e.Pod == pod.UID }) {
 			continue
 		}
-		service, asked := known[name]
-		if !asked {
-			service = &corev1.Service{}
-			if err := c.Live.Get(ctx, name, service); apierrors.IsNotFound(err) {
-				service = nil
-			} else if err != nil {
+		if g.services[name] == nil {
+			service := &corev1.Service{}
+			if err := g.live.Get(ctx, name, service); client.IgnoreNotFound(err) != nil {
 				return "", fmt.Errorf("reading Service %s: %w", name, err)
 			}
-			known[name] = service
+			g.services[name] = service
 		}
-		if service != nil && service.Spec.Type != corev1.ServiceTypeExternalName && len(service.Spec.Selector) > 0 &&
-			labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(pod.Labels)) {
+		if spec := g.services[name].Spec; spec.Type != corev1.ServiceTypeExternalName && len(spec.Selector) > 0 &&
+			labels.SelectorFromSet(spec.Selector).Matches(labels.Set(pod.Labels)) {
 			return name.Name, nil
 		}
 	}
 	return "", nil
 }
 
-func compareNames(a, b types.NamespacedName) int {
-	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
-}
-
-func (w *world) isEndpoint(service types.NamespacedName, pod types.UID) bool {
-	for _, endpoint := range w.endpoints[service] {
-		if endpoint.Pod == pod {
-			return true
-		}
-	}
-	return false
-}
-
-// write sets the condition if it is another than before. A pod that is gone needs
-// none; of another pod of the same name the API server does not take it.
-func (c *Controller) write(ctx context.Context, pod *corev1.Pod, before *corev1.PodCondition, wanted corev1.PodCondition) error {
-	if before != nil && before.Status == wanted.Status && before.Reason == wanted.Reason && before.Message == wanted.Message {
-		return nil
-	}
+// applyCondition writes one condition of a pod, and ignores a deleted pod. The UID makes the API
+// server reject the write if another pod has taken the name.
+func applyCondition(ctx context.Context, api client.Client, pod *corev1.Pod, condition corev1.PodCondition) error {
 	apply := &unstructured.Unstructured{Object: map[string]any{"status": map[string]any{"conditions": []any{map[string]any{
-		"type": string(wanted.Type), "status": string(wanted.Status), "reason": wanted.Reason, "message": wanted.Message,
-		"lastTransitionTime": wanted.LastTransitionTime.UTC().Format(time.RFC3339),
+		"type": string(condition.Type), "status": string(condition.Status), "reason": condition.Reason, "message": condition.Message,
+		"lastTransitionTime": condition.LastTransitionTime.UTC().Format(time.RFC3339),
 	}}}}}
 	apply.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Pod"))
 	apply.SetNamespace(pod.Namespace)
 	apply.SetName(pod.Name)
 	apply.SetUID(pod.UID)
-	return client.IgnoreNotFound(c.Client.Status().Apply(ctx, client.ApplyConfigurationFromUnstructured(apply),
+	return client.IgnoreNotFound(api.Status().Apply(ctx, client.ApplyConfigurationFromUnstructured(apply),
 		client.FieldOwner(conditions.RealServerNodeManager), client.ForceOwnership))
 }

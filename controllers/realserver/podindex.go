@@ -9,15 +9,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// podIndex finds the pods that a VirtualServer may mean, so that a pass over all VirtualServers
-// does not look at every pod for each. It holds places in pods.
+// podIndex finds the pods that a VirtualServer can select without scanning all pods. Its maps hold
+// indexes into pods.
 type podIndex struct {
 	pods    []plan.Pod
 	labeled map[label][]int
 	byUID   map[types.UID]int
 }
 
-// label is one of a namespace's pods. The empty one has all of them.
+// label is a pod label in one namespace. With an empty key it matches every pod of the namespace.
 type label struct{ namespace, key, value string }
 
 func indexPods(pods []plan.Pod) podIndex {
@@ -33,31 +33,31 @@ func indexPods(pods []plan.Pod) podIndex {
 	return index
 }
 
-// of returns, in order, all pods that VirtualServers select or that are endpoints of their
-// Services, and perhaps others.
-func (x podIndex) of(servers []v1alpha1.VirtualServer, endpoints map[types.NamespacedName][]plan.Endpoint) []plan.Pod {
-	var places []int
+// candidates returns a superset of the pods that servers select or that are endpoints of their
+// Services, in their original order.
+func (x podIndex) candidates(servers []v1alpha1.VirtualServer, endpoints map[types.NamespacedName][]plan.Endpoint) []plan.Pod {
+	var indexes []int
 	for i := range servers {
 		vs := &servers[i]
 		if selector := vs.Spec.PodSelector; selector != nil {
 			fewest := x.labeled[label{namespace: vs.Namespace}]
 			for key, value := range selector.MatchLabels {
-				if having := x.labeled[label{vs.Namespace, key, value}]; len(having) < len(fewest) {
-					fewest = having
+				if matching := x.labeled[label{vs.Namespace, key, value}]; len(matching) < len(fewest) {
+					fewest = matching
 				}
 			}
-			places = append(places, fewest...)
+			indexes = append(indexes, fewest...)
 		}
 		for _, endpoint := range endpoints[types.NamespacedName{Namespace: vs.Namespace, Name: vs.Spec.ServiceName}] {
-			if at, here := x.byUID[endpoint.Pod]; here {
-				places = append(places, at)
+			if at, local := x.byUID[endpoint.Pod]; local {
+				indexes = append(indexes, at)
 			}
 		}
 	}
-	slices.Sort(places)
-	places = slices.Compact(places)
-	pods := make([]plan.Pod, len(places))
-	for i, at := range places {
+	slices.Sort(indexes)
+	indexes = slices.Compact(indexes)
+	pods := make([]plan.Pod, len(indexes))
+	for i, at := range indexes {
 		pods[i] = x.pods[at]
 	}
 	return pods

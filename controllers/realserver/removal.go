@@ -24,7 +24,7 @@ type pendingRemovals[K any] struct {
 // (0 if there are none). Both are valid after an error too.
 func (p pendingRemovals[K]) retained(ctx context.Context, guard *removal.Guard, now time.Time) ([]K, time.Duration, error) {
 	if !guard.Pending() && removal.IsMass(p.affected, p.total) {
-		log.FromContext(ctx).Info("Delaying a mass removal until the API server confirms it", p.kind, p.affected, "total", p.total)
+		log.FromContext(ctx).Info("Delaying a mass removal until the API server confirms it", p.kind, p.affected, "of", p.total)
 	}
 	action, wait := guard.Next(now, p.affected, p.total)
 	if action == removal.Remove {

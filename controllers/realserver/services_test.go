@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-func TestAnAgentEnablesACapabilityOnceAllLiveDirectorsHaveIt(t *testing.T) {
+func TestCapabilityNeedsAllLiveDirectors(t *testing.T) {
 	updated := v1alpha1.DirectorStatus{Address: "192.0.2.2", Capabilities: []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT}}
 	dead := []metav1.Condition{{Type: v1alpha1.ConditionAlive, Status: metav1.ConditionFalse}}
 	for name, tc := range map[string]struct {
@@ -31,7 +31,7 @@ func TestAnAgentEnablesACapabilityOnceAllLiveDirectorsHaveIt(t *testing.T) {
 	}
 }
 
-func TestRemoteEndpointsAreCachedOnlyWhileALocalOneIsNotReady(t *testing.T) {
+func TestRemoteEndpointsAreCachedOnlyWhileLocalOneIsUnready(t *testing.T) {
 	on := func(node string, ready bool) discoveryv1.Endpoint {
 		return discoveryv1.Endpoint{
 			Addresses: []string{"10.244.0.1"}, NodeName: &node, Conditions: discoveryv1.EndpointConditions{Ready: &ready},

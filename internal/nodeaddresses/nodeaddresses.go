@@ -1,5 +1,5 @@
-// Package nodeaddresses tells which addresses a node has, so that nobody makes
-// a VIP of one of them. It changes nothing.
+// Package nodeaddresses lists a node's own addresses, so that none of them is accepted as a VIP. It
+// only reads kernel state. Start with Watcher; Own holds the selection rule.
 package nodeaddresses
 
 import (
@@ -14,18 +14,16 @@ import (
 type Address struct {
 	// Interface is the interface's name.
 	Interface string
-	// Prefix is the address with the length of its network.
+	// Prefix is the address with its prefix length.
 	Prefix netip.Prefix
 }
 
-// held are the interfaces that hold addresses of services and not of the node:
-// VIPs of a real server, of a director, and of kube-proxy's ipvs mode.
-var held = []string{"lo", netstate.DummyLink, "kube-ipvs0"}
+// vipInterfaces hold the VIPs of a real server, of a director, and of kube-proxy in ipvs mode.
+var vipInterfaces = []string{"lo", netstate.DummyLink, "kube-ipvs0"}
 
-// Own returns, in order, the addresses that are the node's own. A director that
-// is alone has its VIPs on the announcement interface too; they are recognised
-// by being on its dummy interface as well. Link-local addresses are left out:
-// they mean something else on each link.
+// Own returns the node's own addresses, sorted. A lone director also has its VIPs on the
+// announcement interface; they are recognized by being on its dummy interface too. Link-local
+// addresses are omitted, because they are not unique across links.
 func Own(all []Address) []netip.Prefix {
 	vips := map[netip.Addr]bool{}
 	for _, a := range all {
@@ -36,7 +34,7 @@ func Own(all []Address) []netip.Prefix {
 	var own []netip.Prefix
 	for _, a := range all {
 		addr := a.Prefix.Addr()
-		if !slices.Contains(held, a.Interface) && !vips[addr] && addr.IsGlobalUnicast() {
+		if !slices.Contains(vipInterfaces, a.Interface) && !vips[addr] && addr.IsGlobalUnicast() {
 			own = append(own, a.Prefix)
 		}
 	}

@@ -19,7 +19,7 @@ func TestOwn(t *testing.T) {
 		on("lo", "127.0.0.1/8", "::1/128", "192.168.11.201/32"),           // a VIP of a real server
 		on("dummy-lvs", "192.168.11.200/32", "fd00:11::200/128"),          // VIPs of a director
 		on("kube-ipvs0", "10.96.0.1/32"),                                  // a Service
-		on("eth0", "192.168.11.31/24", "192.168.11.200/32", "fe80::1/64"), // the director is alone
+		on("eth0", "192.168.11.31/24", "192.168.11.200/32", "fe80::1/64"), // a lone director
 		on("eth1", "10.99.0.31/24", "fd00:11::31/64"),
 		on("tailscale0", "100.64.0.7/32"),
 		on("eth0.5", "192.168.11.31/24"),

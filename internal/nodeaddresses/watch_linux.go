@@ -12,26 +12,24 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// gather is how long changes are gathered before the addresses are read: a pod
-// that starts changes several. It is readShare times as long as the last reading took, if that
-// is more: a director may have thousands of VIPs, and the kernel changes no address meanwhile.
-// retry is the time before another try after the kernel refused.
 const (
-	gather    = 200 * time.Millisecond
-	readShare = 10
-	retry     = 10 * time.Second
+	// batchDelay coalesces changes, because a starting pod causes several.
+	batchDelay = 200 * time.Millisecond
+	// listCostFactor extends that delay to a multiple of the last list's duration. A director may
+	// have thousands of VIPs, and a list blocks all address changes in the kernel.
+	listCostFactor = 10
+	retryInterval  = 10 * time.Second
 )
 
-// Watcher keeps a list of the node's own addresses. Its methods may be called
-// concurrently; Run once.
+// Watcher tracks the node's own addresses. It is safe for concurrent use. Call Run only once.
 type Watcher struct {
-	// Kernel lists and watches addresses. Nil is the kernel of this process's
-	// network namespace.
+	// Kernel defaults to netlink in this process's network namespace.
 	Kernel Kernel
-	// Changed is called after Addresses began to return something else. It must
-	// not wait.
+	// Changed is called after the result of Addresses has changed. It must not block.
 	Changed func()
 	Log     *slog.Logger
 
@@ -39,17 +37,15 @@ type Watcher struct {
 	own []netip.Prefix
 }
 
-// Kernel is where a Watcher reads addresses.
+// Kernel lists and watches addresses.
 type Kernel interface {
 	// List returns all addresses of all interfaces.
 	List() ([]Address, error)
-	// Watch sends after each change until ctx ends or the watch breaks, and
-	// closes the channel then.
+	// Watch signals changes. It closes the channel when ctx ends or the watch fails.
 	Watch(ctx context.Context) (<-chan struct{}, error)
 }
 
-// Addresses returns the node's own addresses, in order; none before they were
-// read for the first time.
+// Addresses returns the node's own addresses, sorted. It is empty before the first list.
 func (w *Watcher) Addresses() []netip.Prefix {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -59,37 +55,37 @@ func (w *Watcher) Addresses() []netip.Prefix {
 // Run reads the addresses now and after each change, until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	if w.Kernel == nil {
-		w.Kernel = routes{}
+		w.Kernel = rtnetlink{}
 	}
 	for ctx.Err() == nil {
-		if err := w.follow(ctx); err != nil && ctx.Err() == nil {
-			w.Log.Error("The node's addresses can't be read; trying again", "error", err)
-			wait(ctx, retry)
+		if err := w.listAndWatch(ctx); err != nil && ctx.Err() == nil {
+			w.Log.Error("Failed to read the node's addresses; retrying", "error", err)
+			sleep(ctx, retryInterval)
 		}
 	}
 }
 
-// follow returns when the watch ends.
-func (w *Watcher) follow(ctx context.Context) error {
+// listAndWatch returns when the watch ends.
+func (w *Watcher) listAndWatch(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The watch is first: nothing may change between the list and the watch.
+	// The watch starts first, so that no change after the list is missed.
 	changes, err := w.Kernel.Watch(ctx)
 	if err != nil {
 		return fmt.Errorf("watching addresses: %w", err)
 	}
 	for {
-		began := time.Now()
+		started := time.Now()
 		all, err := w.Kernel.List()
 		if err != nil {
 			return fmt.Errorf("listing addresses: %w", err)
 		}
-		took := time.Since(began)
+		took := time.Since(started)
 		w.set(Own(all))
 		if _, open := <-changes; !open {
-			return errors.New("the kernel ended the watch of addresses")
+			return errors.New("the address watch ended")
 		}
-		wait(ctx, max(gather, readShare*took))
+		sleep(ctx, max(batchDelay, listCostFactor*took))
 	}
 }
 
@@ -103,21 +99,19 @@ func (w *Watcher) set(own []netip.Prefix) {
 	}
 }
 
-func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
 
-// routes is the kernel's routing netlink.
-type routes struct{}
+// rtnetlink implements Kernel.
+type rtnetlink struct{}
 
 // List implements Kernel.
-func (routes) List() ([]Address, error) {
-	links, err := steady(netlink.LinkList)
+func (rtnetlink) List() ([]Address, error) {
+	links, err := retryDump(netlink.LinkList)
 	if err != nil {
 		return nil, fmt.Errorf("listing interfaces: %w", err)
 	}
@@ -125,7 +119,7 @@ func (routes) List() ([]Address, error) {
 	for _, link := range links {
 		names[link.Attrs().Index] = link.Attrs().Name
 	}
-	listed, err := steady(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	listed, err := retryDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +127,7 @@ func (routes) List() ([]Address, error) {
 	for _, a := range listed {
 		addr, ok := netip.AddrFromSlice(a.IP)
 		name := names[a.LinkIndex]
-		// An interface that came since it was listed is a change, which is read next.
+		// An interface that is newer than the list of links causes an event, and another list.
 		if !ok || name == "" {
 			continue
 		}
@@ -143,8 +137,8 @@ func (routes) List() ([]Address, error) {
 	return all, nil
 }
 
-// steady repeats a dump that a change has interrupted.
-func steady[T any](dump func() (T, error)) (T, error) {
+// retryDump repeats a dump that a concurrent change interrupted.
+func retryDump[T any](dump func() (T, error)) (T, error) {
 	for {
 		list, err := dump()
 		if !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -154,10 +148,10 @@ func steady[T any](dump func() (T, error)) (T, error) {
 }
 
 // Watch implements Kernel.
-func (routes) Watch(ctx context.Context) (<-chan struct{}, error) {
-	updates, changes := make(chan netlink.AddrUpdate), make(chan struct{}, 1)
+func (rtnetlink) Watch(ctx context.Context) (<-chan struct{}, error) {
+	updates, changes := make(chan netlink.AddrUpdate), wakeup.NewSignal()
 	if err := netlink.AddrSubscribeWithOptions(updates, ctx.Done(), netlink.AddrSubscribeOptions{
-		// A watch that lost messages ends, and the next one begins with a list.
+		// A watch that loses messages ends, and the next one starts with a list.
 		ErrorCallback: func(error) {},
 	}); err != nil {
 		return nil, err
@@ -165,12 +159,9 @@ func (routes) Watch(ctx context.Context) (<-chan struct{}, error) {
 	go func() {
 		defer close(changes)
 		for update := range updates {
-			if update.Scope == unix.RT_SCOPE_LINK {
-				continue // every new pod's interface has one
-			}
-			select {
-			case changes <- struct{}{}:
-			default:
+			// Every new pod interface has a link-local address.
+			if update.Scope != unix.RT_SCOPE_LINK {
+				changes.Notify()
 			}
 		}
 	}()

@@ -11,24 +11,26 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// kernel is one in memory.
-type kernel struct {
+// fakeKernel is an in-memory Kernel.
+type fakeKernel struct {
 	mu      sync.Mutex
 	all     []Address
-	refuses error
-	changes chan struct{}
+	err     error
+	changes wakeup.Signal
 	watched int
 }
 
-func (k *kernel) List() ([]Address, error) {
+func (k *fakeKernel) List() ([]Address, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return slices.Clone(k.all), k.refuses
+	return slices.Clone(k.all), k.err
 }
 
-func (k *kernel) Watch(ctx context.Context) (<-chan struct{}, error) {
+func (k *fakeKernel) Watch(ctx context.Context) (<-chan struct{}, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	changes := make(chan struct{}, 1)
@@ -38,8 +40,8 @@ func (k *kernel) Watch(ctx context.Context) (<-chan struct{}, error) {
 	return changes, nil
 }
 
-// end closes a watch, once.
-func (k *kernel) end(changes chan struct{}) {
+// end closes a watch unless it is already closed.
+func (k *fakeKernel) end(changes chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.changes == changes {
@@ -48,23 +50,18 @@ func (k *kernel) end(changes chan struct{}) {
 	}
 }
 
-func (k *kernel) set(refuses error, all ...Address) {
+func (k *fakeKernel) set(err error, all ...Address) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.all, k.refuses = all, refuses
-	if k.changes != nil {
-		select {
-		case k.changes <- struct{}{}:
-		default:
-		}
-	}
+	k.all, k.err = all, err
+	k.changes.Notify()
 }
 
-func TestAWatcherFollowsTheKernel(t *testing.T) {
+func TestWatcherFollowsKernel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := &kernel{all: on("eth0", "192.168.11.31/24")}
-		told := 0
-		w := &Watcher{Kernel: k, Changed: func() { told++ }, Log: slog.New(slog.DiscardHandler)}
+		k := &fakeKernel{all: on("eth0", "192.168.11.31/24")}
+		signals := 0
+		w := &Watcher{Kernel: k, Changed: func() { signals++ }, Log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() { w.Run(ctx); close(ended) }()
@@ -72,34 +69,34 @@ func TestAWatcherFollowsTheKernel(t *testing.T) {
 			t.Helper()
 			time.Sleep(time.Second)
 			synctest.Wait()
-			if got := w.Addresses(); len(got) != 1 || got[0].String() != want || told != times {
-				t.Errorf("addresses are %v after %d changes, want %s after %d", got, told, want, times)
+			if got := w.Addresses(); len(got) != 1 || got[0].String() != want || signals != times {
+				t.Errorf("addresses are %v after %d changes, want %s after %d", got, signals, want, times)
 			}
 		}
 		check(1, "192.168.11.31/24")
 		k.set(nil, on("eth0", "192.168.11.32/24")...)
 		check(2, "192.168.11.32/24")
-		// A change that is none to the node's own addresses is not told of.
+		// A change that does not affect the node's own addresses is not signaled.
 		k.set(nil, append(on("eth0", "192.168.11.32/24"), on("lo", "192.168.11.200/32")...)...)
 		check(2, "192.168.11.32/24")
-		// A kernel that refuses is asked again, and what was known stays.
+		// A failed list is retried, and the previous addresses stay.
 		k.set(errors.New("no buffer space"))
 		check(2, "192.168.11.32/24")
 		k.set(nil, on("eth0", "192.168.11.33/24")...)
-		time.Sleep(retry)
+		time.Sleep(retryInterval)
 		check(3, "192.168.11.33/24")
-		// So is one whose watch has ended.
+		// A watch that ends is restarted.
 		k.end(k.changes)
 		k.set(nil, on("eth0", "192.168.11.34/24")...)
-		time.Sleep(retry)
+		time.Sleep(retryInterval)
 		check(4, "192.168.11.34/24")
 		cancel()
 		<-ended
 	})
 }
 
-// TestTheKernelsOwnList compares with what the standard library finds.
-func TestTheKernelsOwnList(t *testing.T) {
+// The standard library is the reference.
+func TestNetlinkListsAllAddresses(t *testing.T) {
 	listed, err := net.InterfaceAddrs()
 	if err != nil {
 		t.Fatal(err)
@@ -108,7 +105,7 @@ func TestTheKernelsOwnList(t *testing.T) {
 	for _, address := range listed {
 		want = append(want, netip.MustParsePrefix(address.String()))
 	}
-	all, err := routes{}.List()
+	all, err := rtnetlink{}.List()
 	if err != nil {
 		t.Fatal(err)
 	}

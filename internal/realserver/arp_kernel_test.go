@@ -23,7 +23,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
-// The segment of these tests: a client .10, a host .135 and the VIP .200.
+// Addresses on the test network.
 const (
 	clientAddress = "192.168.11.10"
 	hostAddress   = "192.168.11.135"
@@ -35,8 +35,8 @@ type lab struct {
 }
 
 func newLab(t *testing.T) lab {
-	segment := netlab.NewSegment(t)
-	return lab{client: segment.Host(clientAddress + "/24"), host: segment.Host(hostAddress + "/24")}
+	network := netlab.NewSegment(t)
+	return lab{client: network.Host(clientAddress + "/24"), host: network.Host(hostAddress + "/24")}
 }
 
 func (l lab) open(t *testing.T) *kernel.RealServer {
@@ -49,28 +49,27 @@ func (l lab) open(t *testing.T) *kernel.RealServer {
 	return host
 }
 
-// answersARP says whether the host answers the client's ARP requests for the
-// VIP. The client asks for the host's own address until that is answered,
-// which a new segment may take a moment for, then for the VIP, then for the host's
-// own again: what was not answered before that is not answered at all. Its own
-// address tells late answers to the first question from those to the last.
+// answersARP reports whether the host answers ARP requests for the VIP. The client first requests
+// the host's own address until the new network works. It then requests the VIP, and the host's
+// address again: a reply for the VIP must arrive before that last reply. A second source address
+// separates late replies to the first request from replies to the last.
 func (l lab) answersARP(t *testing.T) bool {
 	t.Helper()
 	answers := false
 	err := l.client.Do(func() error {
-		asker, err := newAsker(l.client.Link("eth0").Attrs())
+		arp, err := newARPClient(l.client.Link("eth0").Attrs())
 		if err != nil {
 			return err
 		}
-		defer unix.Close(asker.fd) //nolint:errcheck // nothing is left to be written
-		if _, err := asker.untilAnswered(hostAddress, vip); err != nil {
+		defer unix.Close(arp.fd) //nolint:errcheck // No writes are pending.
+		if _, err := arp.untilAnswered(hostAddress, vip); err != nil {
 			return err
 		}
-		asker.from = netip.MustParseAddr(clientAddress).Next()
-		if err := asker.ask(vip); err != nil {
+		arp.from = netip.MustParseAddr(clientAddress).Next()
+		if err := arp.request(vip); err != nil {
 			return err
 		}
-		answers, err = asker.untilAnswered(hostAddress, vip)
+		answers, err = arp.untilAnswered(hostAddress, vip)
 		return err
 	})
 	if err != nil {
@@ -79,16 +78,16 @@ func (l lab) answersARP(t *testing.T) bool {
 	return answers
 }
 
-// asker sends ARP requests.
-type asker struct {
+// arpClient sends ARP requests.
+type arpClient struct {
 	fd   int
 	at   *unix.SockaddrLinklayer
 	mac  net.HardwareAddr
 	from netip.Addr
 }
 
-func newAsker(link *netlink.LinkAttrs) (asker, error) {
-	a := asker{
+func newARPClient(link *netlink.LinkAttrs) (arpClient, error) {
+	a := arpClient{
 		at:   &unix.SockaddrLinklayer{Protocol: bigEndian(unix.ETH_P_ARP), Ifindex: link.Index},
 		mac:  link.HardwareAddr,
 		from: netip.MustParseAddr(clientAddress),
@@ -102,17 +101,17 @@ func newAsker(link *netlink.LinkAttrs) (asker, error) {
 	return a, errors.Join(unix.Bind(a.fd, a.at), unix.SetsockoptTimeval(a.fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit))
 }
 
-func (a asker) ask(addr string) error {
+func (a arpClient) request(addr string) error {
 	return unix.Sendto(a.fd, arpRequest(a.mac, a.from, addr), 0, a.at)
 }
 
-// untilAnswered asks for an address until it is answered, and says whether the
-// other one was answered before.
-func (a asker) untilAnswered(addr, other string) (otherAnswered bool, err error) {
-	const tries = 50
+// untilAnswered requests addr until it gets a reply, and reports whether a reply for other came
+// first.
+func (a arpClient) untilAnswered(addr, other string) (otherAnswered bool, err error) {
+	const attempts = 50
 	frame := make([]byte, 128)
-	for range tries {
-		if err := a.ask(addr); err != nil {
+	for range attempts {
+		if err := a.request(addr); err != nil {
 			return false, err
 		}
 		for {
@@ -127,10 +126,10 @@ func (a asker) untilAnswered(addr, other string) (otherAnswered bool, err error)
 			otherAnswered = otherAnswered || ok && sender == netip.MustParseAddr(other)
 		}
 	}
-	return otherAnswered, fmt.Errorf("nobody answers for %s", addr)
+	return otherAnswered, fmt.Errorf("no ARP reply for %s", addr)
 }
 
-// arpRequest is an Ethernet frame (RFC 826).
+// arpRequest builds an Ethernet frame (RFC 826).
 func arpRequest(mac net.HardwareAddr, from netip.Addr, target string) []byte {
 	var frame bytes.Buffer
 	frame.Write([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
@@ -143,7 +142,7 @@ func arpRequest(mac net.HardwareAddr, from netip.Addr, target string) []byte {
 	return frame.Bytes()
 }
 
-// arpReply returns who answers, if a frame is an answer to a question of from.
+// arpReply returns the sender if frame is an ARP reply addressed to from.
 func arpReply(frame []byte, from netip.Addr) (sender netip.Addr, ok bool) {
 	if len(frame) < 42 || frame[21] != 2 || !bytes.Equal(frame[38:42], from.AsSlice()) {
 		return netip.Addr{}, false
@@ -157,11 +156,11 @@ func TestHostAnswersNoARPForItsVIP(t *testing.T) {
 	l := newLab(t)
 	l.host.Address("lo", vip+"/32")
 	if !l.answersARP(t) {
-		t.Fatal("without the sysctls the host does not answer: this test could not fail")
+		t.Fatal("the host does not answer even without the sysctls, so this test proves nothing")
 	}
 	host := l.open(t)
-	keeper := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
-	if err := keeper.SetUp(t.Context()); err != nil {
+	reconciler := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
+	if err := reconciler.SetUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if l.answersARP(t) {
@@ -171,20 +170,20 @@ func TestHostAnswersNoARPForItsVIP(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !l.answersARP(t) {
-		t.Error("the host, which had the VIP before, is not as it was found")
+		t.Error("the host does not answer ARP after Restore")
 	}
 }
 
-// TestSettingsAgreeWithTheKernel checks for each value of arp_ignore that the
-// host is left alone or given another value as the kernel answers or not.
-func TestSettingsAgreeWithTheKernel(t *testing.T) {
+// For each value of arp_ignore, Settings must change it exactly if the kernel answers ARP for the
+// VIP.
+func TestSettingsMatchKernelBehavior(t *testing.T) {
 	l := newLab(t)
 	l.host.Address("lo", vip+"/32")
 	host := l.open(t)
 	for value := range 11 {
 		l.host.SetSysctl("ipv4/conf/all/arp_ignore", strconv.Itoa(value))
 		if value == 8 {
-			// For the host's own address it answers as little.
+			// This value also suppresses replies for the host's own address.
 			continue
 		}
 		answers := l.answersARP(t)
@@ -197,35 +196,35 @@ func TestSettingsAgreeWithTheKernel(t *testing.T) {
 			changed = changed || d.Subject == "net.ipv4.conf.all.arp_ignore"
 		}
 		if changed != answers {
-			t.Errorf("arp_ignore %d: the host answers: %v; it is changed: %v", value, answers, changed)
+			t.Errorf("arp_ignore=%d: host answers = %v, but value changed = %v", value, answers, changed)
 		}
 	}
 }
 
-func TestSetUpRefusesAnInterfaceThatWouldAnswer(t *testing.T) {
+func TestSetUpRejectsInterfaceThatExposesVIP(t *testing.T) {
 	l := newLab(t)
 	l.host.SetSysctl("ipv4/conf/eth0/arp_ignore", "3")
 	host := l.open(t)
-	keeper := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
-	if err := keeper.SetUp(t.Context()); err == nil {
-		t.Error("it is set up")
+	reconciler := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
+	if err := reconciler.SetUp(t.Context()); err == nil {
+		t.Error("SetUp() succeeded, want an error")
 	}
 	l.host.SetSysctl("ipv4/conf/all/arp_ignore", "1")
 	l.host.Address("lo", vip+"/32")
 	if !l.answersARP(t) {
-		t.Error("and there was no reason to refuse: the host does not answer")
+		t.Error("the host does not answer ARP, so the rejection was unnecessary")
 	}
 }
 
-func TestSetUpPutsNoVIPOnLoIfTheSysctlsCannotBeSet(t *testing.T) {
+func TestSetUpAddsNoVIPIfSysctlsFail(t *testing.T) {
 	l := newLab(t)
 	host, err := kernel.NewRealServer(kernel.Options{NetNS: l.host.Path(), StateDir: t.TempDir(), Sysctls: unwritable(t), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = host.Close() }()
-	keeper := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
-	if err := keeper.SetUp(t.Context()); !errors.Is(err, unix.EACCES) {
+	reconciler := realserver.Reconciler{Host: host, VIPs: addrs(vip), Log: slog.New(slog.DiscardHandler)}
+	if err := reconciler.SetUp(t.Context()); !errors.Is(err, unix.EACCES) {
 		t.Fatalf("SetUp() = %v, want permission denied", err)
 	}
 	state, err := host.Observe(t.Context())
@@ -242,8 +241,7 @@ func TestSetUpPutsNoVIPOnLoIfTheSysctlsCannotBeSet(t *testing.T) {
 	}
 }
 
-// unwritable makes a directory like /proc/sys/net whose settings nobody, root
-// neither, can write.
+// unwritable returns a copy of /proc/sys/net whose settings not even root can write.
 func unwritable(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()

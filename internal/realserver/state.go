@@ -1,6 +1,7 @@
 package realserver
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -10,66 +11,64 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 )
 
-// The names in net.ipv4.conf that the four settings have.
+// The entries of net.ipv4.conf that hold the four ARP sysctls.
 const (
 	loopback = "lo"
 	all      = "all"
 )
 
-// Deviation is one thing that is not as a real server needs it.
+// Deviation is a difference between the current and the desired state of a host.
 type Deviation struct {
 	// Subject is a VIP or the name of a sysctl.
 	Subject string
-	// Found is what it is like, Want what it should be.
+	// Found is the current value, and Want the desired one.
 	Found, Want string
 }
 
-// String says it in a line.
+// String describes the deviation in one line.
 func (d Deviation) String() string {
 	return fmt.Sprintf("%s: %s, should be %s", d.Subject, d.Found, d.Want)
 }
 
-// Presence of a VIP on lo, in a Deviation.
+// Values of Deviation.Found and Deviation.Want for a VIP.
 const (
 	present = "on lo"
 	absent  = "not on lo"
 )
 
-// Settings returns the four settings that keep a host from answering ARP for
-// addresses on lo and from naming them as senders: arp_ignore 1 and arp_announce
-// 2, or the value that each has if that one does it too.
+// Settings returns the four sysctls that stop a host from answering ARP for addresses on lo, and
+// from using them as ARP senders. The values are arp_ignore=1 and arp_announce=2, unless the
+// current value has the same effect.
 func Settings(state kernel.RealServerState) []kernel.Setting {
 	var settings []kernel.Setting
 	for _, link := range []string{loopback, all} {
 		for _, name := range []string{kernel.ARPIgnore, kernel.ARPAnnounce} {
-			settings = append(settings, wanted(kernel.Setting{
-				Link: link, Name: name, Value: valueOf(state, link, name),
-			}))
+			settings = append(settings, desiredSetting(state, link, name))
 		}
 	}
 	return settings
 }
 
-func wanted(s kernel.Setting) kernel.Setting {
-	if silent(s) {
+func desiredSetting(state kernel.RealServerState, link, name string) kernel.Setting {
+	s := kernel.Setting{Link: link, Name: name, Value: valueOf(state, link, name)}
+	if suppressesARP(s) {
 		return s
 	}
 	s.Value = map[string]int{kernel.ARPIgnore: 1, kernel.ARPAnnounce: 2}[s.Name]
 	return s
 }
 
-// silent says whether a value, where it is the effective one, keeps addresses on
-// lo off the segment. A larger one is not always stricter: arp_ignore 3 answers
-// for addresses of global scope on any interface, and values without a meaning
-// count as 0 (arp_ignore and arp_solicit of net/ipv4/arp.c).
-func silent(s kernel.Setting) bool {
+// suppressesARP reports whether a value, when it is the effective one, hides the addresses on lo. A
+// larger value is not always stricter: arp_ignore=3 answers for global addresses on any interface,
+// and undefined values count as 0 (arp_ignore and arp_solicit in net/ipv4/arp.c).
+func suppressesARP(s kernel.Setting) bool {
 	if s.Name == kernel.ARPIgnore {
 		return s.Value == 1 || s.Value == 2 || s.Value == 8
 	}
 	return s.Value == 2
 }
 
-// valueOf is 0 for a setting that the state does not have.
+// valueOf returns 0 for a setting that state lacks.
 func valueOf(state kernel.RealServerState, link, name string) int {
 	for _, s := range state.Settings {
 		if s.Link == link && s.Name == name {
@@ -79,8 +78,7 @@ func valueOf(state kernel.RealServerState, link, name string) int {
 	return 0
 }
 
-// Deviations says what has to be done for a host to be the real server of these
-// VIPs; nothing if it is.
+// Deviations lists the changes that a host needs to be a real server for the VIPs.
 func Deviations(vips []netip.Addr, state kernel.RealServerState) []Deviation {
 	var deviations []Deviation
 	for _, s := range Settings(state) {
@@ -103,86 +101,79 @@ func Deviations(vips []netip.Addr, state kernel.RealServerState) []Deviation {
 	return deviations
 }
 
-// onLoopback finds a VIP on lo and returns its label, for IPv6 the name lo.
+// onLoopback finds a VIP on lo and returns its label. IPv6 addresses have none, and yield "lo".
 func onLoopback(vip netip.Addr, state kernel.RealServerState) (label string, found bool) {
 	for _, a := range state.Addresses {
 		if a.Addr == vip && a.Link == loopback {
-			if a.Label == "" {
-				return a.Link, true
-			}
-			return a.Label, true
+			return cmp.Or(a.Label, a.Link), true
 		}
 	}
 	return "", false
 }
 
-// Obstacles says why a host can't be the real server of these VIPs, whatever is
-// done about the four settings; nothing if it can.
-func Obstacles(vips []netip.Addr, state kernel.RealServerState) []string {
-	var obstacles []string
+// Conflicts lists the problems that Settings cannot fix and that prevent a host from being a real
+// server for the VIPs.
+func Conflicts(vips []netip.Addr, state kernel.RealServerState) []string {
+	var conflicts []string
 	for _, a := range state.Addresses {
 		if a.Link != loopback && slices.Contains(vips, a.Addr) {
-			obstacles = append(obstacles, fmt.Sprintf(
-				"%s is the host's own address on %s: a VIP must be on no interface but lo", a.Addr, a.Link))
+			conflicts = append(conflicts, fmt.Sprintf(
+				"%s is the host's own address on %s: a VIP may only be on lo", a.Addr, a.Link))
 		}
 	}
 	if !slices.ContainsFunc(vips, netip.Addr.Is4) {
-		return obstacles
+		return conflicts
 	}
 	for _, own := range state.Settings {
 		if own.Link == all || own.Link == loopback {
 			continue
 		}
-		// What counts is the larger one (IN_DEV_MAXCONF of linux/inetdevice.h).
+		// The larger value is the effective one (IN_DEV_MAXCONF in linux/inetdevice.h).
 		effective := own
-		effective.Value = max(own.Value, wanted(kernel.Setting{
-			Link: all, Name: own.Name, Value: valueOf(state, all, own.Name),
-		}).Value)
-		if !silent(effective) {
-			obstacles = append(obstacles, fmt.Sprintf(
-				"%s = %d makes VIPs on lo known on %s: set it to 0", sysctl(own.Path()), own.Value, own.Link))
+		effective.Value = max(own.Value, desiredSetting(state, all, own.Name).Value)
+		if !suppressesARP(effective) {
+			conflicts = append(conflicts, fmt.Sprintf(
+				"%s = %d exposes the VIPs to ARP on %s: set it to 0", sysctl(own.Path()), own.Value, own.Link))
 		}
 	}
-	return obstacles
+	return conflicts
 }
 
-// Served returns those of the VIPs that the host serves, in their order: they are
-// on lo and on no other interface, and the host is silent about them.
-func Served(vips []netip.Addr, state kernel.RealServerState) []netip.Addr {
-	quiet := len(Deviations(nil, kernel.RealServerState{Settings: state.Settings})) == 0
-	var served []netip.Addr
+// Ready returns the VIPs that are on lo only and hidden from ARP, in their given order.
+func Ready(vips []netip.Addr, state kernel.RealServerState) []netip.Addr {
+	suppressed := len(Deviations(nil, kernel.RealServerState{Settings: state.Settings})) == 0
+	var ready []netip.Addr
 	for _, vip := range vips {
 		_, found := onLoopback(vip, state)
-		if found && (quiet || vip.Is6()) && len(Obstacles([]netip.Addr{vip}, state)) == 0 {
-			served = append(served, vip)
+		if found && (suppressed || vip.Is6()) && len(Conflicts([]netip.Addr{vip}, state)) == 0 {
+			ready = append(ready, vip)
 		}
 	}
-	return served
+	return ready
 }
 
-// Outcome is what there is to tell of a host whose VIPs follow a Plan.
+// Outcome is the result of one check of a host.
 type Outcome struct {
-	// VIPs are those wanted or leaving that the host serves.
+	// VIPs are the desired and lingering VIPs that are Ready.
 	VIPs []netip.Addr
-	// Addresses are those that the host has on other interfaces than lo, in order.
+	// Addresses are the host's sorted addresses on interfaces other than lo.
 	Addresses []netip.Addr
-	// Problem says why a VIP that is wanted is not served; empty if all are.
+	// Problem explains why a desired VIP is not ready. It is empty if all are.
 	Problem string
 }
 
-// outcome tells what a check found and failed at.
-func outcome(wanted Wanted, state kernel.RealServerState, err error) Outcome {
-	o := Outcome{VIPs: Served(slices.Concat(wanted.VIPs, wanted.Leaving), state)}
+func outcome(desired Desired, state kernel.RealServerState, err error) Outcome {
+	o := Outcome{VIPs: Ready(slices.Concat(desired.VIPs, desired.Lingering), state)}
 	for _, a := range state.Addresses {
 		if a.Link != loopback {
 			o.Addresses = append(o.Addresses, a.Addr)
 		}
 	}
-	problems := Obstacles(wanted.VIPs, state)
+	problems := Conflicts(desired.VIPs, state)
 	if err != nil {
 		problems = append(problems, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
-	for _, vip := range wanted.VIPs {
+	for _, vip := range desired.VIPs {
 		if _, found := onLoopback(vip, state); !found && len(problems) == 0 {
 			problems = append(problems, Deviation{Subject: vip.String(), Found: absent, Want: present}.String())
 		}
@@ -191,8 +182,8 @@ func outcome(wanted Wanted, state kernel.RealServerState, err error) Outcome {
 	return o
 }
 
-// sysctl is the name of a path below /proc/sys/net as sysctl(8) has it, where a
-// dot in the name of an interface is a slash.
+// sysctl converts a path below /proc/sys/net to the name that sysctl(8) uses, in which a dot in an
+// interface name becomes a slash.
 func sysctl(path string) string {
 	return "net." + strings.NewReplacer("/", ".", ".", "/").Replace(path)
 }

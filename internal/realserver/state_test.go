@@ -12,8 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
-// settings of a host with the interfaces lo and eth0: values of arp_ignore and
-// arp_announce of all, eth0 and lo.
+// settings takes the values of arp_ignore and arp_announce for all, eth0 and lo.
 func settings(values ...int) []kernel.Setting {
 	list := make([]kernel.Setting, 0, len(values))
 	for i, link := range []string{"all", "eth0", "lo"} {
@@ -29,8 +28,8 @@ func on(link, addr string) kernel.HostAddress {
 }
 
 var (
-	fresh = settings(0, 0, 0, 0, 0, 0)
-	quiet = settings(1, 2, 0, 0, 1, 2)
+	fresh      = settings(0, 0, 0, 0, 0, 0)
+	configured = settings(1, 2, 0, 0, 1, 2)
 )
 
 func TestDeviations(t *testing.T) {
@@ -39,11 +38,11 @@ func TestDeviations(t *testing.T) {
 		state kernel.RealServerState
 		want  []string
 	}{
-		"nothing, where all is set up": {
+		"a configured host": {
 			vips:  "192.0.2.1 2001:db8::1",
-			state: kernel.RealServerState{Settings: quiet, Addresses: []kernel.HostAddress{on("lo", "192.0.2.1"), on("lo", "2001:db8::1")}},
+			state: kernel.RealServerState{Settings: configured, Addresses: []kernel.HostAddress{on("lo", "192.0.2.1"), on("lo", "2001:db8::1")}},
 		},
-		"everything, on a fresh host": {
+		"a fresh host": {
 			vips:  "192.0.2.1",
 			state: kernel.RealServerState{Settings: fresh},
 			want: []string{
@@ -54,7 +53,7 @@ func TestDeviations(t *testing.T) {
 				"192.0.2.1: not on lo, should be on lo",
 			},
 		},
-		"no stricter value": {
+		"stricter values are kept": {
 			vips:  "192.0.2.1",
 			state: kernel.RealServerState{Settings: settings(2, 2, 0, 0, 8, 2), Addresses: []kernel.HostAddress{on("lo", "192.0.2.1")}},
 		},
@@ -70,13 +69,13 @@ func TestDeviations(t *testing.T) {
 		},
 		"a VIP on another interface is not on lo": {
 			vips:  "192.0.2.1",
-			state: kernel.RealServerState{Settings: quiet, Addresses: []kernel.HostAddress{on("eth0", "192.0.2.1")}},
+			state: kernel.RealServerState{Settings: configured, Addresses: []kernel.HostAddress{on("eth0", "192.0.2.1")}},
 			want:  []string{"192.0.2.1: not on lo, should be on lo"},
 		},
-		"a VIP of ours that is not wanted any more": {
+		"a recorded VIP that is no longer desired": {
 			vips: "192.0.2.1",
 			state: kernel.RealServerState{
-				Settings:  quiet,
+				Settings:  configured,
 				Addresses: []kernel.HostAddress{on("lo", "192.0.2.1"), on("lo", "192.0.2.2"), on("lo", "192.0.2.3")},
 				Recorded:  addrs("192.0.2.1", "192.0.2.2", "192.0.2.4"),
 			},
@@ -96,8 +95,7 @@ func TestDeviations(t *testing.T) {
 	}
 }
 
-// TestSettingsAreEnough: a host with what Settings asks for deviates no more.
-func TestSettingsAreEnough(t *testing.T) {
+func TestSettingsLeaveNoDeviation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state := kernel.RealServerState{Settings: settings(rapid.SliceOfN(rapid.IntRange(-1, 10), 6, 6).Draw(t, "values")...)}
 		for _, want := range realserver.Settings(state) {
@@ -113,29 +111,29 @@ func TestSettingsAreEnough(t *testing.T) {
 	})
 }
 
-func TestObstacles(t *testing.T) {
+func TestConflicts(t *testing.T) {
 	tests := map[string]struct {
 		vips  string
 		state kernel.RealServerState
 		want  []string
 	}{
-		"none on a fresh host":                      {vips: "192.0.2.1", state: kernel.RealServerState{Settings: fresh}},
-		"none, for a VIP that is on lo":             {vips: "192.0.2.1", state: kernel.RealServerState{Settings: fresh, Addresses: []kernel.HostAddress{on("lo", "192.0.2.1")}}},
-		"none, for other addresses":                 {vips: "192.0.2.1", state: kernel.RealServerState{Settings: fresh, Addresses: []kernel.HostAddress{on("eth0", "192.0.2.7")}}},
-		"none, where all overrides the interface":   {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(8, 2, 3, 1, 0, 0)}},
-		"none, of ARP for IPv6":                     {vips: "2001:db8::1", state: kernel.RealServerState{Settings: settings(0, 0, 3, 3, 0, 0)}},
-		"lo's own value: it is set":                 {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(0, 0, 0, 0, 3, 3)}},
-		"an interface that answers for global ones": {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(1, 2, 3, 0, 1, 2)}, want: []string{"net.ipv4.conf.eth0.arp_ignore = 3 makes VIPs on lo known on eth0: set it to 0"}},
-		"an interface with a value without meaning": {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(0, 0, 0, 3, 0, 0)}, want: []string{"net.ipv4.conf.eth0.arp_announce = 3 makes VIPs on lo known on eth0: set it to 0"}},
+		"none on a fresh host":                 {vips: "192.0.2.1", state: kernel.RealServerState{Settings: fresh}},
+		"none, for a VIP that is on lo":        {vips: "192.0.2.1", state: kernel.RealServerState{Settings: fresh, Addresses: []kernel.HostAddress{on("lo", "192.0.2.1")}}},
+		"none, for other addresses":            {vips: "192.0.2.1", state: kernel.RealServerState{Settings: fresh, Addresses: []kernel.HostAddress{on("eth0", "192.0.2.7")}}},
+		"all overrides the interface":          {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(8, 2, 3, 1, 0, 0)}},
+		"ARP does not matter for IPv6":         {vips: "2001:db8::1", state: kernel.RealServerState{Settings: settings(0, 0, 3, 3, 0, 0)}},
+		"the values of lo can be fixed":        {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(0, 0, 0, 0, 3, 3)}},
+		"an interface with arp_ignore=3":       {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(1, 2, 3, 0, 1, 2)}, want: []string{"net.ipv4.conf.eth0.arp_ignore = 3 exposes the VIPs to ARP on eth0: set it to 0"}},
+		"an interface with an undefined value": {vips: "192.0.2.1", state: kernel.RealServerState{Settings: settings(0, 0, 0, 3, 0, 0)}, want: []string{"net.ipv4.conf.eth0.arp_announce = 3 exposes the VIPs to ARP on eth0: set it to 0"}},
 		"the host's own address": {
 			vips:  "192.0.2.1",
 			state: kernel.RealServerState{Settings: fresh, Addresses: []kernel.HostAddress{on("eth0", "192.0.2.1")}},
-			want:  []string{"192.0.2.1 is the host's own address on eth0: a VIP must be on no interface but lo"},
+			want:  []string{"192.0.2.1 is the host's own address on eth0: a VIP may only be on lo"},
 		},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, realserver.Obstacles(addrs(strings.Fields(tc.vips)...), tc.state)); diff != "" {
+			if diff := cmp.Diff(tc.want, realserver.Conflicts(addrs(strings.Fields(tc.vips)...), tc.state)); diff != "" {
 				t.Error(diff)
 			}
 		})
@@ -148,10 +146,10 @@ func TestStatus(t *testing.T) {
 		"ipv4/conf/lo/arp_ignore": "0", "ipv4/conf/lo/arp_announce": "1",
 	}
 	vip := kernel.HostAddress{Addr: netip.MustParseAddr("192.0.2.1"), Link: "lo", Label: "lo:0"}
-	const values = `  net.ipv4.conf.all.arp_ignore = 1 (found 0)
-  net.ipv4.conf.all.arp_announce = 2 (found 0)
-  net.ipv4.conf.lo.arp_ignore = 1 (found 0)
-  net.ipv4.conf.lo.arp_announce = 2 (found 1)
+	const values = `  net.ipv4.conf.all.arp_ignore = 1 (originally 0)
+  net.ipv4.conf.all.arp_announce = 2 (originally 0)
+  net.ipv4.conf.lo.arp_ignore = 1 (originally 0)
+  net.ipv4.conf.lo.arp_announce = 2 (originally 1)
 `
 	tests := map[string]struct {
 		status       realserver.Status
@@ -159,28 +157,28 @@ func TestStatus(t *testing.T) {
 		wantComplete bool
 	}{
 		"nothing": {
-			status: realserver.Status{State: kernel.RealServerState{Settings: quiet, Addresses: []kernel.HostAddress{vip}}},
-			want:   "This host is not set up as a real server.\n",
+			status: realserver.Status{State: kernel.RealServerState{Settings: configured, Addresses: []kernel.HostAddress{vip}}},
+			want:   "This host is not configured as a real server.\n",
 		},
 		"complete": {
 			status: realserver.Status{
-				VIPs: addrs("192.0.2.1"), Keeper: "process 7",
-				State: kernel.RealServerState{Settings: quiet, Addresses: []kernel.HostAddress{vip}, Recorded: addrs("192.0.2.1"), Found: found},
+				VIPs: addrs("192.0.2.1"), Owner: "process 7",
+				State: kernel.RealServerState{Settings: configured, Addresses: []kernel.HostAddress{vip}, Recorded: addrs("192.0.2.1"), Found: found},
 			},
-			want:         "This host is set up as a real server.\n  192.0.2.1 on lo:0\n" + values + "Kept so by process 7.\n",
+			want:         "This host is configured as a real server.\n  192.0.2.1 on lo:0\n" + values + "Maintained by process 7.\n",
 			wantComplete: true,
 		},
 		"without its VIP": {
 			status: realserver.Status{
 				VIPs:  addrs("192.0.2.1"),
-				State: kernel.RealServerState{Settings: quiet, Recorded: addrs("192.0.2.1"), Found: found},
+				State: kernel.RealServerState{Settings: configured, Recorded: addrs("192.0.2.1"), Found: found},
 			},
-			want: "This host is set up as a real server, but something is wrong.\n" + values +
-				"  wrong: 192.0.2.1: not on lo, should be on lo\nNo process keeps it so.\n",
+			want: "This host is configured as a real server, but has problems.\n" + values +
+				"  problem: 192.0.2.1: not on lo, should be on lo\nNo process maintains this configuration.\n",
 		},
-		"cut short": {
-			status: realserver.Status{State: kernel.RealServerState{Settings: quiet, Found: found}},
-			want:   "A set-up as a real server was cut short; realserver stop undoes it.\n" + values + "No process keeps it so.\n",
+		"interrupted": {
+			status: realserver.Status{State: kernel.RealServerState{Settings: configured, Found: found}},
+			want:   "The setup was interrupted; run \"realserver stop\" to undo it.\n" + values + "No process maintains this configuration.\n",
 		},
 	}
 	for name, tc := range tests {

@@ -14,31 +14,29 @@ import (
 	"time"
 )
 
-// ErrRunning says that another process keeps this host a real server.
-var ErrRunning = errors.New("another realserver keeps this host")
+// ErrRunning means that another process holds the host's lock.
+var ErrRunning = errors.New("another realserver process manages this host")
 
-// StateDir is the folder of what outlives a process and goes with a reboot:
-// package kernel's record is in it too.
+// StateDir is a directory that survives a restart of the process and is cleared by a reboot.
+// Package kernel also records the original settings there.
 type StateDir string
 
-// Lock keeps other processes off a host. The kernel ends it with the process,
-// however that dies.
+// Lock gives one process exclusive access to a host. The kernel releases it when the process exits.
 type Lock struct {
 	file *os.File
 }
 
-// How often a lock that is taken is tried: StateDir.Keeper takes it for an
-// instant.
+// Lock retries, because LockHolder briefly takes the lock.
 const (
-	lockTries = 10
-	lockPause = 20 * time.Millisecond
+	lockAttempts   = 10
+	lockRetryDelay = 20 * time.Millisecond
 )
 
-// Lock takes the lock; the folder is made if need be. If a process has it the
-// error wraps ErrRunning and names it.
+// Lock acquires the lock, and creates the directory if necessary. If another process holds the
+// lock, the error wraps ErrRunning and names that process.
 func (d StateDir) Lock(ctx context.Context) (*Lock, error) {
 	if err := os.MkdirAll(string(d), 0o755); err != nil {
-		return nil, fmt.Errorf("making the state directory: %w", err)
+		return nil, fmt.Errorf("creating the state directory: %w", err)
 	}
 	f, err := os.OpenFile(d.lockFile(), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -51,7 +49,7 @@ func (d StateDir) Lock(ctx context.Context) (*Lock, error) {
 }
 
 func lock(ctx context.Context, f *os.File) error {
-	for try := 1; ; try++ {
+	for attempt := 1; ; attempt++ {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
 			break
@@ -59,10 +57,10 @@ func lock(ctx context.Context, f *os.File) error {
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			return err
 		}
-		if try == lockTries || ctx.Err() != nil {
+		if attempt == lockAttempts || ctx.Err() != nil {
 			return fmt.Errorf("%w: %s", ErrRunning, holder(f))
 		}
-		pause(ctx, lockPause)
+		sleep(ctx, lockRetryDelay)
 	}
 	if err := f.Truncate(0); err != nil {
 		return err
@@ -71,32 +69,27 @@ func lock(ctx context.Context, f *os.File) error {
 	return err
 }
 
-// holder returns what the holder of a lock wrote into its file.
+// holder returns the name that the lock's holder wrote to the lock file.
 func holder(f *os.File) string {
-	const enough = 64
-	text, err := io.ReadAll(io.LimitReader(f, enough))
+	const maxBytes = 64
+	text, err := io.ReadAll(io.LimitReader(f, maxBytes))
 	if name := strings.TrimSpace(string(text)); err == nil && name != "" {
 		return name
 	}
-	return "its process is not known"
+	return "unknown process"
 }
 
-// Release gives the lock up.
-func (l *Lock) Release() error {
-	if err := l.file.Close(); err != nil {
-		return fmt.Errorf("unlocking the host: %w", err)
-	}
-	return nil
-}
+// Release releases the lock.
+func (l *Lock) Release() error { return l.file.Close() }
 
-// Keeper names the process that has the lock; it is empty if none has.
-func (d StateDir) Keeper() (string, error) {
+// LockHolder names the process that holds the lock, or returns "" if none does.
+func (d StateDir) LockHolder() (string, error) {
 	f, err := os.Open(d.lockFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("looking for a process that keeps the host: %w", err)
+		return "", fmt.Errorf("opening the lock file: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
@@ -104,33 +97,25 @@ func (d StateDir) Keeper() (string, error) {
 		return holder(f), nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("looking for a process that keeps the host: %w", err)
+		return "", fmt.Errorf("testing the lock: %w", err)
 	}
 	return "", nil
 }
 
-// SaveVIPs remembers which VIPs are set up, those among them that were on lo
-// before.
+// SaveVIPs stores the configured VIPs, including those that were on lo before.
 func (d StateDir) SaveVIPs(vips []netip.Addr) error {
 	var text strings.Builder
 	for _, vip := range vips {
 		fmt.Fprintln(&text, vip)
 	}
-	if err := d.replace(text.String()); err != nil {
-		return fmt.Errorf("remembering the VIPs: %w", err)
-	}
-	return nil
-}
-
-func (d StateDir) replace(text string) error {
 	tmp := d.vipsFile() + ".new"
-	if err := os.WriteFile(tmp, []byte(text), 0o644); err != nil {
-		return err
+	if err := os.WriteFile(tmp, []byte(text.String()), 0o644); err != nil {
+		return fmt.Errorf("saving the VIPs: %w", err)
 	}
 	return os.Rename(tmp, d.vipsFile())
 }
 
-// VIPs returns what SaveVIPs remembered; none if nothing is set up.
+// VIPs returns the saved VIPs, or none if the host is not configured.
 func (d StateDir) VIPs() ([]netip.Addr, error) {
 	text, err := os.ReadFile(d.vipsFile())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -141,15 +126,15 @@ func (d StateDir) VIPs() ([]netip.Addr, error) {
 	}
 	vips, err := ParseVIPs(strings.Fields(string(text)))
 	if err != nil {
-		return nil, fmt.Errorf("reading the VIPs of %s: %w", d.vipsFile(), err)
+		return nil, fmt.Errorf("reading the VIPs from %s: %w", d.vipsFile(), err)
 	}
 	return vips, nil
 }
 
-// ForgetVIPs says that nothing is set up any more.
-func (d StateDir) ForgetVIPs() error {
+// ClearVIPs deletes the saved VIPs.
+func (d StateDir) ClearVIPs() error {
 	if err := os.Remove(d.vipsFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forgetting the VIPs: %w", err)
+		return fmt.Errorf("deleting the saved VIPs: %w", err)
 	}
 	return nil
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
-func TestLockNamesItsHolder(t *testing.T) {
+func TestLockNamesHolder(t *testing.T) {
 	dir := realserver.StateDir(filepath.Join(t.TempDir(), "realserver"))
-	if name, err := dir.Keeper(); name != "" || err != nil {
-		t.Fatalf("Keeper() = %q, %v before there is a lock", name, err)
+	if name, err := dir.LockHolder(); name != "" || err != nil {
+		t.Fatalf("LockHolder() = %q, %v before there is a lock", name, err)
 	}
 	lock, err := dir.Lock(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	me := "process " + strconv.Itoa(os.Getpid())
-	if name, err := dir.Keeper(); name != me || err != nil {
-		t.Errorf("Keeper() = %q, %v", name, err)
+	if name, err := dir.LockHolder(); name != me || err != nil {
+		t.Errorf("LockHolder() = %q, %v", name, err)
 	}
 	if _, err := dir.Lock(t.Context()); !errors.Is(err, realserver.ErrRunning) || !strings.Contains(err.Error(), me) {
 		t.Errorf("a second Lock() = %v", err)
@@ -32,8 +32,8 @@ func TestLockNamesItsHolder(t *testing.T) {
 	if err := lock.Release(); err != nil {
 		t.Fatal(err)
 	}
-	if name, err := dir.Keeper(); name != "" || err != nil {
-		t.Errorf("Keeper() = %q, %v of a lock that was released", name, err)
+	if name, err := dir.LockHolder(); name != "" || err != nil {
+		t.Errorf("LockHolder() = %q, %v after Release", name, err)
 	}
 	if lock, err = dir.Lock(t.Context()); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestLockNamesItsHolder(t *testing.T) {
 	_ = lock.Release()
 }
 
-func TestLockGivesUpWithItsContext(t *testing.T) {
+func TestLockStopsRetryingWhenCanceled(t *testing.T) {
 	dir := realserver.StateDir(t.TempDir())
 	lock, err := dir.Lock(t.Context())
 	if err != nil {
@@ -55,11 +55,11 @@ func TestLockGivesUpWithItsContext(t *testing.T) {
 	}
 }
 
-func TestVIPsAreRemembered(t *testing.T) {
+func TestSavedVIPs(t *testing.T) {
 	dir := realserver.StateDir(t.TempDir())
 	want := addrs("192.0.2.1", "2001:db8::1")
 	if got, err := dir.VIPs(); len(got) > 0 || err != nil {
-		t.Fatalf("VIPs() = %v, %v before there are any", got, err)
+		t.Fatalf("VIPs() = %v, %v before SaveVIPs", got, err)
 	}
 	if err := dir.SaveVIPs(want); err != nil {
 		t.Fatal(err)
@@ -68,11 +68,11 @@ func TestVIPsAreRemembered(t *testing.T) {
 		t.Errorf("VIPs() = %v, %v", got, err)
 	}
 	for range 2 {
-		if err := dir.ForgetVIPs(); err != nil {
+		if err := dir.ClearVIPs(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got, err := dir.VIPs(); len(got) > 0 || err != nil {
-		t.Errorf("VIPs() = %v, %v when they are forgotten", got, err)
+		t.Errorf("VIPs() = %v, %v after ClearVIPs", got, err)
 	}
 }

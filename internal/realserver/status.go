@@ -3,53 +3,51 @@ package realserver
 import (
 	"fmt"
 	"net/netip"
-	"strconv"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 )
 
-// Status is what there is to say of a host.
+// Status is the result of "realserver status".
 type Status struct {
-	// VIPs that were set up; none after a set-up that was cut short.
+	// VIPs are the saved VIPs. There are none after an interrupted setup.
 	VIPs []netip.Addr
-	// Keeper names the process that keeps them; empty if none does.
-	Keeper string
-	State  kernel.RealServerState
+	// Owner names the process that maintains the configuration, if any.
+	Owner string
+	State kernel.RealServerState
 }
 
-// Complete says whether everything that was set up is as it should be. Nothing
-// that was set up is not complete.
+// Complete reports whether the host is configured and has no problems.
 func (s Status) Complete() bool {
-	return s.recorded() && len(s.VIPs) > 0 && len(s.wrong()) == 0
+	return s.recorded() && len(s.VIPs) > 0 && len(s.problems()) == 0
 }
 
-// recorded says whether there is anything to put back.
+// recorded reports whether there are changes to undo.
 func (s Status) recorded() bool {
 	return len(s.State.Found) > 0 || len(s.State.Recorded) > 0
 }
 
-func (s Status) wrong() []string {
-	wrong := Obstacles(s.VIPs, s.State)
+func (s Status) problems() []string {
+	problems := Conflicts(s.VIPs, s.State)
 	for _, d := range Deviations(s.VIPs, s.State) {
-		wrong = append(wrong, d.String())
+		problems = append(problems, d.String())
 	}
-	return wrong
+	return problems
 }
 
-// String is a text of some lines for people.
+// String formats the status for a terminal.
 func (s Status) String() string {
 	if !s.recorded() {
-		return "This host is not set up as a real server.\n"
+		return "This host is not configured as a real server.\n"
 	}
 	var text strings.Builder
 	switch {
 	case len(s.VIPs) == 0:
-		text.WriteString("A set-up as a real server was cut short; realserver stop undoes it.\n")
+		text.WriteString("The setup was interrupted; run \"realserver stop\" to undo it.\n")
 	case !s.Complete():
-		text.WriteString("This host is set up as a real server, but something is wrong.\n")
+		text.WriteString("This host is configured as a real server, but has problems.\n")
 	default:
-		text.WriteString("This host is set up as a real server.\n")
+		text.WriteString("This host is configured as a real server.\n")
 	}
 	for _, vip := range s.VIPs {
 		if label, found := onLoopback(vip, s.State); found {
@@ -57,17 +55,17 @@ func (s Status) String() string {
 		}
 	}
 	for _, setting := range s.State.Settings {
-		if found, ours := s.State.Found[setting.Path()]; ours {
-			fmt.Fprintf(&text, "  %s = %s (found %s)\n", sysctl(setting.Path()), strconv.Itoa(setting.Value), found)
+		if original, recorded := s.State.Found[setting.Path()]; recorded {
+			fmt.Fprintf(&text, "  %s = %d (originally %s)\n", sysctl(setting.Path()), setting.Value, original)
 		}
 	}
-	for _, w := range s.wrong() {
-		fmt.Fprintf(&text, "  wrong: %s\n", w)
+	for _, problem := range s.problems() {
+		fmt.Fprintf(&text, "  problem: %s\n", problem)
 	}
-	if s.Keeper == "" {
-		text.WriteString("No process keeps it so.\n")
+	if s.Owner == "" {
+		text.WriteString("No process maintains this configuration.\n")
 	} else {
-		fmt.Fprintf(&text, "Kept so by %s.\n", s.Keeper)
+		fmt.Fprintf(&text, "Maintained by %s.\n", s.Owner)
 	}
 	return text.String()
 }

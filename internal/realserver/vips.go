@@ -1,6 +1,6 @@
-// Package realserver keeps a host a real server for direct routing: the VIPs are
-// on lo, and the host does not answer ARP for them. What to do is decided here;
-// package kernel does it.
+// Package realserver configures a host as a real server for direct routing: the VIPs are on lo, and
+// the host does not answer ARP for them. Start with Reconciler. The functions in state.go decide
+// what to change, and package kernel applies it.
 package realserver
 
 import (
@@ -10,31 +10,30 @@ import (
 	"slices"
 )
 
-// ParseVIPs reads VIPs: at least one, each an ordinary unicast address, none
-// twice. They are returned in the given order.
+// ParseVIPs parses a non-empty list of distinct unicast addresses, and keeps their order.
 func ParseVIPs(texts []string) ([]netip.Addr, error) {
 	if len(texts) == 0 {
-		return nil, errors.New("name at least one VIP")
+		return nil, errors.New("at least one VIP is required")
 	}
 	vips := make([]netip.Addr, 0, len(texts))
 	for _, text := range texts {
 		vip, err := netip.ParseAddr(text)
 		if err != nil {
-			return nil, fmt.Errorf("VIP %q is no IP address", text)
+			return nil, fmt.Errorf("VIP %q is not an IP address", text)
 		}
-		if fault := faultOf(vip); fault != "" {
-			return nil, fmt.Errorf("VIP %s is %s", text, fault)
+		if kind := invalidKind(vip); kind != "" {
+			return nil, fmt.Errorf("VIP %s is %s", text, kind)
 		}
 		if slices.Contains(vips, vip) {
-			return nil, fmt.Errorf("VIP %s is named twice", vip)
+			return nil, fmt.Errorf("VIP %s is listed twice", vip)
 		}
 		vips = append(vips, vip)
 	}
 	return vips, nil
 }
 
-// faultOf says what keeps an address from being a VIP; nothing if it can be one.
-func faultOf(vip netip.Addr) string {
+// invalidKind describes an address that cannot be a VIP. It returns "" for a valid one.
+func invalidKind(vip netip.Addr) string {
 	switch {
 	case vip.Is4In6():
 		return "an IPv4-mapped address: write " + vip.Unmap().WithZone("").String()

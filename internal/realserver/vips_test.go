@@ -21,9 +21,9 @@ func TestParseVIPs(t *testing.T) {
 		"of both families": {texts: []string{"2001:DB8::1", "192.0.2.1"}, want: addrs("2001:db8::1", "192.0.2.1")},
 		"private":          {texts: []string{"fd00::1"}, want: addrs("fd00::1")},
 		"none":             {wantErr: "at least one"},
-		"empty":            {texts: []string{""}, wantErr: "no IP address"},
-		"a name":           {texts: []string{"www"}, wantErr: "no IP address"},
-		"a network":        {texts: []string{"192.0.2.1/32"}, wantErr: "no IP address"},
+		"empty":            {texts: []string{""}, wantErr: "not an IP address"},
+		"a name":           {texts: []string{"www"}, wantErr: "not an IP address"},
+		"a network":        {texts: []string{"192.0.2.1/32"}, wantErr: "not an IP address"},
 		"unspecified":      {texts: []string{"0.0.0.0"}, wantErr: "unspecified"},
 		"unspecified v6":   {texts: []string{"::"}, wantErr: "unspecified"},
 		"loopback":         {texts: []string{"127.1.2.3"}, wantErr: "loopback"},
@@ -67,10 +67,10 @@ func FuzzParseVIPs(f *testing.F) {
 		}
 		again, err := realserver.ParseVIPs([]string{vips[0].String()})
 		if err != nil || !slices.Equal(vips, again) {
-			t.Errorf("ParseVIPs(%q) = %v, and of that %v, %v", text, vips, again, err)
+			t.Errorf("ParseVIPs(%q) = %v, which parses as %v, %v", text, vips, again, err)
 		}
 		if !vips[0].IsGlobalUnicast() || vips[0].IsLoopback() || vips[0].Is4In6() {
-			t.Errorf("ParseVIPs(%q) takes %v", text, vips)
+			t.Errorf("ParseVIPs(%q) accepted %v", text, vips)
 		}
 	})
 }

@@ -1,6 +1,6 @@
-// Package agent is the command realserver agent: on a node of a cluster it makes
-// the pods that VirtualServers select real servers. The commands for hosts outside
-// a cluster know nothing of it.
+// Package agent implements the command "realserver agent", which turns the pods of one cluster node
+// into real servers. Start with run, which wires the parts together. The commands for hosts outside
+// a cluster do not depend on this package.
 package agent
 
 import (
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -18,32 +19,35 @@ import (
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
+	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
+	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 
-const usage = `realserver agent makes the pods of this node that VirtualServers select real
-servers. Pods on the directors' network get VIPs on lo, and sysctls that keep them from
-answering ARP for these. For other pods the node takes what directors send and hands it
-on. It runs as a DaemonSet. When it ends it leaves everything in place; the next one
-takes over.
+const usage = `realserver agent configures the pods of this node as real servers when a VirtualServer
+selects them. Pods on the directors' network get the VIPs on lo, and sysctls that
+suppress ARP for them. For other pods, the node receives the traffic from directors and
+forwards it. The agent runs as a DaemonSet. On exit it leaves its configuration in
+place for the next agent to adopt.
 
 Usage:
   realserver agent [flags]
 
-Exit status: 0 done; 1 failure; 2 misuse.
+Exit status: 0 success; 1 failure; 2 usage error.
 
 Flags:
 `
 
-// Run runs the command and returns its exit status. Args are those after the word
-// agent.
+// Run runs the command and returns its exit status. args are the arguments after "agent".
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	o, err := parse(args, os.Getenv)
 	switch {
@@ -54,15 +58,14 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "realserver agent: %v\n", err)
 		return 2
 	}
-	if err := serve(ctx, o, stderr); err != nil {
+	if err := run(ctx, o, stderr); err != nil {
 		fmt.Fprintf(stderr, "realserver agent: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
 		return 1
 	}
 	return 0
 }
 
-// serve runs the agent until ctx ends.
-func serve(ctx context.Context, o options, stderr io.Writer) error {
+func run(ctx context.Context, o options, stderr io.Writer) error {
 	log := logging.Start(stderr, o.logLevel)
 	lock, err := realserver.StateDir(o.stateDir).Lock(ctx)
 	if err != nil {
@@ -74,60 +77,69 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	defer func() { _ = runtime.Close() }()
-	changed := newNews()
-	agent := pods.New(pods.Options{
-		Runtime: runtime, OpenHost: pods.OpenKernel(o.sysctls), StateDir: o.stateDir, Changed: changed.tell, Log: log,
-	})
-	addresses := &nodeaddresses.Watcher{Changed: changed.tell, Log: log}
-	checks := health.NewScheduler(health.Options{Checkers: health.Standard(), OnChange: func(string) { changed.tell() }})
+	tunnels, err := kernel.NewTunnelEnd(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tunnels.Close() }()
+	replies, err := kernel.NewReplies(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = replies.Close() }()
+	api, err := ctrlmanager.Load(o.kubeconfig)
+	if err != nil {
+		return err
+	}
+	api.Config.QPS, api.Config.Burst = 20, 50
+
+	changed := wakeup.NewSignal()
+	agent := pods.New(pods.Options{Runtime: runtime, OpenHost: pods.OpenKernel(o.sysctls), StateDir: o.stateDir, Changed: changed.Notify, Log: log})
+	addresses := &nodeaddresses.Watcher{Changed: changed.Notify, Log: log}
+	checks := health.NewScheduler(health.Options{Checkers: health.Standard(), OnChange: func(string) { changed.Notify() }})
 	defer checks.Close()
-	its, err := openNode(o)
-	if err != nil {
-		return err
-	}
-	defer its.close()
-	given := connections{hop: its.hop, sysctls: o.sysctls}
-	given.export(metrics.Registry)
-	cluster, err := newCluster(o, parts{
-		agent: agent, hop: its.hop, tunnels: its.tunnels, replies: its.replies, connections: given, health: checks, own: addresses, changed: changed,
-	}, log)
-	if err != nil {
-		return err
-	}
+	hop := &lasthop.LastHop{Timeout: kernel.DefaultTimeout}
+	counters := connections{LastHop: hop, sysctls: o.sysctls}
+	counters.register(metrics.Registry)
+	c := &cluster{api: api, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed, forwarder: controller.Forwarder{
+		LastHop: hop, Tunnels: tunnels, Replies: replies, Connections: counters, Health: checks,
+		TracksReplies: func(pod netip.Addr) bool { return kernel.TracksReplies(o.sysctls, pod) },
+	}}
+	defer c.cleanUp(hop.Remove, tunnels.Restore, replies.Restore)
+	return c.runAll(ctx, addresses.Run, agent.Run, c.run, func(ctx context.Context) { watchTable(ctx, hop, changed, log) })
+}
+
+// runAll runs the loops and the HTTP endpoints until ctx ends or an endpoint fails.
+func (c *cluster) runAll(ctx context.Context, loops ...func(context.Context)) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { addresses.Run(ctx); return nil })
-	group.Go(func() error { agent.Run(ctx); return nil })
-	group.Go(func() error { restoreHop(ctx, its.hop, changed, log); return nil })
-	group.Go(func() error { cluster.run(ctx); return nil })
+	for _, loop := range loops {
+		group.Go(func() error { loop(ctx); return nil })
+	}
 	group.Go(func() error {
-		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
+		return listen.Serve(ctx, c.options.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
 	})
-	group.Go(func() error { return listen.Serve(ctx, o.health, listen.Health(cluster.alive, cluster.ready)) })
-	defer cluster.leave(its.hop.Remove, its.tunnels.Restore, its.replies.Restore)
+	group.Go(func() error { return listen.Serve(ctx, c.options.health, listen.Health(c.alive, c.ready)) })
 	return group.Wait()
 }
 
-// hopRetry is how soon the kernel is asked again for changes of the last hop's table.
-const hopRetry = 10 * time.Second
+const watchRetryInterval = 10 * time.Second
 
-// restoreHop has the last hop's table looked at when somebody deletes one of its name, as
-// `nft flush ruleset` does.
-func restoreHop(ctx context.Context, hop *lasthop.LastHop, changed *news, log *slog.Logger) {
+// watchTable triggers a reconcile when the last hop's nftables table is deleted, for example by
+// "nft flush ruleset".
+func watchTable(ctx context.Context, hop *lasthop.LastHop, changed wakeup.Signal, log *slog.Logger) {
 	for ctx.Err() == nil {
-		gone, err := hop.Watch(ctx)
+		deletions, err := hop.Watch(ctx)
+		changed.Notify() // The table may have been deleted before the watch started.
 		if err != nil {
-			log.Warn("Watching for changes of nftables", "error", err)
-		}
-		changed.tell() // It may have happened while nobody watched.
-		for err == nil {
-			if _, open := <-gone; !open {
-				break
+			log.Warn("Failed to watch nftables", "error", err)
+		} else {
+			for range deletions {
+				changed.Notify()
 			}
-			changed.tell()
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(hopRetry):
+		case <-time.After(watchRetryInterval):
 		}
 	}
 }

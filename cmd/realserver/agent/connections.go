@@ -10,26 +10,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// connections are those that the node gives to its pods.
+// connections implements controller.Connections.
 type connections struct {
-	hop     *lasthop.LastHop
+	*lasthop.LastHop
 	sysctls string
 }
 
-// Traffic implements controller.Connections.
-func (c connections) Traffic(ctx context.Context) (given, answered uint64, err error) {
-	return c.hop.Traffic(ctx)
-}
-
-// Tracked implements controller.Connections.
-func (c connections) Tracked() (entries, most int, err error) {
+// Tracked returns the size and the capacity of the conntrack table.
+func (c connections) Tracked() (entries, capacity int, err error) {
 	return kernel.TrackedConnections(c.sysctls)
 }
 
-// export registers metrics that ask the kernel whenever they are read. Where it does not
-// answer they have no number.
-func (c connections) export(registry prometheus.Registerer) {
-	number := func(value float64, err error) float64 {
+// register adds metrics that query the kernel on each scrape. They are NaN if the query fails.
+func (c connections) register(registry prometheus.Registerer) {
+	orNaN := func(value float64, err error) float64 {
 		if err != nil {
 			return math.NaN()
 		}
@@ -38,24 +32,24 @@ func (c connections) export(registry prometheus.Registerer) {
 	registry.MustRegister(
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "lvs_realserver_connections_total",
-			Help: "TCP connections that the node gave to its pods.",
+			Help: "TCP connections that the node forwarded to its pods.",
 		}, func() float64 {
-			given, _, err := c.Traffic(context.Background())
-			return number(float64(given), err)
+			forwarded, _, err := c.Traffic(context.Background())
+			return orNaN(float64(forwarded), err)
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lvs_realserver_tracked_connections",
-			Help: "Connections that the kernel of the node tracks.",
+			Help: "Entries in the node's conntrack table.",
 		}, func() float64 {
 			entries, _, err := c.Tracked()
-			return number(float64(entries), err)
+			return orNaN(float64(entries), err)
 		}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "lvs_realserver_tracked_connections_max",
-			Help: "Connections that the kernel of the node can track; it drops new ones above that.",
+			Help: "Capacity of the node's conntrack table. The kernel drops new connections when it is full.",
 		}, func() float64 {
-			_, most, err := c.Tracked()
-			return number(float64(most), err)
+			_, capacity, err := c.Tracked()
+			return orNaN(float64(capacity), err)
 		}),
 	)
 }

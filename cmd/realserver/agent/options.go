@@ -16,11 +16,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
 
-// defaultStateDir is beside a director's, and beside that of realserver run: a
-// node may have all of them.
+// defaultStateDir differs from those of the director and of "realserver run", because one node can
+// run all three.
 const defaultStateDir = kernel.DefaultStateDir + "/agent"
 
-// options are the flags of the agent.
 type options struct {
 	flags *pflag.FlagSet
 
@@ -30,12 +29,11 @@ type options struct {
 	metrics, health   string
 	sysctls, stateDir string
 	logLevel          slog.Level
-	// apiServer is where a pod is told that the API server is.
+	// apiServer is the value of KUBERNETES_SERVICE_HOST.
 	apiServer string
 }
 
-// parse reads the command line, without the word agent. The environment only
-// supplies what a pod is told that way: the API server's address.
+// parse parses the arguments after "agent".
 func parse(args []string, getenv func(string) string) (options, error) {
 	o := options{apiServer: getenv("KUBERNETES_SERVICE_HOST")}
 	hostname, _ := os.Hostname()
@@ -45,16 +43,16 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.Usage = func() {}
 	f.StringVar(&o.node, "node-name", strings.ToLower(hostname), "name of the Node that this agent runs on")
 	f.StringVar(&pod, "pod", "",
-		"this agent's pod, as `NAMESPACE/NAME`: when its DaemonSet selects the node no more, it gives the node back at its end")
+		"this agent's pod as `NAMESPACE/NAME`; if set, the agent cleans up on exit when its DaemonSet no longer selects the node")
 	f.StringVar(&o.criSocket, "cri-socket", "",
-		"socket of the container runtime (default: the first that accepts a connection of "+strings.Join(podnetns.DefaultSockets(), ", ")+")")
+		"socket of the container runtime (default: the first of "+strings.Join(podnetns.DefaultSockets(), ", ")+" that accepts a connection)")
 	f.StringVar(&o.netns, "netns-dir", "",
-		"folder of the pods' network namespaces, if the container runtime keeps them elsewhere than in "+podnetns.DefaultNetNS)
+		"directory of the pods' network namespaces, if the container runtime does not use "+podnetns.DefaultNetNS)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
-	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7960", "address and port to serve /metrics on; 0 serves none")
-	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port to serve /healthz and /readyz on; 0 serves none")
-	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "where the node's /proc/sys/net is mounted")
-	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory for what was found before; it must outlive the process and go with a reboot")
+	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7960", "address and port for /metrics; 0 disables it")
+	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port for /healthz and /readyz; 0 disables them")
+	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "mount point of the node's /proc/sys/net")
+	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {
@@ -64,7 +62,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 		return o, fmt.Errorf("unknown argument %q; see --help", rest[0])
 	}
 	if err := o.logLevel.UnmarshalText([]byte(level)); err != nil {
-		return o, fmt.Errorf("--log-level %q is none of debug, info, warn, error", level)
+		return o, fmt.Errorf("--log-level %q must be debug, info, warn or error", level)
 	}
 	var err error
 	if o.pod, err = parsePod(pod); err != nil {
@@ -75,14 +73,14 @@ func parse(args []string, getenv func(string) string) (options, error) {
 
 func (o *options) validate() error {
 	if errs := validation.IsDNS1123Subdomain(o.node); len(errs) > 0 {
-		return fmt.Errorf("--node-name %q is no name of a Node: %s", o.node, strings.Join(errs, "; "))
+		return fmt.Errorf("--node-name %q is not a valid node name: %s", o.node, strings.Join(errs, "; "))
 	}
 	for _, path := range []struct{ flag, value string }{
 		{"proc-sys-net", o.sysctls}, {"state-dir", o.stateDir}, {"cri-socket", o.criSocket}, {"netns-dir", o.netns},
 	} {
 		optional := path.flag == "cri-socket" || path.flag == "netns-dir"
 		if !filepath.IsAbs(path.value) && (!optional || path.value != "") {
-			return fmt.Errorf("--%s %q is no absolute path", path.flag, path.value)
+			return fmt.Errorf("--%s %q must be an absolute path", path.flag, path.value)
 		}
 	}
 	for _, at := range []struct{ flag, value string }{{"metrics-bind-address", o.metrics}, {"health-bind-address", o.health}} {
@@ -93,7 +91,7 @@ func (o *options) validate() error {
 	return nil
 }
 
-// sockets are the paths where the agent looks for the container runtime.
+// sockets returns the candidate sockets of the container runtime.
 func (o *options) sockets() []string {
 	if o.criSocket != "" {
 		return []string{o.criSocket}

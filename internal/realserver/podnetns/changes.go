@@ -6,44 +6,42 @@ import (
 	"time"
 
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// A watch that ended is begun again after these times.
+// Bounds of the backoff after a watch has ended.
 const (
-	firstWatchPause   = 500 * time.Millisecond
-	longestWatchPause = time.Minute
+	minWatchBackoff = 500 * time.Millisecond
+	maxWatchBackoff = time.Minute
 )
 
-// Changes sends a value when sandboxes may have changed; several changes may make
-// one value. Not all runtimes tell of changes, and none tells of those while it
-// was not watched, so list now and then as well. The channel is closed when ctx
+// Changes signals that sandboxes may have changed, and coalesces events. Callers must also poll,
+// because some runtimes send no events and none replays missed ones. The channel is closed when ctx
 // ends.
 func (c *Client) Changes(ctx context.Context) <-chan struct{} {
-	out := make(chan struct{}, 1)
+	out := wakeup.NewSignal()
 	go func() {
 		defer close(out)
-		pause := firstWatchPause
+		backoff := minWatchBackoff
 		for {
-			if told := c.follow(ctx, out); told {
-				pause = firstWatchPause
+			if c.watch(ctx, out) {
+				backoff = minWatchBackoff
 			}
-			timer := time.NewTimer(pause)
-			pause = min(2*pause, longestWatchPause)
 			select {
 			case <-ctx.Done():
-				timer.Stop()
 				return
-			case <-timer.C:
+			case <-time.After(backoff):
+				backoff = min(2*backoff, maxWatchBackoff)
 			}
 		}
 	}()
 	return out
 }
 
-// follow reports until the stream ends, and says whether it told of anything.
-// Why it ended makes no difference: CRI-O without pod events ends it without an
-// error.
-func (c *Client) follow(ctx context.Context, out chan<- struct{}) (told bool) {
+// watch forwards events until the stream ends, and reports whether it received any. It ignores why
+// the stream ended, because CRI-O without pod events ends it without an error.
+func (c *Client) watch(ctx context.Context, out wakeup.Signal) (received bool) {
 	if !c.hasEvents(ctx) {
 		return false
 	}
@@ -53,24 +51,19 @@ func (c *Client) follow(ctx context.Context, out chan<- struct{}) (told bool) {
 	}
 	for {
 		_, err := stream.Recv()
-		if err != nil && !told {
+		if err != nil && !received {
 			return false
 		}
-		// The end of a stream is worth a look too.
-		select {
-		case out <- struct{}{}:
-		default:
-		}
+		out.Notify() // The end of a working stream can hide a change too.
 		if err != nil {
 			return true
 		}
-		told = true
+		received = true
 	}
 }
 
-// hasEvents says whether the runtime may be asked for events. containerd before
-// 2.0 has one queue for all who ask (containerd issue 7318), so that asking takes
-// events from the kubelet.
+// hasEvents reports whether it is safe to watch events. Before 2.0, containerd has one queue for
+// all clients (containerd issue 7318), so a watch would take events from the kubelet.
 func (c *Client) hasEvents(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
 
-// server is a container runtime that answers what it is told to.
+// server is a fake container runtime.
 type server struct {
 	cri.UnimplementedRuntimeServiceServer
 	socket string
@@ -27,19 +27,19 @@ type server struct {
 	name      string
 	version   string
 	sandboxes []*cri.PodSandboxStatusResponse
-	asked     map[string]int
-	hanging   map[string]bool                  // sandboxes that are not answered for
+	queries   map[string]int
+	hanging   map[string]bool                  // sandboxes whose status call hangs
 	events    chan *cri.ContainerEventResponse // nil ends the stream
 	watched   chan struct{}
 	noEvents  bool
 }
 
-// serve starts a runtime.
-func serve(t *testing.T) *server {
+// startServer starts a fake runtime.
+func startServer(t *testing.T) *server {
 	t.Helper()
 	s := &server{
 		socket: filepath.Join(t.TempDir(), "cri.sock"), name: "containerd", version: "v2.1.4",
-		asked: map[string]int{}, hanging: map[string]bool{},
+		queries: map[string]int{}, hanging: map[string]bool{},
 		events: make(chan *cri.ContainerEventResponse), watched: make(chan struct{}, 100),
 	}
 	s.listen(t)
@@ -55,7 +55,7 @@ func (s *server) listen(t *testing.T) {
 	}
 	s.grpc = grpc.NewServer()
 	cri.RegisterRuntimeServiceServer(s.grpc, s)
-	go func(served *grpc.Server) { _ = served.Serve(listener) }(s.grpc)
+	go func(grpcServer *grpc.Server) { _ = grpcServer.Serve(listener) }(s.grpc)
 }
 
 func (s *server) client(t *testing.T, change ...func(*podnetns.Options)) *podnetns.Client {
@@ -87,18 +87,18 @@ func (s *server) Version(context.Context, *cri.VersionRequest) (*cri.VersionResp
 func (s *server) ListPodSandbox(context.Context, *cri.ListPodSandboxRequest) (*cri.ListPodSandboxResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	answer := &cri.ListPodSandboxResponse{}
+	response := &cri.ListPodSandboxResponse{}
 	for _, each := range s.sandboxes {
-		answer.Items = append(answer.Items, &cri.PodSandbox{
+		response.Items = append(response.Items, &cri.PodSandbox{
 			Id: each.Status.Id, Metadata: each.Status.Metadata, State: each.Status.State, CreatedAt: each.Status.CreatedAt,
 		})
 	}
-	return answer, nil
+	return response, nil
 }
 
 func (s *server) PodSandboxStatus(ctx context.Context, r *cri.PodSandboxStatusRequest) (*cri.PodSandboxStatusResponse, error) {
 	s.mu.Lock()
-	s.asked[r.PodSandboxId]++
+	s.queries[r.PodSandboxId]++
 	hanging := s.hanging[r.PodSandboxId]
 	var found *cri.PodSandboxStatusResponse
 	for _, each := range s.sandboxes {
@@ -126,7 +126,7 @@ func (s *server) GetContainerEvents(_ *cri.GetEventsRequest, stream grpc.ServerS
 	none := s.noEvents
 	s.mu.Unlock()
 	if none {
-		return nil // as CRI-O does where pod events are off
+		return nil // CRI-O does this when pod events are disabled.
 	}
 	for {
 		select {
@@ -143,7 +143,7 @@ func (s *server) GetContainerEvents(_ *cri.GetEventsRequest, stream grpc.ServerS
 	}
 }
 
-// sandbox is one that is ready, of a pod, made at a second.
+// sandbox returns the status of a ready sandbox. created is in Unix seconds.
 func sandbox(id, uid string, created int64, info string, ips ...string) *cri.PodSandboxStatusResponse {
 	network := &cri.PodSandboxNetworkStatus{}
 	for i, ip := range ips {
@@ -163,12 +163,12 @@ func sandbox(id, uid string, created int64, info string, ips ...string) *cri.Pod
 	}
 }
 
-func inHost(s *cri.PodSandboxStatusResponse) *cri.PodSandboxStatusResponse {
+func withHostNetwork(s *cri.PodSandboxStatusResponse) *cri.PodSandboxStatusResponse {
 	s.Status.Linux.Namespaces.Options.Network = cri.NamespaceMode_NODE
 	return s
 }
 
-// containerd is an info as containerd 2 gives it, shortened.
+// containerd returns abridged sandbox info in the format of containerd 2.
 func containerd(netns string) string {
 	return fmt.Sprintf(`{"pid":1914,"processStatus":"running","netNamespaceClosed":false,"image":"registry.k8s.io/pause:3.10",
 "snapshotKey":"8f0c","snapshotter":"overlayfs","runtimeHandler":"","runtimeType":"io.containerd.runc.v2",
@@ -183,7 +183,7 @@ func containerd(netns string) string {
 "cniResult":{"Interfaces":{"eth0":{"IPConfigs":[{"IP":"10.0.1.7","Gateway":"10.0.1.1"}]}}},"metadata":{"ID":"8f0c"}}`, netns)
 }
 
-// crio is an info as CRI-O gives it, shortened.
+// crio returns abridged sandbox info in the format of CRI-O.
 func crio(netns string) string {
 	return fmt.Sprintf(`{"image":"registry.k8s.io/pause:3.10","pid":2211,
 "runtimeSpec":{"ociVersion":"1.0.2-dev","process":{"user":{"uid":0,"gid":0},"args":["/pause"],"cwd":"/"},
@@ -193,7 +193,7 @@ func crio(netns string) string {
 {"type":"ipc","path":"/var/run/ipcns/6c1f"},{"type":"uts","path":"/var/run/utsns/6c1f"},{"type":"mount"}]}}}`, netns)
 }
 
-// ofHost is the info of a sandbox without a network namespace.
-const ofHost = `{"pid":77,"runtimeSpec":{"linux":{"namespaces":[{"type":"ipc"},{"type":"mount"}]}}}`
+// hostNetworkInfo is the info of a sandbox without a network namespace.
+const hostNetworkInfo = `{"pid":77,"runtimeSpec":{"linux":{"namespaces":[{"type":"ipc"},{"type":"mount"}]}}}`
 
-func everyone(string, string) bool { return true }
+func selectAll(string, string) bool { return true }

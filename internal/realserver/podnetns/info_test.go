@@ -6,14 +6,14 @@ import (
 	"testing"
 )
 
-func TestOnlyPathsOfNetworkNamespacesAreTaken(t *testing.T) {
+func TestParsePathAcceptsOnlyNamespaceDirectories(t *testing.T) {
 	tests := map[string]string{
 		"/run/netns/cni-1":                       "/run/netns/cni-1",
 		"/srv/ns/netns/cni-1":                    "/srv/ns/netns/cni-1",
 		"/srv/ns/cni-1":                          "",
 		"/srv/ns/netns/../cni-1":                 "",
 		"/var/run/netns/cni-1":                   "/run/netns/cni-1",
-		"/proc/17/ns/net":                        "/proc/17/ns/net",
+		"/proc/17/ns/net":                        "",
 		"":                                       "",
 		"run/netns/x":                            "",
 		"/run/netns":                             "",
@@ -37,25 +37,25 @@ func TestOnlyPathsOfNetworkNamespacesAreTaken(t *testing.T) {
 		n, err := parsePath(text, DefaultNetNS, "/srv/ns/netns")
 		switch {
 		case want == "" && err == nil:
-			t.Errorf("%q was taken as %s", text, n)
-		case want != "" && (err != nil || n.String() != want):
-			t.Errorf("%q is %s, %v; want %s", text, n, err, want)
+			t.Errorf("parsePath(%q) = %s, want an error", text, n)
+		case want != "" && (err != nil || n != want):
+			t.Errorf("parsePath(%q) = %s, %v; want %s", text, n, err, want)
 		}
 	}
 }
 
-func TestASandboxWithTwoNetworkNamespacesIsRefused(t *testing.T) {
+func TestTwoNetworkNamespacesAreRejected(t *testing.T) {
 	const two = `{"runtimeSpec":{"linux":{"namespaces":[{"type":"network","path":"/run/netns/a"},{"type":"network","path":"/run/netns/b"}]}}}`
 	i, err := decodeInfo(two)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, own, err := i.netns(DefaultNetNS); err == nil {
-		t.Errorf("it is %s, %v", n, own)
+	if n, err := i.netns(DefaultNetNS); err == nil {
+		t.Errorf("netns() = %s, want an error", n)
 	}
 }
 
-// What is decoded is a place for network namespaces, or none, whatever the text.
+// For any input, the result is empty or a file in the namespace directory.
 func FuzzDecodeInfo(f *testing.F) {
 	f.Add(`{"runtimeSpec":{"linux":{"namespaces":[{"type":"network","path":"/var/run/netns/cni-1"}]}}}`)
 	f.Add(`{"runtimeSpec":{"linux":{"namespaces":[{"type":"pid"},{"type":"network","path":"/proc/17/ns/net"}]}}}`)
@@ -67,16 +67,9 @@ func FuzzDecodeInfo(f *testing.F) {
 		if err != nil {
 			return
 		}
-		n, own, err := i.netns(DefaultNetNS)
-		if err != nil || !own {
-			if n != (netns{}) || err != nil && own {
-				t.Fatalf("it is %v, %v with %v", n, own, err)
-			}
-			return
-		}
-		p := n.String()
-		if path.Clean(p) != p || path.Dir(p) != "/run/netns" && (!strings.HasPrefix(p, "/proc/") || !strings.HasSuffix(p, "/ns/net")) {
-			t.Fatalf("%q is a namespace", p)
+		p, err := i.netns(DefaultNetNS)
+		if p != "" && (err != nil || path.Clean(p) != p || path.Dir(p) != "/run/netns") {
+			t.Fatalf("netns() = %q, %v", p, err)
 		}
 	})
 }

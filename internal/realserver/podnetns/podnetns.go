@@ -1,11 +1,9 @@
-// Package podnetns finds the network namespaces of a node's pods by asking the
-// container runtime, containerd or CRI-O, over the CRI. It asks and changes
-// nothing.
+// Package podnetns finds the network namespaces of a node's pods through the CRI of containerd or
+// CRI-O. All its calls are read-only. Start with Client.Sandboxes.
 package podnetns
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -19,140 +17,105 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// Sandbox is what a container runtime makes for a pod: its network namespace
-// among other things. A pod can have several, one after another.
+// Sandbox is the runtime's environment for a pod, including its network namespace. A pod can have
+// several in succession.
 type Sandbox struct {
-	// ID is the runtime's name of it; it is fit to be a file's name.
+	// ID is safe to use as a file name.
 	ID string
-	// PodUID, Namespace and Name are those of the pod.
+	// PodUID, Namespace and Name identify the pod.
 	PodUID, Namespace, Name string
 	// Attempt counts the pod's sandboxes.
 	Attempt uint32
 	Created time.Time
-	// Ready says that the pod runs in it. One that is not is being taken down.
+	// Ready is false while the sandbox is being torn down.
 	Ready bool
 
-	// What follows is known of a sandbox that is ready and was asked for.
+	// The remaining fields are set only for ready sandboxes that the caller selected.
 
-	// HostNetwork says that it has the node's network and no namespace of its own.
+	// HostNetwork is set if the sandbox uses the node's network namespace.
 	HostNetwork bool
-	// NetNS is the path of its network namespace; empty with HostNetwork.
+	// NetNS is the path of the network namespace. It is empty with HostNetwork.
 	NetNS string
-	// OwnStack says that the pod has a network stack of its own, as with Kata
-	// Containers and gVisor. What changes in NetNS never reaches the pod.
+	// OwnStack is set if the pod has its own network stack, as with Kata Containers and gVisor.
+	// Changes in NetNS do not reach such a pod.
 	OwnStack bool
-	// Addresses are the pod's, the first one first; some runtimes say none with
-	// HostNetwork.
+	// Addresses are the pod's addresses, primary first. Some runtimes omit them with HostNetwork.
 	Addresses []netip.Addr
-	// Err says why none of this is known although it was asked for.
+	// Err explains why these details could not be read.
 	Err error
 }
 
-// Options say whom to ask.
+// Options configures a Client.
 type Options struct {
 	// Sockets are the paths where the runtime may listen, in order of preference. None
 	// has to exist yet.
 	Sockets []string
-	// NetNS is a folder besides DefaultNetNS where the runtime keeps network
-	// namespaces; empty if there is none. This process sees both where the host has
-	// them, with what the host mounts there later on.
+	// NetNS is an optional directory of network namespaces besides DefaultNetNS. Both must be
+	// mounted at their host paths, with mount propagation from the host.
 	NetNS string
-	// Proc is where the host's /proc is mounted. If it is empty a namespace that
-	// has its only name there is refused: /proc of this process's own PID
-	// namespace says something else.
-	Proc string
-	// Timeout is how long the runtime may take for one call; 0 is DefaultTimeout.
+	// Timeout bounds each call. 0 means DefaultTimeout.
 	Timeout time.Duration
 }
 
-// DefaultNetNS is where runtimes keep network namespaces unless they are told
-// otherwise, and DefaultTimeout the default of Options.
+// DefaultNetNS is where runtimes keep network namespaces by default. DefaultTimeout is the default
+// of Options.Timeout.
 const (
 	DefaultNetNS   = "/run/netns"
 	DefaultTimeout = 5 * time.Second
 )
 
-// Client asks one container runtime. It connects when it is asked, and again
-// when the connection broke. Its methods may be called concurrently.
+// Client queries one container runtime. It connects on first use and reconnects as needed. It is
+// safe for concurrent use.
 type Client struct {
 	opts    Options
+	dirs    []string // where network namespaces may be
 	socket  *socketDialer
 	conn    *grpc.ClientConn
 	runtime cri.RuntimeServiceClient
 
 	mu    sync.Mutex
-	known map[string]detail // by sandbox
+	cache map[string]detail // by sandbox ID
 }
 
-// The bounds of an answer's size, which are the kubelet's, and of the time
-// between two tries to connect.
 const (
-	largestAnswer = 16 << 20
-	connectPause  = 3 * time.Second
+	maxMessageSize    = 16 << 20 // as in the kubelet
+	maxConnectBackoff = 3 * time.Second
 )
 
-// New makes a client. It does not connect yet.
+// New returns a Client without connecting.
 func New(opts Options) (*Client, error) {
 	if len(opts.Sockets) == 0 || slices.ContainsFunc(opts.Sockets, func(path string) bool { return !filepath.IsAbs(path) }) {
 		return nil, fmt.Errorf("the container runtime's sockets %q must be absolute paths", opts.Sockets)
 	}
 	socket := &socketDialer{candidates: opts.Sockets}
+	dirs := []string{DefaultNetNS}
 	if opts.NetNS != "" {
-		opts.NetNS = inRun(filepath.Clean(opts.NetNS))
+		dirs = append(dirs, inRun(filepath.Clean(opts.NetNS)))
 	}
-	if opts.Timeout <= 0 {
-		opts.Timeout = DefaultTimeout
-	}
-	pace := backoff.DefaultConfig
-	pace.BaseDelay, pace.MaxDelay = connectPause/10, connectPause
+	opts.Timeout = cmp.Or(opts.Timeout, DefaultTimeout)
+	retries := backoff.DefaultConfig
+	retries.BaseDelay, retries.MaxDelay = maxConnectBackoff/10, maxConnectBackoff
 	conn, err := grpc.NewClient("passthrough:///localhost",
 		grpc.WithContextDialer(socket.dial),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pace, MinConnectTimeout: opts.Timeout}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(largestAnswer)))
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: retries, MinConnectTimeout: opts.Timeout}),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageSize)))
 	if err != nil {
-		return nil, fmt.Errorf("preparing to ask the container runtime at %s: %w", socket, err)
+		return nil, fmt.Errorf("creating a client for the container runtime at %s: %w", socket, err)
 	}
-	return &Client{
-		opts: opts, socket: socket, conn: conn, runtime: cri.NewRuntimeServiceClient(conn), known: map[string]detail{},
-	}, nil
+	return &Client{opts: opts, dirs: dirs, socket: socket, conn: conn, runtime: cri.NewRuntimeServiceClient(conn), cache: map[string]detail{}}, nil
 }
 
-// Close ends the connection. Calls that wait for an answer fail.
-func (c *Client) Close() error {
-	if err := c.conn.Close(); err != nil {
-		return fmt.Errorf("leaving the container runtime at %s: %w", c.socket, err)
-	}
-	return nil
-}
+// Close closes the connection. Pending calls fail.
+func (c *Client) Close() error { return c.conn.Close() }
 
-// folders are where network namespaces are.
-func (c *Client) folders() []string {
-	if c.opts.NetNS == "" {
-		return []string{DefaultNetNS}
-	}
-	return []string{DefaultNetNS, c.opts.NetNS}
-}
-
-// path is where this process finds a namespace.
-func (c *Client) path(n netns) (string, error) {
-	if n.file != "" {
-		return n.file, nil
-	}
-	if c.opts.Proc == "" {
-		return "", errors.New("its network namespace has a name in the host's /proc only, which is not there")
-	}
-	return filepath.Join(c.opts.Proc, n.pid, "ns/net"), nil
-}
-
-// order puts the sandboxes of a pod side by side, the newest first.
+// order groups sandboxes by pod, newest first.
 func order(a, b Sandbox) int {
 	return cmp.Or(cmp.Compare(a.PodUID, b.PodUID), b.Created.Compare(a.Created),
 		cmp.Compare(b.Attempt, a.Attempt), cmp.Compare(a.ID, b.ID))
 }
 
-// Newest returns of each pod the newest of its sandboxes that are ready, by
-// the pod's UID.
+// Newest returns the newest ready sandbox of each pod, by pod UID.
 func Newest(sandboxes []Sandbox) map[string]Sandbox {
 	newest := map[string]Sandbox{}
 	for _, s := range slices.SortedFunc(slices.Values(sandboxes), order) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -14,68 +15,64 @@ import (
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 )
 
-// detail is what a client remembers of a sandbox. What it says does not change
-// as long as the sandbox is there; what could not be known is asked again.
+// detail is the cached status of a sandbox, which does not change during its lifetime. A failed
+// query is retried.
 type detail struct {
 	hostNetwork bool
 	ownStack    bool
 	netns       string
 	addresses   []netip.Addr
 
-	err   error
-	again time.Time     // not before
-	pause time.Duration // before the try after that
+	err     error
+	retryAt time.Time
+	backoff time.Duration
 }
 
 const (
-	// together is how many sandboxes are asked for at once, and patience how many
-	// times the time for one call all of a list may take: the others have to wait
-	// for the next list.
-	together, patience = 4, 4
-	// A sandbox that could not be asked for is asked for again after these times:
-	// one that makes the runtime hang must not hold up all others each time.
-	firstPause   = time.Second
-	longestPause = 30 * time.Second
+	maxConcurrentQueries = 4
+	// queryBudget times Options.Timeout bounds the queries of one list. The rest wait for the next list.
+	queryBudget = 4
+	// Bounds of the backoff after a failed query. A sandbox that makes the runtime hang must not
+	// delay every list.
+	minBackoff = time.Second
+	maxBackoff = 30 * time.Second
 )
 
-// Sandboxes lists all sandboxes of pods, those of one pod together and the
-// newest first. Of those that are ready and wanted it says all there is to know;
-// what keeps it from one sandbox is that one's Err. An error means that the
-// runtime did not answer, and nothing is known. The wanted function is called
-// before Sandboxes returns, and not concurrently.
-func (c *Client) Sandboxes(ctx context.Context, wanted func(podUID, sandbox string) bool) ([]Sandbox, error) {
+// Sandboxes lists all sandboxes, grouped by pod and newest first. It adds details to the ready ones
+// that selected accepts, and reports a failure to do so in Sandbox.Err. An error means that the
+// runtime is unavailable. selected is called sequentially before Sandboxes returns.
+func (c *Client) Sandboxes(ctx context.Context, selected func(podUID, sandbox string) bool) ([]Sandbox, error) {
 	listed, err := c.list(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("listing the pod sandboxes of the container runtime at %s: %w", c.socket, err)
 	}
-	c.forget(listed)
+	c.evict(listed)
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.SetLimit(together)
-	until := time.Now().Add(patience * c.opts.Timeout)
+	group.SetLimit(maxConcurrentQueries)
+	deadline := time.Now().Add(queryBudget * c.opts.Timeout)
 	for i := range listed {
 		s := &listed[i]
-		if !s.Ready || !wanted(s.PodUID, s.ID) {
+		if !s.Ready || !selected(s.PodUID, s.ID) {
 			continue
 		}
-		group.Go(func() error { return c.complete(groupCtx, s, until) })
+		group.Go(func() error { return c.addDetails(groupCtx, s, deadline) })
 	}
 	if err := group.Wait(); err != nil {
-		return nil, fmt.Errorf("asking the container runtime at %s for a pod sandbox: %w", c.socket, err)
+		return nil, fmt.Errorf("querying a pod sandbox of the container runtime at %s: %w", c.socket, err)
 	}
 	return listed, nil
 }
 
-// list asks for all sandboxes, with what a list says. Those that have no name
-// that can be worked with, or no pod, are left out.
+// list returns the sandboxes without details. It skips those with an unsafe ID or without a pod.
 func (c *Client) list(ctx context.Context) ([]Sandbox, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
-	answer, err := c.runtime.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{})
+	response, err := c.runtime.ListPodSandbox(ctx, &cri.ListPodSandboxRequest{})
 	if err != nil {
 		return nil, err
 	}
 	var listed []Sandbox
-	for _, item := range answer.GetItems() {
+	for _, item := range response.GetItems() {
 		meta := item.GetMetadata()
 		if !isFileName(item.GetId()) || meta.GetUid() == "" {
 			continue
@@ -90,46 +87,41 @@ func (c *Client) list(ctx context.Context) ([]Sandbox, error) {
 	return listed, nil
 }
 
-// forget drops what is remembered of sandboxes that are gone.
-func (c *Client) forget(listed []Sandbox) {
-	there := make(map[string]bool, len(listed))
+// evict drops deleted sandboxes from the cache.
+func (c *Client) evict(listed []Sandbox) {
+	exists := make(map[string]bool, len(listed))
 	for _, s := range listed {
-		there[s.ID] = true
+		exists[s.ID] = true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id := range c.known {
-		if !there[id] {
-			delete(c.known, id)
-		}
-	}
+	maps.DeleteFunc(c.cache, func(id string, _ detail) bool { return !exists[id] })
 }
 
-// complete fills in what is remembered or what the runtime says. An error is
-// that of ctx.
-func (c *Client) complete(ctx context.Context, s *Sandbox, until time.Time) error {
+// addDetails completes s from the cache or the runtime. It fails only if ctx has ended.
+func (c *Client) addDetails(ctx context.Context, s *Sandbox, deadline time.Time) error {
 	c.mu.Lock()
-	d, known := c.known[s.ID]
+	d, cached := c.cache[s.ID]
 	c.mu.Unlock()
-	if !known || d.err != nil && !time.Now().Before(d.again) {
-		if time.Now().After(until) {
-			s.Err = fmt.Errorf("the container runtime at %s is too slow to be asked for sandbox %s", c.socket, s.ID)
+	if !cached || d.err != nil && !time.Now().Before(d.retryAt) {
+		if time.Now().After(deadline) {
+			s.Err = fmt.Errorf("the container runtime at %s is too slow; sandbox %s was not queried", c.socket, s.ID)
 			return nil
 		}
-		pause := min(max(2*d.pause, firstPause), longestPause)
-		d = c.ask(ctx, *s)
+		backoff := min(max(2*d.backoff, minBackoff), maxBackoff)
+		d = c.query(ctx, *s)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if errors.Is(d.err, errGone) {
+		if errors.Is(d.err, errTornDown) {
 			s.Ready = false
 			return nil
 		}
 		if d.err != nil {
-			d.pause, d.again = pause, time.Now().Add(pause)
+			d.backoff, d.retryAt = backoff, time.Now().Add(backoff)
 		}
 		c.mu.Lock()
-		c.known[s.ID] = d
+		c.cache[s.ID] = d
 		c.mu.Unlock()
 	}
 	s.HostNetwork, s.OwnStack, s.NetNS = d.hostNetwork, d.ownStack, d.netns
@@ -137,61 +129,56 @@ func (c *Client) complete(ctx context.Context, s *Sandbox, until time.Time) erro
 	return nil
 }
 
-// errGone says that a sandbox was taken down since it was listed.
-var errGone = errors.New("the sandbox is gone")
+// errTornDown means that a sandbox was torn down after it was listed.
+var errTornDown = errors.New("the sandbox was torn down")
 
-func (c *Client) ask(ctx context.Context, s Sandbox) detail {
+func (c *Client) query(ctx context.Context, s Sandbox) detail {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.Timeout)
 	defer cancel()
-	answer, err := c.runtime.PodSandboxStatus(ctx, &cri.PodSandboxStatusRequest{PodSandboxId: s.ID, Verbose: true})
+	response, err := c.runtime.PodSandboxStatus(ctx, &cri.PodSandboxStatusRequest{PodSandboxId: s.ID, Verbose: true})
 	if status.Code(err) == codes.NotFound {
-		return detail{err: errGone}
+		return detail{err: errTornDown}
 	}
 	if err != nil {
-		return detail{err: fmt.Errorf("asking the container runtime at %s for sandbox %s: %w", c.socket, s.ID, err)}
+		return detail{err: fmt.Errorf("querying the container runtime at %s for sandbox %s: %w", c.socket, s.ID, err)}
 	}
-	d, err := c.read(s, answer)
+	d, err := c.parseStatus(s, response)
 	if err != nil {
 		return detail{err: fmt.Errorf("sandbox %s of the container runtime at %s: %w", s.ID, c.socket, err)}
 	}
 	return d
 }
 
-// read takes an answer apart. Where the runtime contradicts itself about whose
-// namespace it is the sandbox is refused.
-func (c *Client) read(s Sandbox, answer *cri.PodSandboxStatusResponse) (detail, error) {
-	if answer.GetStatus().GetState() != cri.PodSandboxState_SANDBOX_READY {
-		return detail{}, errGone
+// parseStatus rejects a sandbox whose status names a different pod than the list did.
+func (c *Client) parseStatus(s Sandbox, response *cri.PodSandboxStatusResponse) (detail, error) {
+	if response.GetStatus().GetState() != cri.PodSandboxState_SANDBOX_READY {
+		return detail{}, errTornDown
 	}
-	if uid := answer.GetStatus().GetMetadata().GetUid(); uid != s.PodUID {
-		return detail{}, fmt.Errorf("it is listed as of pod %s and says that it is of %s", s.PodUID, uid)
+	if uid := response.GetStatus().GetMetadata().GetUid(); uid != s.PodUID {
+		return detail{}, fmt.Errorf("the list names pod %s, but the status names pod %s", s.PodUID, uid)
 	}
-	addresses, err := addressesOf(answer.GetStatus().GetNetwork())
+	addresses, err := addressesOf(response.GetStatus().GetNetwork())
 	if err != nil {
 		return detail{}, err
 	}
-	if answer.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() == cri.NamespaceMode_NODE {
+	if response.GetStatus().GetLinux().GetNamespaces().GetOptions().GetNetwork() == cri.NamespaceMode_NODE {
 		return detail{hostNetwork: true, addresses: addresses}, nil
 	}
-	about, err := decodeInfo(answer.GetInfo()[infoKey])
+	sandboxInfo, err := decodeInfo(response.GetInfo()["info"])
 	if err != nil {
 		return detail{}, err
 	}
-	n, own, err := about.netns(c.folders()...)
+	path, err := sandboxInfo.netns(c.dirs...)
 	if err != nil {
 		return detail{}, err
 	}
-	if !own {
+	if path == "" {
 		return detail{hostNetwork: true, addresses: addresses}, nil
-	}
-	path, err := c.path(n)
-	if err != nil {
-		return detail{}, err
 	}
 	if len(addresses) == 0 {
-		return detail{}, errors.New("it has no address yet")
+		return detail{}, errors.New("the sandbox has no address yet")
 	}
-	ownStack := hasOwnStack(about.RuntimeType, answer.GetStatus().GetRuntimeHandler())
+	ownStack := hasOwnStack(sandboxInfo.RuntimeType, response.GetStatus().GetRuntimeHandler())
 	return detail{ownStack: ownStack, netns: path, addresses: addresses}, nil
 }
 
@@ -208,7 +195,7 @@ func addressesOf(network *cri.PodSandboxNetworkStatus) ([]netip.Addr, error) {
 		}
 		addr, err := netip.ParseAddr(text)
 		if err != nil {
-			return nil, fmt.Errorf("its address %q is none", text)
+			return nil, fmt.Errorf("invalid address %q", text)
 		}
 		addresses = append(addresses, addr.Unmap().WithZone(""))
 	}

@@ -16,8 +16,8 @@ const (
 	CRIOSocket       = "/run/crio/crio.sock"
 )
 
-// DefaultSockets lists the sockets to try when none is configured. K3s comes first:
-// its nodes may also run Docker's containerd, which knows no pods.
+// DefaultSockets lists the sockets to try when none is configured. K3s comes first, because its
+// nodes may also run Docker's containerd, which has no pods.
 func DefaultSockets() []string { return []string{K3sSocket, ContainerdSocket, CRIOSocket} }
 
 // socketDialer connects to the first candidate that accepts, and from then on only to

@@ -16,41 +16,41 @@ func withSockets(paths ...string) func(*podnetns.Options) {
 	return func(o *podnetns.Options) { o.Sockets = paths }
 }
 
-func TestTheFirstSocketThatAcceptsIsKept(t *testing.T) {
+func TestClientKeepsFirstWorkingSocket(t *testing.T) {
 	missing, stale := filepath.Join(t.TempDir(), "missing"), filepath.Join(t.TempDir(), "stale")
 	if err := os.WriteFile(stale, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	kubelets, dockers := serve(t), serve(t)
-	kubelets.sandboxes = []*cri.PodSandboxStatusResponse{sandbox("s1", "a", 1, containerd("/run/netns/cni-1"), "10.0.1.7")}
-	c := kubelets.client(t, withSockets(missing, stale, kubelets.socket, dockers.socket))
-	if got := list(t, c, everyone); len(got) != 1 {
+	kubeletRuntime, dockerRuntime := startServer(t), startServer(t)
+	kubeletRuntime.sandboxes = []*cri.PodSandboxStatusResponse{sandbox("s1", "a", 1, containerd("/run/netns/cni-1"), "10.0.1.7")}
+	c := kubeletRuntime.client(t, withSockets(missing, stale, kubeletRuntime.socket, dockerRuntime.socket))
+	if got := list(t, c, selectAll); len(got) != 1 {
 		t.Fatalf("got %+v, want the sandbox of the first runtime", got)
 	}
 
-	kubelets.grpc.Stop()
+	kubeletRuntime.grpc.Stop()
 	// The first call may fail on the old connection; later calls reconnect.
 	for range 5 {
-		if got, err := c.Sandboxes(t.Context(), everyone); err == nil {
+		if got, err := c.Sandboxes(t.Context(), selectAll); err == nil {
 			t.Fatalf("got %+v from another runtime while the first one restarts", got)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-func TestASocketThatAppearsLaterIsFound(t *testing.T) {
-	s := serve(t)
+func TestClientFindsSocketCreatedLater(t *testing.T) {
+	s := startServer(t)
 	s.grpc.Stop()
 	s.socket = filepath.Join(t.TempDir(), "later.sock")
 	missing := filepath.Join(t.TempDir(), "missing")
 	c := s.client(t, withSockets(missing, s.socket))
-	if _, err := c.Sandboxes(t.Context(), everyone); err == nil || !strings.Contains(err.Error(), missing+" or "+s.socket) {
+	if _, err := c.Sandboxes(t.Context(), selectAll); err == nil || !strings.Contains(err.Error(), missing+" or "+s.socket) {
 		t.Errorf("got %v, want an error that names both sockets", err)
 	}
 
 	s.listen(t)
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		_, err := c.Sandboxes(t.Context(), everyone)
+		_, err := c.Sandboxes(t.Context(), selectAll)
 		if err == nil {
 			return
 		}

@@ -15,18 +15,19 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 )
 
 var errBroken = errors.New("operation not permitted")
 
-// namespace is a network namespace in memory.
+// namespace is an in-memory network namespace.
 type namespace struct {
 	lo, eth0 []netip.Addr
 	settings map[string]int // by Setting.Path
-	broken   bool           // nothing works in it
-	open     int            // hosts
+	broken   bool           // every operation fails
+	open     int            // number of open hosts
 	changes  []chan kernel.Link
 	added    map[netip.Addr]int
 }
@@ -41,46 +42,46 @@ func newNamespace(own ...netip.Addr) *namespace {
 	return n
 }
 
-// asFound says whether a namespace is like a new one.
-func (n *namespace) asFound() bool {
+// pristine reports whether the namespace is in its initial state.
+func (n *namespace) pristine() bool {
 	return len(n.lo) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(n.settings)), func(v int) bool { return v != 0 })
 }
 
-// found is what a record holds.
-type found struct {
+// savedState is the content of a state directory.
+type savedState struct {
 	settings map[string]int
 	vips     []netip.Addr
 }
 
-// node is a node in memory: its namespaces by path, its container runtime, and the
-// records by state directory. It outlives agents.
+// node is an in-memory node that outlives agents. It holds the namespaces by path, the container
+// runtime, and the saved state by directory.
 type node struct {
 	t   testing.TB
 	dir string
 
 	mu         sync.Mutex
 	namespaces map[string]*namespace
-	records    map[string]*found
+	records    map[string]*savedState
 	sandboxes  []podnetns.Sandbox
-	down       error // what the runtime answers
-	asked      map[string]int
-	told       chan struct{}
+	down       error // the error that the runtime returns
+	queries    map[string]int
+	events     wakeup.Signal
 	calls      int
-	process    *process // the last one
-	// adding is called, with the lock, before a VIP is put on lo.
-	adding func(netns string, vip netip.Addr)
-	// removing is called, without the lock, before a VIP is taken off.
-	removing func(netns string, vip netip.Addr)
+	process    *process // the latest agent
+	// beforeAdd is called with the lock held before a VIP is added.
+	beforeAdd func(netns string, vip netip.Addr)
+	// beforeRemove is called without the lock before a VIP is removed.
+	beforeRemove func(netns string, vip netip.Addr)
 }
 
 func newNode(t testing.TB) *node {
 	return &node{
 		t: t, dir: t.TempDir(), namespaces: map[string]*namespace{"": newNamespace(addr("192.0.2.250"))},
-		records: map[string]*found{}, asked: map[string]int{}, told: make(chan struct{}, 1),
+		records: map[string]*savedState{}, queries: map[string]int{}, events: wakeup.NewSignal(),
 	}
 }
 
-// run makes a sandbox for a pod. ID and namespace are named alike.
+// run creates a sandbox and its namespace for a pod.
 func (n *node) run(id, uid string, own ...netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -91,7 +92,7 @@ func (n *node) run(id, uid string, own ...netip.Addr) {
 	})
 }
 
-// runOnHost makes a sandbox of a pod in the node's network.
+// runOnHost creates the sandbox of a host-network pod.
 func (n *node) runOnHost(id, uid string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,7 +101,7 @@ func (n *node) runOnHost(id, uid string) {
 	})
 }
 
-// kill takes a sandbox and its namespace away.
+// kill deletes a sandbox and its namespace.
 func (n *node) kill(id string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -110,25 +111,25 @@ func (n *node) kill(id string) {
 
 func netnsOf(id string) string { return "/run/netns/cni-" + id }
 
-// with changes the node.
+// with calls change with the lock held.
 func (n *node) with(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change()
 }
 
-// at returns what a namespace is like; one that is gone is nil.
-func (n *node) at(id string) (lo []netip.Addr, asFound bool) {
+// at returns the state of a sandbox's namespace, or of the node's for the empty ID.
+func (n *node) at(id string) (lo []netip.Addr, pristine bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	ns := n.namespaces[netnsOf(id)]
 	if id == "" {
 		ns = n.namespaces[""]
 	}
-	return slices.Clone(ns.lo), ns.asFound()
+	return slices.Clone(ns.lo), ns.pristine()
 }
 
-func (n *node) Sandboxes(_ context.Context, wanted func(podUID, sandbox string) bool) ([]podnetns.Sandbox, error) {
+func (n *node) Sandboxes(_ context.Context, selected func(podUID, sandbox string) bool) ([]podnetns.Sandbox, error) {
 	n.mu.Lock()
 	listed, down := slices.Clone(n.sandboxes), n.down
 	n.mu.Unlock()
@@ -136,24 +137,16 @@ func (n *node) Sandboxes(_ context.Context, wanted func(podUID, sandbox string) 
 		return nil, down
 	}
 	for i, s := range listed {
-		if !wanted(s.PodUID, s.ID) {
+		if !selected(s.PodUID, s.ID) {
 			listed[i].HostNetwork, listed[i].OwnStack, listed[i].NetNS, listed[i].Addresses = false, false, "", nil
 			continue
 		}
-		n.with(func() { n.asked[s.ID]++ })
+		n.with(func() { n.queries[s.ID]++ })
 	}
 	return listed, nil
 }
 
-func (n *node) Changes(context.Context) <-chan struct{} { return n.told }
-
-// tell is the runtime telling that sandboxes changed.
-func (n *node) tell() {
-	select {
-	case n.told <- struct{}{}:
-	default:
-	}
-}
+func (n *node) Changes(context.Context) <-chan struct{} { return n.events }
 
 func (n *node) openHost(netns, stateDir string) (pods.Host, error) {
 	n.mu.Lock()
@@ -169,14 +162,14 @@ func (n *node) openHost(netns, stateDir string) (pods.Host, error) {
 	return &host{node: n, netns: netns, stateDir: stateDir, ns: ns}, nil
 }
 
-// host is a namespace as an agent has opened it.
+// host is a namespace that an agent has opened.
 type host struct {
 	node            *node
 	netns, stateDir string
 	ns              *namespace
 }
 
-// do works in the namespace, under the lock.
+// do runs an operation in the namespace with the lock held.
 func (h *host) do(work func() error) error {
 	h.node.mu.Lock()
 	defer h.node.mu.Unlock()
@@ -187,11 +180,11 @@ func (h *host) do(work func() error) error {
 	return work()
 }
 
-// record returns the record, as a file that recorded() of the agent sees.
-func (h *host) record() *found {
+// record returns the saved state. It also creates a file, so that the agent finds the directory.
+func (h *host) record() *savedState {
 	r := h.node.records[h.stateDir]
 	if r == nil {
-		r = &found{settings: map[string]int{}}
+		r = &savedState{settings: map[string]int{}}
 		h.node.records[h.stateDir] = r
 		if err := errors.Join(
 			os.MkdirAll(h.stateDir, 0o700),
@@ -248,8 +241,8 @@ func (h *host) Prepare(_ context.Context, vips []netip.Addr) error {
 			if !slices.Contains(h.record().vips, vip) {
 				h.record().vips = append(h.record().vips, vip)
 			}
-			if h.node.adding != nil {
-				h.node.adding(h.netns, vip)
+			if h.node.beforeAdd != nil {
+				h.node.beforeAdd(h.netns, vip)
 			}
 			h.ns.lo = append(h.ns.lo, vip)
 			h.ns.added[vip]++
@@ -287,19 +280,19 @@ func (h *host) remove(vips []netip.Addr) error {
 	return nil
 }
 
-// hook is what is to be called before a VIP is taken off, if it is there.
+// hook returns beforeRemove if the VIP is on lo.
 func (h *host) hook(vip netip.Addr) func(string, netip.Addr) {
 	h.node.mu.Lock()
 	defer h.node.mu.Unlock()
 	if !slices.Contains(h.ns.lo, vip) {
 		return nil
 	}
-	return h.node.removing
+	return h.node.beforeRemove
 }
 
-// onRemoval sets removing.
+// onRemoval sets beforeRemove.
 func (n *node) onRemoval(hook func(netns string, vip netip.Addr)) {
-	n.with(func() { n.removing = hook })
+	n.with(func() { n.beforeRemove = hook })
 }
 
 func (h *host) Restore(context.Context) error {
@@ -326,7 +319,7 @@ func (h *host) Restore(context.Context) error {
 	})
 }
 
-// changed reports a change of addresses; the lock is held.
+// changed sends an address event. The caller holds the lock.
 func (h *host) changed() { h.ns.notify() }
 
 func (n *namespace) notify() {
@@ -361,7 +354,7 @@ func (h *host) Close() error {
 
 func addr(text string) netip.Addr { return netip.MustParseAddr(text) }
 
-// after lets time pass until all wait again.
+// after advances the clock and waits until all goroutines are idle.
 func after(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()

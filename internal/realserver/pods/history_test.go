@@ -14,14 +14,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
-// step is one event in a node's life; which fields matter depends on what it is.
+// step is one event of a random history. Action determines which fields are used.
 type step struct {
-	What string
-	Pod  int // 0 to 2; 3 is in the node's network
-	Want [4][]int
-	Wait time.Duration
+	Action  string
+	Pod     int // 0 to 2 have their own namespaces; 3 uses the host network
+	Desired [4][]int
+	Wait    time.Duration
 }
 
 var historyVIPs = []netip.Addr{vip1, vip2, vip6}
@@ -30,156 +31,156 @@ func histories() *rapid.Generator[[]step] {
 	vips := rapid.SliceOfNDistinct(rapid.IntRange(0, 2), 0, 3, rapid.ID)
 	one := rapid.Custom(func(t *rapid.T) step {
 		s := step{
-			What: rapid.SampledFrom([]string{
-				"want", "want", "want", "want nothing", "new sandbox", "kill", "not ready", "ready", "break", "heal", "down", "up",
+			Action: rapid.SampledFrom([]string{
+				"set desired", "set desired", "set desired", "clear desired", "new sandbox", "kill", "not ready", "ready", "break", "heal", "down", "up",
 				"lose a VIP", "lose a sysctl", "restart",
 			}).Draw(t, "what"),
 			Pod:  rapid.IntRange(0, 3).Draw(t, "pod"),
 			Wait: time.Duration(rapid.IntRange(2, 400).Draw(t, "tenths")) * time.Second / 10,
 		}
-		for i := range s.Want {
-			s.Want[i] = vips.Draw(t, "vips")
+		for i := range s.Desired {
+			s.Desired[i] = vips.Draw(t, "vips")
 		}
 		return s
 	})
 	return rapid.SliceOfN(one, 1, 25)
 }
 
-// life is a node and what should be true of it.
-type life struct {
+// model is a node together with its expected state.
+type model struct {
 	*node
-	t      *testing.T
-	agent  *process
-	made   int
-	wanted [4]map[netip.Addr]time.Time // when it was last wanted
-	now    [4][]netip.Addr             // wanted now
-	faults []string
+	t            *testing.T
+	agent        *process
+	sandboxCount int
+	lastSeen     [4]map[netip.Addr]time.Time // when each VIP was last desired
+	now          [4][]netip.Addr             // the currently desired VIPs
+	faults       []string
 }
 
-func (l *life) fault(format string, args ...any) {
-	l.faults = append(l.faults, fmt.Sprintf(format, args...))
+func (m *model) fault(format string, args ...any) {
+	m.faults = append(m.faults, fmt.Sprintf(format, args...))
 }
 
 func podName(i int) string { return string(rune('a' + i)) }
 
-// live is the sandbox of a pod; the lock is held.
-func (l *life) live(i int) *podnetns.Sandbox {
-	for j := range l.sandboxes {
-		if l.sandboxes[j].PodUID == podName(i) {
-			return &l.sandboxes[j]
+// live returns a pod's sandbox. The caller holds the lock.
+func (m *model) live(i int) *podnetns.Sandbox {
+	for j := range m.sandboxes {
+		if m.sandboxes[j].PodUID == podName(i) {
+			return &m.sandboxes[j]
 		}
 	}
 	return nil
 }
 
-// owners of a namespace.
-func (l *life) owners(netns string) []int {
+// owners returns the pods that use a namespace.
+func (m *model) owners(netns string) []int {
 	if netns == "" {
 		return []int{3}
 	}
 	for i := range 3 {
-		if s := l.live(i); s != nil && s.NetNS == netns {
+		if s := m.live(i); s != nil && s.NetNS == netns {
 			return []int{i}
 		}
 	}
 	return nil
 }
 
-// lastWanted is when a VIP was last wanted in a namespace; the lock is held.
-func (l *life) lastWanted(netns string, vip netip.Addr) time.Time {
+// lastDesired returns when a VIP was last desired in a namespace. The caller holds the lock.
+func (m *model) lastDesired(netns string, vip netip.Addr) time.Time {
 	var last time.Time
-	for _, i := range l.owners(netns) {
-		if slices.Contains(l.now[i], vip) {
+	for _, i := range m.owners(netns) {
+		if slices.Contains(m.now[i], vip) {
 			return time.Now()
 		}
-		if at := l.wanted[i][vip]; at.After(last) {
+		if at := m.lastSeen[i][vip]; at.After(last) {
 			last = at
 		}
 	}
 	return last
 }
 
-func (l *life) want(s step) {
-	var list []pods.Pod
-	l.with(func() {
-		for i, vips := range s.Want {
-			for _, vip := range l.now[i] {
-				l.wanted[i][vip] = time.Now()
+func (m *model) setDesired(s step) {
+	var list []podstate.Pod
+	m.with(func() {
+		for i, vips := range s.Desired {
+			for _, vip := range m.now[i] {
+				m.lastSeen[i][vip] = time.Now()
 			}
-			l.now[i] = nil
+			m.now[i] = nil
 			for _, v := range vips {
-				l.now[i] = append(l.now[i], historyVIPs[v])
+				m.now[i] = append(m.now[i], historyVIPs[v])
 			}
 			if len(vips) > 0 {
-				p := pod(podName(i), l.now[i]...)
+				p := pod(podName(i), m.now[i]...)
 				p.HostNetwork = i == 3
 				list = append(list, p)
 			}
 		}
 	})
-	l.agent.Want(list)
+	m.agent.SetDesired(list)
 }
 
-func (l *life) take(s step) {
-	switch s.What {
-	case "want":
-		l.want(s)
-	case "want nothing":
-		l.want(step{})
+func (m *model) apply(s step) {
+	switch s.Action {
+	case "set desired":
+		m.setDesired(s)
+	case "clear desired":
+		m.setDesired(step{})
 	case "restart":
-		l.agent.stop()
-		l.agent = l.start(l.t)
-		// It is told sooner or later what is wanted.
+		m.agent.stop()
+		m.agent = m.start(m.t)
+		// The new agent receives the desired state after a delay.
 		after(time.Second)
 		again := step{}
-		for i := range again.Want {
-			for _, vip := range l.now[i] {
-				again.Want[i] = append(again.Want[i], slices.Index(historyVIPs, vip))
+		for i := range again.Desired {
+			for _, vip := range m.now[i] {
+				again.Desired[i] = append(again.Desired[i], slices.Index(historyVIPs, vip))
 			}
 		}
-		l.want(again)
+		m.setDesired(again)
 	case "new sandbox", "kill":
 		if s.Pod == 3 {
 			return
 		}
 		var old string
-		l.with(func() {
-			if sb := l.live(s.Pod); sb != nil {
+		m.with(func() {
+			if sb := m.live(s.Pod); sb != nil {
 				old = sb.ID
 			}
 		})
-		l.kill(old)
-		if s.What == "new sandbox" {
-			l.made++
-			l.run(fmt.Sprintf("s%d", l.made), podName(s.Pod), own1)
+		m.kill(old)
+		if s.Action == "new sandbox" {
+			m.sandboxCount++
+			m.run(fmt.Sprintf("s%d", m.sandboxCount), podName(s.Pod), podIP1)
 		}
-		l.tell()
+		m.events.Notify()
 	default:
-		l.with(func() { l.harm(s) })
-		l.tell()
+		m.with(func() { m.inject(s) })
+		m.events.Notify()
 	}
 }
 
-// harm changes the node; the lock is held.
-func (l *life) harm(s step) {
-	sb := l.live(s.Pod)
-	switch s.What {
+// inject applies a fault or a recovery. The caller holds the lock.
+func (m *model) inject(s step) {
+	sb := m.live(s.Pod)
+	switch s.Action {
 	case "down":
-		l.down = errors.New("connection refused")
+		m.down = errors.New("connection refused")
 	case "up":
-		l.down = nil
+		m.down = nil
 	}
 	if sb == nil {
 		return
 	}
-	ns := l.namespaces[sb.NetNS]
-	switch s.What {
+	ns := m.namespaces[sb.NetNS]
+	switch s.Action {
 	case "not ready", "ready":
 		if s.Pod != 3 {
-			sb.Ready = s.What == "ready"
+			sb.Ready = s.Action == "ready"
 		}
 	case "break", "heal":
-		ns.broken = s.What == "break"
+		ns.broken = s.Action == "break"
 	case "lose a VIP":
 		ns.lo = nil
 		ns.notify()
@@ -188,115 +189,114 @@ func (l *life) harm(s step) {
 	}
 }
 
-// truthful checks what is reported against what is there.
-func (l *life) truthful(when string) {
-	reports, err := l.agent.Reports()
-	l.with(func() {
+// checkReports compares the reports with the namespaces.
+func (m *model) checkReports(when string) {
+	reports, err := m.agent.Reports()
+	m.with(func() {
 		for _, r := range reports {
 			i := int(r.UID[0] - 'a')
-			sb := l.live(i)
+			sb := m.live(i)
 			if sb == nil || sb.ID != r.Sandbox {
 				if err == nil && len(r.VIPs) > 0 {
-					l.fault("%s: %v are reported of a sandbox that is gone, %s", when, r.VIPs, r.Sandbox)
+					m.fault("%s: %v are reported for the deleted sandbox %s", when, r.VIPs, r.Sandbox)
 				}
 				continue
 			}
 			for _, vip := range r.VIPs {
-				if !slices.Contains(l.namespaces[sb.NetNS].lo, vip) {
-					l.fault("%s: %s is reported of pod %s and is not there", when, vip, r.UID)
+				if !slices.Contains(m.namespaces[sb.NetNS].lo, vip) {
+					m.fault("%s: %s is reported for pod %s but is not on lo", when, vip, r.UID)
 				}
 			}
 			if r.Complete != (r.Problem == "") {
-				l.fault("%s: %+v", when, r)
+				m.fault("%s: %+v", when, r)
 			}
 		}
 	})
 }
 
-// removal checks whether a VIP may be taken off now. Of others nothing can be
-// said: they may be taken off meanwhile.
-func (l *life) removal(netns string, vip netip.Addr) {
-	reports, _ := l.agent.Reports()
-	l.with(func() {
-		owners := l.owners(netns)
-		if len(owners) > 0 && time.Since(l.lastWanted(netns, vip)) < linger {
-			l.fault("%s was taken off lo of %q too early", vip, netns)
+// checkRemoval verifies that a VIP may be removed now. It cannot check other VIPs, which may be
+// removed concurrently.
+func (m *model) checkRemoval(netns string, vip netip.Addr) {
+	reports, _ := m.agent.Reports()
+	m.with(func() {
+		owners := m.owners(netns)
+		if len(owners) > 0 && time.Since(m.lastDesired(netns, vip)) < linger {
+			m.fault("%s was removed from %q too early", vip, netns)
 		}
 		for _, r := range reports {
 			i := int(r.UID[0] - 'a')
-			if slices.Contains(owners, i) && l.live(i).ID == r.Sandbox && slices.Contains(r.VIPs, vip) {
-				l.fault("%s is reported of pod %s while it is taken off", vip, r.UID)
+			if slices.Contains(owners, i) && m.live(i).ID == r.Sandbox && slices.Contains(r.VIPs, vip) {
+				m.fault("%s is reported for pod %s during its removal", vip, r.UID)
 			}
 		}
 	})
 }
 
-func (l *life) pass(history []step) {
+func (m *model) replay(history []step) {
 	for i, s := range history {
-		l.take(s)
-		// Less than settle is not looked at: repairs have a pause between them.
+		m.apply(s)
+		// Each wait exceeds the pause between repairs.
 		after(s.Wait)
-		l.truthful(fmt.Sprintf("step %d, %s", i, s.What))
+		m.checkReports(fmt.Sprintf("step %d, %s", i, s.Action))
 	}
-	// In the end all is well, and nobody wants anything.
-	l.with(func() {
-		l.down = nil
-		for i := range l.sandboxes {
-			l.sandboxes[i].Ready = true
+	// Finally, clear all faults and the desired state.
+	m.with(func() {
+		m.down = nil
+		for i := range m.sandboxes {
+			m.sandboxes[i].Ready = true
 		}
-		for _, ns := range l.namespaces {
+		for _, ns := range m.namespaces {
 			ns.broken = false
 		}
 	})
-	l.tell()
-	l.want(step{})
+	m.events.Notify()
+	m.setDesired(step{})
 	after(time.Minute + pods.DefaultLinger)
-	l.truthful("in the end")
-	l.with(func() {
-		for path, ns := range l.namespaces {
-			if !ns.asFound() {
-				l.fault("in the end %q has %v on lo and %v", path, ns.lo, ns.settings)
+	m.checkReports("in the end")
+	m.with(func() {
+		for path, ns := range m.namespaces {
+			if !ns.pristine() {
+				m.fault("in the end %q has %v on lo and %v", path, ns.lo, ns.settings)
 			}
 			if ns.open != 0 {
-				l.fault("in the end %q is open", path)
+				m.fault("in the end %q is open", path)
 			}
 		}
 	})
-	for i := range l.made {
-		if id := fmt.Sprintf("s%d", i+1); l.remembers(id) {
-			l.fault("in the end there is state of %s", id)
+	for i := range m.sandboxCount {
+		if id := fmt.Sprintf("s%d", i+1); m.hasState(id) {
+			m.fault("the state of %s remains", id)
 		}
 	}
-	if l.remembers("") {
-		l.fault("in the end there is state of the node")
+	if m.hasState("") {
+		m.fault("the state of the node remains")
 	}
 }
 
-// Whatever happens, no pod has a VIP that was not asked for, none loses one before
-// its linger has passed, no report names what is not there, and what was changed
-// is put back in the end.
-func TestWhateverHappensPodsHaveWhatIsWantedAndAreLeftAsTheyWere(t *testing.T) {
+// For any history, a pod gets only desired VIPs and keeps each for its linger time, reports list
+// only VIPs that exist, and every change is finally undone.
+func TestRandomHistoriesKeepInvariants(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		history := histories().Draw(rt, "history")
 		var faults []string
 		synctest.Test(t, func(t *testing.T) {
-			l := &life{node: newNode(t), t: t}
-			for i := range l.wanted {
-				l.wanted[i] = map[netip.Addr]time.Time{}
+			m := &model{node: newNode(t), t: t}
+			for i := range m.lastSeen {
+				m.lastSeen[i] = map[netip.Addr]time.Time{}
 			}
-			l.runOnHost("h", podName(3))
-			l.adding = func(netns string, vip netip.Addr) {
-				// Want takes as long as the pause between two lists.
-				if time.Since(l.lastWanted(netns, vip)) > 200*time.Millisecond && len(l.owners(netns)) > 0 {
-					l.fault("%s was put on lo of %q", vip, netns)
+			m.runOnHost("h", podName(3))
+			m.beforeAdd = func(netns string, vip netip.Addr) {
+				// SetDesired can take as long as the pause between two lists.
+				if time.Since(m.lastDesired(netns, vip)) > 200*time.Millisecond && len(m.owners(netns)) > 0 {
+					m.fault("%s was added to %q but is not desired", vip, netns)
 				}
 			}
-			l.onRemoval(l.removal)
-			l.agent = l.start(t)
+			m.onRemoval(m.checkRemoval)
+			m.agent = m.start(t)
 			synctest.Wait()
-			l.pass(history)
-			l.agent.stop()
-			faults = l.faults
+			m.replay(history)
+			m.agent.stop()
+			faults = m.faults
 		})
 		if len(faults) > 0 {
 			rt.Fatalf("%d faults: %s", len(faults), faults[0])

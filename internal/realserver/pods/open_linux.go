@@ -8,12 +8,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 )
 
-// OpenKernel returns the OpenHost of a program: namespaces of the kernel.
-// Sysctls is where the host's /proc/sys/net is mounted, writable; it serves for
-// all namespaces, since the kernel goes by whoever opens a file there.
+// OpenKernel returns an Options.OpenHost for real network namespaces. sysctls is a writable mount
+// of the host's /proc/sys/net. It works for all namespaces, because the kernel uses the namespace
+// of the thread that opens a file.
 func OpenKernel(sysctls string) func(netns, stateDir string) (Host, error) {
 	return func(netns, stateDir string) (Host, error) {
-		if err := foreign(netns); err != nil {
+		if err := checkNotOwn(netns); err != nil {
 			return nil, err
 		}
 		host, err := kernel.NewRealServer(kernel.Options{NetNS: netns, Sysctls: sysctls, StateDir: stateDir})
@@ -24,9 +24,8 @@ func OpenKernel(sysctls string) func(netns, stateDir string) (Host, error) {
 	}
 }
 
-// foreign refuses this process's own namespace in place of a pod's: whoever gave
-// its path is wrong about whose it is.
-func foreign(netns string) error {
+// checkNotOwn rejects the path of a pod's namespace if it is in fact this process's namespace.
+func checkNotOwn(netns string) error {
 	if netns == "" {
 		return nil
 	}

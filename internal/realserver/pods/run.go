@@ -4,32 +4,36 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
+	"net/netip"
 	"os"
 	"reflect"
+	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
 const (
-	// settle is the least time between two lists.
-	settle = 100 * time.Millisecond
-	// A record is deleted when its sandbox has been missing from all lists for this
-	// time.
-	forgetAfter = 30 * time.Second
+	// minListInterval is the minimum time between lists of sandboxes.
+	minListInterval = 100 * time.Millisecond
+	// recordGracePeriod is how long a sandbox must be missing from every list before its state
+	// directory is deleted.
+	recordGracePeriod = 30 * time.Second
 )
 
-// Run works until ctx ends and leaves everything in place then: the next process
-// takes it over. When it returns nothing is worked on any more.
+// Run manages the pods until ctx ends, and leaves them configured for the next process. It returns
+// after all workers have exited.
 func (a *Agent) Run(ctx context.Context) {
 	changes := a.opts.Runtime.Changes(ctx)
-	defer a.wait()
+	defer a.waitForWorkers()
 	for {
-		a.pass(ctx)
-		if !pause(ctx, settle) {
+		a.sync(ctx)
+		if !sleep(ctx, minListInterval) {
 			return
 		}
-		poll := time.NewTimer(a.opts.Poll)
 		select {
 		case <-ctx.Done():
 			return
@@ -38,109 +42,100 @@ func (a *Agent) Run(ctx context.Context) {
 				changes = nil
 			}
 		case <-a.wake:
-		case <-poll.C:
+		case <-time.After(a.opts.Poll):
 		}
 	}
 }
 
-// pause is false if ctx ended meanwhile.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	}
 }
 
-// wait lets all keepers end, whose context has ended.
-func (a *Agent) wait() {
+func (a *Agent) waitForWorkers() {
 	a.mu.Lock()
-	var all []*keeper
-	for _, k := range a.keepers {
-		all = append(all, k)
-	}
+	workers := slices.Collect(maps.Values(a.workers))
 	a.mu.Unlock()
-	for _, k := range all {
-		<-k.done
+	for _, w := range workers {
+		<-w.done
 	}
 }
 
-// pass looks at the sandboxes and gives each keeper what is wanted of it.
-func (a *Agent) pass(ctx context.Context) {
+// sync lists the sandboxes and passes each worker its desired state.
+func (a *Agent) sync(ctx context.Context) {
 	recorded, err := a.recorded()
 	if err != nil {
-		a.opts.Log.Error("what an earlier process has left can't be taken over; trying again", "error", err)
+		a.opts.Log.Error("Failed to read the state of the previous process; retrying", "error", err)
 	}
 	sandboxes, listErr := a.opts.Runtime.Sandboxes(ctx, func(podUID, sandbox string) bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		_, wanted := a.pods[podUID]
-		return wanted || recorded[sandbox] || a.keepers[sandbox] != nil
+		_, desired := a.pods[podUID]
+		return desired || recorded[sandbox] || a.workers[sandbox] != nil
 	})
 	if ctx.Err() != nil {
 		return
 	}
-	if a.take(ctx, sandboxes, listErr, recorded) {
+	if a.update(ctx, sandboxes, listErr, recorded) {
 		a.opts.Changed()
 	}
 }
 
-// take works with a list, or without one, and says whether Reports or Kept return
-// something else than before.
-func (a *Agent) take(ctx context.Context, sandboxes []podnetns.Sandbox, listErr error, recorded map[string]bool) bool {
+// update applies the result of a list. It reports whether Reports or ManagedNamespaces changed.
+func (a *Agent) update(ctx context.Context, sandboxes []podnetns.Sandbox, listErr error, recorded map[string]bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before, errBefore := a.reports(), a.listErr
-	keptBefore, begunBefore := a.kept(), a.begun
+	activeBefore, adoptedBefore := a.activeWorkers(), a.adopted
 	a.listErr = listErr
 	if listErr == nil {
 		a.listed = true
-		remember(a.newest, sandboxes)
+		fillFromPrevious(a.newest, sandboxes)
 		a.newest = podnetns.Newest(sandboxes)
 	}
 	if a.pods != nil {
 		if listErr == nil {
 			a.sweep(sandboxes, recorded)
-			a.begin(ctx, sandboxes, recorded)
-			a.begun = true
+			a.startWorkers(ctx, sandboxes, recorded)
+			a.adopted = true
 		}
 		a.distribute(ctx, recorded[hostKey])
 	}
-	a.complain(errBefore)
-	return (errBefore == nil) != (listErr == nil) || keptBefore != a.kept() || begunBefore != a.begun ||
+	a.logRuntimeChange(errBefore)
+	return (errBefore == nil) != (listErr == nil) || activeBefore != a.activeWorkers() || adoptedBefore != a.adopted ||
 		!reflect.DeepEqual(before, a.reports())
 }
 
-// remember completes a list by what an earlier one said of the same sandboxes, which
-// does not change: a pod that is wanted again must not depend on whether the runtime
-// answers just then.
-func remember(earlier map[string]podnetns.Sandbox, sandboxes []podnetns.Sandbox) {
+// fillFromPrevious copies the details of sandboxes, which never change, from the previous list. A
+// pod that becomes desired again then does not depend on the runtime being available.
+func fillFromPrevious(previous map[string]podnetns.Sandbox, sandboxes []podnetns.Sandbox) {
 	for i, s := range sandboxes {
-		was, found := earlier[s.PodUID]
-		if found && was.ID == s.ID && known(was) && !known(s) {
+		was, found := previous[s.PodUID]
+		if found && was.ID == s.ID && hasDetails(was) && !hasDetails(s) {
 			sandboxes[i].HostNetwork, sandboxes[i].OwnStack, sandboxes[i].NetNS = was.HostNetwork, was.OwnStack, was.NetNS
 			sandboxes[i].Addresses, sandboxes[i].Err = was.Addresses, nil
 		}
 	}
 }
 
-// known says whether it is known which network a sandbox has.
-func known(s podnetns.Sandbox) bool { return s.HostNetwork || s.NetNS != "" }
+// hasDetails reports whether the sandbox's network is known.
+func hasDetails(s podnetns.Sandbox) bool { return s.HostNetwork || s.NetNS != "" }
 
-// complain logs when the runtime stops answering and when it answers again.
-func (a *Agent) complain(before error) {
+func (a *Agent) logRuntimeChange(before error) {
 	switch {
 	case a.listErr != nil && before == nil:
-		a.opts.Log.Error("the container runtime does not answer; pods are kept as they are", "err", a.listErr)
+		a.opts.Log.Error("The container runtime is unavailable; pods keep their configuration", "err", a.listErr)
 	case a.listErr == nil && before != nil:
-		a.opts.Log.Info("the container runtime answers again")
+		a.opts.Log.Info("The container runtime is available again")
 	}
 }
 
-// recorded returns the keys of the namespaces of which there is a record.
+// recorded returns the keys of the namespaces that have a state directory.
 func (a *Agent) recorded() (map[string]bool, error) {
 	recorded := map[string]bool{}
 	entries, err := os.ReadDir(a.podsDir())
@@ -158,110 +153,109 @@ func (a *Agent) recorded() (map[string]bool, error) {
 	return recorded, nil
 }
 
-// sweep ends the keepers of sandboxes that are not ready, so that nothing holds
-// their namespaces, and deletes the records of those that are gone.
+// sweep stops the workers of sandboxes that are not ready, so that nothing keeps their namespaces
+// alive. It also deletes the state of sandboxes that no longer exist.
 func (a *Agent) sweep(sandboxes []podnetns.Sandbox, recorded map[string]bool) {
-	there, ready := map[string]bool{}, map[string]bool{}
+	exists, ready := map[string]bool{}, map[string]bool{}
 	for _, s := range sandboxes {
-		there[s.ID] = true
+		exists[s.ID] = true
 		ready[s.ID] = s.Ready
 	}
-	for key, k := range a.keepers {
+	for key, w := range a.workers {
 		if key != hostKey && !ready[key] {
-			k.stop()
+			w.stop()
 		}
-		if k.ended() {
-			delete(a.keepers, key)
+		if w.exited() {
+			delete(a.workers, key)
 		}
 	}
-	for key := range a.missing {
-		if there[key] || !recorded[key] {
-			delete(a.missing, key)
+	for key := range a.missingSince {
+		if exists[key] || !recorded[key] {
+			delete(a.missingSince, key)
 		}
 	}
 	for key := range recorded {
-		if key == hostKey || there[key] || a.keepers[key] != nil {
+		if key == hostKey || exists[key] || a.workers[key] != nil {
 			continue
 		}
-		since, missing := a.missing[key]
+		since, missing := a.missingSince[key]
 		switch {
 		case !missing:
-			// One list alone is not believed.
-			a.missing[key] = time.Now()
-		case time.Since(since) >= forgetAfter:
+			// A single list may be incomplete.
+			a.missingSince[key] = time.Now()
+		case time.Since(since) >= recordGracePeriod:
 			if err := os.RemoveAll(a.stateDir(key)); err != nil {
-				a.opts.Log.Error("the record of a sandbox that is gone can't be deleted", "sandbox", key, "error", err)
+				a.opts.Log.Error("Failed to delete the state of a removed sandbox", "sandbox", key, "error", err)
 			}
 		}
 	}
 }
 
-// begin starts keepers for sandboxes that are wanted, or that an earlier process
-// left something in.
-func (a *Agent) begin(ctx context.Context, sandboxes []podnetns.Sandbox, recorded map[string]bool) {
+// startWorkers starts a worker for each sandbox that needs VIPs or has state from a previous
+// process.
+func (a *Agent) startWorkers(ctx context.Context, sandboxes []podnetns.Sandbox, recorded map[string]bool) {
 	for _, s := range sandboxes {
-		if !s.Ready || s.Err != nil || s.NetNS == "" || a.keepers[s.ID] != nil {
+		if !s.Ready || s.Err != nil || s.NetNS == "" || a.workers[s.ID] != nil {
 			continue
 		}
-		vips := a.wantedOf(s.ID, s.PodUID)
+		vips := a.desiredVIPs(s.ID, s.PodUID)
 		if recorded[s.ID] || len(vips) > 0 {
 			log := a.opts.Log.With("pod", s.Namespace+"/"+s.Name, "sandbox", s.ID)
-			a.start(ctx, s.ID, &keeper{podUID: s.PodUID, netns: s.NetNS, log: log}, vips)
+			a.start(ctx, s.ID, &worker{podUID: s.PodUID, netns: s.NetNS, log: log}, vips)
 		}
 	}
 }
 
-// start begins to keep a namespace.
-func (a *Agent) start(ctx context.Context, key string, k *keeper, vips []VIP) {
-	k.stateDir = a.stateDir(key)
-	k.open, k.slots, k.interval, k.changed = a.opts.OpenHost, a.slots, a.opts.Interval, a.opts.Changed
-	k.wake, k.done, k.tenancy = make(chan struct{}, 1), make(chan struct{}), newTenancy()
-	k.want(vips)
-	a.keepers[key] = k
-	ctx, k.cancel = context.WithCancel(ctx)
+func (a *Agent) start(ctx context.Context, key string, w *worker, vips []podstate.VIP) {
+	w.stateDir = a.stateDir(key)
+	w.open, w.slots, w.interval, w.changed = a.opts.OpenHost, a.slots, a.opts.Interval, a.opts.Changed
+	w.wake, w.done, w.vips.lingering = wakeup.NewSignal(), make(chan struct{}), map[netip.Addr]time.Time{}
+	w.setDesired(vips)
+	a.workers[key] = w
+	ctx, w.cancel = context.WithCancel(ctx)
 	go func() {
-		// So that it is started again if it is wanted again.
-		defer signal(a.wake)
-		defer close(k.done)
-		defer k.cancel()
-		k.run(ctx)
+		defer a.wake.Notify() // The namespace may have become desired again.
+		defer close(w.done)
+		defer w.cancel()
+		w.run(ctx)
 	}()
 }
 
-// wantedOf is what is wanted of a sandbox that is no host's: nothing, if it is not
-// the newest of a pod that is wanted, or if the pod would not see it.
-func (a *Agent) wantedOf(sandbox, podUID string) []VIP {
-	pod, wanted := a.pods[podUID]
-	if newest := a.newest[podUID]; !wanted || pod.HostNetwork || newest.ID != sandbox || newest.OwnStack {
+// desiredVIPs returns the VIPs for a sandbox with its own namespace. Only the newest sandbox of a
+// pod gets VIPs, and only if the pod uses the namespace's network stack.
+func (a *Agent) desiredVIPs(sandbox, podUID string) []podstate.VIP {
+	pod, desired := a.pods[podUID]
+	if newest := a.newest[podUID]; !desired || pod.HostNetwork || newest.ID != sandbox || newest.OwnStack {
 		return nil
 	}
 	return pod.VIPs
 }
 
-// distribute tells each keeper what is wanted of it.
+// distribute passes each worker its desired VIPs. The node's namespace gets those of all
+// host-network pods.
 func (a *Agent) distribute(ctx context.Context, hostRecorded bool) {
-	var hosts []Pod
+	var vips []podstate.VIP
 	for uid, pod := range a.pods {
 		s, found := a.newest[uid]
-		// A runtime that does not answer is no reason to take VIPs off the node.
-		unknown := a.listErr != nil && (!found || !known(s))
+		// An unavailable runtime must not remove VIPs from the node.
+		unknown := a.listErr != nil && (!found || !hasDetails(s))
 		if pod.HostNetwork && (s.HostNetwork || unknown) {
-			hosts = append(hosts, pod)
+			vips = append(vips, pod.VIPs...)
 		}
 	}
-	vips := union(hosts)
-	if k := a.keepers[hostKey]; k != nil && k.ended() {
-		delete(a.keepers, hostKey)
+	vips = podstate.Union(vips)
+	if w := a.workers[hostKey]; w != nil && w.exited() {
+		delete(a.workers, hostKey)
 	}
-	if a.keepers[hostKey] == nil && a.listed && (hostRecorded || len(vips) > 0) {
-		log := a.opts.Log.With("pod", "those in the node's network")
-		a.start(ctx, hostKey, &keeper{log: log}, vips)
+	if a.workers[hostKey] == nil && a.listed && (hostRecorded || len(vips) > 0) {
+		log := a.opts.Log.With("pod", "(host network)")
+		a.start(ctx, hostKey, &worker{log: log}, vips)
 	}
-	for key, k := range a.keepers {
+	for key, w := range a.workers {
 		if key != hostKey {
-			k.want(a.wantedOf(key, k.podUID))
+			w.setDesired(a.desiredVIPs(key, w.podUID))
 		} else {
-			k.want(vips)
+			w.setDesired(vips)
 		}
 	}
 }

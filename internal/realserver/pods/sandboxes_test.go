@@ -12,12 +12,13 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
-func TestARuntimeThatDoesNotAnswerChangesNothing(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
-		n.run("s1", "a", own1)
-		p.Want([]pods.Pod{pod("a", vip1)})
+func TestUnavailableRuntimeChangesNothing(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
+		n.run("s1", "a", podIP1)
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
 		n.with(func() { n.down = errors.New("connection refused") })
 		after(time.Minute)
@@ -28,128 +29,128 @@ func TestARuntimeThatDoesNotAnswerChangesNothing(t *testing.T) {
 		if diff := cmp.Diff([]netip.Addr{vip1}, reports[0].VIPs, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 			t.Error(diff)
 		}
-		// What is wanted of pods that are known is done all the same.
-		p.Want([]pods.Pod{pod("a", vip1, vip2)})
+		// Pods with a known sandbox are still updated.
+		p.SetDesired([]podstate.Pod{pod("a", vip1, vip2)})
 		after(time.Second)
-		n.has(t, "s1", vip1, vip2)
+		n.expectVIPs(t, "s1", vip1, vip2)
 		n.with(func() { n.down = nil })
 		after(pods.DefaultPoll + time.Second)
-		p.says(t, complete("a", "s1", own1, vip1, vip2))
+		p.expectReports(t, complete("a", "s1", podIP1, vip1, vip2))
 		if errs := strings.Count(p.log.String(), "level=ERROR"); errs != 1 {
-			t.Errorf("it was logged %d times", errs)
+			t.Errorf("%d errors were logged, want 1", errs)
 		}
 	})
 }
 
-// A pod that would never see a VIP gets none, and is said to have none: directors
-// would send it what it drops. What an earlier agent put there is taken off.
-func TestAPodWithANetworkStackOfItsOwnIsLeftAlone(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
-		n.run("s1", "a", own1)
-		p.Want([]pods.Pod{pod("a", vip1)})
+// Such a pod gets no VIP and reports none, or directors would send it traffic that it drops. A VIP
+// from a previous agent is removed.
+func TestPodWithOwnStackGetsNoVIP(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
+		n.run("s1", "a", podIP1)
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
-		n.has(t, "s1", vip1)
+		n.expectVIPs(t, "s1", vip1)
 		p.stop()
 
 		n.with(func() { n.sandboxes[0].OwnStack = true })
 		p = n.start(t)
-		p.Want([]pods.Pod{pod("a", vip1)})
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
 		reports, err := p.Reports()
 		if err != nil || len(reports) != 1 || !reports[0].OwnStack || reports[0].Complete || len(reports[0].VIPs) > 0 ||
-			!strings.Contains(reports[0].Problem, "network stack of its own") {
+			!strings.Contains(reports[0].Problem, "own network stack") {
 			t.Errorf("Reports() = %+v, %v", reports, err)
 		}
 		after(linger + pods.DefaultLinger)
-		n.clean(t, "s1")
+		n.expectRestored(t, "s1")
 	})
 }
 
-func TestStateOfASandboxThatIsGoneIsDeletedAfterAWhile(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
-		n.run("s1", "a", own1)
-		p.Want([]pods.Pod{pod("a", vip1)})
+func TestStateOfDeletedSandboxIsRemovedAfterGracePeriod(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
+		n.run("s1", "a", podIP1)
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
-		// Lists that are incomplete for a while are not believed.
+		// Lists can be incomplete for a while.
 		var all []podnetns.Sandbox
 		n.with(func() { all, n.sandboxes = n.sandboxes, nil })
 		after(20 * time.Second)
-		if !n.remembers("s1") {
-			t.Fatal("a list without the sandbox was believed at once")
+		if !n.hasState("s1") {
+			t.Fatal("the state was deleted before the grace period ended")
 		}
 		n.with(func() { n.sandboxes = all })
 		after(pods.DefaultPoll + time.Second)
-		p.says(t, complete("a", "s1", own1, vip1))
+		p.expectReports(t, complete("a", "s1", podIP1, vip1))
 		n.kill("s1")
 		after(time.Minute)
-		if n.remembers("s1") {
-			t.Error("there is state of a sandbox that is gone")
+		if n.hasState("s1") {
+			t.Error("the state of a deleted sandbox remains")
 		}
 	})
 }
 
-func TestASandboxThatIsTakenDownIsLetGo(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
-		n.run("s1", "a", own1)
-		p.Want([]pods.Pod{pod("a", vip1)})
+func TestUnreadySandboxIsReleased(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
+		n.run("s1", "a", podIP1)
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
 		n.with(func() { n.sandboxes[0].Ready = false })
-		n.tell()
+		n.events.Notify()
 		after(0)
-		p.says(t, problem("a", "", "no sandbox"))
+		p.expectReports(t, problem("a", "", "no ready sandbox"))
 		n.with(func() {
 			if open := n.namespaces[netnsOf("s1")].open; open != 0 {
 				t.Errorf("its namespace is still open %d times", open)
 			}
 		})
-		n.has(t, "s1", vip1)
+		n.expectVIPs(t, "s1", vip1)
 	})
 }
 
-func TestWithoutEventsSandboxesAreLookedFor(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
-		p.Want([]pods.Pod{pod("a", vip1)})
+func TestSandboxesArePolledWithoutEvents(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
-		n.run("s1", "a", own1)
+		n.run("s1", "a", podIP1)
 		after(pods.DefaultPoll)
-		p.says(t, complete("a", "s1", own1, vip1))
+		p.expectReports(t, complete("a", "s1", podIP1, vip1))
 	})
 }
 
-func TestOfSeveralSandboxesOfAPodOnlyTheNewestHasVIPs(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
-		n.run("s1", "a", own1)
-		p.Want([]pods.Pod{pod("a", vip1)})
+func TestOnlyNewestSandboxGetsVIPs(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
+		n.run("s1", "a", podIP1)
+		p.SetDesired([]podstate.Pod{pod("a", vip1)})
 		after(time.Second)
-		n.run("s2", "a", own2)
-		n.tell()
+		n.run("s2", "a", podIP2)
+		n.events.Notify()
 		after(time.Second)
-		p.says(t, complete("a", "s2", own2, vip1))
+		p.expectReports(t, complete("a", "s2", podIP2, vip1))
 		after(linger)
-		n.has(t, "s2", vip1)
-		n.clean(t, "s1")
+		n.expectVIPs(t, "s2", vip1)
+		n.expectRestored(t, "s1")
 	})
 }
 
-func TestARuntimeThatDoesNotAnswerTakesNothingOffTheNode(t *testing.T) {
-	try(t, func(t *testing.T, n *node, p *process) {
+func TestUnavailableRuntimeKeepsHostNetworkVIPs(t *testing.T) {
+	withAgent(t, func(t *testing.T, n *node, p *process) {
 		n.runOnHost("h1", "a")
-		p.Want([]pods.Pod{onHost(pod("a", vip1))})
+		p.SetDesired([]podstate.Pod{onHost(pod("a", vip1))})
 		after(time.Second)
 		p.stop()
 
-		// The next process has never asked for the pod's sandbox when it is wanted.
+		// The next process has no details of the sandbox when the pod becomes desired.
 		p = n.start(t)
-		p.Want(nil)
+		p.SetDesired(nil)
 		after(time.Second)
 		n.with(func() { n.down = errors.New("connection refused") })
 		after(pods.DefaultLinger / 2)
-		n.onRemoval(func(_ string, vip netip.Addr) { t.Errorf("%s was taken off", vip) })
-		p.Want([]pods.Pod{onHost(pod("a", vip1))})
+		n.onRemoval(func(_ string, vip netip.Addr) { t.Errorf("%s was removed", vip) })
+		p.SetDesired([]podstate.Pod{onHost(pod("a", vip1))})
 		after(2 * pods.DefaultLinger)
-		n.has(t, "", vip1)
+		n.expectVIPs(t, "", vip1)
 		n.with(func() { n.down = nil })
 		after(pods.DefaultPoll + time.Second)
-		p.says(t, complete("a", "h1", addr("192.0.2.250"), vip1))
+		p.expectReports(t, complete("a", "h1", addr("192.0.2.250"), vip1))
 	})
 }

@@ -21,8 +21,8 @@ import (
 
 var errBroken = errors.New("broken")
 
-// fakeHost is a host in memory. A test that keeps holds its lock, and gives it up
-// for as long as it lets time pass.
+// fakeHost is an in-memory Host. The steps of runReconciler hold its lock, except while time
+// advances.
 type fakeHost struct {
 	mu      sync.Mutex
 	state   kernel.RealServerState
@@ -36,7 +36,7 @@ func newFakeHost() *fakeHost {
 	return &fakeHost{state: kernel.RealServerState{Settings: slices.Clone(fresh)}}
 }
 
-// called notes a call; the lock is held.
+// called records a call. The caller holds h.mu.
 func (h *fakeHost) called(name string) error {
 	h.calls = append(h.calls, name)
 	if h.broken == name {
@@ -103,13 +103,13 @@ func (h *fakeHost) Watch(ctx context.Context) (<-chan kernel.Link, error) {
 	return changes, nil
 }
 
-// closeWatch ends the watch, as a kernel that can't be watched any more does.
+// closeWatch simulates a broken watch.
 func (h *fakeHost) closeWatch() {
 	close(h.changes)
 	h.changes = nil
 }
 
-// changed reports a change of addresses to whoever watches.
+// changed sends an address event to the watcher.
 func (h *fakeHost) changed() {
 	select {
 	case h.changes <- kernel.Link{}:
@@ -123,7 +123,7 @@ func (h *fakeHost) Restore(context.Context) error {
 	return h.called("restore")
 }
 
-func keeperOf(h *fakeHost) (*realserver.Reconciler, *bytes.Buffer) {
+func newReconciler(h *fakeHost) (*realserver.Reconciler, *bytes.Buffer) {
 	var log bytes.Buffer
 	return &realserver.Reconciler{
 		Host: h, VIPs: addrs("192.0.2.1"), Interval: 10 * time.Second,
@@ -131,10 +131,10 @@ func keeperOf(h *fakeHost) (*realserver.Reconciler, *bytes.Buffer) {
 	}, &log
 }
 
-func TestSetUpConfiguresBeforeTheVIPIsThere(t *testing.T) {
+func TestSetUpSetsSysctlsBeforeAddingVIPs(t *testing.T) {
 	host := newFakeHost()
-	keeper, _ := keeperOf(host)
-	if err := keeper.SetUp(t.Context()); err != nil {
+	reconciler, _ := newReconciler(host)
+	if err := reconciler.SetUp(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{"configure", "prepare"}, host.calls); diff != "" {
@@ -142,7 +142,7 @@ func TestSetUpConfiguresBeforeTheVIPIsThere(t *testing.T) {
 	}
 }
 
-func TestSetUpThatFailsIsUndone(t *testing.T) {
+func TestFailedSetUpIsUndone(t *testing.T) {
 	tests := map[string][]string{
 		"configure": {"configure", "restore"},
 		"prepare":   {"configure", "prepare", "restore"},
@@ -151,8 +151,8 @@ func TestSetUpThatFailsIsUndone(t *testing.T) {
 		t.Run(broken, func(t *testing.T) {
 			host := newFakeHost()
 			host.broken = broken
-			keeper, _ := keeperOf(host)
-			if err := keeper.SetUp(t.Context()); !errors.Is(err, errBroken) {
+			reconciler, _ := newReconciler(host)
+			if err := reconciler.SetUp(t.Context()); !errors.Is(err, errBroken) {
 				t.Fatalf("SetUp() = %v", err)
 			}
 			if diff := cmp.Diff(want, host.calls); diff != "" {
@@ -162,24 +162,24 @@ func TestSetUpThatFailsIsUndone(t *testing.T) {
 	}
 }
 
-func TestSetUpRefusesTheHostsOwnAddressAndChangesNothing(t *testing.T) {
+func TestSetUpRejectsHostAddressWithoutChanges(t *testing.T) {
 	host := newFakeHost()
 	host.state.Addresses = []kernel.HostAddress{on("eth0", "192.0.2.1")}
-	keeper, _ := keeperOf(host)
-	if err := keeper.SetUp(t.Context()); err == nil || !strings.Contains(err.Error(), "own address on eth0") {
+	reconciler, _ := newReconciler(host)
+	if err := reconciler.SetUp(t.Context()); err == nil || !strings.Contains(err.Error(), "own address on eth0") {
 		t.Fatalf("SetUp() = %v", err)
 	}
 	if len(host.calls) > 0 {
-		t.Errorf("it called %v", host.calls)
+		t.Errorf("unexpected calls: %v", host.calls)
 	}
 }
 
-// keep runs a keeper that has set up; step is called when it waits.
-func keep(t *testing.T, host *fakeHost, steps func(log *bytes.Buffer)) {
+// runReconciler sets up the host, starts Run, and calls steps once Run is idle.
+func runReconciler(t *testing.T, host *fakeHost, steps func(log *bytes.Buffer)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		keeper, log := keeperOf(host)
-		if err := keeper.SetUp(t.Context()); err != nil {
+		reconciler, log := newReconciler(host)
+		if err := reconciler.SetUp(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		host.calls = nil
@@ -188,7 +188,7 @@ func keep(t *testing.T, host *fakeHost, steps func(log *bytes.Buffer)) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			keeper.Run(ctx)
+			reconciler.Run(ctx)
 		}()
 		synctest.Wait()
 		host.mu.Lock()
@@ -199,7 +199,7 @@ func keep(t *testing.T, host *fakeHost, steps func(log *bytes.Buffer)) {
 	})
 }
 
-// after lets time pass until the keeper waits again.
+// after advances the clock and waits until the Reconciler is idle.
 func (h *fakeHost) after(d time.Duration) {
 	h.mu.Unlock()
 	defer h.mu.Lock()
@@ -207,45 +207,45 @@ func (h *fakeHost) after(d time.Duration) {
 	synctest.Wait()
 }
 
-func TestRunRepairsASysctlAtTheNextCheck(t *testing.T) {
+func TestRunRepairsSysctlAtNextCheck(t *testing.T) {
 	host := newFakeHost()
-	keep(t, host, func(log *bytes.Buffer) {
+	runReconciler(t, host, func(log *bytes.Buffer) {
 		host.set(kernel.Setting{Link: "all", Name: kernel.ARPIgnore})
 		host.after(9 * time.Second)
 		if len(host.calls) > 0 {
-			t.Errorf("it called %v before the check", host.calls)
+			t.Errorf("calls before the check: %v", host.calls)
 		}
 		host.after(2 * time.Second)
-		if diff := cmp.Diff(quiet, host.state.Settings); diff != "" {
+		if diff := cmp.Diff(configured, host.state.Settings); diff != "" {
 			t.Error(diff)
 		}
-		if !strings.Contains(log.String(), `msg=repaired what=net.ipv4.conf.all.arp_ignore found=0 now=1`) {
-			t.Errorf("the log says %s", log)
+		if !strings.Contains(log.String(), `msg=Repaired what=net.ipv4.conf.all.arp_ignore found=0 now=1`) {
+			t.Errorf("unexpected log: %s", log)
 		}
 		log.Reset()
 		host.calls = nil
 		host.after(time.Minute)
 		if len(host.calls) > 0 || log.Len() > 0 {
-			t.Errorf("with nothing to repair it called %v and logged %s", host.calls, log)
+			t.Errorf("without deviations: calls %v, log %s; want none", host.calls, log)
 		}
 	})
 }
 
-func TestRunRepairsAnAddressAtOnce(t *testing.T) {
+func TestRunRepairsAddressImmediately(t *testing.T) {
 	host := newFakeHost()
-	keep(t, host, func(log *bytes.Buffer) {
+	runReconciler(t, host, func(log *bytes.Buffer) {
 		host.state.Addresses = nil
 		host.changed()
 		host.after(0)
-		if len(host.state.Addresses) != 1 || !strings.Contains(log.String(), "msg=repaired what=192.0.2.1") {
-			t.Errorf("addresses are %v, the log says %s", host.state.Addresses, log)
+		if len(host.state.Addresses) != 1 || !strings.Contains(log.String(), "msg=Repaired what=192.0.2.1") {
+			t.Errorf("addresses = %v, want the VIP; log: %s", host.state.Addresses, log)
 		}
 	})
 }
 
 func TestRunPausesBetweenRepairs(t *testing.T) {
 	host := newFakeHost()
-	keep(t, host, func(*bytes.Buffer) {
+	runReconciler(t, host, func(*bytes.Buffer) {
 		for range 1000 {
 			host.state.Addresses = nil
 			host.changed()
@@ -257,53 +257,53 @@ func TestRunPausesBetweenRepairs(t *testing.T) {
 	})
 }
 
-func TestRunWatchesAnewWhenTheKernelStopsReporting(t *testing.T) {
+func TestRunRestartsBrokenWatch(t *testing.T) {
 	host := newFakeHost()
-	keep(t, host, func(*bytes.Buffer) {
+	runReconciler(t, host, func(*bytes.Buffer) {
 		if host.watches != 1 {
-			t.Fatalf("it watched %d times", host.watches)
+			t.Fatalf("%d watches, want 1", host.watches)
 		}
 		host.closeWatch()
 		host.after(11 * time.Second)
 		if host.watches != 2 {
-			t.Fatalf("it watched %d times", host.watches)
+			t.Fatalf("%d watches, want 2", host.watches)
 		}
 		host.state.Addresses = nil
 		host.changed()
 		host.after(0)
 		if len(host.state.Addresses) != 1 {
-			t.Error("the address is not back")
+			t.Error("the address was not repaired")
 		}
 	})
 }
 
-func TestRunTriesAgain(t *testing.T) {
+func TestRunRetriesFailedRepair(t *testing.T) {
 	host := newFakeHost()
-	keep(t, host, func(log *bytes.Buffer) {
+	runReconciler(t, host, func(log *bytes.Buffer) {
 		host.broken = "prepare"
 		host.state.Addresses = nil
 		host.after(11 * time.Second)
 		if !strings.Contains(log.String(), "level=ERROR") {
-			t.Errorf("the log says %s", log)
+			t.Errorf("no error was logged: %s", log)
 		}
 		host.broken = ""
 		host.after(10 * time.Second)
 		if len(host.state.Addresses) != 1 {
-			t.Error("the address is not back")
+			t.Error("the address was not repaired")
 		}
 		if slices.Contains(host.calls, "restore") {
-			t.Error("a repair that failed took everything away")
+			t.Error("a failed repair restored the host")
 		}
 	})
 }
 
-func TestRunNamesAnObstacleOnce(t *testing.T) {
+func TestRunLogsConflictOnce(t *testing.T) {
 	host := newFakeHost()
-	keep(t, host, func(log *bytes.Buffer) {
+	runReconciler(t, host, func(log *bytes.Buffer) {
 		host.set(kernel.Setting{Link: "eth0", Name: kernel.ARPIgnore, Value: 3})
 		host.after(time.Minute)
 		if count := strings.Count(log.String(), "level=WARN"); count != 1 || !strings.Contains(log.String(), "eth0.arp_ignore = 3") {
-			t.Errorf("the log says %s", log)
+			t.Errorf("want one warning, got: %s", log)
 		}
 	})
 }

@@ -22,15 +22,17 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
-// runtime is a container runtime whose pods are namespaces of netlab.
+// runtime is a container runtime whose sandboxes are netlab namespaces.
 type runtime struct {
 	mu        sync.Mutex
 	sandboxes []podnetns.Sandbox
-	told      chan struct{}
+	events    chan struct{}
 }
 
 func (r *runtime) Sandboxes(context.Context, func(string, string) bool) ([]podnetns.Sandbox, error) {
@@ -39,26 +41,26 @@ func (r *runtime) Sandboxes(context.Context, func(string, string) bool) ([]podne
 	return slices.Clone(r.sandboxes), nil
 }
 
-func (r *runtime) Changes(context.Context) <-chan struct{} { return r.told }
+func (r *runtime) Changes(context.Context) <-chan struct{} { return r.events }
 
-// run makes a sandbox of the pod that is called as it.
+// run adds a sandbox whose pod has the same ID.
 func (r *runtime) run(id string, ns *netlab.NS, own ...netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sandboxes = append(r.sandboxes, podnetns.Sandbox{ID: id, PodUID: id, Ready: true, NetNS: ns.Path(), Addresses: own})
 }
 
-// machine is an agent on real namespaces. Its /proc/sys/net is another mount, as
-// a container has it.
-type machine struct {
+// kernelAgent is an Agent on real namespaces. It uses a second mount of /proc/sys/net, as it does
+// in a container.
+type kernelAgent struct {
 	*pods.Agent
 	runtime *runtime
 	dir     string
-	changed chan struct{}
+	changed wakeup.Signal
 	stop    func()
 }
 
-// sysctlMount mounts /proc/sys/net once more.
+// sysctlMount bind-mounts /proc/sys/net.
 func sysctlMount(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -73,44 +75,39 @@ func sysctlMount(t testing.TB) string {
 	return dir
 }
 
-func newMachine(t testing.TB, interval time.Duration) *machine {
+func newKernelAgent(t testing.TB, interval time.Duration) *kernelAgent {
 	t.Helper()
-	return startMachine(t, t.TempDir(), &runtime{told: make(chan struct{}, 1)}, interval)
+	return startKernelAgent(t, t.TempDir(), &runtime{events: make(chan struct{}, 1)}, interval)
 }
 
-func startMachine(t testing.TB, dir string, r *runtime, interval time.Duration) *machine {
+func startKernelAgent(t testing.TB, dir string, r *runtime, interval time.Duration) *kernelAgent {
 	t.Helper()
-	m := &machine{runtime: r, dir: dir, changed: make(chan struct{}, 1)}
-	m.Agent = pods.New(pods.Options{
+	agent := &kernelAgent{runtime: r, dir: dir, changed: wakeup.NewSignal()}
+	agent.Agent = pods.New(pods.Options{
 		Runtime: r, OpenHost: pods.OpenKernel(sysctlMount(t)), StateDir: dir, Interval: interval, Poll: 200 * time.Millisecond,
-		Changed: func() {
-			select {
-			case m.changed <- struct{}{}:
-			default:
-			}
-		},
-		Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Changed: agent.changed.Notify,
+		Log:     slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		m.Run(ctx)
+		agent.Run(ctx)
 	}()
-	m.stop = func() {
+	agent.stop = func() {
 		cancel()
 		<-done
 	}
-	t.Cleanup(m.stop)
-	return m
+	t.Cleanup(agent.stop)
+	return agent
 }
 
-// until waits until the reports are as they should be.
-func (m *machine) until(t testing.TB, what string, is func([]pods.Report) bool) {
+// until waits until the reports satisfy a condition.
+func (agent *kernelAgent) until(t testing.TB, what string, is func([]podstate.Report) bool) {
 	t.Helper()
 	deadline := time.After(time.Minute)
 	for {
-		reports, err := m.Reports()
+		reports, err := agent.Reports()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,25 +115,25 @@ func (m *machine) until(t testing.TB, what string, is func([]pods.Report) bool) 
 			return
 		}
 		select {
-		case <-m.changed:
+		case <-agent.changed:
 		case <-deadline:
-			t.Fatalf("%s: there are %d reports, the first of %+v", what, len(reports), reports[:min(3, len(reports))])
+			t.Fatalf("timed out waiting for %s: %d reports, starting with %+v", what, len(reports), reports[:min(3, len(reports))])
 		}
 	}
 }
 
-// eventually waits for what nobody reports.
+// eventually polls a condition that the reports do not show.
 func eventually(t testing.TB, what string, is func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); !is(); <-time.After(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("waited for " + what)
+			t.Fatal("timed out waiting for " + what)
 		}
 	}
 }
 
-func allComplete(n int, vips ...netip.Addr) func([]pods.Report) bool {
-	return func(reports []pods.Report) bool {
+func allComplete(n int, vips ...netip.Addr) func([]podstate.Report) bool {
+	return func(reports []podstate.Report) bool {
 		for _, r := range reports {
 			if !r.Complete || !slices.Equal(r.VIPs, vips) {
 				return false
@@ -146,9 +143,8 @@ func allComplete(n int, vips ...netip.Addr) func([]pods.Report) bool {
 	}
 }
 
-// everything is all addresses with their labels and flags and all settings of the
-// interfaces of a namespace.
-func everything(t testing.TB, ns *netlab.NS) map[string]string {
+// dumpNamespace returns all addresses with their labels and flags, and all interface sysctls.
+func dumpNamespace(t testing.TB, ns *netlab.NS) map[string]string {
 	t.Helper()
 	found := map[string]string{}
 	links, err := netlab.Dump(ns.Links().LinkList)
@@ -185,12 +181,12 @@ func everything(t testing.TB, ns *netlab.NS) map[string]string {
 
 func unchanged(t testing.TB, what string, before map[string]string, ns *netlab.NS) {
 	t.Helper()
-	if diff := cmp.Diff(before, everything(t, ns)); diff != "" {
+	if diff := cmp.Diff(before, dumpNamespace(t, ns)); diff != "" {
 		t.Errorf("%s (-before +after):\n%s", what, diff)
 	}
 }
 
-func soon(uid string, vips ...netip.Addr) pods.Pod {
+func podWithShortLinger(uid string, vips ...netip.Addr) podstate.Pod {
 	p := pod(uid, vips...)
 	for i := range p.VIPs {
 		p.VIPs[i].Linger = 100 * time.Millisecond
@@ -198,58 +194,58 @@ func soon(uid string, vips ...netip.Addr) pods.Pod {
 	return p
 }
 
-func TestPodsOfOneKernelGetTheirVIPsAndAreLeftAsTheyWere(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	client := segment.Host("192.0.2.10/24", "2001:db8::10/64")
-	web := segment.Host("192.0.2.101/24", "2001:db8::101/64")
-	other := segment.Host("192.0.2.102/24", "2001:db8::102/64")
-	// Somebody has settings of their own; one of them has to change.
+func TestPodsGetVIPsAndAreRestored(t *testing.T) {
+	network := netlab.NewSegment(t)
+	client := network.Host("192.0.2.10/24", "2001:db8::10/64")
+	web := network.Host("192.0.2.101/24", "2001:db8::101/64")
+	other := network.Host("192.0.2.102/24", "2001:db8::102/64")
+	// The pod has custom settings, and one of them must change.
 	web.SetSysctl("ipv4/conf/all/arp_announce", "1")
 	web.SetSysctl("ipv4/conf/lo/arp_ignore", "2")
 	web.ServeEcho("[::]:80")
-	m := newMachine(t, 200*time.Millisecond)
-	m.runtime.run("web", web, own1)
-	m.runtime.run("other", other, own2)
-	// The node's own namespace, in which this test runs.
+	agent := newKernelAgent(t, 200*time.Millisecond)
+	agent.runtime.run("web", web, podIP1)
+	agent.runtime.run("other", other, podIP2)
+	// The test runs in the node's namespace.
 	node, err := os.ReadFile("/proc/sys/net/ipv4/conf/all/arp_ignore")
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, beforeOther := everything(t, web), everything(t, other)
+	before, beforeOther := dumpNamespace(t, web), dumpNamespace(t, other)
 
-	m.Want([]pods.Pod{soon("web", vip1)})
-	m.until(t, "the first VIP", allComplete(1, vip1))
+	agent.SetDesired([]podstate.Pod{podWithShortLinger("web", vip1)})
+	agent.until(t, "the first VIP", allComplete(1, vip1))
 	for _, vip := range historyVIPs {
 		client.Neighbor("eth0", vip.String(), web.MAC("eth0"))
 	}
 	connection := client.Connect("tcp", netip.AddrPortFrom(vip1, 80).String())
 	connection.Echo("one")
 
-	m.Want([]pods.Pod{soon("web", vip1, vip2, vip6)})
-	m.until(t, "the others", allComplete(1, vip1, vip2, vip6))
+	agent.SetDesired([]podstate.Pod{podWithShortLinger("web", vip1, vip2, vip6)})
+	agent.until(t, "the others", allComplete(1, vip1, vip2, vip6))
 	connection.Echo("two")
 	client.Connect("tcp", netip.AddrPortFrom(vip2, 80).String()).Echo("three")
 	client.Connect("tcp", netip.AddrPortFrom(vip6, 80).String()).Echo("four")
-	deprecated(t, web)
-	unchanged(t, "a pod that nobody wants was changed", beforeOther, other)
+	expectDeprecated(t, web)
+	unchanged(t, "a pod that is not desired was changed", beforeOther, other)
 
-	// Drift: an address is noticed by the kernel's report, a setting at the next check.
+	// The watch detects the removed address, and the next check detects the sysctl.
 	web.DeleteAddress("lo", vip2.String()+"/32")
 	web.SetSysctl("ipv4/conf/all/arp_ignore", "0")
 	eventually(t, "drift repaired", func() bool {
-		_, there := everything(t, web)["lo "+vip2.String()+"/32"]
+		_, there := dumpNamespace(t, web)["lo "+vip2.String()+"/32"]
 		return there && web.Sysctl("ipv4/conf/all/arp_ignore") == "1"
 	})
 	connection.Echo("five")
 
-	m.Want([]pods.Pod{soon("web", vip1)})
-	m.until(t, "the others gone", allComplete(1, vip1))
+	agent.SetDesired([]podstate.Pod{podWithShortLinger("web", vip1)})
+	agent.until(t, "removal of the other VIPs", allComplete(1, vip1))
 	connection.Echo("six")
-	m.Want(nil)
-	m.until(t, "the last gone", allComplete(0))
-	eventually(t, "the state gone", func() bool { return empty(t, filepath.Join(m.dir, "pods")) })
-	unchanged(t, "the pod is not as it was found", before, web)
-	unchanged(t, "the other pod is not as it was found", beforeOther, other)
+	agent.SetDesired(nil)
+	agent.until(t, "removal of the last VIP", allComplete(0))
+	eventually(t, "removal of the state", func() bool { return empty(t, filepath.Join(agent.dir, "pods")) })
+	unchanged(t, "the pod was not restored", before, web)
+	unchanged(t, "the other pod was changed", beforeOther, other)
 	if now, err := os.ReadFile("/proc/sys/net/ipv4/conf/all/arp_ignore"); err != nil || string(now) != string(node) {
 		t.Errorf("the node's own setting was %q and is %q, %v", node, now, err)
 	}
@@ -264,9 +260,9 @@ func empty(t testing.TB, dir string) bool {
 	return len(entries) == 0
 }
 
-// deprecated checks that the IPv6 VIP is no source of the pod's own connections
-// and was not looked for on the segment first.
-func deprecated(t testing.TB, ns *netlab.NS) {
+// expectDeprecated checks that the IPv6 VIP is not used as a source address, and that it skipped
+// duplicate address detection.
+func expectDeprecated(t testing.TB, ns *netlab.NS) {
 	t.Helper()
 	for _, a := range ns.Addresses("lo", unix.AF_INET6) {
 		if !a.IP.Equal(vip6.AsSlice()) {
@@ -281,14 +277,14 @@ func deprecated(t testing.TB, ns *netlab.NS) {
 	t.Error("the IPv6 VIP is not on lo")
 }
 
-func TestAPodDoesNotAnswerForItsVIPs(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	client := segment.Host("192.0.2.10/24", "2001:db8::10/64")
-	web := segment.Host("192.0.2.101/24", "2001:db8::101/64")
-	m := newMachine(t, time.Second)
-	m.runtime.run("web", web, own1)
-	m.Want([]pods.Pod{soon("web", vip1, vip6)})
-	m.until(t, "the VIPs", allComplete(1, vip1, vip6))
+func TestPodDoesNotAnswerNeighborRequestsForVIPs(t *testing.T) {
+	network := netlab.NewSegment(t)
+	client := network.Host("192.0.2.10/24", "2001:db8::10/64")
+	web := network.Host("192.0.2.101/24", "2001:db8::101/64")
+	agent := newKernelAgent(t, time.Second)
+	agent.runtime.run("web", web, podIP1)
+	agent.SetDesired([]podstate.Pod{podWithShortLinger("web", vip1, vip6)})
+	agent.until(t, "the VIPs", allComplete(1, vip1, vip6))
 	for _, vip := range []netip.Addr{vip1, vip6} {
 		if err := client.Silent(vip.String()); err != nil {
 			t.Error(err)
@@ -301,56 +297,56 @@ func TestAPodDoesNotAnswerForItsVIPs(t *testing.T) {
 	}
 }
 
-func TestAnAgentThatStartsAgainAdoptsAndPutsBack(t *testing.T) {
+func TestRestartedAgentAdoptsAndRestores(t *testing.T) {
 	web := netlab.New(t)
-	before := everything(t, web)
-	m := newMachine(t, time.Second)
-	m.runtime.run("web", web, own1)
-	m.Want([]pods.Pod{soon("web", vip1, vip6)})
-	m.until(t, "the VIPs", allComplete(1, vip1, vip6))
-	m.stop()
-	kept := everything(t, web)
+	before := dumpNamespace(t, web)
+	agent := newKernelAgent(t, time.Second)
+	agent.runtime.run("web", web, podIP1)
+	agent.SetDesired([]podstate.Pod{podWithShortLinger("web", vip1, vip6)})
+	agent.until(t, "the VIPs", allComplete(1, vip1, vip6))
+	agent.stop()
+	kept := dumpNamespace(t, web)
 
-	again := startMachine(t, m.dir, m.runtime, time.Second)
-	again.Want([]pods.Pod{soon("web", vip1, vip6)})
+	again := startKernelAgent(t, agent.dir, agent.runtime, time.Second)
+	again.SetDesired([]podstate.Pod{podWithShortLinger("web", vip1, vip6)})
 	again.until(t, "the VIPs", allComplete(1, vip1, vip6))
-	unchanged(t, "taking over changed the pod", kept, web)
-	again.Want(nil)
-	again.until(t, "the VIPs gone", allComplete(0))
-	eventually(t, "the state gone", func() bool { return empty(t, filepath.Join(m.dir, "pods")) })
-	unchanged(t, "the pod is not as it was found", before, web)
+	unchanged(t, "the adoption changed the pod", kept, web)
+	again.SetDesired(nil)
+	again.until(t, "removal of the VIPs", allComplete(0))
+	eventually(t, "removal of the state", func() bool { return empty(t, filepath.Join(agent.dir, "pods")) })
+	unchanged(t, "the pod was not restored", before, web)
 }
 
-func TestANamespaceThatIsGoneHurtsNoOther(t *testing.T) {
+func TestInvalidNamespaceDoesNotAffectOthers(t *testing.T) {
 	web := netlab.New(t)
-	m := newMachine(t, time.Second)
-	m.runtime.run("web", web, own1)
-	m.runtime.sandboxes = append(m.runtime.sandboxes, podnetns.Sandbox{
+	agent := newKernelAgent(t, time.Second)
+	agent.runtime.run("web", web, podIP1)
+	agent.runtime.sandboxes = append(agent.runtime.sandboxes, podnetns.Sandbox{
 		ID: "gone", PodUID: "gone", Ready: true, NetNS: filepath.Join(t.TempDir(), "cni-1"),
 	}, podnetns.Sandbox{
 		ID: "node", PodUID: "node", Ready: true, NetNS: "/proc/self/ns/net",
 	})
-	m.Want([]pods.Pod{soon("gone", vip1), soon("node", vip1), soon("web", vip1)})
-	m.until(t, "problems and a VIP", func(reports []pods.Report) bool {
+	agent.SetDesired([]podstate.Pod{podWithShortLinger("gone", vip1), podWithShortLinger("node", vip1), podWithShortLinger("web", vip1)})
+	agent.until(t, "problems and a VIP", func(reports []podstate.Report) bool {
 		return len(reports) == 3 && strings.Contains(reports[0].Problem, "no such file") && len(reports[0].VIPs) == 0 &&
 			strings.Contains(reports[1].Problem, "the node's own") && len(reports[1].VIPs) == 0 && reports[2].Complete
 	})
 }
 
-// A node that is full of pods: 110 is the kubelet's default, 250 a common maximum.
-func BenchmarkAFullNode(b *testing.B) {
+// The kubelet's default limit is 110 pods, and 250 is a common maximum.
+func BenchmarkFullNode(b *testing.B) {
 	const many = 250
-	m := newMachine(b, time.Second)
-	var list []pods.Pod
+	agent := newKernelAgent(b, time.Second)
+	var list []podstate.Pod
 	for i := range many {
 		id := fmt.Sprintf("pod%03d", i)
-		m.runtime.run(id, netlab.New(b), own1)
-		list = append(list, soon(id, vip1, vip6))
+		agent.runtime.run(id, netlab.New(b), podIP1)
+		list = append(list, podWithShortLinger(id, vip1, vip6))
 	}
 	for b.Loop() {
 		started, used := time.Now(), cpu(b)
-		m.Want(list)
-		m.until(b, "all complete", allComplete(many, vip1, vip6))
+		agent.SetDesired(list)
+		agent.until(b, "all complete", allComplete(many, vip1, vip6))
 		b.ReportMetric(time.Since(started).Seconds(), "s/prepared")
 		b.ReportMetric((cpu(b) - used).Seconds(), "cpu-s/prepared")
 		started, used = time.Now(), cpu(b)
@@ -366,12 +362,12 @@ func BenchmarkAFullNode(b *testing.B) {
 		checks := many * time.Since(started).Seconds()
 		b.ReportMetric((cpu(b)-used).Seconds()/checks*1e6, "cpu-µs/check")
 		b.ReportMetric(float64(threads), "threads")
-		m.Want(nil)
-		m.until(b, "all gone", allComplete(0))
+		agent.SetDesired(nil)
+		agent.until(b, "removal of all VIPs", allComplete(0))
 	}
 }
 
-// cpu is what this process has used.
+// cpu returns the CPU time of this process.
 func cpu(b *testing.B) time.Duration {
 	var usage unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &usage); err != nil {

@@ -19,8 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestANodeIsGivenBackOnlyIfNoOtherAgentComes has an agent end for several reasons.
-func TestANodeIsGivenBackOnlyIfNoOtherAgentComes(t *testing.T) {
+func TestNodeIsCleanedUpOnlyWhenDeselected(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -34,48 +33,47 @@ func TestANodeIsGivenBackOnlyIfNoOtherAgentComes(t *testing.T) {
 		want     bool
 		fails    bool
 	}{
-		"the node lost its label":          {selector: map[string]string{"pool": "web"}, set: "agents", pod: "agent-x", want: true},
-		"it is updated":                    {selector: map[string]string{"os": "linux"}, set: "agents", pod: "agent-x"},
-		"the DaemonSet is deleted":         {set: "others", pod: "agent-x"},
-		"it does not know its pod":         {selector: map[string]string{"pool": "web"}, set: "agents"},
-		"the API server does not know who": {selector: map[string]string{"pool": "web"}, set: "agents", pod: "nobody", fails: true},
+		"the node lost its label":        {selector: map[string]string{"pool": "web"}, set: "agents", pod: "agent-x", want: true},
+		"rolling update":                 {selector: map[string]string{"os": "linux"}, set: "agents", pod: "agent-x"},
+		"the DaemonSet is deleted":       {set: "others", pod: "agent-x"},
+		"--pod is not set":               {selector: map[string]string{"pool": "web"}, set: "agents"},
+		"the agent's pod does not exist": {selector: map[string]string{"pool": "web"}, set: "agents", pod: "nobody", fails: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agents", UID: "u", Controller: new(true)}
 			set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: tc.set}}
 			set.Spec.Template.Spec.NodeSelector = tc.selector
-			told := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: "web-1"}}
-			told.Status.VirtualServers, told.Status.HandedOnPods = []string{"shop/web"}, []string{"uid"}
-			api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(told).WithObjects(
+			node := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: "web-1"}}
+			node.Status.VirtualServers, node.Status.HandedOnPods = []string{"shop/web"}, []string{"uid"}
+			api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(node).WithObjects(
 				&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "agent-x", OwnerReferences: []metav1.OwnerReference{owner}}},
-				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: map[string]string{"os": "linux"}}}, set, told,
+				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: map[string]string{"os": "linux"}}}, set, node,
 			).Build()
 			restored := false
-			l := &leaver{
+			cleaner := &nodeCleaner{
 				api: api, pod: types.NamespacedName{Namespace: "lvs", Name: tc.pod}, node: "web-1", log: slog.New(slog.DiscardHandler),
 				restore: []func(context.Context) error{func(context.Context) error {
-					if err := api.Get(t.Context(), client.ObjectKeyFromObject(told), told); err != nil {
+					if err := api.Get(t.Context(), client.ObjectKeyFromObject(node), node); err != nil {
 						t.Error(err)
 					}
-					if len(told.Status.VirtualServers)+len(told.Status.HandedOnPods) > 0 {
-						t.Error("directors send to the node although it is given back")
+					if len(node.Status.VirtualServers)+len(node.Status.HandedOnPods) > 0 {
+						t.Error("the node was restored before its status was cleared")
 					}
 					restored = true
 					return nil
 				}},
 			}
-			if err := l.leave(t.Context()); (err != nil) != tc.fails {
-				t.Errorf("the error is %v", err)
+			if err := cleaner.run(t.Context()); (err != nil) != tc.fails {
+				t.Errorf("unexpected result: %v", err)
 			}
 			if restored != tc.want {
-				t.Errorf("given back: %t, want %t", restored, tc.want)
+				t.Errorf("restored = %t, want %t", restored, tc.want)
 			}
 		})
 	}
 }
 
-// TestNothingIsTakenAwayThatDirectorsStillSendTo has the API server refuse to tell them.
-func TestNothingIsTakenAwayThatDirectorsStillSendTo(t *testing.T) {
+func TestNodeIsNotRestoredIfStatusCannotBeCleared(t *testing.T) {
 	owner := metav1.OwnerReference{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "agents", UID: "u", Controller: new(true)}
 	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "agents"}}
 	set.Spec.Template.Spec.NodeSelector = map[string]string{"pool": "web"}
@@ -88,16 +86,16 @@ func TestNothingIsTakenAwayThatDirectorsStillSendTo(t *testing.T) {
 			return refusal
 		},
 	}).Build()
-	l := &leaver{
+	cleaner := &nodeCleaner{
 		api: api, pod: types.NamespacedName{Namespace: "lvs", Name: "agent-x"}, node: "web-1", log: slog.New(slog.DiscardHandler),
-		restore: []func(context.Context) error{func(context.Context) error { t.Error("the node is given back"); return nil }},
+		restore: []func(context.Context) error{func(context.Context) error { t.Error("the node was restored"); return nil }},
 	}
-	if err := l.leave(t.Context()); !errors.Is(err, refusal) {
-		t.Errorf("the error is %v", err)
+	if err := cleaner.run(t.Context()); !errors.Is(err, refusal) {
+		t.Errorf("run() = %v, want the patch error", err)
 	}
 }
 
-func TestTheNameOfAPodHasItsNamespace(t *testing.T) {
+func TestParsePodRequiresNamespace(t *testing.T) {
 	for _, text := range []string{"agent-x", "lvs/", "/agent-x", "a/b/c"} {
 		if _, err := parsePod(text); err == nil {
 			t.Errorf("parsePod(%q) = nil, want an error", text)

@@ -1,0 +1,215 @@
+package realserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
+)
+
+// startupPollInterval is how often health checks are polled during startup. A first failure does
+// not change a check's status, so it causes no event.
+const startupPollInterval = time.Second
+
+// LastHop is the nftables table that forwards traffic from directors to the node's pods.
+type LastHop interface {
+	// Set replaces the table's contents. It does nothing if they are unchanged.
+	Set(context.Context, netstate.LastHop) error
+}
+
+// Tunnels decapsulates the packets of directors that are behind a router.
+type Tunnels interface {
+	// Prepare accepts tunneled packets for exactly these VIPs, from exactly these directors. It
+	// returns the TCP MSS for each VIP.
+	Prepare(ctx context.Context, vips, directors []netip.Addr) (map[netip.Addr]uint16, error)
+}
+
+// Replies routes the replies of pods through the network of the VIPs.
+type Replies interface {
+	// Prepare sets up routes for exactly these networks. It returns the sorted interfaces through
+	// which packets with netstate.ReplyMark leave.
+	Prepare(ctx context.Context, networks []netip.Prefix) ([]string, error)
+}
+
+// Forwarder programs the last hop: the node forwards traffic from directors to the pods that
+// directors cannot reach directly. All exported fields are required.
+type Forwarder struct {
+	LastHop     LastHop
+	Tunnels     Tunnels
+	Replies     Replies
+	Connections Connections
+	Health      Health
+	// TracksReplies reports whether conntrack sees the replies of a pod on the directors' network.
+	TracksReplies func(pod netip.Addr) bool
+	// Live reads Cilium's configuration from the API server.
+	Live client.Reader
+	Now  func() time.Time
+
+	// applied is the plan in the kernel, and capabilities are those that it was computed with.
+	// programmed is false until a plan has been applied.
+	applied      plan.HandOn
+	capabilities []v1alpha1.Capability
+	programmed   bool
+
+	guard     removal.Guard
+	linger    lingerTracker
+	checks    podChecks
+	senders   tunnelSenders
+	cilium    ciliumMonitor
+	conntrack conntrackMonitor
+}
+
+// sync plans and applies the last hop. It returns how soon to sync again, or 0.
+func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, startupEnd time.Time) (time.Duration, error) {
+	next := f.plan(in)
+	if f.checks.update(f.Health, next.Probes, f.programmed) {
+		next = f.plan(in) // A rescheduled probe has just inherited the status of its predecessor.
+	}
+	planLive := func() (plan.HandOn, error) {
+		live, err := readLive(ctx)
+		if err != nil {
+			return plan.HandOn{}, fmt.Errorf("confirming the removal of forwarding rules: %w", err)
+		}
+		return f.plan(live), nil
+	}
+	if !f.programmed && len(next.Services) == 0 {
+		// A previous process may have left rules, and a first list can be wrongly empty.
+		var err error
+		if next, err = planLive(); err != nil {
+			return 0, err
+		}
+	}
+	guardWait, guardErr := f.delayRemovals(ctx, &next, planLive)
+	hop, tunneled, lingerWait := f.linger.update(f.applied, next, f.Now())
+	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
+	if err := f.LastHop.Set(ctx, hop); err != nil {
+		return 0, errors.Join(err, tunnelErr)
+	}
+	if tunnelErr != nil {
+		dropWithoutTunnel(&next, hop, in.servers)
+	}
+	f.applied, f.capabilities, f.programmed = next, in.capabilities, true
+
+	wait := soonest(guardWait, lingerWait, next.Next)
+	if len(f.checks.presumedUp) > 0 && f.Now().Before(startupEnd) {
+		wait = soonest(wait, startupPollInterval)
+	}
+	if len(next.Services) > 0 {
+		f.cilium.poll(ctx, f.Live, f.Now())
+		f.conntrack.poll(ctx, f.Connections, f.Now())
+	} else {
+		f.conntrack = conntrackMonitor{}
+	}
+	return wait, errors.Join(guardErr, tunnelErr)
+}
+
+func (f *Forwarder) plan(in *inputs) plan.HandOn {
+	observed := plan.Seen{
+		Health: func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
+		Answer: func(probe health.Probe) health.Answer { return f.Health.Report(probe).Answer },
+		Given:  f.applied.Given, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies,
+	}
+	for _, prefix := range in.addresses {
+		observed.Addresses = append(observed.Addresses, prefix.Addr())
+	}
+	all := plan.NewHandOn()
+	for _, s := range in.snapshots {
+		all.Add(plan.HandsOn(s, observed))
+	}
+	return all
+}
+
+// delayRemovals adds to next the applied services that the guard does not allow to be removed yet.
+func (f *Forwarder) delayRemovals(ctx context.Context, next *plan.HandOn, planLive func() (plan.HandOn, error)) (time.Duration, error) {
+	removed := pendingRemovals[netstate.ServiceKey]{kind: "services", total: len(f.applied.Services)}
+	for service := range f.applied.Services {
+		if _, stays := next.Services[service]; !stays {
+			removed.entries, removed.affected = append(removed.entries, service), removed.affected+1
+		}
+	}
+	removed.listLive = func() (func(netstate.ServiceKey) bool, error) {
+		live, err := planLive()
+		return func(service netstate.ServiceKey) bool { _, ok := live.Services[service]; return ok }, err
+	}
+	retained, wait, err := removed.retained(ctx, &f.guard, f.Now())
+	for _, service := range retained {
+		next.Services[service] = f.applied.Services[service]
+		if _, tunneled := f.applied.Tunneled[service.Key.Addr]; tunneled {
+			next.Tunneled[service.Key.Addr] = struct{}{}
+		}
+	}
+	if len(retained) > 0 {
+		maps.Copy(next.VirtualServers, f.applied.VirtualServers)
+		maps.Copy(next.Pods, f.applied.Pods)
+	}
+	return wait, err
+}
+
+// prepareRoutes sets up tunnels and reply routes, and records the result in hop. It returns only a
+// tunnel error, because most clients also work without the reply routes.
+func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate.LastHop, tunneled []netip.Addr) (tunnelErr error) {
+	var senders []netip.Addr
+	if len(tunneled) > 0 {
+		senders = f.senders.update(in.directors, f.Now())
+	}
+	hop.Tunneled, tunnelErr = f.Tunnels.Prepare(ctx, tunneled, senders)
+	var networks []netip.Prefix
+	if len(hop.Delivered) > 0 {
+		networks = in.directorNetworks()
+		hop.Bridged = in.podAddressesIn(networks)
+	}
+	var err error
+	if hop.Returning, err = f.Replies.Prepare(ctx, networks); err != nil {
+		log.FromContext(ctx).Error(err, "Failed to set up reply routes; replies of pods use the default route")
+	}
+	return tunnelErr
+}
+
+// dropWithoutTunnel removes the VirtualServers whose tunnel could not be opened from next.
+// Directors must not send their traffic to this node.
+func dropWithoutTunnel(next *plan.HandOn, hop netstate.LastHop, servers []v1alpha1.VirtualServer) {
+	for i := range servers {
+		for _, key := range plan.Keys(&servers[i]) {
+			if _, needed := next.Tunneled[key.Addr]; needed && hop.Tunneled[key.Addr] == 0 {
+				delete(next.VirtualServers, client.ObjectKeyFromObject(&servers[i]))
+			}
+		}
+	}
+}
+
+// outcome returns the Forwarder's part of the node's status. It lists only what the kernel has
+// accepted, because directors start sending as soon as they read it. Lingering VirtualServers are
+// included, so that an uninstallation waits for them.
+func (f *Forwarder) outcome() conditions.NodeOutcome {
+	outcome := conditions.NodeOutcome{Capabilities: f.capabilities, Tracking: f.conntrack.status(f.Now())}
+	for name := range f.applied.VirtualServers {
+		outcome.HandsOn = append(outcome.HandsOn, name.String())
+	}
+	for name := range f.linger.servers {
+		outcome.HandsOn = append(outcome.HandsOn, name.String())
+	}
+	for uid := range f.applied.Pods {
+		outcome.HandsOnTo = append(outcome.HandsOnTo, string(uid))
+	}
+	slices.Sort(outcome.HandsOn)
+	slices.Sort(outcome.HandsOnTo)
+	outcome.HandsOn = slices.Compact(outcome.HandsOn)
+	if f.cilium.problem != "" && len(outcome.HandsOn) > 0 {
+		// Directors must not send to pods whose replies would be lost.
+		outcome.HandsOn, outcome.HandsOnTo, outcome.HandOnProblem = nil, nil, f.cilium.problem
+	}
+	return outcome
+}

@@ -1,0 +1,138 @@
+package realserver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+const (
+	// batchDelay postpones each request, so that a burst of events costs one reconcile.
+	batchDelay = 50 * time.Millisecond
+	// minBackoff and maxBackoff bound the delay after a failed reconcile.
+	minBackoff, maxBackoff = 100 * time.Millisecond, 10 * time.Second
+)
+
+type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+// SetupWithManager adds the controller and its watches to mgr.
+func (c *Controller) SetupWithManager(mgr manager.Manager) error {
+	enqueue := func(q queue) {
+		q.AddAfter(reconcile.Request{NamespacedName: types.NamespacedName{Name: c.Node}}, batchDelay)
+	}
+	all := handler.Funcs{
+		CreateFunc: func(_ context.Context, _ event.CreateEvent, q queue) { enqueue(q) },
+		UpdateFunc: func(_ context.Context, _ event.UpdateEvent, q queue) { enqueue(q) },
+		DeleteFunc: func(_ context.Context, _ event.DeleteEvent, q queue) { enqueue(q) },
+	}
+	running, err := builder.ControllerManagedBy(mgr).
+		Named("realserver").
+		WithOptions(controller.Options{
+			MaxConcurrentReconciles: 1,
+			RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](minBackoff, maxBackoff),
+		}).
+		Watches(&corev1.Pod{}, all, builder.WithPredicates(changed(func(pod *corev1.Pod) any { return versionless(pod.DeepCopy()) }))).
+		Watches(&v1alpha1.VirtualServer{}, all, builder.WithPredicates(changed(admissionInputs))).
+		Watches(&v1alpha1.DirectorPool{}, all, builder.WithPredicates(
+			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
+		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
+		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return node.Status.Addresses }))).
+		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any {
+			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.Capabilities, dead(d)}
+		}))).
+		Watches(&v1alpha1.RealServerNode{}, all).
+		WatchesRawSource(signalSource(c.Changed, enqueue)).
+		Build(c)
+	if err != nil {
+		return fmt.Errorf("creating the controller: %w", err)
+	}
+	// Most clusters have many EndpointSlices and no VirtualServer that uses one. A cluster that
+	// assigns no addresses to Services may lack the AddressClaim CRD.
+	c.watches = deferredWatches{
+		{func(vs v1alpha1.VirtualServer) bool { return vs.Spec.ServiceName != "" }, func() error {
+			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &discoveryv1.EndpointSlice{}, all,
+				changed(func(slice *discoveryv1.EndpointSlice) any { return versionless(slice.DeepCopy()) })))
+		}},
+		{generatedForService, func() error {
+			return running.Watch(source.Kind[client.Object](mgr.GetCache(), &v1alpha1.AddressClaim{}, all, predicate.GenerationChangedPredicate{}))
+		}},
+	}
+	return nil
+}
+
+// signalSource calls enqueue for each value that it receives from signal.
+func signalSource(signal <-chan struct{}, enqueue func(queue)) source.Func {
+	return func(ctx context.Context, q queue) error {
+		go func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-signal:
+					enqueue(q)
+				}
+			}
+		}()
+		return nil
+	}
+}
+
+// changed admits the updates that change the given part of an object.
+func changed[T client.Object](part func(T) any) predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		before, ok := e.ObjectOld.(T)
+		after, okAfter := e.ObjectNew.(T)
+		return !ok || !okAfter || !equality.Semantic.DeepEqual(part(before), part(after))
+	}}
+}
+
+// versionless clears the metadata that changes even when only uncached fields do.
+func versionless(object client.Object) client.Object {
+	object.SetResourceVersion("")
+	object.SetGeneration(0)
+	return object
+}
+
+// deferredWatches are watches that start with the first VirtualServer that needs them.
+type deferredWatches []struct {
+	neededBy func(v1alpha1.VirtualServer) bool
+	start    func() error
+}
+
+// startNeeded starts the watches that are needed now, and removes them from w.
+func (w *deferredWatches) startNeeded(ctx context.Context, cache client.Reader) error {
+	if len(*w) == 0 {
+		return nil
+	}
+	var servers v1alpha1.VirtualServerList
+	if err := list(ctx, cache, &servers); err != nil {
+		return fmt.Errorf("listing VirtualServers: %w", err)
+	}
+	for i, watch := range slices.Backward(*w) {
+		if slices.ContainsFunc(servers.Items, watch.neededBy) {
+			if err := watch.start(); err != nil {
+				return fmt.Errorf("starting a watch: %w", err)
+			}
+			*w = slices.Delete(*w, i, i+1)
+		}
+	}
+	return nil
+}
