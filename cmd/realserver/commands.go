@@ -10,7 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
@@ -21,7 +22,7 @@ const restoreTimeout = 15 * time.Second
 // ends, and then restores the host.
 func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: o.logLevel}))
-	return withHost(ctx, o, func(host *kernel.RealServer) error {
+	return withHost(ctx, o, func(host *loopback.RealServer) error {
 		dir := realserver.StateDir(o.stateDir)
 		reconciler := realserver.Reconciler{Host: host, VIPs: o.vips, Interval: o.interval, Log: log}
 		if err := reconciler.SetUp(ctx); err != nil {
@@ -45,7 +46,7 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 
 // stopCommand undoes the changes of a process that has exited.
 func stopCommand(ctx context.Context, o options, stdout io.Writer) error {
-	err := withHost(ctx, o, func(host *kernel.RealServer) error {
+	err := withHost(ctx, o, func(host *loopback.RealServer) error {
 		return restore(ctx, realserver.StateDir(o.stateDir), host)
 	})
 	if err == nil {
@@ -86,7 +87,7 @@ func readStatus(ctx context.Context, o options) (status realserver.Status, err e
 }
 
 // restore ignores the cancellation of ctx, because it runs during shutdown.
-func restore(ctx context.Context, dir realserver.StateDir, host *kernel.RealServer) error {
+func restore(ctx context.Context, dir realserver.StateDir, host *loopback.RealServer) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
 	if err := host.Restore(ctx); err != nil {
@@ -96,7 +97,7 @@ func restore(ctx context.Context, dir realserver.StateDir, host *kernel.RealServ
 }
 
 // withHost calls fn while it holds the host's lock.
-func withHost(ctx context.Context, o options, fn func(*kernel.RealServer) error) error {
+func withHost(ctx context.Context, o options, fn func(*loopback.RealServer) error) error {
 	if err := checkCapability(); err != nil {
 		return err
 	}
@@ -113,8 +114,8 @@ func withHost(ctx context.Context, o options, fn func(*kernel.RealServer) error)
 	return fn(host)
 }
 
-func open(o options) (*kernel.RealServer, error) {
-	return kernel.NewRealServer(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+func open(o options) (*loopback.RealServer, error) {
+	return loopback.NewRealServer(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 }
 
 // checkCapability fails early, so that a lack of privileges leaves no partial configuration.

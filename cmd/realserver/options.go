@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
 // defaultStateDir differs from the director's, because one host can run both.
-const defaultStateDir = kernel.DefaultStateDir + "/realserver"
+const defaultStateDir = netns.DefaultStateDir + "/realserver"
 
 // minInterval limits the cost of checks.
 const minInterval = 100 * time.Millisecond
@@ -43,7 +43,7 @@ func parse(args []string) (options, error) {
 	f.BoolVar(&o.once, "once", false, "run: configure the host and exit; undo with realserver stop")
 	f.DurationVar(&o.interval, "check-interval", 10*time.Second, "run: interval between checks, at least 100ms; a removed address is detected immediately")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
-	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "mount point of the host's /proc/sys/net")
+	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the host's /proc/sys/net")
 	f.StringVar(&level, "log-level", level, "run: debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {

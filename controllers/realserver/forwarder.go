@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
@@ -60,7 +61,7 @@ type Forwarder struct {
 
 	// applied is the plan in the kernel, and capabilities are those that it was computed with.
 	// programmed is false until a plan has been applied.
-	applied      plan.HandOn
+	applied      nodeplan.Plan
 	capabilities []v1alpha1.Capability
 	programmed   bool
 
@@ -78,10 +79,10 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	if f.checks.update(f.Health, next.Probes, f.programmed) {
 		next = f.plan(in) // A rescheduled probe has just inherited the status of its predecessor.
 	}
-	planLive := func() (plan.HandOn, error) {
+	planLive := func() (nodeplan.Plan, error) {
 		live, err := readLive(ctx)
 		if err != nil {
-			return plan.HandOn{}, fmt.Errorf("confirming the removal of forwarding rules: %w", err)
+			return nodeplan.Plan{}, fmt.Errorf("confirming the removal of forwarding rules: %w", err)
 		}
 		return f.plan(live), nil
 	}
@@ -116,8 +117,8 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	return wait, errors.Join(guardErr, tunnelErr)
 }
 
-func (f *Forwarder) plan(in *inputs) plan.HandOn {
-	observed := plan.Seen{
+func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
+	observed := plan.AgentView{
 		Health: func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
 		Answer: func(probe health.Probe) health.Answer { return f.Health.Report(probe).Answer },
 		Given:  f.applied.Given, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies,
@@ -125,15 +126,15 @@ func (f *Forwarder) plan(in *inputs) plan.HandOn {
 	for _, prefix := range in.addresses {
 		observed.Addresses = append(observed.Addresses, prefix.Addr())
 	}
-	all := plan.NewHandOn()
+	all := nodeplan.New()
 	for _, s := range in.snapshots {
-		all.Add(plan.HandsOn(s, observed))
+		all.Add(plan.ForNode(s, observed))
 	}
 	return all
 }
 
 // delayRemovals adds to next the applied services that the guard does not allow to be removed yet.
-func (f *Forwarder) delayRemovals(ctx context.Context, next *plan.HandOn, planLive func() (plan.HandOn, error)) (time.Duration, error) {
+func (f *Forwarder) delayRemovals(ctx context.Context, next *nodeplan.Plan, planLive func() (nodeplan.Plan, error)) (time.Duration, error) {
 	removed := pendingRemovals[netstate.ServiceKey]{kind: "services", total: len(f.applied.Services)}
 	for service := range f.applied.Services {
 		if _, stays := next.Services[service]; !stays {
@@ -180,7 +181,7 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 
 // dropWithoutTunnel removes the VirtualServers whose tunnel could not be opened from next.
 // Directors must not send their traffic to this node.
-func dropWithoutTunnel(next *plan.HandOn, hop netstate.LastHop, servers []v1alpha1.VirtualServer) {
+func dropWithoutTunnel(next *nodeplan.Plan, hop netstate.LastHop, servers []v1alpha1.VirtualServer) {
 	for i := range servers {
 		for _, key := range plan.Keys(&servers[i]) {
 			if _, needed := next.Tunneled[key.Addr]; needed && hop.Tunneled[key.Addr] == 0 {

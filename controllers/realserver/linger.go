@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 )
 
 // lingerTracker keeps a service in the last hop for maxDirectorLag after its last pod has left the
@@ -25,7 +25,7 @@ type lingerTracker struct {
 
 // update records the change from applied to next. It returns the table for next plus the lingering
 // services, the sorted VIPs that need a tunnel, and the time until the next expiry (0 if none).
-func (l *lingerTracker) update(applied, next plan.HandOn, now time.Time) (hop netstate.LastHop, tunneled []netip.Addr, wait time.Duration) {
+func (l *lingerTracker) update(applied, next nodeplan.Plan, now time.Time) (hop netstate.LastHop, tunneled []netip.Addr, wait time.Duration) {
 	if l.services == nil {
 		l.services, l.servers = map[netstate.ServiceKey]time.Time{}, map[types.NamespacedName]time.Time{}
 	}

@@ -6,18 +6,18 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 )
 
 func TestRemovedServiceLingersWithItsTunnel(t *testing.T) {
 	vip := netip.MustParseAddr("192.0.2.1")
-	with, without := plan.NewHandOn(), plan.NewHandOn()
+	with, without := nodeplan.New(), nodeplan.New()
 	with.Services[netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Port: 80}], with.Tunneled[vip] = netstate.Backends{}, struct{}{}
 	var tracker lingerTracker
 	applied, start := without, time.Now()
 	for _, step := range []struct {
 		at, wantWait time.Duration
-		next         plan.HandOn
+		next         nodeplan.Plan
 		want         int
 	}{
 		{0, 0, with, 1},

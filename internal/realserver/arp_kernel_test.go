@@ -18,8 +18,10 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
@@ -39,9 +41,9 @@ func newLab(t *testing.T) lab {
 	return lab{client: network.Host(clientAddress + "/24"), host: network.Host(hostAddress + "/24")}
 }
 
-func (l lab) open(t *testing.T) *kernel.RealServer {
+func (l lab) open(t *testing.T) *loopback.RealServer {
 	t.Helper()
-	host, err := kernel.NewRealServer(kernel.Options{NetNS: l.host.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
+	host, err := loopback.NewRealServer(netns.Options{NetNS: l.host.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +220,7 @@ func TestSetUpRejectsInterfaceThatExposesVIP(t *testing.T) {
 
 func TestSetUpAddsNoVIPIfSysctlsFail(t *testing.T) {
 	l := newLab(t)
-	host, err := kernel.NewRealServer(kernel.Options{NetNS: l.host.Path(), StateDir: t.TempDir(), Sysctls: unwritable(t), Timeout: time.Minute})
+	host, err := loopback.NewRealServer(netns.Options{NetNS: l.host.Path(), StateDir: t.TempDir(), Sysctls: unwritable(t), Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +252,7 @@ func unwritable(t *testing.T) string {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{kernel.ARPIgnore, kernel.ARPAnnounce} {
+		for _, name := range []string{sysctl.ARPIgnore, sysctl.ARPAnnounce} {
 			if err := os.Symlink("/proc/sys/kernel/ngroups_max", filepath.Join(dir, name)); err != nil {
 				t.Fatal(err)
 			}

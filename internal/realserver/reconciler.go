@@ -10,19 +10,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 )
 
-// Host is a network namespace to configure as a real server. kernel.RealServer implements it.
+// Host is a network namespace to configure as a real server. loopback.RealServer implements it.
 type Host interface {
 	// Observe reads the current state.
-	Observe(context.Context) (kernel.RealServerState, error)
+	Observe(context.Context) (loopback.RealServerState, error)
 	// Configure records the original values of the sysctls, and then sets them.
-	Configure(context.Context, []kernel.Setting) error
+	Configure(context.Context, []loopback.Setting) error
 	// Prepare adds the VIPs to lo, and removes those that it added earlier and that are not listed.
 	Prepare(context.Context, []netip.Addr) error
 	// Watch reports changes of the addresses on lo until ctx ends.
-	Watch(context.Context) (<-chan kernel.Link, error)
+	Watch(context.Context) (<-chan netdev.Link, error)
 	// Restore removes the VIPs that Prepare added, and then restores the sysctls.
 	Restore(context.Context) error
 }
@@ -129,7 +130,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 }
 
 // watch returns nil if the watch cannot be started.
-func (r *Reconciler) watch(ctx context.Context) <-chan kernel.Link {
+func (r *Reconciler) watch(ctx context.Context) <-chan netdev.Link {
 	changes, err := r.Host.Watch(ctx)
 	if err != nil {
 		r.Log.Warn("Failed to watch addresses; relying on periodic checks", "error", err)
@@ -178,7 +179,7 @@ func (r *Reconciler) check(ctx context.Context, desired Desired) (deviated, done
 
 // applicable returns the desired VIPs that were already added or have no conflict, and the
 // lingering VIPs that are still on lo.
-func applicable(desired Desired, state kernel.RealServerState) (vips []netip.Addr) {
+func applicable(desired Desired, state loopback.RealServerState) (vips []netip.Addr) {
 	for _, vip := range desired.VIPs {
 		if slices.Contains(state.Recorded, vip) || len(Conflicts([]netip.Addr{vip}, state)) == 0 {
 			vips = append(vips, vip)
@@ -217,14 +218,14 @@ func (r *Reconciler) recordResult(err error) {
 
 // apply fixes the deviations, verifies the result, and logs message for each fix. It returns the
 // new state even if a fix failed. The sysctls come first, or the host would answer ARP for a VIP.
-func (r *Reconciler) apply(ctx context.Context, vips []netip.Addr, state kernel.RealServerState, message string) (kernel.RealServerState, error) {
+func (r *Reconciler) apply(ctx context.Context, vips []netip.Addr, state loopback.RealServerState, message string) (loopback.RealServerState, error) {
 	err := r.Host.Configure(ctx, Settings(state))
 	if err == nil {
 		err = r.Host.Prepare(ctx, vips)
 	}
 	after, observeErr := r.Host.Observe(ctx)
 	if observeErr != nil {
-		return kernel.RealServerState{}, errors.Join(err, fmt.Errorf("verifying: %w", observeErr))
+		return loopback.RealServerState{}, errors.Join(err, fmt.Errorf("verifying: %w", observeErr))
 	}
 	remaining := Deviations(vips, after)
 	for _, d := range Deviations(vips, state) {

@@ -15,7 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
@@ -25,15 +27,15 @@ var errBroken = errors.New("broken")
 // advances.
 type fakeHost struct {
 	mu      sync.Mutex
-	state   kernel.RealServerState
+	state   loopback.RealServerState
 	calls   []string
 	broken  string // the call that fails
-	changes chan kernel.Link
+	changes chan netdev.Link
 	watches int
 }
 
 func newFakeHost() *fakeHost {
-	return &fakeHost{state: kernel.RealServerState{Settings: slices.Clone(fresh)}}
+	return &fakeHost{state: loopback.RealServerState{Settings: slices.Clone(fresh)}}
 }
 
 // called records a call. The caller holds h.mu.
@@ -45,7 +47,7 @@ func (h *fakeHost) called(name string) error {
 	return nil
 }
 
-func (h *fakeHost) Observe(context.Context) (kernel.RealServerState, error) {
+func (h *fakeHost) Observe(context.Context) (loopback.RealServerState, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	state := h.state
@@ -53,7 +55,7 @@ func (h *fakeHost) Observe(context.Context) (kernel.RealServerState, error) {
 	return state, nil
 }
 
-func (h *fakeHost) Configure(_ context.Context, settings []kernel.Setting) error {
+func (h *fakeHost) Configure(_ context.Context, settings []loopback.Setting) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.called("configure"); err != nil {
@@ -65,7 +67,7 @@ func (h *fakeHost) Configure(_ context.Context, settings []kernel.Setting) error
 	return nil
 }
 
-func (h *fakeHost) set(s kernel.Setting) {
+func (h *fakeHost) set(s loopback.Setting) {
 	for i := range h.state.Settings {
 		if h.state.Settings[i].Path() == s.Path() {
 			h.state.Settings[i] = s
@@ -79,7 +81,7 @@ func (h *fakeHost) Prepare(_ context.Context, vips []netip.Addr) error {
 	if err := h.called("prepare"); err != nil {
 		return err
 	}
-	h.state.Addresses = slices.DeleteFunc(h.state.Addresses, func(a kernel.HostAddress) bool { return a.Link == "lo" })
+	h.state.Addresses = slices.DeleteFunc(h.state.Addresses, func(a loopback.HostAddress) bool { return a.Link == "lo" })
 	for _, vip := range vips {
 		h.state.Addresses = append(h.state.Addresses, on("lo", vip.String()))
 	}
@@ -87,11 +89,11 @@ func (h *fakeHost) Prepare(_ context.Context, vips []netip.Addr) error {
 	return nil
 }
 
-func (h *fakeHost) Watch(ctx context.Context) (<-chan kernel.Link, error) {
+func (h *fakeHost) Watch(ctx context.Context) (<-chan netdev.Link, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.watches++
-	changes := make(chan kernel.Link, 1)
+	changes := make(chan netdev.Link, 1)
 	h.changes = changes
 	context.AfterFunc(ctx, func() {
 		h.mu.Lock()
@@ -112,7 +114,7 @@ func (h *fakeHost) closeWatch() {
 // changed sends an address event to the watcher.
 func (h *fakeHost) changed() {
 	select {
-	case h.changes <- kernel.Link{}:
+	case h.changes <- netdev.Link{}:
 	default:
 	}
 }
@@ -164,7 +166,7 @@ func TestFailedSetUpIsUndone(t *testing.T) {
 
 func TestSetUpRejectsHostAddressWithoutChanges(t *testing.T) {
 	host := newFakeHost()
-	host.state.Addresses = []kernel.HostAddress{on("eth0", "192.0.2.1")}
+	host.state.Addresses = []loopback.HostAddress{on("eth0", "192.0.2.1")}
 	reconciler, _ := newReconciler(host)
 	if err := reconciler.SetUp(t.Context()); err == nil || !strings.Contains(err.Error(), "own address on eth0") {
 		t.Fatalf("SetUp() = %v", err)
@@ -210,7 +212,7 @@ func (h *fakeHost) after(d time.Duration) {
 func TestRunRepairsSysctlAtNextCheck(t *testing.T) {
 	host := newFakeHost()
 	runReconciler(t, host, func(log *bytes.Buffer) {
-		host.set(kernel.Setting{Link: "all", Name: kernel.ARPIgnore})
+		host.set(loopback.Setting{Link: "all", Name: sysctl.ARPIgnore})
 		host.after(9 * time.Second)
 		if len(host.calls) > 0 {
 			t.Errorf("calls before the check: %v", host.calls)
@@ -300,7 +302,7 @@ func TestRunRetriesFailedRepair(t *testing.T) {
 func TestRunLogsConflictOnce(t *testing.T) {
 	host := newFakeHost()
 	runReconciler(t, host, func(log *bytes.Buffer) {
-		host.set(kernel.Setting{Link: "eth0", Name: kernel.ARPIgnore, Value: 3})
+		host.set(loopback.Setting{Link: "eth0", Name: sysctl.ARPIgnore, Value: 3})
 		host.after(time.Minute)
 		if count := strings.Count(log.String(), "level=WARN"); count != 1 || !strings.Contains(log.String(), "eth0.arp_ignore = 3") {
 			t.Errorf("want one warning, got: %s", log)

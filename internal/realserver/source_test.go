@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
@@ -139,7 +139,7 @@ func TestRunFollowsSource(t *testing.T) {
 
 func TestHostWithOnlyConflictingVIPsIsNotModified(t *testing.T) {
 	host := newFakeHost()
-	host.state.Addresses = []kernel.HostAddress{on("eth0", "192.0.2.1")}
+	host.state.Addresses = []loopback.HostAddress{on("eth0", "192.0.2.1")}
 	runWithSource(t, host, realserver.Desired{VIPs: addrs("192.0.2.1")}, func(source *fakeSource, _ <-chan struct{}) {
 		if len(host.calls) > 0 {
 			t.Errorf("unexpected calls: %v", host.calls)
@@ -172,7 +172,7 @@ func TestFailedCheckIsRetriedBeforeInterval(t *testing.T) {
 }
 
 func TestReady(t *testing.T) {
-	lo := func(vips ...string) (list []kernel.HostAddress) {
+	lo := func(vips ...string) (list []loopback.HostAddress) {
 		for _, vip := range vips {
 			list = append(list, on("lo", vip))
 		}
@@ -180,23 +180,23 @@ func TestReady(t *testing.T) {
 	}
 	tests := map[string]struct {
 		vips  string
-		state kernel.RealServerState
+		state loopback.RealServerState
 		want  string
 	}{
 		"VIPs on lo": {
-			"192.0.2.1 192.0.2.2 2001:db8::1", kernel.RealServerState{Settings: configured, Addresses: lo("192.0.2.1", "2001:db8::1")}, "192.0.2.1 2001:db8::1",
+			"192.0.2.1 192.0.2.2 2001:db8::1", loopback.RealServerState{Settings: configured, Addresses: lo("192.0.2.1", "2001:db8::1")}, "192.0.2.1 2001:db8::1",
 		},
 		"only IPv6 if the host answers ARP": {
-			"192.0.2.1 2001:db8::1", kernel.RealServerState{Settings: fresh, Addresses: lo("192.0.2.1", "2001:db8::1")}, "2001:db8::1",
+			"192.0.2.1 2001:db8::1", loopback.RealServerState{Settings: fresh, Addresses: lo("192.0.2.1", "2001:db8::1")}, "2001:db8::1",
 		},
 		"only IPv6 if an interface exposes the VIPs": {
 			"192.0.2.1 2001:db8::1",
-			kernel.RealServerState{Settings: settings(1, 2, 3, 0, 1, 2), Addresses: lo("192.0.2.1", "2001:db8::1")},
+			loopback.RealServerState{Settings: settings(1, 2, 3, 0, 1, 2), Addresses: lo("192.0.2.1", "2001:db8::1")},
 			"2001:db8::1",
 		},
 		"not a VIP that is also on another interface": {
 			"192.0.2.1 192.0.2.2",
-			kernel.RealServerState{Settings: configured, Addresses: append(lo("192.0.2.1", "192.0.2.2"), on("eth0", "192.0.2.1"))},
+			loopback.RealServerState{Settings: configured, Addresses: append(lo("192.0.2.1", "192.0.2.2"), on("eth0", "192.0.2.1"))},
 			"192.0.2.2",
 		},
 	}

@@ -8,13 +8,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 )
 
 // The entries of net.ipv4.conf that hold the four ARP sysctls.
 const (
-	loopback = "lo"
-	all      = "all"
+	loopbackLink = "lo"
+	allLinks     = "all"
 )
 
 // Deviation is a difference between the current and the desired state of a host.
@@ -39,37 +40,37 @@ const (
 // Settings returns the four sysctls that stop a host from answering ARP for addresses on lo, and
 // from using them as ARP senders. The values are arp_ignore=1 and arp_announce=2, unless the
 // current value has the same effect.
-func Settings(state kernel.RealServerState) []kernel.Setting {
-	var settings []kernel.Setting
-	for _, link := range []string{loopback, all} {
-		for _, name := range []string{kernel.ARPIgnore, kernel.ARPAnnounce} {
+func Settings(state loopback.RealServerState) []loopback.Setting {
+	var settings []loopback.Setting
+	for _, link := range []string{loopbackLink, allLinks} {
+		for _, name := range []string{sysctl.ARPIgnore, sysctl.ARPAnnounce} {
 			settings = append(settings, desiredSetting(state, link, name))
 		}
 	}
 	return settings
 }
 
-func desiredSetting(state kernel.RealServerState, link, name string) kernel.Setting {
-	s := kernel.Setting{Link: link, Name: name, Value: valueOf(state, link, name)}
+func desiredSetting(state loopback.RealServerState, link, name string) loopback.Setting {
+	s := loopback.Setting{Link: link, Name: name, Value: valueOf(state, link, name)}
 	if suppressesARP(s) {
 		return s
 	}
-	s.Value = map[string]int{kernel.ARPIgnore: 1, kernel.ARPAnnounce: 2}[s.Name]
+	s.Value = map[string]int{sysctl.ARPIgnore: 1, sysctl.ARPAnnounce: 2}[s.Name]
 	return s
 }
 
 // suppressesARP reports whether a value, when it is the effective one, hides the addresses on lo. A
 // larger value is not always stricter: arp_ignore=3 answers for global addresses on any interface,
 // and undefined values count as 0 (arp_ignore and arp_solicit in net/ipv4/arp.c).
-func suppressesARP(s kernel.Setting) bool {
-	if s.Name == kernel.ARPIgnore {
+func suppressesARP(s loopback.Setting) bool {
+	if s.Name == sysctl.ARPIgnore {
 		return s.Value == 1 || s.Value == 2 || s.Value == 8
 	}
 	return s.Value == 2
 }
 
 // valueOf returns 0 for a setting that state lacks.
-func valueOf(state kernel.RealServerState, link, name string) int {
+func valueOf(state loopback.RealServerState, link, name string) int {
 	for _, s := range state.Settings {
 		if s.Link == link && s.Name == name {
 			return s.Value
@@ -79,12 +80,12 @@ func valueOf(state kernel.RealServerState, link, name string) int {
 }
 
 // Deviations lists the changes that a host needs to be a real server for the VIPs.
-func Deviations(vips []netip.Addr, state kernel.RealServerState) []Deviation {
+func Deviations(vips []netip.Addr, state loopback.RealServerState) []Deviation {
 	var deviations []Deviation
 	for _, s := range Settings(state) {
 		if now := valueOf(state, s.Link, s.Name); now != s.Value {
 			deviations = append(deviations, Deviation{
-				Subject: sysctl(s.Path()), Found: strconv.Itoa(now), Want: strconv.Itoa(s.Value),
+				Subject: sysctlName(s.Path()), Found: strconv.Itoa(now), Want: strconv.Itoa(s.Value),
 			})
 		}
 	}
@@ -102,9 +103,9 @@ func Deviations(vips []netip.Addr, state kernel.RealServerState) []Deviation {
 }
 
 // onLoopback finds a VIP on lo and returns its label. IPv6 addresses have none, and yield "lo".
-func onLoopback(vip netip.Addr, state kernel.RealServerState) (label string, found bool) {
+func onLoopback(vip netip.Addr, state loopback.RealServerState) (label string, found bool) {
 	for _, a := range state.Addresses {
-		if a.Addr == vip && a.Link == loopback {
+		if a.Addr == vip && a.Link == loopbackLink {
 			return cmp.Or(a.Label, a.Link), true
 		}
 	}
@@ -113,10 +114,10 @@ func onLoopback(vip netip.Addr, state kernel.RealServerState) (label string, fou
 
 // Conflicts lists the problems that Settings cannot fix and that prevent a host from being a real
 // server for the VIPs.
-func Conflicts(vips []netip.Addr, state kernel.RealServerState) []string {
+func Conflicts(vips []netip.Addr, state loopback.RealServerState) []string {
 	var conflicts []string
 	for _, a := range state.Addresses {
-		if a.Link != loopback && slices.Contains(vips, a.Addr) {
+		if a.Link != loopbackLink && slices.Contains(vips, a.Addr) {
 			conflicts = append(conflicts, fmt.Sprintf(
 				"%s is the host's own address on %s: a VIP may only be on lo", a.Addr, a.Link))
 		}
@@ -125,23 +126,23 @@ func Conflicts(vips []netip.Addr, state kernel.RealServerState) []string {
 		return conflicts
 	}
 	for _, own := range state.Settings {
-		if own.Link == all || own.Link == loopback {
+		if own.Link == allLinks || own.Link == loopbackLink {
 			continue
 		}
 		// The larger value is the effective one (IN_DEV_MAXCONF in linux/inetdevice.h).
 		effective := own
-		effective.Value = max(own.Value, desiredSetting(state, all, own.Name).Value)
+		effective.Value = max(own.Value, desiredSetting(state, allLinks, own.Name).Value)
 		if !suppressesARP(effective) {
 			conflicts = append(conflicts, fmt.Sprintf(
-				"%s = %d exposes the VIPs to ARP on %s: set it to 0", sysctl(own.Path()), own.Value, own.Link))
+				"%s = %d exposes the VIPs to ARP on %s: set it to 0", sysctlName(own.Path()), own.Value, own.Link))
 		}
 	}
 	return conflicts
 }
 
 // Ready returns the VIPs that are on lo only and hidden from ARP, in their given order.
-func Ready(vips []netip.Addr, state kernel.RealServerState) []netip.Addr {
-	suppressed := len(Deviations(nil, kernel.RealServerState{Settings: state.Settings})) == 0
+func Ready(vips []netip.Addr, state loopback.RealServerState) []netip.Addr {
+	suppressed := len(Deviations(nil, loopback.RealServerState{Settings: state.Settings})) == 0
 	var ready []netip.Addr
 	for _, vip := range vips {
 		_, found := onLoopback(vip, state)
@@ -162,10 +163,10 @@ type Outcome struct {
 	Problem string
 }
 
-func outcome(desired Desired, state kernel.RealServerState, err error) Outcome {
+func outcome(desired Desired, state loopback.RealServerState, err error) Outcome {
 	o := Outcome{VIPs: Ready(slices.Concat(desired.VIPs, desired.Lingering), state)}
 	for _, a := range state.Addresses {
-		if a.Link != loopback {
+		if a.Link != loopbackLink {
 			o.Addresses = append(o.Addresses, a.Addr)
 		}
 	}
@@ -182,8 +183,8 @@ func outcome(desired Desired, state kernel.RealServerState, err error) Outcome {
 	return o
 }
 
-// sysctl converts a path below /proc/sys/net to the name that sysctl(8) uses, in which a dot in an
+// sysctlName converts a path below /proc/sys/net to the name that sysctl(8) uses, in which a dot in an
 // interface name becomes a slash.
-func sysctl(path string) string {
+func sysctlName(path string) string {
 	return "net." + strings.NewReplacer("/", ".", ".", "/").Replace(path)
 }

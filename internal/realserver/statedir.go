@@ -18,7 +18,7 @@ import (
 var ErrRunning = errors.New("another realserver process manages this host")
 
 // StateDir is a directory that survives a restart of the process and is cleared by a reboot.
-// Package kernel also records the original settings there.
+// The kernel client also records the original settings there.
 type StateDir string
 
 // Lock gives one process exclusive access to a host. The kernel releases it when the process exits.

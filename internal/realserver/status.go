@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 )
 
 // Status is the result of "realserver status".
@@ -14,7 +14,7 @@ type Status struct {
 	VIPs []netip.Addr
 	// Owner names the process that maintains the configuration, if any.
 	Owner string
-	State kernel.RealServerState
+	State loopback.RealServerState
 }
 
 // Complete reports whether the host is configured and has no problems.
@@ -56,7 +56,7 @@ func (s Status) String() string {
 	}
 	for _, setting := range s.State.Settings {
 		if original, recorded := s.State.Found[setting.Path()]; recorded {
-			fmt.Fprintf(&text, "  %s = %d (originally %s)\n", sysctl(setting.Path()), setting.Value, original)
+			fmt.Fprintf(&text, "  %s = %d (originally %s)\n", sysctlName(setting.Path()), setting.Value, original)
 		}
 	}
 	for _, problem := range s.problems() {

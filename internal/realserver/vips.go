@@ -1,6 +1,6 @@
 // Package realserver configures a host as a real server for direct routing: the VIPs are on lo, and
 // the host does not answer ARP for them. Start with Reconciler. The functions in state.go decide
-// what to change, and package kernel applies it.
+// what to change, and a Host applies it.
 package realserver
 
 import (

@@ -21,7 +21,8 @@ import (
 
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
@@ -77,12 +78,12 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	defer func() { _ = runtime.Close() }()
-	tunnels, err := kernel.NewTunnelEnd(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	tunnels, err := route.NewTunnelEnd(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = tunnels.Close() }()
-	replies, err := kernel.NewReplies(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	replies, err := route.NewReplies(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
 		return err
 	}
@@ -98,12 +99,12 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	addresses := &nodeaddresses.Watcher{Changed: changed.Notify, Log: log}
 	checks := health.NewScheduler(health.Options{Checkers: health.Standard(), OnChange: func(string) { changed.Notify() }})
 	defer checks.Close()
-	hop := &lasthop.LastHop{Timeout: kernel.DefaultTimeout}
+	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout}
 	counters := connections{LastHop: hop, sysctls: o.sysctls}
 	counters.register(metrics.Registry)
 	c := &cluster{api: api, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed, forwarder: controller.Forwarder{
 		LastHop: hop, Tunnels: tunnels, Replies: replies, Connections: counters, Health: checks,
-		TracksReplies: func(pod netip.Addr) bool { return kernel.TracksReplies(o.sysctls, pod) },
+		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
 	}}
 	defer c.cleanUp(hop.Remove, tunnels.Restore, replies.Restore)
 	return c.runAll(ctx, addresses.Run, agent.Run, c.run, func(ctx context.Context) { watchTable(ctx, hop, changed, log) })

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
@@ -18,7 +18,7 @@ type connections struct {
 
 // Tracked returns the size and the capacity of the conntrack table.
 func (c connections) Tracked() (entries, capacity int, err error) {
-	return kernel.TrackedConnections(c.sysctls)
+	return sysctl.TrackedConnections(c.sysctls)
 }
 
 // register adds metrics that query the kernel on each scrape. They are NaN if the query fails.

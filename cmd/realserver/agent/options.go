@@ -11,14 +11,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
 
 // defaultStateDir differs from those of the director and of "realserver run", because one node can
 // run all three.
-const defaultStateDir = kernel.DefaultStateDir + "/agent"
+const defaultStateDir = netns.DefaultStateDir + "/agent"
 
 type options struct {
 	flags *pflag.FlagSet
@@ -51,7 +51,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7960", "address and port for /metrics; 0 disables it")
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port for /healthz and /readyz; 0 disables them")
-	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "mount point of the node's /proc/sys/net")
+	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	o.flags = f

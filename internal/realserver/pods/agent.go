@@ -31,7 +31,7 @@ type Runtime interface {
 	Changes(context.Context) <-chan struct{}
 }
 
-// Host is an open network namespace. kernel.RealServer implements it.
+// Host is an open network namespace. loopback.RealServer implements it.
 type Host interface {
 	realserver.Host
 	// Close releases the namespace and leaves it configured.

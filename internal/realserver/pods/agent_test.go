@@ -19,7 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
@@ -289,12 +290,12 @@ func TestDriftIsRepaired(t *testing.T) {
 		after(0)
 		n.expectVIPs(t, "s1", vip1)
 		n.with(func() {
-			n.namespaces[netnsOf("s1")].settings[kernel.Setting{Link: "all", Name: kernel.ARPIgnore}.Path()] = 0
+			n.namespaces[netnsOf("s1")].settings[loopback.Setting{Link: "all", Name: sysctl.ARPIgnore}.Path()] = 0
 		})
 		after(pods.DefaultInterval)
 		p.expectReports(t, complete("a", "s1", podIP1, vip1))
 		n.with(func() {
-			if n.namespaces[netnsOf("s1")].settings[kernel.Setting{Link: "all", Name: kernel.ARPIgnore}.Path()] != 1 {
+			if n.namespaces[netnsOf("s1")].settings[loopback.Setting{Link: "all", Name: sysctl.ARPIgnore}.Path()] != 1 {
 				t.Error("the sysctl is not repaired")
 			}
 		})

@@ -14,7 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
@@ -28,15 +30,15 @@ type namespace struct {
 	settings map[string]int // by Setting.Path
 	broken   bool           // every operation fails
 	open     int            // number of open hosts
-	changes  []chan kernel.Link
+	changes  []chan netdev.Link
 	added    map[netip.Addr]int
 }
 
 func newNamespace(own ...netip.Addr) *namespace {
 	n := &namespace{eth0: own, settings: map[string]int{}, added: map[netip.Addr]int{}}
 	for _, link := range []string{"all", "eth0", "lo"} {
-		for _, name := range []string{kernel.ARPIgnore, kernel.ARPAnnounce} {
-			n.settings[kernel.Setting{Link: link, Name: name}.Path()] = 0
+		for _, name := range []string{sysctl.ARPIgnore, sysctl.ARPAnnounce} {
+			n.settings[loopback.Setting{Link: link, Name: name}.Path()] = 0
 		}
 	}
 	return n
@@ -196,20 +198,20 @@ func (h *host) record() *savedState {
 	return r
 }
 
-func (h *host) Observe(context.Context) (state kernel.RealServerState, err error) {
+func (h *host) Observe(context.Context) (state loopback.RealServerState, err error) {
 	err = h.do(func() error {
 		if r := h.node.records[h.stateDir]; r != nil {
 			state.Recorded = slices.Clone(r.vips)
 		}
 		for _, a := range h.ns.lo {
-			state.Addresses = append(state.Addresses, kernel.HostAddress{Addr: a, Link: "lo"})
+			state.Addresses = append(state.Addresses, loopback.HostAddress{Addr: a, Link: "lo"})
 		}
 		for _, a := range h.ns.eth0 {
-			state.Addresses = append(state.Addresses, kernel.HostAddress{Addr: a, Link: "eth0"})
+			state.Addresses = append(state.Addresses, loopback.HostAddress{Addr: a, Link: "eth0"})
 		}
 		for _, link := range []string{"all", "eth0", "lo"} {
-			for _, name := range []string{kernel.ARPIgnore, kernel.ARPAnnounce} {
-				s := kernel.Setting{Link: link, Name: name}
+			for _, name := range []string{sysctl.ARPIgnore, sysctl.ARPAnnounce} {
+				s := loopback.Setting{Link: link, Name: name}
 				s.Value = h.ns.settings[s.Path()]
 				state.Settings = append(state.Settings, s)
 			}
@@ -219,7 +221,7 @@ func (h *host) Observe(context.Context) (state kernel.RealServerState, err error
 	return state, err
 }
 
-func (h *host) Configure(_ context.Context, settings []kernel.Setting) error {
+func (h *host) Configure(_ context.Context, settings []loopback.Setting) error {
 	return h.do(func() error {
 		for _, s := range settings {
 			if _, recorded := h.record().settings[s.Path()]; !recorded {
@@ -325,21 +327,21 @@ func (h *host) changed() { h.ns.notify() }
 func (n *namespace) notify() {
 	for _, ch := range n.changes {
 		select {
-		case ch <- kernel.Link{}:
+		case ch <- netdev.Link{}:
 		default:
 		}
 	}
 }
 
-func (h *host) Watch(ctx context.Context) (<-chan kernel.Link, error) {
+func (h *host) Watch(ctx context.Context) (<-chan netdev.Link, error) {
 	h.node.mu.Lock()
 	defer h.node.mu.Unlock()
-	ch := make(chan kernel.Link, 1)
+	ch := make(chan netdev.Link, 1)
 	h.ns.changes = append(h.ns.changes, ch)
 	context.AfterFunc(ctx, func() {
 		h.node.mu.Lock()
 		defer h.node.mu.Unlock()
-		h.ns.changes = slices.DeleteFunc(h.ns.changes, func(c chan kernel.Link) bool { return c == ch })
+		h.ns.changes = slices.DeleteFunc(h.ns.changes, func(c chan netdev.Link) bool { return c == ch })
 		close(ch)
 	})
 	return ch, nil

@@ -11,7 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
@@ -185,7 +186,7 @@ func (m *model) inject(s step) {
 		ns.lo = nil
 		ns.notify()
 	case "lose a sysctl":
-		ns.settings[kernel.Setting{Link: "all", Name: kernel.ARPIgnore}.Path()] = 0
+		ns.settings[loopback.Setting{Link: "all", Name: sysctl.ARPIgnore}.Path()] = 0
 	}
 }
 

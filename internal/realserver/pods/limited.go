@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 )
 
 // limitedHost waits for a slot before each operation. Entering a namespace occupies a thread, and a
@@ -25,7 +25,7 @@ func (l limitedHost) with(ctx context.Context, work func() error) error {
 }
 
 // Observe waits for a slot.
-func (l limitedHost) Observe(ctx context.Context) (state kernel.RealServerState, err error) {
+func (l limitedHost) Observe(ctx context.Context) (state loopback.RealServerState, err error) {
 	err = l.with(ctx, func() error {
 		state, err = l.Host.Observe(ctx)
 		return err
@@ -34,7 +34,7 @@ func (l limitedHost) Observe(ctx context.Context) (state kernel.RealServerState,
 }
 
 // Configure waits for a slot.
-func (l limitedHost) Configure(ctx context.Context, settings []kernel.Setting) error {
+func (l limitedHost) Configure(ctx context.Context, settings []loopback.Setting) error {
 	return l.with(ctx, func() error { return l.Host.Configure(ctx, settings) })
 }
 

@@ -5,18 +5,19 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 )
 
 // OpenKernel returns an Options.OpenHost for real network namespaces. sysctls is a writable mount
 // of the host's /proc/sys/net. It works for all namespaces, because the kernel uses the namespace
 // of the thread that opens a file.
-func OpenKernel(sysctls string) func(netns, stateDir string) (Host, error) {
-	return func(netns, stateDir string) (Host, error) {
-		if err := checkNotOwn(netns); err != nil {
+func OpenKernel(sysctls string) func(path, stateDir string) (Host, error) {
+	return func(path, stateDir string) (Host, error) {
+		if err := checkNotOwn(path); err != nil {
 			return nil, err
 		}
-		host, err := kernel.NewRealServer(kernel.Options{NetNS: netns, Sysctls: sysctls, StateDir: stateDir})
+		host, err := loopback.NewRealServer(netns.Options{NetNS: path, Sysctls: sysctls, StateDir: stateDir})
 		if err != nil {
 			return nil, err
 		}
@@ -25,20 +26,20 @@ func OpenKernel(sysctls string) func(netns, stateDir string) (Host, error) {
 }
 
 // checkNotOwn rejects the path of a pod's namespace if it is in fact this process's namespace.
-func checkNotOwn(netns string) error {
-	if netns == "" {
+func checkNotOwn(path string) error {
+	if path == "" {
 		return nil
 	}
 	own, err := os.Stat("/proc/thread-self/ns/net")
 	if err != nil {
 		return fmt.Errorf("finding the network namespace of this process: %w", err)
 	}
-	pods, err := os.Stat(netns)
+	pods, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("finding network namespace %s: %w", netns, err)
+		return fmt.Errorf("finding network namespace %s: %w", path, err)
 	}
 	if os.SameFile(own, pods) {
-		return errors.New("network namespace " + netns + " is the node's own")
+		return errors.New("network namespace " + path + " is the node's own")
 	}
 	return nil
 }
