@@ -11,27 +11,27 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
-func TestApplyManagersBelongToTheRoleAndNotToTheNode(t *testing.T) {
+func TestAddressesManagerIsNamedAfterTheGroup(t *testing.T) {
 	if got := AddressesManager("default", 3); got != "lvs-director/default-3" {
 		t.Errorf("manager = %q", got)
 	}
 }
 
-// twoGroups is a status with an address of group 0 and one of group 1.
+// twoGroups returns a status with one address in group 0 and one in group 1.
 func twoGroups() v1alpha1.VirtualServerStatus {
-	status := VirtualServer(scene{vs: web(), verdicts: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": down()}}.outcome())
+	status := VirtualServer(scene{vs: web(), results: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": down()}}.outcome())
 	status.Addresses = append(status.Addresses, v1alpha1.AddressStatus{Address: "192.168.11.201", Group: 1, Director: "node-b"})
 	return status
 }
 
-func TestAddressesApplyHasTheGroupsEntriesAndNothingElse(t *testing.T) {
+func TestAddressesApplyContainsOnlyTheGroup(t *testing.T) {
 	for name, tc := range map[string]struct {
 		group int32
 		want  map[string]any
 	}{
-		"group 0": {0, map[string]any{"addresses": []any{map[string]any{"address": "192.168.11.200", "group": int64(0), "director": "node-a"}}}},
-		"group 1": {1, map[string]any{"addresses": []any{map[string]any{"address": "192.168.11.201", "group": int64(1), "director": "node-b"}}}},
-		"a group without entries gives up those that it had": {2, nil},
+		"group 0":                 {0, map[string]any{"addresses": []any{map[string]any{"address": "192.168.11.200", "group": int64(0), "director": "node-a"}}}},
+		"group 1":                 {1, map[string]any{"addresses": []any{map[string]any{"address": "192.168.11.201", "group": int64(1), "director": "node-b"}}}},
+		"a group without entries": {2, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			apply, err := AddressesApply(web(), tc.group, twoGroups())
@@ -52,9 +52,9 @@ func TestAddressesApplyHasTheGroupsEntriesAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestReporterApplyHasAllButTheAddresses(t *testing.T) {
-	wanted := twoGroups()
-	apply, err := ReporterApply(web(), wanted)
+func TestReporterApplyOmitsAddresses(t *testing.T) {
+	desired := twoGroups()
+	apply, err := ReporterApply(web(), desired)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,15 +69,15 @@ func TestReporterApplyHasAllButTheAddresses(t *testing.T) {
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(apply.Object, &back); err != nil {
 		t.Fatal(err)
 	}
-	if ReportDiffers(&back, wanted) {
-		t.Errorf("what was applied is read back as another status:\n%s", cmp.Diff(wanted, back.Status))
+	if ReportDiffers(&back, desired) {
+		t.Errorf("the applied status reads back differently:\n%s", cmp.Diff(desired, back.Status))
 	}
-	if len(wanted.Addresses) != 2 {
+	if len(desired.Addresses) != 2 {
 		t.Error("the caller's status was changed")
 	}
 }
 
-func TestNothingIsSentThatIsThere(t *testing.T) {
+func TestDiffersDetectsOnlyRealChanges(t *testing.T) {
 	cached := web()
 	cached.Status = twoGroups()
 	for name, tc := range map[string]struct {
@@ -98,7 +98,7 @@ func TestNothingIsSentThatIsThere(t *testing.T) {
 			change:        func(s *v1alpha1.VirtualServerStatus) { s.Addresses[1].Director = "node-c" },
 			wantAddresses: [2]bool{false, true}, wantUrgent: true,
 		},
-		"an address that is gone": {
+		"a removed address": {
 			change:        func(s *v1alpha1.VirtualServerStatus) { s.Addresses = s.Addresses[1:] },
 			wantAddresses: [2]bool{true, false}, wantUrgent: true,
 		},
@@ -124,24 +124,24 @@ func TestNothingIsSentThatIsThere(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wanted := *cached.Status.DeepCopy()
-			tc.change(&wanted)
-			if got := ReportDiffers(cached, wanted); got != tc.wantReport {
+			desired := *cached.Status.DeepCopy()
+			tc.change(&desired)
+			if got := ReportDiffers(cached, desired); got != tc.wantReport {
 				t.Errorf("report differs: %t, want %t", got, tc.wantReport)
 			}
 			for group, want := range tc.wantAddresses {
-				if got := AddressesDiffer(cached, int32(group), wanted); got != want {
+				if got := AddressesDiffer(cached, int32(group), desired); got != want {
 					t.Errorf("addresses of group %d differ: %t, want %t", group, got, want)
 				}
 			}
-			if got := Urgent(cached.Status, wanted); got != tc.wantUrgent {
+			if got := stateChanged(cached.Status, desired); got != tc.wantUrgent {
 				t.Errorf("urgent: %t, want %t", got, tc.wantUrgent)
 			}
 		})
 	}
 }
 
-func TestGroupsAreThoseThatAreAndThoseThatAreToBe(t *testing.T) {
+func TestGroupsIncludesCurrentAndDesired(t *testing.T) {
 	cached := web()
 	cached.Status.Addresses = []v1alpha1.AddressStatus{{Address: "192.168.11.202", Group: 4}, {Address: "192.168.11.201", Group: 1}}
 	if diff := cmp.Diff([]int32{0, 1, 4}, Groups(cached, twoGroups())); diff != "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-func TestAnAddressOfAnotherHostIsNotAccepted(t *testing.T) {
+func TestAddressInUseByAnotherHostIsNotAccepted(t *testing.T) {
 	claimed := Failure{Reason: v1alpha1.ReasonAddressClaimed, Message: "192.168.11.200 belongs to 02:00:00:00:00:09"}
 	status := VirtualServer(scene{vs: web(), address: func(a *Address) {
 		*a = Address{Failure: claimed, Desired: a.Desired}
@@ -29,7 +29,7 @@ func TestAnAddressOfAnotherHostIsNotAccepted(t *testing.T) {
 	}
 }
 
-func TestAServiceThatClientsDoNotReachIsNotReady(t *testing.T) {
+func TestUnreachableServiceIsNotReady(t *testing.T) {
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.TCP, Port: 80}
 	for name, tc := range map[string]struct {
 		port uint16
@@ -40,7 +40,7 @@ func TestAServiceThatClientsDoNotReachIsNotReady(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			service.Port = tc.port
-			status := VirtualServer(scene{vs: web(), verdicts: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": up()}, address: func(a *Address) {
+			status := VirtualServer(scene{vs: web(), results: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": up()}, address: func(a *Address) {
 				a.Dropped = map[netstate.ServiceKey]Failure{service: {Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: "chain INPUT drops it"}}
 			}}.outcome())
 			ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
@@ -51,7 +51,7 @@ func TestAServiceThatClientsDoNotReachIsNotReady(t *testing.T) {
 	}
 }
 
-func TestADirectorTellsTheAddressesOfItsNode(t *testing.T) {
+func TestDirectorListsGlobalAddresses(t *testing.T) {
 	all := []netip.Prefix{
 		netip.MustParsePrefix("fd00::11/64"), netip.MustParsePrefix("192.168.11.31/24"), netip.MustParsePrefix("127.0.0.1/8"),
 		netip.MustParsePrefix("fe80::1/64"), netip.MustParsePrefix("10.0.0.1/8"), netip.MustParsePrefix("10.0.0.1/8"),

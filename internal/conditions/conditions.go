@@ -1,6 +1,9 @@
-// Package conditions turns what became of a VirtualServer, and how a director
-// is, into status, events and the applies that write them. It is pure: the time
-// is passed in, and what was shown before comes with the object.
+// Package conditions builds the statuses, events and server-side apply configurations of
+// VirtualServers, Directors and RealServerNodes. It is pure: callers pass the time and the object
+// with its current status.
+//
+// Start with the functions VirtualServer, Director and RealServerNode. Most messages that operators
+// read are written here or in package plan: name the problem, the object and the remedy.
 package conditions
 
 import (
@@ -9,24 +12,24 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// Failure says why something is not as it should be. Reason is a constant of
-// v1alpha1; the zero Failure is none.
+// Failure describes a problem. Reason is a constant of v1alpha1. The zero value means no failure.
 type Failure struct {
 	Reason, Message string
 }
 
-func (f Failure) is() bool { return f != Failure{} }
+func (f Failure) isSet() bool { return f != Failure{} }
 
-// longestMessage is what the API server accepts as a condition's message.
-const longestMessage = 32768
+// maxMessageLength is the API server's limit for a condition's message.
+const maxMessageLength = 32768
 
-// conditionSet is where conditions are noted: each keeps the transition time that it
-// had if its status is the same.
+// conditionSet collects conditions, preserving the transition time of those whose status is
+// unchanged.
 type conditionSet struct {
 	previous   []metav1.Condition
 	generation int64
@@ -37,46 +40,34 @@ type conditionSet struct {
 func (s *conditionSet) set(kind string, status metav1.ConditionStatus, reason, message string) metav1.Condition {
 	condition := metav1.Condition{
 		Type: kind, Status: status, Reason: reason,
-		Message:            shorten(message, longestMessage),
+		Message:            shorten(message, maxMessageLength),
 		ObservedGeneration: s.generation,
 		LastTransitionTime: seconds(s.now),
 	}
-	if before := find(s.previous, kind); before != nil && before.Status == status && !before.LastTransitionTime.IsZero() {
+	if before := meta.FindStatusCondition(s.previous, kind); before != nil && before.Status == status && !before.LastTransitionTime.IsZero() {
 		condition.LastTransitionTime = before.LastTransitionTime
 	}
 	s.conditions = append(s.conditions, condition)
 	return condition
 }
 
-// find returns the condition of that type, or nil.
-func find(conditions []metav1.Condition, kind string) *metav1.Condition {
-	for i := range conditions {
-		if conditions[i].Type == kind {
-			return &conditions[i]
-		}
-	}
-	return nil
-}
-
-// seconds returns the time as the API stores it: without it a status would
-// never equal what was read back of it.
+// seconds truncates a time as the API does, so that a status equals its stored form.
 func seconds(t time.Time) metav1.Time {
 	return metav1.NewTime(t.Truncate(time.Second))
 }
 
-// shorten cuts a text to so many bytes, between characters.
-func shorten(text string, most int) string {
-	if len(text) <= most {
+// shorten truncates text to limit bytes at a character boundary.
+func shorten(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
 	const mark = "..."
-	return strings.ToValidUTF8(text[:most-len(mark)], "") + mark
+	return strings.ToValidUTF8(text[:limit-len(mark)], "") + mark
 }
 
-// list joins the texts, as many as the API's longest text holds, and says how
-// many did not fit.
-func list(texts []string, separator string) string {
-	const most = 1024
+// joinLimited joins as many texts as fit in a display field, and appends the number of the rest.
+func joinLimited(texts []string, separator string) string {
+	const limit = 1024
 	const reserve = len(" +0123456789")
 	joined := ""
 	for i, text := range texts {
@@ -84,7 +75,7 @@ func list(texts []string, separator string) string {
 		if i > 0 {
 			next = joined + separator + text
 		}
-		if len(next) > most-reserve && len(strings.Join(texts, separator)) > most {
+		if len(next) > limit-reserve && len(strings.Join(texts, separator)) > limit {
 			return fmt.Sprintf("%s +%d", joined, len(texts)-i)
 		}
 		joined = next
@@ -92,8 +83,7 @@ func list(texts []string, separator string) string {
 	return joined
 }
 
-// addressesOf returns the VIPs of a VirtualServer in its order, without what is
-// no address.
+// addressesOf returns the valid VIPs of a VirtualServer in spec order.
 func addressesOf(vs *v1alpha1.VirtualServer) []netip.Addr {
 	addresses := make([]netip.Addr, 0, len(vs.Spec.Addresses))
 	for _, text := range vs.Spec.Addresses {
@@ -102,4 +92,22 @@ func addressesOf(vs *v1alpha1.VirtualServer) []netip.Addr {
 		}
 	}
 	return addresses
+}
+
+// firstFew lists the first five texts and counts the rest.
+func firstFew(texts []string) string {
+	const limit = 5
+	if len(texts) <= limit {
+		return strings.Join(texts, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(texts[:limit], ", "), len(texts)-limit)
+}
+
+// texts returns the string forms of the first limit values.
+func texts[T fmt.Stringer](values []T, limit int) []string {
+	var texts []string
+	for _, value := range values[:min(len(values), limit)] {
+		texts = append(texts, value.String())
+	}
+	return texts
 }

@@ -14,126 +14,115 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// DirectorOutcome is how a director finds itself.
+// DirectorOutcome is the input for a Director's status.
 type DirectorOutcome struct {
-	// Director is the object with the status that it has now.
+	// Director is the object with its current status.
 	Director *v1alpha1.Director
-	// Now is the time of new transitions.
-	Now time.Time
+	Now      time.Time
 
-	// Address and IPv6Address are the node's own on the announcement interface, whose
-	// name and hardware address are Interface and MAC.
+	// Address and IPv6Address are the node's addresses on the announcement interface, which
+	// Interface and MAC identify.
 	Address, IPv6Address netip.Addr
-	// Addresses are the node's own, on all interfaces, VIPs left out.
+	// Addresses are the node's addresses on all interfaces, without VIPs.
 	Addresses []netip.Prefix
-	// SyncAddress is the one from which it sends its connections, if it does.
+	// SyncAddress is the source address of connection sync, if it runs.
 	SyncAddress         netip.Addr
 	Interface           string
 	MAC                 string
 	KernelVersion       string
 	Schedulers          []string
 	ConnectionTableSize int64
-	// MissingModules are the kernel modules that the node lacks, in the order of their names.
+	// MissingModules is sorted by name.
 	MissingModules []v1alpha1.MissingModule
 
-	// RolePending says that the director has yet to find out whether it is active
-	// still, so that Groups does not tell.
+	// RolePending means that a restarted director does not know yet whether it is still active, so
+	// Groups is incomplete.
 	RolePending bool
-	// Groups are those that it is active for, of TotalGroups.
+	// Groups are the groups for which the director is active, out of TotalGroups.
 	Groups         []v1alpha1.GroupStatus
 	TotalGroups    int32
 	Counts         v1alpha1.DirectorCounts
 	LastTransition *v1alpha1.DirectorTransition
-	// Transitions has the last transition of each group that had one, by its number.
+	// Transitions holds the last transition of each group.
 	Transitions map[int32]v1alpha1.DirectorTransition
 
-	// Programmed says that everything that it is to serve is in its kernel.
+	// Programmed means that all planned VIPs are in the kernel.
 	Programmed bool
-	// Failure is what keeps it from serving at all, such as belonging to no
-	// DirectorPool; none if it is zero.
+	// Failure prevents the director from forwarding at all, such as having no DirectorPool.
 	Failure Failure
-	// Waiting is why it may not become active, although it could serve; none if
-	// it may.
+	// Waiting prevents a working director from becoming active.
 	Waiting Failure
-	// Lacking is what the kernel's IPVS lacks for some of the VIPs, such as a
-	// scheduler; the others are served. None if it is zero.
+	// Lacking is a kernel feature, such as a scheduler, that some VIPs need. Others are unaffected.
 	Lacking Failure
-	// Refused is why the kernel has refused some of the VIPs for a while; none if
-	// it is zero.
+	// Refused is why the kernel has persistently rejected some VIPs.
 	Refused Failure
-	// Occupied are the new VIPs that another host has, in order.
-	Occupied []netip.Addr
-	// KubeProxyMode is what others of the pool have to know of kube-proxy.
+	// Occupied are the new VIPs that another host already uses, sorted.
+	Occupied      []netip.Addr
 	KubeProxyMode v1alpha1.KubeProxyMode
 	IPVS          IPVS
 	API           API
 	Answering     Answering
-	// Conflicts are the VIPs that others answer for.
+	// Conflicts are the VIPs that other hosts answer for.
 	Conflicts []Conflict
-	// Unseen are the groups that other directors announce without its being seen, by their
-	// numbers, with the directors' nodes.
+	// Unseen maps groups whose announcements do not arrive to their active director.
 	Unseen  map[int32]string
 	Syncing Syncing
 }
 
-// IPVS is what is known of the kernel's IPVS.
+// IPVS is the availability of IPVS in the kernel.
 type IPVS int
 
-// The zero value is for a director that has not looked yet.
+// The values of IPVS.
 const (
 	IPVSUnknown IPVS = iota
 	IPVSAvailable
 	IPVSMissing
 )
 
-// API is what is known of the API server.
+// API is the reachability of the API server.
 type API int
 
-// The zero value is for a director that has not asked yet.
+// The values of API.
 const (
 	APIUnknown API = iota
 	APIReachable
 	APIUnreachable
 )
 
-// Answering says whether the kernel answers for the VIPs, and why.
+// Answering is whether the kernel itself answers ARP and NDP for the VIPs, and why.
 type Answering int
 
+// The values of Answering.
 const (
-	// AnsweringStandby is not answering: the director is not active.
-	AnsweringStandby Answering = iota
-	// AnsweringPeer is not answering: a peer could take over.
-	AnsweringPeer
-	// AnsweringAlone is answering: no peer could take over.
-	AnsweringAlone
+	AnsweringStandby Answering = iota // no: the director is not active
+	AnsweringPeer                     // no: a peer could take over
+	AnsweringAlone                    // yes: no peer could take over
 )
 
 // Conflict is a VIP that another host answers for.
 type Conflict struct {
 	Addr netip.Addr
 	MAC  string
-	// Peer is the node of the dead director whose kernel it is that answers;
-	// empty if it is anybody else.
+	// Peer names the node if the host is a director whose process has died.
 	Peer string
 }
 
-// Director returns the whole status of a Director. A transition time changes
-// only with its condition's status.
+// Director returns the complete status of a Director.
 func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
-	notes := &conditionSet{previous: in.Director.Status.Conditions, generation: in.Director.Generation, now: in.Now}
-	ready := notes.directorReady(in)
-	notes.candidate(in, ready)
-	notes.apiReachable(in.API)
-	notes.addressConflict(in.Conflicts)
-	notes.announcementsSeen(in.Unseen)
-	notes.kernelAnswers(in.Answering)
-	notes.ipvsAvailable(in.IPVS, in.Lacking)
-	notes.fullyProgrammed(ready, in.Refused)
-	notes.connectionsSynced(in.Syncing)
+	set := &conditionSet{previous: in.Director.Status.Conditions, generation: in.Director.Generation, now: in.Now}
+	ready := set.directorReady(in)
+	set.candidate(in, ready)
+	set.apiReachable(in.API)
+	set.addressConflict(in.Conflicts)
+	set.announcementsSeen(in.Unseen)
+	set.kernelAnswers(in.Answering)
+	set.ipvsAvailable(in.IPVS, in.Lacking)
+	set.fullyProgrammed(ready, in.Refused)
+	set.connectionsSynced(in.Syncing)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode:       in.KubeProxyMode,
 		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT},
-		Conditions:          notes.conditions,
+		Conditions:          set.conditions,
 		Interface:           in.Interface,
 		MAC:                 in.MAC,
 		KernelVersion:       shorten(in.KernelVersion, 64),
@@ -145,9 +134,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		Counts:              &in.Counts,
 		LastTransition:      transitionOf(in.LastTransition),
 		Display:             &v1alpha1.DirectorDisplay{Active: fmt.Sprintf("%d/%d groups", len(in.Groups), in.TotalGroups)},
-	}
-	for _, vip := range in.Occupied[:min(len(in.Occupied), maxAddresses)] {
-		status.OccupiedAddresses = append(status.OccupiedAddresses, vip.String())
+		OccupiedAddresses:   texts(in.Occupied, maxAddresses),
 	}
 	if in.Address.IsValid() {
 		status.Address = in.Address.String()
@@ -161,20 +148,16 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	return status
 }
 
-// maxAddresses is how many addresses a status has room for.
+// maxAddresses is the API's limit for address lists in a status.
 const maxAddresses = 64
 
-// globalAddresses lists, in order, the addresses that other hosts may know.
+// globalAddresses returns the global unicast addresses, sorted.
 func globalAddresses(all []netip.Prefix) []string {
 	all = slices.DeleteFunc(slices.Clone(all), func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
 	slices.SortFunc(all, func(a, b netip.Prefix) int {
 		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 	})
-	var texts []string
-	for _, prefix := range slices.Compact(all) {
-		texts = append(texts, prefix.String())
-	}
-	return texts[:min(len(texts), maxAddresses)]
+	return texts(slices.Compact(all), maxAddresses)
 }
 
 func groupsOf(in DirectorOutcome) []v1alpha1.GroupStatus {
@@ -199,17 +182,19 @@ func transitionOf(last *v1alpha1.DirectorTransition) *v1alpha1.DirectorTransitio
 	return &transition
 }
 
+const noIPVS = "IPVS is not available in the kernel; load the ip_vs module on the node"
+
 func (s *conditionSet) directorReady(in DirectorOutcome) metav1.Condition {
 	const kind = v1alpha1.ConditionReady
 	switch {
 	case in.IPVS == IPVSMissing:
-		return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonIPVSUnavailable, "the kernel has no IPVS (module ip_vs)")
-	case in.Failure.is():
+		return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonIPVSUnavailable, noIPVS)
+	case in.Failure.isSet():
 		return s.set(kind, metav1.ConditionFalse, cmp.Or(in.Failure.Reason, v1alpha1.ReasonKernelError), in.Failure.Message)
 	case !in.Programmed:
-		return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStarting, "not everything that is to be served is in the kernel yet")
+		return s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStarting, "the director is still programming its VIPs into the kernel")
 	default:
-		return s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReady, "everything that is to be served is in the kernel")
+		return s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReady, "the director has programmed its VIPs into the kernel")
 	}
 }
 
@@ -218,10 +203,10 @@ func (s *conditionSet) candidate(in DirectorOutcome, ready metav1.Condition) {
 	switch {
 	case ready.Status != metav1.ConditionTrue:
 		s.set(kind, metav1.ConditionFalse, ready.Reason, ready.Message)
-	case in.Waiting.is():
+	case in.Waiting.isSet():
 		s.set(kind, metav1.ConditionFalse, cmp.Or(in.Waiting.Reason, v1alpha1.ReasonWaitingForVerdicts), in.Waiting.Message)
 	default:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonCandidate, "the director may become active")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonCandidate, "the director is eligible to become active")
 	}
 }
 
@@ -229,11 +214,11 @@ func (s *conditionSet) fullyProgrammed(ready metav1.Condition, refused Failure) 
 	const kind = v1alpha1.ConditionFullyProgrammed
 	switch {
 	case ready.Status != metav1.ConditionTrue:
-		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "see the condition Ready")
-	case refused.is():
+		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "the director is not ready; see the Ready condition")
+	case refused.isSet():
 		s.set(kind, metav1.ConditionFalse, cmp.Or(refused.Reason, v1alpha1.ReasonKernelError), refused.Message)
 	default:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonProgrammed, "the kernel takes all that is to be served")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonProgrammed, "the kernel accepted all services")
 	}
 }
 
@@ -241,44 +226,44 @@ func (s *conditionSet) apiReachable(api API) {
 	const kind = v1alpha1.ConditionAPIReachable
 	switch api {
 	case APIReachable:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReachable, "the API server answers")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReachable, "the API server is reachable")
 	case APIUnreachable:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonUnreachable, "the API server does not answer")
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonUnreachable, "the API server is unreachable; the director keeps forwarding with its last configuration")
 	case APIUnknown:
-		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "the API server has not been asked yet")
+		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "the director has not contacted the API server yet")
 	}
 }
 
 func (s *conditionSet) addressConflict(conflicts []Conflict) {
 	const kind = v1alpha1.ConditionAddressConflict
 	if len(conflicts) == 0 {
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoConflict, "nobody else answers for a VIP")
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoConflict, "no other host answers for a VIP")
 		return
 	}
-	// Whoever nobody knows is the worse one, and gives the reason.
+	// An unknown host is the more serious case, and determines the reason.
 	reason := v1alpha1.ReasonKernelAnswersElsewhere
-	claims := make([]string, 0, len(conflicts))
+	messages := make([]string, 0, len(conflicts))
 	for _, conflict := range conflicts {
 		if conflict.Peer == "" {
 			reason = conflict.reason()
 		}
-		claims = append(claims, conflict.message())
+		messages = append(messages, conflict.message())
 	}
-	slices.Sort(claims)
-	s.set(kind, metav1.ConditionTrue, reason, some(slices.Compact(claims)))
+	slices.Sort(messages)
+	s.set(kind, metav1.ConditionTrue, reason, firstFew(slices.Compact(messages)))
 }
 
 func (s *conditionSet) announcementsSeen(unseen map[int32]string) {
 	const kind = v1alpha1.ConditionAnnouncementsSeen
 	if len(unseen) == 0 {
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAnnouncementsSeen, "what other directors announce arrives")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAnnouncementsSeen, "announcements of other directors are received")
 		return
 	}
 	missed := make([]string, 0, len(unseen))
 	for _, group := range slices.Sorted(maps.Keys(unseen)) {
-		missed = append(missed, fmt.Sprintf("nothing arrives of what %s announces for group %d", unseen[group], group))
+		missed = append(missed, fmt.Sprintf("no announcements received from %s for group %d", unseen[group], group))
 	}
-	s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnnouncementNotSeen, some(missed)+": does the network drop ARP or neighbour advertisements?")
+	s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnnouncementNotSeen, firstFew(missed)+"; check whether the network drops ARP or neighbor advertisements")
 }
 
 func (c Conflict) reason() string {
@@ -291,35 +276,61 @@ func (c Conflict) reason() string {
 func (c Conflict) message() string {
 	mac := strings.ToLower(c.MAC)
 	if c.Peer != "" {
-		return fmt.Sprintf("%s (%s) is still answered for by the kernel of %s, whose director is dead", c.Addr, mac, c.Peer)
+		return fmt.Sprintf("the kernel of node %[3]s (%[2]s) still answers for %[1]s although its director has stopped; restart that director", c.Addr, mac, c.Peer)
 	}
-	return fmt.Sprintf("%s is answered for by %s", c.Addr, mac)
+	return fmt.Sprintf("another host (%[2]s) answers for %[1]s; remove the address from that host, or use a different VIP", c.Addr, mac)
 }
 
 func (s *conditionSet) kernelAnswers(answering Answering) {
 	const kind = v1alpha1.ConditionKernelAnswers
 	switch answering {
 	case AnsweringAlone:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAlone, "no other director could take over, so the kernel answers for the VIPs")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAlone, "no other director can take over, so the kernel answers for the VIPs even while the director restarts")
 	case AnsweringPeer:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonPeerPresent, "another director could take over")
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonPeerPresent, "another director can take over, so only the director process answers for the VIPs")
 	case AnsweringStandby:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the director does not announce the VIPs")
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the director is a standby and does not answer for the VIPs")
 	}
 }
 
 func (s *conditionSet) ipvsAvailable(ipvs IPVS, lacking Failure) {
 	const kind = v1alpha1.ConditionIPVSAvailable
-	if ipvs == IPVSAvailable && lacking.is() {
+	switch {
+	case ipvs == IPVSAvailable && lacking.isSet():
 		s.set(kind, metav1.ConditionFalse, cmp.Or(lacking.Reason, v1alpha1.ReasonSchedulerUnavailable), lacking.Message)
-		return
+	case ipvs == IPVSAvailable:
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonIPVSAvailable, "IPVS is available in the kernel")
+	case ipvs == IPVSMissing:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonIPVSUnavailable, noIPVS)
+	default:
+		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "the director has not checked the kernel yet")
 	}
-	switch ipvs {
-	case IPVSAvailable:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonIPVSAvailable, "the kernel has IPVS")
-	case IPVSMissing:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonIPVSUnavailable, "the kernel has no IPVS (module ip_vs)")
-	case IPVSUnknown:
-		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "nobody has looked yet")
+}
+
+// Syncing is the state of connection sync. The zero value means that it has not started.
+type Syncing struct {
+	// Disabled means that the DirectorPool turns it off.
+	Disabled bool
+	Running  bool
+	// ColdUntil is when the director will have received all connections; zero if it has.
+	ColdUntil time.Time
+	// Failure is why it is not running.
+	Failure Failure
+}
+
+func (s *conditionSet) connectionsSynced(in Syncing) {
+	const kind = v1alpha1.ConditionConnectionsSynced
+	switch {
+	case in.Disabled:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonSyncDisabled, "connection sync is disabled in the DirectorPool")
+	case in.Failure.isSet():
+		s.set(kind, metav1.ConditionFalse, cmp.Or(in.Failure.Reason, v1alpha1.ReasonSyncFailed), in.Failure.Message)
+	case !in.Running:
+		s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonStarting, "connection sync has not started yet")
+	case !in.ColdUntil.IsZero():
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonCold,
+			fmt.Sprintf("connections of other directors are still being synchronized, until %s", in.ColdUntil.UTC().Format(time.RFC3339)))
+	default:
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonSynced, "connections of other directors are synchronized")
 	}
 }

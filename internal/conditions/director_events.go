@@ -8,11 +8,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// DirectorEvent returns what people are told of a condition of a Director that
-// was another one before (nil: it is new); the zero Event if that is no news.
-// Being a candidate, or letting the kernel answer, comes and goes with other
-// directors, and the condition shows it. Who claims an address is told by
-// ConflictEvents, and here that nobody does any more.
+// DirectorEvent returns the event for a changed condition of a Director, or the zero Event if the
+// change needs none. before is nil for a new condition. Candidate and KernelAnswers change
+// routinely and get no events. For AddressConflict it reports only the end; see ConflictEvents.
 func DirectorEvent(before *metav1.Condition, now metav1.Condition) Event {
 	bad := now.Status == metav1.ConditionFalse
 	switch now.Type {
@@ -37,17 +35,14 @@ func DirectorEvent(before *metav1.Condition, now metav1.Condition) Event {
 	}
 }
 
-// conflictEvents is how many conflicts are told of at once: on a broken network
-// there is no end of them, and the condition counts them.
-const conflictEvents = 8
+// maxConflictEvents limits the events on a broken network. The condition counts all conflicts.
+const maxConflictEvents = 8
 
-// ConflictEvents returns what people are told of conflicts that were not there
-// before: each station is told of once for each VIP, however many frames it
-// sends.
+// ConflictEvents returns one event for each new pair of VIP and conflicting host.
 func ConflictEvents(before, now []Conflict) []Event {
 	var all []Event
 	for _, conflict := range now {
-		if len(all) < conflictEvents && !slices.Contains(before, conflict) {
+		if len(all) < maxConflictEvents && !slices.Contains(before, conflict) {
 			all = append(all, Event{Type: Warning, Reason: conflict.reason(), Message: conflict.message()})
 		}
 	}

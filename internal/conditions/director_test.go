@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
@@ -28,7 +29,7 @@ func healthyDirector() DirectorOutcome {
 	}
 }
 
-func TestDirectorThatServes(t *testing.T) {
+func TestHealthyDirectorStatus(t *testing.T) {
 	in := healthyDirector()
 	got := Director(in)
 	got.Conditions = nil
@@ -59,8 +60,8 @@ func TestDirectorConditions(t *testing.T) {
 		change func(*DirectorOutcome)
 		want   map[string]string
 	}{
-		"all is well": {change: func(*DirectorOutcome) {}},
-		"it starts": {
+		"healthy": {change: func(*DirectorOutcome) {}},
+		"starting": {
 			change: func(o *DirectorOutcome) {
 				*o = DirectorOutcome{Director: o.Director, Now: noon}
 			},
@@ -85,15 +86,15 @@ func TestDirectorConditions(t *testing.T) {
 			},
 			want: map[string]string{"FullyProgrammed": "False SchedulerUnavailable", "IPVSAvailable": "False SchedulerUnavailable"},
 		},
-		"it waits": {
-			change: func(o *DirectorOutcome) { o.Waiting = Failure{Message: "2 real servers have no verdict"} },
+		"waiting for health checks": {
+			change: func(o *DirectorOutcome) { o.Waiting = Failure{Message: "2 real servers are unchecked"} },
 			want:   map[string]string{"Candidate": "False WaitingForVerdicts"},
 		},
-		"the API server is away": {
+		"the API server is unreachable": {
 			change: func(o *DirectorOutcome) { o.API = APIUnreachable },
 			want:   map[string]string{"APIReachable": "False Unreachable"},
 		},
-		"somebody else answers": {
+		"another host answers": {
 			change: func(o *DirectorOutcome) { o.Conflicts = []Conflict{{vip, "52:54:00:00:00:FF", ""}} },
 			want:   map[string]string{"AddressConflict": "True AddressClaimed"},
 		},
@@ -105,31 +106,31 @@ func TestDirectorConditions(t *testing.T) {
 			change: func(o *DirectorOutcome) { o.Conflicts = []Conflict{{vip, "52:54:00:00:00:03", "node-b"}} },
 			want:   map[string]string{"AddressConflict": "True KernelAnswersElsewhere"},
 		},
-		"a dead director's kernel and somebody else answer": {
+		"a dead director's kernel and another host answer": {
 			change: func(o *DirectorOutcome) {
 				o.Conflicts = []Conflict{{vip, "52:54:00:00:00:FF", ""}, {vip, "52:54:00:00:00:03", "node-b"}}
 			},
 			want: map[string]string{"AddressConflict": "True AddressClaimed"},
 		},
-		"connections are not shared": {
+		"connection sync is disabled": {
 			change: func(o *DirectorOutcome) { o.Syncing = Syncing{Disabled: true} },
 			want:   map[string]string{"ConnectionsSynced": "False SyncDisabled"},
 		},
-		"it does not know the others' connections yet": {
+		"connection sync is cold": {
 			change: func(o *DirectorOutcome) { o.Syncing.ColdUntil = noon },
 			want:   map[string]string{"ConnectionsSynced": "False Cold"},
 		},
-		"somebody else synchronises": {
+		"another program runs the sync daemon": {
 			change: func(o *DirectorOutcome) {
 				o.Syncing = Syncing{Failure: Failure{v1alpha1.ReasonSyncDaemonTaken, "keepalived"}, ColdUntil: noon}
 			},
 			want: map[string]string{"ConnectionsSynced": "False SyncDaemonTaken"},
 		},
-		"the kernel does not synchronise": {
+		"connection sync fails": {
 			change: func(o *DirectorOutcome) { o.Syncing = Syncing{Failure: Failure{Message: "eth0 is down"}} },
 			want:   map[string]string{"ConnectionsSynced": "False SyncFailed"},
 		},
-		"a peer is there": {
+		"a peer can take over": {
 			change: func(o *DirectorOutcome) { o.Answering = AnsweringPeer },
 			want:   map[string]string{"KernelAnswers": "False PeerPresent"},
 		},
@@ -148,7 +149,7 @@ func TestDirectorConditions(t *testing.T) {
 			for _, condition := range Director(in).Conditions {
 				got[condition.Type] = string(condition.Status) + " " + condition.Reason
 				if condition.Message == "" {
-					t.Errorf("%s says nothing", condition.Type)
+					t.Errorf("%s has no message", condition.Type)
 				}
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
@@ -158,36 +159,36 @@ func TestDirectorConditions(t *testing.T) {
 	}
 }
 
-func TestDirectorNamesWhoClaimsAnAddress(t *testing.T) {
+func TestAddressConflictNamesTheHost(t *testing.T) {
 	for who, want := range map[Conflict]string{
-		{vip, "52:54:00:00:00:FF", ""}:       "192.168.11.200 is answered for by 52:54:00:00:00:ff",
-		{vip, "52:54:00:00:00:03", "node-b"}: "192.168.11.200 (52:54:00:00:00:03) is still answered for by the kernel of node-b, whose director is dead",
+		{vip, "52:54:00:00:00:FF", ""}:       "another host (52:54:00:00:00:ff) answers for 192.168.11.200; remove the address from that host, or use a different VIP",
+		{vip, "52:54:00:00:00:03", "node-b"}: "the kernel of node node-b (52:54:00:00:00:03) still answers for 192.168.11.200 although its director has stopped; restart that director",
 	} {
 		in := healthyDirector()
 		in.Conflicts = []Conflict{who, who}
 		got := Director(in)
-		if message := find(got.Conditions, v1alpha1.ConditionAddressConflict).Message; message != want {
+		if message := meta.FindStatusCondition(got.Conditions, v1alpha1.ConditionAddressConflict).Message; message != want {
 			t.Errorf("message = %q, want %q", message, want)
 		}
 	}
 }
 
-func TestADeadDirectorsKernelIsToldOfOnce(t *testing.T) {
+func TestDeadDirectorsKernelIsReportedOnce(t *testing.T) {
 	in := healthyDirector()
 	in.Director.Status = Director(in)
 	in.Conflicts = []Conflict{{vip, "52:54:00:00:00:03", "node-b"}}
-	condition := find(Director(in).Conditions, v1alpha1.ConditionAddressConflict)
+	condition := meta.FindStatusCondition(Director(in).Conditions, v1alpha1.ConditionAddressConflict)
 	want := []Event{{Warning, v1alpha1.ReasonKernelAnswersElsewhere, condition.Message}}
 	if diff := cmp.Diff(want, ConflictEvents(nil, in.Conflicts)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
 	in.Director.Status = Director(in)
 	if again := Director(in); DirectorDiffers(in.Director, again) {
-		t.Error("the same claim is written again")
+		t.Error("an unchanged conflict causes another write")
 	}
 }
 
-func TestEachStationThatClaimsAnAddressIsToldOfOnce(t *testing.T) {
+func TestEachConflictingHostCausesOneEvent(t *testing.T) {
 	first, second := Conflict{vip, "52:54:00:00:00:FF", ""}, Conflict{vip, "52:54:00:00:00:FE", ""}
 	var many []Conflict
 	for i := range 100 {
@@ -201,7 +202,7 @@ func TestEachStationThatClaimsAnAddressIsToldOfOnce(t *testing.T) {
 		"again":       {[]Conflict{first}, []Conflict{first}, 0},
 		"another":     {[]Conflict{first}, []Conflict{first, second}, 1},
 		"one is gone": {[]Conflict{first, second}, []Conflict{second}, 0},
-		"a storm":     {nil, many, conflictEvents},
+		"a storm":     {nil, many, maxConflictEvents},
 	} {
 		if got := ConflictEvents(tc.before, tc.now); len(got) != tc.want {
 			t.Errorf("%s: events %+v, want %d", name, got, tc.want)
@@ -210,32 +211,32 @@ func TestEachStationThatClaimsAnAddressIsToldOfOnce(t *testing.T) {
 	if got := ConflictEvents([]Conflict{first}, []Conflict{first, second}); len(got) != 1 || !strings.Contains(got[0].Message, "52:54:00:00:00:fe") {
 		t.Errorf("events = %+v, want the new MAC", got)
 	}
-	// The condition itself is told of when it ends.
+	// The condition causes an event only when the conflict ends.
 	in := healthyDirector()
 	in.Conflicts = []Conflict{first}
-	bad := find(Director(in).Conditions, v1alpha1.ConditionAddressConflict)
+	bad := meta.FindStatusCondition(Director(in).Conditions, v1alpha1.ConditionAddressConflict)
 	in.Conflicts = nil
-	good := find(Director(in).Conditions, v1alpha1.ConditionAddressConflict)
+	good := meta.FindStatusCondition(Director(in).Conditions, v1alpha1.ConditionAddressConflict)
 	if e := DirectorEvent(good, *bad); e != (Event{}) {
-		t.Errorf("told twice: %+v", e)
+		t.Errorf("duplicate event: %+v", e)
 	}
 	if e := DirectorEvent(bad, *good); e.Type != Normal || e.Reason != v1alpha1.ReasonNoConflict {
-		t.Errorf("event = %+v when it is over", e)
+		t.Errorf("event = %+v, want Normal NoConflict", e)
 	}
 }
 
-func TestDirectorKeepsTransitionTimesAndSendsNothingTwice(t *testing.T) {
+func TestDirectorKeepsTransitionTimes(t *testing.T) {
 	in := healthyDirector()
 	in.Director.Status = Director(in)
 	in.Now = noon.Add(time.Hour)
 	again := Director(in)
 	if DirectorDiffers(in.Director, again) {
-		t.Errorf("an hour later the same outcome is another status:\n%s", cmp.Diff(in.Director.Status, again))
+		t.Errorf("the same outcome gives a different status an hour later:\n%s", cmp.Diff(in.Director.Status, again))
 	}
 	in.API = APIUnreachable
 	changed := Director(in)
 	if !DirectorDiffers(in.Director, changed) {
-		t.Error("a condition changed and no apply is due")
+		t.Error("DirectorDiffers = false after a condition changed")
 	}
 	for _, condition := range changed.Conditions {
 		want := at(noon)
@@ -248,10 +249,10 @@ func TestDirectorKeepsTransitionTimesAndSendsNothingTwice(t *testing.T) {
 	}
 }
 
-func TestDirectorApplyIsReadBackAsItWas(t *testing.T) {
+func TestDirectorApplyRoundTrips(t *testing.T) {
 	in := healthyDirector()
-	wanted := Director(in)
-	apply, err := DirectorApply(in.Director, wanted)
+	desired := Director(in)
+	apply, err := DirectorApply(in.Director, desired)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +260,7 @@ func TestDirectorApplyIsReadBackAsItWas(t *testing.T) {
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(apply.Object, &back); err != nil {
 		t.Fatal(err)
 	}
-	if _, has := apply.Object["spec"]; has || back.Name != "node-a" || DirectorDiffers(&back, wanted) {
+	if _, has := apply.Object["spec"]; has || back.Name != "node-a" || DirectorDiffers(&back, desired) {
 		t.Errorf("applied %v", apply.Object)
 	}
 }

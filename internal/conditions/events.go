@@ -3,8 +3,8 @@ package conditions
 import (
 	"fmt"
 	"slices"
-	"strings"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -13,74 +13,67 @@ import (
 // EventType is the type of a Kubernetes Event.
 type EventType string
 
-// The types that Kubernetes knows.
+// The event types of Kubernetes.
 const (
 	Normal  EventType = "Normal"
 	Warning EventType = "Warning"
 )
 
-// Reasons of events that are not those of a condition.
+// Reasons of events that do not correspond to a condition.
 const (
-	// EventRealServersDown tells that real servers went down.
 	EventRealServersDown = "RealServersDown"
-	// EventRealServersUp tells that real servers are not down any more.
-	EventRealServersUp = "RealServersUp"
-	// EventQuorumRegained tells that as many real servers are up again as the
-	// quorum asks for. That it was lost is told with the condition's reason.
-	EventQuorumRegained = "QuorumRegained"
-	// EventDirectorChanged tells that another director announces a VIP now.
+	EventRealServersUp   = "RealServersUp"
+	EventQuorumRegained  = "QuorumRegained"
 	EventDirectorChanged = "DirectorChanged"
 )
 
-// longestNote is what the API server accepts as an event's note.
-const longestNote = 1024
+// maxNoteLength is the API server's limit for an event's note.
+const maxNoteLength = 1024
 
-// Event is what people are told of a change.
+// Event is the content of a Kubernetes Event.
 type Event struct {
 	Type    EventType
 	Reason  string
 	Message string
 }
 
-// Events returns what is worth telling of the change from the old status to the
-// new one: at most one event for each condition, one for the real servers and
-// one for the addresses, however many have changed. Equal statuses give none.
-func Events(old, wanted v1alpha1.VirtualServerStatus) []Event {
+// Events returns the events for a change of a VirtualServer's status: at most one for each
+// condition, one for the real servers and one for the addresses.
+func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 	var events []Event
-	accepted, acceptedChanged := changed(old, wanted, v1alpha1.ConditionAccepted)
-	programmed, programmedChanged := changed(old, wanted, v1alpha1.ConditionProgrammed)
-	ready, readyChanged := changed(old, wanted, v1alpha1.ConditionReady)
+	accepted, acceptedChanged := changed(old, desired, v1alpha1.ConditionAccepted)
+	programmed, programmedChanged := changed(old, desired, v1alpha1.ConditionProgrammed)
+	ready, readyChanged := changed(old, desired, v1alpha1.ConditionReady)
 	if acceptedChanged {
-		events = append(events, ConditionEvent(accepted))
+		events = append(events, conditionEvent(accepted))
 	}
 	if programmedChanged && programmed.Reason != v1alpha1.ReasonNotAccepted {
-		events = append(events, ConditionEvent(programmed))
+		events = append(events, conditionEvent(programmed))
 	}
-	servers := serversChanged(old, wanted)
+	servers := serversChanged(old, desired)
 	events = append(events, servers...)
 	switch {
 	case !readyChanged || ready.Reason == v1alpha1.ReasonNotAccepted || ready.Reason == v1alpha1.ReasonNotProgrammed:
 	case ready.Status == metav1.ConditionTrue && hadLostQuorum(old):
-		events = append(events, QuorumRegained(ready))
+		events = append(events, quorumRegained(ready))
 	case len(servers) == 0 || ready.Reason == v1alpha1.ReasonQuorumLost || ready.Reason == v1alpha1.ReasonChecksOverruled:
-		events = append(events, ConditionEvent(ready))
+		events = append(events, conditionEvent(ready))
 	}
-	if moved := moves(old, wanted); len(moved) > 0 {
-		events = append(events, DirectorChanged(moved))
+	if moved := moves(old, desired); len(moved) > 0 {
+		events = append(events, Event{Normal, EventDirectorChanged, "the active director changed: " + firstFew(moved)})
 	}
 	return events
 }
 
 func hadLostQuorum(status v1alpha1.VirtualServerStatus) bool {
-	ready := find(status.Conditions, v1alpha1.ConditionReady)
+	ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
 	return ready != nil && ready.Reason == v1alpha1.ReasonQuorumLost
 }
 
-// changed returns the condition, and whether it became another in a way that
-// people are told of. One that becomes unknown because nobody has looked yet is
-// no news.
-func changed(old, wanted v1alpha1.VirtualServerStatus, kind string) (metav1.Condition, bool) {
-	before, after := find(old.Conditions, kind), find(wanted.Conditions, kind)
+// changed returns the new condition, and whether its status or reason changed. A change to Pending
+// does not count.
+func changed(old, desired v1alpha1.VirtualServerStatus, kind string) (metav1.Condition, bool) {
+	before, after := meta.FindStatusCondition(old.Conditions, kind), meta.FindStatusCondition(desired.Conditions, kind)
 	switch {
 	case after == nil:
 		return metav1.Condition{}, false
@@ -91,44 +84,40 @@ func changed(old, wanted v1alpha1.VirtualServerStatus, kind string) (metav1.Cond
 	}
 }
 
-// ConditionEvent tells of a condition that is another now.
-func ConditionEvent(condition metav1.Condition) Event {
-	event := Event{Warning, condition.Reason, shorten(condition.Message, longestNote)}
+func conditionEvent(condition metav1.Condition) Event {
+	event := Event{Warning, condition.Reason, shorten(condition.Message, maxNoteLength)}
 	if condition.Status == metav1.ConditionTrue && condition.Reason != v1alpha1.ReasonChecksOverruled {
 		event.Type = Normal
 	}
 	return event
 }
 
-// QuorumRegained tells that the VirtualServer is Ready, which it was not for want
-// of a quorum.
-func QuorumRegained(ready metav1.Condition) Event {
-	return Event{Normal, EventQuorumRegained, "the quorum is there again: " + shorten(ready.Message, longestNote-32)}
+func quorumRegained(ready metav1.Condition) Event {
+	return Event{Normal, EventQuorumRegained, shorten("the quorum is regained: "+ready.Message, maxNoteLength)}
 }
 
-// serversChanged compares what is shown to be down. A list that holds nothing
-// else may have more behind it, so that what comes into sight or goes out of it is
-// no news.
-func serversChanged(old, wanted v1alpha1.VirtualServerStatus) []Event {
-	before, after := downIn(old), downIn(wanted)
+// serversChanged compares the servers that the statuses list as down. If a list is full of such
+// servers, more may be hidden, so servers that enter or leave it cause no event.
+func serversChanged(old, desired v1alpha1.VirtualServerStatus) []Event {
+	before, after := downIn(old), downIn(desired)
 	total := int32(0)
-	if wanted.RealServerCounts != nil {
-		total = wanted.RealServerCounts.Total
+	if desired.RealServerCounts != nil {
+		total = desired.RealServerCounts.Total
 	}
-	if len(before) < shownRealServers && slices.ContainsFunc(after, func(server v1alpha1.RealServerStatus) bool { return wentDown(old, server) }) {
-		return []Event{RealServersDown(labels(after), total)}
+	if len(before) < maxRealServers && slices.ContainsFunc(after, func(server v1alpha1.RealServerStatus) bool { return wentDown(old, server) }) {
+		return []Event{realServersDown(labels(after), total)}
 	}
-	recovered := slices.DeleteFunc(slices.Clone(before), func(server v1alpha1.RealServerStatus) bool { return isAmong(after, server) })
-	if len(after) < shownRealServers && slices.ContainsFunc(recovered, isHost) {
-		return []Event{RealServersUp(labels(recovered), labels(after), total)}
+	recovered := slices.DeleteFunc(slices.Clone(before), func(server v1alpha1.RealServerStatus) bool { return slices.ContainsFunc(after, sameServer(server)) })
+	if len(after) < maxRealServers && slices.ContainsFunc(recovered, isHost) {
+		return []Event{realServersUp(labels(recovered), labels(after), total)}
 	}
 	return nil
 }
 
-// wentDown says whether it is news that a real server is down. Of a pod that is
-// new it is not: it is not ready yet, as all pods are at first.
+// wentDown reports whether a down server needs an event. A new pod does not: all pods start
+// unready.
 func wentDown(old v1alpha1.VirtualServerStatus, server v1alpha1.RealServerStatus) bool {
-	i := slices.IndexFunc(old.RealServers, func(before v1alpha1.RealServerStatus) bool { return before.Address == server.Address })
+	i := slices.IndexFunc(old.RealServers, sameServer(server))
 	switch {
 	case i >= 0 && old.RealServers[i].State == v1alpha1.ObservedDown:
 		return false
@@ -137,30 +126,32 @@ func wentDown(old v1alpha1.VirtualServerStatus, server v1alpha1.RealServerStatus
 	case i >= 0:
 		return old.RealServers[i].State != v1alpha1.ObservedUnknown
 	default:
-		return len(old.RealServers) == shownRealServers // it was up, out of sight
+		return len(old.RealServers) == maxRealServers // it was up, and beyond the end of the list
 	}
 }
 
-// isHost says whether a real server is no pod. That a pod comes up is no news: it
-// was down before because it was new, and Kubernetes tells of it.
+// isHost reports whether a real server is not a pod. Pods that come up get no event, since that is
+// routine and Kubernetes reports it.
 func isHost(server v1alpha1.RealServerStatus) bool { return server.Pod == "" }
 
-func isAmong(servers []v1alpha1.RealServerStatus, server v1alpha1.RealServerStatus) bool {
-	return slices.ContainsFunc(servers, func(other v1alpha1.RealServerStatus) bool { return other.Address == server.Address })
+func sameServer(a v1alpha1.RealServerStatus) func(v1alpha1.RealServerStatus) bool {
+	return func(b v1alpha1.RealServerStatus) bool { return a.Address == b.Address && a.Port == b.Port }
 }
 
-// downIn lists the real servers that are down, in the status's order.
 func downIn(status v1alpha1.VirtualServerStatus) []v1alpha1.RealServerStatus {
 	return slices.DeleteFunc(slices.Clone(status.RealServers), func(server v1alpha1.RealServerStatus) bool {
 		return server.State != v1alpha1.ObservedDown
 	})
 }
 
-// labels names real servers by address, and by pod if they are one.
+// labels names real servers by address, and by port and pod where they have one.
 func labels(servers []v1alpha1.RealServerStatus) []string {
 	named := make([]string, len(servers))
 	for i, server := range servers {
 		named[i] = server.Address
+		if server.Port != 0 {
+			named[i] += fmt.Sprintf(" port %d", server.Port)
+		}
 		if server.Pod != "" {
 			named[i] += " (" + server.Pod + ")"
 		}
@@ -168,53 +159,36 @@ func labels(servers []v1alpha1.RealServerStatus) []string {
 	return named
 }
 
-// RealServersDown tells that more real servers are down than were. As many as a
-// status shows may be more.
-func RealServersDown(down []string, total int32) Event {
-	return Event{Warning, EventRealServersDown, shorten(countDown(down, total), longestNote)}
+func realServersDown(down []string, total int32) Event {
+	return Event{Warning, EventRealServersDown, shorten(countDown(down, total), maxNoteLength)}
 }
 
 func countDown(down []string, total int32) string {
-	text := fmt.Sprintf("%d of %d real servers down: %s", len(down), total, some(down))
-	if len(down) >= shownRealServers {
+	text := fmt.Sprintf("%d of %d real servers down: %s", len(down), total, firstFew(down))
+	if len(down) >= maxRealServers {
 		return "at least " + text
 	}
 	return text
 }
 
-// RealServersUp tells that real servers that were down are so no more, or are
-// gone.
-func RealServersUp(recovered, down []string, total int32) Event {
-	message := fmt.Sprintf("no longer down: %s", some(recovered))
+// realServersUp reports servers that recovered or were removed while down.
+func realServersUp(recovered, down []string, total int32) Event {
+	message := "no longer down: " + firstFew(recovered)
 	if len(down) > 0 {
 		message += "; " + countDown(down, total)
 	}
-	return Event{Normal, EventRealServersUp, shorten(message, longestNote)}
+	return Event{Normal, EventRealServersUp, shorten(message, maxNoteLength)}
 }
 
-// some names the first few.
-func some(servers []string) string {
-	const most = 5
-	if len(servers) <= most {
-		return strings.Join(servers, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(servers[:most], ", "), len(servers)-most)
-}
-
-// moves lists the addresses that another director announces than before.
-func moves(old, wanted v1alpha1.VirtualServerStatus) []string {
+// moves describes the addresses whose active director changed.
+func moves(old, desired v1alpha1.VirtualServerStatus) []string {
 	before := byAddress(old.Addresses)
 	var moved []string
-	for _, status := range wanted.Addresses {
+	for _, status := range desired.Addresses {
 		was, known := before[status.Address]
 		if known && was.Director != status.Director {
-			moved = append(moved, fmt.Sprintf("%s: %s, before %s", status.Address, status.Director, was.Director))
+			moved = append(moved, fmt.Sprintf("%s moved from %s to %s", status.Address, was.Director, status.Director))
 		}
 	}
 	return moved
-}
-
-// DirectorChanged tells that other directors announce VIPs now.
-func DirectorChanged(moved []string) Event {
-	return Event{Normal, EventDirectorChanged, "announced by another director: " + some(moved)}
 }

@@ -5,25 +5,27 @@ import (
 	"slices"
 	"testing"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-func TestOneNamespaceCannotFillANodesList(t *testing.T) {
+func TestOneNamespaceCannotFillTheNodesList(t *testing.T) {
 	var names []string
-	for i := range mostHandedOn {
+	for i := range maxForwarded {
 		names = append(names, fmt.Sprintf("aaa/web-%04d", i))
 	}
 	got := RealServerNode(NodeOutcome{RealServerNode: &v1alpha1.RealServerNode{}, HandsOn: append(names, "shop/web")}).VirtualServers
-	if len(got) != mostHandedOn || !slices.IsSorted(got) || !slices.Contains(got, "shop/web") {
+	if len(got) != maxForwarded || !slices.IsSorted(got) || !slices.Contains(got, "shop/web") {
 		t.Errorf("the node lists %d VirtualServers, the last of which is %s", len(got), got[len(got)-1])
 	}
 }
 
-func TestAFullTableDoesNotHideLostAnswers(t *testing.T) {
+func TestFullConntrackTableDoesNotHideLostReplies(t *testing.T) {
 	status := RealServerNode(NodeOutcome{
 		RealServerNode: &v1alpha1.RealServerNode{}, HandsOn: []string{"shop/web"}, Tracking: Tracking{Unanswered: 20, Entries: 900, Most: 1000},
 	})
-	if got := find(status.Conditions, v1alpha1.ConditionConnectionsTracked); got.Reason != v1alpha1.ReasonAnswersLost {
+	if got := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionConnectionsTracked); got.Reason != v1alpha1.ReasonAnswersLost {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -18,107 +18,97 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// RealServerNodeManager is the field manager of a RealServerNode's status and of
-// the pods' condition, which only the agent of that node writes.
+// RealServerNodeManager is the field manager that an agent uses for its RealServerNode's status and
+// for the condition on its pods.
 const RealServerNodeManager = "lvs-realserver"
 
-// What a RealServerNode holds at most.
+// The API's limits for a RealServerNode's status.
 const (
-	mostPods         = 256
-	mostVIPs         = 256
-	mostPodAddresses = 8
-	longestProblem   = 256
-	longestSandbox   = 128
-	mostHandedOn     = 4096
-	mostHandedOnPods = 1024
+	maxPods          = 256
+	maxVIPs          = 256
+	maxPodAddresses  = 8
+	maxProblemLength = 256
+	maxSandboxLength = 128
+	maxForwarded     = 4096
+	maxForwardedPods = 1024
 )
 
-// NodeOutcome is how the agent of a node finds its pods.
+// NodeOutcome is the input for a RealServerNode's status.
 type NodeOutcome struct {
-	// RealServerNode is the object with the status that it has now.
+	// RealServerNode is the object with its current status.
 	RealServerNode *v1alpha1.RealServerNode
-	// Pods are those that are to have VIPs, and those that have some; others do no
-	// harm. There is one for each UID; of several the one counts that has the most
-	// VIPs.
+	// Pods must include the pods that need or have VIPs. Among reports with the same UID, the one
+	// with the most VIPs wins.
 	Pods []PodReport
-	// Namespaces is in how many network namespaces the agent keeps something, or has yet to
-	// put it back.
+	// Namespaces counts the network namespaces that the agent manages or still has to restore.
 	Namespaces int
-	// CRI is why the container runtime does not tell of the pods, for people; empty
-	// if it does. Pods then are what was known last.
+	// CRI is the error message if the container runtime is unavailable. Pods then holds the last
+	// known state.
 	CRI string
-	// Addresses are the node's own. None means that they are not known: then those
-	// stay that the object has.
+	// Addresses are the node's own. If it is empty, the status keeps its current addresses.
 	Addresses []netip.Prefix
-	// HandsOn are the VirtualServers whose connections the node gives to its pods, as
-	// NAMESPACE/NAME and in order.
+	// ForwardedVirtualServers are those whose connections the node forwards to its pods, as sorted
+	// NAMESPACE/NAME.
 	HandsOn []string
-	// HandsOnTo are the UIDs, in order, of the pods that it knows for them.
+	// ForwardedPods are the sorted UIDs of those pods.
 	HandsOnTo []string
-	// HandOnProblem is why it gives them to none although there are some; empty else.
+	// ForwardingProblem is why the node cannot forward to its pods, or empty.
 	HandOnProblem string
 	// Capabilities are those that the agent has enabled.
 	Capabilities []v1alpha1.Capability
-	// Tracking is how the node's kernel follows these connections.
-	Tracking Tracking
-	// Now is the time of new transitions.
-	Now time.Time
+	Tracking     Tracking
+	Now          time.Time
 }
 
-// Tracking is how a node's kernel follows connections; the zero value is in order.
+// Tracking is the state of a node's connection tracking. The zero value is healthy.
 type Tracking struct {
-	// Unanswered is how many TCP connections in a row got no answer that left the node from
-	// the VIP, if that is too many.
+	// Unanswered is the number of consecutive TCP connections without a reply from the VIP, if it
+	// exceeds the agent's threshold.
 	Unanswered uint64
-	// Entries is how many connections the kernel tracks, Most how many it can; 0 if that is
-	// not known.
+	// Entries and Limit are the current and maximum size of the table; 0 if unknown.
 	Entries, Most int
 }
 
-// full says that there is little room for more connections.
+// full reports whether the table is at least 80% full.
 func (t Tracking) full() bool { return t.Most > 0 && 5*t.Entries >= 4*t.Most }
 
-// PodReport is how the agent finds a pod.
+// PodReport is the agent's observation of one pod.
 type PodReport struct {
 	UID  types.UID
 	Name types.NamespacedName
-	// Sandbox is the container runtime's name of the pod's network namespace, and
-	// PodAddresses are what that has besides VIPs; empty if it was not found.
+	// Sandbox is the container runtime's sandbox ID, and PodAddresses are its addresses without
+	// VIPs. Both are empty if the sandbox was not found.
 	Sandbox      string
 	PodAddresses []netip.Addr
-	// Wanted are the VIPs that it is to have, Have those that it was just seen to
-	// have, and to be silent about.
+	// Wanted are the VIPs that the pod needs. Have are those that are configured, with ARP
+	// suppressed.
 	Wanted, Have []netip.Addr
-	// Problem is why a VIP is missing, for people; empty if nobody knows, or none
-	// is.
+	// Problem explains a missing VIP, if the cause is known.
 	Problem string
-	// OwnStack says that the pod can never have a VIP, because its container runtime
-	// gives it a network stack of its own.
+	// OwnStack means that the container runtime gives the pod its own network stack, which cannot
+	// have a VIP.
 	OwnStack bool
 }
 
-// missing lists, in order, the VIPs that it is to have and has not.
 func (p PodReport) missing() []netip.Addr { return without(p.Wanted, p.Have) }
 
-// RealServerNode returns the whole status of a RealServerNode. The order of the
-// reports makes no difference. A transition time changes only with its
-// condition's status. If there are more pods than the status holds, those stay
-// listed that were, since directors send nothing to others; then those with VIPs
-// come first.
+// RealServerNode returns the complete status of a RealServerNode. If there are too many pods, it
+// keeps those already listed, since directors stop using an unlisted pod, and then prefers those
+// with VIPs.
 func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
-	reports := listed(in)
-	shown := slices.Clone(reports[:min(len(reports), mostPods)])
+	reports := rankReports(in)
+	shown := slices.Clone(reports[:min(len(reports), maxPods)])
 	slices.SortFunc(shown, func(a, b PodReport) int { return cmp.Compare(a.UID, b.UID) })
 
 	status := v1alpha1.RealServerNodeStatus{Counts: &v1alpha1.RealServerNodeCounts{}, Addresses: in.RealServerNode.Status.Addresses}
-	status.VirtualServers = truncateFairly(in.HandsOn, mostHandedOn)
-	status.HandedOnPods = in.HandsOnTo[:min(len(in.HandsOnTo), mostHandedOnPods)]
+	status.VirtualServers = truncateFairly(in.HandsOn, maxForwarded)
+	status.HandedOnPods = in.HandsOnTo[:min(len(in.HandsOnTo), maxForwardedPods)]
 	status.HandOnProblem, status.Capabilities = in.HandOnProblem, in.Capabilities
 	if in.Namespaces > 0 {
 		status.Counts.NetworkNamespaces = new(int32(min(in.Namespaces, math.MaxInt32)))
 	}
 	if len(in.Addresses) > 0 {
-		status.Addresses = NodeAddresses(in.Addresses)
+		status.Addresses = nodeAddresses(in.Addresses)
 	}
 	var lacking []string
 	reason := v1alpha1.ReasonOwnNetworkStack
@@ -138,35 +128,34 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 			status.Counts.Pods++
 		}
 	}
-	notes := &conditionSet{previous: in.RealServerNode.Status.Conditions, generation: in.RealServerNode.Generation, now: in.Now}
-	notes.prepared(in, reason, lacking, len(reports), status.Counts)
+	set := &conditionSet{previous: in.RealServerNode.Status.Conditions, generation: in.RealServerNode.Generation, now: in.Now}
+	set.prepared(in, reason, lacking, len(reports), status.Counts)
 	if len(in.HandsOn) > 0 {
-		notes.tracked(in.Tracking)
+		set.tracked(in.Tracking)
 	}
-	status.Conditions = notes.conditions
+	status.Conditions = set.conditions
 	return status
 }
 
-// tracked says whether the node's kernel follows the connections of its pods.
+// tracked sets the ConnectionsTracked condition.
 func (s *conditionSet) tracked(how Tracking) {
 	const kind = v1alpha1.ConditionConnectionsTracked
 	switch {
 	case how.full() && how.Unanswered > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
-			"no answer of the node's pods leaves the node from a VIP, and its connection tracking table is nearly full; raise net.netfilter.nf_conntrack_max")
+			"replies from the node's pods are not reaching clients, and the conntrack table is nearly full; raise net.netfilter.nf_conntrack_max")
 	case how.full():
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonTrackingTableFull, fmt.Sprintf(
-			"the kernel has room for %d connections, of which 80%% or more are taken; raise net.netfilter.nf_conntrack_max", how.Most))
+			"the conntrack table (%d entries) is at least 80%% full; raise net.netfilter.nf_conntrack_max", how.Most))
 	case how.Unanswered > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
-			"no answer of the node's pods leaves the node from a VIP: the network plugin sends answers another way, or a policy or firewall drops them")
+			"replies from the node's pods are not leaving the node with the VIP as source; check whether the network plugin routes them another way, or a NetworkPolicy or firewall drops them")
 	default:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonConnectionsTracked, "nothing is known to keep answers of the node's pods from clients")
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonConnectionsTracked, "no problem detected with replies from the node's pods")
 	}
 }
 
-// prepared says whether all pods have their VIPs. Reason is why those that are
-// lacking have not.
+// prepared sets the Ready condition. reason applies if any pod is lacking a VIP.
 func (s *conditionSet) prepared(in NodeOutcome, reason string, lacking []string, pods int, counts *v1alpha1.RealServerNodeCounts) {
 	const kind = v1alpha1.ConditionReady
 	switch {
@@ -174,18 +163,18 @@ func (s *conditionSet) prepared(in NodeOutcome, reason string, lacking []string,
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonCRIUnavailable, in.CRI)
 	case len(lacking) > 0:
 		s.set(kind, metav1.ConditionFalse, reason,
-			fmt.Sprintf("%d of %d pods lack a VIP: %s", len(lacking), counts.Pods, some(lacking)))
-	case pods > mostPods:
+			fmt.Sprintf("%d of %d pods lack a VIP: %s", len(lacking), counts.Pods, firstFew(lacking)))
+	case pods > maxPods:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNotPrepared,
-			fmt.Sprintf("the node has %d pods with VIPs, and only %d of them can be listed and get connections", pods, mostPods))
+			fmt.Sprintf("%d pods on the node need VIPs, but only %d can be listed and receive connections; move some to other nodes", pods, maxPods))
 	default:
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReady, fmt.Sprintf("%d pods have the VIPs that are wanted", counts.Prepared))
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonReady, fmt.Sprintf("%d pods have all their VIPs", counts.Prepared))
 	}
 }
 
-// listed returns the reports that have something to tell, one for each pod, with
-// those first that are to stay listed.
-func listed(in NodeOutcome) []PodReport {
+// rankReports returns one report for each pod that needs or has a VIP, in the order in which they
+// are kept when the list is too long.
+func rankReports(in NodeOutcome) []PodReport {
 	before := map[types.UID]bool{}
 	for _, pod := range in.RealServerNode.Status.Pods {
 		before[types.UID(pod.UID)] = len(pod.Addresses) > 0
@@ -205,24 +194,24 @@ func listed(in NodeOutcome) []PodReport {
 	})
 	slices.SortFunc(reports, func(a, b PodReport) int {
 		return cmp.Or(cmp.Compare(a.UID, b.UID), cmp.Compare(len(b.Have), len(a.Have)), cmp.Compare(a.Sandbox, b.Sandbox),
-			cmp.Compare(a.Problem, b.Problem), slices.CompareFunc(ordered(a.Have), ordered(b.Have), netip.Addr.Compare),
-			slices.CompareFunc(ordered(a.Wanted), ordered(b.Wanted), netip.Addr.Compare))
+			cmp.Compare(a.Problem, b.Problem), slices.CompareFunc(sortedSet(a.Have), sortedSet(b.Have), netip.Addr.Compare),
+			slices.CompareFunc(sortedSet(a.Wanted), sortedSet(b.Wanted), netip.Addr.Compare))
 	})
 	reports = slices.CompactFunc(reports, func(a, b PodReport) bool { return a.UID == b.UID })
 	slices.SortStableFunc(reports, func(a, b PodReport) int { return cmp.Compare(rank(a), rank(b)) })
 	return reports
 }
 
-// prepared returns the report as the API has it.
+// prepared converts the report to its API form.
 func (p PodReport) prepared() v1alpha1.PreparedPod {
 	pod := v1alpha1.PreparedPod{
 		UID: string(p.UID), Namespace: p.Name.Namespace, Name: p.Name.Name,
-		Sandbox:      shorten(p.Sandbox, longestSandbox),
-		PodAddresses: texts(ordered(p.PodAddresses), mostPodAddresses),
-		Addresses:    texts(ordered(p.Have), mostVIPs),
+		Sandbox:      shorten(p.Sandbox, maxSandboxLength),
+		PodAddresses: texts(sortedSet(p.PodAddresses), maxPodAddresses),
+		Addresses:    texts(sortedSet(p.Have), maxVIPs),
 	}
 	if missing := p.missing(); len(missing) > 0 {
-		pod.Problem = shorten(cmp.Or(p.Problem, "waits for "+some(texts(missing, len(missing)))), longestProblem)
+		pod.Problem = shorten(cmp.Or(p.Problem, waitingFor(missing)), maxProblemLength)
 		if p.OwnStack {
 			pod.Reason = v1alpha1.ReasonOwnNetworkStack
 		}
@@ -230,93 +219,75 @@ func (p PodReport) prepared() v1alpha1.PreparedPod {
 	return pod
 }
 
-// String names the pod, and says what is wrong with it.
+// String names the pod and its problem.
 func (p PodReport) String() string {
-	problem := cmp.Or(p.Problem, "waits for "+some(texts(p.missing(), mostVIPs)))
-	return fmt.Sprintf("%s (%s)", p.Name, shorten(problem, longestProblem))
+	return fmt.Sprintf("%s (%s)", p.Name, shorten(cmp.Or(p.Problem, waitingFor(p.missing())), maxProblemLength))
 }
 
-// ordered returns the addresses in order, each once.
-func ordered(addresses []netip.Addr) []netip.Addr {
+// sortedSet returns the addresses sorted and without duplicates.
+func sortedSet(addresses []netip.Addr) []netip.Addr {
 	sorted := slices.SortedFunc(slices.Values(addresses), netip.Addr.Compare)
 	return slices.Compact(sorted)
 }
 
-// without returns, in order, the addresses that are not among the others.
+// without returns the sorted addresses that are not in others.
 func without(addresses, others []netip.Addr) []netip.Addr {
 	among := make(map[netip.Addr]struct{}, len(others))
 	for _, addr := range others {
 		among[addr] = struct{}{}
 	}
-	return slices.DeleteFunc(ordered(addresses), func(addr netip.Addr) bool {
+	return slices.DeleteFunc(sortedSet(addresses), func(addr netip.Addr) bool {
 		_, found := among[addr]
 		return found
 	})
 }
 
-func texts(addresses []netip.Addr, most int) []string {
-	var written []string
-	for _, addr := range addresses[:min(len(addresses), most)] {
-		written = append(written, addr.String())
-	}
-	return written
+func waitingFor(vips []netip.Addr) string { return "waiting for " + firstFew(texts(vips, len(vips))) }
+
+// RealServerNodeApply returns the status apply configuration of a RealServerNode.
+func RealServerNodeApply(node *v1alpha1.RealServerNode, desired v1alpha1.RealServerNodeStatus) (*unstructured.Unstructured, error) {
+	return applyOf("RealServerNode", node.ObjectMeta, &desired)
 }
 
-// RealServerNodeApply returns the apply configuration, for the status
-// subresource, of a RealServerNode.
-func RealServerNodeApply(node *v1alpha1.RealServerNode, wanted v1alpha1.RealServerNodeStatus) (*unstructured.Unstructured, error) {
-	return applyOf("RealServerNode", node.ObjectMeta, &wanted)
-}
-
-// RealServerNodeDiffers says whether RealServerNodeApply would change the object.
-func RealServerNodeDiffers(cached *v1alpha1.RealServerNode, wanted v1alpha1.RealServerNodeStatus) bool {
+// RealServerNodeDiffers reports whether RealServerNodeApply would change the object.
+func RealServerNodeDiffers(cached *v1alpha1.RealServerNode, desired v1alpha1.RealServerNodeStatus) bool {
 	have := cached.Status
-	have.Conditions, wanted.Conditions = byType(have.Conditions), byType(wanted.Conditions)
-	have.Pods, wanted.Pods = byUID(have.Pods), byUID(wanted.Pods)
-	return !equality.Semantic.DeepEqual(have, wanted)
+	have.Conditions, desired.Conditions = byType(have.Conditions), byType(desired.Conditions)
+	have.Pods, desired.Pods = byUID(have.Pods), byUID(desired.Pods)
+	return !equality.Semantic.DeepEqual(have, desired)
 }
 
-// byUID returns the pods ordered by UID.
 func byUID(pods []v1alpha1.PreparedPod) []v1alpha1.PreparedPod {
 	return slices.SortedFunc(slices.Values(pods), func(a, b v1alpha1.PreparedPod) int { return strings.Compare(a.UID, b.UID) })
 }
 
-// Selection says which VirtualServers select a pod.
+// Selection is whether any VirtualServer, even a rejected one, selects a pod.
 type Selection int
 
-// The zero value is for a pod that none selects.
+// The values of Selection.
 const (
-	// NotSelected: no VirtualServer selects the pod.
 	NotSelected Selection = iota
-	// Selected: one at least does, if only one that is refused.
 	Selected
 )
 
-// Gate is what decides about a pod's readiness gate.
+// Gate is the input for a pod's readiness gate.
 type Gate struct {
-	// Existing is the condition that the pod has; nil if it has none.
+	// Existing is the pod's current condition, or nil.
 	Existing *corev1.PodCondition
-	// Selection says whether plan.Preparations has the pod.
+	// Selection is Selected if the result of plan.Preparations contains the pod.
 	Selection Selection
-	// Wanted are the VIPs that it is to have, Have those that it has, in the
-	// sandbox that runs now.
+	// Wanted, Have, Problem and OwnStack are as in PodReport, for the running sandbox.
 	Wanted, Have []netip.Addr
-	// Problem is why a VIP is missing, for people; empty if nobody knows.
-	Problem string
-	// OwnStack says that the pod can never have a VIP, because its container runtime
-	// gives it a network stack of its own.
-	OwnStack bool
-	// Now is the time of a new transition.
-	Now time.Time
+	Problem      string
+	OwnStack     bool
+	Now          time.Time
 }
 
-// PodGate returns the condition v1alpha1.PodConditionRealServerReady of a pod
-// that declares it as a readiness gate. It is True when the pod has every VIP that
-// is wanted of it at that moment, and when none is. Once it is True it stays so
-// for the life of the pod, whatever becomes of its VIPs: a VIP that is added would
-// else take the pod out of service for those that it serves, and a director sends
-// nothing for a VIP to a pod that has not got it anyway. Its text changes only with
-// its reason, so that a VIP more or less is no write to the pod.
+// PodGate returns the condition v1alpha1.PodConditionRealServerReady for a pod that declares it as
+// a readiness gate. It becomes True when the pod has all VIPs that it needs, and then stays True.
+// Otherwise adding a VIP would take the pod out of service for its other VIPs, and directors do not
+// send a VIP's traffic to a pod without it anyway. A True condition's message names no VIP, so that
+// changing the VIPs causes no write to the pod.
 func PodGate(gate Gate) corev1.PodCondition {
 	missing := without(gate.Wanted, gate.Have)
 	if len(missing) > 0 && gate.Existing != nil && gate.Existing.Status == corev1.ConditionTrue {
@@ -329,21 +300,54 @@ func PodGate(gate Gate) corev1.PodCondition {
 	case gate.Selection == NotSelected:
 		condition.Reason, condition.Message = v1alpha1.ReasonNotSelected, "no VirtualServer selects the pod"
 	case len(gate.Wanted) == 0:
-		condition.Reason, condition.Message = v1alpha1.ReasonNotNeeded, "no VirtualServer that selects the pod needs a VIP on it"
+		condition.Reason, condition.Message = v1alpha1.ReasonNotNeeded, "the pod needs no VIP for the VirtualServers that select it"
 	case len(missing) == 0:
-		condition.Reason, condition.Message = v1alpha1.ReasonPrepared, "the pod has the VIPs"
+		condition.Reason, condition.Message = v1alpha1.ReasonPrepared, "the pod has all its VIPs"
 	default:
 		condition.Status, condition.Reason = corev1.ConditionFalse, v1alpha1.ReasonNotPrepared
 		if gate.OwnStack {
 			condition.Reason = v1alpha1.ReasonOwnNetworkStack
 		}
-		condition.Message = "waits for " + some(texts(missing, len(missing)))
+		condition.Message = waitingFor(missing)
 		if gate.Problem != "" {
-			condition.Message += ": " + shorten(gate.Problem, longestProblem)
+			condition.Message += ": " + shorten(gate.Problem, maxProblemLength)
 		}
 	}
 	if before := gate.Existing; before != nil && before.Status == condition.Status && !before.LastTransitionTime.IsZero() {
 		condition.LastTransitionTime = before.LastTransitionTime
 	}
 	return condition
+}
+
+// truncateFairly shortens a sorted list of NAMESPACE/NAME to limit entries, at the expense of the
+// namespaces with the most. Directors do not forward an unlisted VirtualServer to the node, so
+// plain truncation would let one namespace disable those that sort after it.
+func truncateFairly(names []string, limit int) []string {
+	if len(names) <= limit {
+		return names
+	}
+	rank, counts := make(map[string]int, len(names)), map[string]int{}
+	for _, name := range names {
+		namespace, _, _ := strings.Cut(name, "/")
+		rank[name] = counts[namespace]
+		counts[namespace]++
+	}
+	kept := slices.SortedStableFunc(slices.Values(names), func(a, b string) int { return rank[a] - rank[b] })[:limit]
+	slices.Sort(kept)
+	return kept
+}
+
+// nodeAddresses returns the global unicast addresses, sorted and without duplicates. If there are
+// too many, it drops host routes (/32 and /128) first, since other nodes are least likely to use
+// them.
+func nodeAddresses(own []netip.Prefix) []string {
+	kept := slices.DeleteFunc(slices.Clone(own), func(p netip.Prefix) bool { return !p.Addr().IsGlobalUnicast() })
+	slices.SortFunc(kept, netip.Prefix.Compare)
+	kept = slices.Compact(kept)
+	for i := len(kept) - 1; i >= 0 && len(kept) > maxAddresses; i-- {
+		if kept[i].IsSingleIP() {
+			kept = slices.Delete(kept, i, i+1)
+		}
+	}
+	return texts(kept, maxAddresses)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"pgregory.net/rapid"
@@ -27,11 +28,11 @@ func addrs(texts ...string) []netip.Addr {
 	return list
 }
 
-// report is a pod of the namespace shop, named as its UID.
-func report(uid string, wanted, have []netip.Addr) PodReport {
+// report returns the report of pod shop/web-UID.
+func report(uid string, desired, have []netip.Addr) PodReport {
 	return PodReport{
 		UID: types.UID(uid), Name: types.NamespacedName{Namespace: "shop", Name: "web-" + uid}, Sandbox: "s" + uid,
-		PodAddresses: addrs("10.244.0.1"), Wanted: wanted, Have: have,
+		PodAddresses: addrs("10.244.0.1"), Wanted: desired, Have: have,
 	}
 }
 
@@ -49,7 +50,7 @@ func TestRealServerNode(t *testing.T) {
 		broken,
 		report("2", both, nil),
 		report("1", both, both),
-		report("4", nil, both[:1]), // on its way out
+		report("4", nil, both[:1]), // its VIP is being removed
 		report("5", nil, nil),
 	}})
 	pod := func(uid, problem string, have ...string) v1alpha1.PreparedPod {
@@ -61,13 +62,13 @@ func TestRealServerNode(t *testing.T) {
 	want := v1alpha1.RealServerNodeStatus{
 		Conditions: []metav1.Condition{{
 			Type: "Ready", Status: "False", Reason: "NotPrepared", ObservedGeneration: 1, LastTransitionTime: at(noon),
-			Message: "2 of 3 pods lack a VIP: shop/web-2 (waits for 192.168.11.200, fd00:11::200), " +
+			Message: "2 of 3 pods lack a VIP: shop/web-2 (waiting for 192.168.11.200, fd00:11::200), " +
 				"shop/web-3 (setting arp_ignore of lo: permission denied)",
 		}},
 		Counts: &v1alpha1.RealServerNodeCounts{Pods: 3, Prepared: 1},
 		Pods: []v1alpha1.PreparedPod{
 			pod("1", "", "192.168.11.200", "fd00:11::200"),
-			pod("2", "waits for 192.168.11.200, fd00:11::200"),
+			pod("2", "waiting for 192.168.11.200, fd00:11::200"),
 			pod("3", "setting arp_ignore of lo: permission denied", "fd00:11::200"),
 			pod("4", "", "fd00:11::200"),
 		},
@@ -77,7 +78,7 @@ func TestRealServerNode(t *testing.T) {
 	}
 }
 
-func TestRealServerNodeTellsOfPodsThatCanHaveNoVIP(t *testing.T) {
+func TestRealServerNodeReportsOwnNetworkStack(t *testing.T) {
 	vip := addrs("192.168.11.200")
 	kata := report("1", vip, nil)
 	kata.OwnStack, kata.Problem = true, "it has a network stack of its own"
@@ -92,7 +93,7 @@ func TestRealServerNodeTellsOfPodsThatCanHaveNoVIP(t *testing.T) {
 		t.Errorf("pods are %+v", got.Pods)
 	}
 	if ready := of(kata, report("2", vip, nil)).Conditions[0]; ready.Reason != "NotPrepared" {
-		t.Errorf("with a pod that waits Ready is %+v", ready)
+		t.Errorf("with a pending pod, Ready is %+v", ready)
 	}
 	gate := PodGate(Gate{Selection: Selected, Wanted: vip, OwnStack: true, Now: noon})
 	if gate.Status != corev1.ConditionFalse || gate.Reason != "OwnNetworkStack" {
@@ -107,27 +108,27 @@ func TestRealServerNodeIsReady(t *testing.T) {
 		want    string
 		message string
 	}{
-		"without pods": {want: "True Ready", message: "0 pods have the VIPs that are wanted"},
+		"without pods": {want: "True Ready", message: "0 pods have all their VIPs"},
 		"all are prepared": {
 			outcome: NodeOutcome{Pods: []PodReport{report("1", vips, vips), report("2", vips, vips)}},
-			want:    "True Ready", message: "2 pods have the VIPs that are wanted",
+			want:    "True Ready", message: "2 pods have all their VIPs",
 		},
-		"the runtime does not answer": {
+		"the runtime is unavailable": {
 			outcome: NodeOutcome{Pods: []PodReport{report("1", vips, nil)}, CRI: "containerd.sock: connection refused"},
 			want:    "False CRIUnavailable", message: "containerd.sock: connection refused",
 		},
-		"a pod waits": {
+		"a pod is pending": {
 			outcome: NodeOutcome{Pods: []PodReport{report("1", vips, nil)}},
-			want:    "False NotPrepared", message: "1 of 1 pods lack a VIP: shop/web-1 (waits for 192.168.11.200)",
+			want:    "False NotPrepared", message: "1 of 1 pods lack a VIP: shop/web-1 (waiting for 192.168.11.200)",
 		},
 		"more pods than can be listed": {
 			outcome: NodeOutcome{Pods: manyPods(300)},
-			want:    "False NotPrepared", message: "the node has 300 pods with VIPs, and only 256 of them can be listed and get connections",
+			want:    "False NotPrepared", message: "300 pods on the node need VIPs, but only 256 can be listed and receive connections; move some to other nodes",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.outcome.RealServerNode, tc.outcome.Now = nodeOf(v1alpha1.RealServerNodeStatus{}), noon
-			ready := find(RealServerNode(tc.outcome).Conditions, "Ready")
+			ready := meta.FindStatusCondition(RealServerNode(tc.outcome).Conditions, "Ready")
 			if got := string(ready.Status) + " " + ready.Reason; got != tc.want || ready.Message != tc.message {
 				t.Errorf("Ready is %s: %q, want %s: %q", got, ready.Message, tc.want, tc.message)
 			}
@@ -144,8 +145,7 @@ func manyPods(count int) []PodReport {
 	return reports
 }
 
-// TestListedPodsStayListed: a director takes one out of service that is no longer
-// listed, so no newcomer may push one out.
+// Directors stop using an unlisted pod, so a new pod must not displace a listed one.
 func TestListedPodsStayListed(t *testing.T) {
 	reports := manyPods(300)
 	old := RealServerNode(NodeOutcome{RealServerNode: nodeOf(v1alpha1.RealServerNodeStatus{}), Pods: reports[40:], Now: noon})
@@ -161,7 +161,7 @@ func TestListedPodsStayListed(t *testing.T) {
 	}
 }
 
-// TestRealServerNodeFitsItsBounds and takes the duplicates that the API refuses.
+// The input also has duplicates, which the API would reject.
 func TestRealServerNodeFitsItsBounds(t *testing.T) {
 	var vips []netip.Addr
 	addr := netip.MustParseAddr("10.0.0.1")
@@ -185,9 +185,9 @@ func TestRealServerNodeFitsItsBounds(t *testing.T) {
 	}
 }
 
-// TestRealServerNodeOverTime: the order of the reports makes no difference, what
-// was written is not written again, and times change with the status alone.
-func TestRealServerNodeOverTime(t *testing.T) {
+// The status does not depend on the order of reports or on the time, and transition times change
+// only with a condition's status.
+func TestRealServerNodeIsStable(t *testing.T) {
 	vips := addrs("192.168.11.200", "192.168.11.201", "fd00:11::200")
 	some := func(t *rapid.T, name string) []netip.Addr {
 		return slices.Clone(vips[:rapid.IntRange(0, len(vips)).Draw(t, name)])
@@ -207,9 +207,9 @@ func TestRealServerNodeOverTime(t *testing.T) {
 				rand.Shuffle(len(r.Have), func(i, j int) { r.Have[i], r.Have[j] = r.Have[j], r.Have[i] })
 			}
 			if diff := cmp.Diff(got, RealServerNode(in)); diff != "" {
-				t.Fatalf("in another order:\n%s", diff)
+				t.Fatalf("the status depends on the order:\n%s", diff)
 			}
-			before, after := find(node.Status.Conditions, "Ready"), find(got.Conditions, "Ready")
+			before, after := meta.FindStatusCondition(node.Status.Conditions, "Ready"), meta.FindStatusCondition(got.Conditions, "Ready")
 			changed := before == nil || before.Status != after.Status
 			if want := now.Truncate(time.Second); changed != after.LastTransitionTime.Time.Equal(want) {
 				t.Fatalf("from %v to %v at %s", before, after, now)
@@ -217,13 +217,13 @@ func TestRealServerNodeOverTime(t *testing.T) {
 			node.Status = got
 			in.Now = now.Add(time.Hour)
 			if RealServerNodeDiffers(node, RealServerNode(in)) {
-				t.Fatalf("the same again is another status")
+				t.Fatalf("the same input gives a different status")
 			}
 		}
 	})
 }
 
-func TestRealServerNodeApplyHoldsTheStatusAlone(t *testing.T) {
+func TestRealServerNodeApplyContainsOnlyTheStatus(t *testing.T) {
 	vips := addrs("192.168.11.200")
 	node := nodeOf(v1alpha1.RealServerNodeStatus{})
 	node.Labels = map[string]string{"a": "b"}
@@ -235,7 +235,7 @@ func TestRealServerNodeApplyHoldsTheStatusAlone(t *testing.T) {
 		t.Errorf("apply = %v", apply.Object)
 	}
 	if RealServerNodeDiffers(node, node.Status) || !RealServerNodeDiffers(node, v1alpha1.RealServerNodeStatus{Pods: []v1alpha1.PreparedPod{{UID: "1"}}}) {
-		t.Error("a status differs from itself, or not from another")
+		t.Error("RealServerNodeDiffers is wrong for equal or for different statuses")
 	}
 }
 
@@ -250,43 +250,43 @@ func TestPodGate(t *testing.T) {
 	for name, tc := range map[string]struct {
 		gate Gate
 		want string
-		// wantMessage is told with it, wantOld says that the time is that of before.
+		// wantOld means that the transition time is unchanged.
 		wantMessage string
 		wantOld     bool
 	}{
-		"nobody selects it":           {want: "True NotSelected", wantMessage: "no VirtualServer selects the pod"},
-		"only refused ones select it": {gate: Gate{Selection: Selected}, want: "True NotNeeded", wantMessage: "no VirtualServer that selects the pod needs a VIP on it"},
-		"it has nothing yet":          {gate: Gate{Selection: Selected, Wanted: vips}, want: "False NotPrepared", wantMessage: "waits for 192.168.11.200, 192.168.11.201"},
-		"it has one of two":           {gate: Gate{Selection: Selected, Wanted: vips, Have: vips[1:], Problem: "no sandbox"}, want: "False NotPrepared", wantMessage: "waits for 192.168.11.200: no sandbox"},
-		"it has both":                 {gate: Gate{Selection: Selected, Wanted: vips, Have: vips}, want: "True Prepared", wantMessage: "the pod has the VIPs"},
-		"it has more than is wanted":  {gate: Gate{Selection: Selected, Wanted: vips[:1], Have: vips}, want: "True Prepared", wantMessage: "the pod has the VIPs"},
-		"it goes on waiting": {
+		"not selected":          {want: "True NotSelected", wantMessage: "no VirtualServer selects the pod"},
+		"selected without VIPs": {gate: Gate{Selection: Selected}, want: "True NotNeeded", wantMessage: "the pod needs no VIP for the VirtualServers that select it"},
+		"it has nothing yet":    {gate: Gate{Selection: Selected, Wanted: vips}, want: "False NotPrepared", wantMessage: "waiting for 192.168.11.200, 192.168.11.201"},
+		"it has one of two":     {gate: Gate{Selection: Selected, Wanted: vips, Have: vips[1:], Problem: "no sandbox"}, want: "False NotPrepared", wantMessage: "waiting for 192.168.11.200: no sandbox"},
+		"it has both":           {gate: Gate{Selection: Selected, Wanted: vips, Have: vips}, want: "True Prepared", wantMessage: "the pod has all its VIPs"},
+		"it has an extra VIP":   {gate: Gate{Selection: Selected, Wanted: vips[:1], Have: vips}, want: "True Prepared", wantMessage: "the pod has all its VIPs"},
+		"still waiting": {
 			gate: Gate{Existing: existing("False", "NotPrepared"), Selection: Selected, Wanted: vips},
-			want: "False NotPrepared", wantMessage: "waits for 192.168.11.200, 192.168.11.201", wantOld: true,
+			want: "False NotPrepared", wantMessage: "waiting for 192.168.11.200, 192.168.11.201", wantOld: true,
 		},
-		"its wait is over": {
+		"no longer waiting": {
 			gate: Gate{Existing: existing("False", "NotPrepared"), Selection: Selected, Wanted: vips, Have: vips},
-			want: "True Prepared", wantMessage: "the pod has the VIPs",
+			want: "True Prepared", wantMessage: "the pod has all its VIPs",
 		},
 		"a VIP is added": {
 			gate: Gate{Existing: existing("True", "Prepared"), Selection: Selected, Wanted: vips, Have: vips[:1]},
 			want: "True Prepared", wantMessage: "as before", wantOld: true,
 		},
-		"the first VIP of a pod that nobody selected": {
+		"the first VIP of a previously unselected pod": {
 			gate: Gate{Existing: existing("True", "NotSelected"), Selection: Selected, Wanted: vips},
 			want: "True NotSelected", wantMessage: "as before", wantOld: true,
 		},
-		"that VIP is there": {
+		"that VIP is configured": {
 			gate: Gate{Existing: existing("True", "NotSelected"), Selection: Selected, Wanted: vips, Have: vips},
-			want: "True Prepared", wantMessage: "the pod has the VIPs", wantOld: true,
+			want: "True Prepared", wantMessage: "the pod has all its VIPs", wantOld: true,
 		},
-		"nobody selects it any more": {
+		"no longer selected": {
 			gate: Gate{Existing: existing("False", "NotPrepared")},
 			want: "True NotSelected", wantMessage: "no VirtualServer selects the pod",
 		},
-		"somebody set it to unknown": {
+		"the condition was set to Unknown": {
 			gate: Gate{Existing: existing("Unknown", ""), Selection: Selected, Wanted: vips},
-			want: "False NotPrepared", wantMessage: "waits for 192.168.11.200, 192.168.11.201",
+			want: "False NotPrepared", wantMessage: "waiting for 192.168.11.200, 192.168.11.201",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -305,8 +305,7 @@ func TestPodGate(t *testing.T) {
 	}
 }
 
-// TestPodGateNeverGoesBack follows a pod through any sequence of VIPs.
-func TestPodGateNeverGoesBack(t *testing.T) {
+func TestPodGateStaysTrue(t *testing.T) {
 	vips := addrs("192.168.11.200", "192.168.11.201", "fd00:11::200")
 	rapid.Check(t, func(t *rapid.T) {
 		gate := Gate{Now: noon}
@@ -331,7 +330,7 @@ func TestPodGateNeverGoesBack(t *testing.T) {
 			if diff := cmp.Diff(got, PodGate(Gate{
 				Existing: &got, Selection: gate.Selection, Wanted: gate.Wanted, Have: gate.Have, Now: gate.Now.Add(time.Hour),
 			}), cmpopts.EquateEmpty()); diff != "" {
-				t.Fatalf("the same again is another condition:\n%s", diff)
+				t.Fatalf("the same input gives a different condition:\n%s", diff)
 			}
 			gate.Existing = &got
 		}

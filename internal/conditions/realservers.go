@@ -12,50 +12,49 @@ import (
 )
 
 const (
-	// shownRealServers is how many a status holds.
-	shownRealServers = 64
-	// longestReason is what a real server's reason may hold.
-	longestReason = 256
+	// maxRealServers is the API's limit for status.realServers.
+	maxRealServers = 64
+	// maxReasonLength is the API's limit for a real server's reason.
+	maxReasonLength = 256
 )
 
-// roster is every real server of a VirtualServer with how it is.
-type roster struct {
+// serverList holds all real servers of a VirtualServer.
+type serverList struct {
 	entries []entry
 	counts  v1alpha1.RealServerCounts
 }
 
-// entry is a real server in a form that is quickly compared.
+// entry is a real server with its observed state.
 type entry struct {
-	addr  netip.Addr
-	place *place
-	found finding
+	id       netip.AddrPort
+	server   *serverState
+	observed observation
 }
 
-// finding is how a real server was found, before it is known since when.
-type finding struct {
+// observation is the observed state of a real server.
+type observation struct {
 	state  v1alpha1.ObservedState
 	reason string
-	// since is zero if it is not known otherwise than from the status so far.
+	// since is zero if only the previous status can supply it.
 	since time.Time
 }
 
-// enroll finds out how each real server is: those that are wanted, and those
-// that are on their way out. A VirtualServer that is refused has none to tell of
-// but those of its spec, and only their number.
-func enroll(in Outcome, s survey) roster {
+// listServers returns the planned and draining real servers. For a rejected VirtualServer it only
+// counts those in the spec.
+func listServers(in Outcome, s survey) serverList {
 	if in.Rejection != nil {
-		return roster{counts: v1alpha1.RealServerCounts{Total: int32(min(len(in.VirtualServer.Spec.RealServers), 1<<16))}}
+		return serverList{counts: v1alpha1.RealServerCounts{Total: int32(min(len(in.VirtualServer.Spec.RealServers), 1<<16))}}
 	}
-	var r roster
-	for addr, p := range s.places {
-		r.entries = append(r.entries, entry{addr, p, p.find()})
+	var r serverList
+	for id, p := range s.servers {
+		r.entries = append(r.entries, entry{id, p, p.observe()})
 	}
 	r.counts = count(r.entries)
 	return r
 }
 
-// count counts the real servers. A pod with addresses of both families is one: it
-// is ready if both get connections, and drains if one does.
+// count counts a dual-stack pod once. It is ready if both addresses get connections, and draining
+// if either is.
 func count(entries []entry) v1alpha1.RealServerCounts {
 	type server struct {
 		staying, draining, lacking bool
@@ -63,12 +62,12 @@ func count(entries []entry) v1alpha1.RealServerCounts {
 	}
 	servers := make(map[string]server, len(entries))
 	for _, e := range entries {
-		name := cmp.Or(e.place.pod, e.addr.String())
+		name := cmp.Or(e.server.pod, e.id.String())
 		s := servers[name]
-		s.staying = s.staying || !e.place.isLeaving()
-		s.draining = s.draining || e.found.state == v1alpha1.ObservedDraining
-		s.lacking = s.lacking || !e.place.getsConnections()
-		s.weight = max(s.weight, e.place.weight)
+		s.staying = s.staying || !e.server.isLeaving()
+		s.draining = s.draining || e.observed.state == v1alpha1.ObservedDraining
+		s.lacking = s.lacking || !e.server.getsConnections()
+		s.weight = max(s.weight, e.server.weight)
 		servers[name] = s
 	}
 	var counts v1alpha1.RealServerCounts
@@ -87,38 +86,39 @@ func count(entries []entry) v1alpha1.RealServerCounts {
 	return counts
 }
 
-// worst returns, worst first and then by address, as many as a status holds.
-func (r *roster) worst(in Outcome) []v1alpha1.RealServerStatus {
+// worst returns as many servers as fit in the status, sorted by severity and then by address.
+func (r *serverList) worst(in Outcome) []v1alpha1.RealServerStatus {
 	slices.SortFunc(r.entries, func(a, b entry) int {
-		return cmp.Or(cmp.Compare(badness(a.found.state), badness(b.found.state)), a.addr.Compare(b.addr))
+		return cmp.Or(cmp.Compare(severity(a.observed.state), severity(b.observed.state)), a.id.Compare(b.id))
 	})
-	before := make(map[string]*v1alpha1.RealServerStatus, len(in.VirtualServer.Status.RealServers))
+	before := make(map[netip.AddrPort]*v1alpha1.RealServerStatus, len(in.VirtualServer.Status.RealServers))
 	for i := range in.VirtualServer.Status.RealServers {
 		server := &in.VirtualServer.Status.RealServers[i]
-		before[server.Address] = server
+		if addr, err := netip.ParseAddr(server.Address); err == nil {
+			before[netip.AddrPortFrom(addr, uint16(server.Port))] = server
+		}
 	}
 	var shown []v1alpha1.RealServerStatus
-	for _, e := range r.entries[:min(len(r.entries), shownRealServers)] {
-		shown = append(shown, e.status(in, before[e.addr.String()]))
+	for _, e := range r.entries[:min(len(r.entries), maxRealServers)] {
+		shown = append(shown, e.status(in, before[e.id]))
 	}
 	return shown
 }
 
-// status returns the entry as the API has it. A real server that is in the state
-// that was shown before has been so since what was shown before: a director that
-// takes over or starts again does not know better. Nor does any know the pod of one
-// that has left the plan.
+// status converts the entry to its API form. It takes from the previous status what a new active
+// director cannot know: the start of an unchanged state, and the pod of a server that has left the
+// plan.
 func (e entry) status(in Outcome, before *v1alpha1.RealServerStatus) v1alpha1.RealServerStatus {
 	status := v1alpha1.RealServerStatus{
-		Address: e.addr.String(), Weight: int32(e.place.weight), Pod: e.place.pod,
-		State: e.found.state, Reason: shorten(e.found.reason, longestReason), Since: seconds(in.Now),
+		Address: e.id.Addr().String(), Port: int32(e.id.Port()), Weight: int32(e.server.weight), Pod: e.server.pod,
+		State: e.observed.state, Reason: shorten(e.observed.reason, maxReasonLength), Since: seconds(in.Now),
 	}
-	if !e.found.since.IsZero() {
-		status.Since = seconds(e.found.since)
+	if !e.observed.since.IsZero() {
+		status.Since = seconds(e.observed.since)
 	}
-	known := e.place.planned || e.place.written
+	known := e.server.planned || e.server.listed
 	if !known {
-		status.Reason = departure(in)
+		status.Reason = removalReason(in)
 	}
 	if before == nil {
 		return status
@@ -132,16 +132,16 @@ func (e entry) status(in Outcome, before *v1alpha1.RealServerStatus) v1alpha1.Re
 	return status
 }
 
-// departure says how real servers leave for good.
-func departure(in Outcome) string {
+// removalReason is the reason for a draining server that has left the plan.
+func removalReason(in Outcome) string {
 	if in.VirtualServer.Spec.PodSelector == nil && in.VirtualServer.Spec.ServiceName == "" {
 		return "removed from the spec"
 	}
 	return "no longer selected"
 }
 
-// badness orders states from the worst on.
-func badness(state v1alpha1.ObservedState) int {
+// severity orders states, worst first.
+func severity(state v1alpha1.ObservedState) int {
 	return slices.Index([]v1alpha1.ObservedState{
 		v1alpha1.ObservedDown, v1alpha1.ObservedUnknown, v1alpha1.ObservedDraining,
 		v1alpha1.ObservedDisabled, v1alpha1.ObservedUp,

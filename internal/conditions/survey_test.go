@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"pgregory.net/rapid"
@@ -20,10 +21,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// member is a real server of a service as a plan and the kernel have it. With no
-// more than an address it is a pod that is up.
+// member describes a real server of one service, in the plan and in the kernel.
 type member struct {
 	addr    string
+	port    uint16 // 0 for the service's port
 	pod     string
 	weight  uint32
 	state   v1alpha1.RealServerState
@@ -31,24 +32,23 @@ type member struct {
 	reason  string
 	message string
 	unready string
-	verdict health.Status
-	// kernel is its weight in the kernel, if that is not what follows; absent is
-	// none.
+	health  health.Status
+	// kernel overrides its weight in the kernel; absent removes it there.
 	kernel   int
 	draining bool
 }
 
 const absent = -1
 
-// farm is an outcome that is made by hand, one service at a time.
+// farm builds an Outcome by hand, one service at a time.
 type farm struct {
-	vs       *v1alpha1.VirtualServer
-	verdicts map[health.Target]health.Status
-	asked    int
-	out      Outcome
+	vs      *v1alpha1.VirtualServer
+	results map[health.Target]health.Status
+	lookups int
+	out     Outcome
 }
 
-// pods is a VirtualServer of the pods of the namespace.
+// pods returns a VirtualServer that selects all pods of its namespace.
 func pods(vips ...string) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Generation: 1},
@@ -61,12 +61,12 @@ func pods(vips ...string) *v1alpha1.VirtualServer {
 }
 
 func newFarm(vs *v1alpha1.VirtualServer) *farm {
-	f := &farm{vs: vs, verdicts: map[health.Target]health.Status{}}
+	f := &farm{vs: vs, results: map[health.Target]health.Status{}}
 	f.out = Outcome{
 		VirtualServer: vs, Now: noon, Addresses: map[netip.Addr]Address{},
 		Report: func(probe health.Probe) health.Report {
-			f.asked++
-			report := health.Report{Status: f.verdicts[probe.Target]}
+			f.lookups++
+			report := health.Report{Status: f.results[probe.Target]}
 			if report.Status != health.Unknown {
 				report.Since = noon.Add(-time.Minute)
 			}
@@ -76,8 +76,8 @@ func newFarm(vs *v1alpha1.VirtualServer) *farm {
 	return f
 }
 
-// serve adds a service with its members.
-func (f *farm) serve(vip string, port uint16, policy plan.Policy, members ...member) netstate.ServiceKey {
+// addService adds a service with its members.
+func (f *farm) addService(vip string, port uint16, policy plan.Policy, members ...member) netstate.ServiceKey {
 	key := netstate.Key{Addr: netip.MustParseAddr(vip)}
 	address, known := f.out.Addresses[key.Addr]
 	if !known {
@@ -104,6 +104,9 @@ func (f *farm) serve(vip string, port uint16, policy plan.Policy, members ...mem
 
 func (f *farm) put(address Address, service netstate.ServiceKey, policy plan.Policy, m member) {
 	key := netstate.DestinationKey{Service: service, Addr: netip.MustParseAddr(m.addr), Port: service.Port}
+	if m.port != 0 {
+		key.Port = m.port
+	}
 	scale := max(1, policy.Scale)
 	if m.draining {
 		address.State.Destinations[key] = netstate.Destination{Method: netstate.DR}
@@ -127,20 +130,20 @@ func (f *farm) put(address Address, service netstate.ServiceKey, policy plan.Pol
 	address.Desired.State.Destinations[key] = netstate.Destination{Method: netstate.DR, Weight: weight}
 	target := health.Target{Addr: key.Addr, Port: key.Port, Type: "TCP"}
 	address.Desired.Checks[key] = []plan.Check{{Name: "default", Probe: health.Probe{Target: target}}}
-	f.verdicts[target] = m.verdict
+	f.results[target] = m.health
 	if m.unready != "" {
 		address.Desired.Unready[key] = m.unready
 	}
 	if m.kernel > 0 {
 		weight = uint32(m.kernel)
 	}
-	if m.kernel != absent && m.verdict == health.Up && m.unready == "" {
+	if m.kernel != absent && m.health == health.Up && m.unready == "" {
 		address.State.Destinations[key] = netstate.Destination{Method: netstate.DR, Weight: weight}
 	}
 }
 
-// lose makes the quorum of a service lost, with its sorry server in the kernel.
-func (f *farm) lose(service netstate.ServiceKey) {
+// loseQuorum marks the quorum as lost and activates the sorry server.
+func (f *farm) loseQuorum(service netstate.ServiceKey) {
 	address := f.out.Addresses[service.Key.Addr]
 	address.QuorumLost[service] = struct{}{}
 	if sorry := address.Desired.Policies[service].Sorry; sorry.IsValid() {
@@ -168,38 +171,38 @@ func rows(status v1alpha1.VirtualServerStatus) []shown {
 	return rows
 }
 
-func TestPodsAreShownAsTheyAre(t *testing.T) {
+func TestPodStates(t *testing.T) {
 	f := newFarm(pods("192.168.11.200"))
 	f.vs.Status.RealServers = []v1alpha1.RealServerStatus{{Address: "10.244.0.9", Pod: "web-9", State: "Up"}}
-	f.serve("192.168.11.200", 80, plan.Policy{Scale: 1},
-		member{addr: "10.244.0.1", pod: "web-1", weight: 3, verdict: health.Up},
-		member{addr: "10.244.0.2", pod: "web-2", weight: 1, verdict: health.Up, unready: "pod web-2 is not ready"},
+	f.addService("192.168.11.200", 80, plan.Policy{Scale: 1},
+		member{addr: "10.244.0.1", pod: "web-1", weight: 3, health: health.Up},
+		member{addr: "10.244.0.2", pod: "web-2", weight: 1, health: health.Up, unready: "pod web-2 is not ready"},
 		member{addr: "10.244.0.3", pod: "web-3", weight: 1, reason: "NotPrepared", message: "node web-3 has no agent"},
 		member{addr: "10.244.0.4", pod: "web-4", weight: 1, reason: "NotAdjacent", message: "10.244.0.4 is behind 192.168.11.1"},
-		member{addr: "10.244.0.5", pod: "web-5", weight: 1, state: "Drained", why: "drained by an annotation of node n", verdict: health.Up},
-		member{addr: "10.244.0.6", pod: "web-6", weight: 1, state: "Disabled", why: "its pod is being deleted", draining: true},
-		member{addr: "10.244.0.7", pod: "web-7", weight: 1, state: "Disabled", why: "its pod is being deleted"},
-		member{addr: "10.244.0.8", pod: "web-8", weight: 1, verdict: health.Down},
+		member{addr: "10.244.0.5", pod: "web-5", weight: 1, state: "Drained", why: "drained by an annotation on node n", health: health.Up},
+		member{addr: "10.244.0.6", pod: "web-6", weight: 1, state: "Disabled", why: "its pod is terminating", draining: true},
+		member{addr: "10.244.0.7", pod: "web-7", weight: 1, state: "Disabled", why: "its pod is terminating"},
+		member{addr: "10.244.0.8", pod: "web-8", weight: 1, health: health.Down},
 		member{addr: "10.244.0.9", draining: true},
 		member{addr: "10.244.0.10", pod: "web-10", weight: 1},
 		member{addr: "10.244.0.11", pod: "web-11", weight: 1, reason: "PodNotUsable"},
-		member{addr: "10.244.0.12", pod: "web-12", weight: 0, verdict: health.Up},
-		member{addr: "10.244.0.13", pod: "web-13", weight: 1, state: "Drained", verdict: health.Down},
+		member{addr: "10.244.0.12", pod: "web-12", weight: 0, health: health.Up},
+		member{addr: "10.244.0.13", pod: "web-13", weight: 1, state: "Drained", health: health.Down},
 	)
 	got := VirtualServer(f.out)
 	want := []shown{
 		{"10.244.0.2", "web-2", 1, "Down", "pod web-2 is not ready"},
 		{"10.244.0.4", "web-4", 1, "Down", "NotAdjacent: 10.244.0.4 is behind 192.168.11.1"},
-		{"10.244.0.8", "web-8", 1, "Down", `TCP check "default" of port 80 fails`},
+		{"10.244.0.8", "web-8", 1, "Down", `TCP check "default" of port 80 failed`},
 		{"10.244.0.11", "web-11", 1, "Down", "PodNotUsable"},
-		{"10.244.0.13", "web-13", 1, "Down", `TCP check "default" of port 80 fails`},
+		{"10.244.0.13", "web-13", 1, "Down", `TCP check "default" of port 80 failed`},
 		{"10.244.0.3", "web-3", 1, "Unknown", "NotPrepared: node web-3 has no agent"},
-		{"10.244.0.10", "web-10", 1, "Unknown", `TCP check "default" of port 80 has no verdict yet`},
-		{"10.244.0.5", "web-5", 1, "Draining", "drained by an annotation of node n"},
-		{"10.244.0.6", "web-6", 1, "Draining", "its pod is being deleted"},
+		{"10.244.0.10", "web-10", 1, "Unknown", `TCP check "default" of port 80 has no result yet`},
+		{"10.244.0.5", "web-5", 1, "Draining", "drained by an annotation on node n"},
+		{"10.244.0.6", "web-6", 1, "Draining", "its pod is terminating"},
 		{"10.244.0.9", "web-9", 0, "Draining", "no longer selected"},
 		{"10.244.0.12", "web-12", 0, "Draining", "its weight is 0"},
-		{"10.244.0.7", "web-7", 1, "Disabled", "its pod is being deleted"},
+		{"10.244.0.7", "web-7", 1, "Disabled", "its pod is terminating"},
 		{"10.244.0.1", "web-1", 3, "Up", ""},
 	}
 	if diff := cmp.Diff(want, rows(got)); diff != "" {
@@ -211,10 +214,9 @@ func TestPodsAreShownAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestRealServerIsOneThingInAllServices: the worst of its services counts for what
-// is wrong with it, and the best for what is wanted of it.
-func TestRealServerIsOneThingInAllServices(t *testing.T) {
-	up := member{addr: "10.244.0.1", pod: "web-1", weight: 1, verdict: health.Up}
+// The worst health and the least strict state among its services win.
+func TestRealServerIsMergedAcrossServices(t *testing.T) {
+	up := member{addr: "10.244.0.1", pod: "web-1", weight: 1, health: health.Up}
 	with := func(change func(*member)) member {
 		changed := up
 		change(&changed)
@@ -230,7 +232,7 @@ func TestRealServerIsOneThingInAllServices(t *testing.T) {
 			other: with(func(m *member) { m.reason, m.message = "NotPrepared", "waits" }),
 			want:  shown{"10.244.0.1", "web-1", 1, "Unknown", "NotPrepared: waits"},
 		},
-		"of another port at the other VIP": {
+		"port mismatch on the other VIP": {
 			other: with(func(m *member) { m.reason = "ServicePortMismatch" }),
 			want:  shown{"10.244.0.1", "web-1", 1, "Down", "ServicePortMismatch"},
 		},
@@ -249,8 +251,8 @@ func TestRealServerIsOneThingInAllServices(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFarm(pods("192.168.11.200", "192.168.11.201"))
-			f.serve("192.168.11.200", 80, plan.Policy{}, up)
-			f.serve("192.168.11.201", 80, plan.Policy{}, tc.other)
+			f.addService("192.168.11.200", 80, plan.Policy{}, up)
+			f.addService("192.168.11.201", 80, plan.Policy{}, tc.other)
 			got := VirtualServer(f.out)
 			if diff := cmp.Diff([]shown{tc.want}, rows(got)); diff != "" {
 				t.Errorf("real servers (-want +got):\n%s", diff)
@@ -262,33 +264,30 @@ func TestRealServerIsOneThingInAllServices(t *testing.T) {
 	}
 }
 
-// TestNotesAreTold: an annotation that nobody can read takes nothing out.
-func TestNotesAreTold(t *testing.T) {
+func TestNotesAppearInTheReason(t *testing.T) {
 	f := newFarm(pods("192.168.11.200"))
-	f.serve("192.168.11.200", 80, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, verdict: health.Up, why: "annotation a means nothing"})
-	want := []shown{{"10.244.0.1", "", 1, "Up", "annotation a means nothing"}}
+	f.addService("192.168.11.200", 80, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, health: health.Up, why: "annotation a is invalid"})
+	want := []shown{{"10.244.0.1", "", 1, "Up", "annotation a is invalid"}}
 	if diff := cmp.Diff(want, rows(VirtualServer(f.out))); diff != "" {
 		t.Errorf("real servers (-want +got):\n%s", diff)
 	}
 }
 
-// TestTheWorstReasonIsTold: one that is to come is told only if there is no other.
-func TestTheWorstReasonIsTold(t *testing.T) {
+func TestPermanentExclusionTakesPrecedence(t *testing.T) {
 	f := newFarm(pods("192.168.11.200", "192.168.11.201"))
-	f.serve("192.168.11.200", 80, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, reason: "NotPrepared"})
-	f.serve("192.168.11.200", 443, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, verdict: health.Down})
-	f.serve("192.168.11.201", 80, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, reason: "NotAdjacent"})
+	f.addService("192.168.11.200", 80, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, reason: "NotPrepared"})
+	f.addService("192.168.11.200", 443, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, health: health.Down})
+	f.addService("192.168.11.201", 80, plan.Policy{}, member{addr: "10.244.0.1", weight: 1, reason: "NotAdjacent"})
 	want := []shown{{"10.244.0.1", "", 1, "Down", "NotAdjacent"}}
 	if diff := cmp.Diff(want, rows(VirtualServer(f.out))); diff != "" {
 		t.Errorf("real servers (-want +got):\n%s", diff)
 	}
 }
 
-// TestDrainingSinceTheFirst: a real server leaves the services one after another.
-func TestDrainingSinceTheFirst(t *testing.T) {
+func TestDrainingSinceIsTheEarliestStart(t *testing.T) {
 	f := newFarm(pods("192.168.11.200"))
 	for i, port := range []uint16{80, 81, 82, 83, 84, 85} {
-		f.serve("192.168.11.200", port, plan.Policy{}, member{addr: "10.244.0.1", draining: true})
+		f.addService("192.168.11.200", port, plan.Policy{}, member{addr: "10.244.0.1", draining: true})
 		for key := range f.out.Addresses[vip].Draining {
 			if key.Service.Port == port {
 				f.out.Addresses[vip].Draining[key] = noon.Add(-time.Duration(1+i%3) * time.Minute)
@@ -301,31 +300,31 @@ func TestDrainingSinceTheFirst(t *testing.T) {
 	}
 }
 
-// TestAThousandEndpoints: each check is looked up once, and the worst are shown.
-func TestAThousandEndpoints(t *testing.T) {
+// Each check is looked up once, and the worst servers are listed.
+func TestThousandEndpoints(t *testing.T) {
 	f := newFarm(pods("192.168.11.200", "192.168.11.201"))
 	var members []member
 	for i := range 1000 {
-		m := member{addr: fmt.Sprintf("10.244.%d.%d", i/250, i%250+1), pod: fmt.Sprintf("web-%d", i), weight: 1, verdict: health.Up}
+		m := member{addr: fmt.Sprintf("10.244.%d.%d", i/250, i%250+1), pod: fmt.Sprintf("web-%d", i), weight: 1, health: health.Up}
 		if i >= 990 {
-			m.verdict = health.Down
+			m.health = health.Down
 		}
 		members = append(members, m)
 	}
 	for _, vip := range []string{"192.168.11.200", "192.168.11.201"} {
-		f.serve(vip, 80, plan.Policy{}, members...)
-		f.serve(vip, 443, plan.Policy{}, members...)
+		f.addService(vip, 80, plan.Policy{}, members...)
+		f.addService(vip, 443, plan.Policy{}, members...)
 	}
 	got := VirtualServer(f.out)
-	if f.asked != 4000 {
-		t.Errorf("%d checks were looked up, want 4000", f.asked)
+	if f.lookups != 4000 {
+		t.Errorf("%d checks were looked up, want 4000", f.lookups)
 	}
 	if len(got.RealServers) != 64 || got.RealServers[9].State != "Down" || got.RealServers[10].State != "Up" || got.Display.RealServers != "990/1000" {
 		t.Errorf("%d real servers, the tenth is %+v; %s", len(got.RealServers), got.RealServers[9], got.Display.RealServers)
 	}
 }
 
-func TestAPodOfTwoFamiliesCountsOnce(t *testing.T) {
+func TestDualStackPodCountsOnce(t *testing.T) {
 	for name, tc := range map[string]struct {
 		second health.Status
 		want   string
@@ -335,10 +334,10 @@ func TestAPodOfTwoFamiliesCountsOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFarm(pods("192.168.11.200", "fd00:11::200"))
-			f.serve("192.168.11.200", 80, plan.Policy{},
-				member{addr: "10.244.0.1", pod: "web-a", weight: 3, verdict: health.Up}, member{addr: "10.244.0.2", pod: "web-b", weight: 1, verdict: health.Up})
-			f.serve("fd00:11::200", 80, plan.Policy{},
-				member{addr: "fd00:11::1", pod: "web-a", weight: 3, verdict: health.Up}, member{addr: "fd00:11::2", pod: "web-b", weight: 1, verdict: tc.second})
+			f.addService("192.168.11.200", 80, plan.Policy{},
+				member{addr: "10.244.0.1", pod: "web-a", weight: 3, health: health.Up}, member{addr: "10.244.0.2", pod: "web-b", weight: 1, health: health.Up})
+			f.addService("fd00:11::200", 80, plan.Policy{},
+				member{addr: "fd00:11::1", pod: "web-a", weight: 3, health: health.Up}, member{addr: "fd00:11::2", pod: "web-b", weight: 1, health: tc.second})
 			got := VirtualServer(f.out)
 			if got.Display.RealServers != tc.want || len(got.RealServers) != 4 {
 				t.Errorf("%s of %d addresses, want %s of 4", got.Display.RealServers, len(got.RealServers), tc.want)
@@ -350,9 +349,42 @@ func TestAPodOfTwoFamiliesCountsOnce(t *testing.T) {
 	}
 }
 
-// TestOrderMakesNoDifference: neither that of the spec nor that of the status
-// before, nor the maps' own.
-func TestOrderMakesNoDifference(t *testing.T) {
+// Two addresses of one pod count once, and each host counts by itself.
+func TestDrainingAddressesOfOnePodCountOnce(t *testing.T) {
+	f := newFarm(pods("192.168.11.200"))
+	f.addService("192.168.11.200", 80, plan.Policy{},
+		member{addr: "10.244.0.1"}, member{addr: "10.244.0.2"}, member{addr: "10.244.0.3", pod: "web-a"}, member{addr: "10.244.0.4", pod: "web-a"})
+	got := VirtualServer(f.out)
+	if want := (v1alpha1.RealServerCounts{Total: 3, Draining: 3}); *got.RealServerCounts != want || len(got.RealServers) != 4 {
+		t.Errorf("counts = %+v for %d addresses, want %+v for 4", *got.RealServerCounts, len(got.RealServers), want)
+	}
+}
+
+func TestServersOnOneAddressAreDistinguishedByPort(t *testing.T) {
+	f := newFarm(pods("192.168.11.200"))
+	f.vs.Spec.RealServers = []v1alpha1.RealServer{{Address: "10.0.0.1", Port: 8080}, {Address: "10.0.0.1", Port: 8081}}
+	f.addService("192.168.11.200", 80, plan.Policy{},
+		member{addr: "10.0.0.1", port: 8080, weight: 1, health: health.Up}, member{addr: "10.0.0.1", port: 8081, weight: 1, health: health.Down},
+		member{addr: "10.0.0.2", port: 9000, pod: "web-a", weight: 1, health: health.Up})
+	status := VirtualServer(f.out)
+	var got []string
+	for _, server := range status.RealServers {
+		got = append(got, fmt.Sprintf("%s:%d %s", server.Address, server.Port, server.State))
+	}
+	// A pod's target port is not part of its identity.
+	if want := []string{"10.0.0.1:8081 Down", "10.0.0.1:8080 Up", "10.0.0.2:0 Up"}; !slices.Equal(got, want) || status.Display.RealServers != "2/3" {
+		t.Errorf("real servers = %q (%s), want %q (2/3)", got, status.Display.RealServers, want)
+	}
+	previous := *status.DeepCopy()
+	previous.RealServers[0].State, previous.RealServers[1].State = v1alpha1.ObservedUp, v1alpha1.ObservedDown
+	want := []Event{{Warning, EventRealServersDown, "1 of 3 real servers down: 10.0.0.1 port 8081"}}
+	if diff := cmp.Diff(want, Events(previous, status)); diff != "" {
+		t.Errorf("events (-want +got):\n%s", diff)
+	}
+}
+
+// The status does not depend on the order of the spec, the previous status or map iteration.
+func TestStatusDoesNotDependOnOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFarm(pods("192.168.11.200", "192.168.11.201"))
 		for _, vip := range []string{"192.168.11.200", "192.168.11.201"} {
@@ -360,12 +392,12 @@ func TestOrderMakesNoDifference(t *testing.T) {
 			for i := range rapid.IntRange(0, 8).Draw(t, "members") {
 				members = append(members, drawMember(t, fmt.Sprintf("10.244.0.%d", i+1)))
 			}
-			service := f.serve(vip, 80, plan.Policy{Sorry: netip.MustParseAddr("192.168.11.150"), Quorum: 2}, members...)
+			service := f.addService(vip, 80, plan.Policy{Sorry: netip.MustParseAddr("192.168.11.150"), Quorum: 2}, members...)
 			if rapid.Bool().Draw(t, "lost") {
-				f.lose(service)
+				f.loseQuorum(service)
 			}
 		}
-		for i := range rapid.IntRange(0, 5).Draw(t, "written") {
+		for i := range rapid.IntRange(0, 5).Draw(t, "listed") {
 			f.vs.Spec.RealServers = append(f.vs.Spec.RealServers, v1alpha1.RealServer{Address: v1alpha1.IPAddress(fmt.Sprintf("10.244.0.%d", i+6))})
 		}
 		first := VirtualServer(f.out)
@@ -380,7 +412,7 @@ func TestOrderMakesNoDifference(t *testing.T) {
 				f.vs.Status.RealServers[i], f.vs.Status.RealServers[j] = f.vs.Status.RealServers[j], f.vs.Status.RealServers[i]
 			})
 			if diff := cmp.Diff(first, VirtualServer(f.out)); diff != "" {
-				t.Fatalf("in another order:\n%s", diff)
+				t.Fatalf("the status depends on the order:\n%s", diff)
 			}
 		}
 		checkCounts(t, first)
@@ -394,12 +426,12 @@ func drawMember(t *rapid.T, addr string) member {
 		state:    rapid.SampledFrom([]v1alpha1.RealServerState{"", "Enabled", "Drained", "Disabled"}).Draw(t, "state"),
 		reason:   rapid.SampledFrom([]string{"", "", "NotPrepared", "NotAdjacent"}).Draw(t, "reason"),
 		unready:  rapid.SampledFrom([]string{"", "", "not ready"}).Draw(t, "unready"),
-		verdict:  rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down}).Draw(t, "verdict"),
+		health:   rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down}).Draw(t, "health"),
 		draining: rapid.Bool().Draw(t, "draining"),
 	}
 }
 
-// checkCounts checks what holds of every status that shows all its real servers.
+// checkCounts checks the invariants of a status that lists all its real servers.
 func checkCounts(t *rapid.T, status v1alpha1.VirtualServerStatus) {
 	draining := map[string]bool{}
 	for _, server := range status.RealServers {
@@ -411,7 +443,7 @@ func checkCounts(t *rapid.T, status v1alpha1.VirtualServerStatus) {
 			draining[name] = true
 		}
 		if strings.HasPrefix(server.Reason, "Not") && server.State == v1alpha1.ObservedUp {
-			t.Fatalf("%+v is left out and up", server)
+			t.Fatalf("%+v is both excluded and up", server)
 		}
 	}
 	have := status.RealServerCounts
@@ -421,7 +453,7 @@ func checkCounts(t *rapid.T, status v1alpha1.VirtualServerStatus) {
 	if have.Ready > have.Total || have.Total > int32(len(status.RealServers)) {
 		t.Fatalf("counts %+v of %d real servers", have, len(status.RealServers))
 	}
-	if find(status.Conditions, "Ready").Status == metav1.ConditionTrue && have.Ready == 0 && len(status.RealServers) == 1 {
+	if meta.FindStatusCondition(status.Conditions, "Ready").Status == metav1.ConditionTrue && have.Ready == 0 && len(status.RealServers) == 1 {
 		t.Fatalf("ready without a real server: %+v", status)
 	}
 }

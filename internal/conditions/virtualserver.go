@@ -18,80 +18,71 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// Outcome is what became of a VirtualServer, as the director that reports it
-// knows.
+// Outcome is the input for a VirtualServer's status, from the reporting director.
 type Outcome struct {
-	// VirtualServer is the object with the status that it has now.
+	// VirtualServer is the object with its current status.
 	VirtualServer *v1alpha1.VirtualServer
-	// Rejection is why it is refused; nil if it is accepted.
+	// Rejection is nil if the VirtualServer is accepted.
 	Rejection *plan.Rejection
-	// Addresses tell of each VIP. One that is missing has not been worked on
-	// yet.
+	// Addresses lacks the VIPs that have not been reconciled yet.
 	Addresses map[netip.Addr]Address
-	// Report tells what is known of a probe. Nil means that nothing is.
+	// Report looks up a health check. If it is nil, all results are unknown.
 	Report func(health.Probe) health.Report
-	// Now is the time of new transitions.
-	Now time.Time
+	Now    time.Time
 }
 
-// Address is what became of one VIP.
+// Address is the reconcile result of one VIP.
 type Address struct {
-	// Group is the group that the VIP is in.
+	// Group is the VIP's election group.
 	Group int32
-	// Director is the node whose director announces the VIP; empty if none is
-	// known to.
+	// Director is the node that announces the VIP, or empty if none is known.
 	Director string
-	// Programmed says that the kernel holds what is wanted, Failure why not. If
-	// neither is set nobody knows yet.
+	// Programmed means that the kernel has the desired state, and Failure is why it does not. If
+	// neither is set, the result is pending.
 	Programmed bool
 	Failure    Failure
-	// Refused says why of each service that the kernel does not have as it is wanted,
-	// by its unmarked key. If there is any, the Failure is of no other.
+	// Refused holds the services that the kernel rejected, by unmarked key. If it is not empty,
+	// Failure concerns only these services.
 	Refused map[netstate.ServiceKey]Failure
-	// Dropped says why, by their unmarked keys, of services whose clients do not get
-	// through to the director that announces the VIP.
+	// Dropped holds the services whose clients cannot reach the active director, by unmarked key.
 	Dropped map[netstate.ServiceKey]Failure
-	// Desired is the VIP's plan, State what the kernel holds, Draining since
-	// when each destination that is leaving has been.
+	// Desired is the plan, State the kernel's state, and Draining the start time of each drain.
 	Desired  plan.Desired
 	State    netstate.State
 	Draining map[netstate.DestinationKey]time.Time
-	// QuorumLost has the services whose quorum is lost, by the director's
-	// verdicts and its hysteresis.
+	// QuorumLost is the set of services whose quorum is lost.
 	QuorumLost map[netstate.ServiceKey]struct{}
-	// Overruled has those whose real servers go on although all fail their checks.
+	// Overruled is the set of services whose failed health checks are being ignored.
 	Overruled map[netstate.ServiceKey]struct{}
 }
 
-// VirtualServer returns the whole status. All three conditions are always
-// there. A transition time changes only with its condition's status, and a real
-// server's since only with its state. ReporterApply and AddressesApply split
-// the status among those who write it.
+// VirtualServer returns the complete status, always with all three conditions. ReporterApply and
+// AddressesApply split it among its field managers.
 func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	vs := in.VirtualServer
-	found := look(in)
-	servers := enroll(in, found)
-	notes := &conditionSet{previous: vs.Status.Conditions, generation: vs.Generation, now: in.Now}
-	accepted := notes.accepted(in)
-	programmed := notes.programmed(in, accepted)
-	serves := found.serving(&vs.Spec)
+	found := newSurvey(in)
+	servers := listServers(in, found)
+	set := &conditionSet{previous: vs.Status.Conditions, generation: vs.Generation, now: in.Now}
+	accepted := set.accepted(in)
+	programmed := set.programmed(in, accepted)
+	ready := found.readiness(&vs.Spec)
 	if proxied(&vs.Spec) {
-		serves = judgement{
+		ready = readiness{
 			metav1.ConditionTrue, v1alpha1.ReasonReady,
-			"directors leave connections to the cluster's own proxy, and servers may see a node's address instead of the client's",
+			"connections are handled by the cluster's service proxy; servers may see a node's address instead of the client's",
 		}
-	} else if serves.status == metav1.ConditionTrue {
-		serves.message = fmt.Sprintf("%d of %d real servers get new connections", servers.counts.Ready, servers.counts.Total)
+	} else if ready.status == metav1.ConditionTrue {
+		ready.message = fmt.Sprintf("%d of %d real servers are receiving new connections", servers.counts.Ready, servers.counts.Total)
 	}
-	if overruled := in.overruled(); overruled != "" && serves.status == metav1.ConditionTrue {
-		serves.reason, serves.message = v1alpha1.ReasonChecksOverruled, overruled
+	if overruled := in.overruled(); overruled != "" && ready.status == metav1.ConditionTrue {
+		ready.reason, ready.message = v1alpha1.ReasonChecksOverruled, overruled
 	}
-	if dropped := in.dropped(); dropped.is() && serves.status == metav1.ConditionTrue {
-		serves = no(dropped.Reason, dropped.Message)
+	if dropped := in.dropped(); dropped.isSet() && ready.status == metav1.ConditionTrue {
+		ready = notReady(dropped.Reason, dropped.Message)
 	}
-	notes.ready(accepted, programmed, serves)
+	set.ready(accepted, programmed, ready)
 	status := v1alpha1.VirtualServerStatus{
-		Conditions:         notes.conditions,
+		Conditions:         set.conditions,
 		ObservedGeneration: vs.Generation,
 		Addresses:          addressStatuses(in),
 		RealServerCounts:   &servers.counts,
@@ -101,8 +92,8 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	return status
 }
 
-// proxied says whether directors leave the connections to the cluster's own proxy, which alone knows
-// who answers.
+// proxied reports whether the cluster's service proxy handles the connections. Directors then know
+// nothing about the real servers.
 func proxied(spec *v1alpha1.VirtualServerSpec) bool {
 	return spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy
 }
@@ -116,7 +107,7 @@ func (s *conditionSet) accepted(in Outcome) metav1.Condition {
 			return s.set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, failure.Reason, failure.Message)
 		}
 	}
-	return s.set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, "the spec can be served")
+	return s.set(v1alpha1.ConditionAccepted, metav1.ConditionTrue, v1alpha1.ReasonAccepted, "the spec is valid and allowed by the DirectorPool")
 }
 
 func (s *conditionSet) programmed(in Outcome, accepted metav1.Condition) metav1.Condition {
@@ -126,62 +117,61 @@ func (s *conditionSet) programmed(in Outcome, accepted metav1.Condition) metav1.
 	}
 	addresses := addressesOf(in.VirtualServer)
 	for _, addr := range addresses {
-		if failure := in.failure(addr); failure.is() {
+		if failure := in.failure(addr); failure.isSet() {
 			return s.set(kind, metav1.ConditionFalse, cmp.Or(failure.Reason, v1alpha1.ReasonKernelError),
 				fmt.Sprintf("%s: %s", addr, failure.Message))
 		}
 	}
 	for _, addr := range addresses {
 		if address := in.Addresses[addr]; !address.Programmed && len(address.Refused) == 0 {
-			return s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonPending, fmt.Sprintf("%s is not in the kernel yet", addr))
+			return s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonPending, fmt.Sprintf("%s is not programmed into the kernel yet", addr))
 		}
 	}
 	for _, addr := range addresses {
 		if in.Addresses[addr].Director == "" {
-			return s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonNoDirector, fmt.Sprintf("no director is active for %s", addr))
+			return s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonNoDirector, fmt.Sprintf("no director is active for %s; check the pool's directors with kubectl get directors", addr))
 		}
 	}
 	return s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonProgrammed,
-		"every address is announced, by "+list(directorsOf(in), ", "))
+		"all addresses are announced by "+joinLimited(directorsOf(in), ", "))
 }
 
-// failure returns what keeps the VirtualServer from being programmed on an address
-// of its own. Others may share that, and what the kernel refuses of them is theirs.
+// failure returns why the VirtualServer is not programmed on one of its VIPs. It ignores failures
+// of other VirtualServers' services on that VIP.
 func (in Outcome) failure(addr netip.Addr) Failure {
 	address := in.Addresses[addr]
 	if len(address.Refused) == 0 {
 		return address.Failure
 	}
 	for _, service := range servicesOf(in) {
-		if failure := address.Refused[service.Unmarked()]; failure.is() {
+		if failure := address.Refused[service.Unmarked()]; failure.isSet() {
 			return failure
 		}
 	}
 	return Failure{}
 }
 
-// dropped returns why clients do not get through to a service of the VirtualServer.
+// dropped returns why clients cannot reach one of the VirtualServer's services.
 func (in Outcome) dropped() Failure {
 	for _, service := range servicesOf(in) {
-		if failure := in.Addresses[service.Key.Addr].Dropped[service.Unmarked()]; failure.is() {
+		if failure := in.Addresses[service.Key.Addr].Dropped[service.Unmarked()]; failure.isSet() {
 			return failure
 		}
 	}
 	return Failure{}
 }
 
-// overruled tells of the first service whose real servers go on although all fail their checks;
-// empty if there is none.
+// overruled returns a message for the first service whose health checks are overruled, or "".
 func (in Outcome) overruled() string {
 	for _, service := range servicesOf(in) {
 		if _, overruled := in.Addresses[service.Key.Addr].Overruled[service]; overruled {
-			return "every real server of " + describe(service) + " fails its health checks. They go on by whenAllFail"
+			return "all real servers of " + describe(service) + " fail their health checks but stay in service because whenAllFail is Overrule; verify the checks"
 		}
 	}
 	return ""
 }
 
-func (s *conditionSet) ready(accepted, programmed metav1.Condition, serves judgement) {
+func (s *conditionSet) ready(accepted, programmed metav1.Condition, ready readiness) {
 	const kind = v1alpha1.ConditionReady
 	switch {
 	case accepted.Status != metav1.ConditionTrue:
@@ -191,11 +181,11 @@ func (s *conditionSet) ready(accepted, programmed metav1.Condition, serves judge
 	case programmed.Status != metav1.ConditionTrue:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNotProgrammed, programmed.Message)
 	default:
-		s.set(kind, serves.status, serves.reason, serves.message)
+		s.set(kind, ready.status, ready.reason, ready.message)
 	}
 }
 
-// servicesOf lists, in order, the services of the VirtualServer.
+// servicesOf returns the services of the VirtualServer, sorted.
 func servicesOf(in Outcome) []netstate.ServiceKey {
 	var services []netstate.ServiceKey
 	for _, addr := range addressesOf(in.VirtualServer) {
@@ -215,13 +205,12 @@ func nameOf(vs *v1alpha1.VirtualServer) types.NamespacedName {
 	return types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}
 }
 
-// describe returns a service as people write it: 192.168.11.200:80/TCP.
+// describe formats a service as 192.168.11.200:80/TCP.
 func describe(key netstate.ServiceKey) string {
 	return netip.AddrPortFrom(key.Key.Addr, key.Port).String() + "/" + key.Protocol.String()
 }
 
-// addressStatuses returns an entry for each VIP that a director announces,
-// ordered by address.
+// addressStatuses returns an entry for each announced VIP, sorted by address.
 func addressStatuses(in Outcome) []v1alpha1.AddressStatus {
 	if in.Rejection != nil {
 		return nil
@@ -239,8 +228,7 @@ func addressStatuses(in Outcome) []v1alpha1.AddressStatus {
 	return statuses
 }
 
-// directorsOf lists, in order, the directors that announce a VIP of the
-// VirtualServer.
+// directorsOf returns the sorted directors that announce the VirtualServer's VIPs.
 func directorsOf(in Outcome) []string {
 	var directors []string
 	for _, status := range addressStatuses(in) {
@@ -265,16 +253,16 @@ func display(in Outcome, counts v1alpha1.RealServerCounts) *v1alpha1.VirtualServ
 		realServers = "-"
 	}
 	return &v1alpha1.VirtualServerDisplay{
-		Addresses:   list(addresses, ","),
-		Ports:       list(ports, ","),
+		Addresses:   joinLimited(addresses, ","),
+		Ports:       joinLimited(ports, ","),
 		Methods:     strings.Join(methodsOf(in), ","),
 		RealServers: realServers,
-		Directors:   list(directorsOf(in), ","),
+		Directors:   joinLimited(directorsOf(in), ","),
 	}
 }
 
-// methodsOf returns, in order, how real servers are reached: what the spec says, while none
-// is known to be.
+// methodsOf returns the sorted forwarding methods in use, or the one in the spec if there are no
+// destinations.
 func methodsOf(in Outcome) []string {
 	used := map[string]struct{}{}
 	for _, address := range in.Addresses {
@@ -282,7 +270,7 @@ func methodsOf(in Outcome) []string {
 			if netstate.StandsForNode(key, destination) {
 				used[string(v1alpha1.ForwardingMethodNode)] = struct{}{}
 			} else {
-				used[string(v1alpha1.ForwardingMethodDR)] = struct{}{}
+				used[destination.Method.String()] = struct{}{}
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"pgregory.net/rapid"
@@ -24,7 +25,7 @@ var (
 	vip  = netip.MustParseAddr("192.168.11.200")
 )
 
-// web is the classic pair: .135 of weight 1, .138 of weight 2, one TCP check.
+// web returns a VirtualServer with .135 at weight 1, .138 at weight 2, and one TCP check.
 func web() *v1alpha1.VirtualServer {
 	weight := int32(2)
 	return &v1alpha1.VirtualServer{
@@ -38,15 +39,14 @@ func web() *v1alpha1.VirtualServer {
 	}
 }
 
-// scene is an outcome that is made of a plan, verdicts by host and port, and
-// what the kernel has.
+// scene builds an Outcome from a real plan and check results by address and port.
 type scene struct {
-	vs       *v1alpha1.VirtualServer
-	verdicts map[string]health.Report
-	draining []string
-	address  func(*Address)
-	refusal  *plan.Rejection
-	now      time.Time
+	vs        *v1alpha1.VirtualServer
+	results   map[string]health.Report
+	draining  []string
+	address   func(*Address)
+	rejection *plan.Rejection
+	now       time.Time
 }
 
 func up() health.Report   { return health.Report{Status: health.Up, Since: noon.Add(-time.Hour)} }
@@ -60,10 +60,10 @@ func (s scene) outcome() Outcome {
 		s.now = noon
 	}
 	out := Outcome{
-		VirtualServer: s.vs, Rejection: s.refusal, Now: s.now,
+		VirtualServer: s.vs, Rejection: s.rejection, Now: s.now,
 		Addresses: map[netip.Addr]Address{},
 		Report: func(probe health.Probe) health.Report {
-			return s.verdicts[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
+			return s.results[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 		},
 	}
 	pool := &v1alpha1.DirectorPool{Spec: v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{
@@ -72,8 +72,8 @@ func (s scene) outcome() Outcome {
 	for _, key := range plan.Keys(s.vs) {
 		desired, _ := plan.For(plan.Snapshot{Key: key, Pool: pool, VirtualServers: []v1alpha1.VirtualServer{*s.vs}})
 		address := Address{Director: "node-a", Programmed: true, Desired: desired, Draining: map[netstate.DestinationKey]time.Time{}}
-		verdict := func(probe health.Probe) health.Status { return out.Report(probe).Status }
-		address.State, _, _ = plan.Evaluate(desired, netstate.Observation{}, verdict, plan.Memory{}, noon)
+		status := func(probe health.Probe) health.Status { return out.Report(probe).Status }
+		address.State, _, _ = plan.Evaluate(desired, netstate.Observation{}, status, plan.Memory{}, noon)
 		for _, server := range s.draining {
 			leaving := netstate.DestinationKey{
 				Service: netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80},
@@ -90,14 +90,13 @@ func (s scene) outcome() Outcome {
 	return out
 }
 
-// TestVirtualServerOfTheClustersProxy is Ready when it is announced: nobody here knows who answers.
-func TestVirtualServerOfTheClustersProxy(t *testing.T) {
+func TestClusterProxyIsReadyOnceAnnounced(t *testing.T) {
 	vs := web()
 	vs.Spec.ForwardingMethod, vs.Spec.ServiceName, vs.Spec.RealServers = v1alpha1.ForwardingMethodClusterProxy, "web", nil
 	got := VirtualServer(scene{vs: vs}.outcome())
 	ready := got.Conditions[2]
 	if ready.Type != v1alpha1.ConditionReady || ready.Status != metav1.ConditionTrue || !strings.Contains(ready.Message, "instead of the client's") {
-		t.Errorf("it is %+v, want Ready and what is lost", ready)
+		t.Errorf("condition = %+v, want Ready with a note about the client's address", ready)
 	}
 	if got.Display.RealServers != "-" || got.Display.Methods != "ClusterProxy" {
 		t.Errorf("the columns are %+v", got.Display)
@@ -106,8 +105,8 @@ func TestVirtualServerOfTheClustersProxy(t *testing.T) {
 
 func at(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Second)) }
 
-func TestVirtualServerThatServes(t *testing.T) {
-	got := VirtualServer(scene{vs: web(), verdicts: map[string]health.Report{
+func TestHealthyVirtualServerStatus(t *testing.T) {
+	got := VirtualServer(scene{vs: web(), results: map[string]health.Report{
 		"192.168.11.135:80": up(), "192.168.11.138:80": up(),
 	}}.outcome())
 	condition := func(kind, message string) metav1.Condition {
@@ -119,9 +118,9 @@ func TestVirtualServerThatServes(t *testing.T) {
 	want := v1alpha1.VirtualServerStatus{
 		ObservedGeneration: 3,
 		Conditions: []metav1.Condition{
-			condition("Accepted", "the spec can be served"),
-			condition("Programmed", "every address is announced, by node-a"),
-			condition("Ready", "2 of 2 real servers get new connections"),
+			condition("Accepted", "the spec is valid and allowed by the DirectorPool"),
+			condition("Programmed", "all addresses are announced by node-a"),
+			condition("Ready", "2 of 2 real servers are receiving new connections"),
 		},
 		Addresses:        []v1alpha1.AddressStatus{{Address: "192.168.11.200", Director: "node-a"}},
 		RealServerCounts: &v1alpha1.RealServerCounts{Total: 2, Ready: 2, ReadyWeight: 3},
@@ -136,7 +135,7 @@ func TestVirtualServerThatServes(t *testing.T) {
 	}
 }
 
-// inShort returns a condition as "status reason".
+// inShort returns each condition as "status reason".
 func inShort(status v1alpha1.VirtualServerStatus) map[string]string {
 	short := map[string]string{}
 	for _, condition := range status.Conditions {
@@ -158,35 +157,35 @@ func TestVirtualServerConditions(t *testing.T) {
 	for name, tc := range map[string]struct {
 		scene scene
 		want  [3]string
-		// wantMessage is a part of the message of Ready.
+		// wantMessage is a substring of the Ready message.
 		wantMessage string
 		wantDisplay string
 	}{
-		"nothing has been worked on": {
+		"not reconciled yet": {
 			scene: scene{vs: web(), address: func(a *Address) { *a = Address{} }},
 			want:  [3]string{"True Accepted", "Unknown Pending", "Unknown Pending"}, wantDisplay: "0/2",
 		},
-		"refused": {
-			scene: scene{vs: web(), refusal: &plan.Rejection{Reason: "Conflict", Message: "shop/old is older"}},
+		"rejected": {
+			scene: scene{vs: web(), rejection: &plan.Rejection{Reason: "Conflict", Message: "shop/old is older"}},
 			want:  [3]string{"False Conflict", "False NotAccepted", "False NotAccepted"}, wantMessage: "shop/old is older", wantDisplay: "0/2",
 		},
 		"the kernel lacks the scheduler": {
-			scene: scene{vs: web(), verdicts: bothUp, address: func(a *Address) {
+			scene: scene{vs: web(), results: bothUp, address: func(a *Address) {
 				a.Programmed, a.Failure = false, Failure{"SchedulerUnavailable", "the kernel has no scheduler wrr"}
 				a.State = netstate.New()
 			}},
 			want: [3]string{"True Accepted", "False SchedulerUnavailable", "False NotProgrammed"}, wantMessage: "192.168.11.200: the kernel has no scheduler wrr", wantDisplay: "0/2",
 		},
 		"a failure without a reason": {
-			scene: scene{vs: web(), verdicts: bothUp, address: func(a *Address) { a.Failure = Failure{Message: "EIO"} }},
+			scene: scene{vs: web(), results: bothUp, address: func(a *Address) { a.Failure = Failure{Message: "EIO"} }},
 			want:  [3]string{"True Accepted", "False KernelError", "False NotProgrammed"}, wantDisplay: "2/2",
 		},
-		"nobody announces": {
-			scene: scene{vs: web(), verdicts: bothUp, address: func(a *Address) { a.Director = "" }},
+		"no active director": {
+			scene: scene{vs: web(), results: bothUp, address: func(a *Address) { a.Director = "" }},
 			want:  [3]string{"True Accepted", "Unknown NoDirector", "False NotProgrammed"}, wantDisplay: "2/2",
 		},
-		"nobody announces one of two addresses": {
-			scene: scene{vs: twoAddresses, verdicts: bothUp, address: func(a *Address) {
+		"no active director for one of two addresses": {
+			scene: scene{vs: twoAddresses, results: bothUp, address: func(a *Address) {
 				if a.Desired.Key.Addr != vip {
 					a.Director = ""
 				}
@@ -194,19 +193,19 @@ func TestVirtualServerConditions(t *testing.T) {
 			want: [3]string{"True Accepted", "Unknown NoDirector", "False NotProgrammed"}, wantMessage: "192.168.11.201", wantDisplay: "2/2",
 		},
 		"one of two is down": {
-			scene: scene{vs: web(), verdicts: map[string]health.Report{"192.168.11.135:80": down(), "192.168.11.138:80": up()}},
+			scene: scene{vs: web(), results: map[string]health.Report{"192.168.11.135:80": down(), "192.168.11.138:80": up()}},
 			want:  [3]string{"True Accepted", "True Programmed", "True Ready"}, wantMessage: "1 of 2", wantDisplay: "1/2",
 		},
 		"all are down": {
-			scene: scene{vs: web(), verdicts: map[string]health.Report{"192.168.11.135:80": down(), "192.168.11.138:80": down()}},
+			scene: scene{vs: web(), results: map[string]health.Report{"192.168.11.135:80": down(), "192.168.11.138:80": down()}},
 			want:  [3]string{"True Accepted", "True Programmed", "False AllRealServersDown"}, wantMessage: "192.168.11.200:80/TCP", wantDisplay: "0/2",
 		},
-		"nobody knows yet": {
-			scene: scene{vs: web(), verdicts: map[string]health.Report{"192.168.11.135:80": down()}},
-			want:  [3]string{"True Accepted", "True Programmed", "Unknown Pending"}, wantMessage: "verdict", wantDisplay: "0/2",
+		"check results are pending": {
+			scene: scene{vs: web(), results: map[string]health.Report{"192.168.11.135:80": down()}},
+			want:  [3]string{"True Accepted", "True Programmed", "Unknown Pending"}, wantMessage: "first health check", wantDisplay: "0/2",
 		},
 		"one port of two is down": {
-			scene: scene{vs: twoPorts, verdicts: map[string]health.Report{
+			scene: scene{vs: twoPorts, results: map[string]health.Report{
 				"192.168.11.135:80": up(), "192.168.11.138:80": up(), "192.168.11.135:443": down(), "192.168.11.138:443": down(),
 			}},
 			want: [3]string{"True Accepted", "True Programmed", "False AllRealServersDown"}, wantMessage: "192.168.11.200:443/TCP", wantDisplay: "0/2",
@@ -216,7 +215,7 @@ func TestVirtualServerConditions(t *testing.T) {
 			want:  [3]string{"True Accepted", "True Programmed", "False NoRealServers"}, wantDisplay: "0/0",
 		},
 		"all drained or disabled": {
-			scene: scene{vs: drained, verdicts: bothUp},
+			scene: scene{vs: drained, results: bothUp},
 			want:  [3]string{"True Accepted", "True Programmed", "False NoRealServers"}, wantDisplay: "0/2",
 		},
 	} {
@@ -226,8 +225,8 @@ func TestVirtualServerConditions(t *testing.T) {
 			if diff := cmp.Diff(want, inShort(got)); diff != "" {
 				t.Errorf("conditions (-want +got):\n%s", diff)
 			}
-			if message := find(got.Conditions, "Ready").Message; !strings.Contains(message, tc.wantMessage) {
-				t.Errorf("Ready says %q, want %q", message, tc.wantMessage)
+			if message := meta.FindStatusCondition(got.Conditions, "Ready").Message; !strings.Contains(message, tc.wantMessage) {
+				t.Errorf("Ready message = %q, want it to contain %q", message, tc.wantMessage)
 			}
 			if got.Display.RealServers != tc.wantDisplay {
 				t.Errorf("display = %q, want %q", got.Display.RealServers, tc.wantDisplay)
@@ -252,7 +251,7 @@ func TestRealServersAreWorstFirst(t *testing.T) {
 	}
 	got := VirtualServer(scene{
 		vs: vs, draining: []string{"192.168.11.17", "192.168.11.99"},
-		verdicts: map[string]health.Report{
+		results: map[string]health.Report{
 			"192.168.11.9:80": up(), "192.168.11.10:80": up(), "192.168.11.11:80": up(), "192.168.11.16:80": up(),
 			"192.168.11.13:80": down(), "192.168.11.15:80": downBy(""),
 		},
@@ -265,8 +264,8 @@ func TestRealServersAreWorstFirst(t *testing.T) {
 	}
 	want := []row{
 		{"192.168.11.13", "Down", `TCP check "default" of port 80: connection refused`, -time.Minute},
-		{"192.168.11.15", "Down", `TCP check "default" of port 80 fails`, -time.Minute},
-		{"192.168.11.14", "Unknown", `TCP check "default" of port 80 has no verdict yet`, 0},
+		{"192.168.11.15", "Down", `TCP check "default" of port 80 failed`, -time.Minute},
+		{"192.168.11.14", "Unknown", `TCP check "default" of port 80 has no result yet`, 0},
 		{"192.168.11.11", "Draining", "drained by the spec", 0},
 		{"192.168.11.16", "Draining", "its weight is 0", 0},
 		{"192.168.11.17", "Draining", "disabled by the spec", -10 * time.Second},
@@ -288,26 +287,25 @@ func TestRealServersAreWorstFirst(t *testing.T) {
 	}
 }
 
-func TestRealServersAreAtMost64AndTheWorst(t *testing.T) {
+func TestRealServersAreTruncatedToTheWorst64(t *testing.T) {
 	vs := web()
 	vs.Spec.RealServers = nil
-	verdicts := map[string]health.Report{}
+	results := map[string]health.Report{}
 	for i := range 200 {
 		address := fmt.Sprintf("192.168.12.%d", i+1)
 		vs.Spec.RealServers = append(vs.Spec.RealServers, v1alpha1.RealServer{Address: v1alpha1.IPAddress(address)})
-		verdicts[address+":80"] = up()
+		results[address+":80"] = up()
 	}
-	verdicts["192.168.12.150:80"] = down()
-	got := VirtualServer(scene{vs: vs, verdicts: verdicts}.outcome())
+	results["192.168.12.150:80"] = down()
+	got := VirtualServer(scene{vs: vs, results: results}.outcome())
 	if len(got.RealServers) != 64 || got.RealServers[0].Address != "192.168.12.150" || got.RealServerCounts.Ready != 199 {
 		t.Errorf("%d real servers, the first is %s, %d ready; want 64, 192.168.12.150, 199",
 			len(got.RealServers), got.RealServers[0].Address, got.RealServerCounts.Ready)
 	}
 }
 
-// TestRealServersOfAnotherVirtualServerDoNotCount: a VIP may be shared.
-func TestRealServersOfAnotherVirtualServerDoNotCount(t *testing.T) {
-	outcome := scene{vs: web(), verdicts: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": up()}}.outcome()
+func TestOtherVirtualServersOnTheVIPDoNotCount(t *testing.T) {
+	outcome := scene{vs: web(), results: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": up()}}.outcome()
 	address := outcome.Addresses[vip]
 	other := netstate.ServiceKey{Key: address.Desired.Key, Protocol: netstate.TCP, Port: 8080}
 	address.Desired.State.Services[other] = netstate.Service{Scheduler: "rr"}
@@ -323,8 +321,7 @@ func TestRealServersOfAnotherVirtualServerDoNotCount(t *testing.T) {
 	}
 }
 
-// TestWhatTheKernelRefusesIsToldOfItsOwner: a VIP may be shared.
-func TestWhatTheKernelRefusesIsToldOfItsOwner(t *testing.T) {
+func TestKernelErrorIsReportedOnlyOnTheServicesOwner(t *testing.T) {
 	failure := Failure{"SchedulerUnavailable", "the kernel has no scheduler twos"}
 	service := func(port uint16) netstate.ServiceKey {
 		return netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.TCP, Port: port}
@@ -335,15 +332,15 @@ func TestWhatTheKernelRefusesIsToldOfItsOwner(t *testing.T) {
 		marked  bool
 		want    [2]string
 	}{
-		"another's service":              {refused: map[netstate.ServiceKey]Failure{service(8080): failure}, want: programmed},
-		"its own":                        {refused: map[netstate.ServiceKey]Failure{service(80): failure}, want: refused},
-		"its own, which is marked":       {refused: map[netstate.ServiceKey]Failure{service(80): failure}, marked: true, want: refused},
-		"its own and another's":          {refused: map[netstate.ServiceKey]Failure{service(80): failure, service(8080): {Message: "EIO"}}, want: refused},
-		"the VIP, and no single service": {want: refused},
+		"another's service":        {refused: map[netstate.ServiceKey]Failure{service(8080): failure}, want: programmed},
+		"its own":                  {refused: map[netstate.ServiceKey]Failure{service(80): failure}, want: refused},
+		"its own, which is marked": {refused: map[netstate.ServiceKey]Failure{service(80): failure}, marked: true, want: refused},
+		"its own and another's":    {refused: map[netstate.ServiceKey]Failure{service(80): failure, service(8080): {Message: "EIO"}}, want: refused},
+		"the whole VIP":            {want: refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bothUp := map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": up()}
-			got := inShort(VirtualServer(scene{vs: web(), verdicts: bothUp, address: func(a *Address) {
+			got := inShort(VirtualServer(scene{vs: web(), results: bothUp, address: func(a *Address) {
 				a.Programmed, a.Failure, a.Refused = false, failure, tc.refused
 				if tc.marked {
 					owner, marked := a.Desired.Owners[service(80)], service(80)
@@ -358,8 +355,8 @@ func TestWhatTheKernelRefusesIsToldOfItsOwner(t *testing.T) {
 	}
 }
 
-// TestWhatIsOutOfTheKernelDrainsNoMore: the plan goes on naming it for a while.
-func TestWhatIsOutOfTheKernelDrainsNoMore(t *testing.T) {
+// Memory.Draining keeps the entry until the next reconcile.
+func TestRemovedDestinationIsNotDraining(t *testing.T) {
 	got := VirtualServer(scene{vs: web(), draining: []string{"192.168.11.99"}, address: func(a *Address) {
 		for key := range a.Draining {
 			delete(a.State.Destinations, key)
@@ -370,14 +367,14 @@ func TestWhatIsOutOfTheKernelDrainsNoMore(t *testing.T) {
 	}
 }
 
-func TestSinceOutlivesTheDirector(t *testing.T) {
+func TestSinceSurvivesADirectorChange(t *testing.T) {
 	vs := web()
 	long := at(noon.Add(-24 * time.Hour))
 	vs.Status.RealServers = []v1alpha1.RealServerStatus{
 		{Address: "192.168.11.135", State: "Up", Since: long},
 		{Address: "192.168.11.138", State: "Up", Since: long},
 	}
-	got := VirtualServer(scene{vs: vs, verdicts: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": down()}}.outcome())
+	got := VirtualServer(scene{vs: vs, results: map[string]health.Report{"192.168.11.135:80": up(), "192.168.11.138:80": down()}}.outcome())
 	since := map[string]metav1.Time{}
 	for _, server := range got.RealServers {
 		since[server.Address] = server.Since
@@ -409,7 +406,7 @@ func TestDisplayFitsItsBounds(t *testing.T) {
 	}
 }
 
-func TestVirtualServerIsTotal(t *testing.T) {
+func TestVirtualServerToleratesInvalidAddresses(t *testing.T) {
 	got := VirtualServer(Outcome{VirtualServer: &v1alpha1.VirtualServer{Spec: v1alpha1.VirtualServerSpec{
 		Addresses:   []v1alpha1.IPAddress{"nonsense"},
 		RealServers: []v1alpha1.RealServer{{Address: "nonsense"}, {Address: "192.168.11.135"}},
@@ -419,8 +416,6 @@ func TestVirtualServerIsTotal(t *testing.T) {
 	}
 }
 
-// TestTransitionTimesChangeOnlyWithTheStatus follows a VirtualServer through
-// any sequence of outcomes.
 func TestTransitionTimesChangeOnlyWithTheStatus(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		vs := web()
@@ -428,19 +423,19 @@ func TestTransitionTimesChangeOnlyWithTheStatus(t *testing.T) {
 		for range rapid.IntRange(2, 10).Draw(t, "steps") {
 			now = now.Add(time.Duration(rapid.IntRange(0, 5000).Draw(t, "milliseconds")) * time.Millisecond)
 			vs.Generation += int64(rapid.IntRange(0, 1).Draw(t, "edited"))
-			s := scene{vs: vs, now: now, verdicts: map[string]health.Report{
+			s := scene{vs: vs, now: now, results: map[string]health.Report{
 				"192.168.11.135:80": rapid.SampledFrom([]health.Report{{}, up(), down(), downBy("timed out")}).Draw(t, "135"),
 				"192.168.11.138:80": rapid.SampledFrom([]health.Report{{}, up(), down()}).Draw(t, "138"),
 			}}
 			switch rapid.IntRange(0, 4).Draw(t, "trouble") {
 			case 0:
-				s.refusal = &plan.Rejection{Reason: "Conflict", Message: "shop/old is older"}
+				s.rejection = &plan.Rejection{Reason: "Conflict", Message: "shop/old is older"}
 			case 1:
 				s.address = func(a *Address) { a.Director = "" }
 			}
 			got := VirtualServer(s.outcome())
 			for _, condition := range got.Conditions {
-				before := find(vs.Status.Conditions, condition.Type)
+				before := meta.FindStatusCondition(vs.Status.Conditions, condition.Type)
 				same := before != nil && before.Status == condition.Status
 				kept := before != nil && before.LastTransitionTime.Equal(&condition.LastTransitionTime)
 				sameSecond := before != nil && before.LastTransitionTime.Time.Equal(now.Truncate(time.Second))
@@ -457,15 +452,13 @@ func TestTransitionTimesChangeOnlyWithTheStatus(t *testing.T) {
 			vs.Status = got
 			again := VirtualServer(s.outcome())
 			if ReportDiffers(vs, again) || AddressesDiffer(vs, 0, again) || len(Events(vs.Status, again)) > 0 {
-				t.Fatalf("the same outcome again is another status:\n%s", cmp.Diff(got, again, cmpopts.EquateEmpty()))
+				t.Fatalf("the same outcome gives a different status:\n%s", cmp.Diff(got, again, cmpopts.EquateEmpty()))
 			}
 		}
 	})
 }
 
-// TestPodsBehindTheirNodesAreShownOneByOne: the kernel has one destination for a node, and
-// people see its pods.
-func TestPodsBehindTheirNodesAreShownOneByOne(t *testing.T) {
+func TestPodsBehindANodeAreListedIndividually(t *testing.T) {
 	vs := pods("192.168.11.200")
 	vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{}}
 	name := types.NamespacedName{Namespace: "shop", Name: "web"}
@@ -488,9 +481,9 @@ func TestPodsBehindTheirNodesAreShownOneByOne(t *testing.T) {
 	if len(rejections) > 0 {
 		t.Fatal(rejections)
 	}
-	verdicts := map[string]health.Report{"10.244.1.1:80": down(), "10.244.1.2:80": up(), "10.244.1.3:80": up(), "192.168.11.31:0": up()}
+	results := map[string]health.Report{"10.244.1.1:80": down(), "10.244.1.2:80": up(), "10.244.1.3:80": up(), "192.168.11.31:0": up()}
 	report := func(probe health.Probe) health.Report {
-		return verdicts[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
+		return results[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 	}
 	state, _, _ := plan.Evaluate(desired, netstate.Observation{}, func(p health.Probe) health.Status { return report(p).Status }, plan.Memory{}, noon)
 	got := VirtualServer(Outcome{
@@ -506,6 +499,6 @@ func TestPodsBehindTheirNodesAreShownOneByOne(t *testing.T) {
 		t.Errorf("real servers (-want +got):\n%s", diff)
 	}
 	if got.Display.RealServers != "2/3" || got.Display.Methods != "Node" || inShort(got)["Ready"] != "True Ready" {
-		t.Errorf("it shows %+v and %v", *got.Display, inShort(got))
+		t.Errorf("display = %+v, conditions = %v", *got.Display, inShort(got))
 	}
 }
