@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-func TestAnswersThatAreDecidedGroupByGroup(t *testing.T) {
+func TestAnswersMergeByGroup(t *testing.T) {
 	var vips []netstate.Key // One of each group.
 	for last := byte(200); len(vips) < 3; last++ {
 		if vip := netip.AddrFrom4([4]byte{192, 168, 11, last}); election.GroupOf(vip, 3) == len(vips) {
@@ -25,22 +25,22 @@ func TestAnswersThatAreDecidedGroupByGroup(t *testing.T) {
 		have.Addresses[netstate.AddressKey{Link: "eth9", Addr: vip.Addr}] = netstate.Address{}
 	}
 	for name, tc := range map[string]struct {
-		before, said Answers
-		// want are the links besides dummy-lvs that each VIP is on.
+		before, update Answers
+		// want is the interface, other than dummy-lvs, that each VIP is on.
 		want []string
 	}{
-		"nothing is decided":             {Answers{}, Answers{Groups: 3}, []string{"eth9", "eth9", "eth9"}},
-		"one is to answer":               {Answers{}, Answers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth9", "eth0", "eth9"}},
-		"one is not to answer":           {Answers{}, Answers{Groups: 3, Decided: 0b010}, []string{"eth9", "", "eth9"}},
-		"one more is to answer":          {Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, Answers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth0", "eth0", "eth9"}},
-		"one less is to answer":          {Answers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, Answers{Groups: 3, Decided: 0b010}, []string{"eth0", "", "eth0"}},
-		"none is any more":               {Answers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, Answers{Groups: 3, Decided: 0b111}, []string{"", "", ""}},
-		"what was said of other groups":  {Answers{Groups: 2, Decided: 0b11, On: 0b11, Link: "eth0"}, Answers{Groups: 3, Decided: 0b001}, []string{"", "eth9", "eth9"}},
-		"on another interface from then": {Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth1"}, []string{"eth1", "eth9", "eth9"}},
+		"nothing is decided":           {Answers{}, Answers{Groups: 3}, []string{"eth9", "eth9", "eth9"}},
+		"one group on":                 {Answers{}, Answers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth9", "eth0", "eth9"}},
+		"one group off":                {Answers{}, Answers{Groups: 3, Decided: 0b010}, []string{"eth9", "", "eth9"}},
+		"a second group on":            {Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, Answers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth0", "eth0", "eth9"}},
+		"one of three off":             {Answers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, Answers{Groups: 3, Decided: 0b010}, []string{"eth0", "", "eth0"}},
+		"all off":                      {Answers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, Answers{Groups: 3, Decided: 0b111}, []string{"", "", ""}},
+		"the number of groups changes": {Answers{Groups: 2, Decided: 0b11, On: 0b11, Link: "eth0"}, Answers{Groups: 3, Decided: 0b001}, []string{"", "eth9", "eth9"}},
+		"the interface changes":        {Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth1"}, []string{"eth1", "eth9", "eth9"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := make([]string, len(vips))
-			for address := range tc.said.after(tc.before).in(withoutAnswers(have), have).Addresses {
+			for address := range tc.update.merge(tc.before).addTo(withoutAnswers(have), have).Addresses {
 				if number := election.GroupOf(address.Addr, 3); address.Link != netstate.DummyLink {
 					got[number] += address.Link
 				}
@@ -52,19 +52,19 @@ func TestAnswersThatAreDecidedGroupByGroup(t *testing.T) {
 	}
 }
 
-// TestADecisionThatChangesNoVIPReadsNone: every standby makes one after its start.
-func TestADecisionThatChangesNoVIPReadsNone(t *testing.T) {
+// Every standby sets such a value after it starts.
+func TestAnswersThatChangeNothingCauseNoReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
-		if b.programMany(2 * readWhole); !b.Busy() {
-			t.Error("the worker is not busy with many VIPs that wait")
+		b := newHarness(t, kerneltest.NewFake())
+		if b.programMany(2 * auditSample); !b.Busy() {
+			t.Error("Busy = false with many queued VIPs")
 		}
 		b.run(t)
 		synctest.Wait()
-		_, before := b.observed(0)
+		_, before := b.reads(0)
 		b.Answer(Answers{Groups: 1, Decided: GroupSet(0).With(0)})
 		synctest.Wait()
-		if read, _ := b.observed(before); read > 0 || b.Busy() {
+		if read, _ := b.reads(before); read > 0 || b.Busy() {
 			t.Errorf("%d VIPs were read, and the worker is busy: %t", read, b.Busy())
 		}
 	})

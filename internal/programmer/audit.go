@@ -2,156 +2,149 @@ package programmer
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 const (
-	// AuditInterval bounds how long drift stays: an entry that somebody else
-	// deletes is back within it, unless auditRest makes it longer.
+	// AuditInterval is the minimum time between audits, which repair changes by other programs.
 	AuditInterval = 30 * time.Second
-	// auditRest is how many times as long as an audit took it is until the next: with
-	// thousands of keys the kernel writes for seconds what it holds.
-	auditRest = 9
-	// readWhole is how many keys an audit reads one by one whether anything changed or not.
-	// Of more than these, only what digests do not tell may stay longer.
-	readWhole = 100
-	// readTogether is how many keys a change may have to wait for that an audit has read.
-	readTogether = 10
+	// auditBackoff multiplies an audit's duration to get the pause after it. With thousands of
+	// VIPs, dumping the kernel's tables takes seconds.
+	auditBackoff = 9
+	// auditSample is how many keys each audit reads in full, in rotation, to find changes that
+	// digests do not cover.
+	auditSample = 100
+	// auditBatch is how many keys an audit queues at once, which bounds the delay of real changes.
+	auditBatch = 10
 )
 
-// AuditPause returns how long to wait after it took so long to read the kernel's tables.
-func AuditPause(took time.Duration) time.Duration { return max(AuditInterval, auditRest*took) }
+// AuditPause returns the pause after a dump of the kernel's tables that took the given time.
+func AuditPause(took time.Duration) time.Duration { return max(AuditInterval, auditBackoff*took) }
 
-// audit looks once in a while what others changed behind our back.
 func (w *Worker) audit(ctx context.Context) {
-	next := time.NewTimer(AuditInterval)
-	defer next.Stop()
+	timer := time.NewTimer(AuditInterval)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-next.C:
+		case <-timer.C:
 		}
-		began := time.Now()
-		differ := w.compare(ctx)
-		pause := AuditPause(time.Since(began))
-		w.lookAt(ctx, differ)
-		next.Reset(pause)
+		start := time.Now()
+		suspects := w.findDrift(ctx)
+		pause := AuditPause(time.Since(start))
+		for keys := range slices.Chunk(suspects, auditBatch) {
+			select {
+			case <-w.batchDone: // Discard the signal of an earlier batch.
+			default:
+			}
+			w.enqueue(keys...)
+			select {
+			case <-ctx.Done():
+				return
+			case <-w.batchDone:
+			}
+		}
+		timer.Reset(pause)
 	}
 }
 
-// Audit has every key worked on.
-func (w *Worker) Audit() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for key := range w.entries {
-		w.queue.Add(key)
-	}
-}
-
-// lookAt has keys worked on, some with each pass: a change is not to wait for thousands of
-// others that are only looked at.
-func (w *Worker) lookAt(ctx context.Context, keys []netstate.Key) {
-	for some := range slices.Chunk(keys, readTogether) {
-		select {
-		case <-w.passed: // one that ended before
-		default:
-		}
-		for _, key := range some {
-			w.queue.Add(key)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.passed:
-		}
-	}
-}
-
-// compare returns the keys that the kernel holds otherwise than when they were last worked
-// on, and some others, each in its turn.
-func (w *Worker) compare(ctx context.Context) []netstate.Key {
-	if !w.beginReading() {
-		w.Audit()
+// findDrift returns the keys whose digest differs from their last outcome, followed by the next
+// sample. If there are few keys or the dump fails, it queues all keys instead.
+func (w *Worker) findDrift(ctx context.Context) []netstate.Key {
+	if keys := w.matching(everything); len(keys) <= auditSample {
+		w.enqueue(keys...)
 		return nil
 	}
+	w.drift.startDump()
 	digests, err := w.kernel.Digests(ctx)
 	if err != nil {
-		// What a pass changes may have interrupted it.
-		w.passing.Lock()
+		// A concurrent batch may have interrupted the dump.
+		w.busy.Lock()
 		digests, err = w.kernel.Digests(ctx)
-		w.passing.Unlock()
+		w.busy.Unlock()
 	}
-	w.mu.Lock()
-	meanwhile := w.meanwhile
-	w.meanwhile = nil
-	w.mu.Unlock()
 	if err != nil {
-		w.log.Warn("Looking at what the kernel holds; each VIP is read by itself", "error", err)
+		w.drift.endDump(nil, nil)
+		w.log.Warn("Failed to dump the kernel's tables; reading each VIP separately", "error", err)
 		w.Audit()
 		return nil
 	}
-	changed, unread := w.changedSince(digests, meanwhile)
-	var differ []netstate.Key
-	for key, left := range changed {
-		// Most changes are those of passes.
-		if expected, known := w.kernel.DigestOf(key, left); !known || expected != digests[key] {
-			differ = append(differ, key)
+	states := w.observed()
+	changed, sample := w.drift.endDump(digests, states)
+	// Most digests change because of the worker's own operations.
+	changed = slices.DeleteFunc(changed, func(key netstate.Key) bool {
+		expected, ok := w.kernel.DigestOf(key, states[key])
+		return ok && expected == digests[key]
+	})
+	return append(changed, sample...)
+}
+
+// driftTracker remembers the digests of the last audit, so that the next one examines only keys
+// that changed. The zero value is ready, and it is safe for concurrent use.
+type driftTracker struct {
+	mu sync.Mutex
+	// digests omits keys whose outcome has changed since their last audit.
+	digests map[netstate.Key]uint64
+	batch   []netstate.Key
+	// overlapping lists the keys that were reconciled during the dump, if dumping is set.
+	dumping     bool
+	overlapping []netstate.Key
+	// rotation holds the keys that have not been sampled in this round.
+	rotation []netstate.Key
+}
+
+// setBatch sets the keys that are being reconciled.
+func (d *driftTracker) setBatch(keys []netstate.Key) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.batch = keys; d.dumping {
+		d.overlapping = append(d.overlapping, keys...)
+	}
+}
+
+// invalidate makes the next audit examine the key, even if its digest is the same again by then.
+func (d *driftTracker) invalidate(key netstate.Key) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.digests, key)
+}
+
+func (d *driftTracker) startDump() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.dumping, d.overlapping = true, slices.Clone(d.batch)
+}
+
+// endDump stores the digests of the keys in states, and forgets all others. It returns the keys
+// whose digest changed, and the next sample. Keys that were reconciled during the dump may have
+// been read halfway, and are left to the next audit.
+func (d *driftTracker) endDump(digests map[netstate.Key]uint64, states map[netstate.Key]netstate.State) (changed, sample []netstate.Key) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	before := d.digests
+	d.digests = make(map[netstate.Key]uint64, len(states))
+	for key := range states {
+		d.digests[key] = digests[key]
+	}
+	for _, key := range d.overlapping {
+		delete(d.digests, key)
+	}
+	d.dumping, d.overlapping = false, nil
+	for key, digest := range d.digests {
+		if old, ok := before[key]; !ok || old != digest {
+			changed = append(changed, key)
 		}
 	}
-	return append(differ, unread...)
-}
-
-// changedSince notes the digests. It returns what the last pass left of each key that has changed since
-// the audit before, and the keys whose turn it is.
-func (w *Worker) changedSince(digests map[netstate.Key]uint64, meanwhile map[netstate.Key]struct{}) (map[netstate.Key]netstate.State, []netstate.Key) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	changed := map[netstate.Key]netstate.State{}
-	for key, e := range w.entries {
-		// Of what a pass was changing, half may have been read. The next audit tells.
-		if _, changing := meanwhile[key]; !changing && (!e.audited || e.digest != digests[key]) {
-			e.digest, e.audited = digests[key], true
-			changed[key] = e.outcome.State
-		}
+	if len(d.rotation) == 0 {
+		d.rotation = slices.Collect(maps.Keys(states))
 	}
-	return changed, w.nextUnread()
-}
-
-// beginReading notes from now on what is worked on; false if there are so few keys that
-// each is read.
-func (w *Worker) beginReading() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.entries) <= readWhole {
-		return false
-	}
-	w.meanwhile = map[netstate.Key]struct{}{}
-	w.noteMeanwhile(w.working)
-	return true
-}
-
-// noteMeanwhile notes keys that are worked on while an audit reads. w.mu is held.
-func (w *Worker) noteMeanwhile(keys []netstate.Key) {
-	if w.meanwhile == nil {
-		return
-	}
-	for _, key := range keys {
-		w.meanwhile[key] = struct{}{}
-	}
-}
-
-// nextUnread returns the keys that are read whole next. w.mu is held.
-func (w *Worker) nextUnread() []netstate.Key {
-	if len(w.unread) == 0 {
-		for key := range w.entries {
-			w.unread = append(w.unread, key)
-		}
-	}
-	next := w.unread[:min(readWhole, len(w.unread))]
-	w.unread = w.unread[len(next):]
-	return next
+	n := min(auditSample, len(d.rotation))
+	sample, d.rotation = d.rotation[:n], d.rotation[n:]
+	return changed, sample
 }

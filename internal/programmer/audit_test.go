@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,8 +14,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// observed counts how often a key was read since the call of a number.
-func (b *bench) observed(since int) (calls, all int) {
+// reads returns the number of Observe calls since the given call number, and the total of all calls.
+func (b *harness) reads(since int) (calls, all int) {
 	every := b.faulty.Calls()
 	for _, call := range every[since:] {
 		if call.Method == "Observe" {
@@ -24,9 +25,8 @@ func (b *bench) observed(since int) (calls, all int) {
 	return calls, len(every)
 }
 
-// programMany programs VIPs from 10.80.0.0 on, each with one real server, and returns what the
-// kernel is to hold of each.
-func (b *bench) programMany(count int) []netstate.State {
+// programMany programs VIPs from 10.80.0.0 on, each with one real server, and returns their states.
+func (b *harness) programMany(count int) []netstate.State {
 	states := make([]netstate.State, count)
 	for i := range states {
 		want := desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 80, byte(i >> 8), byte(i)})}, rs1)
@@ -36,11 +36,11 @@ func (b *bench) programMany(count int) []netstate.State {
 	return states
 }
 
-func TestAnAuditOfManyReadsWhatOthersChanged(t *testing.T) {
+func TestAuditOfManyVIPsReadsOnlyChangesAndASample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		const many = 5 * readWhole
+		const many = 5 * auditSample
 		var keys []netstate.Key
 		var states []netstate.State
 		for i := range many {
@@ -50,16 +50,16 @@ func TestAnAuditOfManyReadsWhatOthersChanged(t *testing.T) {
 			states = append(states, want.State)
 			b.Program(want)
 		}
-		// The first audit knows what the passes have left.
+		// The first audit records the digests.
 		time.Sleep(AuditInterval - time.Second)
 		synctest.Wait()
 		expect(t, b.fake, states...)
-		_, since := b.observed(0)
+		_, since := b.reads(0)
 		time.Sleep(AuditInterval)
 		synctest.Wait()
-		calls, since := b.observed(since)
-		if calls != readWhole {
-			t.Errorf("an audit of %d read %d whole, want %d", many, calls, readWhole)
+		calls, since := b.reads(since)
+		if calls != auditSample {
+			t.Errorf("an audit of %d VIPs read %d, want %d", many, calls, auditSample)
 		}
 
 		b.fake.Meddle(func(s netstate.State) {
@@ -70,28 +70,28 @@ func TestAnAuditOfManyReadsWhatOthersChanged(t *testing.T) {
 		time.Sleep(AuditInterval)
 		synctest.Wait()
 		expect(t, b.fake, states...)
-		if calls, _ := b.observed(since); calls > readWhole+3 {
+		if calls, _ := b.reads(since); calls > auditSample+3 {
 			t.Errorf("3 of %d had changed, and an audit read %d", many, calls)
 		}
 
-		// Digests do not tell of thresholds, so these come back within a round.
+		// Digests do not cover thresholds, so only the rotating sample finds this change.
 		key := destinationOf(keys[7], rs1)
 		b.fake.Meddle(func(s netstate.State) {
 			changed := s.Destinations[key]
 			changed.Upper++
 			s.Destinations[key] = changed
 		})
-		time.Sleep((many/readWhole + 1) * AuditInterval)
+		time.Sleep((many/auditSample + 1) * AuditInterval)
 		synctest.Wait()
 		expect(t, b.fake, states...)
 	})
 }
 
-func TestAnAuditFindsAChangeThatOthersTookBack(t *testing.T) {
+func TestAuditDetectsARevertedChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		states := b.programMany(5 * readWhole)
+		states := b.programMany(5 * auditSample)
 		time.Sleep(AuditInterval + time.Second)
 		for i, state := range states {
 			grown := desired(state.Keys()[0], rs1, rs2)
@@ -108,11 +108,11 @@ func TestAnAuditFindsAChangeThatOthersTookBack(t *testing.T) {
 	})
 }
 
-func TestAnAuditThatCannotCompareReadsAll(t *testing.T) {
+func TestAuditReadsAllVIPsIfTheDumpFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		const many = 2 * readWhole
+		const many = 2 * auditSample
 		b.programMany(many)
 		b.faulty.Script(func(call kerneltest.Call) kerneltest.Fault {
 			if call.Method == "Digests" {
@@ -122,46 +122,46 @@ func TestAnAuditThatCannotCompareReadsAll(t *testing.T) {
 		})
 		time.Sleep(2*AuditInterval - time.Second)
 		synctest.Wait()
-		_, since := b.observed(0)
+		_, since := b.reads(0)
 		time.Sleep(AuditInterval)
 		synctest.Wait()
-		if calls, _ := b.observed(since); calls != many {
-			t.Errorf("an audit that knew nothing read %d, want all %d", calls, many)
+		if calls, _ := b.reads(since); calls != many {
+			t.Errorf("the audit read %d VIPs, want all %d", calls, many)
 		}
 	})
 }
 
-// reader is a kernel whose tables take long to read, as with 10,000 VIPs on a slow node.
-type reader struct {
+// slowDumper is a kernel whose tables take long to dump, as with 10,000 VIPs on a slow node.
+type slowDumper struct {
 	Kernel
 	reads   chan time.Time
 	reading time.Duration
 }
 
-func (r *reader) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
+func (r *slowDumper) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	r.reads <- time.Now()
 	digests, err := r.Kernel.Digests(ctx)
 	time.Sleep(r.reading)
 	return digests, err
 }
 
-func TestAPassDoesNotWaitForAnAudit(t *testing.T) {
+func TestReconcileDoesNotWaitForAnAudit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
-		slow := &reader{Kernel: b.faulty, reads: make(chan time.Time, 100), reading: time.Minute}
-		b.kernel = slow
+		b := newHarness(t, kerneltest.NewFake())
+		slow := &slowDumper{Kernel: b.faulty, reads: make(chan time.Time, 100), reading: time.Minute}
+		b.useKernel(slow)
 		b.run(t)
-		states := b.programMany(2 * readWhole)
+		states := b.programMany(2 * auditSample)
 		first := <-slow.reads
 		changed := desired(netstate.Key{Addr: netip.MustParseAddr("10.80.0.0")}, rs1, rs2)
 		states[0] = changed.State
 		b.Program(changed)
 		synctest.Wait()
 		expect(t, b.fake, states...)
-		if pause := (<-slow.reads).Sub(first); pause < auditRest*slow.reading {
+		if pause := (<-slow.reads).Sub(first); pause < auditBackoff*slow.reading {
 			t.Errorf("an audit of %v is followed by another after %v", slow.reading, pause)
 		}
-		// What others change meanwhile comes back with the next audit at the latest.
+		// The next audit repairs changes that are made during the pause.
 		b.fake.Meddle(func(s netstate.State) { delete(s.Destinations, destinationOf(changed.Key, rs1)) })
 		<-slow.reads
 		time.Sleep(slow.reading + time.Second)
@@ -173,35 +173,66 @@ func TestAPassDoesNotWaitForAnAudit(t *testing.T) {
 	})
 }
 
-// looker is a kernel that takes long to say what it holds of each key.
-type looker struct {
+// slowObserver is a kernel that takes long to observe each key.
+type slowObserver struct {
 	Kernel
 	each atomic.Int64 // a time.Duration
 }
 
-func (l *looker) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstate.Observation, []error) {
+func (l *slowObserver) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstate.Observation, []error) {
 	time.Sleep(time.Duration(len(keys)) * time.Duration(l.each.Load()))
 	return l.Kernel.ObserveAll(ctx, keys)
 }
 
-func TestAChangeComesBeforeWhatAnAuditLooksAt(t *testing.T) {
+func TestChangesAreNotDelayedByAuditReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
-		slow := &looker{Kernel: b.faulty}
-		b.kernel = slow
+		b := newHarness(t, kerneltest.NewFake())
+		slow := &slowObserver{Kernel: b.faulty}
+		b.useKernel(slow)
 		b.run(t)
-		states := b.programMany(10 * readWhole)
+		states := b.programMany(10 * auditSample)
 		synctest.Wait()
 		const each = 40 * time.Millisecond
 		slow.each.Store(int64(each))
-		// The first audit looks at all: it has nothing to compare with.
+		// The first audit has no earlier digests, so it examines all keys.
 		time.Sleep(AuditInterval + time.Second)
 		changed := desired(netstate.Key{Addr: netip.MustParseAddr("10.80.0.0")}, rs1, rs2)
 		states[0] = changed.State
 		b.Program(changed)
-		// The pass that is under way, and its own, which may look at as many others.
-		time.Sleep((2*readTogether + 2) * each)
+		// Wait for the running batch and the change's own, which may contain as many audited keys.
+		time.Sleep((2*auditBatch + 2) * each)
 		synctest.Wait()
 		expect(t, b.fake, states...)
 	})
+}
+
+func TestDriftTracker(t *testing.T) {
+	var d driftTracker
+	states := map[netstate.Key]netstate.State{vip1: {}, vip2: {}}
+	for _, step := range []struct {
+		name           string
+		before, during func()
+		digest         uint64 // of vip1
+		want           []netstate.Key
+	}{
+		{name: "first dump", digest: 1, want: []netstate.Key{vip1, vip2}},
+		{name: "no change", digest: 1},
+		{name: "changed digest", digest: 2, want: []netstate.Key{vip1}},
+		{name: "invalidated", before: func() { d.invalidate(vip2) }, digest: 2, want: []netstate.Key{vip2}},
+		{name: "batch during the dump", during: func() { d.setBatch([]netstate.Key{vip1}) }, digest: 3},
+		{name: "batch still running at the start", during: func() { d.setBatch(nil) }, digest: 3},
+		{name: "after the batch", digest: 3, want: []netstate.Key{vip1}},
+	} {
+		if step.before != nil {
+			step.before()
+		}
+		d.startDump()
+		if step.during != nil {
+			step.during()
+		}
+		got, _ := d.endDump(map[netstate.Key]uint64{vip1: step.digest, vip2: 9}, states)
+		if slices.SortFunc(got, netstate.Key.Compare); !slices.Equal(got, step.want) {
+			t.Errorf("%s: changed = %v, want %v", step.name, got, step.want)
+		}
+	}
 }

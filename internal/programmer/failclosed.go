@@ -11,19 +11,19 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// ErrSourceRangesNotEnforced means that a service is not forwarded at all, because the guard
-// does not refuse the clients that it must refuse.
-var ErrSourceRangesNotEnforced = errors.New("sourceRanges cannot be enforced, so no client is forwarded")
+// ErrSourceRangesNotEnforced means that a service is closed to all clients, because the guard
+// cannot enforce its sourceRanges.
+var ErrSourceRangesNotEnforced = errors.New("sourceRanges cannot be enforced, so the port is closed to all clients")
 
 // errGuardLacksRanges is the cause if no operation has failed.
-var errGuardLacksRanges = errors.New("the guard does not have them yet")
+var errGuardLacksRanges = errors.New("the guard does not contain the ranges yet")
 
 func notEnforced(cause error) error { return fmt.Errorf("%w: %w", ErrSourceRangesNotEnforced, cause) }
 
-// withheld are services that must not be forwarded, by their unmarked keys, each with the reason.
+// withheld maps the unmarked keys of services that must not be forwarded to the reason.
 type withheld map[netstate.ServiceKey]error
 
-// serviceOf returns the unmarked key of the port that an entry of the guard is about.
+// serviceOf returns the unmarked key of a guard entry's port.
 func serviceOf(k netstate.GuardKey) netstate.ServiceKey {
 	return netstate.ServiceKey{Key: netstate.Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port}
 }
@@ -44,9 +44,9 @@ func (w withheld) removeServices(s netstate.State) {
 	maps.DeleteFunc(s.Destinations, func(k netstate.DestinationKey, _ netstate.Destination) bool { return w[k.Service.Unmarked()] != nil })
 }
 
-// addRest adds the other services of the state, which are lost with their VIP.
+// addRest adds the state's other services, which are removed together with their VIP.
 func (w withheld) addRest(s netstate.State) {
-	err := fmt.Errorf("another port of the VIP is left to the cluster's proxy: %w", w.first())
+	err := fmt.Errorf("another port of the VIP uses the cluster's service proxy: %w", w.first())
 	for k := range s.Services {
 		w[k.Unmarked()] = cmp.Or(w[k.Unmarked()], err)
 	}
@@ -62,12 +62,12 @@ func (w withheld) first() error {
 // withdraws reports whether the VIP was removed because of the services. It must not be announced then.
 func (w withheld) withdraws(s netstate.State) bool { return len(w) > 0 && len(s.Addresses) == 0 }
 
-// reportIn returns the outcome with the services as refused ones.
+// reportIn adds the services to the outcome's refused services.
 func (w withheld) reportIn(o Outcome) Outcome {
 	if len(w) == 0 {
 		return o
 	}
-	// An error of the whole key stays one, and so does a wait.
+	// An error of the whole VIP must not become an error of single services.
 	if o.Err != nil && len(o.Refused) == 0 {
 		if first := w.first(); errors.Is(first, o.Err) {
 			o.Err = first
@@ -110,11 +110,11 @@ func refusalsFirst(stages [][]netstate.Op) [][]netstate.Op {
 	return stages
 }
 
-// failClosed stops forwarding the services of a job whose source ranges the kernel does not enforce
-// after the pass, whatever the cause. It also does so while the worker is blocked: a guard that
-// cannot be rebuilt is one reason for that.
-func (w *Worker) failClosed(ctx context.Context, j *job) {
-	if j.phase != served && j.phase != leaving || ctx.Err() != nil || !restricts(j.desired.State) {
+// failClosed closes the job's services whose sourceRanges the kernel does not enforce after the
+// reconcile, whatever the cause. It also runs while the worker is blocked, since a broken guard is
+// one reason for blocking.
+func (r *reconciler) failClosed(ctx context.Context, j *job) {
+	if j.phase != planned && j.phase != leaving || ctx.Err() != nil || !restricts(j.desired.State) {
 		return
 	}
 	state, cause := &j.progress.State, cmp.Or(j.progress.Err(), j.unconfirmed, errGuardLacksRanges)
@@ -123,20 +123,20 @@ func (w *Worker) failClosed(ctx context.Context, j *job) {
 		if j.limits == nil {
 			return // The process has just started, and is about to repair the guard.
 		}
-		seen, errs := w.kernel.ObserveAll(ctx, []netstate.Key{j.key})
+		observations, errs := r.kernel.ObserveAll(ctx, []netstate.Key{j.key})
 		if errs[0] == nil {
-			*state = seen[0].State
+			*state = observations[0].State
 		}
 		cause = j.blocked
-	case j.result != nil:
-		state, cause = &j.result.State, j.result.Err
+	case j.aborted:
+		state, cause = &j.outcome.State, j.outcome.Err
 	}
 	open := unenforced(j.desired.State, *state, j.progress.Refused(), cause)
 	if len(open) == 0 {
 		return
 	}
 	*state = state.Clone()
-	w.close(ctx, state, open, open.anyProxied(j.desired.State))
+	r.close(ctx, state, open, open.anyProxied(j.desired.State))
 	maps.Copy(open, j.withheld)
 	j.withheld = open
 }
@@ -167,13 +167,13 @@ func unenforced(want, have netstate.State, failures map[netstate.ServiceKey]erro
 // close stops the services, and updates the state. The guard drops their packets if it can, which
 // lets open connections survive a short failure. Otherwise the IPVS services are deleted, and the VIP
 // too if the cluster's proxy would take the packets.
-func (w *Worker) close(ctx context.Context, state *netstate.State, services withheld, proxied bool) {
+func (r *reconciler) close(ctx context.Context, state *netstate.State, services withheld, proxied bool) {
 	closed, drops := state.Clone(), false
 	maps.DeleteFunc(closed.Guard, func(k netstate.GuardKey, _ netstate.Present) bool {
 		drops = drops || k == netstate.GuardKey{VIP: k.VIP}
 		return services[serviceOf(k)] != nil && k.Refused == "" && !k.Marked
 	})
-	if drops && w.change(ctx, state, closed) {
+	if drops && r.change(ctx, state, closed) {
 		return
 	}
 	closed = state.Clone()
@@ -182,23 +182,23 @@ func (w *Worker) close(ctx context.Context, state *netstate.State, services with
 	if services.anyProxied(*state) || proxied && !drops {
 		closed.Addresses, closed.Services, closed.Destinations = nil, nil, nil
 	}
-	w.change(ctx, state, closed)
+	r.change(ctx, state, closed)
 }
 
 // change applies the difference between the state and want, updates the state, and reports whether
 // all operations succeeded.
-func (w *Worker) change(ctx context.Context, state *netstate.State, want netstate.State) bool {
+func (r *reconciler) change(ctx context.Context, state *netstate.State, want netstate.State) bool {
 	ops := netstate.Diff(*state, want)
 	if len(ops) == 0 {
 		return true
 	}
 	var failure error
-	for i, err := range w.kernel.ApplyAll(ctx, ops) {
-		w.metrics.operation(ops[i], err)
+	for i, err := range r.kernel.ApplyAll(ctx, ops) {
+		r.metrics.operation(ops[i], err)
 		if failure = cmp.Or(failure, err); err == nil {
 			state.Perform(ops[i])
 		}
 	}
-	w.log.Warn("Closing services whose sourceRanges are not enforced", "vip", ops[0].Key(), "operations", len(ops), "error", failure)
+	r.log.Warn("Closing services whose sourceRanges are not enforced", "vip", ops[0].Key(), "operations", len(ops), "error", failure)
 	return failure == nil
 }

@@ -26,9 +26,9 @@ func withEntries(entries ...netstate.GuardKey) plan.Desired {
 	return d
 }
 
-func TestRetriesNeverOpenAServiceWithoutItsSourceRanges(t *testing.T) {
+func TestRetriesNeverOpenAServiceWithoutSourceRanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		b.Program(withEntries(proxiesWeb))
 		synctest.Wait()
@@ -67,7 +67,7 @@ func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 	marksWeb := netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 80, Marked: true}
 	for _, entry := range []netstate.GuardKey{refusesWeb, marksWeb} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newBench(t, kerneltest.NewFake())
+			b := newHarness(t, kerneltest.NewFake())
 			missing := kernel.ModuleMissing{Name: kernel.GuardModule}
 			b.Limit([]kernel.ModuleMissing{missing})
 			b.run(t)

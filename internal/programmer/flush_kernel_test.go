@@ -19,17 +19,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// The hosts of the tests in the guest.
+// The test hosts' addresses, and the timeout of kernel calls.
 const (
 	clientAddr, directorAddr, serverAddr = "192.168.11.10", "192.168.11.2", "192.168.11.135"
-	patience                             = time.Minute
+	kernelTimeout                        = time.Minute
 )
 
-// works runs a worker on a director's kernel, with a guard, until the test ends, and
-// returns it with the plans of that many VIPs done. Each has that many servers.
-func works(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *kernel.Client) {
+// startWorker runs a worker with a guard in the director's namespace until the test ends. It
+// returns once the plans are programmed.
+func startWorker(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *kernel.Client) {
 	t.Helper()
-	client, err := kernel.New(kernel.Options{NetNS: director.Path(), StateDir: t.TempDir(), Timeout: patience})
+	client, err := kernel.New(kernel.Options{NetNS: director.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,9 +37,9 @@ func works(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *
 	if err := client.Prepare(t.Context(), netstate.Node{Interface: "eth0", Guard: true}); err != nil {
 		t.Fatal(err)
 	}
-	passed := make(chan netstate.Key, 10*len(plans))
+	done := make(chan netstate.Key, 10*len(plans))
 	w := New(client, func(health.Probe) health.Status { return health.Up },
-		func(key netstate.Key) { passed <- key }, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
+		func(key netstate.Key) { done <- key }, nil, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	for _, desired := range plans {
 		w.Program(desired)
 	}
@@ -48,7 +48,7 @@ func works(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *
 	running.Go(func() { w.Run(ctx) })
 	t.Cleanup(func() { end(); running.Wait() })
 	for range plans {
-		key := <-passed
+		key := <-done
 		if outcome, _ := w.Outcome(key); outcome.Err != nil {
 			t.Fatalf("%s: %v", key, outcome.Err)
 		}
@@ -56,28 +56,28 @@ func works(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *
 	return w, client
 }
 
-// TestOpenConnectionsOutliveAFlush has clients that say nothing while the service is
-// missing. What others send meanwhile is the guard's to drop.
-func TestOpenConnectionsOutliveAFlush(t *testing.T) {
-	segment := netlab.NewSegment(t)
-	client, director, server := segment.Host(clientAddr+"/24"), segment.Host(directorAddr+"/24"), segment.Host(serverAddr+"/24")
-	prepared, err := kernel.NewRealServer(kernel.Options{NetNS: server.Path(), StateDir: t.TempDir(), Timeout: patience})
+// The clients are idle while the service is missing. The guard's own tests cover packets in that
+// gap.
+func TestOpenConnectionsSurviveAFlush(t *testing.T) {
+	network := netlab.NewSegment(t)
+	client, director, server := network.Host(clientAddr+"/24"), network.Host(directorAddr+"/24"), network.Host(serverAddr+"/24")
+	prepared, err := kernel.NewRealServer(kernel.Options{NetNS: server.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer prepared.Close() //nolint:errcheck // what it made is what counts
+	defer prepared.Close() //nolint:errcheck // only the configuration that it made matters
 	if err := prepared.Prepare(t.Context(), []netip.Addr{vip1.Addr}); err != nil {
 		t.Fatal(err)
 	}
 	server.ServeEcho("[::]:80")
 	client.Neighbor("eth0", vip1.Addr.String(), director.MAC("eth0"))
-	works(t, director, desired(vip1, rs1))
+	startWorker(t, director, desired(vip1, rs1))
 
 	conns := make([]*netlab.Conn, 12)
 	for i := range conns {
 		conns[i] = client.Connect("tcp", vip1.Addr.String()+":80")
 		if got := conns[i].Echo("before"); got != "before" {
-			t.Fatalf("connection %d says %q", i, got)
+			t.Fatalf("connection %d returned %q", i, got)
 		}
 	}
 	flusher, err := ipvs.New(director.Path())
@@ -90,25 +90,25 @@ func TestOpenConnectionsOutliveAFlush(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		for there := 0; there == 0; {
+		for present := 0; present == 0; {
 			services, err := flusher.GetServices()
 			if err != nil {
 				t.Fatal(err)
 			}
-			there = len(services)
+			present = len(services)
 		}
 		took := time.Since(began)
 		t.Logf("the service is back after %s", took)
 		if took > AuditInterval/2 {
-			t.Error("the audit put the services back, not the watch")
+			t.Error("the audit restored the services before the flush was detected")
 		}
 		for i, conn := range conns {
 			if got, err := conn.Try("after"); got != "after" {
-				t.Errorf("after flush %d connection %d says %q, %v", round+1, i, got, err)
+				t.Errorf("after flush %d, connection %d returned %q, %v", round+1, i, got, err)
 			}
 		}
 		if got := client.Connect("tcp", vip1.Addr.String()+":80").Echo("new"); got != "new" {
-			t.Errorf("a new connection says %q", got)
+			t.Errorf("a new connection returned %q", got)
 		}
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-func TestALeavingVIPStaysInTheKernelForAWhile(t *testing.T) {
+func TestWithdrawnVIPLingers(t *testing.T) {
 	for name, adoptedOnly := range map[string]bool{"planned": false, "adopted": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				want := desired(vip1, rs1)
-				b := newBench(t, leftovers(t, want.State))
+				b := newHarness(t, leftovers(t, want.State))
 				b.Adopt([]netstate.Key{vip1})
 				b.run(t)
 				if !adoptedOnly {
@@ -28,21 +28,21 @@ func TestALeavingVIPStaysInTheKernelForAWhile(t *testing.T) {
 				time.Sleep(LingerTime - time.Second)
 				synctest.Wait()
 				expect(t, b.fake, want.State)
-				b.Leave(vip1) // Once more is not longer.
+				b.Leave(vip1) // A second call does not extend the time.
 				time.Sleep(time.Second)
 				synctest.Wait()
 				expect(t, b.fake)
 				if _, known := b.Outcome(vip1); known {
-					t.Error("a key that is gone is known")
+					t.Error("a removed key still has an outcome")
 				}
 			})
 		})
 	}
 }
 
-func TestAVIPThatLeavesTwiceLingersAnew(t *testing.T) {
+func TestLingerTimeRestartsAfterANewPlan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		want := desired(vip1, rs1)
 		b.Program(want)

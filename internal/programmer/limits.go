@@ -2,7 +2,6 @@ package programmer
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -12,20 +11,6 @@ import (
 // so each director reduces them to what its own kernel can do.
 type limits struct {
 	missing []kernel.ModuleMissing
-}
-
-// Limit sets the modules that the kernel lacks. If they have changed, every key is reconciled.
-func (w *Worker) Limit(missing []kernel.ModuleMissing) {
-	w.mu.Lock()
-	var before []kernel.ModuleMissing
-	if w.limits != nil {
-		before = w.limits.missing
-	}
-	w.limits = &limits{missing}
-	w.mu.Unlock()
-	if !slices.Equal(before, missing) {
-		w.Audit()
-	}
 }
 
 // lacks returns the error for a module if it is missing, and nil otherwise.
@@ -38,8 +23,8 @@ func (l *limits) lacks(name string) error {
 	return nil
 }
 
-// apply returns the part of the desired state that the kernel can hold, and the services that it
-// had to remove for that. It does not change want.
+// apply returns the part of want that the kernel supports, and the services that it had to remove.
+// It does not modify want.
 func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, withheld) {
 	if l == nil || len(l.missing) == 0 {
 		return want, nil
@@ -59,8 +44,8 @@ func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, w
 	}
 	removed := needGuard(key, want, noGuard)
 	removed.removeServices(want)
-	// Without the guard, the cluster's proxy takes its ports of any VIP that reaches the node. And
-	// a VIP without services would expose nothing but the node's own ports.
+	// Without the guard, the cluster's proxy takes its ports on any VIP that reaches the node, and
+	// a VIP without services would only expose the node's own ports.
 	if len(removed) > 0 && (removed.anyProxied(want) || len(want.Services) == 0) {
 		removed.addRest(want)
 		return netstate.New(), removed

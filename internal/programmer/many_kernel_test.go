@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// serversEach is how many real servers each of many VIPs has.
+// serversEach is the number of real servers of each VIP.
 const serversEach = 10
 
 func manyPlans(count int) []plan.Desired {
@@ -33,8 +33,7 @@ func manyPlans(count int) []plan.Desired {
 	return plans
 }
 
-// writeRaw writes the services of plans as ipvsadm -R does: a command for each entry, one
-// after the other.
+// writeRaw programs the plans as ipvsadm -R does, with one command for each entry.
 func writeRaw(t *testing.T, ns *netlab.NS, plans []plan.Desired) time.Duration {
 	t.Helper()
 	handle, err := ipvs.New(ns.Path())
@@ -63,8 +62,8 @@ func writeRaw(t *testing.T, ns *netlab.NS, plans []plan.Desired) time.Duration {
 	return time.Since(began)
 }
 
-// TestManyVIPs tells what programming them costs beside the bare commands to IPVS. (No
-// time is asserted: the guest's says nothing by itself.)
+// TestManyVIPs logs the cost of programming relative to plain IPVS commands. It asserts no time,
+// because timings in an emulated guest mean little.
 func TestManyVIPs(t *testing.T) {
 	for _, count := range []int{10, 500, 2000} {
 		t.Run(fmt.Sprint(count), func(t *testing.T) {
@@ -74,7 +73,7 @@ func TestManyVIPs(t *testing.T) {
 			ns.Dummy("eth0")
 			ns.Address("eth0", directorAddr+"/24")
 			began := time.Now()
-			w, client := works(t, ns, plans...)
+			w, client := startWorker(t, ns, plans...)
 			took := time.Since(began)
 			t.Logf("%d VIPs with %d servers: %s, %.1f times the %s of the bare commands", count, serversEach, took, took.Seconds()/raw.Seconds(), raw)
 			if _, services, destinations, _ := w.Counts(); services != count || destinations != serversEach*count {

@@ -8,18 +8,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Metrics are what a worker counts of its own work. A nil *Metrics counts nothing.
+// Metrics are a Worker's Prometheus metrics. A nil *Metrics records nothing.
 type Metrics struct {
 	passes     prometheus.Histogram
 	operations *prometheus.CounterVec
 }
 
-// NewMetrics makes the metrics of a worker and registers them.
+// NewMetrics creates and registers the metrics.
 func NewMetrics(registry prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		passes: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "lvs_director_pass_duration_seconds",
-			Help:    "Time to bring one VIP from what the kernel holds to what is planned.",
+			Help:    "Time to reconcile one VIP with the kernel.",
 			Buckets: prometheus.ExponentialBuckets(0.0005, 4, 8),
 		}),
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -31,7 +31,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 	return m
 }
 
-func (m *Metrics) pass(d time.Duration, err error) {
+func (m *Metrics) reconcile(d time.Duration, err error) {
 	if m == nil || err != nil {
 		return
 	}
@@ -49,8 +49,7 @@ func (m *Metrics) operation(op netstate.Op, err error) {
 	m.operations.WithLabelValues(verb(op), result).Inc()
 }
 
-// verb returns the verb and kind of an operation, which is what its metric is
-// labelled with: the entry would be without bound.
+// verb returns the metric label of an operation. It omits the entry, to bound the cardinality.
 func verb(op netstate.Op) string {
 	switch op := op.(type) {
 	case netstate.GuardChange:

@@ -1,6 +1,6 @@
 //go:build !kernel
 
-// The guest that tests of the kernel run in has no docs.
+// The guest that runs kernel tests does not have the docs.
 
 package programmer
 
@@ -26,7 +26,7 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(families) != 2 {
-		t.Errorf("%d metrics are known, want 2", len(families))
+		t.Errorf("%d metrics are registered, want 2", len(families))
 	}
 	for _, family := range families {
 		if !strings.Contains(string(text), "`"+family.GetName()+"`") {

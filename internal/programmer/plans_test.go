@@ -20,8 +20,8 @@ var (
 	addr = cmpopts.EquateComparable(netip.Addr{})
 )
 
-// usualDrain is how long servers of a service without a policy drain.
-const usualDrain = 30 * time.Second
+// defaultDrain is the drain timeout of a service without a policy.
+const defaultDrain = 30 * time.Second
 
 func webOf(key netstate.Key) netstate.ServiceKey {
 	return netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80}
@@ -31,7 +31,7 @@ func destinationOf(key netstate.Key, server netip.Addr) netstate.DestinationKey 
 	return netstate.DestinationKey{Service: webOf(key), Addr: server, Port: 80}
 }
 
-// desired is a plan of port 80 with real servers of weight 1.
+// desired returns a plan for port 80 with real servers of weight 1.
 func desired(key netstate.Key, servers ...netip.Addr) plan.Desired {
 	d := plan.Desired{Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{}}
 	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: key.Addr}] = netstate.Address{}
@@ -44,17 +44,16 @@ func desired(key netstate.Key, servers ...netip.Addr) plan.Desired {
 	return d
 }
 
-// scheduledBy returns a plan of port 80 by a scheduler.
+// scheduledBy returns a plan for port 80 with the given scheduler.
 func scheduledBy(scheduler string, key netstate.Key, servers ...netip.Addr) plan.Desired {
 	d := desired(key, servers...)
 	d.State.Services[webOf(key)] = netstate.Service{Scheduler: scheduler}
 	return d
 }
 
-// sorry is the sorry server of checked plans.
 var sorry = netip.MustParseAddr("192.168.11.250")
 
-// checked is a plan whose real servers have a check and weight 100.
+// checked returns a plan whose real servers have one check and weight 100.
 func checked(policy plan.Policy, servers ...netip.Addr) plan.Desired {
 	d := desired(vip1, servers...)
 	d.Policies = map[netstate.ServiceKey]*plan.Policy{webOf(vip1): &policy}
@@ -66,7 +65,7 @@ func checked(policy plan.Policy, servers ...netip.Addr) plan.Desired {
 	return d
 }
 
-// marks makes every service of a plan a marked one.
+// marks returns the plan with all services marked.
 func marks(d plan.Desired) plan.Desired {
 	marked := plan.Desired{Key: d.Key, State: netstate.New()}
 	marked.State.Addresses = d.State.Addresses
@@ -92,7 +91,7 @@ func altOf(key netstate.Key) netstate.ServiceKey {
 	return netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 8080}
 }
 
-// withAlt adds port 8080 to a plan, which no Fake can schedule.
+// withAlt adds port 8080 with a scheduler that the fake kernel lacks.
 func withAlt(d plan.Desired, server netip.Addr) plan.Desired {
 	d.State.Services[altOf(d.Key)] = netstate.Service{Scheduler: "twos"}
 	d.State.Guard[netstate.GuardKey{VIP: d.Key.Addr, Protocol: netstate.TCP, Port: 8080}] = netstate.Present{}
@@ -100,7 +99,7 @@ func withAlt(d plan.Desired, server netip.Addr) plan.Desired {
 	return d
 }
 
-func pass(d time.Duration) {
+func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }

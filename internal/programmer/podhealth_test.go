@@ -49,24 +49,20 @@ type podDirector struct {
 	memory  plan.Memory
 }
 
-// sync programs the plan by the reports of the active director, and returns its own reports.
+// sync programs the plan using the active director's reports, and returns its own.
 func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []gossip.HealthReport {
-	w := &Worker{
-		verdicts: func(probe health.Probe) health.Status { return p.results[probe.Target.Addr] },
-		heard: func(d plan.Desired) PeerVerdicts {
-			return PeerVerdicts{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) {
-				if len(reports) == 0 {
-					return gossip.HealthReport{}, false
-				}
-				return reports[0], true
-			})}
-		},
-	}
-	p.table, p.memory, _ = plan.Evaluate(w.agreed(d), netstate.Observation{State: p.table}, w.verdicts, p.memory, time.Unix(1000, 0))
-	return withPodHealth(HealthReportsIn(d, p.table), d, p.table, p.memory)
+	own := func(probe health.Probe) health.Status { return p.results[probe.Target.Addr] }
+	peer := PeerVerdicts{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) {
+		if len(reports) == 0 {
+			return gossip.HealthReport{}, false
+		}
+		return reports[0], true
+	})}
+	p.table, p.memory, _ = plan.Evaluate(peer.override(d, own), netstate.Observation{State: p.table}, own, p.memory, time.Unix(1000, 0))
+	return healthReports(d, p.table, p.memory)
 }
 
-func TestAStandbyHasTheActiveDirectorsTableForPodsReachedByNode(t *testing.T) {
+func TestStandbyMatchesActiveTableForDeliveredPods(t *testing.T) {
 	result := rapid.SampledFrom([]health.Status{health.Unknown, health.Up, health.Down})
 	rapid.Check(t, func(t *rapid.T) {
 		d := podsOnNodes(rapid.SliceOfN(rapid.SliceOfN(rapid.Uint32Range(0, 3), 1, 4), 1, 4).Draw(t, "weights")...)
@@ -74,7 +70,7 @@ func TestAStandbyHasTheActiveDirectorsTableForPodsReachedByNode(t *testing.T) {
 		for range rapid.IntRange(1, 4).Draw(t, "rounds") {
 			for _, p := range []*podDirector{&active, &standby} {
 				p.results = map[netip.Addr]health.Status{}
-				for _, pod := range podRosters(d)[webOf(vip1)] {
+				for _, pod := range listsOf(d, d.Delivered)[webOf(vip1)] {
 					p.results[pod.Addr] = result.Draw(t, "result")
 				}
 			}
@@ -86,10 +82,10 @@ func TestAStandbyHasTheActiveDirectorsTableForPodsReachedByNode(t *testing.T) {
 	})
 }
 
-func TestAStandbyFollowsWholeNodesWithoutUsablePodHealth(t *testing.T) {
+func TestStandbyFollowsNodesWithoutUsablePodHealth(t *testing.T) {
 	for name, change := range map[string]func(*gossip.HealthReport){
-		"the active director is of an earlier version": func(v *gossip.HealthReport) { v.Pods, v.PodsDown = 0, "" },
-		"the active director has other pods":           func(v *gossip.HealthReport) { v.Pods++ },
+		"the active director is an earlier version": func(v *gossip.HealthReport) { v.Pods, v.PodsDown = 0, "" },
+		"the active director has other pods":        func(v *gossip.HealthReport) { v.Pods++ },
 	} {
 		d := podsOnNodes([]uint32{1, 1}, []uint32{1, 1}, []uint32{1, 1})
 		results := func(all ...health.Status) map[netip.Addr]health.Status {
@@ -111,12 +107,12 @@ func TestAStandbyFollowsWholeNodesWithoutUsablePodHealth(t *testing.T) {
 	}
 }
 
-func TestTheWorkerReportsWhichPodsAreDown(t *testing.T) {
+func TestWorkerReportsWhichPodsAreDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		b.judge(podAddr(0, 0), health.Down)
-		b.judge(podAddr(0, 1), health.Up)
+		b.setHealth(podAddr(0, 0), health.Down)
+		b.setHealth(podAddr(0, 1), health.Up)
 		b.Program(podsOnNodes([]uint32{1, 1}))
 		synctest.Wait()
 		if got := b.HealthReports(); len(got) != 1 || got[0].Down != "" || got[0].PodsDown != "\x01" {

@@ -16,14 +16,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// verdict changes what is known of a server, and tells the worker.
-func (b *bench) verdict(server netip.Addr, verdict health.Status) {
-	b.judge(server, verdict)
+// changeHealth sets a server's health and waits for the reconcile.
+func (b *harness) changeHealth(server netip.Addr, status health.Status) {
+	b.setHealth(server, status)
 	b.Enqueue(vip1)
 	synctest.Wait()
 }
 
-func (b *bench) weights() map[netip.Addr]uint32 {
+func (b *harness) weights() map[netip.Addr]uint32 {
 	weights := map[netip.Addr]uint32{}
 	for key, destination := range b.fake.State().Destinations {
 		weights[key.Addr] = destination.Weight
@@ -31,15 +31,15 @@ func (b *bench) weights() map[netip.Addr]uint32 {
 	return weights
 }
 
-func (b *bench) wantWeights(t *testing.T, want map[netip.Addr]uint32) {
+func (b *harness) wantWeights(t *testing.T, want map[netip.Addr]uint32) {
 	t.Helper()
 	if diff := cmp.Diff(want, b.weights(), addr); diff != "" {
 		t.Errorf("weights (-want +got):\n%s", diff)
 	}
 }
 
-// since returns the operations after the first so many, shortened.
-func (b *bench) since(first int) []string {
+// since returns the operations from the given index on, abbreviated.
+func (b *harness) since(first int) []string {
 	var ops []string
 	for _, op := range b.fake.Applied()[first:] {
 		ops = append(ops, strings.ReplaceAll(op.String(), " destination TCP 192.168.11.200:80 192.168.11", ""))
@@ -47,11 +47,11 @@ func (b *bench) since(first int) []string {
 	return ops
 }
 
-func TestASorryServerStepsInAndLeavesAgain(t *testing.T) {
+func TestSorryServerIsAddedAndDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
-		b.judge(rs1, health.Up)
-		b.judge(rs2, health.Up)
+		b := newHarness(t, kerneltest.NewFake())
+		b.setHealth(rs1, health.Up)
+		b.setHealth(rs2, health.Up)
 		b.run(t)
 		b.Program(checked(plan.Policy{Quorum: 150, Scale: 1, DrainTimeout: 10 * time.Second, Sorry: sorry}, rs1, rs2))
 		synctest.Wait()
@@ -60,25 +60,25 @@ func TestASorryServerStepsInAndLeavesAgain(t *testing.T) {
 			t.Errorf("quorums lost: %v", outcome.QuorumLost)
 		}
 
-		b.tales()
+		b.takeNotifications()
 		before := len(b.fake.Applied())
-		b.verdict(rs2, health.Down)
+		b.changeHealth(rs2, health.Down)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 0, sorry: 1})
 		if want := []string{"add.250:80", "set.135:80", "del.138:80"}; !slices.Equal(b.since(before), want) {
 			t.Errorf("operations %q, want %q", b.since(before), want)
 		}
-		if outcome, _ := b.Outcome(vip1); len(outcome.QuorumLost) != 1 || b.QuorumsLost() != 1 || len(b.tales()) == 0 {
+		if outcome, _ := b.Outcome(vip1); len(outcome.QuorumLost) != 1 || b.QuorumsLost() != 1 || len(b.takeNotifications()) == 0 {
 			t.Errorf("quorums lost: %v", outcome.QuorumLost)
 		}
 
 		b.fake.SetConnections(netstate.DestinationKey{Service: webOf(vip1), Addr: sorry, Port: 80}, netstate.Connections{Active: 1})
 		before = len(b.fake.Applied())
-		b.verdict(rs2, health.Up)
+		b.changeHealth(rs2, health.Up)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 100, sorry: 0})
 		if want := []string{"set.135:80", "add.138:80", "set.250:80"}; !slices.Equal(b.since(before), want) {
 			t.Errorf("operations %q, want %q", b.since(before), want)
 		}
-		pass(11 * time.Second)
+		advance(11 * time.Second)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 100})
 		if outcome, _ := b.Outcome(vip1); len(outcome.QuorumLost) > 0 || len(outcome.Draining) > 0 {
 			t.Errorf("outcome %+v", outcome)
@@ -86,53 +86,53 @@ func TestASorryServerStepsInAndLeavesAgain(t *testing.T) {
 	})
 }
 
-func TestASlowStartGoesOnByItselfAndOverARestart(t *testing.T) {
+func TestSlowStartContinuesAcrossARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
-		b.judge(rs1, health.Up)
+		b := newHarness(t, kerneltest.NewFake())
+		b.setHealth(rs1, health.Up)
 		b.run(t)
 		slow := checked(plan.Policy{Quorum: 1, Scale: 100, SlowStart: 36 * time.Second}, rs1)
 		b.Program(slow)
 		synctest.Wait()
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 10})
-		if outcome, _ := b.Outcome(vip1); len(outcome.Rising) != 1 {
-			t.Errorf("rising: %v", outcome.Rising)
+		if outcome, _ := b.Outcome(vip1); len(outcome.Ramping) != 1 {
+			t.Errorf("ramping: %v", outcome.Ramping)
 		}
-		pass(18 * time.Second)
+		advance(18 * time.Second)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 55})
 
-		b.Forget() // The first process is at its end.
-		again := newBench(t, b.fake)
+		b.Forget() // The first process exits.
+		again := newHarness(t, b.fake)
 		again.Adopt([]netstate.Key{vip1})
 		again.run(t)
 		again.Program(slow)
 		synctest.Wait()
-		again.wantWeights(t, map[netip.Addr]uint32{rs1: 55}) // Nobody knows of it yet.
-		again.verdict(rs1, health.Up)
+		again.wantWeights(t, map[netip.Addr]uint32{rs1: 55}) // No check result yet.
+		again.changeHealth(rs1, health.Up)
 		again.wantWeights(t, map[netip.Addr]uint32{rs1: 55})
-		pass(17 * time.Second)
+		advance(17 * time.Second)
 		again.wantWeights(t, map[netip.Addr]uint32{rs1: 95})
-		pass(time.Second)
+		advance(time.Second)
 		again.wantWeights(t, map[netip.Addr]uint32{rs1: 100})
-		if outcome, _ := again.Outcome(vip1); len(outcome.Rising) > 0 || !outcome.Programmed {
+		if outcome, _ := again.Outcome(vip1); len(outcome.Ramping) > 0 || !outcome.Programmed {
 			t.Errorf("outcome %+v", outcome)
 		}
 	})
 }
 
-func TestPlansThatDifferInPoliciesOrReadinessAlone(t *testing.T) {
+func TestPolicyOrReadinessChangeIsANewRevision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
-		b.judge(rs1, health.Up)
-		b.judge(rs2, health.Down)
+		b := newHarness(t, kerneltest.NewFake())
+		b.setHealth(rs1, health.Up)
+		b.setHealth(rs2, health.Down)
 		b.Program(checked(plan.Policy{Quorum: 1}, rs1, rs2))
 		b.run(t)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100})
 
-		beforeItsPass := func(desired plan.Desired) Outcome {
-			looked := make(chan struct{})
-			defer close(looked)
-			b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { <-looked; return kerneltest.None })
+		beforeReconcile := func(desired plan.Desired) Outcome {
+			release := make(chan struct{})
+			defer close(release)
+			b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { <-release; return kerneltest.None })
 			b.Program(desired)
 			synctest.Wait()
 			outcome, _ := b.Outcome(vip1)
@@ -140,16 +140,16 @@ func TestPlansThatDifferInPoliciesOrReadinessAlone(t *testing.T) {
 		}
 
 		quiesce := checked(plan.Policy{Quorum: 1, Quiesce: true}, rs1, rs2)
-		if beforeItsPass(quiesce).Programmed {
-			t.Error("another policy counts as programmed before its pass")
+		if beforeReconcile(quiesce).Programmed {
+			t.Error("a changed policy counts as programmed before its reconcile")
 		}
 		synctest.Wait()
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 0})
 
 		unready := checked(plan.Policy{Quorum: 1, Quiesce: true}, rs1, rs2)
 		unready.Unready = map[netstate.DestinationKey]string{destinationOf(vip1, rs1): "its pod is not Ready"}
-		if beforeItsPass(unready).Programmed {
-			t.Error("another readiness counts as programmed before its pass")
+		if beforeReconcile(unready).Programmed {
+			t.Error("changed readiness counts as programmed before its reconcile")
 		}
 		synctest.Wait()
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 0, rs2: 0})

@@ -16,7 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// maxPorts is the most ports that a VirtualServer may have.
+// maxPorts is the API's limit for one VirtualServer.
 const maxPorts = 1024
 
 // manyPorts returns a plan with marked services on all ports up to maxPorts, and the last hop
@@ -42,15 +42,15 @@ func manyPorts(refused []netstate.Clients, pod netip.Addr) (plan.Desired, netsta
 	return d, hop
 }
 
-func TestAVIPHasAsManyPortsAsTheAPIAllows(t *testing.T) {
+func TestVIPWithTheMaximumNumberOfPorts(t *testing.T) {
 	const outsider = "192.168.11.11"
-	segment := netlab.NewSegment(t)
-	client, director, node := segment.Host(clientAddr+"/24", outsider+"/24"), segment.Host(directorAddr+"/24"), segment.Host(serverAddr+"/24")
+	network := netlab.NewSegment(t)
+	client, director, node := network.Host(clientAddr+"/24", outsider+"/24"), network.Host(directorAddr+"/24"), network.Host(serverAddr+"/24")
 	client.Neighbor("eth0", vip1.Addr.String(), director.MAC("eth0"))
-	// The pod is in its node's network.
+	// The pod uses the host network.
 	node.ServeTCP(":8080", "pod")
-	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: patience}
-	w, kernel := works(t, director, desired(vip1))
+	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: kernelTimeout}
+	w, kernel := startWorker(t, director, desired(vip1))
 	if err := kernel.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestAVIPHasAsManyPortsAsTheAPIAllows(t *testing.T) {
 		w.Program(planned)
 		outcome, _ := w.Outcome(vip1)
 		for ; !outcome.Programmed && outcome.Err == nil; outcome, _ = w.Outcome(vip1) {
-			if time.Since(began) > 2*patience {
+			if time.Since(began) > 2*kernelTimeout {
 				t.Fatal("the director does not finish")
 			}
 			time.Sleep(50 * time.Millisecond)

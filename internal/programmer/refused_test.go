@@ -21,9 +21,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// wantRefused checks that the kernel refuses one service, for want of a scheduler,
-// and that the VIP is announced all the same.
-func wantRefused(t *testing.T, b *bench, service netstate.ServiceKey) {
+// wantRefused checks that exactly this service fails for a missing scheduler, and that the VIP is
+// still announceable.
+func wantRefused(t *testing.T, b *harness, service netstate.ServiceKey) {
 	t.Helper()
 	outcome, _ := b.Outcome(service.Key)
 	var missing kernel.SchedulerUnavailable
@@ -35,9 +35,9 @@ func wantRefused(t *testing.T, b *bench, service netstate.ServiceKey) {
 	}
 }
 
-func TestAServiceThatIsRefusedKeepsNoOtherOfItsVIPFromBeingServed(t *testing.T) {
+func TestRefusedServiceDoesNotAffectOthersOnItsVIP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		// The node has just booted.
 		b.Program(withAlt(desired(vip1, rs1, rs2), rs1))
@@ -45,17 +45,17 @@ func TestAServiceThatIsRefusedKeepsNoOtherOfItsVIPFromBeingServed(t *testing.T) 
 		expect(t, b.fake, desired(vip1, rs1, rs2).State)
 		wantRefused(t, b, altOf(vip1))
 
-		// Long after, when it is seldom tried again, a server leaves.
+		// Remove a server after the retries have backed off.
 		time.Sleep(time.Minute)
 		leaving := destinationOf(vip1, rs2)
 		b.fake.SetConnections(leaving, netstate.Connections{Active: 1})
 		b.Program(withAlt(desired(vip1, rs1), rs1))
 		synctest.Wait()
 		if got := b.fake.State().Destinations[leaving]; got.Method != netstate.DR || got.Weight != 0 {
-			t.Errorf("what leaves is %+v", got)
+			t.Errorf("the draining destination is %+v", got)
 		}
 		b.fake.SetConnections(leaving, netstate.Connections{})
-		time.Sleep(drainLook)
+		time.Sleep(drainInterval)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State)
 		wantRefused(t, b, altOf(vip1))
@@ -70,14 +70,14 @@ func TestAServiceThatIsRefusedKeepsNoOtherOfItsVIPFromBeingServed(t *testing.T) 
 	})
 }
 
-func TestAServiceWhoseChangeIsRefusedHasTheServersThatItShould(t *testing.T) {
+func TestDestinationsAreUpdatedIfAServiceChangeIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, leftovers(t, desired(vip1, rs1).State))
+		b := newHarness(t, leftovers(t, desired(vip1, rs1).State))
 		b.run(t)
 		changed := desired(vip1, rs1, rs2)
 		changed.State.Services[webOf(vip1)] = netstate.Service{Scheduler: "twos"}
 		changed.Checks[destinationOf(vip1, rs1)] = []plan.Check{{Probe: health.Probe{Target: health.Target{Addr: rs1}}}}
-		b.judge(rs1, health.Down)
+		b.setHealth(rs1, health.Down)
 		b.Program(changed)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs2).State)
@@ -85,11 +85,10 @@ func TestAServiceWhoseChangeIsRefusedHasTheServersThatItShould(t *testing.T) {
 	})
 }
 
-// TestWhatIsRefusedIsTriedLessAndLess has a service that cannot become marked, so
-// that what it was before drains for ever.
-func TestWhatIsRefusedIsTriedLessAndLess(t *testing.T) {
+// The service cannot become marked, so its unmarked counterpart drains forever.
+func TestRetriesOfARefusedServiceBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, leftovers(t, desired(vip1, rs1).State))
+		b := newHarness(t, leftovers(t, desired(vip1, rs1).State))
 		b.fake.SetConnections(destinationOf(vip1, rs1), netstate.Connections{Active: 1})
 		b.DirectorsKnown(true)
 		tries := 0
@@ -105,15 +104,15 @@ func TestWhatIsRefusedIsTriedLessAndLess(t *testing.T) {
 		const long = 10 * time.Minute
 		time.Sleep(long)
 		synctest.Wait()
-		if most := int(long/(10*time.Second)) + int(long/AuditInterval) + 10; tries < 10 || tries > most {
-			t.Errorf("tried %d times in %s, want %d at most", tries, long, most)
+		if limit := int(long/(10*time.Second)) + int(long/AuditInterval) + 10; tries < 10 || tries > limit {
+			t.Errorf("tried %d times in %s, want %d at most", tries, long, limit)
 		}
 		expect(t, b.fake, desired(vip1, rs1).State)
 	})
 }
 
-func TestAKernelThatDoesNotAnswerIsAskedOnceInAPass(t *testing.T) {
-	b := newBench(t, kerneltest.NewFake())
+func TestLostReplyStopsTheReconcile(t *testing.T) {
+	b := newHarness(t, kerneltest.NewFake())
 	defer b.queue.ShutDown()
 	b.faulty.Err = kernel.ErrLostReply
 	b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
@@ -123,17 +122,17 @@ func TestAKernelThatDoesNotAnswerIsAskedOnceInAPass(t *testing.T) {
 		return kerneltest.None
 	})
 	b.Program(withAlt(desired(vip1, rs1), rs1))
-	b.pass(t.Context(), vip1)
+	b.runBatch(t.Context(), vip1)
 	calls := b.faulty.Calls()
 	if last, is := calls[len(calls)-1].Op.(netstate.ServiceChange); !is || last.Entry != webOf(vip1) {
-		t.Errorf("after the first service it was asked for %v", calls[len(calls)-1].Op)
+		t.Errorf("operation after the first service: %v", calls[len(calls)-1].Op)
 	}
 	if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, kernel.ErrLostReply) || len(outcome.Refused) > 0 {
 		t.Errorf("outcome = %+v", outcome)
 	}
 }
 
-// isOf says whether an operation is one on a service, marked or not.
+// isOf reports whether an operation affects the service, marked or not.
 func isOf(op netstate.Op, service netstate.ServiceKey) bool {
 	switch change := op.(type) {
 	case netstate.ServiceChange:
@@ -147,9 +146,9 @@ func isOf(op netstate.Op, service netstate.ServiceKey) bool {
 	}
 }
 
-// servedBy returns what a kernel has of all services but one after it was given the
-// plans, the last of them while it refuses that one.
-func servedBy(plans []netstate.State, but netstate.ServiceKey, refuses kerneltest.Fault) netstate.State {
+// otherServices applies the plans, injecting the fault for one service during the last, and returns
+// the state of all other services.
+func otherServices(plans []netstate.State, but netstate.ServiceKey, refuses kerneltest.Fault) netstate.State {
 	fake := kerneltest.NewFake()
 	faulty := kerneltest.NewFaulty(fake, errBroken)
 	if err := faulty.Prepare(context.Background(), kerneltest.ContractNode); err != nil {
@@ -169,7 +168,7 @@ func servedBy(plans []netstate.State, but netstate.ServiceKey, refuses kerneltes
 			})
 		}
 		w.Program(plan.Desired{Key: but.Key, State: state})
-		w.pass(context.Background(), but.Key)
+		w.runBatch(context.Background(), but.Key)
 	}
 	state := fake.State()
 	maps.DeleteFunc(state.Services, func(k netstate.ServiceKey, _ netstate.Service) bool { return k.Unmarked() == but })
@@ -177,7 +176,7 @@ func servedBy(plans []netstate.State, but netstate.ServiceKey, refuses kerneltes
 	return state
 }
 
-func TestWhateverServiceIsRefusedTheOthersAreAsIfItWereNot(t *testing.T) {
+func TestRefusedServiceNeverAffectsOthers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		key := netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}
 		refused := netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: uint16(rapid.IntRange(1, 2).Draw(t, "port"))}
@@ -187,7 +186,7 @@ func TestWhateverServiceIsRefusedTheOthersAreAsIfItWereNot(t *testing.T) {
 		if (withheld{refused: errBroken}).anyProxied(plans[0]) && unenforced(plans[1], plans[0], nil, errBroken)[refused] != nil {
 			return
 		}
-		want, got := servedBy(plans, refused, kerneltest.None), servedBy(plans, refused, kerneltest.Fail)
+		want, got := otherServices(plans, refused, kerneltest.None), otherServices(plans, refused, kerneltest.Fail)
 		if diff := cmp.Diff(want.Services, got.Services, addr); diff != "" {
 			t.Errorf("services (-want +got):\n%s", diff)
 		}

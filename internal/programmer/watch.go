@@ -2,75 +2,75 @@ package programmer
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// watchInterval is how often the kernel is asked for one of the services. Clients repeat
-// their packets meanwhile, so that they do not notice a table that was flushed: kube-proxy
-// does that at each start in nftables mode, and with --cleanup in any.
+// watchInterval is how often one service is looked up to detect a flush of IPVS. It is short enough
+// for client retransmissions to hide the gap. kube-proxy flushes IPVS at each start in nftables
+// mode, and with --cleanup in any mode.
 const watchInterval = 200 * time.Millisecond
 
-// watch has all keys worked on as soon as services are gone that nobody here deleted.
-func (w *Worker) watch(ctx context.Context) {
+// watchForFlush reconciles all keys as soon as another program has deleted a service.
+func (w *Worker) watchForFlush(ctx context.Context) {
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
+	var cursor serviceCursor
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			w.look(ctx)
+			w.probeService(ctx, &cursor)
 		}
 	}
 }
 
-func (w *Worker) look(ctx context.Context) {
-	// A pass that is under way sees for itself, and deletes on purpose.
-	if !w.passing.TryLock() {
+func (w *Worker) probeService(ctx context.Context, cursor *serviceCursor) {
+	// A running batch may be deleting services on purpose.
+	if !w.busy.TryLock() {
 		return
 	}
-	service, any := w.nextService()
-	intact, err := true, error(nil)
-	if any {
-		intact, err = w.kernel.Intact(ctx, service)
-	}
-	w.passing.Unlock()
-	if err != nil {
-		return
-	}
+	defer w.busy.Unlock()
 	w.mu.Lock()
-	w.lastPass = time.Now()
+	blocked := w.settings.blocked != nil
 	w.mu.Unlock()
-	if !intact {
-		w.log.Warn("Somebody deleted IPVS services; putting them back", "missed", service.String())
-		w.Audit()
-	}
-}
-
-// nextService returns a service that the kernel held after the last pass, each in turn;
-// false if there is none, or nothing may be changed.
-func (w *Worker) nextService() (netstate.ServiceKey, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.blocked != nil {
-		return netstate.ServiceKey{}, false
-	}
-	for range 2 {
-		for len(w.watched) > 0 {
-			service := w.watched[len(w.watched)-1]
-			w.watched = w.watched[:len(w.watched)-1]
-			if e := w.entries[service.Key]; e != nil {
-				if _, held := e.outcome.State.Services[service]; held {
-					return service, true
-				}
+	if !blocked {
+		if service, ok := cursor.next(w.Store); ok {
+			intact, err := w.kernel.Intact(ctx, service)
+			if err != nil {
+				return
+			}
+			if !intact {
+				w.log.Warn("Another program deleted IPVS services; restoring them", "missed", service.String())
+				w.Audit()
 			}
 		}
-		for _, e := range w.entries {
-			for service := range e.outcome.State.Services {
-				w.watched = append(w.watched, service)
+	}
+	w.mu.Lock()
+	w.heartbeat = time.Now()
+	w.mu.Unlock()
+}
+
+// serviceCursor cycles through the services that are known to be in the kernel.
+type serviceCursor []netstate.ServiceKey
+
+// next returns false if there are none.
+func (c *serviceCursor) next(store *Store) (netstate.ServiceKey, bool) {
+	for range 2 {
+		for len(*c) > 0 {
+			service := (*c)[0]
+			*c = (*c)[1:]
+			outcome, _ := store.Outcome(service.Key)
+			if _, present := outcome.State.Services[service]; present {
+				return service, true
 			}
+		}
+		for _, state := range store.observed() {
+			*c = slices.AppendSeq(*c, maps.Keys(state.Services))
 		}
 	}
 	return netstate.ServiceKey{}, false

@@ -1,229 +1,111 @@
-// Package programmer brings one kernel to what is planned: it compares each VIP's plan
-// with what the kernel holds, changes what differs, and repairs what others change.
+// Package programmer makes a director's kernel match the plans of its VIPs, and repairs changes
+// that other programs make. It never reads the API server, so it keeps working without it.
+//
+// Start with Worker, which owns the work queue. It keeps each VIP's plan and last Outcome in a
+// Store, and passes batches of VIPs to a reconciler, which observes, compares and changes the
+// kernel. audit.go and watch.go detect drift, and failclosed.go enforces sourceRanges after errors.
 package programmer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
 
-	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // Kernel is the network namespace that a director programs.
 type Kernel interface {
-	// Keys lists the VIPs that the operator owns there.
+	// Keys lists the VIPs that the operator owns.
 	Keys(context.Context) ([]netstate.Key, error)
-	// ObserveAll reads what is owned of each key, or says why it cannot.
+	// ObserveAll returns the state or an error for each key.
 	ObserveAll(context.Context, []netstate.Key) ([]netstate.Observation, []error)
-	// ApplyAll performs operations in their order and returns the error of each. One that
-	// is already done is no error, and one that fails keeps no other from being tried,
-	// unless the kernel does not answer.
+	// ApplyAll performs idempotent operations in order and returns the error of each. It continues
+	// after an error, unless the kernel stops responding.
 	ApplyAll(context.Context, []netstate.Op) []error
-	// Intact says whether a service is still there, at a cost that does not depend on how
-	// many there are. It may also say false because others are missing.
+	// Intact reports in constant time whether a service exists. It may also return false if other
+	// services are missing.
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
-	// Digests returns a number for each key that the operator owns, which is another one
-	// when somebody has changed anything of the key but thresholds, scheduler flags and
-	// connections.
+	// Digests returns a hash of each key's state, without thresholds, scheduler flags and connections.
 	Digests(context.Context) (map[netstate.Key]uint64, error)
-	// DigestOf returns the number that Digests has for a key of which the kernel holds just this;
-	// false if that cannot be told.
+	// DigestOf returns the hash that Digests would return for a state, or false if it is unpredictable.
 	DigestOf(netstate.Key, netstate.State) (uint64, bool)
 }
 
-// ErrUnconfirmed says that what is wanted of a key is known from a checkpoint
-// only, so that no service is made of it.
-var ErrUnconfirmed = errors.New("the API server has not confirmed the plan yet")
+// maxBatch limits the keys in one batch. The kernel applies many changes in about the time of one,
+// but new work has to wait for the running batch.
+const maxBatch = 500
 
-// Outcome is how the last pass over a key ended.
-type Outcome struct {
-	// Programmed says that the kernel holds what is wanted of the key.
-	Programmed bool
-	// Err is why not; nil while the plan waits for its pass too.
-	Err error
-	// Refused says why of each service that is not as wanted, by its unmarked key. If
-	// there is any, nothing else failed; if there is none, Err is of the whole key.
-	Refused map[netstate.ServiceKey]error
-	// serves says that the kernel has a service of the key that is of use.
-	serves bool
-	// State is what the kernel held after the pass.
-	State netstate.State
-	// Draining are the destinations that are leaving, with when that began.
-	Draining map[netstate.DestinationKey]time.Time
-	// Rising are those that are up and do not have their full weight yet, with when
-	// they came up.
-	Rising map[netstate.DestinationKey]time.Time
-	// QuorumLost are the services for which too few real servers are up.
-	QuorumLost map[netstate.ServiceKey]struct{}
-	// Overruled are those whose real servers go on although all fail their checks.
-	Overruled map[netstate.ServiceKey]struct{}
-}
-
-// phase is where a key stands in its life on this director.
-type phase int
-
-const (
-	// adopted keys were found in the kernel; nothing is changed until a plan
-	// says what they should be.
-	adopted phase = iota
-	// served keys are kept as their plan says.
-	served
-	// leaving keys are announced no more; neighbours may still send, so
-	// services and address stay for a while.
-	leaving
-	// gone keys are removed from the kernel.
-	gone
-)
-
-// entry is what the worker knows of a key.
-type entry struct {
-	phase   phase
-	desired plan.Desired
-	// serial is the number of desired among all plans.
-	serial uint64
-	// confirmed says that desired came from the API and not from a checkpoint.
-	confirmed bool
-	// memory is what the last pass has to tell the next one.
-	memory  plan.Memory
-	outcome Outcome
-	// verdicts are what the outcome says of servers to other directors.
-	verdicts []gossip.HealthReport
-	// ready says that the key was in the kernel at least once as it should be, or all
-	// but services of it that the kernel refuses.
-	ready bool
-	// revision changes with what is wanted, so that a pass that began before does
-	// not speak for it.
-	revision int
-	// left is when the key began to leave.
-	left time.Time
-	// refusals are the passes that failed since the last one that did not.
-	refusals refusals
-	// tell says that the next pass is to be told of even if it changes nothing.
-	tell bool
-	// digest is what the kernel held at the last audit, if audited: no pass has changed it since.
-	digest  uint64
-	audited bool
-	// tallied is what the tally has of the entry.
-	tallied summary
-}
-
-// await begins a new revision: until its pass nothing is known of it.
-func (e *entry) await() {
-	e.revision++
-	e.outcome = e.outcome.undone(nil)
-}
-
-// undone returns the outcome with what the kernel holds alone: nothing was done for
-// the plan. Err is why, nil if it is still to come.
-func (o Outcome) undone(err error) Outcome {
-	o.Programmed, o.Err, o.Refused, o.serves = false, err, nil, false
-	return o
-}
-
-// Worker brings the kernel to what is planned, one key at a time. It never
-// reads the API, so it goes on without it.
+// Worker reconciles VIPs with the kernel. Its methods are safe for concurrent use. The embedded
+// Store answers queries about plans and outcomes.
 type Worker struct {
-	kernel   Kernel
-	verdicts func(health.Probe) health.Status
-	said     func(health.Probe) health.Answer
-	changed  func(netstate.Key)
-	log      *slog.Logger
-	metrics  *Metrics
-	queue    workqueue.TypedRateLimitingInterface[netstate.Key]
+	*Store
+	kernel     Kernel
+	reconciler *reconciler
+	drift      driftTracker
+	changed    func(netstate.Key)
+	log        *slog.Logger
+	queue      workqueue.TypedRateLimitingInterface[netstate.Key]
+	batchDone  wakeup.Signal
 
-	// passing is held while a pass works. It is taken before mu.
-	passing sync.Mutex
-	// passed has a value when a pass has ended since somebody last looked.
-	passed chan struct{}
+	// busy is held while a batch runs. The lock order is busy, mu, then the lock of a part.
+	busy sync.Mutex
 
-	mu      sync.Mutex
-	entries map[netstate.Key]*entry
-	tally   tally
-	// serial is the number of the last plan.
-	serial uint64
-	// watched are the services that the kernel is still to be asked for in this round.
-	watched []netstate.ServiceKey
-	// unread are the keys that audits are still to read whole in this round.
-	unread []netstate.Key
-	// working are the keys of the pass that is under way, meanwhile those that were worked
-	// on since an audit began to read; nil while none does.
-	working   []netstate.Key
-	meanwhile map[netstate.Key]struct{}
-	answers   Answers
-	// heard is what Agree was given.
-	heard func(plan.Desired) PeerVerdicts
-	// blocked is why nothing may be changed in the kernel, but for taking VIPs off the
-	// interface that it answers on; nil if it may.
-	blocked  error
-	lastPass time.Time
-	// limits is nil until the node has been examined.
-	limits *limits
-	// directorsKnown says that marked services may be added.
-	directorsKnown bool
+	mu       sync.Mutex
+	settings settings
+	// batch holds the keys of the running batch.
+	batch []netstate.Key
+	// heartbeat is when a reconcile last finished or the kernel last answered the flush probe.
+	heartbeat time.Time
 }
 
-const (
-	// drainLook is how often connections that have to end are counted.
-	drainLook = time.Second
-	// LingerTime is how long the kernel serves a VIP that is announced no more:
-	// neighbours keep sending for up to about 40 s.
-	LingerTime = 60 * time.Second
-)
-
-// New returns a worker that programs kernel. Verdicts tells what is
-// known of a target; changed is called, without locks held, after each pass
-// that changed an outcome, and must not block.
-func New(kernel Kernel, verdicts func(health.Probe) health.Status, changed func(netstate.Key), metrics *Metrics, log *slog.Logger) *Worker {
+// New returns a Worker that programs kernel. statusOf looks up a health check. changed is called
+// without locks after each reconcile that changed an outcome, and must not block.
+func New(kernel Kernel, statusOf func(health.Probe) health.Status, changed func(netstate.Key), metrics *Metrics, log *slog.Logger) *Worker {
 	return &Worker{
-		kernel:   kernel,
-		verdicts: verdicts,
-		changed:  changed,
-		log:      log,
-		metrics:  metrics,
+		Store:      &Store{entries: map[netstate.Key]*entry{}},
+		kernel:     kernel,
+		reconciler: &reconciler{kernel: kernel, statusOf: statusOf, metrics: metrics, log: log},
+		changed:    changed,
+		log:        log,
 		queue: workqueue.NewTypedRateLimitingQueue(
 			workqueue.NewTypedItemExponentialFailureRateLimiter[netstate.Key](100*time.Millisecond, 10*time.Second)),
-		entries:  map[netstate.Key]*entry{},
-		passed:   make(chan struct{}, 1),
-		lastPass: time.Now(),
+		batchDone: wakeup.NewSignal(),
+		heartbeat: time.Now(),
 	}
 }
 
-// Run works until ctx ends. It leaves the kernel as it is.
+// Run reconciles until ctx ends. It leaves the kernel's state in place.
 func (w *Worker) Run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, w.queue.ShutDown)
 	defer stop()
 	go w.audit(ctx)
-	go w.watch(ctx)
-	for {
-		keys, shutdown := w.waiting()
-		w.pass(ctx, keys...)
+	go w.watchForFlush(ctx)
+	for shutdown := false; !shutdown; {
+		var keys []netstate.Key
+		keys, shutdown = w.nextBatch()
+		w.runBatch(ctx, keys...)
 		for _, key := range keys {
 			w.queue.Done(key)
 		}
-		select {
-		case w.passed <- struct{}{}:
-		default: // Nobody has looked.
-		}
-		if shutdown {
-			return
-		}
+		w.batchDone.Notify()
 	}
 }
 
-// waiting returns the keys that are to be worked on, once there is one.
-func (w *Worker) waiting() (keys []netstate.Key, shutdown bool) {
-	for len(keys) == 0 || len(keys) < together && w.queue.Len() > 0 {
+// nextBatch blocks until at least one key is queued.
+func (w *Worker) nextBatch() (keys []netstate.Key, shutdown bool) {
+	for len(keys) == 0 || len(keys) < maxBatch && w.queue.Len() > 0 {
 		key, shutdown := w.queue.Get()
 		if shutdown {
 			return keys, true
@@ -233,151 +115,213 @@ func (w *Worker) waiting() (keys []netstate.Key, shutdown bool) {
 	return keys, false
 }
 
-// Adopt takes note of keys that are in the kernel. Keys that are known already
-// stay as they are.
-func (w *Worker) Adopt(keys []netstate.Key) {
+func (w *Worker) runBatch(ctx context.Context, keys ...netstate.Key) {
+	w.busy.Lock()
+	defer w.busy.Unlock()
+	start := time.Now()
+	w.drift.setBatch(keys)
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, key := range keys {
-		if w.entries[key] == nil {
-			w.entries[key] = &entry{phase: adopted}
-			w.tally.update(key, w.entries[key])
-			w.queue.Add(key)
-		}
-	}
-}
-
-// Restore takes a plan from a checkpoint: weights follow health, but no
-// service is added or removed until the API confirms the plan. False says that
-// it has done so before.
-func (w *Worker) Restore(desired plan.Desired) bool {
-	return w.set(desired, false)
-}
-
-// Program takes the plan of a key from the API.
-func (w *Worker) Program(desired plan.Desired) {
-	w.set(desired, true)
-}
-
-func (w *Worker) set(desired plan.Desired, confirmed bool) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	e := w.entries[desired.Key]
-	if e == nil {
-		e = &entry{}
-		w.entries[desired.Key] = e
-	}
-	if e.confirmed && !confirmed {
-		return false
-	}
-	if e.phase != served || e.confirmed != confirmed || !sameWork(e.desired, desired) {
-		e.await()
-	}
-	w.serial++
-	e.phase, e.desired, e.serial, e.confirmed = served, desired, w.serial, confirmed
-	w.tally.update(desired.Key, e)
-	w.queue.Add(desired.Key)
-	return true
-}
-
-// sameWork says whether two plans ask the same of the kernel, if verdicts are
-// the same.
-func sameWork(a, b plan.Desired) bool {
-	unready := func(string, string) bool { return true } // whatever the reason is
-	policy := func(a, b *plan.Policy) bool { return *a == *b }
-	return maps.Equal(a.State.Guard, b.State.Guard) && maps.Equal(a.State.Addresses, b.State.Addresses) &&
-		maps.Equal(a.State.Services, b.State.Services) && maps.Equal(a.State.Destinations, b.State.Destinations) &&
-		maps.Equal(a.Delivered, b.Delivered) && maps.EqualFunc(a.Policies, b.Policies, policy) && maps.EqualFunc(a.Unready, b.Unready, unready)
-}
-
-// Leave stops serving a key: from now on it is not to be announced, and when
-// neighbours have had time to forget it, it is removed from the kernel.
-func (w *Worker) Leave(key netstate.Key) {
-	w.mu.Lock()
-	e := w.entries[key]
-	if e == nil || e.phase == leaving || e.phase == gone {
-		w.mu.Unlock()
-		return
-	}
-	e.await()
-	e.phase, e.left = leaving, time.Now()
-	w.tally.update(key, e)
+	w.batch = keys
+	jobs := w.startJobs(keys, w.settings)
 	w.mu.Unlock()
-	w.queue.Add(key)
-	w.changed(key)
+
+	w.reconciler.apply(ctx, jobs)
+	for _, j := range jobs {
+		w.reconciler.failClosed(ctx, j)
+		w.finish(ctx, j, start)
+	}
+
+	w.mu.Lock()
+	w.batch = nil
+	w.mu.Unlock()
+	w.drift.setBatch(nil)
 }
 
-// Answer makes the kernel answer for the VIPs of some groups on an interface, and
-// for those of others no more. Of groups that were never decided on what is in the
-// kernel stays.
-func (w *Worker) Answer(how Answers) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	before := w.answers
-	if w.answers = how.after(before); w.answers == before {
+// finish stores the outcome of a job and schedules the key's next reconcile.
+func (w *Worker) finish(ctx context.Context, j *job, start time.Time) {
+	outcome, next := j.result()
+	if j.blocked != nil {
+		if err := j.progress.Err(); err != nil && ctx.Err() == nil {
+			w.log.Error("Failed to remove a VIP from the announcement interface", "vip", j.key, "error", err)
+			w.queue.AddRateLimited(j.key)
+		}
+		w.record(j, outcome)
 		return
 	}
-	for _, key := range w.working { // Their pass goes by what was decided before.
+	w.reconciler.metrics.reconcile(time.Since(start), outcome.Err)
+	if ctx.Err() != nil {
+		return
+	}
+	w.record(j, outcome)
+	if outcome.Err != nil && !isWaiting(outcome.Err) {
+		w.log.Error("Failed to program a VIP", "vip", j.key, "error", outcome.Err)
+		w.queue.AddRateLimited(j.key)
+	} else {
+		w.queue.Forget(j.key)
+	}
+	if next > 0 {
+		w.queue.AddAfter(j.key, next) // The queue keeps the earlier of two delays.
+	}
+}
+
+func (w *Worker) record(j *job, outcome Outcome) {
+	reports := healthReports(j.desired, outcome.State, j.memory)
+	w.mu.Lock()
+	w.heartbeat = time.Now()
+	differs, notify := w.finishJob(j, outcome, reports, w.settings.blocked == nil)
+	if errors.Is(outcome.Err, ErrDirectorsUnknown) && w.reconciler.directorsKnown.Load() {
+		w.queue.Add(j.key) // They became known during the batch.
+	}
+	w.mu.Unlock()
+	if differs {
+		w.drift.invalidate(j.key)
+	}
+	if notify {
+		w.changed(j.key)
+	}
+}
+
+func (w *Worker) enqueue(keys ...netstate.Key) {
+	for _, key := range keys {
 		w.queue.Add(key)
 	}
-	for key, e := range w.entries {
-		if !w.answers.heldBy(key, e) {
-			w.queue.Add(key)
-		}
+}
+
+// Adopt registers keys that were found in the kernel. It ignores keys that are already registered.
+func (w *Worker) Adopt(keys []netstate.Key) { w.enqueue(w.adopt(keys)...) }
+
+// Restore applies a plan from a checkpoint: weights follow health, but no service is added or
+// removed until Program confirms the plan. It returns false if Program was called first.
+func (w *Worker) Restore(desired plan.Desired) bool {
+	accepted := w.setPlan(desired, false)
+	if accepted {
+		w.enqueue(desired.Key)
+	}
+	return accepted
+}
+
+// Program applies a plan that was computed from the API server's objects.
+func (w *Worker) Program(desired plan.Desired) {
+	w.setPlan(desired, true)
+	w.enqueue(desired.Key)
+}
+
+// Leave withdraws a VIP: it is no longer announceable, and is removed from the kernel after LingerTime.
+func (w *Worker) Leave(key netstate.Key) {
+	if w.withdraw(key) {
+		w.enqueue(key)
+		w.changed(key)
 	}
 }
 
-// Block keeps the worker from changing the kernel for the reason given, or,
-// with nil, lets it. What is adopted is still read, and where the kernel is to answer
-// for VIPs no more it is kept from it.
+// Enqueue reconciles a key after a health change, and calls changed even if the outcome is the same.
+func (w *Worker) Enqueue(key netstate.Key) {
+	if w.requestNotification(key) {
+		w.enqueue(key)
+	}
+}
+
+// EnqueueAll reconciles every key.
+func (w *Worker) Audit() { w.enqueue(w.matching(everything)...) }
+
+// Retry immediately reconciles the keys that the kernel has rejected.
+func (w *Worker) Retry() {
+	w.enqueue(w.matching(func(_ netstate.Key, e *entry) bool { return e.failures.count > 0 })...)
+}
+
+// SetAnswers sets the groups whose VIPs the kernel itself answers ARP and NDP for. Groups outside
+// answers.Decided keep their previous setting.
+func (w *Worker) Answer(answers Answers) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	answers = answers.merge(w.settings.answers)
+	if answers == w.settings.answers {
+		return
+	}
+	w.settings.answers = answers
+	w.enqueue(w.batch...) // The running batch uses the previous value.
+	w.enqueue(w.matching(func(key netstate.Key, e *entry) bool { return !answers.satisfiedBy(key, e) })...)
+}
+
+// Block stops changes to the kernel for the given reason; nil resumes them. A blocked worker still
+// observes adopted keys, removes VIPs from the announcement interface, and enforces sourceRanges.
 func (w *Worker) Block(reason error) {
 	w.mu.Lock()
-	again := reason == nil && w.blocked != nil
-	w.blocked = reason
+	resumed := reason == nil && w.settings.blocked != nil
+	w.settings.blocked = reason
 	w.mu.Unlock()
-	if again {
+	if resumed {
 		w.Audit()
 	}
 }
 
-// Forget drops every key, without touching the kernel, and returns them. When
-// it returns no pass is under way any more: the kernel is the caller's.
-func (w *Worker) Forget() []netstate.Key {
+// SetMissingModules sets the modules that the kernel lacks, and reconciles every key if they changed.
+func (w *Worker) Limit(missing []kernel.ModuleMissing) {
 	w.mu.Lock()
-	keys := slices.Collect(maps.Keys(w.entries))
-	clear(w.entries)
-	w.tally = tally{}
-	w.answers = Answers{}
+	before := cmp.Or(w.settings.limits, &limits{})
+	w.settings.limits = &limits{missing}
 	w.mu.Unlock()
-	w.passing.Lock()
-	defer w.passing.Unlock()
-	return keys
-}
-
-// Enqueue has a key worked on, and told of: what its plan depends on besides
-// the plan, such as a verdict, has changed.
-func (w *Worker) Enqueue(key netstate.Key) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if e := w.entries[key]; e != nil {
-		e.tell = true
-		w.queue.Add(key)
+	if !slices.Equal(before.missing, missing) {
+		w.Audit()
 	}
 }
 
-// LastPass returns when the worker last finished a pass or the kernel answered between two,
-// which is how liveness is judged: a worker that hangs in the kernel does neither.
-func (w *Worker) LastPass() time.Time {
+// SetDirectorsKnown sets whether the guard has the MAC addresses of all other directors. Until it
+// does, no marked service is added; existing ones are still maintained. Only the keys that were
+// waiting are reconciled, because this happens during takeovers, when other work is more urgent.
+func (w *Worker) DirectorsKnown(known bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.lastPass
+	if before := w.reconciler.directorsKnown.Swap(known); known && !before {
+		w.enqueue(w.matching(func(_ netstate.Key, e *entry) bool { return errors.Is(e.outcome.Err, ErrDirectorsUnknown) })...)
+	}
 }
 
-// Alive says whether the worker works. The API server has no part in it: the worker
-// goes on without.
+// SetPeerHealth lets another director's health statuses override the local ones, for VIPs with a
+// netstate.Ordered scheduler, so that all directors build the same hash table. source is called
+// without locks in every reconcile and must not block; it may be nil. When its result changes, the
+// caller must call Enqueue or EnqueueAll.
+func (w *Worker) Agree(source func(plan.Desired) PeerVerdicts) {
+	w.reconciler.peerHealth.Store(&source)
+}
+
+// SetReportedWeights sets the source of the weights in health check responses. Call it before the first plan.
+func (w *Worker) Weigh(answerOf func(health.Probe) health.Answer) { w.reconciler.answerOf = answerOf }
+
+// Forget drops all keys without changing the kernel, and returns them. It waits for the running
+// batch, so the caller can then change the kernel itself.
+func (w *Worker) Forget() []netstate.Key {
+	w.mu.Lock()
+	keys := w.reset()
+	w.settings.answers = Answers{}
+	w.mu.Unlock()
+	w.busy.Lock()
+	defer w.busy.Unlock()
+	return keys
+}
+
+// AnyUnready reports whether a planned key awaits its first reconcile, or has never been programmed
+// while the worker is blocked. Keys that the kernel rejects do not count, so that they cannot keep
+// the director from becoming ready.
+func (w *Worker) AnyUnready() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.exists(w.settings.unready())
+}
+
+// Busy reports whether more keys are queued or running than an audit adds.
+func (w *Worker) Busy() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.batch)+w.queue.Len() > auditSample
+}
+
+// Alive returns an error if the worker appears to be stuck in a kernel call.
 func (w *Worker) Alive() error {
-	if last := time.Since(w.LastPass()); last > 3*AuditInterval {
-		return fmt.Errorf("the kernel worker has not finished a pass for %s", last.Round(time.Second))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if age := time.Since(w.heartbeat); age > 3*AuditInterval {
+		return fmt.Errorf("the kernel worker has made no progress for %s", age.Round(time.Second))
 	}
 	return nil
 }

@@ -22,59 +22,71 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// bench is a worker with a kernel in memory.
-type bench struct {
+// harness is a Worker with an in-memory kernel.
+type harness struct {
 	*Worker
 	fake   *kerneltest.Fake
 	faulty *kerneltest.Faulty
 
 	mu       sync.Mutex
-	verdicts map[netip.Addr]health.Status
-	told     []netstate.Key
+	statuses map[netip.Addr]health.Status
+	notified []netstate.Key
 }
 
-// newBench must be called in a bubble of synctest. The worker ends with the
-// test.
-func newBench(t *testing.T, fake *kerneltest.Fake) *bench {
+func newHarness(t *testing.T, fake *kerneltest.Fake) *harness {
 	t.Helper()
 	if err := fake.Prepare(t.Context(), kerneltest.ContractNode); err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), verdicts: map[netip.Addr]health.Status{}}
+	b := &harness{fake: fake, faulty: kerneltest.NewFaulty(fake, errBroken), statuses: map[netip.Addr]health.Status{}}
 	b.Worker = New(b.faulty, func(p health.Probe) health.Status {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return b.verdicts[p.Target.Addr]
+		return b.statuses[p.Target.Addr]
 	}, func(key netstate.Key) {
-		wantTrueTally(t, b.Worker)
+		checkIndex(t, b.Store)
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.told = append(b.told, key)
+		b.notified = append(b.notified, key)
 	}, nil, slog.New(slog.DiscardHandler))
 	return b
 }
 
-func (b *bench) run(t *testing.T) {
+// useKernel replaces the kernel. Call it before run.
+func (b *harness) useKernel(k Kernel) { b.kernel, b.reconciler.kernel = k, k }
+
+// unready returns the keys that AnyUnready counts.
+func (b *harness) unready() []netstate.Key {
+	if !b.AnyUnready() {
+		return nil
+	}
+	b.Worker.mu.Lock()
+	defer b.Worker.mu.Unlock()
+	return b.list(b.settings.unready())
+}
+
+// run starts the worker until the test ends. It must be called in a synctest bubble.
+func (b *harness) run(t *testing.T) {
 	t.Helper()
 	ctx, end := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(ctx) })
-	t.Cleanup(func() { end(); running.Wait(); wantTrueTally(t, b.Worker) })
+	t.Cleanup(func() { end(); running.Wait(); checkIndex(t, b.Store) })
 	synctest.Wait()
 }
 
-func (b *bench) judge(server netip.Addr, verdict health.Status) {
+func (b *harness) setHealth(server netip.Addr, status health.Status) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.verdicts[server] = verdict
+	b.statuses[server] = status
 }
 
-func (b *bench) tales() []netstate.Key {
+func (b *harness) takeNotifications() []netstate.Key {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	told := b.told
-	b.told = nil
-	return told
+	notified := b.notified
+	b.notified = nil
+	return notified
 }
 
 var errBroken = errors.New("broken")
@@ -93,9 +105,9 @@ func expect(t *testing.T, fake *kerneltest.Fake, want ...netstate.State) {
 	}
 }
 
-func TestPlansAreProgrammedAndDriftIsRepairedWithinTheAudit(t *testing.T) {
+func TestAuditRepairsDrift(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		want := desired(vip1, rs1, rs2)
 		b.Program(want)
@@ -115,8 +127,8 @@ func TestPlansAreProgrammedAndDriftIsRepairedWithinTheAudit(t *testing.T) {
 	})
 }
 
-func TestWhoAppendsToAListChangesNoOther(t *testing.T) {
-	b := newBench(t, kerneltest.NewFake())
+func TestQueriesReturnIndependentSlices(t *testing.T) {
+	b := newHarness(t, kerneltest.NewFake())
 	defer b.queue.ShutDown()
 	for last := range byte(3) {
 		b.Program(desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{192, 168, 11, last})}, rs1))
@@ -129,7 +141,7 @@ func TestWhoAppendsToAListChangesNoOther(t *testing.T) {
 
 func TestForeignServicesAreLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		foreign := netstate.New()
 		key := netstate.Key{Addr: netip.MustParseAddr("10.9.9.9")}
@@ -148,9 +160,9 @@ func TestForeignServicesAreLeftAlone(t *testing.T) {
 	})
 }
 
-func TestARemovedServerDrains(t *testing.T) {
+func TestRemovedServerDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		b.Program(desired(vip1, rs1, rs2))
 		synctest.Wait()
@@ -166,8 +178,8 @@ func TestARemovedServerDrains(t *testing.T) {
 			t.Errorf("draining %v", outcome.Draining)
 		}
 
-		// A failure in between does not give it more time.
-		time.Sleep(usualDrain / 2)
+		// A failed reconcile does not extend the drain.
+		time.Sleep(defaultDrain / 2)
 		b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
 			if c.Method == "Observe" {
 				return kerneltest.Fail
@@ -177,7 +189,7 @@ func TestARemovedServerDrains(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		b.faulty.Script(nil)
-		time.Sleep(usualDrain/2 - 3*time.Second)
+		time.Sleep(defaultDrain/2 - 3*time.Second)
 		synctest.Wait()
 		expect(t, b.fake, draining.State)
 		time.Sleep(4 * time.Second)
@@ -186,7 +198,7 @@ func TestARemovedServerDrains(t *testing.T) {
 	})
 }
 
-// leftovers is a kernel as an earlier process left it.
+// leftovers returns a kernel with the state that an earlier process left.
 func leftovers(t *testing.T, states ...netstate.State) *kerneltest.Fake {
 	t.Helper()
 	fake := kerneltest.NewFake()
@@ -204,11 +216,11 @@ func leftovers(t *testing.T, states ...netstate.State) *kerneltest.Fake {
 	return fake
 }
 
-func TestAdoptionChangesNothingAndServesOn(t *testing.T) {
+func TestAdoptionChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before := desired(vip1, rs1, rs2)
 		before.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
-		b := newBench(t, leftovers(t, before.State))
+		b := newHarness(t, leftovers(t, before.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
 		time.Sleep(3 * AuditInterval)
@@ -217,10 +229,10 @@ func TestAdoptionChangesNothingAndServesOn(t *testing.T) {
 			t.Errorf("adoption changed the kernel: %v", ops)
 		}
 		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || !slices.Equal(b.Served(), []netstate.Key{vip1}) {
-			t.Errorf("announceable %v, served %v", b.Announceable(), b.Served())
+			t.Errorf("announceable %v, managed %v", b.Announceable(), b.Served())
 		}
 
-		// The plan comes, and its servers have no verdict yet.
+		// The plan arrives before any check result.
 		again := desired(vip1, rs1, rs2)
 		for key := range again.State.Destinations {
 			again.Checks[key] = []plan.Check{{Probe: health.Probe{Target: health.Target{Type: health.TCP, Addr: key.Addr, Port: 80}}}}
@@ -228,22 +240,22 @@ func TestAdoptionChangesNothingAndServesOn(t *testing.T) {
 		b.Program(again)
 		synctest.Wait()
 		if ops := b.fake.Applied(); len(ops) > 0 {
-			t.Errorf("the plan of what is there changed the kernel: %v", ops)
+			t.Errorf("a matching plan changed the kernel: %v", ops)
 		}
 	})
 }
 
-func TestUnconfirmedPlansAdjustWeightsAndMakeNoService(t *testing.T) {
+func TestRestoredPlanAdjustsWeightsButAddsNoService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		there := desired(vip1, rs1, rs2)
-		b := newBench(t, leftovers(t, there.State))
+		present := desired(vip1, rs1, rs2)
+		b := newHarness(t, leftovers(t, present.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
 		plan1 := desired(vip1, rs1, rs2)
 		plan1.State.Services[netstate.ServiceKey{Key: vip1, Protocol: netstate.TCP, Port: 443}] = netstate.Service{Scheduler: "rr"}
 		plan1.State.Guard[netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 443}] = netstate.Present{}
 		plan1.Checks[destinationOf(vip1, rs2)] = []plan.Check{{Probe: health.Probe{Target: health.Target{Addr: rs2}}}}
-		b.judge(rs2, health.Down)
+		b.setHealth(rs2, health.Down)
 		b.Restore(plan1)
 		b.Restore(desired(vip2, rs1))
 		synctest.Wait()
@@ -252,23 +264,23 @@ func TestUnconfirmedPlansAdjustWeightsAndMakeNoService(t *testing.T) {
 		if outcome, _ := b.Outcome(vip1); outcome.Programmed || !errors.Is(outcome.Err, ErrUnconfirmed) {
 			t.Errorf("outcome = %+v", outcome)
 		}
-		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || len(b.Unready()) > 0 {
-			t.Errorf("announceable %v, unready %v", b.Announceable(), b.Unready())
+		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || len(b.unready()) > 0 {
+			t.Errorf("announceable %v, unready %v", b.Announceable(), b.unready())
 		}
 
 		confirmed := desired(vip2, rs1)
 		b.Program(confirmed)
 		if b.Restore(desired(vip2)) {
-			t.Error("a checkpoint replaced what the API said")
+			t.Error("a restored plan replaced a confirmed one")
 		}
 		synctest.Wait()
 		expect(t, b.fake, want.State, confirmed.State)
 	})
 }
 
-func TestABlockedWorkerChangesNothingAndGoesOnWhenUnblocked(t *testing.T) {
+func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, leftovers(t, desired(vip2, rs1).State))
+		b := newHarness(t, leftovers(t, desired(vip2, rs1).State))
 		b.Adopt([]netstate.Key{vip2})
 		b.Block(kernel.ErrNoIPVS)
 		b.run(t)
@@ -281,27 +293,27 @@ func TestABlockedWorkerChangesNothingAndGoesOnWhenUnblocked(t *testing.T) {
 		if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, kernel.ErrNoIPVS) {
 			t.Errorf("outcome = %+v", outcome)
 		}
-		if !slices.Equal(b.Unready(), []netstate.Key{vip1}) {
-			t.Errorf("unready %v", b.Unready())
+		if !slices.Equal(b.unready(), []netstate.Key{vip1}) {
+			t.Errorf("unready %v", b.unready())
 		}
 		b.Answer(Answers{Groups: 1, Decided: 1})
 		b.Block(nil)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
-		if outcome, _ := b.Outcome(vip1); !outcome.Programmed || len(b.Unready()) > 0 {
-			t.Errorf("outcome = %+v, unready %v", outcome, b.Unready())
+		if outcome, _ := b.Outcome(vip1); !outcome.Programmed || len(b.unready()) > 0 {
+			t.Errorf("outcome = %+v, unready %v", outcome, b.unready())
 		}
 	})
 }
 
-func TestTheKernelAnswersAndNoMore(t *testing.T) {
+func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answering := desired(vip2, rs1)
 		answering.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip2.Addr}] = netstate.Address{}
-		b := newBench(t, leftovers(t, answering.State))
+		b := newHarness(t, leftovers(t, answering.State))
 		b.Adopt([]netstate.Key{vip2})
 		b.run(t)
-		// Until somebody decides, what an earlier process left stays: planned too.
+		// An undecided group keeps the earlier process's state, even with a plan.
 		b.Program(desired(vip2, rs1))
 		synctest.Wait()
 		expect(t, b.fake, answering.State)
@@ -313,10 +325,10 @@ func TestTheKernelAnswersAndNoMore(t *testing.T) {
 		both.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
 		expect(t, b.fake, both.State, answering.State)
 		if _, _, _, answers := b.Counts(); !answers {
-			t.Error("the worker does not know that the kernel answers")
+			t.Error("Counts does not report that the kernel answers")
 		}
 
-		// A VIP on its way out is answered for no more.
+		// The kernel stops answering for a withdrawn VIP.
 		b.Leave(vip1)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, answering.State)
@@ -326,11 +338,11 @@ func TestTheKernelAnswersAndNoMore(t *testing.T) {
 	})
 }
 
-func TestAnAdoptedVIPIsAnsweredForNoMoreWhenAnotherDirectorIsActive(t *testing.T) {
+func TestKernelStopsAnsweringForAnAdoptedVIP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answering := desired(vip1, rs1)
 		answering.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
-		b := newBench(t, leftovers(t, answering.State))
+		b := newHarness(t, leftovers(t, answering.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
 		b.Answer(Answers{Groups: 1, Decided: 1})
@@ -339,11 +351,11 @@ func TestAnAdoptedVIPIsAnsweredForNoMoreWhenAnotherDirectorIsActive(t *testing.T
 	})
 }
 
-func TestErrorsAreRetriedAndKeepNobodyElseFromBeingServed(t *testing.T) {
+func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := kerneltest.NewFake()
 		fake.SetScheduler("wrr", kerneltest.Missing)
-		b := newBench(t, fake)
+		b := newHarness(t, fake)
 		b.run(t)
 		bad, good := desired(vip1, rs1), desired(vip2, rs1)
 		good.State.Services[webOf(vip2)] = netstate.Service{Scheduler: "rr"}
@@ -357,8 +369,8 @@ func TestErrorsAreRetriedAndKeepNobodyElseFromBeingServed(t *testing.T) {
 		if failures := b.Failures(); len(failures) != 1 || failures[0].Key != vip1 {
 			t.Errorf("failures = %v", failures)
 		}
-		if outcome, _ := b.Outcome(vip2); !outcome.Programmed || len(b.Unready()) > 0 {
-			t.Errorf("outcome = %+v, unready %v", outcome, b.Unready())
+		if outcome, _ := b.Outcome(vip2); !outcome.Programmed || len(b.unready()) > 0 {
+			t.Errorf("outcome = %+v, unready %v", outcome, b.unready())
 		}
 		time.Sleep(time.Minute)
 		fake.SetScheduler("wrr", kerneltest.There)
@@ -371,15 +383,15 @@ func TestErrorsAreRetriedAndKeepNobodyElseFromBeingServed(t *testing.T) {
 	})
 }
 
-func TestAPassThatBeganBeforeThePlanChangedDoesNotSpeakForIt(t *testing.T) {
+func TestStaleReconcileDoesNotMarkANewPlanProgrammed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.Program(desired(vip1, rs1))
 		newer := desired(vip1, rs1, rs2)
 		var seen []Outcome
 		b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
 			if change, is := c.Op.(netstate.DestinationChange); is && change.Entry.Addr == rs1 {
-				b.Program(newer) // While the older plan is being carried out.
+				b.Program(newer) // while the older plan is being applied
 			}
 			if c.Method == "Observe" && len(b.fake.Applied()) > 0 {
 				outcome, _ := b.Outcome(vip1)
@@ -390,7 +402,7 @@ func TestAPassThatBeganBeforeThePlanChangedDoesNotSpeakForIt(t *testing.T) {
 		b.run(t)
 		expect(t, b.fake, newer.State)
 		if len(seen) != 1 || seen[0].Programmed {
-			t.Errorf("before the second pass: %+v", seen)
+			t.Errorf("outcomes before the second reconcile: %+v", seen)
 		}
 		if outcome, _ := b.Outcome(vip1); !outcome.Programmed {
 			t.Errorf("in the end: %+v", outcome)
@@ -398,9 +410,9 @@ func TestAPassThatBeganBeforeThePlanChangedDoesNotSpeakForIt(t *testing.T) {
 	})
 }
 
-func TestForgetWaitsForThePassThatIsUnderWay(t *testing.T) {
-	// Not in a bubble: who waits for a mutex is not at rest there.
-	b := newBench(t, kerneltest.NewFake())
+func TestForgetWaitsForTheRunningBatch(t *testing.T) {
+	// No synctest bubble: a goroutine that waits for a mutex is not durably blocked.
+	b := newHarness(t, kerneltest.NewFake())
 	var released atomic.Bool
 	held, hold := make(chan struct{}), make(chan struct{})
 	var once sync.Once
@@ -419,41 +431,41 @@ func TestForgetWaitsForThePassThatIsUnderWay(t *testing.T) {
 	time.AfterFunc(20*time.Millisecond, func() { released.Store(true); close(hold) })
 	keys := b.Forget()
 	if !released.Load() {
-		t.Error("forgot while the kernel was being changed")
+		t.Error("Forget returned while the kernel was being changed")
 	}
 	if !slices.Equal(keys, []netstate.Key{vip1}) {
-		t.Errorf("forgot %v", keys)
+		t.Errorf("Forget = %v", keys)
 	}
 }
 
-func TestChangesAreToldAndRepetitionsAreNot(t *testing.T) {
+func TestOnlyChangesAreNotified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		b.Program(desired(vip1, rs1))
 		synctest.Wait()
-		if told := b.tales(); !slices.Equal(told, []netstate.Key{vip1}) {
-			t.Errorf("told %v", told)
+		if notified := b.takeNotifications(); !slices.Equal(notified, []netstate.Key{vip1}) {
+			t.Errorf("notifications = %v, want vip1", notified)
 		}
 		b.Program(desired(vip1, rs1))
 		time.Sleep(3 * AuditInterval)
 		synctest.Wait()
-		if told := b.tales(); len(told) > 0 {
-			t.Errorf("told %v of nothing", told)
+		if notified := b.takeNotifications(); len(notified) > 0 {
+			t.Errorf("notifications without a change = %v", notified)
 		}
-		// A verdict is news, whether it changes the kernel or not.
+		// Enqueue causes a notification even if the kernel does not change.
 		b.Enqueue(vip1)
 		b.Enqueue(vip2)
 		synctest.Wait()
-		if told := b.tales(); !slices.Equal(told, []netstate.Key{vip1}) {
-			t.Errorf("told %v of a verdict", told)
+		if notified := b.takeNotifications(); !slices.Equal(notified, []netstate.Key{vip1}) {
+			t.Errorf("notifications after Enqueue = %v, want vip1", notified)
 		}
 	})
 }
 
-func TestLivenessIsThatPassesEnd(t *testing.T) {
+func TestAliveFailsOnlyIfTheKernelHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		time.Sleep(time.Hour)
 		if err := b.Alive(); err != nil {
@@ -463,12 +475,12 @@ func TestLivenessIsThatPassesEnd(t *testing.T) {
 		b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { return kerneltest.Fail })
 		time.Sleep(time.Hour)
 		if err := b.Alive(); err != nil {
-			t.Errorf("with a kernel that refuses: %v", err)
+			t.Errorf("with kernel errors: %v", err)
 		}
 		b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { return kerneltest.Hang })
 		time.Sleep(5 * time.Minute)
 		if err := b.Alive(); err == nil {
-			t.Error("with a kernel that hangs it counts as alive")
+			t.Error("Alive = nil with a hung kernel")
 		}
 	})
 }

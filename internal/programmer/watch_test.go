@@ -9,9 +9,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-func TestServicesThatOthersFlushAreBackAtOnce(t *testing.T) {
+func TestFlushedServicesAreRestoredImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, kerneltest.NewFake())
+		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		one, two := desired(vip1, rs1, rs2), desired(vip2, rs1)
 		b.Program(one)
@@ -27,15 +27,14 @@ func TestServicesThatOthersFlushAreBackAtOnce(t *testing.T) {
 	})
 }
 
-// TestAFlushIsRepairedWithoutTheAPIServer has a director that starts while the API server
-// is away: it has its checkpoint, and the guard says which services were there.
-func TestAFlushIsRepairedWithoutTheAPIServer(t *testing.T) {
+// The director has only its checkpoint, and the guard shows which services existed.
+func TestFlushIsRepairedWithoutTheAPIServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		want := desired(vip1, rs1)
 		flushed := want.State.Clone()
 		clear(flushed.Services)
 		clear(flushed.Destinations)
-		b := newBench(t, leftovers(t, flushed))
+		b := newHarness(t, leftovers(t, flushed))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
 		b.Restore(want)

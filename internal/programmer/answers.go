@@ -1,0 +1,82 @@
+package programmer
+
+import (
+	"cmp"
+	"maps"
+
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// Answers selects the VIPs for which the kernel itself answers ARP and NDP.
+type Answers struct {
+	// Groups is the number of election groups.
+	Groups int
+	// Decided are the groups that this value covers; the others keep the kernel's current state. On
+	// is the subset for which the kernel answers.
+	Decided, On GroupSet
+	// Link is the announcement interface.
+	Link string
+}
+
+// GroupSet is a set of groups.
+type GroupSet uint32
+
+// With returns the set with the group added.
+func (s GroupSet) With(group int) GroupSet { return s | 1<<group }
+
+// Has reports whether the group is in the set.
+func (s GroupSet) Has(group int) bool { return s>>group&1 != 0 }
+
+// merge fills in the undecided groups from an earlier value with the same number of groups.
+func (a Answers) merge(before Answers) Answers {
+	if before.Groups != a.Groups {
+		return a
+	}
+	a.On |= before.On &^ a.Decided
+	a.Decided |= before.Decided
+	a.Link = cmp.Or(a.Link, before.Link)
+	if a.On == 0 {
+		a.Link = ""
+	}
+	return a
+}
+
+// satisfiedBy reports whether the entry's last outcome already matches a.
+func (a Answers) satisfiedBy(key netstate.Key, e *entry) bool {
+	if e.phase != planned || !e.outcome.Programmed {
+		return false
+	}
+	if !a.On.Has(election.GroupOf(key.Addr, a.Groups)) {
+		return !e.indexed.has[hasAnswers]
+	}
+	_, answers := e.outcome.State.Addresses[netstate.AddressKey{Link: a.Link, Addr: key.Addr}]
+	return answers
+}
+
+// addTo returns want with its VIPs also on the announcement interface, where the kernel must
+// answer.
+func (a Answers) addTo(want, have netstate.State) netstate.State {
+	addresses := maps.Clone(want.Addresses)
+	for vip := range want.Addresses {
+		if a.On.Has(election.GroupOf(vip.Addr, a.Groups)) {
+			addresses[netstate.AddressKey{Link: a.Link, Addr: vip.Addr}] = netstate.Address{}
+		}
+	}
+	for address, value := range have.Addresses {
+		_, stays := want.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: address.Addr}]
+		decided := a.Decided.Has(election.GroupOf(address.Addr, a.Groups))
+		if !decided && stays && address.Link != netstate.DummyLink {
+			addresses[address] = value
+		}
+	}
+	want.Addresses = addresses
+	return want
+}
+
+// withoutAnswers returns the state without the addresses on the announcement interface.
+func withoutAnswers(s netstate.State) netstate.State {
+	s.Addresses = maps.Clone(s.Addresses)
+	maps.DeleteFunc(s.Addresses, func(k netstate.AddressKey, _ netstate.Address) bool { return k.Link != netstate.DummyLink })
+	return s
+}

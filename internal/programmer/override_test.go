@@ -1,0 +1,61 @@
+package programmer
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newHarness(t, kerneltest.NewFake())
+		b.run(t)
+		b.setHealth(rs1, health.Up)
+		b.setHealth(rs2, health.Up)
+		for key, scheduler := range map[netstate.Key]string{vip1: "mh", vip2: "wrr"} {
+			d := scheduledBy(scheduler, key, rs1, rs2)
+			for k := range d.State.Destinations {
+				d.Checks[k] = []plan.Check{{Probe: health.Probe{Target: health.Target{Type: health.TCP, Addr: k.Addr, Port: 80}}}}
+			}
+			b.Program(d)
+		}
+		wantWeight := func(when string, key netstate.Key, want uint32) {
+			t.Helper()
+			b.Audit()
+			synctest.Wait()
+			if got := b.fake.State().Destinations[destinationOf(key, rs1)].Weight; got != want {
+				t.Errorf("%s: weight in %s = %d, want %d", when, key, got, want)
+			}
+		}
+		wantWeight("no peer", vip1, 1)
+		peerReports := func(status health.Status, ownFirst bool) {
+			b.Agree(func(d plan.Desired) PeerVerdicts {
+				return PeerVerdicts{map[netstate.DestinationKey]health.Status{destinationOf(d.Key, rs1): status}, ownFirst}
+			})
+		}
+		peerReports(health.Down, false)
+		wantWeight("peer down", vip1, 0)
+		wantWeight("peer down, wrr", vip2, 1)
+		if got := b.fake.State().Destinations[destinationOf(vip1, rs2)].Weight; got != 1 {
+			t.Errorf("weight of an unreported server = %d, want 1", got)
+		}
+		peerReports(health.Down, true)
+		wantWeight("peer down, OwnFirst", vip1, 1)
+		b.setHealth(rs1, health.Down)
+		peerReports(health.Up, false)
+		wantWeight("locally down, peer up", vip1, 1)
+		peerReports(health.Up, true)
+		wantWeight("locally down, peer up, OwnFirst", vip1, 0)
+		b.setHealth(rs1, health.Unknown)
+		wantWeight("locally unknown, peer up, OwnFirst", vip1, 1)
+		peerReports(health.Down, true)
+		wantWeight("locally unknown, peer down, OwnFirst", vip1, 0)
+		b.setHealth(rs1, health.Up)
+		b.Agree(nil)
+		wantWeight("peer removed", vip1, 1)
+	})
+}

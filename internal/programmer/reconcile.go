@@ -1,0 +1,326 @@
+package programmer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+const (
+	// maxLoggedOps is how many operations of a batch are logged individually.
+	maxLoggedOps = 100
+	// drainInterval is how often the connections of a draining destination are counted.
+	drainInterval = time.Second
+)
+
+var (
+	// ErrUnconfirmed means that a change must wait because the plan comes from a checkpoint.
+	ErrUnconfirmed = errors.New("the plan comes from the checkpoint and the API server has not confirmed it yet")
+	// ErrDirectorsUnknown means that a marked service must wait until the guard can distinguish
+	// other directors from clients.
+	ErrDirectorsUnknown = errors.New("the MAC addresses of the pool's directors are not known yet")
+)
+
+// isWaiting reports whether err is an unmet precondition rather than a kernel error. Such a key is
+// not retried; it is queued when the precondition is met.
+func isWaiting(err error) bool {
+	return errors.Is(err, ErrUnconfirmed) || errors.Is(err, ErrDirectorsUnknown)
+}
+
+// settings are the node-wide inputs of a job.
+type settings struct {
+	answers Answers
+	// blocked is the reason given to Worker.Block.
+	blocked error
+	// limits is nil until the node's modules have been examined.
+	limits *limits
+}
+
+// unready returns the trait of the keys that Worker.AnyUnready counts.
+func (s settings) unready() trait {
+	if s.blocked != nil {
+		return isNew
+	}
+	return isPending
+}
+
+// job is one reconcile of one key.
+type job struct {
+	key netstate.Key
+	// stored identifies the Store's entry. The job works on the embedded copy.
+	stored *entry
+	entry
+	settings
+	// stages are the remaining operations.
+	stages   [][]netstate.Op
+	progress netstate.Progress
+	// unconfirmed is ErrUnconfirmed if operations were skipped for that reason.
+	unconfirmed error
+	// aborted means that the job ended before changing anything, and outcome is final.
+	aborted bool
+	// nextStep is the delay until the next slow start step, or 0.
+	nextStep time.Duration
+	withheld withheld
+}
+
+// reconciler executes jobs against the kernel. It has no access to the queue or the Store.
+type reconciler struct {
+	kernel   Kernel
+	statusOf func(health.Probe) health.Status
+	answerOf func(health.Probe) health.Answer
+	metrics  *Metrics
+	log      *slog.Logger
+
+	// These are read after observing the kernel, so that a slow read does not make them stale.
+	peerHealth     atomic.Pointer[func(plan.Desired) PeerVerdicts]
+	directorsKnown atomic.Bool
+}
+
+// apply observes the keys of all jobs, and performs the operations that they need.
+func (r *reconciler) apply(ctx context.Context, jobs []*job) {
+	var unblocked []*job
+	var keys []netstate.Key
+	for _, j := range jobs {
+		if j.blocked != nil {
+			j.planBlocked()
+		} else {
+			unblocked, keys = append(unblocked, j), append(keys, j.key)
+		}
+	}
+	if len(keys) > 0 {
+		observations, errs := r.kernel.ObserveAll(ctx, keys)
+		for i, j := range unblocked {
+			if errs[i] != nil {
+				j.outcome, j.aborted = j.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i])), true
+			} else {
+				r.plan(j, observations[i])
+			}
+		}
+	}
+	r.execute(ctx, jobs)
+}
+
+// planBlocked only removes the VIP from the announcement interface, if the kernel must stop
+// answering for it. Otherwise this node would conflict with the director that takes over.
+func (j *job) planBlocked() {
+	have := j.outcome.State
+	want := j.answers.addTo(withoutAnswers(have), have)
+	maps.DeleteFunc(want.Addresses, func(k netstate.AddressKey, _ netstate.Address) bool {
+		_, present := have.Addresses[k]
+		return !present
+	})
+	j.diff(netstate.Observation{State: have}, want)
+}
+
+func (r *reconciler) plan(j *job, have netstate.Observation) {
+	want, memory, nextStep := r.target(j, have)
+	want, j.withheld = j.limits.apply(j.key, want)
+	j.outcome = Outcome{
+		State: have.State, Draining: memory.Draining, Ramping: memory.Ramping, QuorumLost: lostQuorums(memory), Overruled: memory.Overruled,
+	}
+	if !r.directorsKnown.Load() {
+		for service := range want.Services {
+			if _, present := have.Services[service]; service.Marked && !present {
+				j.outcome.Err, j.aborted = fmt.Errorf("adding %s: %w", service, ErrDirectorsUnknown), true
+				return
+			}
+		}
+	}
+	j.memory, j.nextStep = memory, nextStep
+	j.diff(have, want)
+}
+
+// target returns the results of plan.Evaluate for the job's phase.
+func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, plan.Memory, time.Duration) {
+	switch {
+	case j.phase == adopted:
+		return j.answers.addTo(withoutAnswers(have.State), have.State), plan.Memory{}, 0
+	case j.phase == removed:
+		return netstate.New(), plan.Memory{}, 0
+	case j.phase == leaving && len(j.desired.State.Services) == 0:
+		return withoutAnswers(have.State), plan.Memory{}, 0
+	}
+	desired := j.desired
+	if source := r.peerHealth.Load(); source != nil && *source != nil && hasOrdered(desired) {
+		desired = (*source)(desired).override(desired, r.statusOf)
+	}
+	if r.answerOf != nil {
+		desired = desired.WithReportedWeights(r.answerOf)
+	}
+	want, memory, next := plan.Evaluate(desired, have, r.statusOf, j.memory, time.Now())
+	if j.phase == planned {
+		want = j.answers.addTo(want, have.State)
+	}
+	return want, memory, next
+}
+
+func lostQuorums(memory plan.Memory) map[netstate.ServiceKey]struct{} {
+	var services map[netstate.ServiceKey]struct{}
+	for service, lost := range memory.QuorumLost {
+		if lost {
+			if services == nil {
+				services = map[netstate.ServiceKey]struct{}{}
+			}
+			services[service] = struct{}{}
+		}
+	}
+	return services
+}
+
+// diff sets the job's stages to the permitted operations that turn have into want.
+func (j *job) diff(have netstate.Observation, want netstate.State) {
+	var ops []netstate.Op
+	for _, op := range have.Diff(want) {
+		guard, isGuard := op.(netstate.GuardChange)
+		switch {
+		case j.phase != planned || j.confirmed || safeUnconfirmed(op, have.State):
+			ops = append(ops, op)
+		case isGuard && netstate.Pauses(have.State, want, guard.Entry):
+			// Without the API server, this entry is the only proof that the service may be restored.
+		default:
+			j.unconfirmed = ErrUnconfirmed
+		}
+	}
+	j.progress.State = have.State
+	if len(ops) > 0 {
+		j.progress.State = have.Clone()
+	}
+	j.stages = refusalsFirst(netstate.Stages(ops))
+}
+
+// safeUnconfirmed reports whether a plan from a checkpoint, which may be outdated, may perform op.
+// It must not add or remove services, or entries that depend on one. It may restore a service whose
+// guard entry still exists: that entry is added last and removed first, so another program must
+// have deleted the service.
+func safeUnconfirmed(op netstate.Op, have netstate.State) bool {
+	guarded := func(k netstate.ServiceKey) bool {
+		_, present := have.Guard[netstate.GuardKey{VIP: k.Key.Addr, Protocol: k.Protocol, Port: k.Port, Marked: k.Marked}]
+		return present
+	}
+	switch change := op.(type) {
+	case netstate.ServiceChange:
+		return change.Verb == netstate.Add && guarded(change.Entry)
+	case netstate.DestinationChange:
+		_, present := have.Services[change.Entry.Service]
+		return present || guarded(change.Entry.Service)
+	case netstate.GuardChange:
+		if change.Entry.Port != 0 {
+			return have.Serves(change.Entry)
+		}
+	}
+	return len(have.Services) > 0
+}
+
+// execute performs the stages of all jobs in lockstep, with one kernel call for each stage.
+func (r *reconciler) execute(ctx context.Context, jobs []*job) {
+	for total := 0; slices.ContainsFunc(jobs, func(j *job) bool { return len(j.stages) > 0 }); {
+		ops, owners := takeStage(jobs)
+		if len(ops) == 0 {
+			continue
+		}
+		total += len(ops)
+		for i, err := range r.kernel.ApplyAll(ctx, ops) {
+			r.metrics.operation(ops[i], err)
+			owners[i].recordOp(ctx, ops[i], err)
+			if err == nil && total <= maxLoggedOps {
+				r.log.Info("Changed the kernel", "vip", ops[i].Key(), "operation", ops[i].String())
+			}
+		}
+		if total > maxLoggedOps {
+			r.log.Info("Changed the kernel", "vips", len(jobs), "operations", len(ops), "first", ops[0].String())
+		}
+	}
+}
+
+// takeStage removes the next stage from each job, and returns its operations with their jobs.
+// IPVS removals come last, because the kernel client handles them as a separate kind of work.
+func takeStage(jobs []*job) (ops []netstate.Op, owners []*job) {
+	var removals []netstate.Op
+	var removers []*job
+	for _, j := range jobs {
+		if len(j.stages) == 0 {
+			continue
+		}
+		for _, op := range j.stages[0] {
+			switch {
+			case !j.progress.Allows(op):
+			case isRemoval(op):
+				removals, removers = append(removals, op), append(removers, j)
+			default:
+				ops, owners = append(ops, op), append(owners, j)
+			}
+		}
+		j.stages = j.stages[1:]
+	}
+	return append(ops, removals...), append(owners, removers...)
+}
+
+func isRemoval(op netstate.Op) bool {
+	switch change := op.(type) {
+	case netstate.ServiceChange:
+		return change.Verb == netstate.Del
+	case netstate.DestinationChange:
+		return change.Verb == netstate.Del
+	default:
+		return false
+	}
+}
+
+// recordOp records the result of an operation. It ignores a failure that follows from an earlier one.
+func (j *job) recordOp(ctx context.Context, op netstate.Op, err error) {
+	switch {
+	case err == nil:
+		j.progress.Done(op)
+	case j.progress.Allows(op):
+		j.progress.Failed(op, err)
+		if ctx.Err() != nil || errors.Is(err, kernel.ErrLostReply) {
+			j.progress.Halt() // Each further operation would also wait for the timeout.
+		}
+	}
+}
+
+// result returns the outcome of a finished job, and the delay until the key needs another reconcile
+// without any event; 0 means never.
+func (j *job) result() (outcome Outcome, next time.Duration) {
+	outcome = j.outcome
+	if j.blocked != nil {
+		outcome.State = j.progress.State
+		return outcome.notProgrammed(j.blocked), 0
+	}
+	if !j.aborted {
+		err := cmp.Or(j.progress.Err(), j.unconfirmed)
+		outcome.State, outcome.Refused, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Serves()
+		outcome.Programmed, outcome.Err = err == nil, err
+		if err == nil || isWaiting(err) || len(outcome.Refused) > 0 {
+			next = j.nextReconcile(outcome.Refused)
+		}
+	}
+	return j.withheld.reportIn(outcome), next
+}
+
+// nextReconcile does not poll the drains of refused services, which may never end. They are
+// checked with each retry.
+func (j *job) nextReconcile(refused map[netstate.ServiceKey]error) time.Duration {
+	next := j.nextStep
+	limitTo := func(delay time.Duration) { next = min(cmp.Or(next, delay), delay) }
+	if j.phase == leaving {
+		limitTo(max(LingerTime-time.Since(j.leftAt), time.Millisecond))
+	}
+	for draining := range j.memory.Draining {
+		if refused[draining.Service.Unmarked()] == nil {
+			limitTo(drainInterval)
+		}
+	}
+	return next
+}
