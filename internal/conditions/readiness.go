@@ -119,12 +119,8 @@ func notReady(reason, message string) readiness {
 // describeWeights compares the healthy weight with the quorum.
 func (t *serviceSummary) describeWeights() string {
 	text := fmt.Sprintf("%s has a healthy weight of %d out of %d, and its quorum is %d", describe(t.service), t.up, t.total, t.quorum)
-	left := 0
-	for _, count := range t.excluded {
-		left += count
-	}
-	if left > 0 {
-		text += fmt.Sprintf("; %d real servers are excluded, for example %s", left, t.example)
+	if excluded := t.enabled - t.active - t.ready - t.unknown - t.down; excluded > 0 {
+		text += fmt.Sprintf("; %d real servers are excluded, for example %s", excluded, t.example)
 	}
 	return text
 }

@@ -18,12 +18,6 @@ const (
 	maxReasonLength = 256
 )
 
-// serverList holds all real servers of a VirtualServer.
-type serverList struct {
-	entries []entry
-	counts  v1alpha1.RealServerCounts
-}
-
 // entry is a real server with its observed state.
 type entry struct {
 	id       netip.AddrPort
@@ -41,16 +35,15 @@ type observation struct {
 
 // listServers returns the planned and draining real servers. For a rejected VirtualServer it only
 // counts those in the spec.
-func listServers(in Outcome, s survey) serverList {
+func listServers(in Outcome, s survey) ([]entry, v1alpha1.RealServerCounts) {
 	if in.Rejection != nil {
-		return serverList{counts: v1alpha1.RealServerCounts{Total: int32(min(len(in.VirtualServer.Spec.RealServers), 1<<16))}}
+		return nil, v1alpha1.RealServerCounts{Total: int32(min(len(in.VirtualServer.Spec.RealServers), 1<<16))}
 	}
-	var r serverList
-	for id, p := range s.servers {
-		r.entries = append(r.entries, entry{id, p, p.observe()})
+	var entries []entry
+	for id, server := range s.servers {
+		entries = append(entries, entry{id, server, server.observe()})
 	}
-	r.counts = count(r.entries)
-	return r
+	return entries, count(entries)
 }
 
 // count counts a dual-stack pod once. It is ready if both addresses get connections, and draining
@@ -86,9 +79,9 @@ func count(entries []entry) v1alpha1.RealServerCounts {
 	return counts
 }
 
-// worst returns as many servers as fit in the status, sorted by severity and then by address.
-func (r *serverList) worst(in Outcome) []v1alpha1.RealServerStatus {
-	slices.SortFunc(r.entries, func(a, b entry) int {
+// worstServers returns as many servers as fit in the status, sorted by severity and then by address.
+func worstServers(in Outcome, entries []entry) []v1alpha1.RealServerStatus {
+	slices.SortFunc(entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(severity(a.observed.state), severity(b.observed.state)), a.id.Compare(b.id))
 	})
 	before := make(map[netip.AddrPort]*v1alpha1.RealServerStatus, len(in.VirtualServer.Status.RealServers))
@@ -99,7 +92,7 @@ func (r *serverList) worst(in Outcome) []v1alpha1.RealServerStatus {
 		}
 	}
 	var shown []v1alpha1.RealServerStatus
-	for _, e := range r.entries[:min(len(r.entries), maxRealServers)] {
+	for _, e := range entries[:min(len(entries), maxRealServers)] {
 		shown = append(shown, e.status(in, before[e.id]))
 	}
 	return shown

@@ -60,19 +60,19 @@ type Address struct {
 // AddressesApply split it among its field managers.
 func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	vs := in.VirtualServer
-	found := newSurvey(in)
-	servers := listServers(in, found)
+	survey := newSurvey(in)
+	servers, counts := listServers(in, survey)
 	set := &conditionSet{previous: vs.Status.Conditions, generation: vs.Generation, now: in.Now}
 	accepted := set.accepted(in)
 	programmed := set.programmed(in, accepted)
-	ready := found.readiness(&vs.Spec)
+	ready := survey.readiness(&vs.Spec)
 	if proxied(&vs.Spec) {
 		ready = readiness{
 			metav1.ConditionTrue, v1alpha1.ReasonReady,
 			"connections are handled by the cluster's service proxy; servers may see a node's address instead of the client's",
 		}
 	} else if ready.status == metav1.ConditionTrue {
-		ready.message = fmt.Sprintf("%d of %d real servers are receiving new connections", servers.counts.Ready, servers.counts.Total)
+		ready.message = fmt.Sprintf("%d of %d real servers are receiving new connections", counts.Ready, counts.Total)
 	}
 	if overruled := in.overruled(); overruled != "" && ready.status == metav1.ConditionTrue {
 		ready.reason, ready.message = v1alpha1.ReasonChecksOverruled, overruled
@@ -85,10 +85,10 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 		Conditions:         set.conditions,
 		ObservedGeneration: vs.Generation,
 		Addresses:          addressStatuses(in),
-		RealServerCounts:   &servers.counts,
-		RealServers:        servers.worst(in),
+		RealServerCounts:   &counts,
+		RealServers:        worstServers(in, servers),
 	}
-	status.Display = display(in, servers.counts)
+	status.Display = display(in, counts)
 	return status
 }
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -122,7 +123,7 @@ type resolver struct {
 	pods     podIndex
 	routes   map[netip.Addr]route
 	// replyLinks are the interfaces on which tunneled pods reply to the director's own pods.
-	replyLinks map[string]struct{}
+	replyLinks []string
 	// nodeNames caches nodesAt.
 	nodeNames map[netip.Addr][]string
 }
@@ -146,11 +147,7 @@ func (r *resolver) candidates(vs *parsed.VirtualServer) []*candidate {
 	r.addStatic(vs, add)
 	r.addSelected(vs, add)
 	r.addEndpoints(vs, add)
-	all := make([]*candidate, 0, len(found))
-	for _, candidate := range found {
-		all = append(all, candidate)
-	}
-	slices.SortFunc(all, func(a, b *candidate) int { return cmp.Or(a.addr.Compare(b.addr), cmp.Compare(a.port, b.port)) })
+	all := slices.SortedFunc(maps.Values(found), func(a, b *candidate) int { return cmp.Or(a.addr.Compare(b.addr), cmp.Compare(a.port, b.port)) })
 	all = limitServers(vs, all)
 	r.excludeDirectors(all)
 	return all
@@ -187,8 +184,8 @@ func (r *resolver) reach(addr netip.Addr) route {
 	if r.snapshot.Reach == nil {
 		return route{}
 	}
-	if before, requested := r.routes[addr]; requested {
-		return before
+	if cached, ok := r.routes[addr]; ok {
+		return cached
 	}
 	reach, known := r.snapshot.Reach(addr)
 	r.routes[addr] = route{reach, known}
@@ -209,7 +206,8 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 	case reach.Link == "":
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "the director has no route to %s; direct routing requires a directly connected network", addr)
 	case r.isDirector(addr) && r.snapshot.Interface != "" && reach.Link != r.snapshot.Interface:
-		return admission.Deny(v1alpha1.ReasonNotAdjacent, "the route to director %s uses interface %s, but directors must reach each other through the announcement interface %s",
+		return admission.Deny(v1alpha1.ReasonNotAdjacent,
+			"the route to director %s uses interface %s, but directors must reach each other through the announcement interface %s",
 			r.snapshot.Directors[addr], reach.Link, r.snapshot.Interface)
 	default:
 		return nil
@@ -243,27 +241,20 @@ func (r *resolver) sorryServer(vs *parsed.VirtualServer) (addr netip.Addr, probl
 // to the director's own pods arrive there, with the VIP as their source.
 func (r *resolver) addReplyLink(pod netip.Addr) {
 	if reach := r.reach(pod); reach.known && !reach.Local && reach.Link != "" {
-		if r.replyLinks == nil {
-			r.replyLinks = map[string]struct{}{}
-		}
-		r.replyLinks[reach.Link] = struct{}{}
+		r.replyLinks = append(r.replyLinks, reach.Link)
 	}
 }
 
 // links returns Desired.Links. It includes pending, draining and disabled servers, so that their
 // connections can start immediately or continue.
 func (r *resolver) links() []string {
-	var links []string
+	links := r.replyLinks
 	for _, reach := range r.routes {
-		if reach.known && !reach.Local && !reach.Gateway.IsValid() && reach.Link != "" && reach.Link != r.snapshot.Interface {
+		if reach.known && !reach.Local && !reach.Gateway.IsValid() && reach.Link != "" {
 			links = append(links, reach.Link)
 		}
 	}
-	for link := range r.replyLinks {
-		if link != r.snapshot.Interface {
-			links = append(links, link)
-		}
-	}
+	links = slices.DeleteFunc(links, func(link string) bool { return link == r.snapshot.Interface })
 	slices.Sort(links)
 	return slices.Compact(links)
 }

@@ -19,17 +19,17 @@ import (
 // their configured weights, because each director probes independently and all must build the same
 // hash table.
 func (d Desired) WithReportedWeights(answer func(health.Probe) health.Answer) Desired {
-	requested := map[netstate.DestinationKey]uint32{}
+	weights := map[netstate.DestinationKey]uint32{}
 	for key, checks := range d.Checks {
 		if weight, reported := reportedWeight(checks, answer); reported && !d.State.Services[key.Service].Ordered() {
-			requested[key] = weight
+			weights[key] = weight
 		}
 	}
-	if len(requested) == 0 {
+	if len(weights) == 0 {
 		return d
 	}
 	d.State.Destinations, d.Delivered, d.Servers = maps.Clone(d.State.Destinations), maps.Clone(d.Delivered), maps.Clone(d.Servers)
-	for key, weight := range requested {
+	for key, weight := range weights {
 		scaled := min(weight*max(d.Policy(key.Service).Scale, 1), parsed.MaxWeight)
 		if destination, ok := d.State.Destinations[key]; ok && destination.Weight > 0 {
 			destination.Weight = scaled
@@ -111,7 +111,7 @@ func Services(spec *v1alpha1.VirtualServerSpec) []string {
 // checksOf returns the health checks of a destination. Unless direct is set, a check of type VIP
 // falls back to a TCP check of the server's own address.
 func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) []Check {
-	of := make([]Check, 0, len(checks))
+	result := make([]Check, 0, len(checks))
 	for _, check := range checks {
 		target := health.Target{Type: check.Type, Addr: key.Addr, Port: cmp.Or(check.Port, key.Port), Question: check.Question}
 		if check.Type.AsksHost() {
@@ -125,10 +125,10 @@ func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) [
 		case check.Endpoint.IsValid():
 			target.Addr, target.Server = check.Endpoint, netip.AddrPortFrom(key.Addr, key.Port)
 		}
-		of = append(of, Check{
+		result = append(result, Check{
 			Name: check.Name, Probe: health.Probe{Target: target, Schedule: check.Schedule},
 			InitiallyUp: check.InitiallyUp, Weighs: check.ReportsWeight,
 		})
 	}
-	return of
+	return result
 }

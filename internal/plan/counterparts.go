@@ -12,18 +12,11 @@ import (
 // carry no mark, and go to this node if it is a real server.
 func (e *evaluation) keepCounterparts() {
 	kept := map[netstate.ServiceKey]bool{}
-	for key, destination := range e.have.Destinations {
+	for key := range e.have.Destinations {
 		if !e.isCounterpart(key.Service) || key.Service.Protocol == netstate.UDP || e.isIdle(key) {
 			continue
 		}
-		since, known := e.memory.Draining[key]
-		if !known {
-			since = e.now
-		}
-		e.later.Draining[key] = since
-		if e.now.Sub(since) < e.desired.Policy(counterpart(key.Service)).DrainTimeout {
-			destination.Weight = 0
-			e.want.Destinations[key] = destination
+		if e.keepDraining(key, e.desired.Policy(counterpart(key.Service)).DrainTimeout) {
 			kept[key.Service] = true
 		}
 	}
@@ -41,7 +34,7 @@ func (e *evaluation) addLocalDestination(service netstate.ServiceKey) {
 	for _, own := range e.desired.Local {
 		key := netstate.DestinationKey{Service: service, Addr: own, Port: service.Port}
 		key.Service.Marked = true
-		if destination, serves := e.desired.State.Destinations[key]; serves {
+		if destination, ok := e.desired.State.Destinations[key]; ok {
 			key.Service = service
 			e.want.Destinations[key] = netstate.Destination{Method: destination.Method, Weight: 1}
 		}

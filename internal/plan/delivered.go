@@ -68,21 +68,21 @@ func (d Desired) Single(have netstate.Observation, prefer func(netstate.Destinat
 		delete(expanded.State.Destinations, node)
 		delete(seen.Destinations, node)
 	}
-	excluded := map[netstate.DestinationKey]uint32{}
+	remaining := map[netstate.DestinationKey]uint32{}
 	for _, key := range pods {
 		pod := d.Delivered[key]
 		node := pod.node(key)
-		of, present := have.Destinations[node]
+		observed, present := have.Destinations[node]
 		if !present {
 			continue
 		}
-		if _, begun := excluded[node]; !begun {
-			excluded[node] = of.Weight
+		if _, begun := remaining[node]; !begun {
+			remaining[node] = observed.Weight
 		}
-		part := min(excluded[node], pod.Destination.Weight)
-		excluded[node] -= part
+		part := min(remaining[node], pod.Destination.Weight)
+		remaining[node] -= part
 		if part > 0 || pod.Destination.Weight == 0 {
-			seen.Destinations[key] = netstate.Destination{Method: of.Method, Weight: part}
+			seen.Destinations[key] = netstate.Destination{Method: observed.Method, Weight: part}
 		}
 	}
 	return expanded, seen

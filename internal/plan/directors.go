@@ -23,10 +23,8 @@ func (r *resolver) marked(vs *parsed.VirtualServer) bool {
 	if r.snapshot.Marked || r.isDirector(vs.Policy.Sorry) {
 		return true
 	}
-	for _, server := range vs.RealServers {
-		if r.isDirector(server.Addr) {
-			return true
-		}
+	if slices.ContainsFunc(vs.RealServers, func(server parsed.RealServer) bool { return r.isDirector(server.Addr) }) {
+		return true
 	}
 	for _, pod := range r.pods.byNamespace[vs.Name.Namespace] {
 		if vs.Selection.Selects(pod.Labels) && r.mayBeDirector(pod, vs) {

@@ -101,7 +101,7 @@ func TestForMarksServicesThatADirectorMayServe(t *testing.T) {
 			desired := mustPlan(t, s)
 			want := testWeb
 			want.Marked = tc.want
-			if _, served := desired.State.Services[want]; !served || len(desired.State.Services) != 1 {
+			if _, present := desired.State.Services[want]; !present || len(desired.State.Services) != 1 {
 				t.Errorf("services = %v, want %s alone", desired.State.Services, want)
 			}
 			guard := netstate.GuardKey{VIP: want.Key.Addr, Protocol: netstate.TCP, Port: 80, Marked: true}

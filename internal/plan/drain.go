@@ -17,21 +17,27 @@ import (
 // With a netstate.Ordered scheduler even an idle destination stays for the full timeout, so that
 // all directors keep the same hash table.
 func (e *evaluation) drain() {
-	e.later.Draining = map[netstate.DestinationKey]time.Time{}
-	for key, destination := range e.have.Destinations {
-		if !e.isRemoved(key) || e.isIdle(key) && !e.ordered(key.Service) {
-			continue
-		}
-		since, known := e.memory.Draining[key]
-		if !known {
-			since = e.now
-		}
-		e.later.Draining[key] = since
-		if e.now.Sub(since) < e.desired.Policy(key.Service).DrainTimeout {
-			destination.Weight = 0
-			e.want.Destinations[key] = destination
+	for key := range e.have.Destinations {
+		if e.isRemoved(key) && (!e.isIdle(key) || e.ordered(key.Service)) {
+			e.keepDraining(key, e.desired.Policy(key.Service).DrainTimeout)
 		}
 	}
+}
+
+// keepDraining keeps a destination at weight 0. It returns false if the timeout has expired.
+func (e *evaluation) keepDraining(key netstate.DestinationKey, timeout time.Duration) bool {
+	since, known := e.memory.Draining[key]
+	if !known {
+		since = e.now
+	}
+	e.later.Draining[key] = since
+	if e.now.Sub(since) >= timeout {
+		return false
+	}
+	destination := e.have.Destinations[key]
+	destination.Weight = 0
+	e.want.Destinations[key] = destination
+	return true
 }
 
 // isRemoved reports whether a drainable destination has left a service that still exists.

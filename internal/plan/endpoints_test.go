@@ -276,11 +276,11 @@ func TestForServicePorts(t *testing.T) {
 			protocol := map[bool]netstate.Protocol{false: netstate.TCP, true: netstate.UDP}[tc.port.Protocol == v1alpha1.ProtocolUDP]
 			key := destinationKey(serviceKey("192.168.11.200", 80, protocol), "192.168.11.150")
 			server := desired.Servers[key]
-			_, serves := desired.State.Destinations[key]
-			if serves != (tc.wantMessage == "") || !strings.Contains(server.Message, tc.wantMessage) {
-				t.Errorf("is a destination: %t, %+v, want message %q", serves, server, tc.wantMessage)
+			_, present := desired.State.Destinations[key]
+			if present != (tc.wantMessage == "") || !strings.Contains(server.Message, tc.wantMessage) {
+				t.Errorf("is a destination: %t, %+v, want message %q", present, server, tc.wantMessage)
 			}
-			if !serves && (server.Reason != "ServicePortMismatch" || len(desired.Checks) > 0 || len(desired.Unready) > 0) {
+			if !present && (server.Reason != "ServicePortMismatch" || len(desired.Checks) > 0 || len(desired.Unready) > 0) {
 				t.Errorf("%+v with %d checks and %d unready, want it fully excluded", server, len(desired.Checks), len(desired.Unready))
 			}
 		})

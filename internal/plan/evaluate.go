@@ -44,35 +44,17 @@ type Memory struct {
 // netstate.Ordered scheduler, down and unchecked servers of a TCP service stay at weight 0, so that
 // all directors have the same hash table. See also drain, keepCounterparts and leaveToProxy.
 func Evaluate(
-	desired Desired,
-	have netstate.Observation,
-	statusOf func(health.Probe) health.Status,
-	memory Memory,
-	now time.Time,
+	desired Desired, have netstate.Observation, statusOf func(health.Probe) health.Status, memory Memory, now time.Time,
 ) (netstate.State, Memory, time.Duration) {
-	expanded, seen := desired.Single(have, memory.wasUp)
-	want, later, next := evaluate(expanded, seen, statusOf, memory, now)
-	desired.collapsePods(want)
-	return want, later, next
-}
-
-// evaluate is Evaluate after ExpandPods.
-func evaluate(
-	desired Desired,
-	have netstate.Observation,
-	statusOf func(health.Probe) health.Status,
-	memory Memory,
-	now time.Time,
-) (netstate.State, Memory, time.Duration) {
+	desired, have = desired.Single(have, memory.wasUp)
 	e := evaluation{
 		desired: desired, have: have, memory: memory, now: now,
 		want: netstate.New(),
 		later: Memory{
 			Ramping:    map[netstate.DestinationKey]time.Time{},
 			FullWeight: map[netstate.DestinationKey]netstate.Destination{},
-			QuorumLost: map[netstate.ServiceKey]bool{},
-
-			Overruled: map[netstate.ServiceKey]struct{}{},
+			Draining:   map[netstate.DestinationKey]time.Time{},
+			Overruled:  map[netstate.ServiceKey]struct{}{},
 		},
 	}
 	maps.Copy(e.want.Guard, desired.State.Guard)
@@ -92,6 +74,7 @@ func evaluate(
 	e.keepTables()
 	e.keepCounterparts()
 	e.leaveToProxy()
+	desired.collapsePods(e.want)
 	return e.want, e.later, e.next
 }
 

@@ -25,22 +25,18 @@ func For(s Snapshot) (Desired, []Rejection) {
 	desired := newDesired(s.Key)
 	var rejections []Rejection
 	admitter := s.admitter()
-	sources := newResolver(&s, admitter)
+	res := newResolver(&s, admitter)
 	for _, vs := range admission.OldestFirst(s.VirtualServers) {
-		accepted, refused := admitter.Admit(vs)
-		if refused != nil {
-			rejections = append(rejections, Rejection{
-				VirtualServer: types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name},
-				Reason:        refused.Reason,
-				Message:       refused.Message,
-			})
+		accepted, denial := admitter.Admit(vs)
+		if denial != nil {
+			rejections = append(rejections, Rejection{VirtualServer: nameOf(vs), Reason: denial.Reason, Message: denial.Message})
 			continue
 		}
 		if slices.Contains(accepted.Addresses, s.Key.Addr) {
-			desired.add(accepted, sources)
+			desired.add(accepted, res)
 		}
 	}
-	desired.Links, desired.Local = sources.links(), sources.localAddresses()
+	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections
 }
@@ -62,14 +58,14 @@ func newDesired(key netstate.Key) Desired {
 
 // add adds the VirtualServer's services on the snapshot's VIP.
 func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
-	r := res.snapshot
-	vip := r.Key.Addr
+	s := res.snapshot
+	vip := s.Key.Addr
 	address := netstate.Address{}
-	if vip.Is4() && r.Source.Is4() {
-		address.Source = r.Source
+	if vip.Is4() && s.Source.Is4() {
+		address.Source = s.Source
 	}
 	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: vip}] = address
-	guarded, marked := r.guarded(), res.marked(vs)
+	guarded, marked := s.guarded(), res.marked(vs)
 	if guarded {
 		d.State.Guard[netstate.GuardKey{VIP: vip}] = netstate.Present{}
 	}
@@ -78,13 +74,11 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	res.resolveCheckEndpoints(vs)
 	candidates := res.candidates(vs)
 	keepLastPods(vs, candidates)
-	if weighted, equalWeights := schedulerFor(vs, candidates); equalWeights {
-		service.Scheduler = weighted
-	}
+	service.Scheduler, _ = schedulerFor(vs, candidates)
 	sorry, problem := res.sorryServer(vs)
-	refused := r.refusedClients(vs)
+	refused := s.refusedClients(vs)
 	for _, p := range vs.Ports {
-		key := netstate.ServiceKey{Key: r.Key, Protocol: p.Protocol, Port: p.Number, Marked: marked}
+		key := netstate.ServiceKey{Key: s.Key, Protocol: p.Protocol, Port: p.Number, Marked: marked}
 		d.State.Services[key] = service
 		d.Owners[key] = vs.Name
 		if guarded {
@@ -155,14 +149,14 @@ func (d *Desired) addDestinations(
 
 // destination returns the IPVS destination of a healthy candidate. If equalWeights is set, the
 // weight is at most 1; if quiesced is set, it is 0.
-func (c *candidate) destination(of netstate.Service, equalWeights, quiesced bool) netstate.Destination {
+func (c *candidate) destination(service netstate.Service, equalWeights, quiesced bool) netstate.Destination {
 	destination := netstate.Destination{Method: c.method.Kernel, Weight: c.weight}
 	if equalWeights {
 		destination.Weight = min(destination.Weight, 1)
 	}
 	if quiesced || c.quiesced || c.state == v1alpha1.RealServerDrained {
 		destination.Weight = 0
-		if of.Ordered() {
+		if service.Ordered() {
 			destination.LastWeight = c.weight
 		}
 	}
@@ -175,25 +169,25 @@ func (d *Desired) put(key netstate.DestinationKey, destination netstate.Destinat
 		d.State.Destinations[key] = destination
 		return
 	}
-	method := c.node
-	if method.IsValid() && c.method.Kernel == netstate.DR {
-		method = netstate.DeliveryAddress(c.node)
-		d.Nodes[method] = c.node
+	via := c.node
+	if via.IsValid() && c.method.Kernel == netstate.DR {
+		via = netstate.DeliveryAddress(c.node)
+		d.Nodes[via] = c.node
 	}
-	d.Delivered[key] = Delivered{By: method, Destination: destination, Leaving: leaving}
+	d.Delivered[key] = Delivered{By: via, Destination: destination, Leaving: leaving}
 }
 
 // scale multiplies the weights of a service's real servers.
-func (d *Desired) scale(servers []netstate.DestinationKey, method uint32) {
-	if method == 1 {
+func (d *Desired) scale(servers []netstate.DestinationKey, factor uint32) {
+	if factor == 1 {
 		return
 	}
 	for _, key := range servers {
 		if destination, ok := d.State.Destinations[key]; ok {
-			destination.Weight *= method
+			destination.Weight *= factor
 			d.State.Destinations[key] = destination
 		} else if pod, ok := d.Delivered[key]; ok {
-			pod.Destination.Weight *= method
+			pod.Destination.Weight *= factor
 			d.Delivered[key] = pod
 		}
 	}
@@ -217,16 +211,16 @@ func Keys(vs *v1alpha1.VirtualServer) []netstate.Key {
 func Component(key netstate.Key, lookup func(netip.Addr) []v1alpha1.VirtualServer) []v1alpha1.VirtualServer {
 	var found []v1alpha1.VirtualServer
 	known := map[types.NamespacedName]struct{}{}
-	requested := map[netstate.Key]struct{}{}
+	visited := map[netstate.Key]struct{}{}
 	for next := []netstate.Key{key}; len(next) > 0; {
 		current := next[0]
 		next = next[1:]
-		if _, done := requested[current]; done || !current.Addr.IsValid() {
+		if _, done := visited[current]; done || !current.Addr.IsValid() {
 			continue
 		}
-		requested[current] = struct{}{}
+		visited[current] = struct{}{}
 		for _, vs := range lookup(current.Addr) {
-			name := types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}
+			name := nameOf(&vs)
 			if _, done := known[name]; done {
 				continue
 			}
@@ -235,10 +229,12 @@ func Component(key netstate.Key, lookup func(netip.Addr) []v1alpha1.VirtualServe
 			next = append(next, Keys(&vs)...)
 		}
 	}
-	slices.SortFunc(found, func(a, b v1alpha1.VirtualServer) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortFunc(found, func(a, b v1alpha1.VirtualServer) int { return compareNames(nameOf(&a), nameOf(&b)) })
 	return found
+}
+
+func nameOf(vs *v1alpha1.VirtualServer) types.NamespacedName {
+	return types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}
 }
 
 func compareNames(a, b types.NamespacedName) int {

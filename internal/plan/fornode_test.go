@@ -137,8 +137,8 @@ func TestTargetPort(t *testing.T) {
 					t.Errorf("connections go to port %d, want %d", key.Port, tc.want)
 				}
 			}
-			if _, served := desired.State.Destinations[destinationKey(service, "240.168.11.31")]; served != (tc.refused == "") {
-				t.Errorf("the node is a destination: %t", served)
+			if _, present := desired.State.Destinations[destinationKey(service, "240.168.11.31")]; present != (tc.refused == "") {
+				t.Errorf("the node is a destination: %t", present)
 			}
 			backends := ForNode(s, AgentView{Health: allUp}).Services[service]
 			if tc.refused == "" && (len(backends.Pods) != 1 || backends.Pods[0].Port != tc.want) {

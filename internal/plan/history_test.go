@@ -65,16 +65,16 @@ func (p *fakeDirector) reconcile(t *rapid.T, w *world) ([]netstate.Op, time.Dura
 	have := netstate.Observation{State: before, Connections: w.connections}
 	want, memory, next := Evaluate(w.desired, have, w.statusOf, p.memory, w.now)
 	ops := netstate.Diff(before, want)
-	served, mustServe := scheduling(before), scheduling(want)
+	scheduled, mustSchedule := scheduling(before), scheduling(want)
 	for key := range w.desired.State.Destinations {
-		if w.isUp(key) && !mustServe[key.Service] {
+		if w.isUp(key) && !mustSchedule[key.Service] {
 			t.Fatalf("%s is up, but %s has no destination with a weight", key, key.Service)
 		}
 	}
 	for _, op := range ops {
 		p.state.Perform(op)
-		for service, served := range served {
-			if served && mustServe[service] && !scheduling(p.state)[service] {
+		for service, scheduled := range scheduled {
+			if scheduled && mustSchedule[service] && !scheduling(p.state)[service] {
 				t.Fatalf("after %s of %v: %s has no destination with a weight", op, ops, service)
 			}
 		}

@@ -26,19 +26,20 @@ func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwa
 	}
 	node, known := r.snapshot.Nodes[pod.Node]
 	if !known || len(node.Addresses) == 0 {
-		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s has not reported the node's addresses; check that the agent is running", pod.Node)
+		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotPrepared,
+			"the agent on node %s has not reported the node's addresses; check that the agent is running", pod.Node)
 	}
-	addr, method, refused := r.routeToNode(pod.Node, node)
-	if refused != nil {
-		return netip.Addr{}, method, refused
+	addr, method, denial := r.routeToNode(pod.Node, node)
+	if denial != nil {
+		return netip.Addr{}, method, denial
 	}
 	if node.Problem != "" {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "node %s: %s", pod.Node, node.Problem)
 	}
-	if _, handsOn := node.HandsOn[vs.Name]; !handsOn {
+	if _, forwards := node.HandsOn[vs.Name]; !forwards {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s is not forwarding connections for this VirtualServer yet", pod.Node)
 	}
-	if _, knows := node.Pods[pod.UID]; !knows {
+	if _, reported := node.Pods[pod.UID]; !reported {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s has not reported this pod yet", pod.Node)
 	}
 	return addr, method, nil

@@ -64,10 +64,6 @@ func rejected(rejections []Rejection) map[types.NamespacedName]bool {
 	return names
 }
 
-func nameOf(vs *v1alpha1.VirtualServer) types.NamespacedName {
-	return types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}
-}
-
 func TestForDoesNotDependOnOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
@@ -164,9 +160,9 @@ func TestForIsConsistent(t *testing.T) {
 				t.Errorf("%v has checks but is not a destination", destination)
 			}
 		}
-		served := len(desired.State.Services) > 0
-		if served != (len(desired.State.Addresses) == 1) {
-			t.Errorf("%d addresses with services: %t", len(desired.State.Addresses), served)
+		inPlan := len(desired.State.Services) > 0
+		if inPlan != (len(desired.State.Addresses) == 1) {
+			t.Errorf("%d addresses with services: %t", len(desired.State.Addresses), inPlan)
 		}
 		assertServers(t, &s, &desired)
 	})
@@ -198,13 +194,13 @@ func TestForPlansEveryAcceptedService(t *testing.T) {
 				}
 			}
 		}
-		served := map[netstate.ServiceKey]types.NamespacedName{}
+		inPlan := map[netstate.ServiceKey]types.NamespacedName{}
 		for key := range namespaces {
 			s.Key = key
 			desired, _ := For(s)
-			maps.Copy(served, unmarked(desired).Owners)
+			maps.Copy(inPlan, unmarked(desired).Owners)
 		}
-		if diff := cmp.Diff(owners, served, byValue...); diff != "" {
+		if diff := cmp.Diff(owners, inPlan, byValue...); diff != "" {
 			t.Fatalf("owners of all services (-accepted +planned):\n%s", diff)
 		}
 	})

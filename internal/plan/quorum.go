@@ -94,9 +94,9 @@ func isLost(t weightSum, policy Policy, was, known bool) bool {
 func (d Desired) sorryServer(service netstate.ServiceKey) (netstate.DestinationKey, netstate.Destination, bool) {
 	policy := d.Policy(service)
 	key := netstate.DestinationKey{Service: service, Addr: policy.Sorry, Port: service.Port}
-	_, serves := d.State.Destinations[key]
+	_, isRealServer := d.State.Destinations[key]
 	destination := netstate.Destination{Method: cmp.Or(policy.SorryMethod, forwarding.Direct.Kernel), Weight: max(policy.Scale, 1)}
-	return key, destination, policy.Sorry.IsValid() && !serves
+	return key, destination, policy.Sorry.IsValid() && !isRealServer
 }
 
 // activateSorryServers moves new connections to the sorry server where the quorum is lost.

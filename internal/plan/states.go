@@ -20,27 +20,23 @@ type adminState struct {
 func newAdminState() adminState { return adminState{state: v1alpha1.RealServerEnabled} }
 
 // request records that origin requests a state.
-func (s *adminState) request(state v1alpha1.RealServerState, method string) {
+func (s *adminState) request(state v1alpha1.RealServerState, origin string) {
 	switch stricter := parsed.Strictness(state) - parsed.Strictness(s.state); {
 	case state == v1alpha1.RealServerEnabled || stricter < 0:
 	case stricter == 0:
-		s.origins = append(s.origins, method)
+		s.origins = append(s.origins, origin)
 	default:
-		s.state, s.origins = state, []string{method}
+		s.state, s.origins = state, []string{origin}
 	}
 }
 
 // why returns the origins and notes, such as "drained by an annotation on node web-3".
 func (s *adminState) why() string {
-	var sentences []string
-	switch s.state {
-	case v1alpha1.RealServerDrained:
-		sentences = append(sentences, "drained by "+strings.Join(s.origins, " and "))
-	case v1alpha1.RealServerDisabled:
-		sentences = append(sentences, "disabled by "+strings.Join(s.origins, " and "))
-	case v1alpha1.RealServerEnabled:
+	sentences := s.notes
+	if s.state != v1alpha1.RealServerEnabled {
+		sentences = append([]string{strings.ToLower(string(s.state)) + " by " + strings.Join(s.origins, " and ")}, s.notes...)
 	}
-	return strings.Join(append(sentences, s.notes...), "; ")
+	return strings.Join(sentences, "; ")
 }
 
 // applyDrained applies the VirtualServer's drained-servers annotation to the server at addr.

@@ -105,7 +105,7 @@ func drawEndpoint(t *rapid.T, pods []Pod) Endpoint {
 			e.Addr = pod.Addresses[0]
 		}
 	} else if rapid.IntRange(0, 5).Draw(t, "unknown pod") == 0 {
-		e.Pod = "nobody"
+		e.Pod = "unknown"
 	}
 	if !e.Addr.IsValid() {
 		e.Addr = netip.MustParseAddr(rapid.SampledFrom(workloadAddresses).Draw(t, "address"))
@@ -148,17 +148,17 @@ func assertServers(t failer, s *Snapshot, desired *Desired) {
 	t.Helper()
 	prepare := Preparations(*s)
 	for key, server := range desired.Servers {
-		destination, serves := desired.State.Destinations[key]
-		if (server.Reason == "") != (server.Message == "") || serves != (server.Reason == "" && server.State != v1alpha1.RealServerDisabled) {
-			t.Errorf("%v is a destination: %t, %+v", key, serves, server)
+		destination, present := desired.State.Destinations[key]
+		if (server.Reason == "") != (server.Message == "") || present != (server.Reason == "" && server.State != v1alpha1.RealServerDisabled) {
+			t.Errorf("%v is a destination: %t, %+v", key, present, server)
 		}
-		if scale := desired.Policies[key.Service].Scale; serves && server.State == v1alpha1.RealServerEnabled && destination.Weight != server.Weight*scale {
+		if scale := desired.Policies[key.Service].Scale; present && server.State == v1alpha1.RealServerEnabled && destination.Weight != server.Weight*scale {
 			t.Errorf("%v has weight %d, not %d times %d", key, destination.Weight, server.Weight, scale)
 		}
-		if serves && server.State == v1alpha1.RealServerDrained && destination.Weight != 0 {
+		if present && server.State == v1alpha1.RealServerDrained && destination.Weight != 0 {
 			t.Errorf("%v is drained and has weight %d", key, destination.Weight)
 		}
-		if serves && server.Pod != "" {
+		if present && server.Pod != "" {
 			assertPrepared(t, s, prepare, desired.Owners[key.Service].Namespace, server.Pod, key)
 		}
 	}

@@ -65,6 +65,22 @@ func TestStandbyMatchesActiveTableDespiteDifferentResults(t *testing.T) {
 	})
 }
 
+func TestStandbyKeepsAnUncheckedServerAtTheActiveDirectorsWeight(t *testing.T) {
+	d := checked(plan.Policy{DrainTimeout: defaultDrain, Scale: 1, Quorum: 1}, rs1, rs2)
+	d.State.Services[webOf(vip1)] = netstate.Service{Scheduler: "mh"}
+	d.State.Destinations[destinationOf(vip1, rs1)] = netstate.Destination{Method: netstate.DR}
+	var active, standby table
+	active.reconcile(d, PeerVerdicts{})
+	report := HealthReportsIn(d, active.have.State)[0]
+	standby.reconcile(d, PeerVerdicts{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) { return report, true })})
+	want := netstate.Destination{Method: netstate.DR, LastWeight: 100}
+	for name, k := range map[string]table{"active": active, "standby": standby} {
+		if got := k.have.Destinations[destinationOf(vip1, rs2)]; got != want {
+			t.Errorf("%s has %+v, want %+v", name, got, want)
+		}
+	}
+}
+
 func TestPeerHealthIgnoresReportsForOtherServers(t *testing.T) {
 	reports := HealthReportsIn(scheduledBy("mh", vip1, rs1, rs2), scheduledBy("mh", vip1, rs1).State)
 	if len(reports) != 1 || reports[0].Down != "\x02" {

@@ -9,7 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// watchInterval is how often one service is looked up to detect a flush of IPVS. It is short enough
+// watchInterval is how often the worker looks up one service to detect a flush of IPVS. It is short enough
 // for client retransmissions to hide the gap. kube-proxy flushes IPVS at each start in nftables
 // mode, and with --cleanup in any mode.
 const watchInterval = 200 * time.Millisecond

@@ -31,7 +31,7 @@ type Input struct {
 	AddressClaims       map[netip.Addr]*v1alpha1.AddressClaimSpec
 }
 
-// Pod says where a pod runs.
+// Pod describes where a pod runs.
 type Pod struct {
 	Name, Node  string
 	HostNetwork bool
@@ -151,11 +151,11 @@ func (a *Admitter) checkAddresses(vs *parsed.VirtualServer) *Denial {
 
 // checkReserved rejects a VIP that belongs to the cluster's infrastructure.
 func (a *Admitter) checkReserved(addr netip.Addr) *Denial {
-	if role, reserved := a.in.Reserved[addr]; reserved {
-		return Deny(v1alpha1.ReasonAddressReserved, "%s is %s; choose another address", addr, role)
+	if description, reserved := a.in.Reserved[addr]; reserved {
+		return Deny(v1alpha1.ReasonAddressReserved, "%s is %s; choose another address", addr, description)
 	}
-	if role, reserved := a.in.Directors[addr]; reserved {
-		return Deny(v1alpha1.ReasonAddressReserved, "%s is the address of director %s; choose another address", addr, role)
+	if director, reserved := a.in.Directors[addr]; reserved {
+		return Deny(v1alpha1.ReasonAddressReserved, "%s is the address of director %s; choose another address", addr, director)
 	}
 	return nil
 }

@@ -27,8 +27,8 @@ func Parse(s string) (Range, error) {
 	if strings.Contains(s, "/") {
 		return parsePrefix(s)
 	}
-	res, to, isRange := strings.Cut(s, "-")
-	first, err := ParseAddr(res)
+	from, to, isRange := strings.Cut(s, "-")
+	first, err := ParseAddr(from)
 	if err != nil {
 		return Range{}, err
 	}

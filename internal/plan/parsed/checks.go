@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -22,7 +21,7 @@ type Check struct {
 	InitiallyUp bool
 	// ReportsWeight means that the response carries the server's weight.
 	ReportsWeight bool
-	// Endpoint is the address to probe instead of the real server, if valid. If service is set, the
+	// Endpoint is the address to probe instead of the real server, if valid. If Service is set, the
 	// planner fills it in from that Service's endpoints.
 	Endpoint netip.Addr
 	Service  string
@@ -36,11 +35,8 @@ func readChecks(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		}
 		vs.Checks = append(vs.Checks, check)
 	}
-	slices.SortFunc(vs.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) })
-	for i := 1; i < len(vs.Checks); i++ {
-		if vs.Checks[i].Name == vs.Checks[i-1].Name {
-			return fmt.Errorf("two health checks are named %q", vs.Checks[i].Name)
-		}
+	if check, found := sortAndFindDuplicate(vs.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) }); found {
+		return fmt.Errorf("two health checks are named %q", check.Name)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ import (
 const (
 	// DefaultWeight applies to a real server without a weight.
 	DefaultWeight = 1
-	// A weight is 16 bits wide in the API.
+	// MaxWeight is the largest weight of a real server.
 	MaxWeight               = 65535
 	defaultPersistence      = 300 * time.Second
 	defaultInterval         = 2 * time.Second
@@ -76,7 +76,7 @@ type Port struct {
 	Protocol netstate.Protocol
 	Number   uint16
 	Name     string
-	// Target and targetName are the numeric and named forms of targetPort.
+	// Target and TargetName are the numeric and named forms of targetPort.
 	Target     uint16
 	TargetName string
 	// reserved holds the names of all ports of a Service. It is nil in a user's VirtualServer.
@@ -131,11 +131,8 @@ func readAddresses(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		}
 		vs.Addresses = append(vs.Addresses, addr)
 	}
-	slices.SortFunc(vs.Addresses, netip.Addr.Compare)
-	for i := 1; i < len(vs.Addresses); i++ {
-		if vs.Addresses[i] == vs.Addresses[i-1] {
-			return fmt.Errorf("address %s is listed twice", vs.Addresses[i])
-		}
+	if addr, found := sortAndFindDuplicate(vs.Addresses, netip.Addr.Compare); found {
+		return fmt.Errorf("address %s is listed twice", addr)
 	}
 	return nil
 }
@@ -156,9 +153,9 @@ func readPorts(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		return errors.New("spec.ports is empty")
 	}
 	for _, p := range spec.Ports {
-		protocol, err := protocolOf(p.Protocol)
-		if err != nil {
-			return err
+		protocol, ok := protocols[p.Protocol]
+		if !ok {
+			return fmt.Errorf("unknown protocol %q", p.Protocol)
 		}
 		if p.Port < 1 || p.Port > maxPort {
 			return fmt.Errorf("port %d is out of range", p.Port)
@@ -170,28 +167,28 @@ func readPorts(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 			Protocol: protocol, Number: uint16(p.Port), Name: p.Name, Target: uint16(p.TargetPort.IntVal), TargetName: p.TargetPort.StrVal,
 		})
 	}
-	slices.SortFunc(vs.Ports, func(a, b Port) int {
+	compare := func(a, b Port) int {
 		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Protocol, b.Protocol))
-	})
-	for i := 1; i < len(vs.Ports); i++ {
-		if a, b := vs.Ports[i-1], vs.Ports[i]; a.Number == b.Number && a.Protocol == b.Protocol {
-			return fmt.Errorf("port %s is listed twice", a)
-		}
+	}
+	if port, found := sortAndFindDuplicate(vs.Ports, compare); found {
+		return fmt.Errorf("port %s is listed twice", port)
 	}
 	return nil
 }
 
-func protocolOf(p v1alpha1.Protocol) (netstate.Protocol, error) {
-	switch p {
-	case v1alpha1.ProtocolTCP, "":
-		return netstate.TCP, nil
-	case v1alpha1.ProtocolUDP:
-		return netstate.UDP, nil
-	case v1alpha1.ProtocolSCTP:
-		return netstate.SCTP, nil
-	default:
-		return 0, fmt.Errorf("unknown protocol %q", p)
+var protocols = map[v1alpha1.Protocol]netstate.Protocol{
+	"": netstate.TCP, v1alpha1.ProtocolTCP: netstate.TCP, v1alpha1.ProtocolUDP: netstate.UDP, v1alpha1.ProtocolSCTP: netstate.SCTP,
+}
+
+// sortAndFindDuplicate sorts list and returns its first repeated element.
+func sortAndFindDuplicate[T any](list []T, compare func(a, b T) int) (duplicate T, found bool) {
+	slices.SortFunc(list, compare)
+	for i := 1; i < len(list); i++ {
+		if compare(list[i-1], list[i]) == 0 {
+			return list[i], true
+		}
 	}
+	return duplicate, false
 }
 
 func readScheduling(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
@@ -256,11 +253,9 @@ func readRealServers(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error 
 		}
 		vs.RealServers = append(vs.RealServers, server)
 	}
-	slices.SortFunc(vs.RealServers, func(a, b RealServer) int { return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port)) })
-	for i := 1; i < len(vs.RealServers); i++ {
-		if a, b := vs.RealServers[i-1], vs.RealServers[i]; a.Addr == b.Addr && a.Port == b.Port {
-			return fmt.Errorf("real server %s is listed twice", vs.RealServers[i].Addr)
-		}
+	compare := func(a, b RealServer) int { return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port)) }
+	if server, found := sortAndFindDuplicate(vs.RealServers, compare); found {
+		return fmt.Errorf("real server %s is listed twice", server.Addr)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 )
 
 const (
+	// DefaultDrainTimeout is the default of drain.timeout.
 	DefaultDrainTimeout = 30 * time.Second
 	maxDrainTimeout     = 24 * time.Hour
 	maxSlowStart        = time.Hour

@@ -17,9 +17,8 @@ type Selection struct {
 	Service string
 }
 
-func readSelection(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
-	selected, err := SelectionOf(spec)
-	vs.Selection = selected
+func readSelection(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) (err error) {
+	vs.Selection, err = SelectionOf(spec)
 	return err
 }
 

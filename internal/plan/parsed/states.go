@@ -3,6 +3,7 @@ package parsed
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -13,16 +14,7 @@ func IsState(state v1alpha1.RealServerState) bool { return Strictness(state) >= 
 
 // Strictness orders Enabled, Drained and Disabled. It returns -1 for an unknown state.
 func Strictness(state v1alpha1.RealServerState) int {
-	switch state {
-	case v1alpha1.RealServerEnabled:
-		return 0
-	case v1alpha1.RealServerDrained:
-		return 1
-	case v1alpha1.RealServerDisabled:
-		return 2
-	default:
-		return -1
-	}
+	return slices.Index([]v1alpha1.RealServerState{v1alpha1.RealServerEnabled, v1alpha1.RealServerDrained, v1alpha1.RealServerDisabled}, state)
 }
 
 // DrainedServers is the parsed annotation v1alpha1.AnnotationDrainedServers.
