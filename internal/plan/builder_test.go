@@ -40,8 +40,7 @@ func testSnapshot(vip string, all ...v1alpha1.VirtualServer) Snapshot {
 		},
 		Reserved:  map[netip.Addr]string{netip.MustParseAddr("192.168.11.1"): "a gateway of node lb-1"},
 		Directors: map[netip.Addr]string{netip.MustParseAddr("192.168.11.2"): "lb-1", netip.MustParseAddr("192.168.11.3"): "lb-2"},
-		Interface: "eth0",
-		Source:    netip.MustParseAddr("192.168.11.2"),
+		LocalNode: LocalNode{Interface: "eth0", Source: netip.MustParseAddr("192.168.11.2")},
 	}
 }
 

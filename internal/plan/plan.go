@@ -50,15 +50,18 @@ type Snapshot struct {
 	Nodes map[string]Node
 	// ServiceDNAT is Node.ServiceDNAT for the agent's own node. It applies only while Nodes is nil.
 	ServiceDNAT bool
+	// AddressClaims are shared with the cache and must not be modified.
+	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
+	Workloads
+	LocalNode
+}
+
+// LocalNode is the network configuration of the director that the plan is for.
+type LocalNode struct {
 	// Interface is the announcement interface. Source is the node's address on it, used for the
 	// node's own connections to an IPv4 VIP.
 	Interface string
 	Source    netip.Addr
-	// NodeStates maps node names to the value of v1alpha1.AnnotationState, where it is set.
-	NodeStates map[string]string
-	// AddressClaims are shared with the cache and must not be modified.
-	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
-	Workloads
 	// Reach looks up the route to a real server, at most once for each address. If it is nil or
 	// returns false, the server is assumed to be adjacent.
 	Reach func(netip.Addr) (Reach, bool)
@@ -70,6 +73,8 @@ type Workloads struct {
 	Pods []Pod
 	// Endpoints is keyed by Service.
 	Endpoints map[types.NamespacedName][]Endpoint
+	// NodeStates maps node names to the value of v1alpha1.AnnotationState, where it is set.
+	NodeStates map[string]string
 	// Prepared holds the agents' reports about Pods.
 	Prepared map[types.UID]Preparation
 }
