@@ -1,5 +1,5 @@
-# The image for users. go run ./hack/image makes the same one without Docker,
-# and its test compares the two.
+# The operator's image. go run ./hack/image builds the same image without Docker, and a test
+# compares the two.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -10,13 +10,12 @@ ARG TARGETARCH
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -ldflags "-s -w" -o /out/ ./cmd/director ./cmd/realserver ./cmd/manager
 
-# Nothing but the programs: they are static and call no other program. The director
-# has the public certificate authorities compiled in.
+# The binaries are static and execute no other programs. The director embeds the public CA
+# certificates.
 FROM scratch
 COPY --from=build /out/director /director
 COPY --from=build /out/realserver /realserver
 COPY --from=build /out/manager /manager
-# Root without capabilities but those that the pod adds: sysctls are files of
-# root.
+# Writing sysctls requires root. Each pod drops all capabilities that it does not need.
 USER 0
 ENTRYPOINT ["/director"]

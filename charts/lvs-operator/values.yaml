@@ -1,54 +1,53 @@
-# Values of the chart. values.schema.json refuses what is not listed here.
+# Default values. values.schema.json rejects unknown keys. See docs/reference/chart-values.md.
 
 image:
-  # Name of the image, without its tag.
+  # Image name without the tag. Replace this placeholder with your registry.
   repository: lvs-operator.local/lvs-operator
-  # Tag of the image; "" is the chart's appVersion.
+  # Image tag. Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 
-# Names of Secrets that the image is pulled with: [{name: ...}].
+# Image pull Secrets, as [{name: NAME}].
 imagePullSecrets: []
 
-# The addresses that Services of type LoadBalancer get, such as 192.168.11.200-192.168.11.220 or
-# 192.168.11.192/27. For several make it a list: --set 'range={FIRST,SECOND}'. The pool below has them,
-# and the manager runs, which gives them.
+# Addresses for Services of type LoadBalancer, such as 192.168.11.200-192.168.11.220 or
+# 192.168.11.192/27. For several ranges, use a list: --set 'range={FIRST,SECOND}'.
+# Setting it installs the manager and adds the addresses to the DirectorPool.
 range: ""
 
 services:
-  # Runs the manager without range too, for DirectorPools of your own with addresses for Services.
+  # Install the manager even without range, for ranges in pool.allow or your own DirectorPools.
   enabled: false
-  # Whether Services get an address that name no loadBalancerClass. null: yes where range is set. Those
-  # of the class lvs-operator.io/lvs get one in any case; for other classes see extraClasses.
+  # Assign addresses to Services without a loadBalancerClass. null means true if range is set.
+  # Services of the class lvs-operator.io/lvs always get an address.
   withoutClass: null
-  # More values of loadBalancerClass to serve, such as the class of the load balancer that you
-  # replace. Kubernetes does not let you change the class of an existing Service.
+  # Additional loadBalancerClass values to handle, such as that of a previous load balancer.
+  # The class of an existing Service is immutable.
   extraClasses: []
-  # How many nodes the manager labels so that directors run there. It does so only as long as you
-  # have labelled none. 0 leaves it to you.
+  # Number of nodes that the manager labels as directors if you have labeled none. 0 disables this.
   directors: 3
-  # The load balancers whose annotations of Services count too, where there is none of lvs-operator.io.
+  # Load balancers whose Service annotations are honored. lvs-operator.io annotations take precedence.
   readAnnotations: [cilium, kube-vip, metallb, purelb]
-  # How much the manager writes to its log: debug, info, warn or error.
+  # The manager's log level: debug, info, warn or error.
   logLevel: info
 
-# The Deployment that gives Services their addresses. Forwarding does not depend on it.
+# The Deployment that assigns addresses to Services. Forwarding does not depend on it.
 manager:
-  # One replica is the leader and the others wait. Each needs a node of its own, because
-  # they listen on the node's ports.
+  # One replica is the leader and the others are standbys. Each needs its own node, because
+  # they use host ports.
   replicas: 1
   nodeSelector:
     kubernetes.io/os: linux
-  # After 30 s, not Kubernetes' 5 minutes, a manager on a failed node is replaced.
+  # A manager on a failed node is replaced after 30 s instead of the default 5 minutes.
   tolerations:
   - key: node-role.kubernetes.io/control-plane
     operator: Exists
   - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
   - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
   affinity: {}
-  # Port of the metrics, on the node's address.
+  # Metrics port on the node's address.
   metricsPort: 7962
-  # Port of the health checks, on 127.0.0.1.
+  # Liveness and readiness port on 127.0.0.1.
   healthPort: 7963
   resources:
     # The memory limit is required: it sets GOMEMLIMIT.
@@ -58,125 +57,113 @@ manager:
     limits:
       memory: 256Mi
 
+# The DaemonSet that programs IPVS and announces the VIPs.
 director:
-  # The nodes that a director runs on. Which DirectorPool it joins there is the
-  # DirectorPool's nodeSelector. Keys that you add restrict the manager's choice: it
-  # writes only lvs-operator.io/director, onto nodes that already have the others.
+  # Nodes that run a director. Each DirectorPool selects its members among them. Additional keys
+  # restrict the manager's choice: it adds lvs-operator.io/director only to nodes that match them.
   nodeSelector:
     lvs-operator.io/director: "true"
-  # By default a director stays whatever is wrong with its node.
+  # By default, directors tolerate all taints.
   tolerations:
   - operator: Exists
-  # Port of the metrics, on the node's address.
+  # Metrics port on the node's address.
   metricsPort: 7957
-  # Port of the health checks, on 127.0.0.1.
+  # Liveness and readiness port on 127.0.0.1.
   healthPort: 7958
   resources:
-    # A director that gets no CPU for as long as a Lease lasts loses it. What it
-    # requests is its share of a node whose CPUs are all busy, beside what other pods
-    # request; it uses far less, and what it does not use is theirs. A CPU limit would
-    # throttle it. The memory limit is needed: the Go runtime is told of it.
+    # A director that gets no CPU time for a Lease duration loses the Lease. The CPU request
+    # guarantees its share on a busy node, and a CPU limit is not allowed. The memory limit is
+    # required: it sets GOMEMLIMIT.
     requests:
       cpu: 200m
       memory: 64Mi
     limits:
       memory: 512Mi
-  # How much a director writes to its log: debug, info, warn or error.
+  # Log level: debug, info, warn or error.
   logLevel: info
-  # Deprecated: nobody needs it. Where kube-proxy runs in ipvs mode and its ipvs.excludeCIDRs
-  # hold every VIP, it spares directors the firewall marks by which they know their services
-  # there.
+  # Deprecated and no longer required. Avoids firewall marks if kube-proxy runs in ipvs mode and
+  # its ipvs.excludeCIDRs covers every VIP.
   kubeProxyExcludesVIPs: false
-  # Annotations and labels of the pods, besides the chart's own.
+  # Additional pod annotations and labels.
   podAnnotations: {}
   podLabels: {}
 
-# The agents that make pods real servers (docs/pods.md). Without them only hosts
-# outside the cluster can be.
+# The agents, which prepare pods as real servers (docs/guides/pods.md). Without them, pods cannot
+# be real servers.
 realServer:
   enabled: true
-  # The nodes that an agent runs on: all that have pods which are to be real servers.
+  # Nodes that run an agent. Include every node whose pods are real servers.
   nodeSelector:
     kubernetes.io/os: linux
   tolerations:
   - operator: Exists
-  # Socket of the nodes' container runtime; its folder is mounted. With "" the agent
-  # finds the socket of K3s, RKE2, containerd or CRI-O. Without a socket the agent still
-  # becomes Ready, but cannot prepare pods for direct routing.
+  # Path of the container runtime's socket; its directory is mounted. If empty, the agent detects
+  # the socket of K3s, RKE2, containerd or CRI-O. Without a socket, the agent still becomes Ready
+  # but cannot prepare pods for direct routing.
   criSocket: ""
-  # Folder of the pods' network namespaces, if the container runtime keeps them
-  # elsewhere than in /run/netns. With containerd's netns_mounts_under_state_dir it is
-  # /run/containerd/io.containerd.grpc.v1.cri/netns, with CRI-O's namespaces_dir the
-  # folder netns in that.
+  # Directory of the pod network namespaces, if it is not /run/netns. With containerd's
+  # netns_mounts_under_state_dir, use /run/containerd/io.containerd.grpc.v1.cri/netns. With CRI-O's
+  # namespaces_dir, use its subdirectory netns.
   netnsDir: ""
-  # Port of the metrics, on the node's address.
+  # Metrics port on the node's address.
   metricsPort: 7960
-  # Port of the health checks, on 127.0.0.1.
+  # Liveness and readiness port on 127.0.0.1.
   healthPort: 7961
   resources:
-    # The memory limit is needed: the Go runtime is told of it.
+    # The memory limit is required: it sets GOMEMLIMIT.
     requests:
       cpu: 20m
       memory: 64Mi
     limits:
       memory: 256Mi
-  # How much an agent writes to its log: debug, info, warn or error.
+  # Log level: debug, info, warn or error.
   logLevel: info
-  # Annotations and labels of the pods, besides the chart's own.
+  # Additional pod annotations and labels.
   podAnnotations: {}
   podLabels: {}
 
-# Where directors and agents find the API server. By default it is the cluster's own
-# Service, which takes kube-proxy (or its like) on the node. With a host (a name
-# or an address, without brackets) they need neither.
+# Address of the API server. By default, components use the kubernetes Service, which requires
+# kube-proxy or a replacement. Set host to a name or an IP address, without brackets, to connect
+# directly.
 apiServer:
   host: ""
   port: 6443
 
-# The chart refuses a cluster whose CustomResourceDefinitions are older than its own:
-# directors cannot work with them. Skip that check if you may not read
-# CustomResourceDefinitions, and somebody else has applied them.
+# The chart fails if the cluster's CustomResourceDefinitions are outdated. Skip this check if you
+# are not allowed to read them and an administrator has applied them.
 skipCRDCheck: false
 
-# Before an uninstallation directors and agents leave their nodes as they found
-# them, which takes as long as connections drain, and a minute more.
+# Before Helm deletes the release, directors and agents restore their nodes. This takes the drain
+# time plus a minute.
 uninstall:
-  # How long they may take together. Helm itself waits for 5 minutes; for more
-  # give helm uninstall a longer --timeout too.
+  # Time limit for the cleanup. Helm waits 5 minutes by default; for a longer limit, also pass
+  # --timeout to helm uninstall.
   timeout: 4m30s
 
-# A first DirectorPool. It is made only if allow has an entry: nothing may be
-# served before it is said who may have which addresses.
-# There are no values for spec.guard, spec.ipvs and spec.announcement: for these make
-# the DirectorPool yourself and leave allow empty, or use kubectl edit directorpool.
+# The DirectorPool that the chart creates if range or pool.allow is set. There are no values for
+# spec.guard, spec.ipvs and spec.announcement; edit the pool or create your own.
 pool:
   name: default
-  # The interface that VIPs are announced on; "" is the one whose network holds
-  # the VIP.
+  # Interface on which VIPs are announced. If empty, it is detected from the allowed addresses.
   interface: ""
-  # Which director serves, as in spec.election of a DirectorPool:
+  # spec.election of the DirectorPool. Example:
   #
   #   election:
-  #     groups: 1 # it cannot be changed later
+  #     groups: 1 # immutable
   #     leaseDuration: 3s
   #     priorities:
   #     - nodeSelector: {matchLabels: {kubernetes.io/hostname: lb-1}}
   #       priority: 100
   #     preemption: {policy: HigherPriority, delay: 30s}
   election: {}
-  # Whether directors share their connections, as in spec.connectionSync of a
-  # DirectorPool:
-  #
-  #   connectionSync: {mode: Disabled}
+  # spec.connectionSync of the DirectorPool. Example: {mode: Disabled}.
   connectionSync: {}
-  # Who is told of what happens, as in spec.notify of a DirectorPool:
-  # {url: "http://10.0.0.9:8080/lvs"}.
+  # spec.notify of the DirectorPool. Example: {url: "http://10.0.0.9:8080/lvs"}.
   notify: {}
-  # How directors hear of each other without the API server, as in spec.gossip of a
-  # DirectorPool: {port: 7956, probeInterval: 100ms}. The port has to be open
-  # between them, TCP and UDP.
+  # spec.gossip of the DirectorPool. Example: {port: 7956, probeInterval: 100ms}. The port must be
+  # open between directors for TCP and UDP.
   gossip: {}
-  # Who may serve what, as in spec.allow of a DirectorPool:
+  # spec.allow of the DirectorPool: the addresses and real servers that namespaces may use. Example:
   #
   #   allow:
   #   - addresses: ["192.168.11.200-192.168.11.220"]

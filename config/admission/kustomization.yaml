@@ -1,4 +1,4 @@
-# By itself, without a namespace, for the reason that config/flowcontrol is.
+# A separate base without a namespace, like config/flowcontrol.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

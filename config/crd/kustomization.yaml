@@ -1,6 +1,4 @@
-# The CRDs are generated from api/. They are installed on their own, before
-# config/default: an API server takes no object of a kind that it does not know
-# yet.
+# The CRDs are generated from api/. Apply them before config/default.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

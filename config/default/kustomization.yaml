@@ -1,5 +1,5 @@
-# Everything but the CRDs (config/crd, to be applied first) and a DirectorPool
-# (config/samples has one).
+# Directors and agents. The CRDs are in config/crd, the manager is in config/manager, and
+# config/samples has a DirectorPool.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

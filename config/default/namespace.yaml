@@ -3,7 +3,6 @@ kind: Namespace
 metadata:
   name: lvs-operator-system
   labels:
-    # Directors and real-server agents need the host's network, NET_ADMIN or
-    # SYS_ADMIN, and host paths, which the level baseline forbids. Namespaces with
-    # real servers need no level of their own.
+    # Directors and agents need the host network, host paths, and NET_ADMIN or SYS_ADMIN, which
+    # the baseline level forbids. Workload namespaces can use any level.
     pod-security.kubernetes.io/enforce: privileged

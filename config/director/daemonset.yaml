@@ -1,14 +1,12 @@
-# The directors. They run on the nodes that carry the label of nodeSelector;
-# which DirectorPool each of them joins is the DirectorPool's choice.
+# The directors. nodeSelector determines where they run, and each DirectorPool selects its members
+# among them.
 #
-# Ports on the nodes' own network:
+# Host ports:
 #
-#   port   bound to             what
-#   7956   its address on the    gossip between directors, TCP and UDP; it has
-#          announcement         to be open between them (spec.gossip of the
-#          interface            DirectorPool)
-#   7957   the node's address   metrics
-#   7958   127.0.0.1            health
+#   port   bound to                 purpose
+#   7956   announcement interface   gossip (TCP and UDP); must be open between directors
+#   7957   the node's address       metrics
+#   7958   127.0.0.1                health
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -21,15 +19,13 @@ spec:
     matchLabels:
       app.kubernetes.io/name: lvs-operator
       app.kubernetes.io/component: director
-  # A director and its successor can't run side by side: both would program the
-  # same kernel.
+  # Two directors must never run on the same node, because both would program its kernel.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
       maxUnavailable: 1
       maxSurge: 0
-  # Time for the director to be given back what it was active for, before the
-  # next one is stopped.
+  # Gives a new director time to take its VIPs back before the next one is stopped.
   minReadySeconds: 10
   template:
     metadata:
@@ -40,14 +36,14 @@ spec:
       serviceAccountName: lvs-operator-director
       nodeSelector:
         lvs-operator.io/director: "true"
-      # A director stays when its node is cordoned, full or unreachable.
+      # A director keeps running when its node is cordoned, under pressure or unreachable.
       tolerations:
       - operator: Exists
       priorityClassName: system-node-critical
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
-      # Long enough to hand every VIP over.
+      # Long enough to hand over all VIPs.
       terminationGracePeriodSeconds: 30
       securityContext:
         seccompProfile:
@@ -57,7 +53,7 @@ spec:
         image: lvs-operator.local/lvs-operator:dev
         imagePullPolicy: IfNotPresent
         command: [/director]
-        # The brackets make an IPv6 address of the node work too.
+        # The brackets allow an IPv6 node address.
         args:
         - --node-name=$(NODE_NAME)
         - --namespace=$(NAMESPACE)
@@ -84,14 +80,13 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.hostIP
-        # The Go runtime frees memory before the limit is reached.
+        # Makes the Go runtime collect garbage before it reaches the memory limit.
         - name: GOMEMLIMIT
           valueFrom:
             resourceFieldRef:
               containerName: director
               resource: limits.memory
-        # A connection to an API server that is gone is noticed after 7 s, not
-        # after 45.
+        # Detects a dead API server connection after 7 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"
         - name: HTTP2_PING_TIMEOUT_SECONDS
@@ -101,13 +96,13 @@ spec:
           containerPort: 7957
         - name: health
           containerPort: 7958
-        # Where a DirectorPool's spec.gossip.port says nothing else.
+        # The default of the DirectorPool's spec.gossip.port.
         - name: gossip
           containerPort: 7956
         - name: gossip-udp
           containerPort: 7956
           protocol: UDP
-        # Whether the kernel worker is alive; the API server has no part in it.
+        # Checks the kernel worker. It does not depend on the API server.
         livenessProbe:
           httpGet:
             host: 127.0.0.1
@@ -125,8 +120,8 @@ spec:
           timeoutSeconds: 5
           failureThreshold: 3
         resources:
-          # No CPU limit: a director that is throttled loses its Leases. The request
-          # is its share of a node whose CPUs are all busy.
+          # There is no CPU limit, because a throttled director loses its Leases. The request
+          # guarantees CPU time on a busy node.
           requests:
             cpu: 200m
             memory: 64Mi
@@ -145,13 +140,13 @@ spec:
         - name: state
           mountPath: /run/lvs-operator
       volumes:
-      # A container's own /proc/sys is read-only unless it is privileged.
+      # /proc/sys is read-only in an unprivileged container.
       - name: proc-sys-net
         hostPath:
           path: /proc/sys/net
           type: Directory
-      # What a director needs to go on after a restart while the API server is
-      # away. It goes with a reboot, as the kernel's tables do.
+      # The checkpoint, which lets a director restart without the API server. A reboot clears it
+      # along with the kernel's tables.
       - name: state
         hostPath:
           path: /run/lvs-operator

@@ -1,5 +1,4 @@
-# By itself, without a namespace: kustomize takes a FlowSchema for an object
-# that is in one.
+# A separate base without a namespace, because kustomize treats FlowSchema as a namespaced kind.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,5 +1,5 @@
-# The manager labels nodes. A ClusterRole cannot say which labels, and who reads the manager's token could
-# give a node any taint.
+# Restricts the manager to the director labels. RBAC cannot express this, so a stolen token could
+# otherwise taint any node.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -31,7 +31,7 @@ spec:
       variables.labelsBefore.all(k, k in ["lvs-operator.io/director"] || k in variables.labels) &&
       variables.annotations.all(k, k == 'lvs-operator.io/chosen-director' || k in variables.annotationsBefore && variables.annotations[k] == variables.annotationsBefore[k]) &&
       variables.annotationsBefore.all(k, k == 'lvs-operator.io/chosen-director' || k in variables.annotations)
-    message: the manager may only change the labels of nodes by which directors are placed
+    message: the manager may change only the node labels that select directors
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,9 +1,9 @@
-# The manager. It only talks to the API server, and nothing that is served depends on it. More
-# replicas wait for the leader's Lease, and each needs a node of its own.
+# The manager. It only uses the API server, and forwarding does not depend on it. Additional
+# replicas are standbys, and each needs its own node.
 #
-# Ports on the nodes' own network:
+# Host ports:
 #
-#   port   bound to             what
+#   port   bound to             purpose
 #   7962   the node's address   metrics
 #   7963   127.0.0.1            health
 apiVersion: apps/v1
@@ -37,11 +37,11 @@ spec:
       tolerations:
       - key: node-role.kubernetes.io/control-plane
         operator: Exists
-      # After 30 s, not Kubernetes' 5 minutes, a manager on a failed node is replaced.
+      # Replaces a manager on a failed node after 30 s instead of the default 5 minutes.
       - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       priorityClassName: system-cluster-critical
-      # It reaches the API server as directors do, whatever the pods' network.
+      # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
@@ -73,7 +73,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.hostIP
-        # The Go runtime frees memory before the limit is reached.
+        # Makes the Go runtime collect garbage before it reaches the memory limit.
         - name: GOMEMLIMIT
           valueFrom:
             resourceFieldRef:

@@ -1,5 +1,5 @@
-# The manager, which gives Services of type LoadBalancer their addresses. A kustomization of your own
-# names it beside config/default, and the image.
+# The manager, which assigns addresses to Services of type LoadBalancer. Add this base to your
+# kustomization alongside config/default, and set the image.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: lvs-operator-system

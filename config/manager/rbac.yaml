@@ -1,5 +1,5 @@
-# What the manager may do. The chart's copy is charts/lvs-operator/templates/manager-rbac.yaml;
-# test/install pins every rule.
+# The manager's permissions. Keep them in sync with
+# charts/lvs-operator/templates/manager-rbac.yaml; test/install checks every rule.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -10,34 +10,34 @@ kind: ClusterRole
 metadata:
   name: lvs-operator-manager
 rules:
-# Which Services want an address. admission-services.yaml limits what it may patch.
+# Services that need an address. admission-services.yaml restricts the patches.
 - apiGroups: [""]
   resources: [services]
   verbs: [get, list, watch, patch]
 - apiGroups: [""]
   resources: [services/status]
   verbs: [patch]
-# Who has which address. No claim is deleted: an address is kept for who had it.
+# Address assignments. Claims are not deleted, because they also record reservations.
 - apiGroups: [lvs-operator.io]
   resources: [addressclaims]
   verbs: [get, list, watch, create, update]
-# It makes one for each address of a Service.
+# The manager creates a VirtualServer for each address of a Service.
 - apiGroups: [lvs-operator.io]
   resources: [virtualservers]
   verbs: [get, list, watch, create, update, delete]
-# Which addresses there are, for which namespaces, and which are those of nodes.
+# Address ranges, the namespaces that may use them, and node addresses.
 - apiGroups: [lvs-operator.io]
   resources: [directorpools, directors, realservernodes]
   verbs: [get, list, watch]
-# It counts there how many addresses are used.
+# Address usage.
 - apiGroups: [lvs-operator.io]
   resources: [directorpools/status]
   verbs: [patch]
 - apiGroups: [""]
   resources: [namespaces, nodes]
   verbs: [get, list, watch]
-# Endpoints that are no pods, and pods whose answers Cilium sends past their node, are left to the
-# cluster's own proxy.
+# Services are delegated to kube-proxy if an endpoint is not a pod, or if Cilium bypasses
+# connection tracking.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, list, watch]
@@ -45,12 +45,12 @@ rules:
   resources: [configmaps]
   resourceNames: [cilium-config]
   verbs: [get, list, watch]
-# The subject of this binding shows in which namespace Cilium is installed.
+# The subject of this binding identifies Cilium's namespace.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [clusterrolebindings]
   resourceNames: [cilium]
   verbs: [get, list, watch]
-# It labels those that directors are to run on; admission.yaml lets it change nothing else of them.
+# The manager labels director nodes. admission.yaml prevents other changes.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [patch]
@@ -63,8 +63,7 @@ kind: Role
 metadata:
   name: lvs-operator-manager
 rules:
-# The Lease says which manager works. A name that does not exist yet can't be restricted by
-# resourceNames.
+# Leader election. resourceNames cannot restrict create requests.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [lvs-manager]

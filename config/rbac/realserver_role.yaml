@@ -1,45 +1,42 @@
-# What a real-server agent may do. The chart's copy is
-# charts/lvs-operator/templates/realserver-rbac.yaml; test/install pins every rule.
+# The agent's permissions. Keep them in sync with
+# charts/lvs-operator/templates/realserver-rbac.yaml; test/install checks every rule.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lvs-operator-realserver
 rules:
-# Which VIPs the pods of its node are to have: who may claim what is judged as
-# directors judge it.
+# The agent applies the directors' admission rules to determine which VIPs its pods need.
 - apiGroups: [lvs-operator.io]
   resources: [virtualservers, directorpools, directors, addressclaims]
   verbs: [get, list, watch]
 - apiGroups: [""]
   resources: [namespaces, nodes, pods]
   verbs: [get, list, watch]
-# EndpointSlices are watched once a VirtualServer names a Service. A Service is
-# read to know whether a pod that waits for its readiness gate becomes one of its
-# endpoints.
+# EndpointSlices are watched once a VirtualServer names a Service. The Service's selector shows
+# whether a pod with a readiness gate will become an endpoint.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, list, watch]
 - apiGroups: [""]
   resources: [services]
   verbs: [get]
-# Whether Cilium lets answers of pods pass the node. It is in another namespace, where the
-# installation has no Role.
+# Cilium's configuration shows whether replies bypass connection tracking. It is in another
+# namespace, so a Role is not enough.
 - apiGroups: [""]
   resources: [configmaps]
   resourceNames: [cilium-config]
   verbs: [get]
-# The subject of this binding shows in which namespace Cilium is installed.
+# The subject of this binding identifies Cilium's namespace.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [clusterrolebindings]
   resourceNames: [cilium]
   verbs: [get]
-# It makes the RealServerNode of its node. A name that does not exist yet can't be
-# restricted by resourceNames.
+# The agent creates its RealServerNode. resourceNames cannot restrict create requests.
 - apiGroups: [lvs-operator.io]
   resources: [realservernodes]
   verbs: [get, list, watch, create]
-# What it says is server-side applies, which are patches: what pods have, and the
-# readiness gate of pods of its node that declare it.
+# The RealServerNode status and pod readiness gates are written by server-side apply, which needs
+# patch.
 - apiGroups: [lvs-operator.io]
   resources: [realservernodes/status]
   verbs: [patch]
@@ -50,7 +47,7 @@ rules:
   resources: [events]
   verbs: [create, patch]
 ---
-# Whether the DaemonSet selects the node: an agent that nobody follows gives it back.
+# A terminating agent cleans up if its DaemonSet no longer selects the node.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,9 +1,8 @@
-# The real-server agents. They run on all nodes: any may have pods that are real
-# servers.
+# The agents. They run on all nodes, because any node can have pods that are real servers.
 #
-# Ports on the nodes' own network:
+# Host ports:
 #
-#   port   bound to             what
+#   port   bound to             purpose
 #   7960   the node's address   metrics
 #   7961   127.0.0.1            health
 apiVersion: apps/v1
@@ -18,8 +17,8 @@ spec:
     matchLabels:
       app.kubernetes.io/name: lvs-operator
       app.kubernetes.io/component: realserver
-  # An agent leaves everything in place when it ends, so that a few may be replaced
-  # at once, but never two at work on one node.
+  # Forwarding continues while an agent restarts, so several nodes can be updated at once. Two
+  # agents must never run on the same node.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
@@ -34,11 +33,11 @@ spec:
       serviceAccountName: lvs-operator-realserver
       nodeSelector:
         kubernetes.io/os: linux
-      # Wherever a pod runs that is to be a real server.
+      # An agent must run on every node whose pods can be real servers.
       tolerations:
       - operator: Exists
       priorityClassName: system-node-critical
-      # For pods in the node's network, and so that no CNI has to work first.
+      # The agent configures the node's network namespace, and must not depend on the CNI plugin.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
@@ -77,14 +76,13 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.hostIP
-        # The Go runtime frees memory before the limit is reached.
+        # Makes the Go runtime collect garbage before it reaches the memory limit.
         - name: GOMEMLIMIT
           valueFrom:
             resourceFieldRef:
               containerName: realserver
               resource: limits.memory
-        # A connection to an API server that is gone is noticed after 7 s, not
-        # after 45.
+        # Detects a dead API server connection after 7 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"
         - name: HTTP2_PING_TIMEOUT_SECONDS
@@ -94,7 +92,7 @@ spec:
           containerPort: 7960
         - name: health
           containerPort: 7961
-        # Neither asks the API server or waits for it.
+        # Neither probe depends on the API server.
         livenessProbe:
           httpGet:
             host: 127.0.0.1
@@ -117,8 +115,8 @@ spec:
             memory: 64Mi
           limits:
             memory: 256Mi
-        # SYS_ADMIN is what entering another network namespace takes, NET_ADMIN what
-        # changing it does, NET_RAW what health checks by ICMP do.
+        # SYS_ADMIN enters pod network namespaces, NET_ADMIN configures them, and NET_RAW sends
+        # ICMP health checks.
         securityContext:
           runAsUser: 0
           allowPrivilegeEscalation: false
@@ -145,27 +143,25 @@ spec:
           mountPath: /run/k3s/containerd
           readOnly: true
       volumes:
-      # The network namespaces of pods, and those that come later.
+      # Pod network namespaces, including those created after the agent starts.
       - name: netns
         hostPath:
           path: /run/netns
           type: DirectoryOrCreate
-      # A container's own /proc/sys is read-only unless it is privileged. The kernel
-      # shows there the namespace of whoever opens a file.
+      # /proc/sys is read-only in an unprivileged container. Files in this mount refer to the
+      # network namespace of the thread that opens them.
       - name: proc-sys-net
         hostPath:
           path: /proc/sys/net
           type: Directory
-      # What was found in pods before it was changed. It goes with a reboot, as the
-      # pods' namespaces do.
+      # The pods' original settings. A reboot clears them along with the pods' namespaces.
       - name: state
         hostPath:
           path: /run/lvs-operator/agent
           type: DirectoryOrCreate
-      # The folder of the container runtime's socket: the socket itself is made anew
-      # when the runtime restarts. The folders of runtimes that a node lacks are
-      # created and stay empty. All of /run would show the agent the sockets of
-      # everything else too.
+      # Mounts the socket's directory, because the runtime recreates the socket when it restarts.
+      # Directories of absent runtimes are created and stay empty. Mounting all of /run would
+      # expose unrelated sockets.
       - name: containerd
         hostPath:
           path: /run/containerd

@@ -1,7 +1,6 @@
-# The classic LVS set-up, two web servers behind one address, with what each
-# line was called in keepalived.conf. What has no line here is the business of
-# the DirectorPool and of the operator (vrrp_instance, global_defs), or is a
-# default (persistence_timeout 0 is: no persistence).
+# The classic LVS setup: two web servers behind one VIP, with the equivalent keepalived.conf
+# keywords. The DirectorPool replaces vrrp_instance and global_defs. Omitting persistence is
+# equivalent to persistence_timeout 0.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:
@@ -25,6 +24,6 @@ spec:
     timeout: 10s                    #   connect_timeout 10
     failureThreshold: 2             #   retry 1, plus 1: TCP_CHECK ignores nb_get_retry, which is for HTTP_GET
     retryInterval: 3s               #   delay_before_retry 3
-    successThreshold: 1             # no keyword: in keepalived it is always one
-# A server that has not passed the check yet gets no connections, as with alpha
-# in keepalived.conf; "initialState: Up" is what keepalived does without it.
+    successThreshold: 1             # always 1 in keepalived
+# A new server receives no connections until it passes the check, as with keepalived's alpha. Use
+# "initialState: Up" for keepalived's default behavior.

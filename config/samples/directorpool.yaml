@@ -1,5 +1,5 @@
-# The pool that a VirtualServer belongs to unless it names another. Without
-# "allow" nothing would be served: adapt it to your network first.
+# The default pool for VirtualServers. Adapt "allow" to your network: addresses that it does not
+# list are rejected.
 apiVersion: lvs-operator.io/v1alpha1
 kind: DirectorPool
 metadata:
@@ -8,11 +8,9 @@ spec:
   nodeSelector:
     matchLabels:
       lvs-operator.io/director: "true"
-  # Which of the pool's directors serves. These are the defaults, but for a node
-  # that is preferred when it can serve, as VRRP's MASTER is.
+  # These are the defaults, plus a preferred node like VRRP's MASTER.
   election:
-    # With more groups several directors serve, each as many groups as any other of
-    # its priority. The number cannot be changed later.
+    # More groups spread the VIPs over several directors. This field is immutable.
     groups: 1
     leaseDuration: 3s
     priorities:
@@ -23,14 +21,13 @@ spec:
     preemption:
       policy: HigherPriority
       delay: 30s
-  # Directors share their connections, so that those that are open live on when
-  # another one takes over.
+  # Lets open connections survive a takeover.
   connectionSync:
     mode: Enabled
   allow:
   - addresses: ["192.168.11.200-192.168.11.220", "fd00:11::200-fd00:11::220"]
     realServers: ["192.168.11.0/24", "fd00:11::/64"]
-    # Every namespace may. To narrow it down:
+    # All namespaces may use this entry. To restrict it:
     # namespaceSelector:
     #   matchLabels:
     #     lvs-operator.io/allowed: "true"

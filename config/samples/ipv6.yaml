@@ -1,5 +1,5 @@
-# With DR a VIP and its real servers are of one address family: a service with
-# both families is two VirtualServers.
+# A VIP and its realServers must have the same address family, so dual-stack needs two
+# VirtualServers.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:

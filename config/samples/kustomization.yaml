@@ -1,4 +1,4 @@
-# Examples to copy from; kubectl kustomize shows all of them.
+# Examples. Run kubectl kustomize to print all of them.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

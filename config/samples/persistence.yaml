@@ -1,5 +1,4 @@
-# A client, here everybody of a /24, stays with its real server until ten
-# minutes after its last connection.
+# All clients in a /24 use the same real server until ten minutes after their last connection.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:

@@ -1,5 +1,4 @@
-# Pods behind an address, whatever they are called and wherever they run. The
-# agent of each pod's node gives the pod the address; nothing is done by hand.
+# Pods as real servers, selected by label. The agent on each node prepares them automatically.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:
@@ -7,15 +6,15 @@ metadata:
 spec:
   addresses: [192.168.11.204]
   ports:
-  - {name: http, port: 80}          # the port that the pods listen on: DR changes none
+  - {name: http, port: 80}          # without targetPort, the pods must listen on this port
   podSelector:
     matchLabels: {app: web}
   healthChecks:
   - type: TCP
     interval: 1s
-  onFailure: Quiesce                # a pod that fails keeps the connections that it has
-  drain: {timeout: 30s}             # as does one that is being deleted, for so long
-  slowStart: {duration: 20s}        # a pod that comes up begins with a small share
+  onFailure: Quiesce                # a failed pod keeps its open connections
+  drain: {timeout: 30s}             # a terminating pod keeps them for this long
+  slowStart: {duration: 20s}        # a new pod starts with a reduced weight
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -31,15 +30,13 @@ spec:
     metadata:
       labels: {app: web}
       annotations:
-        lvs-operator.io/weight: "2"  # its share of new connections; 1 without
+        lvs-operator.io/weight: "2"  # relative share of new connections; defaults to 1
     spec:
-      # A pod becomes Ready, and an old one is deleted for it, only when it has
-      # the address.
+      # A new pod becomes Ready, and replaces an old one, only after it has the VIP.
       readinessGates:
       - conditionType: lvs-operator.io/real-server-ready
-      # A pod that is being deleted gets no new connections as soon as the
-      # directors hear of it. Until then it must go on answering, and after that
-      # for as long as its connections may last.
+      # A terminating pod must keep accepting connections until the directors see its deletion,
+      # and keep running while its connections drain.
       terminationGracePeriodSeconds: 45
       containers:
       - name: web

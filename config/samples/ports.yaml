@@ -1,5 +1,5 @@
-# Several ports on one address: each is a service of its own, balanced by
-# itself. One check of one port decides for all of them.
+# Several ports on one VIP. Each port is balanced separately. A check with an explicit port
+# applies to all of them.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:
@@ -13,7 +13,7 @@ spec:
   - address: 192.168.11.141
   - address: 192.168.11.142
   - address: 192.168.11.143
-    state: Drained                  # no new connections; those it has go on
+    state: Drained                  # no new connections; open ones continue
   healthChecks:
   - name: https
     port: 443

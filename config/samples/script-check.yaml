@@ -1,5 +1,5 @@
-# An old script of keepalived (MISC_CHECK) goes on checking real servers, unchanged. It runs
-# in a pod, and directors ask the pod about each server.
+# Runs an existing keepalived MISC_CHECK script unchanged. The script runs in a pod, and directors
+# query the pod about each real server.
 #
 # keepalived:  misc_path "/etc/keepalived/check.sh 192.168.11.135 80"
 #              misc_dynamic
@@ -20,19 +20,19 @@ spec:
     http:
       path: /cgi-bin/check
       endpoint: {serviceName: scripts}
-      weight: {maximum: 253}        # misc_dynamic; leave it out without
+      weight: {maximum: 253}        # only with misc_dynamic
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: scripts
 data:
-  # Yours goes here as it is. It gets the server's address and port, and says by its exit status
-  # how the server is: 0 is up, 1 is down, 2 to 255 is up with that weight less 2.
+  # Replace this script with yours. Its arguments are the server's address and port. Exit status 0
+  # means up, 1 means down, and 2 to 255 mean up with a weight of the status minus 2.
   check.sh: |
     #!/bin/sh
     wget -q -T 3 -O /dev/null "http://$1:$2/"
-  # What turns the exit status into an answer.
+  # A CGI wrapper that converts the exit status into an HTTP response.
   answer: |
     #!/bin/sh
     server=${HTTP_X_REAL_SERVER%:*}

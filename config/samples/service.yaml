@@ -1,5 +1,5 @@
-# The endpoints of a Service, with a host that is no pod beside them. While less
-# than half of all weights is up the sorry server answers.
+# The endpoints of a Service, combined with an external host. The sorry server takes over while
+# less than half of the total weight is healthy.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:
@@ -7,14 +7,14 @@ metadata:
 spec:
   addresses: [192.168.11.205]
   ports:
-  - {name: http, port: 80}          # the Service's port of that name must lead to port 80 of its pods
+  - {name: http, port: 80}          # matches the Service port of the same name
   serviceName: web
   realServers:
   - {address: 192.168.11.165, weight: 2}
   healthChecks:
   - type: TCP
   quorum:
-    minimumWeight: "50%"            # quorum, which in keepalived is a number; that can be written too
+    minimumWeight: "50%"            # quorum; an absolute weight also works
     hysteresis: 1                   # hysteresis
   sorryServer:
     address: 192.168.11.150         # sorry_server 192.168.11.150 80

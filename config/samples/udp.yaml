@@ -1,6 +1,5 @@
-# DNS over UDP and TCP. Whether a server answers is asked over TCP. Scheduling
-# by the client's address and port (sh with Port) spreads the queries of one
-# busy resolver.
+# DNS over UDP and TCP, with a TCP health check. Hashing the client's address and port (sh with
+# Port) spreads the queries of a single busy resolver.
 apiVersion: lvs-operator.io/v1alpha1
 kind: VirtualServer
 metadata:

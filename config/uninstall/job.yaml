@@ -6,7 +6,7 @@ metadata:
     app.kubernetes.io/name: lvs-operator
     app.kubernetes.io/component: uninstall
 spec:
-  # It waits for as long as there is a point in it, and says what it waited for.
+  # The command has its own timeout and logs what it was waiting for, so retries would not help.
   backoffLimit: 0
   template:
     metadata:
@@ -20,7 +20,7 @@ spec:
         kubernetes.io/os: linux
       tolerations:
       - operator: Exists
-      # It reaches the API server as directors do, whatever the pods' network.
+      # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
@@ -45,7 +45,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
-        # helm shows the end of a failed hook's log; kubectl describe shows this.
+        # Makes kubectl describe show the end of the log after a failure.
         terminationMessagePolicy: FallbackToLogsOnError
         resources:
           requests:

@@ -1,6 +1,5 @@
-# What the Job may do that has directors and agents leave. This file is written by
-# hand; the chart's copy (charts/lvs-operator/templates/uninstall.yaml) must say
-# the same, and test/install pins every rule.
+# The permissions of the uninstall Job. This file is not generated. Keep it in sync with
+# charts/lvs-operator/templates/uninstall.yaml; test/install checks every rule.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -11,16 +10,16 @@ kind: ClusterRole
 metadata:
   name: lvs-operator-uninstall
 rules:
-# It marks them all.
+# The Job annotates every DirectorPool.
 - apiGroups: [lvs-operator.io]
   resources: [directorpools]
   verbs: [list, patch]
-# It waits until there are none, or none that lists a VIP.
+# The Job waits until all Directors are gone and no RealServerNode lists a VIP.
 - apiGroups: [lvs-operator.io]
   resources: [directors, realservernodes]
   verbs: [list]
-# Whether the node of a Director exists, and is one that directors run on; which nodes the manager has
-# labelled.
+# The Job checks whether each Director's node exists and is selected, and finds the nodes that the
+# manager labeled.
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]
@@ -30,14 +29,13 @@ kind: Role
 metadata:
   name: lvs-operator-uninstall
 rules:
-# The UID of the directors' is the mark: those of a later installation pass over it.
-# Where the agents' does not run nobody takes VIPs off pods.
+# The director DaemonSet's UID is the annotation's value. The agent DaemonSet's selector shows
+# which nodes have no agent to clean up.
 - apiGroups: [apps]
   resources: [daemonsets]
   resourceNames: [lvs-operator-director, lvs-operator-realserver]
   verbs: [get]
-# When all directors have left nobody needs their Leases, which are named for pools
-# and groups.
+# The Job deletes the directors' Leases, whose names depend on pools and groups.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [list, delete]

@@ -22,12 +22,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// startPatience is long: a machine may have much else to do.
-const startPatience = 3 * time.Minute
+// startTimeout is generous, because test hosts may be heavily loaded.
+const startTimeout = 3 * time.Minute
 
-// Server is an API server of its own, with an empty store.
+// Server is a dedicated API server with an empty etcd.
 type Server struct {
-	// Config and Client are an administrator's. Scheme has Kubernetes' types and ours.
+	// Config and Client have administrator privileges. Scheme has the Kubernetes and operator
+	// types.
 	Config *rest.Config
 	Scheme *apiruntime.Scheme
 	Client client.Client
@@ -35,8 +36,8 @@ type Server struct {
 	environment *envtest.Environment
 }
 
-// Main runs the tests of a package, which share a server, and ends the process. It
-// is for TestMain; use is called before the tests.
+// Main runs a package's tests against one shared server, and exits. Call it from TestMain. It calls
+// use before the tests run.
 func Main(m *testing.M, use func(*Server)) {
 	code, err := run(m, use)
 	if err != nil {
@@ -56,13 +57,13 @@ func run(m *testing.M, use func(*Server)) (code int, err error) {
 	return m.Run(), nil
 }
 
-// New starts a server that ends with the test.
+// New starts a server that stops when the test ends.
 func New(t *testing.T) *Server {
 	t.Helper()
 	return startFor(t, crdDirectory())
 }
 
-// NewEmpty is New without our CustomResourceDefinitions, for tests that install them.
+// NewEmpty is like New, but does not install the operator's CustomResourceDefinitions.
 func NewEmpty(t *testing.T) *Server {
 	t.Helper()
 	return startFor(t)
@@ -82,7 +83,7 @@ func startFor(t *testing.T, crdDirectories ...string) *Server {
 	return s
 }
 
-// Kubeconfig writes an administrator's kubeconfig, for programs, and returns its path.
+// Kubeconfig writes an administrator's kubeconfig and returns its path.
 func (s *Server) Kubeconfig(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "kubeconfig")
@@ -113,16 +114,16 @@ func crdDirectory() string {
 
 func start(crdDirectories ...string) (s *Server, err error) {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
-		return nil, errors.New("KUBEBUILDER_ASSETS is not set: these tests need a folder with etcd, kube-apiserver and kubectl; make test-api provides it")
+		return nil, errors.New("KUBEBUILDER_ASSETS must name a directory with etcd, kube-apiserver and kubectl; make test-api sets it")
 	}
 	s = &Server{Scheme: apiruntime.NewScheme(), environment: &envtest.Environment{
 		CRDDirectoryPaths:        crdDirectories,
 		ErrorIfCRDPathMissing:    true,
-		ControlPlaneStartTimeout: startPatience,
-		ControlPlaneStopTimeout:  startPatience,
+		ControlPlaneStartTimeout: startTimeout,
+		ControlPlaneStopTimeout:  startTimeout,
 	}}
 	if err := errors.Join(clientgoscheme.AddToScheme(s.Scheme), v1alpha1.AddToScheme(s.Scheme)); err != nil {
-		return nil, fmt.Errorf("making the scheme: %w", err)
+		return nil, fmt.Errorf("building the scheme: %w", err)
 	}
 	// Room for thousands of Services.
 	s.environment.ControlPlane.GetAPIServer().Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
@@ -132,7 +133,7 @@ func start(crdDirectories ...string) (s *Server, err error) {
 		return nil, fmt.Errorf("starting the API server: %w", err)
 	}
 	if s.Client, err = client.New(s.Config, client.Options{Scheme: s.Scheme}); err != nil {
-		return nil, errors.Join(fmt.Errorf("making the client: %w", err), s.environment.Stop())
+		return nil, errors.Join(fmt.Errorf("creating the client: %w", err), s.environment.Stop())
 	}
 	return s, nil
 }

@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Manifests reads objects of files of the folder config. Those without a namespace get this one, which
-// the API server passes over where a kind has none.
+// Manifests reads the objects in files, whose paths are relative to config/. Objects without a
+// namespace get the given one; the API server ignores it for cluster-scoped kinds.
 func Manifests(t *testing.T, namespace string, files ...string) []client.Object {
 	t.Helper()
 	_, here, _, _ := runtime.Caller(0)
@@ -36,7 +36,7 @@ func Manifests(t *testing.T, namespace string, files ...string) []client.Object 
 				t.Fatalf("%s: %v", file, err)
 			}
 			if len(object.Object) == 0 {
-				continue // comments alone
+				continue // The document has only comments.
 			}
 			if object.GetNamespace() == "" {
 				object.SetNamespace(namespace)

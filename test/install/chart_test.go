@@ -20,18 +20,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestChartAndKustomizeInstallTheSame compares the two ways of installation,
-// object by object.
-func TestChartAndKustomizeInstallTheSame(t *testing.T) {
+func TestChartMatchesKustomize(t *testing.T) {
 	want := kustomize(t, "config/default")
-	// A chart is installed into a namespace that exists.
+	// The chart does not create its namespace.
 	delete(want, "Namespace/"+namespace)
 	wantSame(t, want, chart(t))
 }
 
-// TestChartAndKustomizeInstallTheSameManager does so for what is installed only where Services get
-// addresses.
-func TestChartAndKustomizeInstallTheSameManager(t *testing.T) {
+func TestChartManagerMatchesKustomize(t *testing.T) {
 	got := chart(t, "--set", "services.enabled=true")
 	for key := range chart(t) {
 		delete(got, key)
@@ -39,8 +35,7 @@ func TestChartAndKustomizeInstallTheSameManager(t *testing.T) {
 	wantSame(t, kustomize(t, "config/manager"), got)
 }
 
-// TestOneValueGivesServicesAddresses in each form that people write a range in.
-func TestOneValueGivesServicesAddresses(t *testing.T) {
+func TestRangeValue(t *testing.T) {
 	for value, want := range map[string][]v1alpha1.AddressRange{
 		"192.168.1.200-192.168.1.220":          {"192.168.1.200-192.168.1.220"},
 		"192.168.1.200 - 192.168.1.220":        {"192.168.1.200-192.168.1.220"},
@@ -56,39 +51,38 @@ func TestOneValueGivesServicesAddresses(t *testing.T) {
 			t.Errorf("%s: the pool allows %+v, want %s for Services", value, rules, want)
 		}
 		if manager := typed[appsv1.Deployment](t, got, "Deployment/lvs-operator-manager"); !withoutClass(manager) {
-			t.Errorf("%s: Services without a class get no address", value)
+			t.Errorf("%s: Services without a class are not handled", value)
 		}
 	}
 	if got := chart(t, "--set", "range=192.168.1.7,services.withoutClass=false"); withoutClass(typed[appsv1.Deployment](t, got, "Deployment/lvs-operator-manager")) {
-		t.Error("Services without a class get an address, though they should not")
+		t.Error("Services without a class are handled despite services.withoutClass=false")
 	}
 	if got := chart(t, "--set", "services.enabled=true"); withoutClass(typed[appsv1.Deployment](t, got, "Deployment/lvs-operator-manager")) {
-		t.Error("without a range Services without a class get an address")
+		t.Error("Services without a class are handled although range is unset")
 	}
 	both := chart(t, "--set", "range=192.168.1.7", "--set-json", `pool.allow=[{"addresses":["192.168.11.200"]}]`)
 	if rules := typed[v1alpha1.DirectorPool](t, both, "DirectorPool/default").Spec.Allow; len(rules) != 2 || rules[1].Addresses[0] != "192.168.11.200" {
-		t.Errorf("with a rule besides the pool allows %+v", rules)
+		t.Errorf("with range and pool.allow, the pool allows %+v, want both entries", rules)
 	}
 }
 
-func TestARangeThatRunsBackwardsIsRefused(t *testing.T) {
+func TestReversedRangeIsRejected(t *testing.T) {
 	for _, entry := range []string{"192.168.1.220-200", "192.168.1.100 - 192.168.1.99", "192.168.2.1-192.168.1.200"} {
 		_, err := template(t, "--set", "range={10.0.0.1,"+entry+"}")
 		if err == nil || !strings.Contains(err.Error(), entry+`" ends before it begins`) {
-			t.Errorf("%s: got %v, want a refusal that names it", entry, err)
+			t.Errorf("%s: got %v, want an error that names the range", entry, err)
 		}
 	}
 }
 
-// TestWhoLabelsNodesHimselfHasAManagerThatCannot: it has no right to change nodes.
-func TestWhoLabelsNodesHimselfHasAManagerThatCannot(t *testing.T) {
+func TestManagerCanPatchNodesOnlyIfItChoosesDirectors(t *testing.T) {
 	chosen, none := chart(t, "--set", "range=192.168.1.7"), chart(t, "--set", "range=192.168.1.7,services.directors=0")
 	for _, tc := range []struct {
 		what     string
 		rendered objects
 		want     bool
 	}{{"by default", chosen, true}, {"with services.directors=0", none, false}} {
-		if mayPatch := strings.Contains(rights(t, tc.rendered), "lvs-operator-manager: patch nodes"); mayPatch != tc.want {
+		if mayPatch := strings.Contains(permissions(t, tc.rendered), "lvs-operator-manager: patch nodes"); mayPatch != tc.want {
 			t.Errorf("%s the manager may change nodes: %t", tc.what, mayPatch)
 		}
 		if _, bound := tc.rendered["ValidatingAdmissionPolicyBinding/lvs-operator-manager"]; bound != tc.want {
@@ -101,9 +95,7 @@ func withoutClass(manager appsv1.Deployment) bool {
 	return slices.Contains(manager.Spec.Template.Spec.Containers[0].Args, "--services-without-class")
 }
 
-// TestChartAndKustomizeUninstallTheSame compares the chart's hooks with the base
-// that is applied by hand.
-func TestChartAndKustomizeUninstallTheSame(t *testing.T) {
+func TestUninstallHooksMatchKustomize(t *testing.T) {
 	got := hooks(t)
 	for key, object := range got {
 		annotations := object.GetAnnotations()
@@ -111,14 +103,14 @@ func TestChartAndKustomizeUninstallTheSame(t *testing.T) {
 			t.Errorf("%s has annotations %v", key, annotations)
 		}
 		if early := annotations["helm.sh/hook-weight"] == "-1"; early == (object.GetKind() == "Job") {
-			t.Errorf("%s comes with the Job, want its rights before it", key)
+			t.Errorf("%s has the wrong hook weight, want RBAC objects before the Job", key)
 		}
 		object.SetAnnotations(nil)
 	}
 	wantSame(t, kustomize(t, "config/uninstall"), got)
 }
 
-// wantSame wants objects of a chart to be those of kustomize.
+// wantSame checks that the chart's objects equal those from kustomize.
 func wantSame(t *testing.T, want, got objects) {
 	t.Helper()
 	for _, object := range got {
@@ -134,8 +126,8 @@ func wantSame(t *testing.T, want, got objects) {
 	}
 }
 
-// dropHelmLabels removes the labels that only a chart has. Pods carry none of
-// them, or every new version of the chart would restart the directors.
+// dropHelmLabels removes the labels that only the chart sets. Pod templates must not have them, or
+// every chart version would restart the directors.
 func dropHelmLabels(object map[string]any) {
 	metadata := object["metadata"].(map[string]any)
 	labels, _ := metadata["labels"].(map[string]any)
@@ -149,8 +141,7 @@ func dropHelmLabels(object map[string]any) {
 	}
 }
 
-// TestTemplateIsDeterministic keeps GitOps tools from seeing a change at each
-// look.
+// TestTemplateIsDeterministic ensures that GitOps tools see no spurious changes.
 func TestTemplateIsDeterministic(t *testing.T) {
 	arguments := []string{"--include-crds", "--set", "apiServer.host=192.168.11.10", "--set-json", `pool.allow=[{"addresses":["192.168.11.200"]}]`}
 	first, err := template(t, arguments...)
@@ -162,7 +153,7 @@ func TestTemplateIsDeterministic(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(first, second) {
-		t.Error("the chart rendered twice is not the same")
+		t.Error("two renderings of the chart differ")
 	}
 }
 
@@ -172,46 +163,46 @@ func TestLint(t *testing.T) {
 	}
 }
 
-// TestOldKubernetesIsRefused pins the floor: CEL's address functions and what
-// the rules use besides are stable from there on.
-func TestOldKubernetesIsRefused(t *testing.T) {
+// TestOldKubernetesIsRejected pins the minimum version, from which the CEL functions that the CRDs
+// use are stable.
+func TestOldKubernetesIsRejected(t *testing.T) {
 	if _, err := template(t, "--kube-version", "1.33.0"); err != nil {
 		t.Errorf("1.33.0: %v", err)
 	}
 	if _, err := template(t, "--kube-version", "1.32.9"); err == nil || !strings.Contains(err.Error(), "kubeVersion") {
-		t.Errorf("1.32.9: got %v, want a word on kubeVersion", err)
+		t.Errorf("1.32.9: got %v, want an error about kubeVersion", err)
 	}
 }
 
-func TestValuesAreChecked(t *testing.T) {
+func TestSchemaRejectsInvalidValues(t *testing.T) {
 	cases := map[string]struct{ values, want string }{
-		"a value that does not exist":          {`imagee={}`, "imagee"},
-		"a value of a part that does not":      {`director.replicas=2`, "replicas"},
-		"a port that is none":                  {`director.metricsPort=70000`, "metricsPort"},
-		"a port as text":                       {`director.healthPort="7958"`, "healthPort"},
-		"a pull policy that does not exist":    {`image.pullPolicy="Sometimes"`, "pullPolicy"},
-		"no image":                             {`image.repository=""`, "repository"},
-		"no memory limit":                      {`director.resources.limits={"memory":null}`, "memory"},
-		"a CPU limit":                          {`director.resources.limits.cpu="1"`, "limits"},
-		"a log level that does not exist":      {`director.logLevel="loud"`, "logLevel"},
-		"an agent's socket that is no path":    {`realServer.criSocket="containerd.sock"`, "criSocket"},
-		"an agent's value that does not exist": {`realServer.interface="eth0"`, "interface"},
-		"an agent without a memory limit":      {`realServer.resources.limits={"memory":null}`, "memory"},
-		"a node label that is no text":         {`director.nodeSelector={"a":true}`, "nodeSelector"},
-		"a pod label that the selector needs":  {`director.podLabels={"app.kubernetes.io/name":"x"}`, "podLabels"},
-		"an effect that does not exist":        {`director.tolerations=[{"effect":"Never"}]`, "tolerations"},
-		"an API server with a scheme":          {`apiServer.host="https://192.168.11.10"`, "apiServer"},
-		"a timeout without a unit":             {`uninstall.timeout="300"`, "uninstall"},
-		"a pool name with a dot":               {`pool.name="a.b"`, "pool"},
-		"a range that is a name":               {`range="web"`, "range"},
-		"a log level of the manager's":         {`services.logLevel="loud"`, "logLevel"},
-		"two classes in one entry":             {`services.extraClasses=["a,b"]`, "extraClasses"},
-		"a manager's port that is none":        {`manager.metricsPort=0`, "metricsPort"},
-		"a priority that is none":              {`pool.election={"priorities":[{"nodeSelector":{},"priority":"high"}]}`, "priority"},
-		"a gossip port that is privileged":     {`pool.gossip={"port":80}`, "port"},
-		"a single rule instead of a list":      {`pool.allow={"addresses":["192.168.11.200"]}`, "allow"},
-		"an address to allow that is a name":   {`pool.allow=[{"addresses":["web"]}]`, "allow"},
-		"a part of a rule that does not exist": {`pool.allow=[{"address":"192.168.11.200"}]`, "allow"},
+		"unknown key":               {`imagee={}`, "imagee"},
+		"unknown nested key":        {`director.replicas=2`, "replicas"},
+		"port out of range":         {`director.metricsPort=70000`, "metricsPort"},
+		"port as a string":          {`director.healthPort="7958"`, "healthPort"},
+		"invalid pull policy":       {`image.pullPolicy="Sometimes"`, "pullPolicy"},
+		"empty repository":          {`image.repository=""`, "repository"},
+		"no memory limit":           {`director.resources.limits={"memory":null}`, "memory"},
+		"CPU limit":                 {`director.resources.limits.cpu="1"`, "limits"},
+		"invalid log level":         {`director.logLevel="loud"`, "logLevel"},
+		"relative socket path":      {`realServer.criSocket="containerd.sock"`, "criSocket"},
+		"unknown agent key":         {`realServer.interface="eth0"`, "interface"},
+		"no agent memory limit":     {`realServer.resources.limits={"memory":null}`, "memory"},
+		"non-string node label":     {`director.nodeSelector={"a":true}`, "nodeSelector"},
+		"reserved pod label":        {`director.podLabels={"app.kubernetes.io/name":"x"}`, "podLabels"},
+		"invalid toleration effect": {`director.tolerations=[{"effect":"Never"}]`, "tolerations"},
+		"API server with a scheme":  {`apiServer.host="https://192.168.11.10"`, "apiServer"},
+		"timeout without a unit":    {`uninstall.timeout="300"`, "uninstall"},
+		"pool name with a dot":      {`pool.name="a.b"`, "pool"},
+		"host name as range":        {`range="web"`, "range"},
+		"invalid manager log level": {`services.logLevel="loud"`, "logLevel"},
+		"two classes in one entry":  {`services.extraClasses=["a,b"]`, "extraClasses"},
+		"manager port out of range": {`manager.metricsPort=0`, "metricsPort"},
+		"non-numeric priority":      {`pool.election={"priorities":[{"nodeSelector":{},"priority":"high"}]}`, "priority"},
+		"privileged gossip port":    {`pool.gossip={"port":80}`, "port"},
+		"allow is not a list":       {`pool.allow={"addresses":["192.168.11.200"]}`, "allow"},
+		"host name in allow":        {`pool.allow=[{"addresses":["web"]}]`, "allow"},
+		"unknown key in allow":      {`pool.allow=[{"address":"192.168.11.200"}]`, "allow"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -226,8 +217,8 @@ func TestValuesAreChecked(t *testing.T) {
 	}
 }
 
-// TestATagMayBeANumber: helm takes 1 for one, which is what people try first.
-func TestATagMayBeANumber(t *testing.T) {
+// TestNumericImageTag covers tags that Helm parses as numbers.
+func TestNumericImageTag(t *testing.T) {
 	for _, tag := range []string{"1", "678661889620"} {
 		for _, set := range [][]string{{"--set", "image.repository=r,image.tag=" + tag}, {"--set-json", `image={"repository":"r","tag":` + tag + `}`}} {
 			pods := typed[appsv1.DaemonSet](t, chart(t, set...), "DaemonSet/lvs-operator-director").Spec.Template
@@ -238,8 +229,7 @@ func TestATagMayBeANumber(t *testing.T) {
 	}
 }
 
-// TestValuesArriveWhereTheyShould sets every value that a user may set.
-func TestValuesArriveWhereTheyShould(t *testing.T) {
+func TestDirectorValues(t *testing.T) {
 	got := chart(t,
 		"--set", "image.repository=example/director,image.tag=v1,image.pullPolicy=Always",
 		"--set-json", `imagePullSecrets=[{"name":"pull"}]`,
@@ -287,9 +277,7 @@ func TestValuesArriveWhereTheyShould(t *testing.T) {
 	}
 }
 
-// TestValuesOfTheAgentArriveWhereTheyShould sets every value of it that a user may
-// set.
-func TestValuesOfTheAgentArriveWhereTheyShould(t *testing.T) {
+func TestAgentValues(t *testing.T) {
 	got := chart(t,
 		"--set", "image.repository=example/director,image.tag=v1,image.pullPolicy=Always",
 		"--set-json", `imagePullSecrets=[{"name":"pull"}]`,
@@ -342,11 +330,10 @@ func TestValuesOfTheAgentArriveWhereTheyShould(t *testing.T) {
 	}
 }
 
-// TestAgentsCanBeLeftOut shows that nothing of them is there then.
-func TestAgentsCanBeLeftOut(t *testing.T) {
+func TestAgentsCanBeDisabled(t *testing.T) {
 	for key := range chart(t, "--set", "realServer.enabled=false") {
 		if strings.HasSuffix(key, "realserver") {
-			t.Errorf("there is %s", key)
+			t.Errorf("%s is rendered although agents are disabled", key)
 		}
 	}
 }
@@ -360,9 +347,7 @@ func variable(container corev1.Container, name string) string {
 	return ""
 }
 
-// TestPoolNeedsAllow shows that a DirectorPool is made only by somebody who
-// says what it may serve.
-func TestPoolNeedsAllow(t *testing.T) {
+func TestPoolValues(t *testing.T) {
 	if got := chart(t)["DirectorPool/default"]; got != nil {
 		t.Errorf("without pool.allow there is a pool: %v", got)
 	}
@@ -394,20 +379,20 @@ func TestPoolNeedsAllow(t *testing.T) {
 	}
 }
 
-// TestNamesFollowTheRelease keeps two releases apart.
-func TestNamesFollowTheRelease(t *testing.T) {
+// TestNamesIncludeTheRelease ensures that two releases do not collide.
+func TestNamesIncludeTheRelease(t *testing.T) {
 	text, err := run(t, "HELM", "template", "edge", root+"/charts/lvs-operator", "--namespace", "other", "--set", "services.enabled=true")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if user := "'system:serviceaccount:other:edge-lvs-operator-realserver'"; !strings.Contains(string(text), user) {
-		t.Errorf("the admission policy is not for %s, so it keeps no agent to its own node", user)
+		t.Errorf("the admission policy does not match %s, so it does not restrict the agents", user)
 	}
 	global := []string{"FlowSchema", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 	for key, object := range decode(t, text) {
 		part, follows := strings.CutPrefix(object.GetName(), "edge-lvs-operator-")
 		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "manager-services", "uninstall", "test"}, part) {
-			t.Errorf("%s does not have the name of the release and of a part", key)
+			t.Errorf("%s is not named after the release and a component", key)
 		}
 		isGlobal := strings.HasPrefix(object.GetKind(), "Cluster") || slices.Contains(global, object.GetKind())
 		if isGlobal != (object.GetNamespace() == "") {
@@ -416,27 +401,27 @@ func TestNamesFollowTheRelease(t *testing.T) {
 	}
 }
 
-// TestArgumentsAreFlags reads the programs' source: an argument that one of them
-// does not know would keep every pod from starting.
+// TestArgumentsAreFlags looks up each container argument in the program's source. An unknown flag
+// would keep the pods from starting.
 func TestArgumentsAreFlags(t *testing.T) {
 	rendered := chart(t, "--set", "director.kubeProxyExcludesVIPs=true,realServer.criSocket=/run/a/b.sock,range=192.168.11.200",
 		"--set", "services.extraClasses={a}")
-	for name, folder := range map[string]string{"director": "cmd/director", "realserver": "cmd/realserver/agent", "manager": "cmd/manager"} {
+	for name, dir := range map[string]string{"director": "cmd/director", "realserver": "cmd/realserver/agent", "manager": "cmd/manager"} {
 		var source strings.Builder
-		for _, text := range contents(t, root+"/"+folder+"/*.go") {
+		for _, text := range contents(t, root+"/"+dir+"/*.go") {
 			source.WriteString(text)
 		}
 		for _, argument := range arguments(t, rendered, name) {
 			flag, isFlag := strings.CutPrefix(argument, "--")
 			flag, _, _ = strings.Cut(flag, "=")
 			if isFlag && !strings.Contains(source.String(), fmt.Sprintf(", %q, ", flag)) {
-				t.Errorf("%s has no flag for %s", folder, argument)
+				t.Errorf("%s has no flag for %s", dir, argument)
 			}
 		}
 	}
 }
 
-// arguments are those of a program.
+// arguments returns the container arguments of a component.
 func arguments(t *testing.T, rendered objects, name string) []string {
 	t.Helper()
 	if name == "manager" {
@@ -445,8 +430,7 @@ func arguments(t *testing.T, rendered objects, name string) []string {
 	return typed[appsv1.DaemonSet](t, rendered, "DaemonSet/lvs-operator-"+name).Spec.Template.Spec.Containers[0].Args
 }
 
-// TestUninstallation shows what the Job may do and what it is told.
-func TestUninstallation(t *testing.T) {
+func TestUninstallJob(t *testing.T) {
 	got := hooks(t, "--set", "image.repository=example/director,image.tag=v1,image.pullPolicy=Always,uninstall.timeout=10m",
 		"--set-json", `imagePullSecrets=[{"name":"pull"}]`, "--set-json", `director.tolerations=[{"key":"edge","operator":"Exists"}]`,
 		"--set", "apiServer.host=192.168.11.10,apiServer.port=8443")
@@ -466,7 +450,7 @@ func TestUninstallation(t *testing.T) {
 		AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes, Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 	}
 	if diff := cmp.Diff(wantContext, job.SecurityContext); diff != "" || !*pod.SecurityContext.RunAsNonRoot || len(pod.Volumes) != 0 {
-		t.Errorf("it may do more than talk to the API server (-want +got):\n%s", diff)
+		t.Errorf("the Job has unnecessary privileges (-want +got):\n%s", diff)
 	}
 	var source strings.Builder
 	for _, text := range contents(t, root+"/cmd/director/*.go") {
@@ -480,8 +464,7 @@ func TestUninstallation(t *testing.T) {
 	}
 }
 
-// TestLeasesHavePriority shows that the FlowSchema is about the Leases of these
-// very directors.
+// TestLeasesHavePriority checks that the FlowSchema matches the directors' Lease requests.
 func TestLeasesHavePriority(t *testing.T) {
 	schema := typed[flowcontrolv1.FlowSchema](t, kustomize(t, "config/default"), "FlowSchema/lvs-operator-director").Spec
 	account := schema.Rules[0].Subjects[0].ServiceAccount
@@ -489,6 +472,6 @@ func TestLeasesHavePriority(t *testing.T) {
 		t.Errorf("got %+v, want the directors of %s on leader-election", schema, namespace)
 	}
 	if got := schema.Rules[0].ResourceRules[0].Namespaces; len(got) != 1 || got[0] != namespace {
-		t.Errorf("it is about Leases in %q, want %s", got, namespace)
+		t.Errorf("the FlowSchema matches Leases in %q, want %s", got, namespace)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
-// cluster is an API server that starts without our CRDs, so that Helm has to install them.
+// cluster is an API server that starts without the operator's CRDs, so that Helm must install them.
 type cluster struct {
 	*apiserver.Server
 	kubeconfig string
@@ -32,7 +32,7 @@ func (c cluster) run(t *testing.T, program string, arguments ...string) string {
 	return string(output)
 }
 
-// install runs the README's commands, with more arguments for Helm.
+// install runs the README's installation commands, with additional Helm arguments.
 func (c cluster) install(t *testing.T, more ...string) {
 	t.Helper()
 	c.run(t, "KUBECTL", readme.Command(t, "kubectl apply -f config/")...)

@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 )
 
-func TestTheChartRefusesOlderCRDsUntilTheyAreApplied(t *testing.T) {
+func TestChartRejectsOutdatedCRDs(t *testing.T) {
 	kubeconfig := apiserver.New(t).Kubeconfig(t)
 	kubectl := func(arguments ...string) {
 		t.Helper()
@@ -26,7 +26,7 @@ func TestTheChartRefusesOlderCRDsUntilTheyAreApplied(t *testing.T) {
 		path := "/spec/versions/0/schema/openAPIV3Schema/properties/" + field
 		return []string{"patch", "crd", definition, "--type=json", "--patch", `[{"op":"remove","path":"` + path + `"}]`}
 	}
-	const mend = "apply --server-side --force-conflicts -f charts/lvs-operator/crds"
+	const remedy = "apply --server-side --force-conflicts -f charts/lvs-operator/crds"
 	for _, tc := range []struct {
 		outdate []string
 		want    string
@@ -36,15 +36,15 @@ func TestTheChartRefusesOlderCRDsUntilTheyAreApplied(t *testing.T) {
 		{[]string{"delete", "crd", "addressclaims.lvs-operator.io"}, "has no CustomResourceDefinition addressclaims.lvs-operator.io."},
 	} {
 		kubectl(tc.outdate...)
-		if err := render(); err == nil || !strings.Contains(err.Error(), tc.want) || !strings.Contains(err.Error(), mend) {
-			t.Errorf("got %v, want a refusal with %q and the command", err, tc.want)
+		if err := render(); err == nil || !strings.Contains(err.Error(), tc.want) || !strings.Contains(err.Error(), remedy) {
+			t.Errorf("got %v, want an error with %q and the kubectl command", err, tc.want)
 		}
 		if err := render("--set", "skipCRDCheck=true"); err != nil {
 			t.Errorf("with skipCRDCheck: %v", err)
 		}
-		kubectl(strings.Fields(strings.Replace(mend, "charts", filepath.Join(root, "charts"), 1))...)
+		kubectl(strings.Fields(strings.Replace(remedy, "charts", filepath.Join(root, "charts"), 1))...)
 		if err := render(); err != nil {
-			t.Errorf("after the command of the refusal: %v", err)
+			t.Errorf("after running the suggested command: %v", err)
 		}
 	}
 

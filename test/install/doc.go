@@ -1,4 +1,4 @@
-// Package install tests what users install: the chart, the kustomize bases and
-// the project's description. The tests with build tag install run the programs
-// that the variables HELM and KUBECTL name. Those with envtest too need an API server.
+// Package install tests the Helm chart, the kustomize bases and the PROJECT file. Tests with the
+// build tag install run the programs in $HELM and $KUBECTL; see render_test.go. Tests that also
+// have the tag envtest need an API server.
 package install

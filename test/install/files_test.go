@@ -11,14 +11,14 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// root is the top of the repository, seen from this package.
+// root is the repository root.
 const root = "../.."
 
 // TestChartHasTheGeneratedCRDs compares the chart's copies with config/crd.
 func TestChartHasTheGeneratedCRDs(t *testing.T) {
 	want := contents(t, filepath.Join(root, "config/crd/lvs-operator.io_*.yaml"))
 	if len(want) == 0 {
-		t.Fatal("config/crd holds no CRD: run make generate")
+		t.Fatal("config/crd has no CRDs: run make generate")
 	}
 	got := contents(t, filepath.Join(root, "charts/lvs-operator/crds/*"))
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -26,7 +26,6 @@ func TestChartHasTheGeneratedCRDs(t *testing.T) {
 	}
 }
 
-// TestKustomizeNamesEveryCRD keeps a new kind from being left out.
 func TestKustomizeNamesEveryCRD(t *testing.T) {
 	var base struct {
 		Resources []string `json:"resources"`
@@ -39,7 +38,7 @@ func TestKustomizeNamesEveryCRD(t *testing.T) {
 	}
 }
 
-// TestProject reads PROJECT and looks whether what it names exists.
+// TestProject checks that the PROJECT file matches the CRDs.
 func TestProject(t *testing.T) {
 	var project struct {
 		Domain, ProjectName, Repo, Version string
@@ -80,7 +79,7 @@ func TestProject(t *testing.T) {
 	}
 }
 
-// contents reads files by their base names.
+// contents returns the contents of the matching files, keyed by base name.
 func contents(t *testing.T, pattern string) map[string]string {
 	t.Helper()
 	paths, err := filepath.Glob(pattern)
@@ -98,7 +97,7 @@ func contents(t *testing.T, pattern string) map[string]string {
 	return found
 }
 
-// read parses a YAML file, given by its path from the top of the repository.
+// read parses a YAML file whose path is relative to the repository root.
 func read(t *testing.T, path string, into any) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, path))

@@ -13,7 +13,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 )
 
-func TestValuesOfTheManagerArriveWhereTheyShould(t *testing.T) {
+func TestManagerValues(t *testing.T) {
 	rendered := chart(t, "--set", "services.enabled=true,manager.replicas=3,manager.metricsPort=1001,manager.healthPort=1002",
 		"--set", "services.extraClasses={metallb.io/metallb,kube-vip.io/kube-vip-class}",
 		"--set-json", `manager.nodeSelector={"kubernetes.io/os":null,"role":"infra"}`,
@@ -43,8 +43,8 @@ func TestValuesOfTheManagerArriveWhereTheyShould(t *testing.T) {
 	}
 }
 
-// TestThePolicyAllowsOnlyTheLabelsThatTheManagerWrites mirrors the cases of controllers/directornodes.
-func TestThePolicyAllowsOnlyTheLabelsThatTheManagerWrites(t *testing.T) {
+// TestNodePolicyAllowsOnlyManagedLabels mirrors the test cases in controllers/directornodes.
+func TestNodePolicyAllowsOnlyManagedLabels(t *testing.T) {
 	for selector, want := range map[string]string{
 		`{"zone":"a"}`: `["lvs-operator.io/director"]`,
 		`{"lvs-operator.io/director":null,"example.com/lb":"yes"}`:                     `["example.com/lb"]`,

@@ -51,7 +51,7 @@ func awaitPolicy(t *testing.T, forbidden func() error) {
 	})
 }
 
-func TestPoliciesBoundTheManager(t *testing.T) {
+func TestAdmissionPoliciesRestrictTheManager(t *testing.T) {
 	c := newCluster(t)
 	c.install(t, "--set-json", `director.nodeSelector={"node-role.kubernetes.io/control-plane":""}`)
 	t.Run("Services", func(t *testing.T) { testServicePolicy(t, c) })

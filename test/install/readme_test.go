@@ -13,8 +13,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
-// TestTheREADMEsExampleIsAcceptedAfterItsInstall gives the stored objects to the directors' admission code.
-func TestTheREADMEsExampleIsAcceptedAfterItsInstall(t *testing.T) {
+// TestREADMEExampleIsAccepted installs the chart as the README describes, and passes the stored
+// objects to the directors' admission code.
+func TestREADMEExampleIsAccepted(t *testing.T) {
 	c := newCluster(t)
 	c.install(t)
 	example := readme.Example(t)
@@ -40,11 +41,11 @@ func TestTheREADMEsExampleIsAcceptedAfterItsInstall(t *testing.T) {
 			NamespaceLabels: map[string]map[string]string{vs.Namespace: {}},
 		})
 		for _, rejection := range rejections {
-			t.Errorf("directors refuse the example: %s: %s", rejection.Reason, rejection.Message)
+			t.Errorf("directors reject the example: %s: %s", rejection.Reason, rejection.Message)
 		}
 	}
 
-	t.Run("and the API server stores every sample", func(t *testing.T) {
+	t.Run("samples apply", func(t *testing.T) {
 		// The sample pool has the name of the chart's pool.
 		c.run(t, "KUBECTL", "apply", "--server-side", "--force-conflicts", "--validate=strict", "-k", filepath.Join(root, "config/samples"))
 	})

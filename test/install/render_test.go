@@ -18,11 +18,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// namespace is the one that config/default makes and the chart is rendered for.
+// namespace is created by config/default, and is the chart's release namespace.
 const namespace = "lvs-operator-system"
 
-// objects are rendered objects by kind and name. The namespace is part of what
-// is compared, not of the key: no two of ours have one name.
+// objects are rendered objects, keyed by kind and name. The namespace is not part of the key, so
+// that comparisons cover it.
 type objects map[string]*unstructured.Unstructured
 
 // kustomize renders a base.
@@ -42,7 +42,7 @@ func kustomize(t *testing.T, base string) objects {
 	return rendered
 }
 
-// chart renders the chart as release lvs-operator, CRDs and hooks left out.
+// chart renders the release lvs-operator without CRDs and hooks.
 func chart(t *testing.T, arguments ...string) objects {
 	t.Helper()
 	text, err := template(t, append([]string{"--no-hooks"}, arguments...)...)
@@ -52,7 +52,7 @@ func chart(t *testing.T, arguments ...string) objects {
 	return decode(t, text)
 }
 
-// hooks renders what the chart has only during an uninstallation.
+// hooks renders only the chart's hooks.
 func hooks(t *testing.T, arguments ...string) objects {
 	t.Helper()
 	text, err := template(t, arguments...)
@@ -72,8 +72,8 @@ func template(t *testing.T, arguments ...string) ([]byte, error) {
 	return run(t, "HELM", append([]string{"template", "lvs-operator", path, "--namespace", namespace}, arguments...)...)
 }
 
-// run calls the program that a variable names. The error holds what the
-// program has said.
+// run executes the program in an environment variable and returns its standard output. An error
+// includes its standard error.
 func run(t *testing.T, variable string, arguments ...string) ([]byte, error) {
 	t.Helper()
 	program := os.Getenv(variable)
@@ -108,14 +108,13 @@ func decode(t *testing.T, text []byte) objects {
 		}
 		key := object.GetKind() + "/" + object.GetName()
 		if found[key] != nil {
-			t.Fatalf("%s is there twice", key)
+			t.Fatalf("%s is rendered twice", key)
 		}
 		found[key] = object
 	}
 }
 
-// typed reads one of the objects as a type of Kubernetes or ours, and fails
-// if the type lacks one of its fields.
+// typed converts a rendered object to T. It fails the test if the object has unknown fields.
 func typed[T any](t *testing.T, rendered objects, key string) T {
 	t.Helper()
 	var into T

@@ -6,9 +6,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestConstantsKeepTheirValues has every constant of the first release: a client
-// compares what it reads with them, and a client in another language with their
-// values.
+// TestConstantsKeepTheirValues pins every constant of the first release. Clients in other languages
+// depend on the literal values.
 func TestConstantsKeepTheirValues(t *testing.T) {
 	for _, constant := range []struct{ got, want string }{
 		{string(v1alpha1.ConnectionSyncDisabled), "Disabled"},

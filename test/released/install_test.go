@@ -68,9 +68,9 @@ func TestValuesKeepTheirEffect(t *testing.T) {
 	}
 }
 
-// TestReusedValuesGiveTodaysDefaults imitates helm upgrade --reuse-values, which replaces
-// the chart's values.yaml with that of the installed release.
-func TestReusedValuesGiveTodaysDefaults(t *testing.T) {
+// TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
+// chart's values.yaml with that of the installed release.
+func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
 	reused := t.TempDir()
 	if err := os.CopyFS(reused, os.DirFS(chart)); err != nil {
 		t.Fatal(err)

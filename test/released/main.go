@@ -1,9 +1,8 @@
-// Command released is a client of the API as it was written against the first
-// release, commit 00d803c: it puts an address into service and tells how it is
-// served. It stays as it is, and so do the manifests beside it. When one of them
-// no longer compiles or applies, a change has broken what users have written.
+// Command released is an API client written against the first release, commit 00d803c. It creates a
+// VirtualServer and prints its status. Its code and the data in this directory must not change: if
+// they no longer compile or apply, a change has broken existing users.
 //
-// The files named 0305ef6 do the same for what that commit added.
+// Files named after 0305ef6 cover the additions of that release. See docs/dev/releasing.md.
 package main
 
 import (
@@ -53,7 +52,7 @@ func connect(ctx context.Context, kubeconfig string, out io.Writer) error {
 	return report(ctx, c, out)
 }
 
-// serve puts addresses into service, or changes how they are served.
+// serve creates or updates a VirtualServer for the addresses.
 func serve(ctx context.Context, c client.Client, namespace, name string, addresses []v1alpha1.IPAddress) error {
 	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	_, err := controllerutil.CreateOrUpdate(ctx, c, vs, func() error {
@@ -71,7 +70,7 @@ func serve(ctx context.Context, c client.Client, namespace, name string, address
 	return nil
 }
 
-// report says of each address who serves it, and what is wrong.
+// report prints the director, the status and the real servers of each address.
 func report(ctx context.Context, c client.Client, out io.Writer) error {
 	var servers v1alpha1.VirtualServerList
 	var directors v1alpha1.DirectorList
@@ -93,7 +92,7 @@ func report(ctx context.Context, c client.Client, out io.Writer) error {
 	return w.Flush()
 }
 
-// director names the director of an address if it is alive.
+// director returns the name of an address's active director, if that director is alive.
 func director(directors []v1alpha1.Director, address v1alpha1.AddressStatus) string {
 	for _, d := range directors {
 		serves := slices.ContainsFunc(d.Status.Groups, func(g v1alpha1.GroupStatus) bool { return g.Group == address.Group })
@@ -104,7 +103,7 @@ func director(directors []v1alpha1.Director, address v1alpha1.AddressStatus) str
 	return "nobody"
 }
 
-// trouble says why clients are not served.
+// trouble summarizes the first condition that is not True.
 func trouble(vs *v1alpha1.VirtualServer) string {
 	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
 		condition := meta.FindStatusCondition(vs.Status.Conditions, kind)
@@ -121,7 +120,7 @@ func trouble(vs *v1alpha1.VirtualServer) string {
 	return "serves"
 }
 
-// preparedBy names the node on which a pod has its VIPs.
+// preparedBy describes the node on which the pod with this address is prepared.
 func preparedBy(nodes []v1alpha1.RealServerNode, address string) string {
 	for _, node := range nodes {
 		for _, pod := range node.Status.Pods {

@@ -28,7 +28,7 @@ func entries(t *testing.T, name string) []string {
 }
 
 // TestNamesRemain finds each released metric, annotation and reason as a string in the product's
-// source. It catches a removal or a new name; the packages' own tests cover what the names do.
+// source. It detects a removal or a rename; each package tests the behavior.
 func TestNamesRemain(t *testing.T) {
 	var source strings.Builder
 	for _, directory := range []string{"api", "cmd", "controllers", "internal"} {

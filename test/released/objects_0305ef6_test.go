@@ -12,8 +12,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestStoredObjectsOf0305ef6OpenWhole stores every field that was added after the first release.
-func TestStoredObjectsOf0305ef6OpenWhole(t *testing.T) {
+// TestStoredObjectsOf0305ef6RoundTrip stores every field that was added after the first release.
+func TestStoredObjectsOf0305ef6RoundTrip(t *testing.T) {
 	for _, made := range []func() *v1alpha1.VirtualServer{checkedPods, checkedByEndpoint} {
 		vs := made()
 		store(t, vs)

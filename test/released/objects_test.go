@@ -11,8 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// node is the one that the objects below tell of. They have every field of the first
-// release.
+// node is the node name in the objects below, which set every field of the first release.
 const node = "node-a"
 
 func virtualServer() *v1alpha1.VirtualServer {

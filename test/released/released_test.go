@@ -23,8 +23,8 @@ var server *apiserver.Server
 
 func TestMain(m *testing.M) { apiserver.Main(m, func(s *apiserver.Server) { server = s }) }
 
-// TestManifestsApply applies what README, docs and samples of both releases
-// told users to write. Each object has its own dry run, since some have one name.
+// TestManifestsApply applies the manifests from the README, docs and samples of both releases. It
+// uses dry runs, because some objects share a name.
 func TestManifestsApply(t *testing.T) {
 	files, err := filepath.Glob("manifests/*.yaml")
 	if err != nil {
@@ -62,9 +62,8 @@ func TestManifestsApply(t *testing.T) {
 	}
 }
 
-// TestStoredObjectsOpenWhole stores every field that the first release had, and
-// reads it as a client of that release does.
-func TestStoredObjectsOpenWhole(t *testing.T) {
+// TestStoredObjectsRoundTrip stores every field of the first release and reads it back.
+func TestStoredObjectsRoundTrip(t *testing.T) {
 	vs, pool, reporting, prepared := virtualServer(), directorPool(), reportingDirector(), realServerNode()
 	store(t, vs, pool, reporting, prepared)
 
@@ -84,7 +83,7 @@ func TestStoredObjectsOpenWhole(t *testing.T) {
 	compare(t, "RealServerNode", realServerNode().Spec, gotNode.Spec)
 	compare(t, "RealServerNode", realServerNode().Status, gotNode.Status)
 
-	t.Run("and the client reports them", func(t *testing.T) {
+	t.Run("client report", func(t *testing.T) {
 		if err := serve(t.Context(), server.Client, "kube-public", "served", []v1alpha1.IPAddress{"192.168.11.208"}); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-{{/* The name of everything that belongs to the directors. */}}
+{{/* The name of the director's objects. */}}
 {{- define "lvs-operator.director" -}}
 {{- if contains .Chart.Name .Release.Name -}}
 {{- printf "%s-director" (.Release.Name | trunc 53 | trimSuffix "-") -}}
@@ -7,45 +7,45 @@
 {{- end -}}
 {{- end }}
 
-{{/* Labels by which the directors' pods are found. They can't be changed. */}}
+{{/* The selector labels of director pods. Selectors are immutable, so never change them. */}}
 {{- define "lvs-operator.selectorLabels" -}}
 app.kubernetes.io/name: lvs-operator
 app.kubernetes.io/component: director
 {{- end }}
 
-{{/* The name of everything that belongs to the real-server agents. */}}
+{{/* The name of the agent's objects. */}}
 {{- define "lvs-operator.realserver" -}}
 {{- include "lvs-operator.director" . | trimSuffix "director" }}realserver
 {{- end }}
 
-{{/* Labels by which the agents' pods are found. They can't be changed. */}}
+{{/* The selector labels of agent pods. Never change them. */}}
 {{- define "lvs-operator.realserverLabels" -}}
 app.kubernetes.io/name: lvs-operator
 app.kubernetes.io/component: realserver
 {{- end }}
 
-{{/* The name of everything that belongs to the manager. */}}
+{{/* The name of the manager's objects. */}}
 {{- define "lvs-operator.manager" -}}
 {{- include "lvs-operator.director" . | trimSuffix "director" }}manager
 {{- end }}
 
-{{/* Labels by which the managers' pods are found. They can't be changed. */}}
+{{/* The selector labels of manager pods. Never change them. */}}
 {{- define "lvs-operator.managerLabels" -}}
 app.kubernetes.io/name: lvs-operator
 app.kubernetes.io/component: manager
 {{- end }}
 
-{{/* Something, if there is a manager. */}}
+{{/* Non-empty if the manager is installed. */}}
 {{- define "lvs-operator.hasManager" -}}
 {{- if or .Values.range .Values.services.enabled }}yes{{ end -}}
 {{- end }}
 
-{{/* Something, if the manager chooses the directors' nodes. */}}
+{{/* Non-empty if the manager labels director nodes. */}}
 {{- define "lvs-operator.choosesDirectors" -}}
 {{- if and (include "lvs-operator.hasManager" .) .Values.services.directors .Values.director.nodeSelector }}yes{{ end -}}
 {{- end }}
 
-{{/* The labels of the directors' nodes, as KEY=VALUE with commas between them. */}}
+{{/* director.nodeSelector as comma-separated KEY=VALUE pairs. */}}
 {{- define "lvs-operator.directorLabels" -}}
 {{- $pairs := list -}}
 {{- range $key, $value := .Values.director.nodeSelector }}{{ $pairs = append $pairs (printf "%s=%s" $key $value) }}{{ end -}}
@@ -54,7 +54,7 @@ app.kubernetes.io/component: manager
 
 {{/*
 The keys of director.nodeSelector that the manager may write onto nodes, as a JSON list.
-It is the rule of splitSelector in controllers/directornodes.
+This must match the manager's own rule in controllers/directornodes.
 */}}
 {{- define "lvs-operator.writtenLabels" -}}
 {{- $written := list -}}
@@ -68,7 +68,7 @@ It is the rule of splitSelector in controllers/directornodes.
 {{- end }}
 
 {{/*
-The values below manager, as YAML. helm upgrade --reuse-values ignores this chart's values.yaml,
+The manager's values, as YAML. helm upgrade --reuse-values ignores this chart's values.yaml,
 and earlier releases have no such values, so the defaults are repeated here.
 */}}
 {{- define "lvs-operator.managerValues" -}}
@@ -89,11 +89,11 @@ healthPort: 7963
 resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 256Mi}}
 {{- end }}
 
-{{/* A range as people write it, as a DirectorPool has it: 192.168.11.200 - 220 too. */}}
+{{/* Normalizes a range for the DirectorPool, including shorthand such as "192.168.11.200 - 220". */}}
 {{- define "lvs-operator.range" -}}
 {{- $text := lower . | nospace -}}
 {{- $text = regexReplaceAll "^((?:[0-9]+[.]){3})([0-9]+)-([0-9]+)$" $text "${1}${2}-${1}${3}" -}}
-{{- /* The API server takes a range that runs backwards, and it holds no address. */ -}}
+{{- /* The API server would accept a reversed range, but it contains no addresses. */ -}}
 {{- if regexMatch "^[0-9.]+-[0-9.]+$" $text -}}
 {{- $ends := splitList "-" $text -}}
 {{- if gt (include "lvs-operator.sortable" (first $ends)) (include "lvs-operator.sortable" (last $ends)) -}}
@@ -103,37 +103,37 @@ resources: {requests: {cpu: 20m, memory: 64Mi}, limits: {memory: 256Mi}}
 {{- $text -}}
 {{- end }}
 
-{{/* An IPv4 address as text that sorts as addresses do. */}}
+{{/* Zero-pads an IPv4 address, so that string order equals numeric order. */}}
 {{- define "lvs-operator.sortable" -}}
 {{- range splitList "." . }}{{ printf "%03d" (atoi .) }}{{ end -}}
 {{- end }}
 
-{{/* The name of everything that belongs to an uninstallation. */}}
+{{/* The name of the uninstall hook's objects. */}}
 {{- define "lvs-operator.uninstall" -}}
 {{- include "lvs-operator.director" . | trimSuffix "director" }}uninstall
 {{- end }}
 
-{{/* Labels of the uninstallation's Job and pod. */}}
+{{/* The labels of the uninstall Job and its pod. */}}
 {{- define "lvs-operator.uninstallLabels" -}}
 app.kubernetes.io/name: lvs-operator
 app.kubernetes.io/component: uninstall
 {{- end }}
 
-{{/* What makes an object part of an uninstallation, before its Job. */}}
-{{- define "lvs-operator.uninstallRights" -}}
+{{/* Hook annotations for the RBAC objects that the uninstall Job needs first. */}}
+{{- define "lvs-operator.uninstallRBACHook" -}}
 helm.sh/hook: pre-delete
 helm.sh/hook-weight: "-1"
 helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
-{{/* What makes an object part of a test, before its pod. */}}
-{{- define "lvs-operator.testRights" -}}
+{{/* Hook annotations for the RBAC objects that the test pod needs first. */}}
+{{- define "lvs-operator.testRBACHook" -}}
 helm.sh/hook: test
 helm.sh/hook-weight: "-1"
 helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end }}
 
-{{/* Labels of Helm's own, on every object. */}}
+{{/* The standard Helm labels. */}}
 {{- define "lvs-operator.helmLabels" -}}
 app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
@@ -141,7 +141,7 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end }}
 
-{{/* The image. A tag of digits alone is a number to helm, and a long one would be written 6.7e+11. */}}
+{{/* The image reference. Helm parses an all-digit tag as a number, and would print a long one as 6.7e+11. */}}
 {{- define "lvs-operator.image" -}}
 {{- $tag := .Values.image.tag | default .Chart.AppVersion }}
 {{- if not (kindIs "string" $tag) }}{{ $tag = $tag | int64 | toString }}{{ end }}

@@ -1,42 +1,42 @@
 {{- /*
-Helm leaves CustomResourceDefinitions as they are, and directors cannot work with older ones.
-So the chart refuses before it replaces a director. Without a cluster, as in helm template,
-lookup finds nothing, and nothing is checked.
+Helm does not upgrade CustomResourceDefinitions, and directors cannot work with outdated ones, so
+the chart fails before it replaces a director. Without a cluster, as in helm template, lookup
+returns nothing and the check is skipped.
 */ -}}
 
-{{- /* The first field of the schema .wanted that the schema .got lacks, by its path after .path. */ -}}
+{{- /* Returns the path, prefixed with .path, of the first field of the schema .want that .got lacks. */ -}}
 {{- define "lvs-operator.lacks" -}}
 {{- $lacks := "" -}}
-{{- range $name, $field := .wanted.properties -}}
+{{- range $name, $field := .want.properties -}}
 {{- if not $lacks -}}
 {{- $lacks = printf "%s.%s" $.path $name -}}
 {{- if hasKey (default dict $.got.properties) $name -}}
-{{- $lacks = include "lvs-operator.lacks" (dict "wanted" $field "got" (get $.got.properties $name) "path" $lacks) -}}
+{{- $lacks = include "lvs-operator.lacks" (dict "want" $field "got" (get $.got.properties $name) "path" $lacks) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
-{{- if hasKey .wanted "items" -}}
-{{- $lacks = include "lvs-operator.lacks" (dict "wanted" (get .wanted "items") "got" (default dict (get .got "items")) "path" .path) -}}
+{{- if hasKey .want "items" -}}
+{{- $lacks = include "lvs-operator.lacks" (dict "want" (get .want "items") "got" (default dict (get .got "items")) "path" .path) -}}
 {{- end -}}
 {{- $lacks -}}
 {{- end -}}
 
-{{- $mend := "Helm does not update CustomResourceDefinitions. Run this, then try again: kubectl apply --server-side --force-conflicts -f charts/lvs-operator/crds" -}}
+{{- $remedy := "Helm does not update CustomResourceDefinitions. Run this, then try again: kubectl apply --server-side --force-conflicts -f charts/lvs-operator/crds" -}}
 {{- if and (not .Values.skipCRDCheck) (lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "virtualservers.lvs-operator.io") -}}
 {{- range $path, $_ := .Files.Glob "crds/*.yaml" -}}
-{{- $wanted := $.Files.Get $path | fromYaml -}}
-{{- $name := $wanted.metadata.name -}}
+{{- $want := $.Files.Get $path | fromYaml -}}
+{{- $name := $want.metadata.name -}}
 {{- $got := lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" $name -}}
 {{- if not $got -}}
-{{- fail (printf "the cluster has no CustomResourceDefinition %s. %s" $name $mend) -}}
+{{- fail (printf "the cluster has no CustomResourceDefinition %s. %s" $name $remedy) -}}
 {{- end -}}
-{{- range $version := $wanted.spec.versions -}}
+{{- range $version := $want.spec.versions -}}
 {{- $schema := dict -}}
 {{- range $got.spec.versions -}}
 {{- if eq .name $version.name }}{{ $schema = .schema.openAPIV3Schema }}{{ end -}}
 {{- end -}}
-{{- with include "lvs-operator.lacks" (dict "wanted" $version.schema.openAPIV3Schema "got" $schema "path" "") -}}
-{{- fail (printf "the cluster's CustomResourceDefinition %s is older than the chart's: it lacks %s. %s" $name . $mend) -}}
+{{- with include "lvs-operator.lacks" (dict "want" $version.schema.openAPIV3Schema "got" $schema "path" "") -}}
+{{- fail (printf "the cluster's CustomResourceDefinition %s is older than the chart's: it lacks %s. %s" $name . $remedy) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

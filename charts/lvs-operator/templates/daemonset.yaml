@@ -10,15 +10,13 @@ spec:
   selector:
     matchLabels:
       {{- include "lvs-operator.selectorLabels" . | nindent 6 }}
-  # A director and its successor can't run side by side: both would program the
-  # same kernel.
+  # Two directors must never run on the same node, because both would program its kernel.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
       maxUnavailable: 1
       maxSurge: 0
-  # Time for the director to be given back what it was active for, before the
-  # next one is stopped.
+  # Gives a new director time to take its VIPs back before the next one is stopped.
   minReadySeconds: 10
   template:
     metadata:
@@ -39,14 +37,14 @@ spec:
       {{- end }}
       nodeSelector:
         {{- toYaml .Values.director.nodeSelector | nindent 8 }}
-      # A director stays when its node is cordoned, full or unreachable.
+      # A director keeps running when its node is cordoned, under pressure or unreachable.
       tolerations:
       {{- toYaml .Values.director.tolerations | nindent 6 }}
       priorityClassName: system-node-critical
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
-      # Long enough to hand every VIP over.
+      # Long enough to hand over all VIPs.
       terminationGracePeriodSeconds: 30
       securityContext:
         seccompProfile:
@@ -56,7 +54,7 @@ spec:
         image: {{ include "lvs-operator.image" . | quote }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
         command: [/director]
-        # The brackets make an IPv6 address of the node work too.
+        # The brackets allow an IPv6 node address.
         args:
         - --node-name=$(NODE_NAME)
         - --namespace=$(NAMESPACE)
@@ -86,14 +84,13 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.hostIP
-        # The Go runtime frees memory before the limit is reached.
+        # Makes the Go runtime collect garbage before it reaches the memory limit.
         - name: GOMEMLIMIT
           valueFrom:
             resourceFieldRef:
               containerName: director
               resource: limits.memory
-        # A connection to an API server that is gone is noticed after 7 s, not
-        # after 45.
+        # Detects a dead API server connection after 7 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"
         - name: HTTP2_PING_TIMEOUT_SECONDS
@@ -111,13 +108,13 @@ spec:
           containerPort: {{ .Values.director.metricsPort }}
         - name: health
           containerPort: {{ .Values.director.healthPort }}
-        # Where a DirectorPool's spec.gossip.port says nothing else.
+        # The default of the DirectorPool's spec.gossip.port.
         - name: gossip
           containerPort: 7956
         - name: gossip-udp
           containerPort: 7956
           protocol: UDP
-        # Whether the kernel worker is alive; the API server has no part in it.
+        # Checks the kernel worker. It does not depend on the API server.
         livenessProbe:
           httpGet:
             host: 127.0.0.1
@@ -149,13 +146,13 @@ spec:
         - name: state
           mountPath: /run/lvs-operator
       volumes:
-      # A container's own /proc/sys is read-only unless it is privileged.
+      # /proc/sys is read-only in an unprivileged container.
       - name: proc-sys-net
         hostPath:
           path: /proc/sys/net
           type: Directory
-      # What a director needs to go on after a restart while the API server is
-      # away. It goes with a reboot, as the kernel's tables do.
+      # The checkpoint, which lets a director restart without the API server. A reboot clears it
+      # along with the kernel's tables.
       - name: state
         hostPath:
           path: /run/lvs-operator

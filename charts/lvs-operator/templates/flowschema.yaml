@@ -1,6 +1,5 @@
-# The directors' Lease calls go where the cluster's own leader elections go:
-# among everybody else's calls a busy controller could make a director lose its
-# VIPs.
+# Gives the directors' Lease requests the priority of the cluster's own leader elections, so that
+# a busy controller cannot make a director lose its Lease.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
@@ -10,8 +9,8 @@ metadata:
 spec:
   priorityLevelConfiguration:
     name: leader-election
-  # Before the schema for all service accounts (9000), after those of the
-  # cluster's own components (100).
+  # Matches after the schemas for cluster components (100) and before the one for all service
+  # accounts (9000).
   matchingPrecedence: 200
   distinguisherMethod:
     type: ByUser

@@ -1,6 +1,7 @@
 {{- if include "lvs-operator.hasManager" . }}
-# The manager may patch every Service. A ClusterRole cannot say which fields, so its token could otherwise
-# redirect any Service by its selector or externalIPs. A write to the status can change metadata too.
+# Restricts the Service fields that the manager can change. RBAC cannot express this, so a stolen
+# token could otherwise redirect any Service through its selector or externalIPs. Status updates
+# are covered because they can also change metadata.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -7,7 +7,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
 ---
-# The rules are those of config/manager, which says why each is needed.
+# Keep these rules in sync with config/manager, which explains them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -42,7 +42,7 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       priorityClassName: system-cluster-critical
-      # It reaches the API server as directors do, whatever the pods' network.
+      # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
@@ -82,7 +82,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.hostIP
-        # The Go runtime frees memory before the limit is reached.
+        # Makes the Go runtime collect garbage before it reaches the memory limit.
         - name: GOMEMLIMIT
           valueFrom:
             resourceFieldRef:

@@ -1,6 +1,6 @@
 {{- if .Values.realServer.enabled }}
-# A real-server agent speaks of its own node alone. Its ClusterRole can't say that, and
-# who reads the token of one could write what pods anywhere in the cluster have.
+# Restricts each agent to its own node. RBAC cannot express this, so a stolen token could
+# otherwise write the status of any pod.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -23,9 +23,9 @@ spec:
   - name: agents
     expression: request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "lvs-operator.realserver" . }}'
   validations:
-  # The API server writes it into the token of a pod, and knows it from there.
+  # The API server takes the node name from the pod's service account token.
   - expression: object.spec.nodeName in request.userInfo.extra['authentication.kubernetes.io/node-name']
-    message: a real-server agent may only write of its own node and that node's pods
+    message: an agent may write only its own RealServerNode and the status of pods on its node
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

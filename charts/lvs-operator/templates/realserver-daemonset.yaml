@@ -12,8 +12,8 @@ spec:
   selector:
     matchLabels:
       {{- include "lvs-operator.realserverLabels" $ | nindent 6 }}
-  # An agent leaves everything in place when it ends, so that a few may be replaced
-  # at once, but never two at work on one node.
+  # Forwarding continues while an agent restarts, so several nodes can be updated at once. Two
+  # agents must never run on the same node.
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
@@ -40,13 +40,13 @@ spec:
       nodeSelector:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      # Wherever a pod runs that is to be a real server.
+      # An agent must run on every node whose pods can be real servers.
       {{- with .tolerations }}
       tolerations:
       {{- toYaml . | nindent 6 }}
       {{- end }}
       priorityClassName: system-node-critical
-      # For pods in the node's network, and so that no CNI has to work first.
+      # The agent configures the node's network namespace, and must not depend on the CNI plugin.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
@@ -91,14 +91,13 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: status.hostIP
-        # The Go runtime frees memory before the limit is reached.
+        # Makes the Go runtime collect garbage before it reaches the memory limit.
         - name: GOMEMLIMIT
           valueFrom:
             resourceFieldRef:
               containerName: realserver
               resource: limits.memory
-        # A connection to an API server that is gone is noticed after 7 s, not
-        # after 45.
+        # Detects a dead API server connection after 7 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"
         - name: HTTP2_PING_TIMEOUT_SECONDS
@@ -116,7 +115,7 @@ spec:
           containerPort: {{ .metricsPort }}
         - name: health
           containerPort: {{ .healthPort }}
-        # Neither asks the API server or waits for it.
+        # Neither probe depends on the API server.
         livenessProbe:
           httpGet:
             host: 127.0.0.1
@@ -135,8 +134,8 @@ spec:
           failureThreshold: 3
         resources:
           {{- toYaml .resources | nindent 10 }}
-        # SYS_ADMIN is what entering another network namespace takes, NET_ADMIN what
-        # changing it does, NET_RAW what health checks by ICMP do.
+        # SYS_ADMIN enters pod network namespaces, NET_ADMIN configures them, and NET_RAW sends
+        # ICMP health checks.
         securityContext:
           runAsUser: 0
           allowPrivilegeEscalation: false
@@ -175,7 +174,7 @@ spec:
           readOnly: true
         {{- end }}
       volumes:
-      # The network namespaces of pods, and those that come later.
+      # Pod network namespaces, including those created after the agent starts.
       - name: netns
         hostPath:
           path: /run/netns
@@ -186,22 +185,20 @@ spec:
           path: {{ . }}
           type: DirectoryOrCreate
       {{- end }}
-      # A container's own /proc/sys is read-only unless it is privileged. The kernel
-      # shows there the namespace of whoever opens a file.
+      # /proc/sys is read-only in an unprivileged container. Files in this mount refer to the
+      # network namespace of the thread that opens them.
       - name: proc-sys-net
         hostPath:
           path: /proc/sys/net
           type: Directory
-      # What was found in pods before it was changed. It goes with a reboot, as the
-      # pods' namespaces do.
+      # The pods' original settings. A reboot clears them along with the pods' namespaces.
       - name: state
         hostPath:
           path: /run/lvs-operator/agent
           type: DirectoryOrCreate
-      # The folder of the container runtime's socket: the socket itself is made anew
-      # when the runtime restarts. The folders of runtimes that a node lacks are
-      # created and stay empty. All of /run would show the agent the sockets of
-      # everything else too.
+      # Mounts the socket's directory, because the runtime recreates the socket when it restarts.
+      # Directories of absent runtimes are created and stay empty. Mounting all of /run would
+      # expose unrelated sockets.
       {{- if .criSocket }}
       - name: cri
         hostPath:

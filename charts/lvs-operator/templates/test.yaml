@@ -1,6 +1,6 @@
 {{- if include "lvs-operator.hasManager" . }}
 {{- $name := include "lvs-operator.manager" . | trimSuffix "manager" | printf "%stest" }}
-{{- /* helm test: a Service gets an address, and pods on every node ask pods on every node by it. */}}
+{{- /* helm test: checks that pods on every node reach pods on every node through a Service's address. */}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -9,7 +9,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.testRights" . | nindent 4 }}
+    {{- include "lvs-operator.testRBACHook" . | nindent 4 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -19,7 +19,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.testRights" . | nindent 4 }}
+    {{- include "lvs-operator.testRBACHook" . | nindent 4 }}
 rules:
 - apiGroups: [""]
   resources: [pods]
@@ -39,7 +39,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.testRights" . | nindent 4 }}
+    {{- include "lvs-operator.testRBACHook" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -69,7 +69,7 @@ spec:
   restartPolicy: Never
   nodeSelector:
     kubernetes.io/os: linux
-  # It reaches the API server as directors do, whatever the pods' network.
+  # Reaches the API server without depending on the pod network.
   hostNetwork: true
   dnsPolicy: ClusterFirstWithHostNet
   enableServiceLinks: false

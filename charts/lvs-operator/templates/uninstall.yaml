@@ -1,5 +1,5 @@
-# Before anything is deleted directors and agents leave, and clean up. The objects
-# are those of config/uninstall; they are there during an uninstallation alone.
+# A pre-delete hook that makes directors and agents clean up their nodes. Keep these objects in
+# sync with config/uninstall.
 {{- $name := include "lvs-operator.uninstall" . }}
 apiVersion: v1
 kind: ServiceAccount
@@ -9,7 +9,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.uninstallRights" . | nindent 4 }}
+    {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -18,7 +18,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.uninstallRights" . | nindent 4 }}
+    {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 rules:
 - apiGroups: [lvs-operator.io]
   resources: [directorpools]
@@ -38,7 +38,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.uninstallRights" . | nindent 4 }}
+    {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 rules:
 - apiGroups: [apps]
   resources: [daemonsets]
@@ -55,7 +55,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.uninstallRights" . | nindent 4 }}
+    {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -73,7 +73,7 @@ metadata:
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
-    {{- include "lvs-operator.uninstallRights" . | nindent 4 }}
+    {{- include "lvs-operator.uninstallRBACHook" . | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -93,7 +93,7 @@ metadata:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-delete
-    # One that failed stays, with its log.
+    # A failed Job is kept for its log.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 0
@@ -112,7 +112,7 @@ spec:
         kubernetes.io/os: linux
       tolerations:
       {{- toYaml .Values.director.tolerations | nindent 6 }}
-      # It reaches the API server as directors do, whatever the pods' network.
+      # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false

@@ -20,13 +20,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/director"
 )
 
-var update = flag.Bool("update", false, "write the golden files anew")
+var update = flag.Bool("update", false, "regenerate the golden files")
 
-// TestRightsAreGolden pins every right that an installation hands out, and an
-// uninstallation: a new one is a line in a review.
-func TestRightsAreGolden(t *testing.T) {
-	const golden = "testdata/rights.golden"
-	got := allRights(t)
+// TestRBACMatchesGoldenFile pins every permission, so that a new one is visible in code review.
+func TestRBACMatchesGoldenFile(t *testing.T) {
+	const golden = "testdata/rbac.golden"
+	got := allPermissions(t)
 	if *update {
 		if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
@@ -37,20 +36,20 @@ func TestRightsAreGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), got); diff != "" {
-		t.Errorf("rights differ; with -update they become the golden ones (-want +got):\n%s", diff)
+		t.Errorf("RBAC rules differ; run with -update to accept them (-want +got):\n%s", diff)
 	}
 }
 
-// allRights are those of an installation with everything, of its test, and of an uninstallation.
-func allRights(t *testing.T) string {
+// allPermissions lists the permissions of all components, helm test and the uninstall Job.
+func allPermissions(t *testing.T) string {
 	t.Helper()
 	testing := hooks(t, "--set", "services.enabled=true")
 	maps.DeleteFunc(testing, func(key string, _ *unstructured.Unstructured) bool { return !strings.HasSuffix(key, "-test") })
-	return rights(t, testing) + rights(t, kustomize(t, "config/default")) + rights(t, kustomize(t, "config/manager")) + rights(t, kustomize(t, "config/uninstall"))
+	return permissions(t, testing) + permissions(t, kustomize(t, "config/default")) + permissions(t, kustomize(t, "config/manager")) + permissions(t, kustomize(t, "config/uninstall"))
 }
 
-// rights writes one line for each resource of each rule.
-func rights(t *testing.T, rendered objects) string {
+// permissions returns one line for each resource of each rule, and for each binding.
+func permissions(t *testing.T, rendered objects) string {
 	t.Helper()
 	var lines []string
 	for _, key := range slices.Sorted(maps.Keys(rendered)) {
@@ -98,18 +97,18 @@ func bound(key string, role rbacv1.RoleRef, subjects []rbacv1.Subject) []string 
 	return lines
 }
 
-// ownSecret are the rights to the one Secret that the operator has.
+// ownSecret lists the only Secret permissions that the operator may have.
 var ownSecret = []string{
 	"Role/lvs-operator-director: get,list,watch secrets named " + director.KeysSecret,
 	"Role/lvs-operator-director: create secrets",
 }
 
-// TestNoRightIsWild looks for what no program of ours may have, whatever the
-// golden file says.
-func TestNoRightIsWild(t *testing.T) {
-	for _, line := range strings.Split(allRights(t), "\n") {
+// TestNoDangerousPermissions rejects wildcards and privilege escalation, regardless of the golden
+// file.
+func TestNoDangerousPermissions(t *testing.T) {
+	for _, line := range strings.Split(allPermissions(t), "\n") {
 		if strings.Contains(line, "secrets") && !slices.Contains(ownSecret, line) {
-			t.Errorf("%q is about a Secret that is not ours", line)
+			t.Errorf("%q grants access to other Secrets", line)
 		}
 		for _, word := range []string{"*", "escalate", "impersonate", " bind", "deletecollection", "pods/exec"} {
 			if strings.Contains(line, word) {
@@ -119,7 +118,7 @@ func TestNoRightIsWild(t *testing.T) {
 	}
 }
 
-// TestDirectorPod pins what a director's pod may do to its node.
+// TestDirectorPod pins the director's privileges on its node.
 func TestDirectorPod(t *testing.T) {
 	set := typed[appsv1.DaemonSet](t, kustomize(t, "config/default"), "DaemonSet/lvs-operator-director")
 	pod := set.Spec.Template.Spec
@@ -127,7 +126,7 @@ func TestDirectorPod(t *testing.T) {
 		t.Fatalf("got %d and %d containers, want 1 and no init container", len(pod.Containers), len(pod.InitContainers))
 	}
 	if !pod.HostNetwork || pod.HostPID || pod.HostIPC {
-		t.Error("want the host's network, and neither its processes nor its IPC")
+		t.Error("want hostNetwork without hostPID or hostIPC")
 	}
 
 	yes, no, user := true, false, int64(0)
@@ -147,7 +146,7 @@ func TestDirectorPod(t *testing.T) {
 	paths := map[string]corev1.HostPathType{}
 	for _, volume := range pod.Volumes {
 		if volume.HostPath == nil {
-			t.Errorf("volume %s is no host path", volume.Name)
+			t.Errorf("volume %s is not a hostPath", volume.Name)
 			continue
 		}
 		paths[volume.HostPath.Path] = *volume.HostPath.Type
@@ -163,15 +162,15 @@ func TestDirectorPod(t *testing.T) {
 		t.Error("there is a CPU limit")
 	}
 	if share := pod.Containers[0].Resources.Requests.Cpu(); share.MilliValue() < 200 || pod.PriorityClassName != "system-node-critical" {
-		t.Errorf("requests %s of a CPU at priority %q: want 200m or more, so that a busy node does not cost it its Leases, and system-node-critical",
+		t.Errorf("got CPU request %s and priority class %q, want at least 200m and system-node-critical",
 			share, pod.PriorityClassName)
 	}
 	if rolling := set.Spec.UpdateStrategy.RollingUpdate; rolling.MaxSurge.IntValue() != 0 || rolling.MaxUnavailable.IntValue() != 1 {
-		t.Errorf("rolling update %+v, want one director at a time and none beside another", rolling)
+		t.Errorf("rolling update %+v, want maxUnavailable 1 and maxSurge 0", rolling)
 	}
 }
 
-// TestAgentPod pins what an agent's pod may do to its node.
+// TestAgentPod pins the agent's privileges on its node.
 func TestAgentPod(t *testing.T) {
 	set := typed[appsv1.DaemonSet](t, kustomize(t, "config/default"), "DaemonSet/lvs-operator-realserver")
 	pod := set.Spec.Template.Spec
@@ -179,7 +178,7 @@ func TestAgentPod(t *testing.T) {
 		t.Fatalf("got %d and %d containers, want 1 and no init container", len(pod.Containers), len(pod.InitContainers))
 	}
 	if !pod.HostNetwork || pod.HostPID || pod.HostIPC {
-		t.Error("want the host's network, and neither its processes nor its IPC")
+		t.Error("want hostNetwork without hostPID or hostIPC")
 	}
 
 	yes, no, user := true, false, int64(0)
@@ -214,7 +213,7 @@ func TestAgentPod(t *testing.T) {
 	}
 }
 
-// TestManagerPod pins that the manager only talks to the API server.
+// TestManagerPod checks that the manager has no privileges on its node.
 func TestManagerPod(t *testing.T) {
 	pod := typed[appsv1.Deployment](t, kustomize(t, "config/manager"), "Deployment/lvs-operator-manager").Spec.Template.Spec
 	yes, no := true, false
@@ -222,11 +221,11 @@ func TestManagerPod(t *testing.T) {
 		AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes, Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 	}
 	if diff := cmp.Diff(wantContext, pod.Containers[0].SecurityContext); diff != "" || !*pod.SecurityContext.RunAsNonRoot || len(pod.Volumes) != 0 {
-		t.Errorf("it may do more (-want +got):\n%s", diff)
+		t.Errorf("the manager has unnecessary privileges (-want +got):\n%s", diff)
 	}
 }
 
-// mounts describes, in order, what the first container of a pod sees of its node.
+// mounts returns a sorted description of the first container's volume mounts.
 func mounts(pod corev1.PodSpec) []string {
 	from := map[string]string{}
 	for _, volume := range pod.Volumes {
@@ -249,17 +248,14 @@ func mounts(pod corev1.PodSpec) []string {
 	return found
 }
 
-// TestNamespaceAllowsDirectors shows that the namespace enforces a level that
-// the pods can have.
-func TestNamespaceAllowsDirectors(t *testing.T) {
+func TestNamespaceIsPrivileged(t *testing.T) {
 	got := typed[corev1.Namespace](t, kustomize(t, "config/default"), "Namespace/"+namespace)
 	if level := got.Labels["pod-security.kubernetes.io/enforce"]; level != "privileged" {
 		t.Errorf("the namespace enforces %q, want privileged", level)
 	}
 }
 
-// TestOtherBasesRender shows that the bases which are applied by themselves
-// hold what they should.
+// TestOtherBasesRender checks the kinds in the bases that are applied separately.
 func TestOtherBasesRender(t *testing.T) {
 	for base, want := range map[string][]string{
 		"config/crd":     {"CustomResourceDefinition"},
