@@ -1,0 +1,60 @@
+package docs
+
+import (
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// checkTarget reports an error unless path exists and, if anchor is set, has that heading.
+func checkTarget(t *testing.T, source, path, anchor string) {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(root, path)); err != nil {
+		t.Errorf("%s refers to %s, which does not exist", source, path)
+	} else if anchor != "" && !slices.Contains(anchors(read(t, path)), anchor) {
+		t.Errorf("%s refers to %s#%s, but the page has no such heading", source, path, anchor)
+	}
+}
+
+func TestRelativeLinksResolve(t *testing.T) {
+	for _, page := range files(t, ".", "*.md") {
+		for _, link := range links(read(t, page)) {
+			target, err := url.Parse(link)
+			switch {
+			case err != nil:
+				t.Errorf("%s: %v", page, err)
+			case target.IsAbs():
+				// External links would need network access.
+			case target.Path == "":
+				checkTarget(t, page, page, target.Fragment)
+			default:
+				checkTarget(t, page, filepath.Join(filepath.Dir(page), target.Path), target.Fragment)
+			}
+		}
+	}
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	const index = "docs/README.md"
+	listed := []string{index}
+	for _, link := range links(read(t, index)) {
+		listed = append(listed, filepath.Join("docs", link))
+	}
+	for _, page := range files(t, "docs", "*.md") {
+		if !slices.Contains(listed, page) {
+			t.Errorf("%s has no link to %s", index, page)
+		}
+	}
+}
+
+func TestPagesNamedInSourceExist(t *testing.T) {
+	mention := regexp.MustCompile(`\b(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
+	for _, file := range files(t, ".", "*.go", "*.yaml", "*.yml", "*.json", "*.tpl", "*.sh", "NOTES.txt", "Makefile", "Dockerfile") {
+		for _, match := range mention.FindAllStringSubmatch(read(t, file), -1) {
+			checkTarget(t, file, match[1], match[2])
+		}
+	}
+}
