@@ -4,10 +4,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// AddressClaim says which Services of type LoadBalancer have an address. It is named by the address:
-// 192.168.1.203, or an IPv6 one written out with hyphens. kubectl get shows the first of several
-// Services. The manager makes and writes it. Do not edit it: an address could be assigned twice.
-// Deleting a claim without holders ends its reservation.
+// AddressClaim records which Services of type LoadBalancer hold an address. Its name is the
+// address, such as 192.168.1.203; an IPv6 address is expanded and uses hyphens instead of colons.
+// kubectl get shows only the first holder. The manager owns these objects. Do not edit them, or an
+// address could be assigned twice. Deleting a claim without holders ends its reservation.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:scope=Cluster,shortName=ac
@@ -17,11 +17,11 @@ import (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type AddressClaim struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the object's name, labels and annotations.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitzero"`
 
-	// spec says who has the address.
+	// spec records the address and its holders.
 	// +required
 	Spec AddressClaimSpec `json:"spec,omitzero"`
 }
@@ -35,21 +35,21 @@ type AddressClaimList struct {
 	Items           []AddressClaim `json:"items"`
 }
 
-// AddressClaimSpec says who has an address.
+// AddressClaimSpec records an address and its holders.
 //
-// +kubebuilder:validation:XValidation:rule="self.address == oldSelf.address",message="address cannot be changed"
+// +kubebuilder:validation:XValidation:rule="self.address == oldSelf.address",message="address is immutable"
 type AddressClaimSpec struct {
-	// address is the address.
+	// address is the claimed IP address. It is immutable.
 	// +required
 	Address IPAddress `json:"address,omitempty"`
 
-	// directorPoolName is the DirectorPool whose directors announce it.
+	// directorPoolName is the name of the DirectorPool that announces the address.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +required
 	DirectorPoolName string `json:"directorPoolName,omitempty"`
 
-	// holders are the Services that have the address. Of several each has ports of its own.
+	// holders are the Services that hold the address. Their ports do not overlap.
 	// +listType=map
 	// +listMapKey=namespace
 	// +listMapKey=service
@@ -57,8 +57,9 @@ type AddressClaimSpec struct {
 	// +optional
 	Holders []AddressHolder `json:"holders,omitempty"`
 
-	// heldFor are deleted Services that had the address. It is reserved for them for a day. When no
-	// other address is left, their own namespace may use it at once, and other namespaces after 15 minutes.
+	// heldFor lists deleted Services for which the address is reserved. A reservation lasts one
+	// day. If no other address is available, the same namespace can use the address immediately,
+	// and other namespaces after 15 minutes.
 	// +listType=map
 	// +listMapKey=namespace
 	// +listMapKey=service
@@ -67,7 +68,7 @@ type AddressClaimSpec struct {
 	HeldFor []FormerAddressHolder `json:"heldFor,omitempty"`
 }
 
-// AddressHolder is a Service that has an address.
+// AddressHolder is a Service that holds an address.
 type AddressHolder struct {
 	// namespace is the Service's namespace.
 	// +kubebuilder:validation:MinLength=1
@@ -87,25 +88,25 @@ type AddressHolder struct {
 	// +required
 	UID string `json:"uid,omitempty"`
 
-	// ports are those that the Service has on the address, such as 80/TCP. At most 1024.
+	// ports are the ports that the Service holds on the address, such as 80/TCP.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=16
 	// +optional
 	Ports []string `json:"ports,omitempty"`
 
-	// share is the key by which Services of different namespaces share the address.
+	// share is the key that lets Services in different namespaces share the address.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Share string `json:"share,omitempty"`
 
-	// range is the name of the DirectorPool's entry that the Service asked for.
+	// range is the name of the DirectorPool entry that the Service requested.
 	// +kubebuilder:validation:MaxLength=63
 	// +optional
 	Range string `json:"range,omitempty"`
 }
 
-// FormerAddressHolder is a Service that had an address.
+// FormerAddressHolder is a Service for which an address is reserved.
 type FormerAddressHolder struct {
 	// namespace is the Service's namespace.
 	// +kubebuilder:validation:MinLength=1
@@ -119,12 +120,12 @@ type FormerAddressHolder struct {
 	// +required
 	Service string `json:"service,omitempty"`
 
-	// until is when it gave the address up.
+	// until is the time at which the Service released the address.
 	// +required
 	Until metav1.Time `json:"until,omitzero"`
 
-	// ports are the ports that the Service had on the address, such as 80/TCP. Services of other
-	// namespaces that share the address cannot take them for 15 minutes.
+	// ports are the ports that the Service held on the address, such as 80/TCP. They are reserved
+	// against Services in other namespaces for 15 minutes.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=16

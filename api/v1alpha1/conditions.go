@@ -1,415 +1,345 @@
 package v1alpha1
 
-// Conditions of a VirtualServer. All three exist, as Unknown with reason
-// Pending, from the first time that a director writes the status.
+// Condition types of a VirtualServer. docs/reference/conditions.md lists the reasons of each
+// condition with their remedies.
 const (
-	// ConditionAccepted says whether the spec can be served at all.
-	//
-	// True: Accepted. Unknown: Pending. False: Invalid, NoDirectorPool,
-	// AddressNotAllowed, AddressReserved, AddressClaimed, AddressInUse, Conflict,
-	// RealServerNotAllowed, RealServerIsDirector or GuardDisabled. A VirtualServer is
-	// accepted as a whole or not at all: with one claim refused nothing of it
-	// is programmed.
+	// ConditionAccepted indicates whether the spec is valid and permitted. A rejected VirtualServer
+	// is not programmed at all.
 	ConditionAccepted = "Accepted"
 
-	// ConditionProgrammed says whether for every address an active director
-	// has the services in its kernel and announces the address.
-	//
-	// True: Programmed. Unknown: Pending, NoDirector. False: NotAccepted,
-	// SchedulerUnavailable, IPVSUnavailable, GuardDisabled or KernelError.
+	// ConditionProgrammed indicates whether an active director has programmed and announces every
+	// VIP.
 	ConditionProgrammed = "Programmed"
 
-	// ConditionReady says whether clients are served: Programmed, and at least
-	// one real server gets new connections, or as many as the quorum asks for.
+	// ConditionReady indicates whether a VirtualServer is programmed and each of its ports has at
+	// least one healthy real server, or a quorum if one is set.
 	//
-	// True: Ready. Unknown: Pending. False: NotAccepted, NotProgrammed,
-	// DroppedBeforeIPVS, NoRealServers, AllRealServersDown, QuorumLost, or what
-	// keeps every real server out: NotPrepared, OwnNetworkStack, NotAdjacent,
-	// ServicePortMismatch, PodNotUsable, RealServerNotAllowed or
-	// RealServerIsDirector.
-	//
-	// On a Director it says whether the director could serve: Ready, Starting,
-	// NoDirectorPool, Left, IPVSUnavailable, GuardDisabled or KernelError. On a
-	// RealServerNode it says whether the agent of the node has prepared every
-	// pod as VirtualServers want it: Ready, NotPrepared or CRIUnavailable.
+	// On a Director, it indicates whether the desired state is programmed. On a RealServerNode, it
+	// indicates whether the agent has prepared all pods.
 	ConditionReady = "Ready"
 )
 
-// Conditions of a Director besides Ready.
+// Additional condition types of a Director or a RealServerNode.
 const (
-	// ConditionCandidate says whether the director may become active: its real
-	// servers have verdicts or were adopted, or it has waited long enough for
-	// them.
+	// ConditionCandidate indicates whether the director may become active.
 	ConditionCandidate = "Candidate"
 
-	// ConditionAPIReachable says whether the director reaches the API server.
-	// While it does not, it goes on with what it has.
+	// ConditionAPIReachable indicates whether the director can reach the API server. If it cannot,
+	// it keeps forwarding with its last known configuration.
 	ConditionAPIReachable = "APIReachable"
 
-	// ConditionAddressConflict says whether somebody else on the network
-	// answers for a VIP that the director announces. Its good state is False.
-	//
-	// True: AddressClaimed or KernelAnswersElsewhere, until nobody has done so
-	// for a minute. False: NoConflict.
+	// ConditionAddressConflict indicates whether another host has answered for an announced VIP
+	// within the last minute. False is the healthy state.
 	ConditionAddressConflict = "AddressConflict"
 
-	// ConditionAnnouncementsSeen says whether the director sees on its announcement
-	// interface what other directors announce. If not, a switch or a hypervisor may drop it
-	// (port security, ARP inspection), and clients do not learn that a VIP has moved.
-	//
-	// True: AnnouncementsSeen, also if there is nothing to see. False:
-	// AnnouncementNotSeen, when three announcements in a row are missing, which takes
-	// three minutes by default.
+	// ConditionAnnouncementsSeen indicates whether the director receives the other directors'
+	// announcements. If it does not, a switch or hypervisor may be dropping them, and clients may
+	// not follow a failover.
 	ConditionAnnouncementsSeen = "AnnouncementsSeen"
 
-	// ConditionConnectionsTracked says, of a RealServerNode, whether the kernel of the node
-	// follows the connections that the node gives to its pods. Without that clients get no
-	// answers from the VIP.
-	//
-	// True: ConnectionsTracked. False: AnswersLost or TrackingTableFull. A node that gives its
-	// pods no connections has no such condition.
+	// ConditionConnectionsTracked indicates whether connection tracking works for the connections
+	// that a node forwards to its pods. It is absent from a RealServerNode that forwards none.
 	ConditionConnectionsTracked = "ConnectionsTracked"
 
-	// ConditionAlive says whether the director's node and pod are ready, and, before
-	// the API server can know, whether the other directors hear it. Its one writer is the director that holds the Lease, which is Alive itself, since the
-	// dead say nothing: all else in the status of a director that is not Alive is
-	// what it last said, and counts for nothing, that it is active in particular.
-	//
-	// True: Alive. False: NodeNotReady, PodNotReady, Superseded or Silent.
+	// ConditionAlive indicates whether the director is running. The director that holds the Lease
+	// of group 0 writes it for all directors. While it is False, the rest of the status is stale,
+	// including the active groups.
 	ConditionAlive = "Alive"
 
-	// ConditionKernelAnswers says whether the node's kernel itself answers ARP
-	// and neighbour solicitations for the VIPs. It does while the director is
-	// alone, so that the VIPs outlive the director's process; a peer must not
-	// become a candidate before it has stopped.
+	// ConditionKernelAnswers indicates whether the kernel also answers ARP requests and neighbor
+	// solicitations for the VIPs. It does so while there is no standby, so that the VIPs survive a
+	// restart of the director. A peer must not become a candidate until this has stopped.
 	ConditionKernelAnswers = "KernelAnswers"
 
-	// ConditionIPVSAvailable says whether the kernel has IPVS, and every scheduler
-	// that a VirtualServer asks for.
+	// ConditionIPVSAvailable indicates whether the kernel has IPVS and every scheduler that a
+	// VirtualServer uses.
 	ConditionIPVSAvailable = "IPVSAvailable"
 
-	// ConditionFullyProgrammed says whether the kernel takes all that the director
-	// is to serve. While it has refused one of the VIPs for some seconds, the
-	// director ranks after those whose kernel has not, and hands over to one of
-	// them; where all are alike nothing moves.
-	//
-	// True: Programmed. Unknown: Starting. False: SchedulerUnavailable or
-	// KernelError.
+	// ConditionFullyProgrammed indicates whether the kernel has accepted all VIPs. While it is
+	// False, the director ranks last and hands over to a fully programmed peer, if there is one.
 	ConditionFullyProgrammed = "FullyProgrammed"
 
-	// ConditionConnectionsSynced says whether the director knows the connections
-	// that are open at the others, so that they live on if it takes over.
-	//
-	// True: Synced. Unknown: Starting. False: Cold, SyncDisabled, SyncDaemonTaken or
-	// SyncFailed. With any of the last two, connections may be reset at a takeover;
-	// all else is served.
+	// ConditionConnectionsSynced indicates whether the director has had time to receive the other
+	// directors' connections. While it is False, a takeover by this director may reset open
+	// connections.
 	ConditionConnectionsSynced = "ConnectionsSynced"
 )
 
-// Reasons of the conditions' good state.
+// Reasons for a VirtualServer condition that is True.
 const (
-	// ReasonAccepted: the spec can be served.
+	// ReasonAccepted means that the spec is valid and permitted.
 	ReasonAccepted = "Accepted"
 
-	// ReasonProgrammed: every address is in the kernel of an active director
-	// and announced by it.
+	// ReasonProgrammed means that every VIP is programmed. On a VirtualServer, it also means that
+	// every VIP is announced.
 	ReasonProgrammed = "Programmed"
 
-	// ReasonReady: clients are served; of a Director, it could serve; of a
-	// RealServerNode, all pods have the VIPs.
+	// ReasonReady means that the object is fully operational. See ConditionReady.
 	ReasonReady = "Ready"
 
-	// ReasonChecksOverruled: clients are served, and every real server of a service fails its
-	// health checks: a check may be broken. See whenAllFail.
+	// ReasonChecksOverruled means that all real servers of a port fail their health checks, but
+	// stay in service because of whenAllFail.
 	ReasonChecksOverruled = "ChecksOverruled"
 )
 
-// Reasons why it is not known yet, or no longer.
+// Reasons for a VirtualServer condition that is Unknown.
 const (
-	// ReasonPending: no director has looked at this generation yet, or no real
-	// server has a verdict yet.
+	// ReasonPending means that this generation is not programmed yet, or that the first health
+	// checks have not finished.
 	ReasonPending = "Pending"
 
-	// ReasonNoDirector: no director is active for an address.
+	// ReasonNoDirector means that no director is active for a VIP.
 	ReasonNoDirector = "NoDirector"
 )
 
-// Reasons for refusing a VirtualServer (Accepted=False). The message names the
-// address, or the object that stands in the way. AddressClaimed, which is below
-// with the reasons of Directors, is one of them.
+// Reasons for rejecting a VirtualServer (Accepted=False). ReasonAddressClaimed and
+// ReasonGuardDisabled are also used for this.
 const (
-	// ReasonInvalid: the spec contradicts itself in a way that the API server
-	// has not refused.
+	// ReasonInvalid means that the spec has an error that the API server does not detect.
 	ReasonInvalid = "Invalid"
 
-	// ReasonNoDirectorPool: there is no DirectorPool of that name.
+	// ReasonNoDirectorPool means that the DirectorPool does not exist.
 	ReasonNoDirectorPool = "NoDirectorPool"
 
-	// ReasonAddressNotAllowed: the DirectorPool does not allow the VIP to the
-	// namespace.
+	// ReasonAddressNotAllowed means that the DirectorPool does not grant the VIP to the namespace.
 	ReasonAddressNotAllowed = "AddressNotAllowed"
 
-	// ReasonAddressReserved: the VIP is an address of a node, a gateway's or
-	// the API server's, which is refused whatever the DirectorPool allows.
+	// ReasonAddressReserved means that the VIP belongs to a node, a gateway or the API server. No
+	// DirectorPool can allow such an address.
 	ReasonAddressReserved = "AddressReserved"
 
-	// ReasonAddressInUse: an older VirtualServer of another namespace has the
-	// VIP.
+	// ReasonAddressInUse means that the VIP belongs to another namespace.
 	ReasonAddressInUse = "AddressInUse"
 
-	// ReasonConflict: an older VirtualServer of the same namespace serves the
-	// same VIP, port and protocol.
+	// ReasonConflict means that an older VirtualServer or a Service uses the same VIP, port and
+	// protocol.
 	ReasonConflict = "Conflict"
 
-	// ReasonTooLarge: addresses times ports times real servers, with their health checks, exceed the
-	// limit for one VirtualServer. Directors refuse it if its realServers alone exceed the limit.
-	// Otherwise they leave out the pods and endpoints that do not fit.
+	// ReasonTooLarge means that the product of addresses, ports, real servers and health checks
+	// exceeds the limit. Directors reject the VirtualServer if its realServers alone exceed the
+	// limit. Otherwise they exclude the excess pods and endpoints.
 	ReasonTooLarge = "TooLarge"
 
-	// ReasonRealServerNotAllowed: the DirectorPool does not allow the real
-	// server to the namespace.
+	// ReasonRealServerNotAllowed means that the DirectorPool does not grant the real server to the
+	// namespace.
 	ReasonRealServerNotAllowed = "RealServerNotAllowed"
 
-	// ReasonRealServerIsDirector: the real server is a director of the same
-	// pool, which has no guard, or an address of a director other than that on
-	// its announcement interface. A director would send its connections back to
-	// the active one, and they would go round.
+	// ReasonRealServerIsDirector means that the real server is a director, and that packets could
+	// loop because the guard is disabled or the address is not on the announcement interface.
 	ReasonRealServerIsDirector = "RealServerIsDirector"
 )
 
-// Reasons why an accepted VirtualServer is not programmed (Programmed=False).
+// Reasons why a VirtualServer is not programmed (Programmed=False).
 const (
-	// ReasonNotAccepted: see the condition Accepted.
+	// ReasonNotAccepted means that the Accepted condition is False.
 	ReasonNotAccepted = "NotAccepted"
 
-	// ReasonSchedulerUnavailable: the kernel has no such scheduler and could
-	// not load its module (ip_vs_NAME).
+	// ReasonSchedulerUnavailable means that the kernel could not load the scheduler's module,
+	// ip_vs_NAME.
 	ReasonSchedulerUnavailable = "SchedulerUnavailable"
 
-	// ReasonModuleMissing: the kernel lacks a required module. The Director's
+	// ReasonModuleMissing means that the kernel lacks a required module. The Director's
 	// status.missingModules names it.
 	ReasonModuleMissing = "ModuleMissing"
 
-	// ReasonSourceRangesNotEnforced: the director cannot enforce sourceRanges, so it
-	// forwards no client to the VirtualServer.
+	// ReasonSourceRangesNotEnforced means that the director cannot enforce sourceRanges, and
+	// therefore blocks all clients of the VirtualServer.
 	ReasonSourceRangesNotEnforced = "SourceRangesNotEnforced"
 
-	// ReasonIPVSUnavailable: the kernel has no IPVS and could not load it
-	// (ip_vs).
+	// ReasonIPVSUnavailable means that the kernel could not load the module ip_vs.
 	ReasonIPVSUnavailable = "IPVSUnavailable"
 
-	// ReasonKubeProxyIPVS: kube-proxy runs in ipvs mode on the node, where it
-	// deletes IPVS services that it does not know.
+	// ReasonKubeProxyIPVS means that kube-proxy runs in ipvs mode on the node, and would delete the
+	// director's IPVS services.
 	//
-	// Deprecated: only directors of earlier versions have this reason.
+	// Deprecated: Only directors of earlier versions report this reason.
 	ReasonKubeProxyIPVS = "KubeProxyIPVS"
 
-	// ReasonGuardDisabled: the DirectorPool disables the guard, and it is needed. A VirtualServer
-	// needs it for its sourceRanges. A director needs it where kube-proxy runs in ipvs mode, which
-	// deletes IPVS services unless they are marked.
+	// ReasonGuardDisabled means that the DirectorPool disables the guard, although sourceRanges or
+	// kube-proxy's ipvs mode requires it.
 	ReasonGuardDisabled = "GuardDisabled"
 
-	// ReasonKernelError: the kernel has refused an operation. The message says
-	// which, and how.
+	// ReasonKernelError means that a kernel operation failed.
 	ReasonKernelError = "KernelError"
 )
 
-// Reasons why a programmed VirtualServer does not serve (Ready=False).
+// Reasons why a VirtualServer is not ready (Ready=False).
 const (
-	// ReasonNotProgrammed: see the condition Programmed.
+	// ReasonNotProgrammed means that the Programmed condition is not True.
 	ReasonNotProgrammed = "NotProgrammed"
 
-	// ReasonDroppedBeforeIPVS: a firewall on the active director's node drops what
-	// clients send to the VIP before IPVS sees it. The message names the chain that
-	// drops it, and what to allow there.
+	// ReasonDroppedBeforeIPVS means that a firewall on the active director's node drops client
+	// packets before they reach IPVS.
 	ReasonDroppedBeforeIPVS = "DroppedBeforeIPVS"
 
-	// ReasonNoRealServers: no real server is meant to get new connections:
-	// there is none, or each is Drained, Disabled or of weight 0.
+	// ReasonNoRealServers means that there are no real servers, or that all of them are drained,
+	// disabled or have weight 0.
 	ReasonNoRealServers = "NoRealServers"
 
-	// ReasonAllRealServersDown: health checks say of every real server that it
-	// does not answer, or its pod that it is not ready.
+	// ReasonAllRealServersDown means that every real server fails a health check, is an unready
+	// pod, or is excluded.
 	ReasonAllRealServersDown = "AllRealServersDown"
 
-	// ReasonQuorumLost: fewer real servers are up than the quorum asks for. The
-	// message says how many, and whether the sorry server answers.
+	// ReasonQuorumLost means that the total weight of the healthy real servers is below the quorum.
 	ReasonQuorumLost = "QuorumLost"
 )
 
-// Reasons why a real server is left out although the VirtualServer is accepted.
-// They begin the reason of its entry in status.realServers, and are the reason of
-// Ready=False if that is what is wrong with all of them.
+// Reasons why a real server of an accepted VirtualServer is excluded. They prefix the reason in
+// status.realServers. If one applies to all real servers, it is also the reason for Ready=False.
 const (
-	// ReasonNotPrepared: the agent of the pod's node has not yet given the pod
-	// the VIP, or there is no agent on that node. Of a RealServerNode: some pods
-	// lack a VIP. Of a pod: it waits for a VIP.
+	// ReasonNotPrepared means that the agent has not prepared the pod yet, or that its node has no
+	// agent. It is also used on a RealServerNode and in a pod's readiness gate.
 	ReasonNotPrepared = "NotPrepared"
 
-	// ReasonOwnNetworkStack: the pod's container runtime, such as Kata Containers or
-	// gVisor, gives it a network stack of its own, which never sees a VIP that is
-	// added to the pod's network namespace. The director sends nothing to such a pod.
+	// ReasonOwnNetworkStack means that the pod's runtime, such as Kata Containers or gVisor, has a
+	// separate network stack to which the agent cannot add a VIP.
 	ReasonOwnNetworkStack = "OwnNetworkStack"
 
-	// ReasonNotAdjacent: the active director reaches the real server by a gateway
-	// only, where direct routing does not reach.
+	// ReasonNotAdjacent means that the real server is not on the director's L2 network, and cannot
+	// be reached through its node either.
 	ReasonNotAdjacent = "NotAdjacent"
 
-	// ReasonServicePortMismatch: the endpoint listens on another port than the one
-	// that clients connect to, and direct routing changes no port.
+	// ReasonServicePortMismatch means that the endpoint has no matching port, or listens on a
+	// different port, which direct routing cannot translate.
 	ReasonServicePortMismatch = "ServicePortMismatch"
 
-	// ReasonPodNotUsable: the pod's annotations, or its address, cannot be used. The
-	// message says why.
+	// ReasonPodNotUsable means that the pod's annotations or address are invalid.
 	ReasonPodNotUsable = "PodNotUsable"
 )
 
-// Reasons of a RealServerNode's condition Ready besides those above.
+// Additional reasons for the Ready condition of a RealServerNode.
 const (
-	// ReasonCRIUnavailable: the container runtime of the node does not tell which
-	// network namespaces its pods have.
+	// ReasonCRIUnavailable means that the agent cannot get the pods' network namespaces from the
+	// container runtime.
 	ReasonCRIUnavailable = "CRIUnavailable"
 )
 
-// The readiness gate of pods, lvs-operator.io/real-server-ready: a pod that
-// declares it becomes Ready only when it has every VIP that VirtualServers
-// wanted of it at that moment. It is set on pods that declare it alone, and never
-// goes back to False because a VIP was added.
+// The pod readiness gate and its reasons. The agent sets the condition only on pods that declare
+// it. Once True, it stays True when a VIP is added.
 const (
-	// PodConditionRealServerReady is the type of the condition.
+	// PodConditionRealServerReady is the condition type of the readiness gate.
 	PodConditionRealServerReady = "lvs-operator.io/real-server-ready"
 
-	// ReasonPrepared: the pod has the VIPs.
+	// ReasonPrepared means that the pod has all required VIPs.
 	ReasonPrepared = "Prepared"
 
-	// ReasonNotSelected: no VirtualServer selects the pod, so it need not have
-	// any VIP.
+	// ReasonNotSelected means that no VirtualServer selects the pod.
 	ReasonNotSelected = "NotSelected"
 
-	// ReasonNotNeeded: only VirtualServers select the pod whose forwarding method
-	// needs no VIP on it, or that are refused.
+	// ReasonNotNeeded means that the VirtualServers that select the pod need no VIP on it, or are
+	// rejected.
 	ReasonNotNeeded = "NotNeeded"
 )
 
-// Reasons of a Director's conditions besides those above.
+// Additional reasons for the conditions of a Director or a RealServerNode.
 const (
-	// ReasonStarting: the director has not yet read what it is to serve, or
-	// not yet brought it about.
+	// ReasonStarting means that the director has not finished its initial sync.
 	ReasonStarting = "Starting"
 
-	// ReasonLeft: the node has left the DirectorPool, and the Director is about
-	// to be deleted.
+	// ReasonLeft means that the node has left the DirectorPool, and that the Director will be
+	// deleted.
 	ReasonLeft = "Left"
 
-	// ReasonUnreachable: the API server does not answer.
+	// ReasonUnreachable means that the API server does not respond.
 	ReasonUnreachable = "Unreachable"
 
-	// ReasonReachable: the API server answers.
+	// ReasonReachable means that the API server responds.
 	ReasonReachable = "Reachable"
 
-	// ReasonAddressClaimed: another host on the network answers for a VIP. The
-	// message names the VIP and the host's hardware address. A VirtualServer is
-	// refused for it (Accepted=False) if the host had the address before the VIP was
-	// first announced.
+	// ReasonAddressClaimed means that another host on the network answers for a VIP. If it did so
+	// before the VIP was first announced, the VirtualServer is rejected.
 	ReasonAddressClaimed = "AddressClaimed"
 
-	// ReasonKernelAnswersElsewhere: the kernel of another director of the pool
-	// still answers for a VIP. That director let it while it was alone, and
-	// died; nobody else can take the VIP off its node. Both nodes forward, so
-	// that no client is refused. It ends when the dead director runs again or
-	// its node goes. The message names the VIP, the hardware address and the
-	// node.
+	// ReasonKernelAnswersElsewhere means that another director died while it had no standby, and
+	// that its kernel still answers for a VIP. Both nodes forward until that director restarts or
+	// its node goes down.
 	ReasonKernelAnswersElsewhere = "KernelAnswersElsewhere"
 
-	// ReasonNoConflict: no other host answers for a VIP.
+	// ReasonNoConflict means that no other host answers for a VIP.
 	ReasonNoConflict = "NoConflict"
 
-	// ReasonConnectionsTracked: the kernel of the node follows the connections of its pods.
+	// ReasonConnectionsTracked means that connection tracking on the node has no known problem.
 	ReasonConnectionsTracked = "ConnectionsTracked"
-	// ReasonAnswersLost: the node gave connections to its pods, and no answer to any of them
-	// left the node from the VIP for half a minute and longer. The network plugin sends answers
-	// past the node's connection tracking, or a policy or firewall drops them.
+
+	// ReasonAnswersLost means that the node forwards connections to its pods, but no reply has left
+	// it from a VIP for at least 30 seconds. Either the network plugin bypasses connection
+	// tracking, or a policy or firewall drops the replies.
 	ReasonAnswersLost = "AnswersLost"
-	// ReasonTrackingTableFull: the kernel tracks four fifths of the connections that it can, or
-	// more. When it can track no more it drops new ones. Raise net.netfilter.nf_conntrack_max.
+
+	// ReasonTrackingTableFull means that the node's conntrack table is at least 80% full. The
+	// kernel drops new connections when it is full.
 	ReasonTrackingTableFull = "TrackingTableFull"
 
-	// ReasonAnnouncementsSeen: nothing is missing of what other directors announce.
+	// ReasonAnnouncementsSeen means that no announcements from other directors are missing.
 	ReasonAnnouncementsSeen = "AnnouncementsSeen"
 
-	// ReasonAnnouncementNotSeen: another director says that it announces a group of VIPs,
-	// and nothing of that arrives. The message names the director and the group.
+	// ReasonAnnouncementNotSeen means that three consecutive announcements from another director
+	// did not arrive, which takes three minutes by default.
 	ReasonAnnouncementNotSeen = "AnnouncementNotSeen"
 
-	// ReasonAlive: the node and the pod of the director are ready, or it
-	// holds the Lease.
+	// ReasonAlive means that the director's node and pod are ready, or that it holds the Lease.
 	ReasonAlive = "Alive"
 
-	// ReasonNodeNotReady: the director's node is not ready, or gone.
+	// ReasonNodeNotReady means that the director's node is not ready or was deleted.
 	ReasonNodeNotReady = "NodeNotReady"
 
-	// ReasonPodNotReady: the node has no director's pod that is ready.
+	// ReasonPodNotReady means that the node has no ready director pod.
 	ReasonPodNotReady = "PodNotReady"
 
-	// ReasonSuperseded: another director has taken over, and this one has not
-	// said since that it is no longer active: it is dead, or cut off from the
-	// API server. Node and pod count again as soon as it has.
+	// ReasonSuperseded means that another director has taken over, but this director still reports
+	// itself as active. It is either dead or cannot reach the API server.
 	ReasonSuperseded = "Superseded"
 
-	// ReasonSilent: the other directors have ceased to hear the director within the
-	// last minute, and it holds no Lease: most likely its machine has failed. Then
-	// its node and pod count again, which are known not to be ready by that time.
+	// ReasonSilent means that gossip lost the director within the last minute, and that it holds no
+	// Lease. After that minute, node and pod readiness determine the condition again.
 	ReasonSilent = "Silent"
 
-	// ReasonAlone: no other director of the pool is there to take over, so the
-	// kernel answers for the VIPs.
+	// ReasonAlone means that the pool has no standby, so the kernel answers for the VIPs.
 	ReasonAlone = "Alone"
 
-	// ReasonPeerPresent: another director of the pool could take over, so the
-	// kernel must not answer for the VIPs.
+	// ReasonPeerPresent means that another director could take over, so the kernel must not answer
+	// for the VIPs.
 	ReasonPeerPresent = "PeerPresent"
 
-	// ReasonStandby: the director does not announce the VIPs.
+	// ReasonStandby means that the director does not announce any VIPs.
 	ReasonStandby = "Standby"
 
-	// ReasonIPVSAvailable: the kernel has IPVS.
+	// ReasonIPVSAvailable means that the kernel has IPVS.
 	ReasonIPVSAvailable = "IPVSAvailable"
 
-	// ReasonCandidate: the director may become active.
+	// ReasonCandidate means that the director may become active.
 	ReasonCandidate = "Candidate"
 
-	// ReasonLinkDown: the announcement interface is down or has no carrier.
+	// ReasonLinkDown means that the announcement interface is down or has no carrier.
 	ReasonLinkDown = "LinkDown"
 
-	// ReasonPeerKernelAnswers: the kernel of another director still answers for
-	// the VIPs; it stops when that director has seen that this one is ready.
+	// ReasonPeerKernelAnswers means that another director's kernel still answers for the VIPs. It
+	// stops when that director sees that this one is ready.
 	ReasonPeerKernelAnswers = "PeerKernelAnswers"
 
-	// ReasonUnknownToPeer: another director, whose name the message has, may be a
-	// real server itself and does not know this one's MAC address yet, so it would
-	// send packets from it round. It learns it from the Director object, or by gossip.
+	// ReasonUnknownToPeer means that another director does not know this director's MAC address
+	// yet, so packets could loop if that director is a real server. Peers learn the address from
+	// the Director object or by gossip.
 	ReasonUnknownToPeer = "UnknownToPeer"
 
-	// ReasonSynced: the director has listened to the connections of the others for
-	// as long as spec.election.preemption.delay.
+	// ReasonSynced means that the director has received connection sync messages for at least
+	// spec.election.preemption.delay.
 	ReasonSynced = "Synced"
 
-	// ReasonCold: the director listens to the connections of the others, but not
-	// for long enough yet. The message says until when.
+	// ReasonCold means that connection sync has not run long enough for the director to know all
+	// open connections.
 	ReasonCold = "Cold"
 
-	// ReasonSyncDisabled: the DirectorPool says so.
+	// ReasonSyncDisabled means that the DirectorPool disables connection sync.
 	ReasonSyncDisabled = "SyncDisabled"
 
-	// ReasonSyncDaemonTaken: somebody else (keepalived's lvs_sync_daemon) runs
-	// IPVS's synchronisation daemon on the node, with other settings. It is left
-	// alone.
+	// ReasonSyncDaemonTaken means that another program, such as keepalived, runs the IPVS sync
+	// daemon with different settings. The director does not stop it.
 	ReasonSyncDaemonTaken = "SyncDaemonTaken"
 
-	// ReasonSyncFailed: the kernel does not synchronise connections. The message
-	// says why.
+	// ReasonSyncFailed means that the kernel cannot run connection sync.
 	ReasonSyncFailed = "SyncFailed"
 
-	// ReasonWaitingForVerdicts: real servers have no verdict yet.
+	// ReasonWaitingForVerdicts means that the first health checks have not finished.
 	ReasonWaitingForVerdicts = "WaitingForVerdicts"
 )

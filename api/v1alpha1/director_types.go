@@ -4,8 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Director tells how the director of one node is. It is made and written by
-// that director, is named as its node and goes with it.
+// Director reports the state of the director on one node. That director creates and updates it. It
+// has the node's name and is deleted with the node.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -19,18 +19,18 @@ import (
 // +kubebuilder:printcolumn:name="Interface",type=string,priority=1,JSONPath=`.status.interface`
 // +kubebuilder:printcolumn:name="Kernel",type=string,priority=1,JSONPath=`.status.kernelVersion`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="self.metadata.name == self.spec.nodeName",message="a Director must be named as its node"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name == self.spec.nodeName",message="metadata.name must equal spec.nodeName"
 type Director struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the object's name, labels and annotations.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitzero"`
 
-	// spec says which director this is.
+	// spec identifies the director.
 	// +required
 	Spec DirectorSpec `json:"spec,omitzero"`
 
-	// status is what the director reports of itself.
+	// status is the observed state of the director.
 	// +optional
 	Status DirectorStatus `json:"status,omitzero"`
 }
@@ -44,18 +44,18 @@ type DirectorList struct {
 	Items           []Director `json:"items"`
 }
 
-// DirectorSpec says which director this is. It cannot be changed: a director
-// that joins another pool makes its Director anew.
+// DirectorSpec identifies a director. It is immutable: a director that joins another pool recreates
+// its Director.
 //
-// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec cannot be changed"
+// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec is immutable"
 type DirectorSpec struct {
-	// nodeName is the node that the director runs on.
+	// nodeName is the name of the node that the director runs on.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +required
 	NodeName string `json:"nodeName,omitempty"`
 
-	// directorPoolName is the DirectorPool that it belongs to.
+	// directorPoolName is the name of the DirectorPool that the director belongs to.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
@@ -63,50 +63,48 @@ type DirectorSpec struct {
 	DirectorPoolName string `json:"directorPoolName,omitempty"`
 }
 
-// DirectorStatus is what a director reports of itself.
+// DirectorStatus is the observed state of a director.
 type DirectorStatus struct {
-	// conditions are Ready, Candidate, APIReachable, AddressConflict,
-	// AnnouncementsSeen, KernelAnswers, IPVSAvailable, FullyProgrammed and
-	// ConnectionsSynced; and Alive, which the active director writes of all.
+	// conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
+	// KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive. The active
+	// director writes Alive for all directors. While Alive is False, the rest of the status is
+	// stale.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 
-	// address is the node's own address on the announcement interface.
+	// address is the node's address on the announcement interface.
 	// +kubebuilder:validation:MaxLength=45
 	// +optional
 	Address string `json:"address,omitempty"`
 
-	// ipv6Address is the node's own IPv6 address on the announcement interface, if
-	// it has one.
+	// ipv6Address is the node's IPv6 address on the announcement interface, if it has one.
 	// +kubebuilder:validation:MaxLength=45
 	// +optional
 	IPv6Address string `json:"ipv6Address,omitempty"`
 
-	// syncAddress is the address from which this director sends its connections to
-	// the others of the pool, and from which these take them; empty while it does
-	// not.
+	// syncAddress is the source address of this director's connection sync messages. Peers accept
+	// these messages only from this address. It is empty while connection sync is not running.
 	// +kubebuilder:validation:MaxLength=45
 	// +optional
 	SyncAddress string `json:"syncAddress,omitempty"`
 
-	// addresses are the addresses of all interfaces of the node, with their prefix
-	// lengths, such as 192.168.11.31/24. VIPs, loopback and link-local addresses are
-	// left out. If there are more than 64, the rest is left out too.
+	// addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
+	// 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=49
 	// +optional
 	Addresses []string `json:"addresses,omitempty"`
 
-	// interface is the network interface that VIPs are announced on.
+	// interface is the network interface on which VIPs are announced.
 	// +kubebuilder:validation:MaxLength=15
 	// +optional
 	Interface string `json:"interface,omitempty"`
 
-	// mac is that interface's hardware address.
+	// mac is the MAC address of the announcement interface.
 	// +kubebuilder:validation:MaxLength=59
 	// +optional
 	MAC string `json:"mac,omitempty"`
@@ -116,90 +114,85 @@ type DirectorStatus struct {
 	// +optional
 	KernelVersion string `json:"kernelVersion,omitempty"`
 
-	// occupiedAddresses are the new VIPs that the director does not serve, since another host
-	// answers for them; the first 64 in order. A new Service gets another address then.
+	// occupiedAddresses are up to 64 new VIPs, sorted, that the director has not programmed because
+	// another host answers for them. The manager assigns a different address to a new Service.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=45
 	// +optional
 	OccupiedAddresses []string `json:"occupiedAddresses,omitempty"`
 
-	// capabilities are the behaviors that this director's version supports. Agents enable one
-	// only when every live director lists it.
+	// capabilities are the behaviors that this director's version supports. Agents enable a
+	// capability only when every live director lists it.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
 	// +optional
 	Capabilities []Capability `json:"capabilities,omitempty"`
 
-	// kubeProxyMode is the mode of kube-proxy on the node. In ipvs mode it deletes IPVS
-	// services that it knows by an address. Then all directors of the pool know theirs by
-	// firewall marks. It is empty without kube-proxy, and with the legacy variant of iptables.
+	// kubeProxyMode is the mode of kube-proxy on the node. If any director reports ipvs, all
+	// directors in the pool identify their IPVS services by firewall mark, so that kube-proxy does
+	// not delete them. It is empty if kube-proxy is absent or uses iptables-legacy.
 	// +optional
 	KubeProxyMode KubeProxyMode `json:"kubeProxyMode,omitempty"`
 
-	// schedulers are the IPVS schedulers that have been found in the kernel.
-	// One that is missing here may still be loaded when a VirtualServer needs
-	// it.
+	// schedulers are the IPVS schedulers found in the kernel. The kernel may load others on demand.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MaxLength=16
 	// +optional
 	Schedulers []string `json:"schedulers,omitempty"`
 
-	// missingModules are the kernel modules that the node lacks, each with the feature
-	// that does not work without it. All other features work. The director looks for
-	// them again every 30 seconds, so a module that is loaded later needs no restart.
+	// missingModules are the kernel modules that the node lacks, with the affected features. The
+	// director checks again every 30 seconds, so it needs no restart after a module is loaded.
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=48
 	// +optional
 	MissingModules []MissingModule `json:"missingModules,omitempty"`
 
-	// connectionTableSize is the largest number of buckets that IPVS's connection
-	// table may have. From Linux 7.2 on the table grows up to it.
+	// connectionTableSize is the maximum number of buckets in the IPVS connection table. Since
+	// Linux 7.2, the table grows to this size on demand.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	ConnectionTableSize int64 `json:"connectionTableSize,omitempty"`
 
-	// groups are the groups of VIPs that this director is active for.
+	// groups are the VIP groups for which this director is active.
 	// +listType=map
 	// +listMapKey=group
 	// +kubebuilder:validation:MaxItems=32
 	// +optional
 	Groups []GroupStatus `json:"groups,omitempty"`
 
-	// counts are how much the director has in its kernel.
+	// counts are the numbers of objects programmed in the kernel.
 	// +optional
 	Counts *DirectorCounts `json:"counts,omitempty"`
 
-	// lastTransition is the last time that the director became active or
-	// stopped being so.
+	// lastTransition describes the director's most recent change between active and standby.
 	// +optional
 	LastTransition *DirectorTransition `json:"lastTransition,omitempty"`
 
-	// display holds texts for the columns of kubectl get, and nothing that is
-	// not said elsewhere.
+	// display holds preformatted values for the columns of kubectl get.
 	// +optional
 	Display *DirectorDisplay `json:"display,omitempty"`
 }
 
-// MissingModule is a part of the kernel that a node lacks.
+// MissingModule is a kernel module or build option that a node lacks.
 type MissingModule struct {
-	// name is the name of the module, such as nft_socket. A part that cannot be built
-	// as a module is named by its build option, such as CONFIG_IP_VS_PROTO_SCTP.
+	// name is the module name, such as nft_socket, or the build option, such as
+	// CONFIG_IP_VS_PROTO_SCTP.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	// +required
 	Name string `json:"name,omitempty"`
 
-	// feature is what needs the module, and what happens without it.
+	// feature describes the feature that needs the module, and the effect of its absence.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	// +required
 	Feature string `json:"feature,omitempty"`
 }
 
-// KubeProxyMode is a mode of kube-proxy that directors mind.
+// KubeProxyMode is a kube-proxy mode that directors can detect.
 //
 // +kubebuilder:validation:Enum=ipvs;iptables;nftables
 type KubeProxyMode string
@@ -207,31 +200,31 @@ type KubeProxyMode string
 // KubeProxyIPVS is the mode in which kube-proxy uses IPVS itself.
 const KubeProxyIPVS KubeProxyMode = "ipvs"
 
-// The modes in which kube-proxy translates addresses by rules, and leaves untracked packets alone.
+// The modes in which kube-proxy uses NAT rules, which ignore untracked packets.
 const (
 	KubeProxyIPTables KubeProxyMode = "iptables"
 	KubeProxyNFTables KubeProxyMode = "nftables"
 )
 
-// GroupStatus tells of a group that a director is active for.
+// GroupStatus describes a VIP group for which a director is active.
 type GroupStatus struct {
 	// group is the group's number.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Group int32 `json:"group"`
 
-	// epoch counts the group's changes of hands. Of two directors that claim a
-	// group the one with the higher epoch is right.
+	// epoch increases each time that the group changes its active director. If two directors report
+	// the same group, the higher epoch is current.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	Epoch int64 `json:"epoch,omitempty"`
 
-	// since is when the director became active for the group.
+	// since is the time at which the director became active for the group.
 	// +optional
 	Since metav1.Time `json:"since,omitzero"`
 }
 
-// DirectorCounts are how much a director has in its kernel.
+// DirectorCounts are the numbers of objects that a director has programmed.
 type DirectorCounts struct {
 	// virtualIPs is the number of VIPs.
 	// +kubebuilder:validation:Minimum=0
@@ -249,30 +242,29 @@ type DirectorCounts struct {
 	Destinations int32 `json:"destinations"`
 }
 
-// DirectorTransition tells of a takeover, a handover or a withdrawal.
+// DirectorTransition describes a change between active and standby.
 type DirectorTransition struct {
-	// reason says what happened and why.
+	// reason describes the change and its cause.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	// +required
 	Reason string `json:"reason,omitempty"`
 
-	// time is when it happened.
+	// time is the time of the change.
 	// +required
 	Time metav1.Time `json:"time,omitzero"`
 
-	// gap is how long nobody announced the VIPs, as far as the director could
-	// measure it.
+	// gap is how long no director announced the VIPs, as measured by this director.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
 	// +optional
 	Gap *metav1.Duration `json:"gap,omitempty"`
 }
 
-// DirectorDisplay holds texts for the columns of kubectl get.
+// DirectorDisplay holds preformatted values for the columns of kubectl get.
 type DirectorDisplay struct {
-	// active says how many groups of how many the director is active for:
-	// "1/1 groups". Of a director that is not Alive it counts for nothing.
+	// active is the number of active groups out of all groups, such as "1/1 groups". It is stale
+	// while the Alive condition is False.
 	// +kubebuilder:validation:MaxLength=32
 	// +optional
 	Active string `json:"active,omitempty"`

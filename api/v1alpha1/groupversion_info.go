@@ -1,9 +1,10 @@
-// Package v1alpha1 is the API of lvs-operator: what users write and what
-// directors report. It is data only: types, their validation and the names of
-// conditions and reasons.
+// Package v1alpha1 defines the lvs-operator.io API: its types, their validation, and the names of
+// conditions, reasons and annotations. Start with VirtualServer and DirectorPool, which users
+// write. Director, RealServerNode and AddressClaim are written by the operator.
 //
-// Within v1alpha1 the API only grows: a field that exists keeps its name, type
-// and meaning, and validation may become looser, not tighter.
+// Comments on types and fields become CRD descriptions; run make generate after changing them. The
+// API only grows: an existing field keeps its name, type and meaning, and validation may only
+// become less strict.
 //
 // +kubebuilder:object:generate=true
 // +groupName=lvs-operator.io
@@ -18,7 +19,7 @@ import (
 // GroupVersion is the group and version of every kind in this package.
 var GroupVersion = schema.GroupVersion{Group: "lvs-operator.io", Version: "v1alpha1"}
 
-// AddToScheme makes a scheme know the kinds of this package.
+// AddToScheme registers the kinds of this package with a scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
 	scheme.AddKnownTypes(GroupVersion,
 		&VirtualServer{}, &VirtualServerList{},

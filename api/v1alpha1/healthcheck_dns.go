@@ -1,9 +1,9 @@
 package v1alpha1
 
-// DNSCheck is a question to a name server, by UDP. It passes if the answer has no error
-// (NOERROR), whether there is such a record or not.
+// DNSCheck sends a DNS query over UDP. It passes if the response code is NOERROR, whether or not
+// the record exists.
 type DNSCheck struct {
-	// name that is asked for.
+	// name is the domain name to query. Defaults to the root zone.
 	// +kubebuilder:default=.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -11,13 +11,13 @@ type DNSCheck struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 
-	// type is the type of record.
+	// type is the record type to query. Defaults to SOA.
 	// +kubebuilder:default=SOA
 	// +optional
 	Type DNSType `json:"type,omitempty"`
 }
 
-// DNSType is a type of DNS record.
+// DNSType is a DNS record type.
 //
 // +kubebuilder:validation:Enum=A;AAAA;CNAME;DNSKEY;MX;NS;PTR;RRSIG;SOA;SRV;TXT
 type DNSType string

@@ -1,8 +1,9 @@
 package v1alpha1
 
-// GRPCCheck is a question to grpc.health.v1.Health.
+// GRPCCheck calls the standard gRPC health service, grpc.health.v1.Health.
 type GRPCCheck struct {
-	// service that must be SERVING. Left out, it is the server as a whole.
+	// service is the name of the service that must report SERVING. If omitted, the overall health
+	// of the server is checked.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +optional

@@ -2,38 +2,38 @@ package v1alpha1
 
 import "k8s.io/apimachinery/pkg/util/intstr"
 
-// HTTPCheck is a request, and what its answer must be like. It is sent by HTTP/1.1 on a
-// connection of its own. No redirect is followed: a 302 is an answer like any other.
+// HTTPCheck defines an HTTP/1.1 request and the expected response. Each request uses a new
+// connection. Redirects are not followed.
 type HTTPCheck struct {
-	// method of the request.
+	// method is the request method. Defaults to GET.
 	// +kubebuilder:default=GET
 	// +optional
 	Method HTTPMethod `json:"method,omitempty"`
 
-	// path is what is asked for, from its first slash on, with the query if there is one.
+	// path is the request path, including any query string. Defaults to /.
 	// +kubebuilder:default=/
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
-	// +kubebuilder:validation:XValidation:rule="self.matches('^/[!-~]*$')",message="must begin with / and have no spaces: /healthz, without http:// and the host"
+	// +kubebuilder:validation:XValidation:rule="self.matches('^/[!-~]*$')",message="must be a path that starts with / and contains only printable ASCII without spaces, such as /healthz"
 	// +optional
 	Path string `json:"path,omitempty"`
 
-	// host is the header Host. Left out, it is the real server's address and port.
-	// keepalived: virtualhost.
+	// host is the value of the Host header (keepalived: virtualhost). Defaults to the real server's
+	// address and port.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=259
 	// +kubebuilder:validation:Pattern=`^[!-.0-~]+$`
 	// +optional
 	Host string `json:"host,omitempty"`
 
-	// headers are sent besides.
+	// headers are additional request headers.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	// +optional
 	Headers []HTTPHeader `json:"headers,omitempty"`
 
-	// statuses are those that pass: numbers, and ranges like "200-299". Left out, it is
-	// that range. keepalived: status_code.
+	// statuses are the status codes that pass, as numbers or ranges such as "200-299" (keepalived:
+	// status_code). Defaults to 200-299.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:XIntOrString
@@ -43,36 +43,37 @@ type HTTPCheck struct {
 	// +optional
 	Statuses []intstr.IntOrString `json:"statuses,omitempty"`
 
-	// body is what the answer's body must be like. Left out, it is not read.
+	// body defines conditions on the response body. If omitted, the body is not read.
 	// +optional
 	Body *HTTPBody `json:"body,omitempty"`
 
-	// weight has the answer say the real server's weight, by the header
-	// X-Load-Balancing-Endpoint-Weight, as kube-proxy's health port sends it. {} is enough. The
-	// spec's weight counts while an answer has none, for a real server of weight 0, and with the
-	// scheduler mh. keepalived: misc_dynamic.
+	// weight lets the real server set its weight in the response header
+	// X-Load-Balancing-Endpoint-Weight, as kube-proxy's health port does (keepalived:
+	// misc_dynamic). An empty object enables it. The configured weight applies if the header is
+	// absent, the configured weight is 0, or the scheduler is mh.
 	// +optional
 	Weight *HTTPWeight `json:"weight,omitempty"`
 
-	// endpoint is who is asked about the real server instead of itself, as a program that runs
-	// an old script of keepalived (MISC_CHECK). It listens on port, which is required then, and
-	// is told by the header X-Real-Server who is meant: 192.168.1.5:80. Only for realServers.
+	// endpoint sends the request to another server, such as a pod that runs a keepalived MISC_CHECK
+	// script. The header X-Real-Server identifies the real server, for example 192.168.1.5:80. It
+	// requires the check's port, and works only with realServers.
 	// +optional
 	Endpoint *HTTPEndpoint `json:"endpoint,omitempty"`
 }
 
-// HTTPWeight are the bounds of a weight that an answer says. What is beyond is cut.
+// HTTPWeight defines the range to which a reported weight is clamped.
 //
-// +kubebuilder:validation:XValidation:rule="self.minimum <= self.maximum",message="minimum must not be more than maximum"
+// +kubebuilder:validation:XValidation:rule="self.minimum <= self.maximum",message="minimum must not exceed maximum"
 type HTTPWeight struct {
-	// minimum is the least weight, 0 to 65535. With 0 a real server can ask for no new connections.
+	// minimum is the lowest weight. Defaults to 0, which lets a real server stop new connections.
+	// The valid range is 0 to 65535.
 	// +kubebuilder:default=0
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Minimum int32 `json:"minimum,omitempty"`
 
-	// maximum is the largest weight, 1 to 65535.
+	// maximum is the highest weight. Defaults to 255. The valid range is 1 to 65535.
 	// +kubebuilder:default=255
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
@@ -80,15 +81,16 @@ type HTTPWeight struct {
 	Maximum int32 `json:"maximum,omitempty"`
 }
 
-// HTTPEndpoint is who is asked about a real server.
+// HTTPEndpoint is a server that reports the health of real servers.
 //
-// +kubebuilder:validation:XValidation:rule="has(self.address) != has(self.serviceName)",message="set either address or serviceName"
+// +kubebuilder:validation:XValidation:rule="has(self.address) != has(self.serviceName)",message="exactly one of address and serviceName is required"
 type HTTPEndpoint struct {
-	// address of a host that the DirectorPool allows as a real server.
+	// address is the endpoint's IP address. The DirectorPool must allow it as a real server.
 	// +optional
 	Address IPAddress `json:"address,omitempty"`
 
-	// serviceName names a Service of the namespace. The director asks a ready pod behind it.
+	// serviceName is the name of a Service in the same namespace. The request goes to one of its
+	// ready pods.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
@@ -96,62 +98,62 @@ type HTTPEndpoint struct {
 	ServiceName string `json:"serviceName,omitempty"`
 }
 
-// HTTPMethod is what a request wants.
+// HTTPMethod is an HTTP request method.
 //
 // +kubebuilder:validation:Enum=GET;HEAD;OPTIONS
 type HTTPMethod string
 
-// What a request can want.
+// Values of HTTPMethod.
 const (
 	HTTPMethodGet     HTTPMethod = "GET"
 	HTTPMethodHead    HTTPMethod = "HEAD"
 	HTTPMethodOptions HTTPMethod = "OPTIONS"
 )
 
-// HTTPHeader is a header of a request.
+// HTTPHeader is an HTTP request header.
 type HTTPHeader struct {
-	// name of the header. Host is the same as the field host.
+	// name is the header name. Setting Host is equivalent to setting the host field.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:Pattern=`^[-!#$%&'*+.^_|~0-9A-Za-z]+$`
 	// +required
 	Name string `json:"name,omitempty"`
 
-	// value of the header. Everybody who may read the object can read it.
+	// value is the header value. It is visible to anyone who can read the VirtualServer.
 	// +kubebuilder:validation:MaxLength=1024
 	// +kubebuilder:validation:Pattern=`^[\t -~]*$`
 	// +optional
 	Value string `json:"value,omitempty"`
 }
 
-// HTTPBody is what a body must be like. All that is given must hold. A body that is longer
-// than 1 MiB is read no further, and fails if that is not enough.
+// HTTPBody defines conditions that a response body must all meet. At most 1 MiB is read; the check
+// fails if a condition needs more.
 //
 // +kubebuilder:validation:MinProperties=1
 type HTTPBody struct {
-	// contains is text that must be in it.
+	// contains is a string that the body must contain.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	// +optional
 	Contains string `json:"contains,omitempty"`
 
-	// matches is a regular expression (RE2) that must match in it. keepalived: regex.
+	// matches is an RE2 regular expression that must match part of the body (keepalived: regex).
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:XValidation:rule="''.matches(self) || !''.matches(self)",message="must be a regular expression (RE2)"
 	// +optional
 	Matches string `json:"matches,omitempty"`
 
-	// matchesNot is a regular expression (RE2) that must match nowhere in it. keepalived:
-	// regex_no_match.
+	// matchesNot is an RE2 regular expression that must not match any part of the body (keepalived:
+	// regex_no_match).
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:XValidation:rule="''.matches(self) || !''.matches(self)",message="must be a regular expression (RE2)"
 	// +optional
 	MatchesNot string `json:"matchesNot,omitempty"`
 
-	// md5 is the digest of the whole body in hexadecimal, as genhash prints it. keepalived:
-	// digest.
+	// md5 is the expected MD5 digest of the whole body in hexadecimal, as printed by genhash
+	// (keepalived: digest).
 	// +kubebuilder:validation:MinLength=32
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:Pattern=`^[0-9a-fA-F]{32}$`

@@ -1,8 +1,9 @@
 package v1alpha1
 
-// SMTPCheck is a greeting.
+// SMTPCheck waits for a mail server's greeting and sends EHLO.
 type SMTPCheck struct {
-	// helloName is by which name the director introduces itself. keepalived: helo_name.
+	// helloName is the name sent in the EHLO command (keepalived: helo_name). Defaults to
+	// lvs-operator.
 	// +kubebuilder:default=lvs-operator
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253

@@ -4,21 +4,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// HealthCheck is a question that each director asks every real server again
-// and again. A check never overlaps itself: with a timeout longer than the
-// interval the next try waits for the end of the one before.
+// HealthCheck is a probe that each director runs periodically against every real server. Probes of
+// one check never overlap: if a probe takes longer than the interval, the next one waits.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.http) || self.type == 'HTTP'",message="http is only for type HTTP"
-// +kubebuilder:validation:XValidation:rule="!has(self.grpc) || self.type == 'GRPC'",message="grpc is only for type GRPC"
-// +kubebuilder:validation:XValidation:rule="!has(self.smtp) || self.type == 'SMTP'",message="smtp is only for type SMTP"
-// +kubebuilder:validation:XValidation:rule="!has(self.dns) || self.type == 'DNS'",message="dns is only for type DNS"
-// +kubebuilder:validation:XValidation:rule="!has(self.udp) || self.type == 'UDP'",message="udp is only for type UDP"
-// +kubebuilder:validation:XValidation:rule="!has(self.tls) || self.type in ['TCP', 'HTTP', 'GRPC', 'SMTP']",message="tls is only for types TCP, HTTP, GRPC and SMTP"
-// +kubebuilder:validation:XValidation:rule="!has(self.port) || self.type != 'ICMP'",message="type ICMP has no port"
-// +kubebuilder:validation:XValidation:rule="!has(self.target) || self.target != 'VirtualAddress' || self.type == 'TCP' && !has(self.port) && !has(self.tls)",message="target VirtualAddress is only for type TCP, without port and tls"
-// +kubebuilder:validation:XValidation:rule="!has(self.http) || !has(self.http.endpoint) || has(self.port)",message="http.endpoint needs a port"
+// +kubebuilder:validation:XValidation:rule="!has(self.http) || self.type == 'HTTP'",message="http requires type HTTP"
+// +kubebuilder:validation:XValidation:rule="!has(self.grpc) || self.type == 'GRPC'",message="grpc requires type GRPC"
+// +kubebuilder:validation:XValidation:rule="!has(self.smtp) || self.type == 'SMTP'",message="smtp requires type SMTP"
+// +kubebuilder:validation:XValidation:rule="!has(self.dns) || self.type == 'DNS'",message="dns requires type DNS"
+// +kubebuilder:validation:XValidation:rule="!has(self.udp) || self.type == 'UDP'",message="udp requires type UDP"
+// +kubebuilder:validation:XValidation:rule="!has(self.tls) || self.type in ['TCP', 'HTTP', 'GRPC', 'SMTP']",message="tls requires type TCP, HTTP, GRPC or SMTP"
+// +kubebuilder:validation:XValidation:rule="!has(self.port) || self.type != 'ICMP'",message="port cannot be set for type ICMP"
+// +kubebuilder:validation:XValidation:rule="!has(self.target) || self.target != 'VirtualAddress' || self.type == 'TCP' && !has(self.port) && !has(self.tls)",message="target VirtualAddress requires type TCP, without port or tls"
+// +kubebuilder:validation:XValidation:rule="!has(self.http) || !has(self.http.endpoint) || has(self.port)",message="http.endpoint requires port"
 type HealthCheck struct {
-	// name tells the checks of a VirtualServer apart.
+	// name identifies the check within the VirtualServer. Defaults to "default".
 	// +kubebuilder:default=default
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -26,34 +25,30 @@ type HealthCheck struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 
-	// type is what is asked. TCP: whether a connection to the port can be
-	// made; it is closed at once (keepalived: TCP_CHECK). HTTP: whether a page is
-	// answered as http says (HTTP_GET, and with tls SSL_GET). GRPC: whether the service
-	// of grpc is SERVING. SMTP: whether a mail server greets (SMTP_CHECK). DNS: whether a
-	// name server answers the question of dns (DNS_CHECK). UDP: whether a datagram is
-	// answered as udp says (UDP_CHECK). ICMP: whether the host answers an echo request
-	// (PING_CHECK).
+	// type is the kind of probe. TCP, the default, opens and closes a connection (keepalived:
+	// TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
+	// service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
+	// sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK).
 	// +kubebuilder:default=TCP
 	// +optional
 	Type HealthCheckType `json:"type,omitempty"`
 
-	// port is the port that is asked, 1 to 65535. Left out, each port that is
-	// served is asked by itself, and decides for that port alone.
+	// port is the port to probe. Its result applies to all ports of the VirtualServer. If omitted,
+	// each port is probed separately, and each result applies only to that port.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Port int32 `json:"port,omitempty"`
 
-	// target is where a TCP check connects. RealServer: to the real server's own address.
-	// VirtualAddress: to the VIP, with packets that only this real server gets, as direct routing
-	// sends them. So a real server that lacks the VIP on lo is down, and one whose program does not
-	// listen there. Real servers that are reached otherwise, and directors, are asked at their own
-	// address. Left out, it is RealServer.
+	// target is the address that a TCP check connects to. RealServer, the default, uses the real
+	// server's own address. VirtualAddress connects to the VIP by direct routing, which also
+	// detects a server that lacks the VIP or does not listen on it. Directors, and real servers
+	// that do not use direct routing, are always probed at their own address.
 	// +optional
 	Target HealthCheckTarget `json:"target,omitempty"`
 
-	// interval is the time from the start of one try to the start of the next,
-	// 100ms to 1h. keepalived: delay_loop.
+	// interval is the time between the starts of consecutive probes (keepalived: delay_loop).
+	// Defaults to 2s. The valid range is 100ms to 1h.
 	// +kubebuilder:default="2s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -62,8 +57,8 @@ type HealthCheck struct {
 	// +optional
 	Interval metav1.Duration `json:"interval,omitzero"`
 
-	// timeout is how long a try may take before it counts as failed, 10ms to
-	// 5m. keepalived: connect_timeout.
+	// timeout is the time after which a probe fails (keepalived: connect_timeout). Defaults to 1s.
+	// The valid range is 10ms to 5m.
 	// +kubebuilder:default="1s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -72,25 +67,25 @@ type HealthCheck struct {
 	// +optional
 	Timeout metav1.Duration `json:"timeout,omitzero"`
 
-	// failureThreshold is how many tries in a row must fail before a real
-	// server that was up is down, 1 to 100. keepalived: retry + 1.
+	// failureThreshold is the number of consecutive failures after which a real server is down
+	// (keepalived: retry + 1). Defaults to 3. The valid range is 1 to 100.
 	// +kubebuilder:default=3
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	// +optional
 	FailureThreshold int32 `json:"failureThreshold,omitempty"`
 
-	// successThreshold is how many tries in a row must succeed before a real
-	// server that was down is up, 1 to 100. keepalived's is always 1.
+	// successThreshold is the number of consecutive successes after which a failed real server is
+	// up again. Defaults to 2; keepalived always uses 1. The valid range is 1 to 100.
 	// +kubebuilder:default=2
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100
 	// +optional
 	SuccessThreshold int32 `json:"successThreshold,omitempty"`
 
-	// retryInterval is the time between tries, instead of interval, from the
-	// first failure of a real server that is up until it is down or has
-	// answered again, 10ms to 1h. keepalived: delay_before_retry.
+	// retryInterval replaces interval after a healthy real server fails a probe, until it passes
+	// one or is marked down (keepalived: delay_before_retry). Defaults to 1s. The valid range is
+	// 10ms to 1h.
 	// +kubebuilder:default="1s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -99,39 +94,39 @@ type HealthCheck struct {
 	// +optional
 	RetryInterval metav1.Duration `json:"retryInterval,omitzero"`
 
-	// initialState is what a real server that is new to a director counts as
-	// until its first verdict. Down: it gets no connections before it has
-	// passed the check (keepalived: alpha). Up: it gets them at once. A real
-	// server that a restarted director finds in the kernel keeps its state.
+	// initialState is the state of a new real server until its first check result. With Down, the
+	// default, it receives no connections until it passes (keepalived: alpha). With Up, it receives
+	// them immediately. A director restart preserves the state of real servers that are already
+	// programmed.
 	// +kubebuilder:default=Down
 	// +optional
 	InitialState InitialState `json:"initialState,omitempty"`
 
-	// http says what type HTTP asks and expects. Left out, it asks for / and expects a
-	// status from 200 to 299.
+	// http configures a check of type HTTP. By default, the check requests / and expects a status
+	// from 200 to 299.
 	// +optional
 	HTTP *HTTPCheck `json:"http,omitempty"`
 
-	// grpc says what type GRPC asks. Left out, it asks for the server as a whole.
+	// grpc configures a check of type GRPC. By default, the check requests the overall health of
+	// the server.
 	// +optional
 	GRPC *GRPCCheck `json:"grpc,omitempty"`
 
-	// smtp says how type SMTP introduces itself.
+	// smtp configures a check of type SMTP.
 	// +optional
 	SMTP *SMTPCheck `json:"smtp,omitempty"`
 
-	// dns says what type DNS asks. Left out, it asks for the SOA record of the root, as
-	// keepalived does.
+	// dns configures a check of type DNS. By default, the check queries the SOA record of the root
+	// zone, as keepalived does.
 	// +optional
 	DNS *DNSCheck `json:"dns,omitempty"`
 
-	// udp says what type UDP sends and expects. Left out, it sends an empty datagram and
-	// expects any answer.
+	// udp configures a check of type UDP. By default, the check sends an empty datagram and accepts
+	// any reply.
 	// +optional
 	UDP *UDPCheck `json:"udp,omitempty"`
 
-	// tls has the check speak TLS from the first byte: with type HTTP it is HTTPS, with
-	// SMTP it is SMTPS. {} is enough.
+	// tls makes the check use implicit TLS, such as HTTPS or SMTPS. An empty object enables it.
 	// +optional
 	TLS *TLSCheck `json:"tls,omitempty"`
 }
@@ -141,17 +136,17 @@ type HealthCheck struct {
 // +kubebuilder:validation:Enum=TCP;HTTP;GRPC;SMTP;DNS;UDP;ICMP
 type HealthCheckType string
 
-// The kinds of health checks.
+// Values of HealthCheckType.
 const (
-	// HealthCheckTCP makes a connection and closes it.
+	// HealthCheckTCP opens and closes a connection.
 	HealthCheckTCP HealthCheckType = "TCP"
-	// HealthCheckHTTP asks for a page.
+	// HealthCheckHTTP sends an HTTP request.
 	HealthCheckHTTP HealthCheckType = "HTTP"
-	// HealthCheckGRPC asks grpc.health.v1.Health.
+	// HealthCheckGRPC calls grpc.health.v1.Health.
 	HealthCheckGRPC HealthCheckType = "GRPC"
 	// HealthCheckSMTP greets a mail server.
 	HealthCheckSMTP HealthCheckType = "SMTP"
-	// HealthCheckDNS asks a name server.
+	// HealthCheckDNS queries a name server.
 	HealthCheckDNS HealthCheckType = "DNS"
 	// HealthCheckUDP sends a datagram.
 	HealthCheckUDP HealthCheckType = "UDP"
@@ -159,23 +154,23 @@ const (
 	HealthCheckICMP HealthCheckType = "ICMP"
 )
 
-// HealthCheckTarget is where a check connects.
+// HealthCheckTarget selects the address that a check connects to.
 //
 // +kubebuilder:validation:Enum=RealServer;VirtualAddress
 type HealthCheckTarget string
 
-// Where a check can connect.
+// Values of HealthCheckTarget.
 const (
 	HealthCheckRealServer     HealthCheckTarget = "RealServer"
 	HealthCheckVirtualAddress HealthCheckTarget = "VirtualAddress"
 )
 
-// InitialState is what a real server counts as before its first verdict.
+// InitialState is the state of a real server before its first check result.
 //
 // +kubebuilder:validation:Enum=Down;Up
 type InitialState string
 
-// What a real server can count as before its first verdict.
+// Values of InitialState.
 const (
 	InitialStateDown InitialState = "Down"
 	InitialStateUp   InitialState = "Up"

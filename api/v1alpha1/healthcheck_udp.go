@@ -1,23 +1,23 @@
 package v1alpha1
 
-// UDPCheck is a datagram, and what its answer must be like.
+// UDPCheck defines a datagram and the expected reply.
 type UDPCheck struct {
-	// payload is what is sent, in hexadecimal; spaces are allowed. Left out, the datagram is
-	// empty.
+	// payload is the data to send, in hexadecimal with optional spaces. Defaults to an empty
+	// datagram.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=2048
 	// +kubebuilder:validation:Pattern=`^ *([0-9a-fA-F]{2} *)+$`
 	// +optional
 	Payload string `json:"payload,omitempty"`
 
-	// reply is what is expected. Required: any answer within the timeout. Optional: whatever
-	// the host does but refuse; a host that is away passes too, and each try takes the whole
-	// timeout (keepalived without require_reply).
+	// reply determines whether the server must reply. With Required, the default, it must reply
+	// within the timeout. With Optional, silence also passes (keepalived without require_reply), so
+	// an unreachable host is not detected and a silent probe takes the full timeout.
 	// +kubebuilder:default=Required
 	// +optional
 	Reply UDPReply `json:"reply,omitempty"`
 
-	// replyBegins is what an answer must begin with, in hexadecimal; spaces are allowed.
+	// replyBegins is the required prefix of a reply, in hexadecimal with optional spaces.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=2048
 	// +kubebuilder:validation:Pattern=`^ *([0-9a-fA-F]{2} *)+$`
@@ -25,12 +25,12 @@ type UDPCheck struct {
 	ReplyBegins string `json:"replyBegins,omitempty"`
 }
 
-// UDPReply says whether an answer is needed.
+// UDPReply determines whether a UDP check requires a reply.
 //
 // +kubebuilder:validation:Enum=Required;Optional
 type UDPReply string
 
-// Whether an answer is needed.
+// Values of UDPReply.
 const (
 	UDPReplyRequired UDPReply = "Required"
 	UDPReplyOptional UDPReply = "Optional"

@@ -1,5 +1,5 @@
 package v1alpha1
 
-// AnnotationChosenDirector on a Node says that the manager gave it the labels of the nodes that
-// directors run on. It does so only while no user has given them to a node, and takes them away again.
+// AnnotationChosenDirector marks a Node that the manager has labeled as a director node. The
+// manager labels nodes only while no user has, and removes its labels again.
 const AnnotationChosenDirector = "lvs-operator.io/chosen-director"

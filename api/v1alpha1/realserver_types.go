@@ -1,57 +1,55 @@
 package v1alpha1
 
-// RealServer is a host that answers for the VIPs.
+// RealServer is a backend host, identified by its address.
 type RealServer struct {
-	// address is the real server's own address. The DirectorPool must allow it
-	// to this namespace. A director's is that on its announcement interface, and
-	// needs the DirectorPool's guard.
+	// address is the real server's IP address. The DirectorPool must allow it for this namespace.
+	// For a director, use its address on the announcement interface; this requires the pool's
+	// guard.
 	// +required
 	Address IPAddress `json:"address,omitempty"`
 
-	// port is where the real server listens, if that differs from the port
-	// that clients connect to; 0 means that it does not, and is the only value
-	// that DR allows.
+	// port is the real server's port, if it differs from the port that clients connect to. Only the
+	// default, 0, is allowed, because direct routing cannot change ports.
 	// +kubebuilder:default=0
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Port int32 `json:"port"`
 
-	// weight is the real server's share of new connections relative to the
-	// others', 0 to 65535. With 0 it gets no new ones and keeps those it has.
+	// weight is the real server's relative share of new connections. Defaults to 1. With 0, the
+	// server receives no new connections, and existing connections stay open. The valid range is 0
+	// to 65535.
 	// +kubebuilder:default=1
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Weight *int32 `json:"weight,omitempty"`
 
-	// state takes a real server out of service by hand. Enabled: it serves.
-	// Drained: it gets no new connections and keeps those it has, whatever its
-	// weight. Disabled: it is removed, as if it were deleted from the list: its
-	// connections have until drain.timeout to end.
+	// state is the administrative state. Enabled, the default, puts the server in service. Drained
+	// stops new connections and keeps existing ones open. Disabled removes the server, and existing
+	// connections have until drain.timeout to finish.
 	// +kubebuilder:default=Enabled
 	// +optional
 	State RealServerState `json:"state,omitempty"`
 }
 
-// RealServerState is what a user wants of a real server.
+// RealServerState is the administrative state of a real server.
 //
 // +kubebuilder:validation:Enum=Enabled;Drained;Disabled
 type RealServerState string
 
-// The annotations that say more of real servers that are not written down.
+// Annotations that set the weight or state of real servers outside the spec.
 const (
-	// AnnotationWeight on a pod is its weight as a real server, 0 to 65535.
+	// AnnotationWeight sets a pod's weight, from 0 to 65535.
 	AnnotationWeight = "lvs-operator.io/weight"
-	// AnnotationState on a pod, or on a node for all its pods, is the state of
-	// the real server: Enabled, Drained or Disabled.
+	// AnnotationState sets the RealServerState of a pod, or of all pods on a node.
 	AnnotationState = "lvs-operator.io/state"
-	// AnnotationDrainedServers on a VirtualServer lists addresses of real servers
-	// that are Drained, with commas between them.
+	// AnnotationDrainedServers on a VirtualServer is a comma-separated list of real server
+	// addresses to drain.
 	AnnotationDrainedServers = "lvs-operator.io/drained-servers"
 )
 
-// The states that a user can put a real server into.
+// Values of RealServerState.
 const (
 	RealServerEnabled  RealServerState = "Enabled"
 	RealServerDrained  RealServerState = "Drained"

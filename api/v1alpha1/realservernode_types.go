@@ -4,10 +4,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// RealServerNode tells which pods of one node the real-server agent there has
-// prepared. It is made and written by that agent, is named as its node and goes
-// with it. A director sends nothing for a VIP to a pod that is not listed here
-// with it.
+// RealServerNode reports which pods on a node are prepared to receive traffic. The node's agent
+// creates and updates it. It has the node's name and is deleted with the node. Directors send
+// traffic only to pods that it lists.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -16,18 +15,18 @@ import (
 // +kubebuilder:printcolumn:name="Prepared",type=integer,JSONPath=`.status.counts.prepared`
 // +kubebuilder:printcolumn:name="Ready",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
-// +kubebuilder:validation:XValidation:rule="self.metadata.name == self.spec.nodeName",message="a RealServerNode must be named as its node"
+// +kubebuilder:validation:XValidation:rule="self.metadata.name == self.spec.nodeName",message="metadata.name must equal spec.nodeName"
 type RealServerNode struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the object's name, labels and annotations.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitzero"`
 
-	// spec says which node this is of.
+	// spec identifies the node.
 	// +required
 	Spec RealServerNodeSpec `json:"spec,omitzero"`
 
-	// status is what the agent reports of the node's pods.
+	// status is the observed state of the node and its pods.
 	// +optional
 	Status RealServerNodeStatus `json:"status,omitzero"`
 }
@@ -41,18 +40,18 @@ type RealServerNodeList struct {
 	Items           []RealServerNode `json:"items"`
 }
 
-// RealServerNodeSpec says which node a RealServerNode is of. It cannot be changed.
+// RealServerNodeSpec identifies a node. It is immutable.
 //
-// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec cannot be changed"
+// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="spec is immutable"
 type RealServerNodeSpec struct {
-	// nodeName is the node that the agent runs on.
+	// nodeName is the name of the node that the agent runs on.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	// +required
 	NodeName string `json:"nodeName,omitempty"`
 }
 
-// RealServerNodeStatus is what the agent reports of its node's pods.
+// RealServerNodeStatus is the observed state of a node and its pods.
 type RealServerNodeStatus struct {
 	// conditions are Ready and ConnectionsTracked.
 	// +listType=map
@@ -61,59 +60,58 @@ type RealServerNodeStatus struct {
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 
-	// addresses are the addresses of all interfaces of the node, with their prefix
-	// lengths, such as 192.168.11.31/24. VIPs, loopback and link-local addresses are
-	// left out. If there are more than 64, the rest is left out too.
+	// addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
+	// 192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=49
 	// +optional
 	Addresses []string `json:"addresses,omitempty"`
 
-	// pods are the pods that are to have VIPs, or have them, ordered by uid.
+	// pods are the pods that need or have VIPs for direct routing, sorted by UID.
 	// +listType=map
 	// +listMapKey=uid
 	// +kubebuilder:validation:MaxItems=256
 	// +optional
 	Pods []PreparedPod `json:"pods,omitempty"`
 
-	// virtualServers are those whose connections the node hands on to pods of its own, as
-	// NAMESPACE/NAME, in order. Directors send the node nothing for others.
+	// virtualServers are the VirtualServers, as sorted NAMESPACE/NAME strings, whose connections
+	// the node forwards to its pods. Directors use the forwarding method Node on this node only for
+	// these.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=4096
 	// +kubebuilder:validation:items:MaxLength=317
 	// +optional
 	VirtualServers []string `json:"virtualServers,omitempty"`
 
-	// handedOnPods are the UIDs, in order, of the node's pods that the agent knows for these
-	// VirtualServers. Directors send the node nothing for others: while no agent runs, nobody
-	// tells the node of new pods.
+	// handedOnPods are the sorted UIDs of the pods to which the node forwards connections.
+	// Directors ignore other pods on the node, such as those created while the agent is down.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=1024
 	// +kubebuilder:validation:items:MaxLength=128
 	// +optional
 	HandedOnPods []string `json:"handedOnPods,omitempty"`
 
-	// handOnProblem is why the node hands connections on to none of its pods although some are
-	// real servers, and what helps. It is empty if nothing keeps it from that.
+	// handOnProblem explains why the node cannot forward connections to any of its pods, and how to
+	// fix it. It is empty if there is no problem.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=512
 	// +optional
 	HandOnProblem string `json:"handOnProblem,omitempty"`
 
-	// capabilities are the behaviors that the agent has enabled because all directors support
-	// them. Directors use a behavior for this node only while it is listed here.
+	// capabilities are the behaviors that the agent has enabled because all directors support them.
+	// Directors use a behavior for this node only while it is listed here.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
 	// +optional
 	Capabilities []Capability `json:"capabilities,omitempty"`
 
-	// counts are how many pods there are of each kind.
+	// counts summarizes the pods that use direct routing.
 	// +optional
 	Counts *RealServerNodeCounts `json:"counts,omitempty"`
 }
 
-// PreparedPod is a pod and the VIPs that it has.
+// PreparedPod describes a pod and the VIPs that the agent has added to it.
 type PreparedPod struct {
 	// uid is the pod's UID.
 	// +kubebuilder:validation:MinLength=1
@@ -131,54 +129,54 @@ type PreparedPod struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 
-	// sandbox is the container runtime's name of the network namespace that was
-	// prepared. A pod whose sandbox was made anew is prepared anew.
+	// sandbox is the container runtime's ID of the prepared pod sandbox. A recreated sandbox must
+	// be prepared again.
 	// +kubebuilder:validation:MaxLength=128
 	// +optional
 	Sandbox string `json:"sandbox,omitempty"`
 
-	// podAddresses are the addresses of that network namespace. What is sent to
-	// another address of the pod would meet a namespace that is not prepared.
+	// podAddresses are the IP addresses of the prepared sandbox. Directors send traffic only to
+	// these addresses of the pod.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=8
 	// +kubebuilder:validation:items:MaxLength=45
 	// +optional
 	PodAddresses []string `json:"podAddresses,omitempty"`
 
-	// addresses are the VIPs that the pod has on its lo, and is silent about.
+	// addresses are the VIPs on the pod's loopback interface. The pod does not answer ARP for them.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=45
 	// +optional
 	Addresses []string `json:"addresses,omitempty"`
 
-	// reason is OwnNetworkStack if the pod can never have a VIP, because its
-	// container runtime gives it a network stack of its own. Otherwise it is empty.
+	// reason is OwnNetworkStack if the pod's runtime has a separate network stack, so the pod can
+	// never have a VIP. Otherwise it is empty.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// problem says why a VIP that is wanted is missing above, in words.
+	// problem is a human-readable explanation of why a required VIP is missing.
 	// +kubebuilder:validation:MaxLength=256
 	// +optional
 	Problem string `json:"problem,omitempty"`
 }
 
-// RealServerNodeCounts are how many pods there are of each kind.
+// RealServerNodeCounts summarizes the pods that use direct routing.
 type RealServerNodeCounts struct {
-	// pods is how many are to have VIPs.
+	// pods is the number of pods that need VIPs.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Pods int32 `json:"pods"`
 
-	// prepared is how many have all of those that they are to have.
+	// prepared is the number of pods that have all their VIPs.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Prepared int32 `json:"prepared"`
 
-	// networkNamespaces is in how many network namespaces the agent keeps VIPs and
-	// sysctls, or has yet to put them back. The node's own counts if pods in the
-	// node's network have VIPs. An uninstallation waits until it is 0, or not set.
+	// networkNamespaces is the number of network namespaces that the agent has changed and not yet
+	// restored. It includes the node's own if hostNetwork pods have VIPs. Uninstallation waits
+	// until it is 0 or unset.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	NetworkNamespaces *int32 `json:"networkNamespaces,omitempty"`

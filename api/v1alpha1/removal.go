@@ -1,8 +1,7 @@
 package v1alpha1
 
-// AnnotationRemoval on a DirectorPool says that the installation whose directors
-// are a certain DaemonSet is being removed: its value is that DaemonSet's UID. The
-// directors of that DaemonSet, and no others, leave the pool and their nodes as
-// they were found; those of a later installation pass over it. `director
-// uninstall` sets it, and nobody takes it away.
+// AnnotationRemoval on a DirectorPool signals an uninstallation. Its value is the UID of the
+// director DaemonSet. That DaemonSet's directors leave the pool and restore their nodes; directors
+// of a later installation ignore it. `director uninstall` sets it, and the operator never removes
+// it.
 const AnnotationRemoval = "lvs-operator.io/removal"

@@ -5,55 +5,55 @@ import (
 	"strings"
 )
 
-// LoadBalancerClass is the class of Services that are always ours.
+// LoadBalancerClass is the Service loadBalancerClass that the manager always handles.
 const LoadBalancerClass = "lvs-operator.io/lvs"
 
-// The annotations of Services of type LoadBalancer.
+// Annotations on Services of type LoadBalancer.
 const (
-	// AnnotationAddresses asks for addresses, with commas between them: the first of each family
-	// that is to be had.
+	// AnnotationAddresses requests addresses from a comma-separated list. The Service gets the
+	// first available address of each family.
 	AnnotationAddresses = "lvs-operator.io/addresses"
-	// AnnotationRange asks for an address of the entry of this name in a DirectorPool.
+	// AnnotationRange requests an address from the DirectorPool entry with this name.
 	AnnotationRange = "lvs-operator.io/range"
-	// AnnotationShare is the key by which Services of different namespaces share an address.
+	// AnnotationShare is a key that lets Services in different namespaces share an address.
 	AnnotationShare = "lvs-operator.io/share"
-	// AnnotationForwardingMethod asks for the forwardingMethod of the Service's VirtualServers. Without it each
-	// endpoint is reached in the way that works for it.
+	// AnnotationForwardingMethod sets the forwardingMethod of the Service's VirtualServers. By
+	// default, the method is selected for each endpoint.
 	AnnotationForwardingMethod = "lvs-operator.io/forwarding-method"
-	// AnnotationAssignedAddresses is written by the manager: the addresses that directors have announced
-	// for the Service. One that is restored from a backup gets them again.
+	// AnnotationAssignedAddresses is set by the manager to the Service's announced addresses, so
+	// that a Service restored from a backup gets them again.
 	AnnotationAssignedAddresses = "lvs-operator.io/assigned-addresses"
 )
 
-// ConditionAddressReady on a Service of type LoadBalancer says whether it has an address of each of its
-// families, and a director answered for it. What is in the Service's status stays there when no director
-// answers for a while.
+// ConditionAddressReady indicates whether a Service has an announced address for each of its
+// families. An address stays in the Service's status while it is temporarily not announced.
 const ConditionAddressReady = "lvs-operator.io/AddressReady"
 
-// The reasons of ConditionAddressReady, besides those that say why there is no address.
+// Reasons for ConditionAddressReady on a Service that has an address.
 const (
-	ReasonAnnounced    = "Announced"
+	// ReasonAnnounced means that directors have announced the Service's addresses.
+	ReasonAnnounced = "Announced"
+	// ReasonNotAnnounced means that an address is assigned but not announced yet.
 	ReasonNotAnnounced = "NotAnnounced"
-	// ReasonAddressOutsideRange: the Service has an address that no DirectorPool would give it now.
-	// Directors serve it all the same.
+	// ReasonAddressOutsideRange means that the Service keeps an address that no DirectorPool offers
+	// it anymore. The address still works.
 	ReasonAddressOutsideRange = "AddressOutsideRange"
 )
 
-// ConditionServiceReady on a Service of type LoadBalancer reports whether clients of its addresses get answers.
-//
-// True: Ready or ChecksOverruled. Unknown: Pending. False: NoReadyEndpoints, AnswersLost, the reason why one of
-// the Service's VirtualServers is not Ready, or the reason why ConditionAddressReady is False.
+// ConditionServiceReady indicates whether each port of a Service has an endpoint that receives
+// connections. If it is False, the reason is ReasonNoReadyEndpoints, ReasonAnswersLost, or a reason
+// copied from a VirtualServer or ConditionAddressReady.
 const ConditionServiceReady = "lvs-operator.io/Ready"
 
-// ReasonNoReadyEndpoints means that a Service is left to the cluster's own proxy, and that one of its ports has
-// no endpoint that accepts connections.
+// ReasonNoReadyEndpoints means that a Service is delegated to kube-proxy, and that one of its ports
+// has no ready endpoint.
 const ReasonNoReadyEndpoints = "NoReadyEndpoints"
 
-// LabelService on a VirtualServer names the Service of its namespace that it was made for.
+// LabelService on a generated VirtualServer names its Service, which is in the same namespace.
 const LabelService = "lvs-operator.io/service"
 
-// AddressClaimName is the name of the AddressClaim of an address: one of IPv6 is written out, with
-// hyphens.
+// AddressClaimName returns the name of the AddressClaim for addr. An IPv6 address is expanded and
+// uses hyphens instead of colons.
 func AddressClaimName(addr netip.Addr) string {
 	return strings.ReplaceAll(addr.StringExpanded(), ":", "-")
 }

@@ -4,7 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// VirtualServerStatus is what the directors report.
+// VirtualServerStatus is the state of a VirtualServer as observed by the directors.
 type VirtualServerStatus struct {
 	// conditions are Accepted, Programmed and Ready.
 	// +listType=map
@@ -13,36 +13,34 @@ type VirtualServerStatus struct {
 	// +optional
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 
-	// observedGeneration is the generation that the status speaks of.
+	// observedGeneration is the generation of the spec that this status describes.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 
-	// addresses say which director is active for each VIP. The active director
-	// of a group writes the entries of that group, and nobody else does.
+	// addresses lists the active director of each VIP. Each group's active director writes the
+	// entries of its group.
 	// +listType=map
 	// +listMapKey=address
 	// +kubebuilder:validation:MaxItems=16
 	// +optional
 	Addresses []AddressStatus `json:"addresses,omitempty"`
 
-	// realServerCounts count the real servers.
+	// realServerCounts summarizes the real servers.
 	// +optional
 	RealServerCounts *RealServerCounts `json:"realServerCounts,omitempty"`
 
-	// realServers say how the real servers are, those that are worst off
-	// first: at most 64 of them.
+	// realServers lists the state of up to 64 real servers, least healthy first.
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	// +optional
 	RealServers []RealServerStatus `json:"realServers,omitempty"`
 
-	// display holds texts for the columns of kubectl get, and nothing that is
-	// not said elsewhere.
+	// display holds preformatted values for the columns of kubectl get.
 	// +optional
 	Display *VirtualServerDisplay `json:"display,omitempty"`
 }
 
-// AddressStatus says who serves a VIP.
+// AddressStatus identifies the active director of a VIP.
 type AddressStatus struct {
 	// address is the VIP.
 	// +kubebuilder:validation:MinLength=2
@@ -50,97 +48,90 @@ type AddressStatus struct {
 	// +required
 	Address string `json:"address,omitempty"`
 
-	// group is the number of the group that the VIP is in: VIPs of one group
-	// are announced by the same director.
+	// group is the number of the VIP's group. All VIPs in a group have the same active director.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Group int32 `json:"group"`
 
-	// director is the node whose director announces the VIP.
+	// director is the name of the node that announces the VIP.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Director string `json:"director,omitempty"`
 }
 
-// RealServerCounts count the real servers of a VirtualServer. A pod that has
-// addresses of both families is one real server.
+// RealServerCounts summarizes the real servers of a VirtualServer. A dual-stack pod counts once.
 type RealServerCounts struct {
-	// total is how many there are, whatever their state, without those that are
-	// on their way out: pods that are being deleted, endpoints that go, and what
-	// was taken off the list.
+	// total is the number of real servers in any state, excluding terminating pods and endpoints,
+	// and servers that were removed from the spec.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Total int32 `json:"total"`
 
-	// ready is how many get new connections.
+	// ready is the number of real servers that receive new connections.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Ready int32 `json:"ready"`
 
-	// draining is how many get no new connections and keep those they have.
+	// draining is the number of real servers that only keep their existing connections.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	Draining int32 `json:"draining"`
 
-	// readyWeight is the sum of the weights of those that are ready.
+	// readyWeight is the total weight of the ready real servers.
 	// +kubebuilder:validation:Minimum=0
 	// +required
 	ReadyWeight int32 `json:"readyWeight"`
 }
 
-// RealServerStatus says how a real server is.
+// RealServerStatus is the observed state of a real server.
 type RealServerStatus struct {
-	// address is the real server's own address.
+	// address is the real server's IP address.
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=45
 	// +required
 	Address string `json:"address,omitempty"`
 
-	// port is where the real server listens; 0 means on the ports that are
-	// served.
+	// port is the real server's port. 0 means the same ports that clients connect to.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +optional
 	Port int32 `json:"port"`
 
-	// weight is its weight while it is up.
+	// weight is the real server's weight when it is up.
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	// +required
 	Weight int32 `json:"weight"`
 
-	// state is how the active director found it. Up: it gets new connections.
-	// Down: a health check says that it does not answer, its pod is not ready, or
-	// it is left out for what reason says. Unknown: no verdict yet, or its pod has
-	// not been given the VIPs yet. Draining: it gets no new connections and keeps
-	// those it has. Disabled: it was removed by hand, or its pod is being deleted
-	// and has no connection any more.
+	// state is the state observed by the active director. Up: the server receives new connections.
+	// Down: it fails a health check, is an unready pod, or is excluded. Unknown: it has no check
+	// result yet, or its pod is not prepared yet. Draining: it only keeps its existing connections.
+	// Disabled: it was disabled, or its pod is terminating and has no connections left.
 	// +required
 	State ObservedState `json:"state,omitempty"`
 
-	// reason says why, in words. Of a real server that is left out it begins with
-	// NotPrepared, NotAdjacent, ServicePortMismatch or another reason of that kind.
+	// reason is a human-readable explanation of the state. For an excluded server, it starts with a
+	// reason such as NotPrepared, NotAdjacent or ServicePortMismatch.
 	// +kubebuilder:validation:MaxLength=256
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// since is when it came into this state, as far as the reporting director
-	// knows.
+	// since is the time at which the reporting director first observed this state.
 	// +optional
 	Since metav1.Time `json:"since,omitzero"`
 
-	// pod is the name of the pod that it is, in the VirtualServer's namespace.
+	// pod is the name of the real server's pod in the VirtualServer's namespace, if it is a pod.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Pod string `json:"pod,omitempty"`
 }
 
-// ObservedState is how a director found a real server.
+// ObservedState is the state of a real server as observed by a director.
 //
 // +kubebuilder:validation:Enum=Up;Down;Unknown;Draining;Disabled
 type ObservedState string
 
-// The states that a director finds real servers in.
+// Values of ObservedState.
 const (
 	ObservedUp       ObservedState = "Up"
 	ObservedDown     ObservedState = "Down"
@@ -149,30 +140,30 @@ const (
 	ObservedDisabled ObservedState = "Disabled"
 )
 
-// VirtualServerDisplay holds texts for the columns of kubectl get.
+// VirtualServerDisplay holds preformatted values for the columns of kubectl get.
 type VirtualServerDisplay struct {
-	// addresses are all VIPs: "192.168.11.200,fd00:11::200".
+	// addresses lists all VIPs, such as "192.168.11.200,fd00:11::200".
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Addresses string `json:"addresses,omitempty"`
 
-	// ports are the ports with their protocols: "80/TCP,53/UDP".
+	// ports lists the ports and protocols, such as "80/TCP,53/UDP".
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Ports string `json:"ports,omitempty"`
 
-	// methods are the forwarding methods by which real servers are reached: "DR,Node".
+	// methods lists the forwarding methods in use, such as "DR,Node".
 	// +kubebuilder:validation:MaxLength=64
 	// +optional
 	Methods string `json:"methods,omitempty"`
 
-	// realServers says how many real servers of how many are ready: "2/2"; "-" if the cluster's own
-	// proxy alone knows them.
+	// realServers is the number of ready real servers out of the total, such as "2/2". It is "-"
+	// with the forwarding method ClusterProxy.
 	// +kubebuilder:validation:MaxLength=32
 	// +optional
 	RealServers string `json:"realServers,omitempty"`
 
-	// directors are the nodes whose directors announce the VIPs.
+	// directors lists the nodes that announce the VIPs.
 	// +kubebuilder:validation:MaxLength=1024
 	// +optional
 	Directors string `json:"directors,omitempty"`

@@ -5,8 +5,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// VirtualServer serves one or more virtual IP addresses (VIPs) through IPVS:
-// directors accept connections to them and hand these to real servers.
+// VirtualServer balances connections to one or more virtual IP addresses (VIPs) over a set of real
+// servers, using IPVS.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
@@ -22,16 +22,16 @@ import (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 type VirtualServer struct {
 	metav1.TypeMeta `json:",inline"`
-	// metadata is the object's name, labels and annotations.
+	// metadata is the standard object metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitzero"`
 
-	// spec says what is served, how and by which real servers.
+	// spec defines the VIPs, ports, real servers and balancing behavior.
 	// +required
 	Spec VirtualServerSpec `json:"spec,omitzero"`
 
-	// status is what the directors report. It affects forwarding only where
-	// two namespaces name one address: one that was refused stays refused.
+	// status is the state observed by the directors. It affects forwarding only if two namespaces
+	// use the same address: a rejected VirtualServer then stays rejected.
 	// +optional
 	Status VirtualServerStatus `json:"status,omitzero"`
 }
@@ -45,27 +45,28 @@ type VirtualServerList struct {
 	Items           []VirtualServer `json:"items"`
 }
 
-// VirtualServerSpec says what is served, how and by which real servers.
+// VirtualServerSpec defines the VIPs, ports, real servers and balancing behavior of a
+// VirtualServer.
 //
-// +kubebuilder:validation:XValidation:rule="self.addresses == oldSelf.addresses",message="addresses cannot be changed: make a new VirtualServer"
-// +kubebuilder:validation:XValidation:rule="self.directorPoolName == oldSelf.directorPoolName",message="directorPoolName cannot be changed: make a new VirtualServer"
+// +kubebuilder:validation:XValidation:rule="self.addresses == oldSelf.addresses",message="addresses is immutable: create a new VirtualServer"
+// +kubebuilder:validation:XValidation:rule="self.directorPoolName == oldSelf.directorPoolName",message="directorPoolName is immutable: create a new VirtualServer"
 // +kubebuilder:validation:XValidation:rule="!has(self.schedulerFlags) || self.schedulerFlags.size() == 0 || self.scheduler in ['sh', 'mh']",message="schedulerFlags can be set only with the schedulers sh and mh"
-// +kubebuilder:validation:XValidation:rule="has(self.realServers) || has(self.podSelector) || has(self.serviceName)",message="say where the real servers come from: at least one of realServers, podSelector and serviceName is required"
-// +kubebuilder:validation:XValidation:rule="!has(self.internalClients) || self.internalClients != 'ClusterProxy' || has(self.serviceName)",message="internalClients ClusterProxy needs serviceName: kube-proxy serves Services alone"
-// +kubebuilder:validation:XValidation:rule="!has(self.slowStart) || !(self.scheduler in ['fo', 'ovf'])",message="slowStart cannot be set with the schedulers fo and ovf, which do not share connections by weight"
-// +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.realServers.all(r, r.port == 0)",message="a real server's own port can be set only with a forwarding method that rewrites ports, which DR does not: leave port out"
-// +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.addresses.all(a, self.realServers.all(r, a.contains(':') == r.address.contains(':')))",message="with DR every real server must be of the same address family as every VIP"
-// +kubebuilder:validation:XValidation:rule="!has(self.sorryServer) || self.addresses.all(a, a.contains(':') == self.sorryServer.address.contains(':'))",message="with DR the sorry server must be of the same address family as every VIP"
-// +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'DR' || self.ports.all(p, !has(p.targetPort))",message="DR does not change ports: leave targetPort out, or forwardingMethod"
-// +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'Node' || !(self.scheduler in ['dh', 'fo', 'ovf'])",message="with the forwarding method Node a director chooses a node, and dh, fo and ovf choose single servers: take another scheduler"
-// +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'ClusterProxy' || has(self.serviceName) && !has(self.realServers) && !has(self.podSelector) && self.ports.all(p, !has(p.targetPort))",message="with ClusterProxy the Service alone says who answers: set serviceName, and leave out realServers, podSelector and targetPort"
+// +kubebuilder:validation:XValidation:rule="has(self.realServers) || has(self.podSelector) || has(self.serviceName)",message="at least one of realServers, podSelector and serviceName is required"
+// +kubebuilder:validation:XValidation:rule="!has(self.internalClients) || self.internalClients != 'ClusterProxy' || has(self.serviceName)",message="internalClients ClusterProxy requires serviceName"
+// +kubebuilder:validation:XValidation:rule="!has(self.slowStart) || !(self.scheduler in ['fo', 'ovf'])",message="slowStart cannot be set with the schedulers fo and ovf, which do not distribute connections in proportion to weight"
+// +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.realServers.all(r, r.port == 0)",message="realServers[].port must be omitted or 0, because direct routing cannot change ports"
+// +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.addresses.all(a, self.realServers.all(r, a.contains(':') == r.address.contains(':')))",message="all realServers and addresses must have the same address family"
+// +kubebuilder:validation:XValidation:rule="!has(self.sorryServer) || self.addresses.all(a, a.contains(':') == self.sorryServer.address.contains(':'))",message="sorryServer and all addresses must have the same address family"
+// +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'DR' || self.ports.all(p, !has(p.targetPort))",message="targetPort cannot be combined with forwardingMethod DR, which cannot change ports"
+// +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'Node' || !(self.scheduler in ['dh', 'fo', 'ovf'])",message="forwardingMethod Node does not support the schedulers dh, fo and ovf"
+// +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'ClusterProxy' || has(self.serviceName) && !has(self.realServers) && !has(self.podSelector) && self.ports.all(p, !has(p.targetPort))",message="forwardingMethod ClusterProxy requires serviceName, and cannot be combined with realServers, podSelector or targetPort"
 // +kubebuilder:validation:XValidation:rule="!has(self.sorryServer) || !has(self.realServers) || !self.realServers.exists(r, r.address == self.sorryServer.address)",message="the sorry server cannot be one of the real servers"
-// +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.addresses.all(a, self.sourceRanges.exists(r, r.contains(':') == a.contains(':')))",message="sourceRanges must have an entry of the address family of every VIP, else nobody could connect to it: 0.0.0.0/0 and ::/0 are everybody"
-// +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size() * self.addresses.size() <= 16384",message="sourceRanges times ports times addresses must be at most 16384: make several VirtualServers"
-// +kubebuilder:validation:XValidation:rule="!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName) || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))",message="http.endpoint is only for realServers: leave out podSelector and serviceName"
+// +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.addresses.all(a, self.sourceRanges.exists(r, r.contains(':') == a.contains(':')))",message="sourceRanges must have an entry for the address family of every VIP; use 0.0.0.0/0 or ::/0 to allow all clients"
+// +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size() * self.addresses.size() <= 16384",message="the product of the numbers of sourceRanges, ports and addresses must be at most 16384: split the VirtualServer"
+// +kubebuilder:validation:XValidation:rule="!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName) || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))",message="http.endpoint cannot be combined with podSelector or serviceName"
 type VirtualServerSpec struct {
-	// directorPoolName names the DirectorPool whose directors serve this.
-	// It cannot be changed.
+	// directorPoolName is the name of the DirectorPool that handles this VirtualServer. Defaults to
+	// "default". It is immutable.
 	// +kubebuilder:default=default
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
@@ -73,98 +74,91 @@ type VirtualServerSpec struct {
 	// +optional
 	DirectorPoolName string `json:"directorPoolName,omitempty"`
 
-	// addresses are the VIPs: the addresses that clients connect to, each with
-	// every one of the ports. The DirectorPool must allow them to this
-	// namespace. They cannot be changed.
+	// addresses are the VIPs that clients connect to. Each VIP has all the ports. The DirectorPool
+	// must allow them for this namespace. The list is immutable.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +required
 	Addresses []IPAddress `json:"addresses,omitempty"`
 
-	// ports are what is served on each address. What arrives for a VIP on any
-	// other port is dropped. At most 1024, and each name can be used only once.
+	// ports are the ports exposed on each VIP. Traffic to other ports is dropped. Port names must
+	// be unique.
 	// +listType=map
 	// +listMapKey=port
 	// +listMapKey=protocol
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=1024
-	// +kubebuilder:validation:XValidation:rule="self.transformMapEntry(i, p, has(p.name), {p.name: i}).size() <= self.size()",message="each name can be given to one port only"
+	// +kubebuilder:validation:XValidation:rule="self.transformMapEntry(i, p, has(p.name), {p.name: i}).size() <= self.size()",message="port names must be unique"
 	// +required
 	// ---
 	// The rule builds a map by name, which fails at a duplicate key. Comparing all pairs
 	// would exceed the API server's cost limit.
 	Ports []Port `json:"ports,omitempty"`
 
-	// sourceRanges are the clients that may connect: addresses, ranges and networks. What
-	// others send is dropped. Left out, everybody may connect. A client is known by the address
-	// that its packets come from. For pods and processes of the cluster that is their own or their
-	// node's. The pool's directors may always connect: they look whether the VIP answers. It
-	// needs the DirectorPool's guard.
+	// sourceRanges restricts clients by source address, as single addresses, FIRST-LAST ranges or
+	// CIDRs. Other traffic is dropped. If omitted, all clients are allowed. Clients inside the
+	// cluster connect from their pod's or their node's address. The pool's directors are always
+	// allowed, so that they can probe the VIP. It requires the DirectorPool's guard.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=256
 	// +optional
 	SourceRanges []AddressRange `json:"sourceRanges,omitempty"`
 
-	// internalClients says who serves the pods and processes of the directors' own nodes. Left
-	// out or Directors, IPVS does. With ClusterProxy kube-proxy does, which must know the VIP as
-	// an address of the Service in serviceName. Real servers then see a pod's own address, and
-	// scheduler, weights and health checks do not count for these clients.
+	// internalClients determines what handles connections from pods and processes on director
+	// nodes. With Directors, the default, IPVS does. With ClusterProxy, kube-proxy does, and the
+	// VIP must be an address of the Service in serviceName. Real servers then see the client pod's
+	// address, and the scheduler, weights and health checks do not apply to these clients.
 	// +optional
 	InternalClients InternalClients `json:"internalClients,omitempty"`
 
-	// scheduler is IPVS's way of choosing a real server for a new connection:
-	// rr (round robin), wrr (weighted round robin), lc (least connection), wlc
-	// (weighted least connection), lblc and lblcr (locality-based), sh and dh
-	// (source and destination hashing), mh (Maglev hashing), sed (shortest
-	// expected delay), nq (never queue), fo (weighted failover), ovf (weighted
-	// overflow), twos (power of two choices). rr and lc ignore weights other
-	// than 0. With mh open TCP connections go on when another director takes
-	// over, also after a crash, since every director finds the real server of a
-	// connection by the client's address alone. The directors' kernels must have
-	// the scheduler as a module: else the VirtualServer is not programmed, reason
+	// scheduler is the IPVS algorithm that selects a real server for a new connection: rr (round
+	// robin), wrr (weighted round robin), lc (least connection), wlc (weighted least connection),
+	// lblc and lblcr (locality-based), sh and dh (source and destination hashing), mh (Maglev
+	// hashing), sed (shortest expected delay), nq (never queue), fo (weighted failover), ovf
+	// (weighted overflow) or twos (power of two choices). Defaults to wlc. rr and lc treat all
+	// nonzero weights as equal. With mh, open TCP connections survive a director crash even without
+	// connection sync. If the kernel lacks the scheduler's module, the VirtualServer reports
 	// SchedulerUnavailable.
 	// +kubebuilder:default=wlc
 	// +optional
 	Scheduler Scheduler `json:"scheduler,omitempty"`
 
-	// schedulerFlags change how the schedulers sh and mh hash. Port: the
-	// client's port counts too, not its address alone. Fallback: connections
-	// of a real server that is down or full go to another one instead of
-	// being refused. mh always falls back.
+	// schedulerFlags modify the schedulers sh and mh. Port includes the client's port in the hash.
+	// Fallback selects another real server if the hashed one is down or overloaded, instead of
+	// refusing the connection. mh always falls back.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=2
 	// +optional
 	SchedulerFlags []SchedulerFlag `json:"schedulerFlags,omitempty"`
 
-	// forwardingMethod is how connections get from a director to a real server. Left
-	// out, each gets them in the way that works for it: hosts, and pods on the directors'
-	// own network, by DR, all other pods by Node. In both ways real servers see the
-	// client's own address, and answer it without a director.
-	// DR (direct routing): a director sends packets unchanged to the real server's MAC
-	// address. The real server must be on the directors' own network and must have the
-	// VIP, for which it does not answer ARP.
-	// Node: a director sends to the pod's node, which hands the connection on to one of
-	// its pods, on whatever network they are. Hosts in realServers get DR.
-	// ClusterProxy: directors announce the VIPs, and leave connections to kube-proxy, or what
-	// stands in for it, on their own node. It reaches all that serviceName has, also endpoints that
-	// are no pods. What is said here of schedulers, health checks and persistence has no effect then,
-	// and servers may see a node's address instead of the client's. The Service must have the VIPs
-	// itself, in its status or in externalIPs.
+	// forwardingMethod determines how connections reach real servers. By default, hosts and pods on
+	// the directors' network use DR, and other pods use Node. Both preserve the client's address,
+	// and replies bypass the director.
+	//
+	// DR (direct routing) sends packets unchanged to the real server's MAC address. The server must
+	// be on the directors' L2 network, and must have the VIP without answering ARP for it.
+	//
+	// Node sends packets to a pod's node, which forwards them to the pod by DNAT. Hosts in
+	// realServers still use DR.
+	//
+	// ClusterProxy only announces the VIPs and delegates connections to kube-proxy, or its
+	// replacement, on the director's node. It reaches any endpoint of serviceName, but the
+	// scheduler, health checks and persistence have no effect, and servers may see a node's
+	// address. The Service must have the VIPs in its status or externalIPs.
 	// +optional
 	ForwardingMethod ForwardingMethod `json:"forwardingMethod,omitempty"`
 
-	// persistence keeps a client with the real server that it was given first.
-	// Left out, each connection is scheduled by itself.
+	// persistence sends all connections of a client to the same real server (session affinity). If
+	// omitted, each connection is scheduled independently.
 	// +optional
 	Persistence *Persistence `json:"persistence,omitempty"`
 
-	// realServers are hosts that answer, by their addresses. At least one of
-	// realServers, podSelector and serviceName is required, and what they give
-	// is added up; a host that more than one gives counts once, as it is written
-	// down here. An empty list is allowed: then the condition Ready says that
-	// nothing answers.
+	// realServers lists backend hosts by address. At least one of realServers, podSelector and
+	// serviceName is required, and their servers are combined. If several of them select the same
+	// address, the entry in this list applies. An empty list is valid; without other real servers,
+	// the VirtualServer is not Ready.
 	// +listType=map
 	// +listMapKey=address
 	// +listMapKey=port
@@ -172,129 +166,114 @@ type VirtualServerSpec struct {
 	// +optional
 	RealServers []RealServer `json:"realServers,omitzero"`
 
-	// podSelector selects pods of the namespace as real servers; {} selects
-	// them all. They must listen on the ports that clients connect to, or on those that
-	// targetPort says. A pod gets connections while it is Ready and the agent of its node
-	// has prepared it, and none from the moment that it is being deleted. The pod's annotation
-	// lvs-operator.io/weight is its weight, 0 to 65535, and 1 without; with
-	// lvs-operator.io/state: Drained, on the pod or its node, it gets no new
-	// connections and keeps those it has. At most 64 labels and 64 expressions.
-	// +kubebuilder:validation:XValidation:rule="(!has(self.matchLabels) || self.matchLabels.size() <= 64) && (!has(self.matchExpressions) || self.matchExpressions.size() <= 64 && self.matchExpressions.all(e, !has(e.values) || e.values.size() <= 64))",message="must have at most 64 labels, 64 expressions and 64 values in each"
-	// +kubebuilder:validation:XValidation:rule="!has(self.matchExpressions) || self.matchExpressions.all(e, e.operator in ['In', 'NotIn'] ? has(e.values) && e.values.size() > 0 : e.operator in ['Exists', 'DoesNotExist'] && (!has(e.values) || e.values.size() == 0))",message="an expression's operator must be In or NotIn, with values, or Exists or DoesNotExist, without"
+	// podSelector selects pods in this namespace as real servers. An empty selector selects all
+	// pods. A pod receives new connections while it is Ready, prepared by its node's agent, and not
+	// terminating. It must listen on targetPort, or else on port. The pod annotation
+	// lvs-operator.io/weight sets its weight, from 0 to 65535; the default is 1. The annotation
+	// lvs-operator.io/state: Drained, on the pod or its node, stops new connections.
+	// +kubebuilder:validation:XValidation:rule="(!has(self.matchLabels) || self.matchLabels.size() <= 64) && (!has(self.matchExpressions) || self.matchExpressions.size() <= 64 && self.matchExpressions.all(e, !has(e.values) || e.values.size() <= 64))",message="must have at most 64 labels, 64 expressions and 64 values per expression"
+	// +kubebuilder:validation:XValidation:rule="!has(self.matchExpressions) || self.matchExpressions.all(e, e.operator in ['In', 'NotIn'] ? has(e.values) && e.values.size() > 0 : e.operator in ['Exists', 'DoesNotExist'] && (!has(e.values) || e.values.size() == 0))",message="each operator must be In or NotIn with values, or Exists or DoesNotExist without values"
 	// +optional
 	PodSelector *metav1.LabelSelector `json:"podSelector,omitempty"`
 
-	// serviceName names a Service of the namespace whose endpoints are real
-	// servers, pods with the annotations of podSelector or others. Where they listen is
-	// found by the port's name, or else by its number, or else it is the only port that
-	// the Service has, for the only port here. With DR it must be the port that clients
-	// connect to. Endpoints that are no pods must be allowed by the DirectorPool, as
-	// realServers must.
+	// serviceName is the name of a Service in this namespace whose endpoints are real servers. Pod
+	// annotations apply as for podSelector. Each port is matched to a Service port by name, then by
+	// number; if both sides have only one port, that port is used. With DR, endpoints must listen
+	// on the port that clients connect to. The DirectorPool must allow endpoints that are not pods.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +optional
 	ServiceName string `json:"serviceName,omitempty"`
 
-	// healthChecks are run by each director against every real server. A real
-	// server is up when all of them pass; the others get no new connections.
-	// With none, real servers count as up at all times.
+	// healthChecks are run by each director against every real server. A server receives new
+	// connections only while all checks pass. Without checks, servers are assumed to be healthy.
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=8
 	// +optional
 	HealthChecks []HealthCheck `json:"healthChecks,omitempty"`
 
-	// onFailure is what becomes of a real server that a health check, or its
-	// pod's readiness, says is down. Remove: it is taken out, and its open
-	// connections with it. Quiesce: it gets no new connections and keeps those it
-	// has, whoever they are of use to; a client that persistence ties to it stays
-	// with it. With the scheduler mh it is Quiesce for TCP whatever is set here:
-	// what is removed would move connections of other real servers too when
-	// another director takes over. keepalived: inhibit_on_failure.
+	// onFailure determines what happens to a real server that fails a health check or whose pod is
+	// not ready. Remove, the default, removes the server and ends its connections. Quiesce stops
+	// new connections and keeps existing ones open, and persistent clients stay with the server
+	// (keepalived: inhibit_on_failure). The scheduler mh always uses Quiesce for TCP, because a
+	// removal would move other servers' connections after a takeover.
 	// +kubebuilder:default=Remove
 	// +optional
 	OnFailure OnFailure `json:"onFailure,omitempty"`
 
-	// whenAllFail is what becomes of a service when health checks say of every real server
-	// that it is down, which may be the fault of a check. Stop: nobody gets new connections,
-	// or the sorry server does, as with keepalived. Overrule: those go on that are not down
-	// for another reason too (a pod that is not Ready, a node that is dead), and the condition
-	// Ready has the reason ChecksOverruled. Left out, it is Overrule if all real servers are
-	// pods and there is no sorry server, else Stop. Set Stop where a check tells servers
-	// apart, as the primary of a database from its replicas.
+	// whenAllFail determines what happens when all real servers of a port fail their health checks,
+	// which may indicate a broken check. Stop sends new connections only to the sorry server, if
+	// there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
+	// and pods on dead nodes, and reports ChecksOverruled. Defaults to Overrule if all real servers
+	// are pods and there is no sorry server, and to Stop otherwise. Use Stop if a check selects
+	// servers, such as a database primary.
 	// +optional
 	WhenAllFail WhenAllFail `json:"whenAllFail,omitempty"`
 
-	// quorum says how much of the real servers must be up for the VirtualServer
-	// to be Ready, and when the sorry server steps in. Left out, one that gets
-	// connections is enough.
+	// quorum is the total weight of healthy real servers below which the VirtualServer is not Ready
+	// and the sorry server takes over. If omitted, one healthy server is enough.
 	// +optional
 	Quorum *Quorum `json:"quorum,omitempty"`
 
-	// sorryServer answers while the quorum is lost: it gets all new connections,
-	// and real servers that are up keep those they have. It comes in before the
-	// others are taken out, and leaves after they are back. Left out, what is up
-	// goes on.
+	// sorryServer receives all new connections while the quorum is lost. Healthy real servers keep
+	// their existing connections. The switch in either direction leaves no gap. If omitted, the
+	// remaining healthy servers keep receiving connections.
 	// +optional
 	SorryServer *SorryServer `json:"sorryServer,omitempty"`
 
-	// drain says how long a real server that leaves keeps its connections. Left
-	// out, it is 30s.
+	// drain configures how long a removed real server keeps its connections. Defaults to 30s.
 	// +optional
 	Drain *Drain `json:"drain,omitempty"`
 
-	// slowStart lets a real server that comes up begin with a small share of new
-	// connections. Left out, it has its full weight at once; so it has with the
-	// scheduler mh, whatever is set here, since all directors must have the same
-	// weights.
+	// slowStart gradually increases the weight of a real server that becomes healthy. If omitted,
+	// the server gets its full weight immediately. The scheduler mh ignores it, because all
+	// directors must use the same weights.
 	// +optional
 	SlowStart *SlowStart `json:"slowStart,omitempty"`
 }
 
-// OnFailure is what becomes of a real server that is down.
+// OnFailure determines what happens to a real server that is down.
 //
 // +kubebuilder:validation:Enum=Remove;Quiesce
 type OnFailure string
 
-// What becomes of a real server that is down.
+// Values of OnFailure.
 const (
 	OnFailureRemove  OnFailure = "Remove"
 	OnFailureQuiesce OnFailure = "Quiesce"
 )
 
-// WhenAllFail is what becomes of a service when all real servers fail their health checks.
+// WhenAllFail determines what happens when all real servers fail their health checks.
 //
 // +kubebuilder:validation:Enum=Stop;Overrule
 type WhenAllFail string
 
-// What becomes of a service when all real servers fail their health checks.
+// Values of WhenAllFail.
 const (
 	WhenAllFailStop     WhenAllFail = "Stop"
 	WhenAllFailOverrule WhenAllFail = "Overrule"
 )
 
-// Quorum says how much of the real servers must be up. Of a VirtualServer with
-// several addresses or ports it holds for each address and port by itself.
+// Quorum defines the minimum healthy capacity. It applies separately to each VIP and port.
 //
-// +kubebuilder:validation:XValidation:rule="!has(self.hysteresis) || type(self.minimumWeight) != int || self.hysteresis < int(self.minimumWeight)",message="hysteresis must be less than minimumWeight, else the quorum could never be lost"
+// +kubebuilder:validation:XValidation:rule="!has(self.hysteresis) || type(self.minimumWeight) != int || self.hysteresis < int(self.minimumWeight)",message="hysteresis must be less than minimumWeight"
 type Quorum struct {
-	// minimumWeight is the least sum of the weights of the real servers that are
-	// up: a number from 1, or a share, from "1%" to "100%" and rounded up, of the
-	// sum of all weights of real servers that are not left out. keepalived: quorum.
+	// minimumWeight is the required total weight of healthy real servers (keepalived: quorum). It
+	// is a number, or a percentage, rounded up, of the total weight of all real servers that are
+	// not excluded. Defaults to 1.
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=4
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? int(self) >= 1 && int(self) <= 16777215 : string(self).matches('^([1-9][0-9]?|100)%$')",message="must be a number from 1 to 16777215, or a share from \"1%\" to \"100%\""
+	// +kubebuilder:validation:XValidation:rule="type(self) == int ? int(self) >= 1 && int(self) <= 16777215 : string(self).matches('^([1-9][0-9]?|100)%$')",message="must be a number from 1 to 16777215, or a percentage from \"1%\" to \"100%\""
 	// +kubebuilder:default=1
 	// +optional
 	MinimumWeight intstr.IntOrString `json:"minimumWeight,omitzero"`
 
-	// hysteresis keeps the quorum from coming and going with a single real
-	// server: it is lost when the sum is below minimumWeight - hysteresis, or
-	// nothing is up, and is there again when the sum is at least minimumWeight +
-	// hysteresis, or all are up. It is a weight, also where minimumWeight is a
-	// share, and then counts as at most one less than what that comes to.
-	// keepalived: hysteresis.
+	// hysteresis is a weight that keeps the quorum from flapping, as in keepalived. The quorum is
+	// lost when the healthy weight is below minimumWeight - hysteresis, or no server is up. It is
+	// regained at minimumWeight + hysteresis, or when all servers are up. If minimumWeight is a
+	// percentage, hysteresis is capped at one less than the resulting weight. Defaults to 0.
 	// +kubebuilder:default=0
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=16777215
@@ -302,22 +281,20 @@ type Quorum struct {
 	Hysteresis int32 `json:"hysteresis"`
 }
 
-// SorryServer is the host that answers while the quorum is lost.
+// SorryServer is the fallback host that receives connections while the quorum is lost.
 type SorryServer struct {
-	// address is the sorry server's own address. The DirectorPool must allow it
-	// to this namespace, as a real server; it must have the VIPs as real servers
-	// have them. It is not checked.
+	// address is the sorry server's IP address. Like a real server, it must be allowed by the
+	// DirectorPool and must have the VIPs. It is not health checked.
 	// +required
 	Address IPAddress `json:"address,omitempty"`
 }
 
-// Drain says how long a real server that leaves keeps its connections.
+// Drain configures connection draining.
 type Drain struct {
-	// timeout is how long a real server that is removed from the list, a pod that
-	// is being deleted or an endpoint that goes keeps the connections that it
-	// has, while it gets no new ones: 0s to 24h. It goes earlier when the last of
-	// them has ended. A pod's terminationGracePeriodSeconds should be no less.
-	// Clients of UDP have no connections to wait for: they are moved at once.
+	// timeout is how long a removed real server, terminating pod or removed endpoint keeps its
+	// existing connections. Defaults to 30s. The server is removed earlier if its last connection
+	// ends. A pod's terminationGracePeriodSeconds should be at least this long. UDP clients move to
+	// another server immediately. The valid range is 0s to 24h.
 	// +kubebuilder:default="30s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -327,13 +304,12 @@ type Drain struct {
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 }
 
-// SlowStart lets a real server begin with a small share of new connections.
+// SlowStart configures the gradual increase of a real server's weight.
 type SlowStart struct {
-	// duration is how long a real server that comes up takes to get to its full
-	// weight, in even steps: 0s, which is no slow start, to 1h. While it is set
-	// the weights in the kernel are those of the spec times 100, or as much as 65535
-	// leaves room for, so that a weight of 1 can grow; the schedulers go by their
-	// ratio only. fo and ovf do not, and cannot have one.
+	// duration is the time that a newly healthy real server takes to reach its full weight, in
+	// equal steps. Defaults to 0s, which disables slow start. While it is enabled, kernel weights
+	// are scaled by up to 100, so that a weight of 1 can be divided. The schedulers fo and ovf do
+	// not support it. The valid range is 0s to 1h.
 	// +kubebuilder:default="0s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -343,26 +319,24 @@ type SlowStart struct {
 	Duration metav1.Duration `json:"duration,omitzero"`
 }
 
-// Port is a port that is served on every address of a VirtualServer.
+// Port is a port exposed on every VIP of a VirtualServer.
 type Port struct {
-	// name tells people what the port is for.
+	// name identifies the port. With serviceName, it selects the Service port of the same name.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +optional
 	Name string `json:"name,omitempty"`
 
-	// port is the port that clients connect to, and with DR also the one that
-	// real servers listen on.
+	// port is the port that clients connect to. With DR, real servers must listen on it too.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	// +required
 	Port int32 `json:"port,omitempty"`
 
-	// targetPort is where pods listen: a number, or the name of a port of the pod's
-	// containers or of its Service. Left out, it is port, or what serviceName says. Pods
-	// with another port than clients connect to are reached by Node. It says nothing of
-	// realServers.
+	// targetPort is the port that pods listen on, as a number or as the name of a container or
+	// Service port. Defaults to port, or to the Service's target port with serviceName. Pods with a
+	// different target port use the forwarding method Node. It does not apply to realServers.
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^([a-z0-9][-a-z0-9]*)?[a-z]([-a-z0-9]*[a-z0-9])?$`
@@ -373,7 +347,7 @@ type Port struct {
 	// cost, so matches() and even type(self) == int exceed its budget. "in" has constant cost.
 	TargetPort intstr.IntOrString `json:"targetPort,omitzero"`
 
-	// protocol is the transport protocol: TCP, UDP or SCTP.
+	// protocol is the transport protocol. Defaults to TCP.
 	// +kubebuilder:default=TCP
 	// +optional
 	Protocol Protocol `json:"protocol,omitempty"`
@@ -384,20 +358,19 @@ type Port struct {
 // +kubebuilder:validation:Enum=TCP;UDP;SCTP
 type Protocol string
 
-// The transport protocols.
+// Values of Protocol.
 const (
 	ProtocolTCP  Protocol = "TCP"
 	ProtocolUDP  Protocol = "UDP"
 	ProtocolSCTP Protocol = "SCTP"
 )
 
-// Scheduler is the name of an IPVS scheduler, which is that of its kernel
-// module without the prefix ip_vs_.
+// Scheduler is an IPVS scheduler, named like its kernel module without the prefix ip_vs_.
 //
 // +kubebuilder:validation:Enum=rr;wrr;lc;wlc;lblc;lblcr;sh;dh;mh;sed;nq;fo;ovf;twos
 type Scheduler string
 
-// The schedulers of Linux's IPVS.
+// Values of Scheduler.
 const (
 	SchedulerRoundRobin                               Scheduler = "rr"
 	SchedulerWeightedRoundRobin                       Scheduler = "wrr"
@@ -415,38 +388,37 @@ const (
 	SchedulerPowerOfTwoChoices                        Scheduler = "twos"
 )
 
-// SchedulerFlag changes how a hashing scheduler hashes.
+// SchedulerFlag modifies a hashing scheduler.
 //
 // +kubebuilder:validation:Enum=Port;Fallback
 type SchedulerFlag string
 
-// The flags of the schedulers sh and mh; ipvsadm calls them sh-port and
-// sh-fallback, mh-port and mh-fallback.
+// Values of SchedulerFlag. ipvsadm calls them sh-port, sh-fallback, mh-port and mh-fallback.
 const (
 	SchedulerFlagPort     SchedulerFlag = "Port"
 	SchedulerFlagFallback SchedulerFlag = "Fallback"
 )
 
-// ForwardingMethod is how connections get to real servers.
+// ForwardingMethod determines how connections reach real servers.
 //
 // +kubebuilder:validation:Enum=DR;Node;ClusterProxy
 type ForwardingMethod string
 
-// The forwarding methods.
+// Values of ForwardingMethod.
 const (
 	// ForwardingMethodDR is direct routing, keepalived's lvs_method DR.
 	ForwardingMethodDR ForwardingMethod = "DR"
-	// ForwardingMethodNode sends to a pod's node by direct routing, which hands on to the pod.
+	// ForwardingMethodNode uses direct routing to a pod's node, and DNAT from there to the pod.
 	ForwardingMethodNode ForwardingMethod = "Node"
-	// ForwardingMethodClusterProxy leaves connections to kube-proxy on the director's node.
+	// ForwardingMethodClusterProxy delegates connections to kube-proxy on the director's node.
 	ForwardingMethodClusterProxy ForwardingMethod = "ClusterProxy"
 )
 
-// Persistence says which connections go to the same real server.
+// Persistence configures session affinity by client address.
 type Persistence struct {
-	// timeout is how long after a client's last connection has ended the client
-	// is still sent to the same real server: whole seconds, 1s to 744h (31
-	// days). keepalived: persistence_timeout.
+	// timeout is how long a client stays with its real server after its last connection ends, in
+	// whole seconds (keepalived: persistence_timeout). Defaults to 300s. The valid range is 1s to
+	// 744h.
 	// +kubebuilder:default="300s"
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:MaxLength=32
@@ -455,15 +427,16 @@ type Persistence struct {
 	// +optional
 	Timeout metav1.Duration `json:"timeout,omitzero"`
 
-	// ipv4PrefixLength is how many leading bits of an IPv4 client's address say
-	// which client it is: with 24 all clients of a /24 share a real server.
+	// ipv4PrefixLength is the number of leading address bits that identify an IPv4 client. With 24,
+	// all clients in a /24 use the same real server. Defaults to 32.
 	// +kubebuilder:default=32
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=32
 	// +optional
 	IPv4PrefixLength int32 `json:"ipv4PrefixLength,omitempty"`
 
-	// ipv6PrefixLength is the same for IPv6 clients.
+	// ipv6PrefixLength is the number of leading address bits that identify an IPv6 client. Defaults
+	// to 128.
 	// +kubebuilder:default=128
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=128
@@ -471,12 +444,12 @@ type Persistence struct {
 	IPv6PrefixLength int32 `json:"ipv6PrefixLength,omitempty"`
 }
 
-// InternalClients says who serves clients on the directors' own nodes.
+// InternalClients determines what handles connections from clients on director nodes.
 //
 // +kubebuilder:validation:Enum=Directors;ClusterProxy
 type InternalClients string
 
-// Who can serve them.
+// Values of InternalClients.
 const (
 	InternalClientsDirectors    InternalClients = "Directors"
 	InternalClientsClusterProxy InternalClients = "ClusterProxy"

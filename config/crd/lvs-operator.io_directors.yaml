@@ -51,8 +51,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          Director tells how the director of one node is. It is made and written by
-          that director, is named as its node and goes with it.
+          Director reports the state of the director on one node. That director creates and updates it. It
+          has the node's name and is deleted with the node.
         properties:
           apiVersion:
             description: |-
@@ -72,17 +72,18 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says which director this is.
+            description: spec identifies the director.
             properties:
               directorPoolName:
-                description: directorPoolName is the DirectorPool that it belongs
-                  to.
+                description: directorPoolName is the name of the DirectorPool that
+                  the director belongs to.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
               nodeName:
-                description: nodeName is the node that the director runs on.
+                description: nodeName is the name of the node that the director runs
+                  on.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -91,21 +92,19 @@ spec:
             - nodeName
             type: object
             x-kubernetes-validations:
-            - message: spec cannot be changed
+            - message: spec is immutable
               rule: self == oldSelf
           status:
-            description: status is what the director reports of itself.
+            description: status is the observed state of the director.
             properties:
               address:
-                description: address is the node's own address on the announcement
-                  interface.
+                description: address is the node's address on the announcement interface.
                 maxLength: 45
                 type: string
               addresses:
                 description: |-
-                  addresses are the addresses of all interfaces of the node, with their prefix
-                  lengths, such as 192.168.11.31/24. VIPs, loopback and link-local addresses are
-                  left out. If there are more than 64, the rest is left out too.
+                  addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
+                  192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
                 items:
                   maxLength: 49
                   type: string
@@ -114,12 +113,12 @@ spec:
                 x-kubernetes-list-type: atomic
               capabilities:
                 description: |-
-                  capabilities are the behaviors that this director's version supports. Agents enable one
-                  only when every live director lists it.
+                  capabilities are the behaviors that this director's version supports. Agents enable a
+                  capability only when every live director lists it.
                 items:
                   description: |-
-                    Capability names a behavior that directors and agents can use only together. Each of them
-                    lists its capabilities in its status, so that old and new versions agree during an upgrade.
+                    Capability names a behavior that requires support from both directors and agents. Each lists its
+                    capabilities in its status, so that old and new versions agree during an upgrade.
                   maxLength: 63
                   minLength: 1
                   type: string
@@ -128,9 +127,10 @@ spec:
                 x-kubernetes-list-type: set
               conditions:
                 description: |-
-                  conditions are Ready, Candidate, APIReachable, AddressConflict,
-                  AnnouncementsSeen, KernelAnswers, IPVSAvailable, FullyProgrammed and
-                  ConnectionsSynced; and Alive, which the active director writes of all.
+                  conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
+                  KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive. The active
+                  director writes Alive for all directors. While Alive is False, the rest of the status is
+                  stale.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -192,13 +192,13 @@ spec:
                 x-kubernetes-list-type: map
               connectionTableSize:
                 description: |-
-                  connectionTableSize is the largest number of buckets that IPVS's connection
-                  table may have. From Linux 7.2 on the table grows up to it.
+                  connectionTableSize is the maximum number of buckets in the IPVS connection table. Since
+                  Linux 7.2, the table grows to this size on demand.
                 format: int64
                 minimum: 0
                 type: integer
               counts:
-                description: counts are how much the director has in its kernel.
+                description: counts are the numbers of objects programmed in the kernel.
                 properties:
                   destinations:
                     description: destinations is the number of IPVS destinations.
@@ -221,28 +221,27 @@ spec:
                 - virtualIPs
                 type: object
               display:
-                description: |-
-                  display holds texts for the columns of kubectl get, and nothing that is
-                  not said elsewhere.
+                description: display holds preformatted values for the columns of
+                  kubectl get.
                 properties:
                   active:
                     description: |-
-                      active says how many groups of how many the director is active for:
-                      "1/1 groups". Of a director that is not Alive it counts for nothing.
+                      active is the number of active groups out of all groups, such as "1/1 groups". It is stale
+                      while the Alive condition is False.
                     maxLength: 32
                     type: string
                 type: object
               groups:
-                description: groups are the groups of VIPs that this director is active
-                  for.
+                description: groups are the VIP groups for which this director is
+                  active.
                 items:
-                  description: GroupStatus tells of a group that a director is active
-                    for.
+                  description: GroupStatus describes a VIP group for which a director
+                    is active.
                   properties:
                     epoch:
                       description: |-
-                        epoch counts the group's changes of hands. Of two directors that claim a
-                        group the one with the higher epoch is right.
+                        epoch increases each time that the group changes its active director. If two directors report
+                        the same group, the higher epoch is current.
                       format: int64
                       minimum: 0
                       type: integer
@@ -252,8 +251,8 @@ spec:
                       minimum: 0
                       type: integer
                     since:
-                      description: since is when the director became active for the
-                        group.
+                      description: since is the time at which the director became
+                        active for the group.
                       format: date-time
                       type: string
                   required:
@@ -265,14 +264,13 @@ spec:
                 - group
                 x-kubernetes-list-type: map
               interface:
-                description: interface is the network interface that VIPs are announced
-                  on.
+                description: interface is the network interface on which VIPs are
+                  announced.
                 maxLength: 15
                 type: string
               ipv6Address:
-                description: |-
-                  ipv6Address is the node's own IPv6 address on the announcement interface, if
-                  it has one.
+                description: ipv6Address is the node's IPv6 address on the announcement
+                  interface, if it has one.
                 maxLength: 45
                 type: string
               kernelVersion:
@@ -281,32 +279,30 @@ spec:
                 type: string
               kubeProxyMode:
                 description: |-
-                  kubeProxyMode is the mode of kube-proxy on the node. In ipvs mode it deletes IPVS
-                  services that it knows by an address. Then all directors of the pool know theirs by
-                  firewall marks. It is empty without kube-proxy, and with the legacy variant of iptables.
+                  kubeProxyMode is the mode of kube-proxy on the node. If any director reports ipvs, all
+                  directors in the pool identify their IPVS services by firewall mark, so that kube-proxy does
+                  not delete them. It is empty if kube-proxy is absent or uses iptables-legacy.
                 enum:
                 - ipvs
                 - iptables
                 - nftables
                 type: string
               lastTransition:
-                description: |-
-                  lastTransition is the last time that the director became active or
-                  stopped being so.
+                description: lastTransition describes the director's most recent change
+                  between active and standby.
                 properties:
                   gap:
-                    description: |-
-                      gap is how long nobody announced the VIPs, as far as the director could
-                      measure it.
+                    description: gap is how long no director announced the VIPs, as
+                      measured by this director.
                     maxLength: 32
                     type: string
                   reason:
-                    description: reason says what happened and why.
+                    description: reason describes the change and its cause.
                     maxLength: 256
                     minLength: 1
                     type: string
                   time:
-                    description: time is when it happened.
+                    description: time is the time of the change.
                     format: date-time
                     type: string
                 required:
@@ -314,27 +310,27 @@ spec:
                 - time
                 type: object
               mac:
-                description: mac is that interface's hardware address.
+                description: mac is the MAC address of the announcement interface.
                 maxLength: 59
                 type: string
               missingModules:
                 description: |-
-                  missingModules are the kernel modules that the node lacks, each with the feature
-                  that does not work without it. All other features work. The director looks for
-                  them again every 30 seconds, so a module that is loaded later needs no restart.
+                  missingModules are the kernel modules that the node lacks, with the affected features. The
+                  director checks again every 30 seconds, so it needs no restart after a module is loaded.
                 items:
-                  description: MissingModule is a part of the kernel that a node lacks.
+                  description: MissingModule is a kernel module or build option that
+                    a node lacks.
                   properties:
                     feature:
-                      description: feature is what needs the module, and what happens
-                        without it.
+                      description: feature describes the feature that needs the module,
+                        and the effect of its absence.
                       maxLength: 512
                       minLength: 1
                       type: string
                     name:
                       description: |-
-                        name is the name of the module, such as nft_socket. A part that cannot be built
-                        as a module is named by its build option, such as CONFIG_IP_VS_PROTO_SCTP.
+                        name is the module name, such as nft_socket, or the build option, such as
+                        CONFIG_IP_VS_PROTO_SCTP.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -349,8 +345,8 @@ spec:
                 x-kubernetes-list-type: map
               occupiedAddresses:
                 description: |-
-                  occupiedAddresses are the new VIPs that the director does not serve, since another host
-                  answers for them; the first 64 in order. A new Service gets another address then.
+                  occupiedAddresses are up to 64 new VIPs, sorted, that the director has not programmed because
+                  another host answers for them. The manager assigns a different address to a new Service.
                 items:
                   maxLength: 45
                   type: string
@@ -358,10 +354,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               schedulers:
-                description: |-
-                  schedulers are the IPVS schedulers that have been found in the kernel.
-                  One that is missing here may still be loaded when a VirtualServer needs
-                  it.
+                description: schedulers are the IPVS schedulers found in the kernel.
+                  The kernel may load others on demand.
                 items:
                   maxLength: 16
                   type: string
@@ -370,9 +364,8 @@ spec:
                 x-kubernetes-list-type: set
               syncAddress:
                 description: |-
-                  syncAddress is the address from which this director sends its connections to
-                  the others of the pool, and from which these take them; empty while it does
-                  not.
+                  syncAddress is the source address of this director's connection sync messages. Peers accept
+                  these messages only from this address. It is empty while connection sync is not running.
                 maxLength: 45
                 type: string
             type: object
@@ -380,7 +373,7 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: a Director must be named as its node
+        - message: metadata.name must equal spec.nodeName
           rule: self.metadata.name == self.spec.nodeName
     served: true
     storage: true

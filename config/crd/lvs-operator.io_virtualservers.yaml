@@ -49,8 +49,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          VirtualServer serves one or more virtual IP addresses (VIPs) through IPVS:
-          directors accept connections to them and hand these to real servers.
+          VirtualServer balances connections to one or more virtual IP addresses (VIPs) over a set of real
+          servers, using IPVS.
         properties:
           apiVersion:
             description: |-
@@ -70,19 +70,17 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says what is served, how and by which real servers.
+            description: spec defines the VIPs, ports, real servers and balancing
+              behavior.
             properties:
               addresses:
                 description: |-
-                  addresses are the VIPs: the addresses that clients connect to, each with
-                  every one of the ports. The DirectorPool must allow them to this
-                  namespace. They cannot be changed.
+                  addresses are the VIPs that clients connect to. Each VIP has all the ports. The DirectorPool
+                  must allow them for this namespace. The list is immutable.
                 items:
                   description: |-
-                    IPAddress is an IPv4 or IPv6 address in the one form that netip.Addr.String
-                    writes, without a zone and not IPv4-mapped. It is an address that a single
-                    host can have on a network: neither unspecified nor loopback, link-local,
-                    multicast or broadcast.
+                    IPAddress is a unicast IPv4 or IPv6 address in canonical form. It must not have a zone, or be
+                    IPv4-mapped, unspecified, loopback, link-local, multicast or broadcast.
                   maxLength: 45
                   minLength: 2
                   type: string
@@ -90,11 +88,11 @@ spec:
                   - message: must be an IPv4 or IPv6 address, without a zone and not
                       IPv4-mapped
                     rule: isIP(self)
-                  - message: 'must be written in canonical form: lower case, no leading
-                      zeros, the longest run of zero groups as ::'
+                  - message: 'must be in canonical form: lowercase, no leading zeros,
+                      and :: for the longest run of zero groups'
                     rule: '!isIP(self) || ip.isCanonical(self)'
-                  - message: 'must be an ordinary unicast address: not unspecified,
-                      loopback, link-local, multicast or broadcast'
+                  - message: 'must be a unicast address: not unspecified, loopback,
+                      link-local, multicast or broadcast'
                     rule: '!isIP(self) || ip(self).isGlobalUnicast()'
                 maxItems: 16
                 minItems: 1
@@ -103,25 +101,23 @@ spec:
               directorPoolName:
                 default: default
                 description: |-
-                  directorPoolName names the DirectorPool whose directors serve this.
-                  It cannot be changed.
+                  directorPoolName is the name of the DirectorPool that handles this VirtualServer. Defaults to
+                  "default". It is immutable.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
               drain:
-                description: |-
-                  drain says how long a real server that leaves keeps its connections. Left
-                  out, it is 30s.
+                description: drain configures how long a removed real server keeps
+                  its connections. Defaults to 30s.
                 properties:
                   timeout:
                     default: 30s
                     description: |-
-                      timeout is how long a real server that is removed from the list, a pod that
-                      is being deleted or an endpoint that goes keeps the connections that it
-                      has, while it gets no new ones: 0s to 24h. It goes earlier when the last of
-                      them has ended. A pod's terminationGracePeriodSeconds should be no less.
-                      Clients of UDP have no connections to wait for: they are moved at once.
+                      timeout is how long a removed real server, terminating pod or removed endpoint keeps its
+                      existing connections. Defaults to 30s. The server is removed earlier if its last connection
+                      ends. A pod's terminationGracePeriodSeconds should be at least this long. UDP clients move to
+                      another server immediately. The valid range is 0s to 24h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -132,20 +128,20 @@ spec:
                 type: object
               forwardingMethod:
                 description: |-
-                  forwardingMethod is how connections get from a director to a real server. Left
-                  out, each gets them in the way that works for it: hosts, and pods on the directors'
-                  own network, by DR, all other pods by Node. In both ways real servers see the
-                  client's own address, and answer it without a director.
-                  DR (direct routing): a director sends packets unchanged to the real server's MAC
-                  address. The real server must be on the directors' own network and must have the
-                  VIP, for which it does not answer ARP.
-                  Node: a director sends to the pod's node, which hands the connection on to one of
-                  its pods, on whatever network they are. Hosts in realServers get DR.
-                  ClusterProxy: directors announce the VIPs, and leave connections to kube-proxy, or what
-                  stands in for it, on their own node. It reaches all that serviceName has, also endpoints that
-                  are no pods. What is said here of schedulers, health checks and persistence has no effect then,
-                  and servers may see a node's address instead of the client's. The Service must have the VIPs
-                  itself, in its status or in externalIPs.
+                  forwardingMethod determines how connections reach real servers. By default, hosts and pods on
+                  the directors' network use DR, and other pods use Node. Both preserve the client's address,
+                  and replies bypass the director.
+
+                  DR (direct routing) sends packets unchanged to the real server's MAC address. The server must
+                  be on the directors' L2 network, and must have the VIP without answering ARP for it.
+
+                  Node sends packets to a pod's node, which forwards them to the pod by DNAT. Hosts in
+                  realServers still use DR.
+
+                  ClusterProxy only announces the VIPs and delegates connections to kube-proxy, or its
+                  replacement, on the director's node. It reaches any endpoint of serviceName, but the
+                  scheduler, health checks and persistence have no effect, and servers may see a node's
+                  address. The Service must have the VIPs in its status or externalIPs.
                 enum:
                 - DR
                 - Node
@@ -153,30 +149,30 @@ spec:
                 type: string
               healthChecks:
                 description: |-
-                  healthChecks are run by each director against every real server. A real
-                  server is up when all of them pass; the others get no new connections.
-                  With none, real servers count as up at all times.
+                  healthChecks are run by each director against every real server. A server receives new
+                  connections only while all checks pass. Without checks, servers are assumed to be healthy.
                 items:
                   description: |-
-                    HealthCheck is a question that each director asks every real server again
-                    and again. A check never overlaps itself: with a timeout longer than the
-                    interval the next try waits for the end of the one before.
+                    HealthCheck is a probe that each director runs periodically against every real server. Probes of
+                    one check never overlap: if a probe takes longer than the interval, the next one waits.
                   properties:
                     dns:
                       description: |-
-                        dns says what type DNS asks. Left out, it asks for the SOA record of the root, as
-                        keepalived does.
+                        dns configures a check of type DNS. By default, the check queries the SOA record of the root
+                        zone, as keepalived does.
                       properties:
                         name:
                           default: .
-                          description: name that is asked for.
+                          description: name is the domain name to query. Defaults
+                            to the root zone.
                           maxLength: 253
                           minLength: 1
                           pattern: ^(\.|[-_*0-9A-Za-z]{1,63}(\.[-_*0-9A-Za-z]{1,63})*\.?)$
                           type: string
                         type:
                           default: SOA
-                          description: type is the type of record.
+                          description: type is the record type to query. Defaults
+                            to SOA.
                           enum:
                           - A
                           - AAAA
@@ -194,41 +190,44 @@ spec:
                     failureThreshold:
                       default: 3
                       description: |-
-                        failureThreshold is how many tries in a row must fail before a real
-                        server that was up is down, 1 to 100. keepalived: retry + 1.
+                        failureThreshold is the number of consecutive failures after which a real server is down
+                        (keepalived: retry + 1). Defaults to 3. The valid range is 1 to 100.
                       format: int32
                       maximum: 100
                       minimum: 1
                       type: integer
                     grpc:
-                      description: grpc says what type GRPC asks. Left out, it asks
-                        for the server as a whole.
+                      description: |-
+                        grpc configures a check of type GRPC. By default, the check requests the overall health of
+                        the server.
                       properties:
                         service:
-                          description: service that must be SERVING. Left out, it
-                            is the server as a whole.
+                          description: |-
+                            service is the name of the service that must report SERVING. If omitted, the overall health
+                            of the server is checked.
                           maxLength: 253
                           minLength: 1
                           type: string
                       type: object
                     http:
                       description: |-
-                        http says what type HTTP asks and expects. Left out, it asks for / and expects a
-                        status from 200 to 299.
+                        http configures a check of type HTTP. By default, the check requests / and expects a status
+                        from 200 to 299.
                       properties:
                         body:
-                          description: body is what the answer's body must be like.
-                            Left out, it is not read.
+                          description: body defines conditions on the response body.
+                            If omitted, the body is not read.
                           minProperties: 1
                           properties:
                             contains:
-                              description: contains is text that must be in it.
+                              description: contains is a string that the body must
+                                contain.
                               maxLength: 256
                               minLength: 1
                               type: string
                             matches:
-                              description: 'matches is a regular expression (RE2)
-                                that must match in it. keepalived: regex.'
+                              description: 'matches is an RE2 regular expression that
+                                must match part of the body (keepalived: regex).'
                               maxLength: 256
                               minLength: 1
                               type: string
@@ -237,8 +236,8 @@ spec:
                                 rule: '''''.matches(self) || !''''.matches(self)'
                             matchesNot:
                               description: |-
-                                matchesNot is a regular expression (RE2) that must match nowhere in it. keepalived:
-                                regex_no_match.
+                                matchesNot is an RE2 regular expression that must not match any part of the body (keepalived:
+                                regex_no_match).
                               maxLength: 256
                               minLength: 1
                               type: string
@@ -247,8 +246,8 @@ spec:
                                 rule: '''''.matches(self) || !''''.matches(self)'
                             md5:
                               description: |-
-                                md5 is the digest of the whole body in hexadecimal, as genhash prints it. keepalived:
-                                digest.
+                                md5 is the expected MD5 digest of the whole body in hexadecimal, as printed by genhash
+                                (keepalived: digest).
                               maxLength: 32
                               minLength: 32
                               pattern: ^[0-9a-fA-F]{32}$
@@ -256,13 +255,13 @@ spec:
                           type: object
                         endpoint:
                           description: |-
-                            endpoint is who is asked about the real server instead of itself, as a program that runs
-                            an old script of keepalived (MISC_CHECK). It listens on port, which is required then, and
-                            is told by the header X-Real-Server who is meant: 192.168.1.5:80. Only for realServers.
+                            endpoint sends the request to another server, such as a pod that runs a keepalived MISC_CHECK
+                            script. The header X-Real-Server identifies the real server, for example 192.168.1.5:80. It
+                            requires the check's port, and works only with realServers.
                           properties:
                             address:
-                              description: address of a host that the DirectorPool
-                                allows as a real server.
+                              description: address is the endpoint's IP address. The
+                                DirectorPool must allow it as a real server.
                               maxLength: 45
                               minLength: 2
                               type: string
@@ -270,40 +269,40 @@ spec:
                               - message: must be an IPv4 or IPv6 address, without
                                   a zone and not IPv4-mapped
                                 rule: isIP(self)
-                              - message: 'must be written in canonical form: lower
-                                  case, no leading zeros, the longest run of zero
-                                  groups as ::'
+                              - message: 'must be in canonical form: lowercase, no
+                                  leading zeros, and :: for the longest run of zero
+                                  groups'
                                 rule: '!isIP(self) || ip.isCanonical(self)'
-                              - message: 'must be an ordinary unicast address: not
-                                  unspecified, loopback, link-local, multicast or
-                                  broadcast'
+                              - message: 'must be a unicast address: not unspecified,
+                                  loopback, link-local, multicast or broadcast'
                                 rule: '!isIP(self) || ip(self).isGlobalUnicast()'
                             serviceName:
-                              description: serviceName names a Service of the namespace.
-                                The director asks a ready pod behind it.
+                              description: |-
+                                serviceName is the name of a Service in the same namespace. The request goes to one of its
+                                ready pods.
                               maxLength: 63
                               minLength: 1
                               pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                               type: string
                           type: object
                           x-kubernetes-validations:
-                          - message: set either address or serviceName
+                          - message: exactly one of address and serviceName is required
                             rule: has(self.address) != has(self.serviceName)
                         headers:
-                          description: headers are sent besides.
+                          description: headers are additional request headers.
                           items:
-                            description: HTTPHeader is a header of a request.
+                            description: HTTPHeader is an HTTP request header.
                             properties:
                               name:
-                                description: name of the header. Host is the same
-                                  as the field host.
+                                description: name is the header name. Setting Host
+                                  is equivalent to setting the host field.
                                 maxLength: 128
                                 minLength: 1
                                 pattern: ^[-!#$%&'*+.^_|~0-9A-Za-z]+$
                                 type: string
                               value:
-                                description: value of the header. Everybody who may
-                                  read the object can read it.
+                                description: value is the header value. It is visible
+                                  to anyone who can read the VirtualServer.
                                 maxLength: 1024
                                 pattern: ^[\t -~]*$
                                 type: string
@@ -315,15 +314,15 @@ spec:
                           x-kubernetes-list-type: atomic
                         host:
                           description: |-
-                            host is the header Host. Left out, it is the real server's address and port.
-                            keepalived: virtualhost.
+                            host is the value of the Host header (keepalived: virtualhost). Defaults to the real server's
+                            address and port.
                           maxLength: 259
                           minLength: 1
                           pattern: ^[!-.0-~]+$
                           type: string
                         method:
                           default: GET
-                          description: method of the request.
+                          description: method is the request method. Defaults to GET.
                           enum:
                           - GET
                           - HEAD
@@ -331,19 +330,19 @@ spec:
                           type: string
                         path:
                           default: /
-                          description: path is what is asked for, from its first slash
-                            on, with the query if there is one.
+                          description: path is the request path, including any query
+                            string. Defaults to /.
                           maxLength: 1024
                           minLength: 1
                           type: string
                           x-kubernetes-validations:
-                          - message: 'must begin with / and have no spaces: /healthz,
-                              without http:// and the host'
+                          - message: must be a path that starts with / and contains
+                              only printable ASCII without spaces, such as /healthz
                             rule: self.matches('^/[!-~]*$')
                         statuses:
                           description: |-
-                            statuses are those that pass: numbers, and ranges like "200-299". Left out, it is
-                            that range. keepalived: status_code.
+                            statuses are the status codes that pass, as numbers or ranges such as "200-299" (keepalived:
+                            status_code). Defaults to 200-299.
                           items:
                             anyOf:
                             - type: integer
@@ -361,38 +360,40 @@ spec:
                           x-kubernetes-list-type: atomic
                         weight:
                           description: |-
-                            weight has the answer say the real server's weight, by the header
-                            X-Load-Balancing-Endpoint-Weight, as kube-proxy's health port sends it. {} is enough. The
-                            spec's weight counts while an answer has none, for a real server of weight 0, and with the
-                            scheduler mh. keepalived: misc_dynamic.
+                            weight lets the real server set its weight in the response header
+                            X-Load-Balancing-Endpoint-Weight, as kube-proxy's health port does (keepalived:
+                            misc_dynamic). An empty object enables it. The configured weight applies if the header is
+                            absent, the configured weight is 0, or the scheduler is mh.
                           properties:
                             maximum:
                               default: 255
-                              description: maximum is the largest weight, 1 to 65535.
+                              description: maximum is the highest weight. Defaults
+                                to 255. The valid range is 1 to 65535.
                               format: int32
                               maximum: 65535
                               minimum: 1
                               type: integer
                             minimum:
                               default: 0
-                              description: minimum is the least weight, 0 to 65535.
-                                With 0 a real server can ask for no new connections.
+                              description: |-
+                                minimum is the lowest weight. Defaults to 0, which lets a real server stop new connections.
+                                The valid range is 0 to 65535.
                               format: int32
                               maximum: 65535
                               minimum: 0
                               type: integer
                           type: object
                           x-kubernetes-validations:
-                          - message: minimum must not be more than maximum
+                          - message: minimum must not exceed maximum
                             rule: self.minimum <= self.maximum
                       type: object
                     initialState:
                       default: Down
                       description: |-
-                        initialState is what a real server that is new to a director counts as
-                        until its first verdict. Down: it gets no connections before it has
-                        passed the check (keepalived: alpha). Up: it gets them at once. A real
-                        server that a restarted director finds in the kernel keeps its state.
+                        initialState is the state of a new real server until its first check result. With Down, the
+                        default, it receives no connections until it passes (keepalived: alpha). With Up, it receives
+                        them immediately. A director restart preserves the state of real servers that are already
+                        programmed.
                       enum:
                       - Down
                       - Up
@@ -400,8 +401,8 @@ spec:
                     interval:
                       default: 2s
                       description: |-
-                        interval is the time from the start of one try to the start of the next,
-                        100ms to 1h. keepalived: delay_loop.
+                        interval is the time between the starts of consecutive probes (keepalived: delay_loop).
+                        Defaults to 2s. The valid range is 100ms to 1h.
                       maxLength: 32
                       pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                       type: string
@@ -411,15 +412,16 @@ spec:
                           <= duration('1h')
                     name:
                       default: default
-                      description: name tells the checks of a VirtualServer apart.
+                      description: name identifies the check within the VirtualServer.
+                        Defaults to "default".
                       maxLength: 63
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     port:
                       description: |-
-                        port is the port that is asked, 1 to 65535. Left out, each port that is
-                        served is asked by itself, and decides for that port alone.
+                        port is the port to probe. Its result applies to all ports of the VirtualServer. If omitted,
+                        each port is probed separately, and each result applies only to that port.
                       format: int32
                       maximum: 65535
                       minimum: 1
@@ -427,9 +429,9 @@ spec:
                     retryInterval:
                       default: 1s
                       description: |-
-                        retryInterval is the time between tries, instead of interval, from the
-                        first failure of a real server that is up until it is down or has
-                        answered again, 10ms to 1h. keepalived: delay_before_retry.
+                        retryInterval replaces interval after a healthy real server fails a probe, until it passes
+                        one or is marked down (keepalived: delay_before_retry). Defaults to 1s. The valid range is
+                        10ms to 1h.
                       maxLength: 32
                       pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                       type: string
@@ -438,12 +440,13 @@ spec:
                         rule: duration(self) >= duration('10ms') && duration(self)
                           <= duration('1h')
                     smtp:
-                      description: smtp says how type SMTP introduces itself.
+                      description: smtp configures a check of type SMTP.
                       properties:
                         helloName:
                           default: lvs-operator
-                          description: 'helloName is by which name the director introduces
-                            itself. keepalived: helo_name.'
+                          description: |-
+                            helloName is the name sent in the EHLO command (keepalived: helo_name). Defaults to
+                            lvs-operator.
                           maxLength: 253
                           minLength: 1
                           pattern: ^[-.:0-9A-Za-z\[\]]+$
@@ -452,19 +455,18 @@ spec:
                     successThreshold:
                       default: 2
                       description: |-
-                        successThreshold is how many tries in a row must succeed before a real
-                        server that was down is up, 1 to 100. keepalived's is always 1.
+                        successThreshold is the number of consecutive successes after which a failed real server is
+                        up again. Defaults to 2; keepalived always uses 1. The valid range is 1 to 100.
                       format: int32
                       maximum: 100
                       minimum: 1
                       type: integer
                     target:
                       description: |-
-                        target is where a TCP check connects. RealServer: to the real server's own address.
-                        VirtualAddress: to the VIP, with packets that only this real server gets, as direct routing
-                        sends them. So a real server that lacks the VIP on lo is down, and one whose program does not
-                        listen there. Real servers that are reached otherwise, and directors, are asked at their own
-                        address. Left out, it is RealServer.
+                        target is the address that a TCP check connects to. RealServer, the default, uses the real
+                        server's own address. VirtualAddress connects to the VIP by direct routing, which also
+                        detects a server that lacks the VIP or does not listen on it. Directors, and real servers
+                        that do not use direct routing, are always probed at their own address.
                       enum:
                       - RealServer
                       - VirtualAddress
@@ -472,8 +474,8 @@ spec:
                     timeout:
                       default: 1s
                       description: |-
-                        timeout is how long a try may take before it counts as failed, 10ms to
-                        5m. keepalived: connect_timeout.
+                        timeout is the time after which a probe fails (keepalived: connect_timeout). Defaults to 1s.
+                        The valid range is 10ms to 5m.
                       maxLength: 32
                       pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                       type: string
@@ -482,26 +484,23 @@ spec:
                         rule: duration(self) >= duration('10ms') && duration(self)
                           <= duration('5m')
                     tls:
-                      description: |-
-                        tls has the check speak TLS from the first byte: with type HTTP it is HTTPS, with
-                        SMTP it is SMTPS. {} is enough.
+                      description: tls makes the check use implicit TLS, such as HTTPS
+                        or SMTPS. An empty object enables it.
                       properties:
                         caBundle:
                           description: |-
-                            caBundle has the certificates, as PEM text, of which one must have signed the server's.
-                            Left out, no certificate is refused, as with keepalived's SSL_GET and the kubelet.
+                            caBundle contains the PEM-encoded CA certificates that verify the server's certificate. If
+                            omitted, the certificate is not verified, as with keepalived's SSL_GET and kubelet probes.
                           maxLength: 32768
                           minLength: 1
                           type: string
                           x-kubernetes-validations:
-                          - message: 'must be certificates as PEM text: -----BEGIN
-                              CERTIFICATE----- ...'
+                          - message: must contain PEM-encoded certificates
                             rule: self.contains('-----BEGIN CERTIFICATE-----')
                         serverName:
                           description: |-
-                            serverName is the name that the server is asked for (SNI), and that its certificate is
-                            checked against if caBundle is given. Left out, it is the host of http; an address is
-                            never sent. keepalived: enable_sni.
+                            serverName is sent in the SNI extension (keepalived: enable_sni), and is verified against the
+                            certificate if caBundle is set. Defaults to http.host. An IP address is never sent.
                           maxLength: 253
                           minLength: 1
                           pattern: ^[-_.0-9A-Za-z]+$
@@ -510,13 +509,10 @@ spec:
                     type:
                       default: TCP
                       description: |-
-                        type is what is asked. TCP: whether a connection to the port can be
-                        made; it is closed at once (keepalived: TCP_CHECK). HTTP: whether a page is
-                        answered as http says (HTTP_GET, and with tls SSL_GET). GRPC: whether the service
-                        of grpc is SERVING. SMTP: whether a mail server greets (SMTP_CHECK). DNS: whether a
-                        name server answers the question of dns (DNS_CHECK). UDP: whether a datagram is
-                        answered as udp says (UDP_CHECK). ICMP: whether the host answers an echo request
-                        (PING_CHECK).
+                        type is the kind of probe. TCP, the default, opens and closes a connection (keepalived:
+                        TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
+                        service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
+                        sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK).
                       enum:
                       - TCP
                       - HTTP
@@ -528,13 +524,13 @@ spec:
                       type: string
                     udp:
                       description: |-
-                        udp says what type UDP sends and expects. Left out, it sends an empty datagram and
-                        expects any answer.
+                        udp configures a check of type UDP. By default, the check sends an empty datagram and accepts
+                        any reply.
                       properties:
                         payload:
                           description: |-
-                            payload is what is sent, in hexadecimal; spaces are allowed. Left out, the datagram is
-                            empty.
+                            payload is the data to send, in hexadecimal with optional spaces. Defaults to an empty
+                            datagram.
                           maxLength: 2048
                           minLength: 1
                           pattern: ^ *([0-9a-fA-F]{2} *)+$
@@ -542,16 +538,16 @@ spec:
                         reply:
                           default: Required
                           description: |-
-                            reply is what is expected. Required: any answer within the timeout. Optional: whatever
-                            the host does but refuse; a host that is away passes too, and each try takes the whole
-                            timeout (keepalived without require_reply).
+                            reply determines whether the server must reply. With Required, the default, it must reply
+                            within the timeout. With Optional, silence also passes (keepalived without require_reply), so
+                            an unreachable host is not detected and a silent probe takes the full timeout.
                           enum:
                           - Required
                           - Optional
                           type: string
                         replyBegins:
-                          description: replyBegins is what an answer must begin with,
-                            in hexadecimal; spaces are allowed.
+                          description: replyBegins is the required prefix of a reply,
+                            in hexadecimal with optional spaces.
                           maxLength: 2048
                           minLength: 1
                           pattern: ^ *([0-9a-fA-F]{2} *)+$
@@ -559,26 +555,26 @@ spec:
                       type: object
                   type: object
                   x-kubernetes-validations:
-                  - message: http is only for type HTTP
+                  - message: http requires type HTTP
                     rule: '!has(self.http) || self.type == ''HTTP'''
-                  - message: grpc is only for type GRPC
+                  - message: grpc requires type GRPC
                     rule: '!has(self.grpc) || self.type == ''GRPC'''
-                  - message: smtp is only for type SMTP
+                  - message: smtp requires type SMTP
                     rule: '!has(self.smtp) || self.type == ''SMTP'''
-                  - message: dns is only for type DNS
+                  - message: dns requires type DNS
                     rule: '!has(self.dns) || self.type == ''DNS'''
-                  - message: udp is only for type UDP
+                  - message: udp requires type UDP
                     rule: '!has(self.udp) || self.type == ''UDP'''
-                  - message: tls is only for types TCP, HTTP, GRPC and SMTP
+                  - message: tls requires type TCP, HTTP, GRPC or SMTP
                     rule: '!has(self.tls) || self.type in [''TCP'', ''HTTP'', ''GRPC'',
                       ''SMTP'']'
-                  - message: type ICMP has no port
+                  - message: port cannot be set for type ICMP
                     rule: '!has(self.port) || self.type != ''ICMP'''
-                  - message: target VirtualAddress is only for type TCP, without port
-                      and tls
+                  - message: target VirtualAddress requires type TCP, without port
+                      or tls
                     rule: '!has(self.target) || self.target != ''VirtualAddress''
                       || self.type == ''TCP'' && !has(self.port) && !has(self.tls)'
-                  - message: http.endpoint needs a port
+                  - message: http.endpoint requires port
                     rule: '!has(self.http) || !has(self.http.endpoint) || has(self.port)'
                 maxItems: 8
                 type: array
@@ -587,10 +583,10 @@ spec:
                 x-kubernetes-list-type: map
               internalClients:
                 description: |-
-                  internalClients says who serves the pods and processes of the directors' own nodes. Left
-                  out or Directors, IPVS does. With ClusterProxy kube-proxy does, which must know the VIP as
-                  an address of the Service in serviceName. Real servers then see a pod's own address, and
-                  scheduler, weights and health checks do not count for these clients.
+                  internalClients determines what handles connections from pods and processes on director
+                  nodes. With Directors, the default, IPVS does. With ClusterProxy, kube-proxy does, and the
+                  VIP must be an address of the Service in serviceName. Real servers then see the client pod's
+                  address, and the scheduler, weights and health checks do not apply to these clients.
                 enum:
                 - Directors
                 - ClusterProxy
@@ -598,34 +594,34 @@ spec:
               onFailure:
                 default: Remove
                 description: |-
-                  onFailure is what becomes of a real server that a health check, or its
-                  pod's readiness, says is down. Remove: it is taken out, and its open
-                  connections with it. Quiesce: it gets no new connections and keeps those it
-                  has, whoever they are of use to; a client that persistence ties to it stays
-                  with it. With the scheduler mh it is Quiesce for TCP whatever is set here:
-                  what is removed would move connections of other real servers too when
-                  another director takes over. keepalived: inhibit_on_failure.
+                  onFailure determines what happens to a real server that fails a health check or whose pod is
+                  not ready. Remove, the default, removes the server and ends its connections. Quiesce stops
+                  new connections and keeps existing ones open, and persistent clients stay with the server
+                  (keepalived: inhibit_on_failure). The scheduler mh always uses Quiesce for TCP, because a
+                  removal would move other servers' connections after a takeover.
                 enum:
                 - Remove
                 - Quiesce
                 type: string
               persistence:
                 description: |-
-                  persistence keeps a client with the real server that it was given first.
-                  Left out, each connection is scheduled by itself.
+                  persistence sends all connections of a client to the same real server (session affinity). If
+                  omitted, each connection is scheduled independently.
                 properties:
                   ipv4PrefixLength:
                     default: 32
                     description: |-
-                      ipv4PrefixLength is how many leading bits of an IPv4 client's address say
-                      which client it is: with 24 all clients of a /24 share a real server.
+                      ipv4PrefixLength is the number of leading address bits that identify an IPv4 client. With 24,
+                      all clients in a /24 use the same real server. Defaults to 32.
                     format: int32
                     maximum: 32
                     minimum: 1
                     type: integer
                   ipv6PrefixLength:
                     default: 128
-                    description: ipv6PrefixLength is the same for IPv6 clients.
+                    description: |-
+                      ipv6PrefixLength is the number of leading address bits that identify an IPv6 client. Defaults
+                      to 128.
                     format: int32
                     maximum: 128
                     minimum: 1
@@ -633,9 +629,9 @@ spec:
                   timeout:
                     default: 300s
                     description: |-
-                      timeout is how long after a client's last connection has ended the client
-                      is still sent to the same real server: whole seconds, 1s to 744h (31
-                      days). keepalived: persistence_timeout.
+                      timeout is how long a client stays with its real server after its last connection ends, in
+                      whole seconds (keepalived: persistence_timeout). Defaults to 300s. The valid range is 1s to
+                      744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -647,13 +643,11 @@ spec:
                 type: object
               podSelector:
                 description: |-
-                  podSelector selects pods of the namespace as real servers; {} selects
-                  them all. They must listen on the ports that clients connect to, or on those that
-                  targetPort says. A pod gets connections while it is Ready and the agent of its node
-                  has prepared it, and none from the moment that it is being deleted. The pod's annotation
-                  lvs-operator.io/weight is its weight, 0 to 65535, and 1 without; with
-                  lvs-operator.io/state: Drained, on the pod or its node, it gets no new
-                  connections and keeps those it has. At most 64 labels and 64 expressions.
+                  podSelector selects pods in this namespace as real servers. An empty selector selects all
+                  pods. A pod receives new connections while it is Ready, prepared by its node's agent, and not
+                  terminating. It must listen on targetPort, or else on port. The pod annotation
+                  lvs-operator.io/weight sets its weight, from 0 to 65535; the default is 1. The annotation
+                  lvs-operator.io/state: Drained, on the pod or its node, stops new connections.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -700,43 +694,42 @@ spec:
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
                 - message: must have at most 64 labels, 64 expressions and 64 values
-                    in each
+                    per expression
                   rule: (!has(self.matchLabels) || self.matchLabels.size() <= 64)
                     && (!has(self.matchExpressions) || self.matchExpressions.size()
                     <= 64 && self.matchExpressions.all(e, !has(e.values) || e.values.size()
                     <= 64))
-                - message: an expression's operator must be In or NotIn, with values,
-                    or Exists or DoesNotExist, without
+                - message: each operator must be In or NotIn with values, or Exists
+                    or DoesNotExist without values
                   rule: '!has(self.matchExpressions) || self.matchExpressions.all(e,
                     e.operator in [''In'', ''NotIn''] ? has(e.values) && e.values.size()
                     > 0 : e.operator in [''Exists'', ''DoesNotExist''] && (!has(e.values)
                     || e.values.size() == 0))'
               ports:
                 description: |-
-                  ports are what is served on each address. What arrives for a VIP on any
-                  other port is dropped. At most 1024, and each name can be used only once.
+                  ports are the ports exposed on each VIP. Traffic to other ports is dropped. Port names must
+                  be unique.
                 items:
-                  description: Port is a port that is served on every address of a
-                    VirtualServer.
+                  description: Port is a port exposed on every VIP of a VirtualServer.
                   properties:
                     name:
-                      description: name tells people what the port is for.
+                      description: name identifies the port. With serviceName, it
+                        selects the Service port of the same name.
                       maxLength: 63
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     port:
-                      description: |-
-                        port is the port that clients connect to, and with DR also the one that
-                        real servers listen on.
+                      description: port is the port that clients connect to. With
+                        DR, real servers must listen on it too.
                       format: int32
                       maximum: 65535
                       minimum: 1
                       type: integer
                     protocol:
                       default: TCP
-                      description: 'protocol is the transport protocol: TCP, UDP or
-                        SCTP.'
+                      description: protocol is the transport protocol. Defaults to
+                        TCP.
                       enum:
                       - TCP
                       - UDP
@@ -747,10 +740,9 @@ spec:
                       - type: integer
                       - type: string
                       description: |-
-                        targetPort is where pods listen: a number, or the name of a port of the pod's
-                        containers or of its Service. Left out, it is port, or what serviceName says. Pods
-                        with another port than clients connect to are reached by Node. It says nothing of
-                        realServers.
+                        targetPort is the port that pods listen on, as a number or as the name of a container or
+                        Service port. Defaults to port, or to the Service's target port with serviceName. Pods with a
+                        different target port use the forwarding method Node. It does not apply to realServers.
                       maxLength: 63
                       pattern: ^([a-z0-9][-a-z0-9]*)?[a-z]([-a-z0-9]*[a-z0-9])?$
                       x-kubernetes-int-or-string: true
@@ -770,24 +762,21 @@ spec:
                 - protocol
                 x-kubernetes-list-type: map
                 x-kubernetes-validations:
-                - message: each name can be given to one port only
+                - message: port names must be unique
                   rule: 'self.transformMapEntry(i, p, has(p.name), {p.name: i}).size()
                     <= self.size()'
               quorum:
                 description: |-
-                  quorum says how much of the real servers must be up for the VirtualServer
-                  to be Ready, and when the sorry server steps in. Left out, one that gets
-                  connections is enough.
+                  quorum is the total weight of healthy real servers below which the VirtualServer is not Ready
+                  and the sorry server takes over. If omitted, one healthy server is enough.
                 properties:
                   hysteresis:
                     default: 0
                     description: |-
-                      hysteresis keeps the quorum from coming and going with a single real
-                      server: it is lost when the sum is below minimumWeight - hysteresis, or
-                      nothing is up, and is there again when the sum is at least minimumWeight +
-                      hysteresis, or all are up. It is a weight, also where minimumWeight is a
-                      share, and then counts as at most one less than what that comes to.
-                      keepalived: hysteresis.
+                      hysteresis is a weight that keeps the quorum from flapping, as in keepalived. The quorum is
+                      lost when the healthy weight is below minimumWeight - hysteresis, or no server is up. It is
+                      regained at minimumWeight + hysteresis, or when all servers are up. If minimumWeight is a
+                      percentage, hysteresis is capped at one less than the resulting weight. Defaults to 0.
                     format: int32
                     maximum: 16777215
                     minimum: 0
@@ -798,37 +787,35 @@ spec:
                     - type: string
                     default: 1
                     description: |-
-                      minimumWeight is the least sum of the weights of the real servers that are
-                      up: a number from 1, or a share, from "1%" to "100%" and rounded up, of the
-                      sum of all weights of real servers that are not left out. keepalived: quorum.
+                      minimumWeight is the required total weight of healthy real servers (keepalived: quorum). It
+                      is a number, or a percentage, rounded up, of the total weight of all real servers that are
+                      not excluded. Defaults to 1.
                     maxLength: 4
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: must be a number from 1 to 16777215, or a share from
-                        "1%" to "100%"
+                    - message: must be a number from 1 to 16777215, or a percentage
+                        from "1%" to "100%"
                       rule: 'type(self) == int ? int(self) >= 1 && int(self) <= 16777215
                         : string(self).matches(''^([1-9][0-9]?|100)%$'')'
                 type: object
                 x-kubernetes-validations:
-                - message: hysteresis must be less than minimumWeight, else the quorum
-                    could never be lost
+                - message: hysteresis must be less than minimumWeight
                   rule: '!has(self.hysteresis) || type(self.minimumWeight) != int
                     || self.hysteresis < int(self.minimumWeight)'
               realServers:
                 description: |-
-                  realServers are hosts that answer, by their addresses. At least one of
-                  realServers, podSelector and serviceName is required, and what they give
-                  is added up; a host that more than one gives counts once, as it is written
-                  down here. An empty list is allowed: then the condition Ready says that
-                  nothing answers.
+                  realServers lists backend hosts by address. At least one of realServers, podSelector and
+                  serviceName is required, and their servers are combined. If several of them select the same
+                  address, the entry in this list applies. An empty list is valid; without other real servers,
+                  the VirtualServer is not Ready.
                 items:
-                  description: RealServer is a host that answers for the VIPs.
+                  description: RealServer is a backend host, identified by its address.
                   properties:
                     address:
                       description: |-
-                        address is the real server's own address. The DirectorPool must allow it
-                        to this namespace. A director's is that on its announcement interface, and
-                        needs the DirectorPool's guard.
+                        address is the real server's IP address. The DirectorPool must allow it for this namespace.
+                        For a director, use its address on the announcement interface; this requires the pool's
+                        guard.
                       maxLength: 45
                       minLength: 2
                       type: string
@@ -836,18 +823,17 @@ spec:
                       - message: must be an IPv4 or IPv6 address, without a zone and
                           not IPv4-mapped
                         rule: isIP(self)
-                      - message: 'must be written in canonical form: lower case, no
-                          leading zeros, the longest run of zero groups as ::'
+                      - message: 'must be in canonical form: lowercase, no leading
+                          zeros, and :: for the longest run of zero groups'
                         rule: '!isIP(self) || ip.isCanonical(self)'
-                      - message: 'must be an ordinary unicast address: not unspecified,
-                          loopback, link-local, multicast or broadcast'
+                      - message: 'must be a unicast address: not unspecified, loopback,
+                          link-local, multicast or broadcast'
                         rule: '!isIP(self) || ip(self).isGlobalUnicast()'
                     port:
                       default: 0
                       description: |-
-                        port is where the real server listens, if that differs from the port
-                        that clients connect to; 0 means that it does not, and is the only value
-                        that DR allows.
+                        port is the real server's port, if it differs from the port that clients connect to. Only the
+                        default, 0, is allowed, because direct routing cannot change ports.
                       format: int32
                       maximum: 65535
                       minimum: 0
@@ -855,10 +841,9 @@ spec:
                     state:
                       default: Enabled
                       description: |-
-                        state takes a real server out of service by hand. Enabled: it serves.
-                        Drained: it gets no new connections and keeps those it has, whatever its
-                        weight. Disabled: it is removed, as if it were deleted from the list: its
-                        connections have until drain.timeout to end.
+                        state is the administrative state. Enabled, the default, puts the server in service. Drained
+                        stops new connections and keeps existing ones open. Disabled removes the server, and existing
+                        connections have until drain.timeout to finish.
                       enum:
                       - Enabled
                       - Drained
@@ -867,8 +852,9 @@ spec:
                     weight:
                       default: 1
                       description: |-
-                        weight is the real server's share of new connections relative to the
-                        others', 0 to 65535. With 0 it gets no new ones and keeps those it has.
+                        weight is the real server's relative share of new connections. Defaults to 1. With 0, the
+                        server receives no new connections, and existing connections stay open. The valid range is 0
+                        to 65535.
                       format: int32
                       maximum: 65535
                       minimum: 0
@@ -885,16 +871,13 @@ spec:
               scheduler:
                 default: wlc
                 description: |-
-                  scheduler is IPVS's way of choosing a real server for a new connection:
-                  rr (round robin), wrr (weighted round robin), lc (least connection), wlc
-                  (weighted least connection), lblc and lblcr (locality-based), sh and dh
-                  (source and destination hashing), mh (Maglev hashing), sed (shortest
-                  expected delay), nq (never queue), fo (weighted failover), ovf (weighted
-                  overflow), twos (power of two choices). rr and lc ignore weights other
-                  than 0. With mh open TCP connections go on when another director takes
-                  over, also after a crash, since every director finds the real server of a
-                  connection by the client's address alone. The directors' kernels must have
-                  the scheduler as a module: else the VirtualServer is not programmed, reason
+                  scheduler is the IPVS algorithm that selects a real server for a new connection: rr (round
+                  robin), wrr (weighted round robin), lc (least connection), wlc (weighted least connection),
+                  lblc and lblcr (locality-based), sh and dh (source and destination hashing), mh (Maglev
+                  hashing), sed (shortest expected delay), nq (never queue), fo (weighted failover), ovf
+                  (weighted overflow) or twos (power of two choices). Defaults to wlc. rr and lc treat all
+                  nonzero weights as equal. With mh, open TCP connections survive a director crash even without
+                  connection sync. If the kernel lacks the scheduler's module, the VirtualServer reports
                   SchedulerUnavailable.
                 enum:
                 - rr
@@ -914,12 +897,11 @@ spec:
                 type: string
               schedulerFlags:
                 description: |-
-                  schedulerFlags change how the schedulers sh and mh hash. Port: the
-                  client's port counts too, not its address alone. Fallback: connections
-                  of a real server that is down or full go to another one instead of
-                  being refused. mh always falls back.
+                  schedulerFlags modify the schedulers sh and mh. Port includes the client's port in the hash.
+                  Fallback selects another real server if the hashed one is down or overloaded, instead of
+                  refusing the connection. mh always falls back.
                 items:
-                  description: SchedulerFlag changes how a hashing scheduler hashes.
+                  description: SchedulerFlag modifies a hashing scheduler.
                   enum:
                   - Port
                   - Fallback
@@ -929,31 +911,27 @@ spec:
                 x-kubernetes-list-type: set
               serviceName:
                 description: |-
-                  serviceName names a Service of the namespace whose endpoints are real
-                  servers, pods with the annotations of podSelector or others. Where they listen is
-                  found by the port's name, or else by its number, or else it is the only port that
-                  the Service has, for the only port here. With DR it must be the port that clients
-                  connect to. Endpoints that are no pods must be allowed by the DirectorPool, as
-                  realServers must.
+                  serviceName is the name of a Service in this namespace whose endpoints are real servers. Pod
+                  annotations apply as for podSelector. Each port is matched to a Service port by name, then by
+                  number; if both sides have only one port, that port is used. With DR, endpoints must listen
+                  on the port that clients connect to. The DirectorPool must allow endpoints that are not pods.
                 maxLength: 63
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
               slowStart:
                 description: |-
-                  slowStart lets a real server that comes up begin with a small share of new
-                  connections. Left out, it has its full weight at once; so it has with the
-                  scheduler mh, whatever is set here, since all directors must have the same
-                  weights.
+                  slowStart gradually increases the weight of a real server that becomes healthy. If omitted,
+                  the server gets its full weight immediately. The scheduler mh ignores it, because all
+                  directors must use the same weights.
                 properties:
                   duration:
                     default: 0s
                     description: |-
-                      duration is how long a real server that comes up takes to get to its full
-                      weight, in even steps: 0s, which is no slow start, to 1h. While it is set
-                      the weights in the kernel are those of the spec times 100, or as much as 65535
-                      leaves room for, so that a weight of 1 can grow; the schedulers go by their
-                      ratio only. fo and ovf do not, and cannot have one.
+                      duration is the time that a newly healthy real server takes to reach its full weight, in
+                      equal steps. Defaults to 0s, which disables slow start. While it is enabled, kernel weights
+                      are scaled by up to 100, so that a weight of 1 can be divided. The schedulers fo and ovf do
+                      not support it. The valid range is 0s to 1h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -964,16 +942,14 @@ spec:
                 type: object
               sorryServer:
                 description: |-
-                  sorryServer answers while the quorum is lost: it gets all new connections,
-                  and real servers that are up keep those they have. It comes in before the
-                  others are taken out, and leaves after they are back. Left out, what is up
-                  goes on.
+                  sorryServer receives all new connections while the quorum is lost. Healthy real servers keep
+                  their existing connections. The switch in either direction leaves no gap. If omitted, the
+                  remaining healthy servers keep receiving connections.
                 properties:
                   address:
                     description: |-
-                      address is the sorry server's own address. The DirectorPool must allow it
-                      to this namespace, as a real server; it must have the VIPs as real servers
-                      have them. It is not checked.
+                      address is the sorry server's IP address. Like a real server, it must be allowed by the
+                      DirectorPool and must have the VIPs. It is not health checked.
                     maxLength: 45
                     minLength: 2
                     type: string
@@ -981,28 +957,26 @@ spec:
                     - message: must be an IPv4 or IPv6 address, without a zone and
                         not IPv4-mapped
                       rule: isIP(self)
-                    - message: 'must be written in canonical form: lower case, no
-                        leading zeros, the longest run of zero groups as ::'
+                    - message: 'must be in canonical form: lowercase, no leading zeros,
+                        and :: for the longest run of zero groups'
                       rule: '!isIP(self) || ip.isCanonical(self)'
-                    - message: 'must be an ordinary unicast address: not unspecified,
-                        loopback, link-local, multicast or broadcast'
+                    - message: 'must be a unicast address: not unspecified, loopback,
+                        link-local, multicast or broadcast'
                       rule: '!isIP(self) || ip(self).isGlobalUnicast()'
                 required:
                 - address
                 type: object
               sourceRanges:
                 description: |-
-                  sourceRanges are the clients that may connect: addresses, ranges and networks. What
-                  others send is dropped. Left out, everybody may connect. A client is known by the address
-                  that its packets come from. For pods and processes of the cluster that is their own or their
-                  node's. The pool's directors may always connect: they look whether the VIP answers. It
-                  needs the DirectorPool's guard.
+                  sourceRanges restricts clients by source address, as single addresses, FIRST-LAST ranges or
+                  CIDRs. Other traffic is dropped. If omitted, all clients are allowed. Clients inside the
+                  cluster connect from their pod's or their node's address. The pool's directors are always
+                  allowed, so that they can probe the VIP. It requires the DirectorPool's guard.
                 items:
                   description: |-
-                    AddressRange is a set of addresses of one family: a single address
-                    ("192.168.11.200"), a range with both ends in it
-                    ("192.168.11.200-192.168.11.220") or a network in CIDR notation
-                    ("192.168.11.0/24"). A range that ends before it begins holds no address.
+                    AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                    inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                    end precedes its start is empty.
                   maxLength: 91
                   minLength: 2
                   type: string
@@ -1021,7 +995,7 @@ spec:
                     rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
                       + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'') +
                       1))'
-                  - message: must begin and end with addresses of one family
+                  - message: must begin and end with addresses of the same family
                     rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
                       == self.substring(self.indexOf(''-'') + 1).contains('':'')'
                 maxItems: 256
@@ -1030,13 +1004,12 @@ spec:
                 x-kubernetes-list-type: set
               whenAllFail:
                 description: |-
-                  whenAllFail is what becomes of a service when health checks say of every real server
-                  that it is down, which may be the fault of a check. Stop: nobody gets new connections,
-                  or the sorry server does, as with keepalived. Overrule: those go on that are not down
-                  for another reason too (a pod that is not Ready, a node that is dead), and the condition
-                  Ready has the reason ChecksOverruled. Left out, it is Overrule if all real servers are
-                  pods and there is no sorry server, else Stop. Set Stop where a check tells servers
-                  apart, as the primary of a database from its replicas.
+                  whenAllFail determines what happens when all real servers of a port fail their health checks,
+                  which may indicate a broken check. Stop sends new connections only to the sorry server, if
+                  there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
+                  and pods on dead nodes, and reports ChecksOverruled. Defaults to Overrule if all real servers
+                  are pods and there is no sorry server, and to Stop otherwise. Use Stop if a check selects
+                  servers, such as a database primary.
                 enum:
                 - Stop
                 - Overrule
@@ -1046,72 +1019,69 @@ spec:
             - ports
             type: object
             x-kubernetes-validations:
-            - message: 'addresses cannot be changed: make a new VirtualServer'
+            - message: 'addresses is immutable: create a new VirtualServer'
               rule: self.addresses == oldSelf.addresses
-            - message: 'directorPoolName cannot be changed: make a new VirtualServer'
+            - message: 'directorPoolName is immutable: create a new VirtualServer'
               rule: self.directorPoolName == oldSelf.directorPoolName
             - message: schedulerFlags can be set only with the schedulers sh and mh
               rule: '!has(self.schedulerFlags) || self.schedulerFlags.size() == 0
                 || self.scheduler in [''sh'', ''mh'']'
-            - message: 'say where the real servers come from: at least one of realServers,
-                podSelector and serviceName is required'
+            - message: at least one of realServers, podSelector and serviceName is
+                required
               rule: has(self.realServers) || has(self.podSelector) || has(self.serviceName)
-            - message: 'internalClients ClusterProxy needs serviceName: kube-proxy
-                serves Services alone'
+            - message: internalClients ClusterProxy requires serviceName
               rule: '!has(self.internalClients) || self.internalClients != ''ClusterProxy''
                 || has(self.serviceName)'
             - message: slowStart cannot be set with the schedulers fo and ovf, which
-                do not share connections by weight
+                do not distribute connections in proportion to weight
               rule: '!has(self.slowStart) || !(self.scheduler in [''fo'', ''ovf''])'
-            - message: 'a real server''s own port can be set only with a forwarding
-                method that rewrites ports, which DR does not: leave port out'
+            - message: realServers[].port must be omitted or 0, because direct routing
+                cannot change ports
               rule: '!has(self.realServers) || self.realServers.all(r, r.port == 0)'
-            - message: with DR every real server must be of the same address family
-                as every VIP
+            - message: all realServers and addresses must have the same address family
               rule: '!has(self.realServers) || self.addresses.all(a, self.realServers.all(r,
                 a.contains('':'') == r.address.contains('':'')))'
-            - message: with DR the sorry server must be of the same address family
-                as every VIP
+            - message: sorryServer and all addresses must have the same address family
               rule: '!has(self.sorryServer) || self.addresses.all(a, a.contains('':'')
                 == self.sorryServer.address.contains('':''))'
-            - message: 'DR does not change ports: leave targetPort out, or forwardingMethod'
+            - message: targetPort cannot be combined with forwardingMethod DR, which
+                cannot change ports
               rule: '!has(self.forwardingMethod) || self.forwardingMethod != ''DR''
                 || self.ports.all(p, !has(p.targetPort))'
-            - message: 'with the forwarding method Node a director chooses a node,
-                and dh, fo and ovf choose single servers: take another scheduler'
+            - message: forwardingMethod Node does not support the schedulers dh, fo
+                and ovf
               rule: '!has(self.forwardingMethod) || self.forwardingMethod != ''Node''
                 || !(self.scheduler in [''dh'', ''fo'', ''ovf''])'
-            - message: 'with ClusterProxy the Service alone says who answers: set
-                serviceName, and leave out realServers, podSelector and targetPort'
+            - message: forwardingMethod ClusterProxy requires serviceName, and cannot
+                be combined with realServers, podSelector or targetPort
               rule: '!has(self.forwardingMethod) || self.forwardingMethod != ''ClusterProxy''
                 || has(self.serviceName) && !has(self.realServers) && !has(self.podSelector)
                 && self.ports.all(p, !has(p.targetPort))'
             - message: the sorry server cannot be one of the real servers
               rule: '!has(self.sorryServer) || !has(self.realServers) || !self.realServers.exists(r,
                 r.address == self.sorryServer.address)'
-            - message: 'sourceRanges must have an entry of the address family of every
-                VIP, else nobody could connect to it: 0.0.0.0/0 and ::/0 are everybody'
+            - message: sourceRanges must have an entry for the address family of every
+                VIP; use 0.0.0.0/0 or ::/0 to allow all clients
               rule: '!has(self.sourceRanges) || self.addresses.all(a, self.sourceRanges.exists(r,
                 r.contains('':'') == a.contains('':'')))'
-            - message: 'sourceRanges times ports times addresses must be at most 16384:
-                make several VirtualServers'
+            - message: 'the product of the numbers of sourceRanges, ports and addresses
+                must be at most 16384: split the VirtualServer'
               rule: '!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size()
                 * self.addresses.size() <= 16384'
-            - message: 'http.endpoint is only for realServers: leave out podSelector
-                and serviceName'
+            - message: http.endpoint cannot be combined with podSelector or serviceName
               rule: '!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName)
                 || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))'
           status:
             description: |-
-              status is what the directors report. It affects forwarding only where
-              two namespaces name one address: one that was refused stays refused.
+              status is the state observed by the directors. It affects forwarding only if two namespaces
+              use the same address: a rejected VirtualServer then stays rejected.
             properties:
               addresses:
                 description: |-
-                  addresses say which director is active for each VIP. The active director
-                  of a group writes the entries of that group, and nobody else does.
+                  addresses lists the active director of each VIP. Each group's active director writes the
+                  entries of its group.
                 items:
-                  description: AddressStatus says who serves a VIP.
+                  description: AddressStatus identifies the active director of a VIP.
                   properties:
                     address:
                       description: address is the VIP.
@@ -1119,14 +1089,13 @@ spec:
                       minLength: 2
                       type: string
                     director:
-                      description: director is the node whose director announces the
-                        VIP.
+                      description: director is the name of the node that announces
+                        the VIP.
                       maxLength: 253
                       type: string
                     group:
-                      description: |-
-                        group is the number of the group that the VIP is in: VIPs of one group
-                        are announced by the same director.
+                      description: group is the number of the VIP's group. All VIPs
+                        in a group have the same active director.
                       format: int32
                       minimum: 0
                       type: integer
@@ -1201,65 +1170,63 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               display:
-                description: |-
-                  display holds texts for the columns of kubectl get, and nothing that is
-                  not said elsewhere.
+                description: display holds preformatted values for the columns of
+                  kubectl get.
                 properties:
                   addresses:
-                    description: 'addresses are all VIPs: "192.168.11.200,fd00:11::200".'
+                    description: addresses lists all VIPs, such as "192.168.11.200,fd00:11::200".
                     maxLength: 1024
                     type: string
                   directors:
-                    description: directors are the nodes whose directors announce
-                      the VIPs.
+                    description: directors lists the nodes that announce the VIPs.
                     maxLength: 1024
                     type: string
                   methods:
-                    description: 'methods are the forwarding methods by which real
-                      servers are reached: "DR,Node".'
+                    description: methods lists the forwarding methods in use, such
+                      as "DR,Node".
                     maxLength: 64
                     type: string
                   ports:
-                    description: 'ports are the ports with their protocols: "80/TCP,53/UDP".'
+                    description: ports lists the ports and protocols, such as "80/TCP,53/UDP".
                     maxLength: 1024
                     type: string
                   realServers:
                     description: |-
-                      realServers says how many real servers of how many are ready: "2/2"; "-" if the cluster's own
-                      proxy alone knows them.
+                      realServers is the number of ready real servers out of the total, such as "2/2". It is "-"
+                      with the forwarding method ClusterProxy.
                     maxLength: 32
                     type: string
                 type: object
               observedGeneration:
-                description: observedGeneration is the generation that the status
-                  speaks of.
+                description: observedGeneration is the generation of the spec that
+                  this status describes.
                 format: int64
                 type: integer
               realServerCounts:
-                description: realServerCounts count the real servers.
+                description: realServerCounts summarizes the real servers.
                 properties:
                   draining:
-                    description: draining is how many get no new connections and keep
-                      those they have.
+                    description: draining is the number of real servers that only
+                      keep their existing connections.
                     format: int32
                     minimum: 0
                     type: integer
                   ready:
-                    description: ready is how many get new connections.
+                    description: ready is the number of real servers that receive
+                      new connections.
                     format: int32
                     minimum: 0
                     type: integer
                   readyWeight:
-                    description: readyWeight is the sum of the weights of those that
-                      are ready.
+                    description: readyWeight is the total weight of the ready real
+                      servers.
                     format: int32
                     minimum: 0
                     type: integer
                   total:
                     description: |-
-                      total is how many there are, whatever their state, without those that are
-                      on their way out: pods that are being deleted, endpoints that go, and what
-                      was taken off the list.
+                      total is the number of real servers in any state, excluding terminating pods and endpoints,
+                      and servers that were removed from the spec.
                     format: int32
                     minimum: 0
                     type: integer
@@ -1270,50 +1237,45 @@ spec:
                 - total
                 type: object
               realServers:
-                description: |-
-                  realServers say how the real servers are, those that are worst off
-                  first: at most 64 of them.
+                description: realServers lists the state of up to 64 real servers,
+                  least healthy first.
                 items:
-                  description: RealServerStatus says how a real server is.
+                  description: RealServerStatus is the observed state of a real server.
                   properties:
                     address:
-                      description: address is the real server's own address.
+                      description: address is the real server's IP address.
                       maxLength: 45
                       minLength: 2
                       type: string
                     pod:
-                      description: pod is the name of the pod that it is, in the VirtualServer's
-                        namespace.
+                      description: pod is the name of the real server's pod in the
+                        VirtualServer's namespace, if it is a pod.
                       maxLength: 253
                       type: string
                     port:
-                      description: |-
-                        port is where the real server listens; 0 means on the ports that are
-                        served.
+                      description: port is the real server's port. 0 means the same
+                        ports that clients connect to.
                       format: int32
                       maximum: 65535
                       minimum: 0
                       type: integer
                     reason:
                       description: |-
-                        reason says why, in words. Of a real server that is left out it begins with
-                        NotPrepared, NotAdjacent, ServicePortMismatch or another reason of that kind.
+                        reason is a human-readable explanation of the state. For an excluded server, it starts with a
+                        reason such as NotPrepared, NotAdjacent or ServicePortMismatch.
                       maxLength: 256
                       type: string
                     since:
-                      description: |-
-                        since is when it came into this state, as far as the reporting director
-                        knows.
+                      description: since is the time at which the reporting director
+                        first observed this state.
                       format: date-time
                       type: string
                     state:
                       description: |-
-                        state is how the active director found it. Up: it gets new connections.
-                        Down: a health check says that it does not answer, its pod is not ready, or
-                        it is left out for what reason says. Unknown: no verdict yet, or its pod has
-                        not been given the VIPs yet. Draining: it gets no new connections and keeps
-                        those it has. Disabled: it was removed by hand, or its pod is being deleted
-                        and has no connection any more.
+                        state is the state observed by the active director. Up: the server receives new connections.
+                        Down: it fails a health check, is an unready pod, or is excluded. Unknown: it has no check
+                        result yet, or its pod is not prepared yet. Draining: it only keeps its existing connections.
+                        Disabled: it was disabled, or its pod is terminating and has no connections left.
                       enum:
                       - Up
                       - Down
@@ -1322,7 +1284,7 @@ spec:
                       - Disabled
                       type: string
                     weight:
-                      description: weight is its weight while it is up.
+                      description: weight is the real server's weight when it is up.
                       format: int32
                       maximum: 65535
                       minimum: 0

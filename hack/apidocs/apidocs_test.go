@@ -8,43 +8,41 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestReferenceIsUpToDate keeps docs/api.md in step with the API.
+func reference(t *testing.T) string {
+	t.Helper()
+	definitions, err := read("../../config/crd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return render(definitions)
+}
+
 func TestReferenceIsUpToDate(t *testing.T) {
-	want, err := reference("../../config/crd", "../../api/v1alpha1/conditions.go")
+	got, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := os.ReadFile("../../docs/api.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(want, string(got)); diff != "" {
-		t.Errorf("docs/api.md is old: run make generate (-want +got):\n%s", diff)
+	if diff := cmp.Diff(reference(t), string(got)); diff != "" {
+		t.Errorf("docs/reference/api.md is outdated: run make generate (-want +got):\n%s", diff)
 	}
 }
 
-// TestReferenceTells looks for one of each thing that a reader needs.
-func TestReferenceTells(t *testing.T) {
-	text, err := reference("../../config/crd", "../../api/v1alpha1/conditions.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for what, want := range map[string]string{
-		"a default":                  "| `spec.healthChecks[].interval` | string, default `2s` |",
-		"bounds":                     "| `spec.ports[].port` | integer, 1-65535, **required** |",
-		"choices":                    "| `spec.guard` | `Enabled` `Disabled`, default `Enabled` |",
-		"a list":                     "| `spec.addresses` | list of string, 1-16, **required** |",
-		"a rule of a list's element": "*Must be an IPv4 or IPv6 address",
-		"a rule of a kind":           "Rule: a Director must be named as its node.",
-		"a type of Kubernetes":       "| `spec.nodeSelector` | LabelSelector, **required** |",
-		"a condition":                "| `Programmed` | says whether for every address",
-		"a reason":                   "| `AddressInUse` | an older VirtualServer",
+func TestReferenceRendersEachSchemaFeature(t *testing.T) {
+	text := reference(t)
+	for feature, want := range map[string]string{
+		"default":           "| `spec.healthChecks[].interval` | string, default `2s` |",
+		"bounds":            "| `spec.ports[].port` | integer, 1-65535, **required** |",
+		"enum":              "| `spec.guard` | `Enabled` `Disabled`, default `Enabled` |",
+		"list":              "| `spec.addresses` | list of string, 1-16, **required** |",
+		"list element rule": "*must be an IPv4 or IPv6 address",
+		"object rule":       "Rule: metadata.name must equal spec.nodeName.",
+		"Kubernetes type":   "| `spec.nodeSelector` | LabelSelector, **required** |",
 	} {
 		if !strings.Contains(text, want) {
-			t.Errorf("%s is missing: %s", what, want)
+			t.Errorf("%s is missing: %s", feature, want)
 		}
 	}
-	for _, line := range strings.Split(text, "\n") {
+	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "| `") && strings.Count(line, "|")-strings.Count(line, `\|`) > 4 {
 			t.Errorf("too many columns: %s", line)
 		}

@@ -1,7 +1,6 @@
-// Command apidocs writes the reference of the API as Markdown from the
-// generated CustomResourceDefinitions and the constants of conditions:
+// Command apidocs generates the Markdown API reference from the CustomResourceDefinitions:
 //
-//	go run ./hack/apidocs -o docs/api.md
+//	go run ./hack/apidocs -o docs/reference/api.md
 package main
 
 import (
@@ -15,49 +14,34 @@ import (
 )
 
 func main() {
-	crds := flag.String("crds", "config/crd", "the folder of the CustomResourceDefinitions")
-	conditions := flag.String("conditions", "api/v1alpha1/conditions.go", "the Go file of the conditions and reasons")
-	out := flag.String("o", "docs/api.md", "the file to write")
+	crds := flag.String("crds", "config/crd", "directory of the CustomResourceDefinitions")
+	out := flag.String("o", "docs/reference/api.md", "output file")
 	flag.Parse()
-	if err := run(*crds, *conditions, *out); err != nil {
+	if err := run(*crds, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "apidocs:", err)
 		os.Exit(1)
 	}
 }
 
-func run(crds, conditions, out string) error {
-	reference, err := reference(crds, conditions)
+func run(crds, out string) error {
+	definitions, err := read(crds)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(out, []byte(reference), 0o644); err != nil {
+	if err := os.WriteFile(out, []byte(render(definitions)), 0o644); err != nil {
 		return fmt.Errorf("writing the reference: %w", err)
 	}
 	return nil
 }
 
-// reference reads what there is to tell, and tells it.
-func reference(crds, conditions string) (string, error) {
-	definitions, err := read(crds)
+// read parses the CustomResourceDefinitions in dir, ordered by file name.
+func read(dir string) ([]apiextensionsv1.CustomResourceDefinition, error) {
+	files, err := filepath.Glob(filepath.Join(dir, "lvs-operator.io_*.yaml"))
 	if err != nil {
-		return "", err
-	}
-	groups, err := readConstants(conditions)
-	if err != nil {
-		return "", err
-	}
-	return render(definitions, groups), nil
-}
-
-// read parses the CustomResourceDefinitions of a folder, in the order of their
-// file names.
-func read(folder string) ([]apiextensionsv1.CustomResourceDefinition, error) {
-	files, err := filepath.Glob(filepath.Join(folder, "lvs-operator.io_*.yaml"))
-	if err != nil {
-		return nil, fmt.Errorf("listing %s: %w", folder, err)
+		return nil, fmt.Errorf("listing %s: %w", dir, err)
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("%s holds no CustomResourceDefinition", folder)
+		return nil, fmt.Errorf("%s has no CustomResourceDefinition", dir)
 	}
 	var definitions []apiextensionsv1.CustomResourceDefinition
 	for _, file := range files {

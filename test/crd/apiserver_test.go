@@ -11,13 +11,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/apiserver"
 )
 
-// server is the API server that all tests of this package share: each uses
-// object names of its own, or dry runs.
+// server is shared by all tests in this package, so each test must use unique object names or dry
+// runs.
 var server *apiserver.Server
 
 func TestMain(m *testing.M) { apiserver.Main(m, func(s *apiserver.Server) { server = s }) }
 
-// create makes an object and has it deleted at the end of the test.
+// create creates an object and deletes it when the test ends.
 func create(ctx context.Context, t *testing.T, object client.Object) {
 	t.Helper()
 	if err := server.Client.Create(ctx, object); err != nil {

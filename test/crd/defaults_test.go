@@ -43,19 +43,18 @@ func TestDefaultsOfVirtualServer(t *testing.T) {
 	}
 
 	var got v1alpha1.VirtualServer
-	made := object(t, "VirtualServer", `{spec: {persistence: {}, healthChecks: [{}], quorum: {}, drain: {}, slowStart: {}}}`)
-	admit(t, made, &got)
+	obj := object(t, "VirtualServer", `{spec: {persistence: {}, healthChecks: [{}], quorum: {}, drain: {}, slowStart: {}}}`)
+	admit(t, obj, &got)
 	if diff := cmp.Diff(want, got.Spec); diff != "" {
 		t.Errorf("spec differs (-want +got):\n%s", diff)
 	}
-	if duration, _, _ := unstructured.NestedString(made.Object, "spec", "slowStart", "duration"); duration != "0s" {
+	if duration, _, _ := unstructured.NestedString(obj.Object, "spec", "slowStart", "duration"); duration != "0s" {
 		t.Errorf("slowStart.duration %q, want 0s", duration)
 	}
 }
 
-// TestDefaultsAreNotMadeOfNothing shows that what changes behaviour when it is
-// left out is not filled in.
-func TestDefaultsAreNotMadeOfNothing(t *testing.T) {
+// TestOmittedSectionsStayOmitted covers the fields whose presence changes behavior.
+func TestOmittedSectionsStayOmitted(t *testing.T) {
 	var got v1alpha1.VirtualServer
 	admit(t, object(t, "VirtualServer", `{spec: {realServers: []}}`), &got)
 	want := v1alpha1.VirtualServerSpec{
@@ -71,10 +70,9 @@ func TestDefaultsAreNotMadeOfNothing(t *testing.T) {
 	}
 }
 
-// TestAnEmptyListIsASource shows that no real servers at all, written down from
-// Go, are not the same as a list that was forgotten; and that the other sources
-// need no list, nor get one.
-func TestAnEmptyListIsASource(t *testing.T) {
+// TestRealServerSources checks that a Go client can distinguish an empty realServers list from an
+// omitted one, and that the other sources do not need the list.
+func TestRealServerSources(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*v1alpha1.VirtualServerSpec)
 		want   string
@@ -86,21 +84,21 @@ func TestAnEmptyListIsASource(t *testing.T) {
 		"an empty string": {change: func(s *v1alpha1.VirtualServerSpec) { s.ServiceName = "" }, want: noSource},
 	} {
 		t.Run(name, func(t *testing.T) {
-			made := &v1alpha1.VirtualServer{
+			obj := &v1alpha1.VirtualServer{
 				ObjectMeta: metav1.ObjectMeta{Name: "source", Namespace: "default"},
 				Spec: v1alpha1.VirtualServerSpec{
 					Addresses: []v1alpha1.IPAddress{"192.168.11.200"},
 					Ports:     []v1alpha1.Port{{Port: 80}},
 				},
 			}
-			tc.change(&made.Spec)
-			hadList := made.Spec.RealServers != nil
-			err := server.Client.Create(t.Context(), made, client.DryRunAll)
+			tc.change(&obj.Spec)
+			hadList := obj.Spec.RealServers != nil
+			err := server.Client.Create(t.Context(), obj, client.DryRunAll)
 			if tc.want == "" && err != nil || tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
 				t.Errorf("got %v, want %q", err, tc.want)
 			}
-			if has := made.Spec.RealServers != nil; err == nil && has != hadList {
-				t.Errorf("realServers came back as %v", made.Spec.RealServers)
+			if has := obj.Spec.RealServers != nil; err == nil && has != hadList {
+				t.Errorf("realServers came back as %v", obj.Spec.RealServers)
 			}
 		})
 	}
@@ -112,7 +110,7 @@ func TestDefaultsOfDirectorPool(t *testing.T) {
 		Election: v1alpha1.Election{
 			Groups:        1,
 			LeaseDuration: metav1.Duration{Duration: 3 * time.Second},
-			// The delay's depends on connectionSync, and is the director's to know.
+			// The director computes the default delay, which depends on connectionSync.
 			Preemption: v1alpha1.Preemption{Policy: v1alpha1.PreemptHigherPriority},
 		},
 		ConnectionSync: v1alpha1.ConnectionSync{Mode: v1alpha1.ConnectionSyncEnabled, Port: 8848, Group: "224.0.0.81"},
@@ -133,10 +131,9 @@ func TestDefaultsOfDirectorPool(t *testing.T) {
 	}
 }
 
-// TestGoZerosAreDefaulted shows that an object made in Go, whose durations
-// are zero because nobody set them, gets the defaults too.
-func TestGoZerosAreDefaulted(t *testing.T) {
-	made := &v1alpha1.VirtualServer{
+// TestZeroValuesAreDefaulted checks that fields left unset by a Go client get their defaults.
+func TestZeroValuesAreDefaulted(t *testing.T) {
+	obj := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Name: "zeros", Namespace: "default"},
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:    []v1alpha1.IPAddress{"192.168.11.200"},
@@ -148,26 +145,25 @@ func TestGoZerosAreDefaulted(t *testing.T) {
 			SlowStart:    &v1alpha1.SlowStart{},
 		},
 	}
-	if err := server.Client.Create(t.Context(), made, client.DryRunAll); err != nil {
+	if err := server.Client.Create(t.Context(), obj, client.DryRunAll); err != nil {
 		t.Fatal(err)
 	}
-	if got := made.Spec.HealthChecks[0].Interval.Duration; got != 2*time.Second {
+	if got := obj.Spec.HealthChecks[0].Interval.Duration; got != 2*time.Second {
 		t.Errorf("interval %s, want 2s", got)
 	}
-	if got := made.Spec.RealServers[0].Weight; got == nil || *got != 1 {
+	if got := obj.Spec.RealServers[0].Weight; got == nil || *got != 1 {
 		t.Errorf("weight %v, want 1", got)
 	}
-	if got := made.Spec.Quorum.MinimumWeight; got != intstr.FromInt32(1) {
+	if got := obj.Spec.Quorum.MinimumWeight; got != intstr.FromInt32(1) {
 		t.Errorf("minimumWeight %v, want 1", got)
 	}
-	if got := made.Spec.Drain.Timeout; got == nil || got.Duration != 30*time.Second {
+	if got := obj.Spec.Drain.Timeout; got == nil || got.Duration != 30*time.Second {
 		t.Errorf("drain.timeout %v, want 30s", got)
 	}
 }
 
-// TestADrainOfZeroStaysZero shows that what a zero means is not lost on the way.
-func TestADrainOfZeroStaysZero(t *testing.T) {
-	made := &v1alpha1.VirtualServer{
+func TestZeroDrainTimeoutIsPreserved(t *testing.T) {
+	obj := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Name: "zero", Namespace: "default"},
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:   []v1alpha1.IPAddress{"192.168.11.200"},
@@ -176,15 +172,15 @@ func TestADrainOfZeroStaysZero(t *testing.T) {
 			Drain:       &v1alpha1.Drain{Timeout: &metav1.Duration{}},
 		},
 	}
-	if err := server.Client.Create(t.Context(), made, client.DryRunAll); err != nil {
+	if err := server.Client.Create(t.Context(), obj, client.DryRunAll); err != nil {
 		t.Fatal(err)
 	}
-	if got := made.Spec.Drain.Timeout; got == nil || got.Duration != 0 {
+	if got := obj.Spec.Drain.Timeout; got == nil || got.Duration != 0 {
 		t.Errorf("drain.timeout %v, want 0s", got)
 	}
 }
 
-// admit sends an object through a dry run and reads what became of it.
+// admit creates an object in a dry run and decodes the defaulted result.
 func admit(t *testing.T, object *unstructured.Unstructured, into any) {
 	t.Helper()
 	if err := server.Client.Create(t.Context(), object, client.DryRunAll); err != nil {

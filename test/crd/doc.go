@@ -1,5 +1,4 @@
-// Package crd tests the API as a user meets it: the generated
-// CustomResourceDefinitions against a real API server (build tag envtest,
-// KUBEBUILDER_ASSETS names the folder with etcd, kube-apiserver and kubectl),
-// and what can be said of them without one.
+// Package crd tests the generated CustomResourceDefinitions. Tests with the build tag envtest
+// validate objects against a real API server; start with rules_test.go. The other tests inspect the
+// schemas.
 package crd

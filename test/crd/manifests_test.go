@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// root is the top of the repository, seen from this package.
+// root is the repository root.
 const root = "../.."
 
 // definitions reads the generated CRDs, by kind.
@@ -22,7 +22,7 @@ func definitions(t *testing.T) map[string]*apiextensionsv1.CustomResourceDefinit
 		t.Fatal(err)
 	}
 	if len(files) == 0 {
-		t.Fatal("config/crd holds no CRD: run make generate")
+		t.Fatal("config/crd has no CRDs: run make generate")
 	}
 	found := map[string]*apiextensionsv1.CustomResourceDefinition{}
 	for _, file := range files {
@@ -51,7 +51,7 @@ func schemas(t *testing.T) map[string]apiextensionsv1.JSONSchemaProps {
 	return found
 }
 
-// walk calls visit for a schema and all below it, with its path:
+// walk calls visit for a schema and its descendants, with paths such as
 // "VirtualServer.spec.addresses[]".
 func walk(path string, schema apiextensionsv1.JSONSchemaProps, visit func(path string, schema apiextensionsv1.JSONSchemaProps)) {
 	visit(path, schema)

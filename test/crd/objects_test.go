@@ -7,7 +7,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// minimal is the least that each kind needs.
+// minimal returns the smallest valid manifest of a kind.
 func minimal(kind string) string {
 	return map[string]string{
 		"VirtualServer": `
@@ -47,9 +47,8 @@ spec: {nodeName: node-a, directorPoolName: default}
 	}[kind]
 }
 
-// object returns the minimal object of a kind, changed by a JSON merge patch
-// that is written as YAML. It stays unstructured: what users write does not go
-// through our types.
+// object returns the minimal object of a kind, with a JSON merge patch in YAML syntax applied. It
+// is unstructured, because users' manifests do not pass through the Go types.
 func object(t *testing.T, kind, patch string) *unstructured.Unstructured {
 	t.Helper()
 	base := parse(t, minimal(kind))

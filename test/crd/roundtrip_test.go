@@ -18,8 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestRoundTrip writes and reads random objects of every kind as JSON, as
-// unstructured objects and by deep copy: what comes back is what went in.
+// TestRoundTrip checks that random objects of every kind survive serialization and deep copies.
 func TestRoundTrip(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := v1alpha1.AddToScheme(scheme); err != nil {
@@ -30,9 +29,8 @@ func TestRoundTrip(t *testing.T) {
 	roundtrip.RoundTripExternalTypesWithoutProtobuf(t, scheme, codecs, filler, nil)
 }
 
-// FuzzReadVirtualServer feeds bytes to the types: whatever can be read is
-// written in a form that reads as the same. Two things may change on the first
-// way: times lose what is below a second, and an empty optional list is left out.
+// FuzzReadVirtualServer checks that any decodable input round-trips. The first encoding may
+// truncate times to seconds and omit empty optional lists.
 func FuzzReadVirtualServer(f *testing.F) {
 	f.Add([]byte(`{}`))
 	f.Add([]byte(`{"spec":{"addresses":["192.168.11.200"],"ports":[{"port":80}],"realServers":[{"address":"192.168.11.135","weight":0}]}}`))
@@ -49,75 +47,75 @@ func FuzzReadVirtualServer(f *testing.F) {
 		first := rewrite(t, &read)
 		second := rewrite(t, first)
 		if diff := cmp.Diff(first, second, cmpopts.EquateEmpty()); diff != "" {
-			t.Errorf("%s: written and read again, it differs:\n%s", text, diff)
+			t.Errorf("%s changed in a round trip:\n%s", text, diff)
 		}
 	})
 }
 
-// rewrite writes an object and reads it back.
+// rewrite encodes an object as JSON and decodes it again.
 func rewrite(t *testing.T, object *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	t.Helper()
 	text, err := json.Marshal(object)
 	if err != nil {
-		t.Fatalf("%+v can't be written: %v", object, err)
+		t.Fatalf("encoding %+v: %v", object, err)
 	}
 	read := &v1alpha1.VirtualServer{}
 	if err := json.Unmarshal(text, read); err != nil {
-		t.Fatalf("%s can't be read back: %v", text, err)
+		t.Fatalf("decoding %s: %v", text, err)
 	}
 	return read
 }
 
-// TestZeroFieldsAreLeftOut pins what a server-side apply from Go sends: the
-// fields that are set, and no others, so that a director owns what it means to.
-func TestZeroFieldsAreLeftOut(t *testing.T) {
+// TestZeroFieldsAreOmitted checks that server-side apply from Go sends only the fields that are
+// set, so that a director does not take ownership of others.
+func TestZeroFieldsAreOmitted(t *testing.T) {
 	cases := map[string]struct {
 		object any
 		want   string
 	}{
-		"a status of one address": {
+		"status with one address": {
 			object: &v1alpha1.VirtualServer{Status: v1alpha1.VirtualServerStatus{
 				Addresses: []v1alpha1.AddressStatus{{Address: "192.0.2.1", Director: "node-a"}},
 			}},
 			want: `{"status":{"addresses":[{"address":"192.0.2.1","group":0,"director":"node-a"}]}}`,
 		},
-		"a check whose durations are the defaults": {
+		"check with default durations": {
 			object: v1alpha1.HealthCheck{Name: "web"},
 			want:   `{"name":"web"}`,
 		},
-		"a real server of weight 0 keeps it": {
+		"weight 0 is kept": {
 			object: v1alpha1.RealServer{Address: "192.0.2.2", Weight: new(int32)},
 			want:   `{"address":"192.0.2.2","port":0,"weight":0}`,
 		},
-		"no real servers are an empty list": {
+		"empty realServers is kept": {
 			object: v1alpha1.VirtualServerSpec{RealServers: []v1alpha1.RealServer{}},
 			want:   `{"realServers":[]}`,
 		},
-		"forgotten real servers are no list": {
+		"nil realServers is omitted": {
 			object: v1alpha1.VirtualServerSpec{ServiceName: "web"},
 			want:   `{"serviceName":"web"}`,
 		},
-		"a selector of all pods": {
+		"empty pod selector": {
 			object: v1alpha1.VirtualServerSpec{PodSelector: &metav1.LabelSelector{}},
 			want:   `{"podSelector":{}}`,
 		},
-		"policies that are the defaults": {
+		"default policies": {
 			object: v1alpha1.VirtualServerSpec{Quorum: &v1alpha1.Quorum{}, Drain: &v1alpha1.Drain{}, SlowStart: &v1alpha1.SlowStart{}},
 			want:   `{"quorum":{"hysteresis":0},"drain":{},"slowStart":{}}`,
 		},
-		"a quorum that is a share": {
+		"percentage quorum": {
 			object: v1alpha1.Quorum{MinimumWeight: intstr.FromString("50%")},
 			want:   `{"minimumWeight":"50%","hysteresis":0}`,
 		},
-		"a drain of no time keeps it": {
+		"zero drain timeout is kept": {
 			object: v1alpha1.Drain{Timeout: &metav1.Duration{}},
 			want:   `{"timeout":"0s"}`,
 		},
-		"a pod that has no VIP": {
+		"pod without VIPs": {
 			object: v1alpha1.RealServerNodeStatus{Pods: []v1alpha1.PreparedPod{{UID: "1"}}},
 			want:   `{"pods":[{"uid":"1"}]}`,
 		},
-		"a pool that takes the defaults": {
+		"default pool": {
 			object: v1alpha1.DirectorPoolSpec{},
 			want:   `{"nodeSelector":{}}`,
 		},

@@ -5,10 +5,10 @@ package crd
 const (
 	clients      = `{spec: {sourceRanges: [203.0.113.1, "%s"]}}`
 	notARange    = "must be an address in canonical form, a range ADDRESS-ADDRESS or a network ADDRESS/LENGTH"
-	notABegin    = "must begin with an address in canonical form"
-	notAnEnd     = "must end with an address in canonical form"
+	invalidStart = "must begin with an address in canonical form"
+	invalidEnd   = "must end with an address in canonical form"
 	notANetwork  = "must be a network in CIDR notation, in canonical form and without host bits"
-	mixedRange   = "must begin and end with addresses of one family"
+	mixedRange   = "must begin and end with addresses of the same family"
 	allowVIP     = `{spec: {allow: [{addresses: ["%s"]}]}}`
 	allowServer  = `{spec: {allow: [{realServers: ["%s"]}]}}`
 	syncIface    = `{spec: {connectionSync: {interface: {name: "%s"}}}}`
@@ -20,55 +20,55 @@ func directorPoolRules() []rule {
 	rules := []rule{
 		{
 			at:      "DirectorPool",
-			message: "the name must be a DNS label: at most 63 lower-case letters, digits and hyphens",
+			message: "the name must be a DNS label: at most 63 lowercase letters, digits and hyphens",
 			accepts: patches(`{metadata: {name: %s}}`, "edge-2", "a", "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefghijk"),
-			refuses: patches(`{metadata: {name: %s}}`, "edge.example", "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefghijkl"),
+			rejects: patches(`{metadata: {name: %s}}`, "edge.example", "abcdefghijklmnopqrstuvwxyzabcdefghijklmnopqrstuvwxyzabcdefghijkl"),
 		},
 		{
 			at:      "DirectorPool.spec.interface.name",
-			message: "must be an interface to the network that clients come from: not lo, and not dummy-lvs, which is the directors' own",
+			message: "must be a network-facing interface, not lo or dummy-lvs",
 			accepts: patches(networkIface, "eth0", "eno16777736", "bond0.100", "br-lan"),
-			refuses: patches(networkIface, "lo", "dummy-lvs"),
+			rejects: patches(networkIface, "lo", "dummy-lvs"),
 		},
 		{
 			at:      "DirectorPool.spec.connectionSync.interface.name",
-			message: "must be an interface to the network that clients come from: not lo, and not dummy-lvs, which is the directors' own",
+			message: "must be a network-facing interface, not lo or dummy-lvs",
 			accepts: patches(syncIface, "eth1", "bond0.100"),
-			refuses: patches(syncIface, "lo", "dummy-lvs"),
+			rejects: patches(syncIface, "lo", "dummy-lvs"),
 		},
 		{
 			at: "DirectorPool.spec.connectionSync.group", message: "must be an IPv4 multicast address, 224.0.0.0 to 239.255.255.255",
 			accepts: patches(syncGroup, "224.0.0.81", "239.255.255.255"),
-			refuses: patches(syncGroup, "192.168.11.1", "240.0.0.81", "223.255.255.1", "ff02::8:8848", "224.0.0.081", "224.0.0.0/24", "everybody"),
+			rejects: patches(syncGroup, "192.168.11.1", "240.0.0.81", "223.255.255.1", "ff02::8:8848", "224.0.0.081", "224.0.0.0/24", "everybody"),
 		},
 		{
 			at: "DirectorPool.spec.notify.url", message: "must be a URL that begins with http:// or https://",
 			accepts: patches(`{spec: {notify: {url: "%s"}}}`, "http://10.0.0.9:8080/lvs", "https://alerts.example/a?b=c"),
-			refuses: patches(`{spec: {notify: {url: "%s"}}}`, "10.0.0.9:8080", "ftp://10.0.0.9/", "http:///lvs"),
+			rejects: patches(`{spec: {notify: {url: "%s"}}}`, "10.0.0.9:8080", "ftp://10.0.0.9/", "http:///lvs"),
 		},
 		{
 			at: "DirectorPool.spec.announcement.refreshInterval", message: "must be from 1s to 1h",
 			accepts: patches(`{spec: {announcement: {refreshInterval: "%s"}}}`, "1s", "60s", "1h", "1.5s"),
-			refuses: patches(`{spec: {announcement: {refreshInterval: "%s"}}}`, "0s", "999ms", "61m"),
+			rejects: patches(`{spec: {announcement: {refreshInterval: "%s"}}}`, "0s", "999ms", "61m"),
 		},
 		{
 			at: "DirectorPool.spec.gossip.probeInterval", message: "must be from 50ms to 1s",
 			accepts: patches(`{spec: {gossip: {probeInterval: "%s"}}}`, "50ms", "100ms", "1s", "0.25s"),
-			refuses: patches(`{spec: {gossip: {probeInterval: "%s"}}}`, "0s", "49ms", "1001ms"),
+			rejects: patches(`{spec: {gossip: {probeInterval: "%s"}}}`, "0s", "49ms", "1001ms"),
 		},
 		{
 			at: "DirectorPool.spec.election.leaseDuration", message: "must be whole seconds (no fraction, no ms), from 2s to 60s",
 			accepts: patches(`{spec: {election: {leaseDuration: "%s"}}}`, "2s", "3s", "1m"),
-			refuses: patches(`{spec: {election: {leaseDuration: "%s"}}}`, "1s", "2.5s", "3000ms", "61s"),
+			rejects: patches(`{spec: {election: {leaseDuration: "%s"}}}`, "1s", "2.5s", "3000ms", "61s"),
 		},
 		{
-			at: "DirectorPool.spec.election", message: "groups cannot be changed: make a new DirectorPool",
+			at: "DirectorPool.spec.election", message: "groups is immutable: create a new DirectorPool",
 			accepts: []string{
 				`{spec: {election: {groups: 4}}} => {spec: {election: {groups: 4, leaseDuration: 5s}}}`,
 				`{} => {spec: {election: {groups: 1}}}`,
 				`{spec: {election: {groups: 1}}} => {spec: {election: {groups: null}}}`,
 			},
-			refuses: []string{
+			rejects: []string{
 				`{} => {spec: {election: {groups: 2}}}`,
 				`{spec: {election: {groups: 4}}} => {spec: {election: {groups: 3}}}`,
 				`{spec: {election: {groups: 4}}} => {spec: {election: null}}`,
@@ -77,14 +77,14 @@ func directorPoolRules() []rule {
 		{
 			at: "DirectorPool.spec.election.preemption.delay", message: "must be from 0s to 1h",
 			accepts: patches(`{spec: {election: {preemption: {delay: "%s"}}}}`, "0s", "5s", "1h"),
-			refuses: patches(`{spec: {election: {preemption: {delay: "%s"}}}}`, "61m"),
+			rejects: patches(`{spec: {election: {preemption: {delay: "%s"}}}}`, "61m"),
 		},
 	}
 	for _, name := range []string{"tcpTimeout", "tcpFinTimeout", "udpTimeout"} {
 		rules = append(rules, rule{
 			at: "DirectorPool.spec.ipvs." + name, message: notWholeSec,
 			accepts: patches(`{spec: {ipvs: {`+name+`: "%s"}}}`, "1s", "15m", "744h"),
-			refuses: patches(`{spec: {ipvs: {`+name+`: "%s"}}}`, "0s", "1.5s", "500ms", "745h"),
+			rejects: patches(`{spec: {ipvs: {`+name+`: "%s"}}}`, "0s", "1.5s", "500ms", "745h"),
 		})
 	}
 	for at, format := range map[string]string{"addresses": allowVIP, "realServers": allowServer} {
@@ -98,29 +98,29 @@ func rangeRules(at, format string) []rule {
 		{
 			at: at, message: notARange,
 			accepts: patches(format, "192.168.11.200", "fd00::1"),
-			refuses: patches(format, "web", "10.0.0", "FD00::1", "fd00:0::1", "::ffff:10.0.0.1", "10.0.0.1 10.0.0.2"),
+			rejects: patches(format, "web", "10.0.0", "FD00::1", "fd00:0::1", "::ffff:10.0.0.1", "10.0.0.1 10.0.0.2"),
 		},
 		{
-			at: at, message: notABegin,
+			at: at, message: invalidStart,
 			accepts: patches(format, "192.168.11.200-192.168.11.220", "fd00::1-fd00::ff"),
-			refuses: patches(format, "-10.0.0.1", "10.0.0.1 - 10.0.0.2", "fd00:0::1-fd00::2", "web-10.0.0.1"),
+			rejects: patches(format, "-10.0.0.1", "10.0.0.1 - 10.0.0.2", "fd00:0::1-fd00::2", "web-10.0.0.1"),
 		},
 		{
-			at: at, message: notAnEnd,
+			at: at, message: invalidEnd,
 			accepts: patches(format, "10.0.0.1-10.0.0.1"),
-			refuses: patches(format, "10.0.0.1-", "10.0.0.1 - 10.0.0.2", "fd00::1-fd00:0::2", "10.0.0.1-20",
+			rejects: patches(format, "10.0.0.1-", "10.0.0.1 - 10.0.0.2", "fd00::1-fd00:0::2", "10.0.0.1-20",
 				"10.0.0.1-10.0.0.2-10.0.0.3", "10.0.0.0/24-10.0.1.0/24"),
 		},
 		{
 			at: at, message: notANetwork,
 			accepts: patches(format, "192.168.11.0/24", "10.0.0.1/32", "0.0.0.0/0", "fd00:11::/64"),
-			refuses: patches(format, "192.168.11.1/24", "10.0.0.0/33", "10.0.0.0/", "FD00::/64", "fd00:0::/64", "10.0.0.0/8/9",
+			rejects: patches(format, "192.168.11.1/24", "10.0.0.0/33", "10.0.0.0/", "FD00::/64", "fd00:0::/64", "10.0.0.0/8/9",
 				"10.0.0.0/24-10.0.1.0/24", "10.0.0.0/255.0.0.0"),
 		},
 		{
 			at: at, message: mixedRange,
 			accepts: patches(format, "10.0.0.1-10.0.0.2", "fd00::1-fd00::2"),
-			refuses: patches(format, "10.0.0.1-fd00::2", "fd00::1-10.0.0.2"),
+			rejects: patches(format, "10.0.0.1-fd00::2", "fd00::1-10.0.0.2"),
 		},
 	}
 }
@@ -128,14 +128,14 @@ func rangeRules(at, format string) []rule {
 func directorRules() []rule {
 	return []rule{
 		{
-			at: "Director", message: "a Director must be named as its node",
+			at: "Director", message: "metadata.name must equal spec.nodeName",
 			accepts: []string{`{metadata: {name: node-b}, spec: {nodeName: node-b}}`, `{metadata: {name: b.example}, spec: {nodeName: b.example}}`},
-			refuses: []string{`{spec: {nodeName: node-b}}`},
+			rejects: []string{`{spec: {nodeName: node-b}}`},
 		},
 		{
-			at: "Director.spec", message: "spec cannot be changed",
+			at: "Director.spec", message: "spec is immutable",
 			accepts: []string{`{} => {metadata: {labels: {a: b}}}`},
-			refuses: []string{`{} => {spec: {directorPoolName: edge}}`},
+			rejects: []string{`{} => {spec: {directorPoolName: edge}}`},
 		},
 	}
 }

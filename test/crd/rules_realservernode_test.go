@@ -17,23 +17,22 @@ import (
 func realServerNodeRules() []rule {
 	return []rule{
 		{
-			at: "RealServerNode", message: "a RealServerNode must be named as its node",
+			at: "RealServerNode", message: "metadata.name must equal spec.nodeName",
 			accepts: []string{`{metadata: {name: node-b}, spec: {nodeName: node-b}}`, `{metadata: {name: b.example}, spec: {nodeName: b.example}}`},
-			refuses: []string{`{spec: {nodeName: node-b}}`},
+			rejects: []string{`{spec: {nodeName: node-b}}`},
 		},
 		{
-			at: "RealServerNode.spec", message: "spec cannot be changed",
+			at: "RealServerNode.spec", message: "spec is immutable",
 			accepts: []string{`{} => {metadata: {labels: {a: b}}}`},
-			// The name cannot be another either, so that both rules refuse it.
-			refuses: []string{`{} => {spec: {nodeName: node-b}}`},
+			// The name is immutable too, so this update violates both rules.
+			rejects: []string{`{} => {spec: {nodeName: node-b}}`},
 		},
 	}
 }
 
-// TestAgentReportsItsNode shows that a status as large as the agent writes one is
-// taken, that the agent's next apply removes what is gone, and what kubectl get
-// prints of it.
-func TestAgentReportsItsNode(t *testing.T) {
+// TestRealServerNodeStatus checks that a status of the maximum size is accepted, that a later apply
+// removes stale pods, and that kubectl get shows the right columns.
+func TestRealServerNodeStatus(t *testing.T) {
 	ctx := t.Context()
 	create(ctx, t, object(t, "RealServerNode", `{metadata: {name: reporting}, spec: {nodeName: reporting}}`))
 	report := func(pods ...v1alpha1.PreparedPod) {

@@ -16,46 +16,44 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// rule is a rule of the API, and objects on both sides of it. An object is
-// the minimal one of the kind with a merge patch. An entry "A => B" is about
-// changing an object from A to B.
+// rule is a validation rule with examples that it accepts and rejects. Each example is a merge
+// patch for the kind's minimal object. An example "A => B" updates an object from A to B.
 type rule struct {
-	// at is where the schema has the rule, with [] for any element of a list.
+	// at is the rule's path in the schema, with [] for any list element.
 	at string
-	// message is what a user is told, or its end.
+	// message is the validation message, or a part of it.
 	message string
 	accepts []string
-	refuses []string
+	rejects []string
 }
 
-// rules are those that are written in CEL.
+// rules returns the test cases for all CEL rules.
 func rules() []rule {
-	return slices.Concat(virtualServerRules(), workloadRules(), policyRules(), healthCheckRules(), questionRules(),
+	return slices.Concat(virtualServerRules(), workloadRules(), policyRules(), healthCheckRules(), probeRules(),
 		directorPoolRules(), directorRules(), realServerNodeRules(), serviceRules())
 }
 
-// TestRules asks a real API server on which side of each rule an object is.
 func TestRules(t *testing.T) {
 	for _, rule := range slices.Concat(rules(), bounds()) {
 		t.Run(rule.at+"/"+rule.message, func(t *testing.T) {
-			if len(rule.accepts) == 0 || len(rule.refuses) == 0 {
-				t.Fatal("a rule needs an object on each side of it")
+			if len(rule.accepts) == 0 || len(rule.rejects) == 0 {
+				t.Fatal("a rule needs both an accepted and a rejected example")
 			}
 			for _, change := range rule.accepts {
 				if err := attempt(t, rule.at, change); err != nil {
-					t.Errorf("%s: refused, want accepted: %v", change, err)
+					t.Errorf("%s: rejected, want accepted: %v", change, err)
 				}
 			}
-			for _, change := range rule.refuses {
-				if err := attempt(t, rule.at, change); !refusedBy(rule, err) {
-					t.Errorf("%s: got %v, want refused at %s: %s", change, err, rule.at, rule.message)
+			for _, change := range rule.rejects {
+				if err := attempt(t, rule.at, change); !rejectedBy(rule, err) {
+					t.Errorf("%s: got %v, want a rejection at %s: %s", change, err, rule.at, rule.message)
 				}
 			}
 		})
 	}
 }
 
-// TestEveryRuleIsTested compares the table above with the CRDs.
+// TestEveryRuleIsTested compares rules with the CEL rules in the CRDs.
 func TestEveryRuleIsTested(t *testing.T) {
 	tested := map[string]bool{}
 	for _, rule := range rules() {
@@ -76,13 +74,13 @@ func TestEveryRuleIsTested(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(tested)) {
 		if !declared[name] {
-			t.Errorf("no rule of the API: %s", name)
+			t.Errorf("tested, but not in any CRD: %s", name)
 		}
 	}
 }
 
-// attempt makes or changes an object of the kind that a path begins with. Only
-// the object that a change starts from is stored.
+// attempt creates or updates an object in a dry run. The first element of at is the kind. For an
+// update, the original object is stored temporarily.
 func attempt(t *testing.T, at, change string) error {
 	t.Helper()
 	kind, _, _ := strings.Cut(at, ".")
@@ -93,11 +91,11 @@ func attempt(t *testing.T, at, change string) error {
 
 	stored := object(t, kind, before)
 	if err := server.Client.Create(t.Context(), stored); err != nil {
-		t.Fatalf("making the object to change: %v", err)
+		t.Fatalf("creating the original object: %v", err)
 	}
 	defer func() {
 		if err := server.Client.Delete(t.Context(), stored); err != nil {
-			t.Errorf("deleting it: %v", err)
+			t.Errorf("deleting the original object: %v", err)
 		}
 	}()
 	changed := object(t, kind, after)
@@ -105,9 +103,8 @@ func attempt(t *testing.T, at, change string) error {
 	return server.Client.Update(t.Context(), changed, client.DryRunAll)
 }
 
-// refusedBy tells whether an error is the API server's, of that rule and at
-// its place.
-func refusedBy(rule rule, err error) bool {
+// rejectedBy reports whether err is a validation error with the rule's path and message.
+func rejectedBy(rule rule, err error) bool {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) || status.Status().Details == nil {
 		return false
@@ -115,7 +112,7 @@ func refusedBy(rule rule, err error) bool {
 	_, field, _ := strings.Cut(rule.at, ".")
 	for _, cause := range status.Status().Details.Causes {
 		place := regexp.MustCompile(`\[[^]]*\]`).ReplaceAllString(cause.Field, "[]")
-		place = strings.TrimSuffix(place, "<nil>") // the API server's name of the object itself
+		place = strings.TrimSuffix(place, "<nil>") // The API server's path for the object itself.
 		if place == field && strings.Contains(cause.Message, rule.message) {
 			return true
 		}
@@ -123,17 +120,16 @@ func refusedBy(rule rule, err error) bool {
 	return false
 }
 
-// patches writes one merge patch for each value.
+// patches returns one merge patch for each value.
 func patches(format string, values ...string) []string {
-	var made []string
+	var all []string
 	for _, value := range values {
-		made = append(made, fmt.Sprintf(format, value))
+		all = append(all, fmt.Sprintf(format, value))
 	}
-	return made
+	return all
 }
 
-// TestAddressesMayBeWrittenInAnotherOrder shows that a set is compared as one.
-func TestAddressesMayBeWrittenInAnotherOrder(t *testing.T) {
+func TestReorderingAddressesIsNotAChange(t *testing.T) {
 	err := attempt(t, "VirtualServer.spec",
 		`{spec: {addresses: [192.168.11.200, 192.168.11.201]}} => {spec: {addresses: [192.168.11.201, 192.168.11.200]}}`)
 	if err != nil {
@@ -141,10 +137,9 @@ func TestAddressesMayBeWrittenInAnotherOrder(t *testing.T) {
 	}
 }
 
-// TestUnknownFieldsAreRefused shows that what is not served yet is not
-// accepted in silence, by clients that ask for strict validation as kubectl
-// does.
-func TestUnknownFieldsAreRefused(t *testing.T) {
+// TestUnknownFieldsAreRejected checks that unsupported fields fail strict validation, which kubectl
+// uses by default.
+func TestUnknownFieldsAreRejected(t *testing.T) {
 	for _, patch := range []string{
 		`{spec: {sorryServer: {address: 192.168.11.150, port: 8080}}}`,
 		`{spec: {podSelector: {matchFields: []}}}`,
@@ -152,9 +147,9 @@ func TestUnknownFieldsAreRefused(t *testing.T) {
 		`{spec: {realServers: [{address: 192.168.11.135, upperThreshold: 1}]}}`,
 		`{spec: {healthChecks: [{type: TCP, http2: {}}]}}`,
 	} {
-		made := object(t, "VirtualServer", patch)
+		obj := object(t, "VirtualServer", patch)
 		strict := client.WithFieldValidation(server.Client, "Strict")
-		if err := strict.Create(t.Context(), made, client.DryRunAll); !apierrors.IsBadRequest(err) || !strings.Contains(err.Error(), "unknown field") {
+		if err := strict.Create(t.Context(), obj, client.DryRunAll); !apierrors.IsBadRequest(err) || !strings.Contains(err.Error(), "unknown field") {
 			t.Errorf("%s: got %v, want an unknown field", patch, err)
 		}
 	}

@@ -6,8 +6,8 @@ import "fmt"
 
 const (
 	notAnAddress  = "must be an IPv4 or IPv6 address, without a zone and not IPv4-mapped"
-	notCanonical  = "must be written in canonical form: lower case, no leading zeros, the longest run of zero groups as ::"
-	notOrdinary   = "must be an ordinary unicast address: not unspecified, loopback, link-local, multicast or broadcast"
+	notCanonical  = "must be in canonical form: lowercase, no leading zeros, and :: for the longest run of zero groups"
+	notUnicast    = "must be a unicast address: not unspecified, loopback, link-local, multicast or broadcast"
 	notWholeSec   = "must be whole seconds (no fraction, no ms), from 1s to 744h"
 	vip           = `{spec: {addresses: ["%s"], realServers: []}}`
 	realServer    = `{spec: {addresses: ["192.168.11.200"], realServers: [{address: "%s"}]}}`
@@ -20,64 +20,64 @@ const (
 
 func virtualServerRules() []rule {
 	notAddresses := []string{"web", "10.0.0", "10.0.0.256", "10.0.0.1/32", "fe80::1%eth0", "::ffff:10.0.0.1", "010.0.0.1"}
-	notOrdinaryOnes := []string{
+	nonUnicast := []string{
 		"127.0.0.1", "::1", "0.0.0.0", "::", "169.254.169.254", "fe80::1", "224.0.0.18", "ff02::1", "255.255.255.255",
 	}
 	return []rule{
 		{
 			at: "VirtualServer.spec.addresses[]", message: notAnAddress,
 			accepts: patches(vip, "192.168.11.200", "10.0.0.1", "fd00:11::200", "2001:db8::1"),
-			refuses: patches(vip, notAddresses...),
+			rejects: patches(vip, notAddresses...),
 		},
 		{
 			at: "VirtualServer.spec.addresses[]", message: notCanonical,
 			accepts: patches(vip, "fd00::1"),
-			refuses: patches(vip, "fd00:0::1", "FD00::1", "fd00:0:0:0:0:0:0:1", "fd00::0001"),
+			rejects: patches(vip, "fd00:0::1", "FD00::1", "fd00:0:0:0:0:0:0:1", "fd00::0001"),
 		},
 		{
-			at: "VirtualServer.spec.addresses[]", message: notOrdinary,
+			at: "VirtualServer.spec.addresses[]", message: notUnicast,
 			accepts: patches(vip, "192.168.11.200", "8.8.8.8"),
-			refuses: patches(vip, notOrdinaryOnes...),
+			rejects: patches(vip, nonUnicast...),
 		},
 		{
 			at: "VirtualServer.spec.realServers[].address", message: notAnAddress,
 			accepts: append(patches(realServer, "192.168.11.135"), patches(realServerV6, "fd00:11::135")...),
-			refuses: patches(realServer, notAddresses...),
+			rejects: patches(realServer, notAddresses...),
 		},
 		{
 			at: "VirtualServer.spec.realServers[].address", message: notCanonical,
 			accepts: patches(realServerV6, "fd00::1"),
-			refuses: patches(realServerV6, "fd00:0::1", "FD00::1"),
+			rejects: patches(realServerV6, "fd00:0::1", "FD00::1"),
 		},
 		{
-			at: "VirtualServer.spec.realServers[].address", message: notOrdinary,
+			at: "VirtualServer.spec.realServers[].address", message: notUnicast,
 			accepts: patches(realServer, "10.1.2.3"),
-			refuses: append(patches(realServer, notOrdinaryOnes...), patches(realServerV6, notOrdinaryOnes...)...),
+			rejects: append(patches(realServer, nonUnicast...), patches(realServerV6, nonUnicast...)...),
 		},
 		{
 			at: "VirtualServer.spec.ports[].targetPort", message: "must be a number from 1 to 65535, or the name of a port",
 			accepts: patches(targetPort, "1", "8080", "65535", "http", "web-2", "3gpp"),
-			refuses: patches(targetPort, "0", "-1", "65536"),
+			rejects: patches(targetPort, "0", "-1", "65536"),
 		},
 		{
-			at: "VirtualServer.spec", message: "DR does not change ports: leave targetPort out, or forwardingMethod",
+			at: "VirtualServer.spec", message: "targetPort cannot be combined with forwardingMethod DR, which cannot change ports",
 			accepts: []string{
 				`{spec: {forwardingMethod: Node, ports: [{port: 80, targetPort: 8080}]}}`,
 				`{spec: {forwardingMethod: DR, ports: [{port: 80}]}}`,
 			},
-			refuses: []string{`{spec: {forwardingMethod: DR, ports: [{port: 81}, {port: 80, targetPort: 8080}]}}`},
+			rejects: []string{`{spec: {forwardingMethod: DR, ports: [{port: 81}, {port: 80, targetPort: 8080}]}}`},
 		},
 		{
 			at:      "VirtualServer.spec",
-			message: "with the forwarding method Node a director chooses a node, and dh, fo and ovf choose single servers: take another scheduler",
+			message: "forwardingMethod Node does not support the schedulers dh, fo and ovf",
 			accepts: append(patches(byNode, "wrr", "wlc", "mh", "sh"), `{spec: {forwardingMethod: DR, scheduler: fo}}`, `{spec: {scheduler: fo}}`),
-			refuses: patches(byNode, "dh", "fo", "ovf"),
+			rejects: patches(byNode, "dh", "fo", "ovf"),
 		},
 		{
 			at:      "VirtualServer.spec",
-			message: "with ClusterProxy the Service alone says who answers: set serviceName, and leave out realServers, podSelector and targetPort",
+			message: "forwardingMethod ClusterProxy requires serviceName, and cannot be combined with realServers, podSelector or targetPort",
 			accepts: []string{`{spec: {forwardingMethod: ClusterProxy, serviceName: web, realServers: null}}`},
-			refuses: []string{
+			rejects: []string{
 				`{spec: {forwardingMethod: ClusterProxy, serviceName: web}}`,
 				`{spec: {forwardingMethod: ClusterProxy, podSelector: {}, realServers: null}}`,
 				`{spec: {forwardingMethod: ClusterProxy, serviceName: web, podSelector: {}, realServers: null}}`,
@@ -85,77 +85,77 @@ func virtualServerRules() []rule {
 			},
 		},
 		{
-			at: "VirtualServer.spec", message: "addresses cannot be changed: make a new VirtualServer",
+			at: "VirtualServer.spec", message: "addresses is immutable: create a new VirtualServer",
 			accepts: []string{
 				`{} => {spec: {scheduler: rr, ports: [{port: 81}], realServers: []}}`,
 				`{spec: {addresses: [192.168.11.200, 192.168.11.201]}} => {spec: {addresses: [192.168.11.201, 192.168.11.200]}}`,
 			},
-			refuses: []string{
+			rejects: []string{
 				`{} => {spec: {addresses: [192.168.11.201]}}`,
 				`{} => {spec: {addresses: [192.168.11.200, 192.168.11.201]}}`,
 				`{spec: {addresses: [192.168.11.200, 192.168.11.201]}} => {}`,
 			},
 		},
 		{
-			at: "VirtualServer.spec", message: "directorPoolName cannot be changed: make a new VirtualServer",
+			at: "VirtualServer.spec", message: "directorPoolName is immutable: create a new VirtualServer",
 			accepts: []string{`{spec: {directorPoolName: edge}} => {spec: {directorPoolName: edge}}`, `{} => {spec: {directorPoolName: default}}`},
-			refuses: []string{`{} => {spec: {directorPoolName: edge}}`, `{spec: {directorPoolName: edge}} => {}`},
+			rejects: []string{`{} => {spec: {directorPoolName: edge}}`, `{spec: {directorPoolName: edge}} => {}`},
 		},
 		{
-			at: "VirtualServer.spec", message: "sourceRanges must have an entry of the address family of every VIP, else nobody could connect to it: 0.0.0.0/0 and ::/0 are everybody",
+			at: "VirtualServer.spec", message: "sourceRanges must have an entry for the address family of every VIP; use 0.0.0.0/0 or ::/0 to allow all clients",
 			accepts: []string{
 				`{spec: {sourceRanges: [10.0.0.0/8, 192.168.11.7, "192.168.12.1-192.168.12.9"]}}`,
 				`{spec: {addresses: ["fd00::1", "10.0.0.1"], realServers: [], sourceRanges: [10.0.0.0/8, "::/0"]}}`,
 			},
-			refuses: []string{
+			rejects: []string{
 				`{spec: {sourceRanges: ["::/0"]}}`,
 				`{spec: {addresses: ["fd00::1", "10.0.0.1"], realServers: [], sourceRanges: [10.0.0.0/8]}}`,
 			},
 		},
 		{
-			at: "VirtualServer.spec", message: "sourceRanges times ports times addresses must be at most 16384: make several VirtualServers",
-			accepts: []string{clientsAndPorts(128, 128)}, refuses: []string{clientsAndPorts(129, 128)},
+			at: "VirtualServer.spec", message: "the product of the numbers of sourceRanges, ports and addresses must be at most 16384: split the VirtualServer",
+			accepts: []string{clientsAndPorts(128, 128)}, rejects: []string{clientsAndPorts(129, 128)},
 		},
 		{
 			at: "VirtualServer.spec", message: "schedulerFlags can be set only with the schedulers sh and mh",
 			accepts: append(patches(schedulerFlag, "sh", "mh"), `{spec: {scheduler: rr, schedulerFlags: []}}`),
-			refuses: append(patches(schedulerFlag, "rr", "wlc", "dh"), `{spec: {schedulerFlags: [Port]}}`),
+			rejects: append(patches(schedulerFlag, "rr", "wlc", "dh"), `{spec: {schedulerFlags: [Port]}}`),
 		},
 		{
 			at:      "VirtualServer.spec",
-			message: "a real server's own port can be set only with a forwarding method that rewrites ports, which DR does not: leave port out",
+			message: "realServers[].port must be omitted or 0, because direct routing cannot change ports",
 			accepts: []string{`{spec: {realServers: [{address: 192.168.11.135, port: 0}]}}`},
-			refuses: []string{`{spec: {realServers: [{address: 192.168.11.135, port: 80}]}}`},
+			rejects: []string{`{spec: {realServers: [{address: 192.168.11.135, port: 80}]}}`},
 		},
 		{
-			at: "VirtualServer.spec", message: "with DR every real server must be of the same address family as every VIP",
+			at: "VirtualServer.spec", message: "all realServers and addresses must have the same address family",
 			accepts: []string{
 				`{spec: {addresses: ["fd00::1"], realServers: [{address: "fd00::2"}]}}`,
 				`{spec: {addresses: ["fd00::1", "10.0.0.1"], realServers: []}}`,
 			},
-			refuses: []string{
+			rejects: []string{
 				`{spec: {addresses: ["fd00::1"], realServers: [{address: "10.0.0.2"}]}}`,
 				`{spec: {realServers: [{address: "fd00::2"}]}}`,
 				`{spec: {addresses: ["fd00::1", "10.0.0.1"], realServers: [{address: "10.0.0.2"}]}}`,
 			},
 		},
 		{
-			at: "VirtualServer.spec.ports", message: "each name can be given to one port only",
+			at: "VirtualServer.spec.ports", message: "port names must be unique",
 			accepts: []string{
 				`{spec: {ports: [{name: dns, port: 53}, {name: dns-udp, port: 53, protocol: UDP}]}}`,
 				`{spec: {ports: [{port: 80}, {port: 443}]}}`,
 			},
-			refuses: []string{`{spec: {ports: [{name: web, port: 80}, {name: web, port: 443}]}}`},
+			rejects: []string{`{spec: {ports: [{name: web, port: 80}, {name: web, port: 443}]}}`},
 		},
 		{
 			at: "VirtualServer.spec.persistence.timeout", message: notWholeSec,
 			accepts: patches(persistence, "1s", "300s", "5m", "5m0s", "744h", "1h30m"),
-			refuses: patches(persistence, "0s", "999ms", "1.5s", "1.5m", "1.0000001s", "2000ms", "744h1s", "745h"),
+			rejects: patches(persistence, "0s", "999ms", "1.5s", "1.5m", "1.0000001s", "2000ms", "744h1s", "745h"),
 		},
 	}
 }
 
-// clientsAndPorts makes so many source ranges and ports.
+// clientsAndPorts returns a patch with the given numbers of source ranges and ports.
 func clientsAndPorts(clients, ports int) string {
 	patch := "{spec: {sourceRanges: ["
 	for i := range clients {
@@ -175,17 +175,17 @@ func healthCheckRules() []rule {
 		{
 			at: "VirtualServer.spec.healthChecks[].interval", message: "must be from 100ms to 1h",
 			accepts: patches(check, "interval: 100ms", "interval: 1h", "interval: 1.5s", "interval: 6s"),
-			refuses: patches(check, "interval: 99ms", "interval: 0s", "interval: 1h1ms", "interval: 1h0.001s"),
+			rejects: patches(check, "interval: 99ms", "interval: 0s", "interval: 1h1ms", "interval: 1h0.001s"),
 		},
 		{
 			at: "VirtualServer.spec.healthChecks[].timeout", message: "must be from 10ms to 5m",
 			accepts: patches(check, "timeout: 10ms", "timeout: 5m", "interval: 6s, timeout: 10s"),
-			refuses: patches(check, "timeout: 9ms", "timeout: 0s", "timeout: 5m1s"),
+			rejects: patches(check, "timeout: 9ms", "timeout: 0s", "timeout: 5m1s"),
 		},
 		{
 			at: "VirtualServer.spec.healthChecks[].retryInterval", message: "must be from 10ms to 1h",
 			accepts: patches(check, "retryInterval: 10ms", "retryInterval: 1h"),
-			refuses: patches(check, "retryInterval: 9ms", "retryInterval: 0s", "retryInterval: 2h"),
+			rejects: patches(check, "retryInterval: 9ms", "retryInterval: 0s", "retryInterval: 2h"),
 		},
 	}
 }

@@ -8,8 +8,8 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 )
 
-// unbounded tells of schemas that are Kubernetes' own types, whose bounds are
-// not ours to set.
+// unbounded reports whether a path belongs to a standard Kubernetes type, whose bounds this API
+// does not control.
 func unbounded(path string) bool {
 	if strings.HasSuffix(path, ".apiVersion") || strings.HasSuffix(path, ".kind") {
 		return true
@@ -27,9 +27,9 @@ var longLists = map[string]bool{
 	"VirtualServer.spec.ports":             true,
 }
 
-// TestEverythingHasABound keeps the objects small and the rules cheap: the API
-// server refuses a CRD whose rules could cost too much.
-func TestEverythingHasABound(t *testing.T) {
+// TestEveryFieldIsBounded keeps objects small and rules cheap. The API server rejects a CRD whose
+// rules exceed its cost budget.
+func TestEveryFieldIsBounded(t *testing.T) {
 	for kind, schema := range schemas(t) {
 		walk(kind, schema, func(path string, schema apiextensionsv1.JSONSchemaProps) {
 			switch {
@@ -47,7 +47,7 @@ func TestEverythingHasABound(t *testing.T) {
 	}
 }
 
-func TestEveryListSaysHowItMerges(t *testing.T) {
+func TestEveryListHasAListType(t *testing.T) {
 	for kind, schema := range schemas(t) {
 		walk(kind, schema, func(path string, schema apiextensionsv1.JSONSchemaProps) {
 			if schema.Type == "array" && schema.XListType == nil && !unbounded(path) {
@@ -95,7 +95,7 @@ func TestNames(t *testing.T) {
 	got := map[string]names{}
 	for kind, crd := range definitions(t) {
 		if crd.Spec.Group != "lvs-operator.io" {
-			t.Errorf("%s is of group %s", kind, crd.Spec.Group)
+			t.Errorf("%s has the API group %s", kind, crd.Spec.Group)
 		}
 		if len(crd.Spec.Versions) != 1 || crd.Spec.Versions[0].Name != "v1alpha1" {
 			t.Errorf("%s: want v1alpha1 and no other version", kind)

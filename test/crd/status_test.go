@@ -17,10 +17,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// TestGroupsShareTheAddresses shows that each group's director writes its own
-// entries of status.addresses, and that a successor inherits them, whichever
-// node it is on: nothing is left of what a dead one wrote.
-func TestGroupsShareTheAddresses(t *testing.T) {
+// TestAddressStatusOwnershipByGroup checks that each group owns its entries of status.addresses,
+// and that a successor on another node replaces its predecessor's entries.
+func TestAddressStatusOwnershipByGroup(t *testing.T) {
 	ctx := t.Context()
 	create(ctx, t, object(t, "VirtualServer", `{metadata: {name: shared}, spec: {addresses: [10.0.0.1, 10.0.0.2, 10.0.0.3], realServers: []}}`))
 
@@ -68,9 +67,7 @@ func applyStatus(ctx context.Context, t *testing.T, object client.Object, manage
 	}
 }
 
-// TestColumnsOfKubectl shows what kubectl get prints of a VirtualServer and a
-// Director.
-func TestColumnsOfKubectl(t *testing.T) {
+func TestPrinterColumns(t *testing.T) {
 	ctx := t.Context()
 	now := metav1.Now()
 	ready := []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: v1alpha1.ReasonReady, LastTransitionTime: now}}
@@ -101,7 +98,7 @@ func TestColumnsOfKubectl(t *testing.T) {
 			LastTransition: &v1alpha1.DirectorTransition{Reason: "Takeover", Time: now},
 		},
 	}, "lvs-director/columns")
-	// Another director writes this one, and takes nothing away.
+	// A different field manager writes Alive, which must not remove other fields.
 	applyStatus(ctx, t, &v1alpha1.Director{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "Director"},
 		ObjectMeta: metav1.ObjectMeta{Name: "columns"},
@@ -115,18 +112,18 @@ func TestColumnsOfKubectl(t *testing.T) {
 	}
 }
 
-// row asks for an object as kubectl get does and returns its first cells.
+// row requests an object as a table, like kubectl get, and returns its first cells.
 func row(ctx context.Context, t *testing.T, path string, cells int) []any {
 	t.Helper()
 	config := rest.CopyConfig(server.Config)
 	config.GroupVersion = &v1alpha1.GroupVersion
 	config.APIPath = "/apis"
 	config.NegotiatedSerializer = serializer.NewCodecFactory(server.Client.Scheme()).WithoutConversion()
-	asker, err := rest.RESTClientFor(config)
+	restClient, err := rest.RESTClientFor(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := asker.Get().AbsPath("/apis/lvs-operator.io/v1alpha1"+path).
+	text, err := restClient.Get().AbsPath("/apis/lvs-operator.io/v1alpha1"+path).
 		SetHeader("Accept", "application/json;as=Table;v=v1;g=meta.k8s.io").Do(ctx).Raw()
 	if err != nil {
 		t.Fatal(err)

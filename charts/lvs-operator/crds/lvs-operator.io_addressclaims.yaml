@@ -33,10 +33,10 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          AddressClaim says which Services of type LoadBalancer have an address. It is named by the address:
-          192.168.1.203, or an IPv6 one written out with hyphens. kubectl get shows the first of several
-          Services. The manager makes and writes it. Do not edit it: an address could be assigned twice.
-          Deleting a claim without holders ends its reservation.
+          AddressClaim records which Services of type LoadBalancer hold an address. Its name is the
+          address, such as 192.168.1.203; an IPv6 address is expanded and uses hyphens instead of colons.
+          kubectl get shows only the first holder. The manager owns these objects. Do not edit them, or an
+          address could be assigned twice. Deleting a claim without holders ends its reservation.
         properties:
           apiVersion:
             description: |-
@@ -56,10 +56,10 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says who has the address.
+            description: spec records the address and its holders.
             properties:
               address:
-                description: address is the address.
+                description: address is the claimed IP address. It is immutable.
                 maxLength: 45
                 minLength: 2
                 type: string
@@ -67,24 +67,26 @@ spec:
                 - message: must be an IPv4 or IPv6 address, without a zone and not
                     IPv4-mapped
                   rule: isIP(self)
-                - message: 'must be written in canonical form: lower case, no leading
-                    zeros, the longest run of zero groups as ::'
+                - message: 'must be in canonical form: lowercase, no leading zeros,
+                    and :: for the longest run of zero groups'
                   rule: '!isIP(self) || ip.isCanonical(self)'
-                - message: 'must be an ordinary unicast address: not unspecified,
-                    loopback, link-local, multicast or broadcast'
+                - message: 'must be a unicast address: not unspecified, loopback,
+                    link-local, multicast or broadcast'
                   rule: '!isIP(self) || ip(self).isGlobalUnicast()'
               directorPoolName:
-                description: directorPoolName is the DirectorPool whose directors
-                  announce it.
+                description: directorPoolName is the name of the DirectorPool that
+                  announces the address.
                 maxLength: 63
                 minLength: 1
                 type: string
               heldFor:
                 description: |-
-                  heldFor are deleted Services that had the address. It is reserved for them for a day. When no
-                  other address is left, their own namespace may use it at once, and other namespaces after 15 minutes.
+                  heldFor lists deleted Services for which the address is reserved. A reservation lasts one
+                  day. If no other address is available, the same namespace can use the address immediately,
+                  and other namespaces after 15 minutes.
                 items:
-                  description: FormerAddressHolder is a Service that had an address.
+                  description: FormerAddressHolder is a Service for which an address
+                    is reserved.
                   properties:
                     namespace:
                       description: namespace is the Service's namespace.
@@ -93,8 +95,8 @@ spec:
                       type: string
                     ports:
                       description: |-
-                        ports are the ports that the Service had on the address, such as 80/TCP. Services of other
-                        namespaces that share the address cannot take them for 15 minutes.
+                        ports are the ports that the Service held on the address, such as 80/TCP. They are reserved
+                        against Services in other namespaces for 15 minutes.
                       items:
                         maxLength: 16
                         type: string
@@ -107,7 +109,8 @@ spec:
                       minLength: 1
                       type: string
                     until:
-                      description: until is when it gave the address up.
+                      description: until is the time at which the Service released
+                        the address.
                       format: date-time
                       type: string
                   required:
@@ -122,10 +125,10 @@ spec:
                 - service
                 x-kubernetes-list-type: map
               holders:
-                description: holders are the Services that have the address. Of several
-                  each has ports of its own.
+                description: holders are the Services that hold the address. Their
+                  ports do not overlap.
                 items:
-                  description: AddressHolder is a Service that has an address.
+                  description: AddressHolder is a Service that holds an address.
                   properties:
                     namespace:
                       description: namespace is the Service's namespace.
@@ -133,8 +136,8 @@ spec:
                       minLength: 1
                       type: string
                     ports:
-                      description: ports are those that the Service has on the address,
-                        such as 80/TCP. At most 1024.
+                      description: ports are the ports that the Service holds on the
+                        address, such as 80/TCP.
                       items:
                         maxLength: 16
                         type: string
@@ -142,8 +145,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     range:
-                      description: range is the name of the DirectorPool's entry that
-                        the Service asked for.
+                      description: range is the name of the DirectorPool entry that
+                        the Service requested.
                       maxLength: 63
                       type: string
                     service:
@@ -152,7 +155,7 @@ spec:
                       minLength: 1
                       type: string
                     share:
-                      description: share is the key by which Services of different
+                      description: share is the key that lets Services in different
                         namespaces share the address.
                       maxLength: 253
                       type: string
@@ -177,7 +180,7 @@ spec:
             - directorPoolName
             type: object
             x-kubernetes-validations:
-            - message: address cannot be changed
+            - message: address is immutable
               rule: self.address == oldSelf.address
         required:
         - spec

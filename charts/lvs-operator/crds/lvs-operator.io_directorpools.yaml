@@ -36,9 +36,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          DirectorPool is a set of nodes that serve VirtualServers together: one of
-          its directors announces a VIP, the others stand by for it. It says too which
-          namespaces may have which addresses.
+          DirectorPool is a set of directors that provide high availability for VirtualServers: one
+          director announces each VIP, and the others are standbys. It also defines which addresses and
+          real servers each namespace may use.
         properties:
           apiVersion:
             description: |-
@@ -58,28 +58,26 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says which nodes the pool has and what they may serve.
+            description: spec defines the pool's nodes, permissions and settings.
             properties:
               allow:
                 description: |-
-                  allow says which namespaces may serve which VIPs by which real servers.
-                  What no entry allows is refused, and with no entry nothing is served:
-                  anybody who can make a VirtualServer could otherwise take over any
-                  address of the network.
+                  allow grants VIPs and real servers to namespaces. Anything that no entry grants is rejected,
+                  so that users cannot take over arbitrary addresses on the network. With no entries, all
+                  VirtualServers are rejected.
                 items:
                   description: |-
-                    AllowRule allows VIPs and real servers to namespaces. A VIP and its real
-                    servers need not be allowed by the same rule.
+                    AllowRule grants VIPs and real servers to namespaces. Rules are additive: a VIP and its real
+                    servers can come from different rules.
                   properties:
                     addresses:
-                      description: 'addresses are the VIPs: addresses, ranges and
-                        networks.'
+                      description: addresses are the allowed VIPs, as single addresses,
+                        FIRST-LAST ranges or CIDRs.
                       items:
                         description: |-
-                          AddressRange is a set of addresses of one family: a single address
-                          ("192.168.11.200"), a range with both ends in it
-                          ("192.168.11.200-192.168.11.220") or a network in CIDR notation
-                          ("192.168.11.0/24"). A range that ends before it begins holds no address.
+                          AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                          inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                          end precedes its start is empty.
                         maxLength: 91
                         minLength: 2
                         type: string
@@ -98,7 +96,7 @@ spec:
                           rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
                             + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'')
                             + 1))'
-                        - message: must begin and end with addresses of one family
+                        - message: must begin and end with addresses of the same family
                           rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
                             == self.substring(self.indexOf(''-'') + 1).contains('':'')'
                       maxItems: 64
@@ -106,17 +104,16 @@ spec:
                       x-kubernetes-list-type: set
                     name:
                       description: |-
-                        name is what Services ask for that want an address of this entry, by the annotation
-                        lvs-operator.io/range. Entries of a pool have different names.
+                        name identifies the entry in the Service annotation lvs-operator.io/range. It must be unique
+                        in the pool, and is required if services is Automatic or OnRequest.
                       maxLength: 63
                       minLength: 1
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     namespaceSelector:
                       default: {}
-                      description: |-
-                        namespaceSelector selects the namespaces whose VirtualServers may; {},
-                        the default, selects them all.
+                      description: namespaceSelector selects the namespaces that may
+                        use this entry. Defaults to all namespaces.
                       properties:
                         matchExpressions:
                           description: matchExpressions is a list of label selector
@@ -163,14 +160,14 @@ spec:
                       x-kubernetes-map-type: atomic
                     realServers:
                       description: |-
-                        realServers are the addresses that real servers may have: addresses,
-                        ranges and networks.
+                        realServers are the allowed real server addresses, as single addresses, FIRST-LAST ranges or
+                        CIDRs. A namespace's own pods are always allowed. The namespace can direct health checks to
+                        any port of these hosts.
                       items:
                         description: |-
-                          AddressRange is a set of addresses of one family: a single address
-                          ("192.168.11.200"), a range with both ends in it
-                          ("192.168.11.200-192.168.11.220") or a network in CIDR notation
-                          ("192.168.11.0/24"). A range that ends before it begins holds no address.
+                          AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                          inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                          end precedes its start is empty.
                         maxLength: 91
                         minLength: 2
                         type: string
@@ -189,7 +186,7 @@ spec:
                           rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
                             + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'')
                             + 1))'
-                        - message: must begin and end with addresses of one family
+                        - message: must begin and end with addresses of the same family
                           rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
                             == self.substring(self.indexOf(''-'') + 1).contains('':'')'
                       maxItems: 64
@@ -197,9 +194,9 @@ spec:
                       x-kubernetes-list-type: set
                     serviceSelector:
                       description: |-
-                        serviceSelector selects the Services that get one of the addresses, by their labels. Left
-                        out, it selects all. A Service that loses the labels keeps its address. Whoever may edit a
-                        Service can label it: use namespaceSelector to keep tenants apart.
+                        serviceSelector restricts the entry to Services with matching labels. Defaults to all
+                        Services. A Service that stops matching keeps its address. Anyone who can edit a Service can
+                        label it, so use namespaceSelector to isolate tenants.
                       properties:
                         matchExpressions:
                           description: matchExpressions is a list of label selector
@@ -246,10 +243,10 @@ spec:
                       x-kubernetes-map-type: atomic
                     services:
                       description: |-
-                        services says which Services of type LoadBalancer get one of the addresses. Automatic:
-                        all, from the first entry that has a free one. OnRequest: those that ask for the address,
-                        or for the entry by its name. Never: none, which is the default. Addresses that end in 0 or 255 are
-                        given only to Services that ask for them.
+                        services determines which Services of type LoadBalancer get addresses from this entry.
+                        Automatic: any Service; the first matching entry with a free address is used. OnRequest: only
+                        Services that request the entry or one of its addresses. Never, the default: none. Addresses
+                        that end in 0 or 255 are assigned only on request.
                       enum:
                       - Automatic
                       - OnRequest
@@ -257,27 +254,25 @@ spec:
                       type: string
                   type: object
                   x-kubernetes-validations:
-                  - message: needs a name, by which Services can ask for an address
-                      of it
+                  - message: name is required if services is Automatic or OnRequest
                     rule: '!has(self.services) || self.services == ''Never'' || has(self.name)'
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: atomic
                 x-kubernetes-validations:
-                - message: each name can be given to one entry only
+                - message: entry names must be unique
                   rule: self.all(a, !has(a.name) || self.exists_one(b, has(b.name)
                     && b.name == a.name))
               announcement:
                 default: {}
-                description: announcement says how VIPs are announced.
+                description: announcement configures ARP and NDP announcements.
                 properties:
                   refreshInterval:
                     default: 60s
                     description: |-
-                      refreshInterval is the time between the unasked announcements
-                      (gratuitous ARP, unsolicited neighbour advertisements) that an active
-                      director goes on sending for each VIP, 1s to 1h. They repair the caches
-                      of hosts that have missed a takeover.
+                      refreshInterval is the time between the gratuitous ARP packets or unsolicited neighbor
+                      advertisements that the active director sends for each VIP. They correct the caches of hosts
+                      that missed a takeover. Defaults to 60s. The valid range is 1s to 1h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -289,15 +284,14 @@ spec:
               connectionSync:
                 default: {}
                 description: |-
-                  connectionSync says whether the directors share their connections, so that
-                  those that are open live on at another director.
+                  connectionSync configures the replication of IPVS connections between directors, which lets
+                  open connections survive a takeover.
                 properties:
                   group:
                     default: 224.0.0.81
                     description: |-
-                      group is the IPv4 multicast address that connections are sent to. Those of
-                      224.0.0.0/24 reach all of a segment; others need an IGMP querier on it where
-                      switches snoop.
+                      group is the IPv4 multicast address for sync messages. Defaults to 224.0.0.81. Addresses
+                      outside 224.0.0.0/24 need an IGMP querier if switches use IGMP snooping.
                     maxLength: 15
                     minLength: 9
                     type: string
@@ -306,20 +300,18 @@ spec:
                       rule: isIP(self) && cidr('224.0.0.0/4').containsIP(self)
                   interface:
                     description: |-
-                      interface is the network interface that connections are sent on. It needs an
-                      IPv4 address. Left out, it is the announcement interface.
+                      interface is the network interface for sync messages. It must have an IPv4 address. Defaults
+                      to the announcement interface.
                     properties:
                       name:
-                        description: name is the interface's name on every node of
-                          the pool.
+                        description: name is the name of the interface. It must be
+                          the same on every node of the pool.
                         maxLength: 15
                         minLength: 1
                         pattern: ^[A-Za-z0-9_][A-Za-z0-9_.@+-]*$
                         type: string
                         x-kubernetes-validations:
-                        - message: 'must be an interface to the network that clients
-                            come from: not lo, and not dummy-lvs, which is the directors''
-                            own'
+                        - message: must be a network-facing interface, not lo or dummy-lvs
                           rule: '!(self in [''lo'', ''dummy-lvs''])'
                     required:
                     - name
@@ -327,16 +319,14 @@ spec:
                   mode:
                     default: Enabled
                     description: |-
-                      mode is Enabled, or Disabled: then a connection lives through a takeover only
-                      while the machine of the director before still answers. Enabled takes
-                      bandwidth on the interface, 36 bytes (IPv6: 72) for each time that a
-                      connection is sent, and memory on each director for the connections of all.
+                      mode is Enabled, the default, or Disabled. With Disabled, a connection survives a takeover
+                      only while the previous director's node is up. Enabled costs 36 bytes per update (72 for
+                      IPv6), and memory on each director for all connections in the pool.
 
-                      Nothing is encrypted or signed: whoever can send to the group and port with
-                      the address of a director can make its kernel send packets of a connection to
-                      any real server of the VIP. The guard drops what comes from other addresses;
-                      with spec.guard Disabled everybody on the segment is believed. On a segment
-                      that is not trusted say Disabled, or give interface another one.
+                      Sync messages are neither encrypted nor authenticated. A host that spoofs a director's
+                      address can redirect a connection to any real server of the VIP. The guard drops messages
+                      from other addresses; without it, any host on the L2 network is trusted. On an untrusted
+                      network, use Disabled or a dedicated interface.
                     enum:
                     - Enabled
                     - Disabled
@@ -344,19 +334,18 @@ spec:
                   port:
                     default: 8848
                     description: |-
-                      port is the UDP port that connections are sent to. Where net.ipv4.vs.sync_ports
-                      of a node is above 1, as many ports from this one on are used.
+                      port is the UDP port for sync messages. Defaults to 8848. If the sysctl
+                      net.ipv4.vs.sync_ports is greater than 1, that many consecutive ports are used.
                     format: int32
                     maximum: 65535
                     minimum: 1
                     type: integer
                   syncID:
                     description: |-
-                      syncID tells this pool from others that send to the same group and port, 0 to
-                      255; the directors of a pool have the same one. With 0 a director takes what
-                      any pool sends. Left out, it comes from the pool's UID and is not 0: two pools
-                      on one segment have the same one by a chance of 1 in 255, and then take in
-                      each other's connections, which serve no purpose there.
+                      syncID distinguishes pools that use the same multicast group and port. With 0, directors
+                      accept connections from any pool. Defaults to a nonzero value derived from the pool's UID.
+                      Two pools then collide with a probability of 1 in 255, and store each other's connections
+                      needlessly. The valid range is 0 to 255.
                     format: int32
                     maximum: 255
                     minimum: 0
@@ -365,20 +354,17 @@ spec:
               election:
                 default: {}
                 description: |-
-                  election says which of the pool's directors serves the VIPs of a group: the
-                  one that holds the Lease POOL-GROUP, such as default-0, in the operator's
-                  namespace.
+                  election configures how the active director of each VIP group is elected. The active director
+                  holds the Lease POOL-GROUP, such as default-0, in the operator's namespace.
                 properties:
                   groups:
                     default: 1
                     description: |-
-                      groups is the number of groups that the pool's VIPs are divided into, 1 to 32.
-                      VIPs of one group are served by one director at a time. With more groups than
-                      one the directors share them, as many for each as for any other of the same
-                      priority, and so all of them forward; neighbouring addresses fall into
-                      different groups. Twice the number of directors is a good choice. Each group
-                      costs a Lease that is renewed every third of leaseDuration. It cannot be
-                      changed, since all directors have to agree on which group a VIP is in.
+                      groups is the number of groups into which the pool's VIPs are divided. Each group has one
+                      active director, and directors of equal priority share the groups evenly. Consecutive
+                      addresses fall into different groups. To use all directors, set it to about twice their
+                      number. Each group needs its own Lease. Defaults to 1. It is immutable, because all directors
+                      must agree on each VIP's group. The valid range is 1 to 32.
                     format: int32
                     maximum: 32
                     minimum: 1
@@ -386,11 +372,10 @@ spec:
                   leaseDuration:
                     default: 3s
                     description: |-
-                      leaseDuration is how long the Lease is valid after a renewal, which its
-                      holder sends every third of it: whole seconds, 2s to 60s. When the holder's
-                      process dies alone, or gossip cannot pass, another director takes over that
-                      long after its last renewal; a machine that dies is replaced sooner. An API
-                      server that is slower than a third of it cannot be kept up with.
+                      leaseDuration is how long a Lease is valid after a renewal, in whole seconds. Defaults to 3s.
+                      The holder renews it every third of this time, so the API server must respond faster than
+                      that. It is the failover time if only the director process dies or gossip is blocked; a dead
+                      node is replaced sooner. The valid range is 2s to 60s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -402,19 +387,16 @@ spec:
                   preemption:
                     default: {}
                     description: |-
-                      preemption says whether a director takes the VIPs from one of lower
-                      priority that serves them, or a group from an equal that has more of them.
+                      preemption determines whether a director takes VIPs from a healthy director that has a lower
+                      priority or more groups.
                     properties:
                       delay:
                         description: |-
-                          delay is how long a director must have been ready to serve before it takes
-                          the VIPs from another that serves them, 0s to 1h. It is what keeps a machine
-                          that fails again and again from taking the VIPs each time (VRRP's
-                          preempt_delay). Left out, it is 30s with connectionSync and 5s without. With
-                          connectionSync it is also how long a machine that has just come up listens to
-                          the connections of the others before it takes the VIPs, and ranks last until
-                          then: connections are sent again every 10s, and with less than 15s some of
-                          those that are open may be reset.
+                          delay is how long a director must be ready before it preempts another (keepalived:
+                          preempt_delay). It keeps an unstable node from repeatedly taking the VIPs. Defaults to 30s
+                          with connection sync and 5s without. With connection sync, a newly started node also ranks
+                          last for this long while it learns open connections. Connections are resent every 10s, so a
+                          delay below 15s may reset some of them. The valid range is 0s to 1h.
                         maxLength: 32
                         pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                         type: string
@@ -425,10 +407,9 @@ spec:
                       policy:
                         default: HigherPriority
                         description: |-
-                          policy is HigherPriority, as VRRP does it, or Never: whoever serves goes on
-                          until it cannot, whatever its priority. Never is VRRP's nopreempt. With
-                          several groups it means too that a director that comes back gets none until
-                          another one fails.
+                          policy is HigherPriority, the default, or Never (keepalived: nopreempt). With Never, the
+                          active director stays active regardless of priority, and a returning director gets no groups
+                          until another director fails.
                         enum:
                         - HigherPriority
                         - Never
@@ -436,14 +417,12 @@ spec:
                     type: object
                   priorities:
                     description: |-
-                      priorities give directors priorities by their nodes' labels: the first
-                      entry that selects the node counts, and a node that none selects has 0. Of
-                      those that could serve the one with the highest priority does, as with
-                      VRRP; among equals whoever serves goes on, or, with several groups, gives some
-                      of them to one that has less.
+                      priorities assigns priorities to directors by node label. The first matching entry applies,
+                      and other nodes have priority 0. As in VRRP, the eligible director with the highest priority
+                      becomes active. Among equals, the active director stays active, except to balance groups.
                     items:
-                      description: NodePriority is the priority of the directors on
-                        some nodes.
+                      description: NodePriority assigns a priority to the directors
+                        on a set of nodes.
                       properties:
                         nodeSelector:
                           description: nodeSelector selects the nodes.
@@ -492,8 +471,9 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         priority:
-                          description: priority of the directors there, 0 to 1000.
-                            A higher one is preferred.
+                          description: |-
+                            priority is the priority of the directors on these nodes. Higher values are preferred. The
+                            valid range is 0 to 1000.
                           format: int32
                           maximum: 1000
                           minimum: 0
@@ -507,21 +487,20 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
                 x-kubernetes-validations:
-                - message: 'groups cannot be changed: make a new DirectorPool'
+                - message: 'groups is immutable: create a new DirectorPool'
                   rule: '(has(self.groups) ? self.groups : 1) == (has(oldSelf.groups)
                     ? oldSelf.groups : 1)'
               gossip:
                 default: {}
-                description: |-
-                  gossip says how the pool's directors hear of each other without the API
-                  server.
+                description: gossip configures how directors monitor each other without
+                  the API server.
                 properties:
                   port:
                     default: 7956
                     description: |-
-                      port is the port of TCP and UDP that the directors use on their nodes, 1024
-                      to 65535. It has to be open between them. While it is being changed, the
-                      directors that have not heard of it yet are not heard.
+                      port is the TCP and UDP port for gossip. It must be open between all directors. Defaults to
+                      7956. During a change, directors cannot reach peers that still use the old port. The valid
+                      range is 1024 to 65535.
                     format: int32
                     maximum: 65535
                     minimum: 1024
@@ -529,12 +508,11 @@ spec:
                   probeInterval:
                     default: 100ms
                     description: |-
-                      probeInterval is how often a director asks another whether it is there, 50ms
-                      to 1s. One that died is known to be after about four of them, and not before
-                      300ms. An active one that is silent for one and three quarters of them, 175ms
-                      at least, and whose machine does not answer ARP or neighbour solicitations for
-                      100ms more, is replaced. A network that loses packets, or nodes that stand still for
-                      moments, such as virtual machines that are moved, may need more.
+                      probeInterval is the time between liveness probes. Defaults to 100ms. A peer is declared dead
+                      after about four intervals, and at least 300ms. An active director is replaced if it is
+                      silent for 1.75 intervals, and at least 175ms, and its node then does not answer ARP or NDP
+                      for 100ms. Increase the interval on lossy networks, or if nodes pause, as virtual machines do
+                      during live migration. The valid range is 50ms to 1s.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -546,45 +524,42 @@ spec:
               guard:
                 default: Enabled
                 description: |-
-                  guard says whether the directors keep an nftables table of their own
-                  that lets packets of the VIPs pass by the NAT rules and connection
-                  tracking of others (kube-proxy, the network plugin), and drops what
-                  arrives for a VIP on a port that is not served. Disabled is for nodes
-                  without either; no director can then be a real server.
+                  guard controls the directors' nftables table. With Enabled, the default, packets for VIPs
+                  bypass the NAT rules and connection tracking of kube-proxy and the network plugin, and
+                  packets for unconfigured ports are dropped. Use Disabled only on nodes without such rules. It
+                  rules out sourceRanges, the forwarding method Node, and directors as real servers.
                 enum:
                 - Enabled
                 - Disabled
                 type: string
               interface:
                 description: |-
-                  interface is the network interface that VIPs are announced on. Left out,
-                  it is the one whose network holds the VIP.
+                  interface is the network interface on which VIPs are announced. Defaults to the interface
+                  whose subnet contains the first allowed address.
                 properties:
                   name:
-                    description: name is the interface's name on every node of the
-                      pool.
+                    description: name is the name of the interface. It must be the
+                      same on every node of the pool.
                     maxLength: 15
                     minLength: 1
                     pattern: ^[A-Za-z0-9_][A-Za-z0-9_.@+-]*$
                     type: string
                     x-kubernetes-validations:
-                    - message: 'must be an interface to the network that clients come
-                        from: not lo, and not dummy-lvs, which is the directors''
-                        own'
+                    - message: must be a network-facing interface, not lo or dummy-lvs
                       rule: '!(self in [''lo'', ''dummy-lvs''])'
                 required:
                 - name
                 type: object
               ipvs:
                 default: {}
-                description: ipvs holds IPVS's settings, which are one for a whole
-                  node.
+                description: ipvs configures IPVS timeouts. They apply to all IPVS
+                  services on a director's node.
                 properties:
                   tcpFinTimeout:
                     default: 2m
                     description: |-
-                      tcpFinTimeout is how long a TCP connection that the client has begun to
-                      close is remembered: whole seconds, 1s to 744h.
+                      tcpFinTimeout is the timeout of a TCP connection after the client has sent a FIN, in whole
+                      seconds. Defaults to 2m. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -596,8 +571,8 @@ spec:
                   tcpTimeout:
                     default: 15m
                     description: |-
-                      tcpTimeout is how long a TCP connection without packets is remembered:
-                      whole seconds, 1s to 744h. Clients must send keep-alives more often.
+                      tcpTimeout is the idle timeout of an established TCP connection, in whole seconds. Defaults
+                      to 15m. Clients must send keepalives more often than this. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -609,8 +584,8 @@ spec:
                   udpTimeout:
                     default: 5m
                     description: |-
-                      udpTimeout is how long after its last datagram a UDP client is still
-                      sent to the same real server: whole seconds, 1s to 744h.
+                      udpTimeout is how long a UDP client stays with its real server after its last datagram, in
+                      whole seconds. Defaults to 5m. The valid range is 1s to 744h.
                     maxLength: 32
                     pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
                     type: string
@@ -622,9 +597,8 @@ spec:
                 type: object
               nodeSelector:
                 description: |-
-                  nodeSelector selects the nodes whose directors belong to the pool, among
-                  those that a director runs on; {} selects them all. A node that several
-                  pools select belongs to the oldest of them.
+                  nodeSelector selects the pool's nodes among those that run a director. An empty selector
+                  selects all of them. A node that several pools select belongs to the oldest pool.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -671,14 +645,14 @@ spec:
                 x-kubernetes-map-type: atomic
               notify:
                 description: |-
-                  notify says who is told of what happens besides Kubernetes' events. keepalived:
-                  notify_master, notify_backup, notify_up, notify_down, quorum_up, quorum_down.
+                  notify configures a webhook for events and role changes. It replaces keepalived's notify_*,
+                  quorum_up and quorum_down scripts. If omitted, no notifications are sent.
                 properties:
                   url:
                     description: |-
-                      url gets a POST with a JSON object for each event of a VirtualServer and of a director, and
-                      for each change of role: http://10.0.0.9:8080/lvs. Directors try 5 times, for 5s each, and wait for
-                      nobody: of more than 256 messages that wait some are lost.
+                      url receives a POST request with a JSON body for each event of a VirtualServer or Director,
+                      and for each role change. Example: http://10.0.0.9:8080/lvs. Delivery is asynchronous, with 5
+                      attempts of up to 5s each. Messages are dropped when more than 256 are queued.
                     maxLength: 1024
                     minLength: 8
                     type: string
@@ -693,28 +667,28 @@ spec:
             - nodeSelector
             type: object
           status:
-            description: status counts the addresses that Services have. Only the
-              manager writes it.
+            description: status reports how many addresses are assigned to Services.
+              The manager writes it.
             properties:
               ranges:
-                description: ranges are the entries of spec.allow that have addresses
-                  for Services.
+                description: ranges reports the usage of each entry of spec.allow
+                  that provides addresses to Services.
                 items:
-                  description: RangeStatus counts the addresses of one entry.
+                  description: RangeStatus reports the usage of one entry of spec.allow.
                   properties:
                     addresses:
-                      description: addresses is how many it has; 2147483647 stands
-                        for more.
+                      description: addresses is the number of addresses in the entry,
+                        capped at 2147483647.
                       format: int32
                       minimum: 0
                       type: integer
                     name:
-                      description: name is the entry's.
+                      description: name is the name of the entry.
                       maxLength: 63
                       minLength: 1
                       type: string
                     used:
-                      description: used is how many of them Services have.
+                      description: used is the number of addresses assigned to Services.
                       format: int32
                       minimum: 0
                       type: integer
@@ -729,8 +703,8 @@ spec:
                 - name
                 x-kubernetes-list-type: map
               used:
-                description: used says how many addresses Services have, and how many
-                  there are, such as 4/21.
+                description: used is the number of assigned addresses out of all addresses
+                  for Services, such as 4/21.
                 maxLength: 64
                 type: string
             type: object
@@ -738,7 +712,7 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: 'the name must be a DNS label: at most 63 lower-case letters, digits
+        - message: 'the name must be a DNS label: at most 63 lowercase letters, digits
             and hyphens'
           rule: self.metadata.name.size() <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
     served: true

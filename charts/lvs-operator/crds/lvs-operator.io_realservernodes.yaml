@@ -33,10 +33,9 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          RealServerNode tells which pods of one node the real-server agent there has
-          prepared. It is made and written by that agent, is named as its node and goes
-          with it. A director sends nothing for a VIP to a pod that is not listed here
-          with it.
+          RealServerNode reports which pods on a node are prepared to receive traffic. The node's agent
+          creates and updates it. It has the node's name and is deleted with the node. Directors send
+          traffic only to pods that it lists.
         properties:
           apiVersion:
             description: |-
@@ -56,10 +55,11 @@ spec:
           metadata:
             type: object
           spec:
-            description: spec says which node this is of.
+            description: spec identifies the node.
             properties:
               nodeName:
-                description: nodeName is the node that the agent runs on.
+                description: nodeName is the name of the node that the agent runs
+                  on.
                 maxLength: 253
                 minLength: 1
                 type: string
@@ -67,16 +67,15 @@ spec:
             - nodeName
             type: object
             x-kubernetes-validations:
-            - message: spec cannot be changed
+            - message: spec is immutable
               rule: self == oldSelf
           status:
-            description: status is what the agent reports of the node's pods.
+            description: status is the observed state of the node and its pods.
             properties:
               addresses:
                 description: |-
-                  addresses are the addresses of all interfaces of the node, with their prefix
-                  lengths, such as 192.168.11.31/24. VIPs, loopback and link-local addresses are
-                  left out. If there are more than 64, the rest is left out too.
+                  addresses are up to 64 addresses of the node's interfaces, with prefix lengths, such as
+                  192.168.11.31/24. VIPs, loopback addresses and link-local addresses are omitted.
                 items:
                   maxLength: 49
                   type: string
@@ -85,12 +84,12 @@ spec:
                 x-kubernetes-list-type: atomic
               capabilities:
                 description: |-
-                  capabilities are the behaviors that the agent has enabled because all directors support
-                  them. Directors use a behavior for this node only while it is listed here.
+                  capabilities are the behaviors that the agent has enabled because all directors support them.
+                  Directors use a behavior for this node only while it is listed here.
                 items:
                   description: |-
-                    Capability names a behavior that directors and agents can use only together. Each of them
-                    lists its capabilities in its status, so that old and new versions agree during an upgrade.
+                    Capability names a behavior that requires support from both directors and agents. Each lists its
+                    capabilities in its status, so that old and new versions agree during an upgrade.
                   maxLength: 63
                   minLength: 1
                   type: string
@@ -159,24 +158,24 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               counts:
-                description: counts are how many pods there are of each kind.
+                description: counts summarizes the pods that use direct routing.
                 properties:
                   networkNamespaces:
                     description: |-
-                      networkNamespaces is in how many network namespaces the agent keeps VIPs and
-                      sysctls, or has yet to put them back. The node's own counts if pods in the
-                      node's network have VIPs. An uninstallation waits until it is 0, or not set.
+                      networkNamespaces is the number of network namespaces that the agent has changed and not yet
+                      restored. It includes the node's own if hostNetwork pods have VIPs. Uninstallation waits
+                      until it is 0 or unset.
                     format: int32
                     minimum: 0
                     type: integer
                   pods:
-                    description: pods is how many are to have VIPs.
+                    description: pods is the number of pods that need VIPs.
                     format: int32
                     minimum: 0
                     type: integer
                   prepared:
-                    description: prepared is how many have all of those that they
-                      are to have.
+                    description: prepared is the number of pods that have all their
+                      VIPs.
                     format: int32
                     minimum: 0
                     type: integer
@@ -186,16 +185,15 @@ spec:
                 type: object
               handOnProblem:
                 description: |-
-                  handOnProblem is why the node hands connections on to none of its pods although some are
-                  real servers, and what helps. It is empty if nothing keeps it from that.
+                  handOnProblem explains why the node cannot forward connections to any of its pods, and how to
+                  fix it. It is empty if there is no problem.
                 maxLength: 512
                 minLength: 1
                 type: string
               handedOnPods:
                 description: |-
-                  handedOnPods are the UIDs, in order, of the node's pods that the agent knows for these
-                  VirtualServers. Directors send the node nothing for others: while no agent runs, nobody
-                  tells the node of new pods.
+                  handedOnPods are the sorted UIDs of the pods to which the node forwards connections.
+                  Directors ignore other pods on the node, such as those created while the agent is down.
                 items:
                   maxLength: 128
                   type: string
@@ -203,14 +201,15 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               pods:
-                description: pods are the pods that are to have VIPs, or have them,
-                  ordered by uid.
+                description: pods are the pods that need or have VIPs for direct routing,
+                  sorted by UID.
                 items:
-                  description: PreparedPod is a pod and the VIPs that it has.
+                  description: PreparedPod describes a pod and the VIPs that the agent
+                    has added to it.
                   properties:
                     addresses:
-                      description: addresses are the VIPs that the pod has on its
-                        lo, and is silent about.
+                      description: addresses are the VIPs on the pod's loopback interface.
+                        The pod does not answer ARP for them.
                       items:
                         maxLength: 45
                         type: string
@@ -227,8 +226,8 @@ spec:
                       type: string
                     podAddresses:
                       description: |-
-                        podAddresses are the addresses of that network namespace. What is sent to
-                        another address of the pod would meet a namespace that is not prepared.
+                        podAddresses are the IP addresses of the prepared sandbox. Directors send traffic only to
+                        these addresses of the pod.
                       items:
                         maxLength: 45
                         type: string
@@ -236,20 +235,20 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     problem:
-                      description: problem says why a VIP that is wanted is missing
-                        above, in words.
+                      description: problem is a human-readable explanation of why
+                        a required VIP is missing.
                       maxLength: 256
                       type: string
                     reason:
                       description: |-
-                        reason is OwnNetworkStack if the pod can never have a VIP, because its
-                        container runtime gives it a network stack of its own. Otherwise it is empty.
+                        reason is OwnNetworkStack if the pod's runtime has a separate network stack, so the pod can
+                        never have a VIP. Otherwise it is empty.
                       maxLength: 64
                       type: string
                     sandbox:
                       description: |-
-                        sandbox is the container runtime's name of the network namespace that was
-                        prepared. A pod whose sandbox was made anew is prepared anew.
+                        sandbox is the container runtime's ID of the prepared pod sandbox. A recreated sandbox must
+                        be prepared again.
                       maxLength: 128
                       type: string
                     uid:
@@ -267,8 +266,9 @@ spec:
                 x-kubernetes-list-type: map
               virtualServers:
                 description: |-
-                  virtualServers are those whose connections the node hands on to pods of its own, as
-                  NAMESPACE/NAME, in order. Directors send the node nothing for others.
+                  virtualServers are the VirtualServers, as sorted NAMESPACE/NAME strings, whose connections
+                  the node forwards to its pods. Directors use the forwarding method Node on this node only for
+                  these.
                 items:
                   maxLength: 317
                   type: string
@@ -280,7 +280,7 @@ spec:
         - spec
         type: object
         x-kubernetes-validations:
-        - message: a RealServerNode must be named as its node
+        - message: metadata.name must equal spec.nodeName
           rule: self.metadata.name == self.spec.nodeName
     served: true
     storage: true
