@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Leases are the Leases of one namespace. A client of client-go is one.
+// Leases is the part of client-go's LeaseInterface that an Elector uses.
 type Leases interface {
 	Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error)
 	Create(ctx context.Context, lease *coordinationv1.Lease, options metav1.CreateOptions) (*coordinationv1.Lease, error)
@@ -21,14 +21,12 @@ type Leases interface {
 	Watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error)
 }
 
-// NewLeases returns a client of its own for the Leases of the namespace: it
-// shares no connection with other clients of the process, so that no amount of
-// their traffic delays a renewal, and it limits no rate.
+// NewLeases returns a dedicated client for the namespace's Leases. It has no rate limit and shares
+// no connection with other clients, so their traffic cannot delay a renewal.
 //
-// It speaks HTTP/1.1. There a request that is given up closes its connection
-// and the next one makes a new one, so that a connection that has gone silent
-// costs one request. The one connection of HTTP/2 would be kept until its pings
-// fail, which client-go waits 45 s for.
+// It uses HTTP/1.1, where a request that times out closes its connection, so a dead connection
+// costs one request. HTTP/2 would keep the connection until its pings fail, after 45 s in
+// client-go.
 func NewLeases(config *rest.Config, namespace string, leaseDuration time.Duration) (Leases, error) {
 	config = rest.CopyConfig(config)
 	dialer := &net.Dialer{
@@ -37,8 +35,7 @@ func NewLeases(config *rest.Config, namespace string, leaseDuration time.Duratio
 			Enable: true, Idle: leaseDuration, Interval: leaseDuration / 3, Count: 3,
 		},
 	}
-	// client-go shares transports between equal configurations; one with a
-	// dialer equals no other.
+	// client-go shares transports between equal configurations. A custom dialer prevents that.
 	config.Dial = dialer.DialContext
 	config.NextProtos = []string{"http/1.1"}
 	config.QPS = -1
@@ -46,7 +43,7 @@ func NewLeases(config *rest.Config, namespace string, leaseDuration time.Duratio
 
 	client, err := coordinationclient.NewForConfig(config)
 	if err != nil {
-		return nil, fmt.Errorf("making the Lease client: %w", err)
+		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}
 	return client.Leases(namespace), nil
 }

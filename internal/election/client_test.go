@@ -10,8 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// TestNewLeasesHasConnectionsOfItsOwn talks to an HTTP server and sees how.
-func TestNewLeasesHasConnectionsOfItsOwn(t *testing.T) {
+func TestNewLeasesUsesDedicatedHTTP1Connections(t *testing.T) {
 	var protocols, remotes, queries []string
 	backend := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		protocols, remotes = append(protocols, r.Proto), append(remotes, r.RemoteAddr)

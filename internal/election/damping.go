@@ -1,9 +1,6 @@
 package election
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 const (
 	// A director is damped when it loses the Lease twice within lossWindow without
@@ -36,9 +33,9 @@ type Damping struct {
 
 // ProcessProbe is the result of one call of Options.ProcessExists.
 type ProcessProbe struct {
-	Node         string
-	Begun, Ended time.Time
-	Exists       bool
+	Node       string
+	Start, End time.Time
+	Exists     bool
 }
 
 func (d *Damping) active(now time.Time) bool { return now.Before(d.Until) }
@@ -61,60 +58,28 @@ func (d *Damping) prolong(now time.Time) {
 // recordProbe stores a probe's result. It ignores a failure if this process stalled since the
 // probe began, because the stall alone may have made the probe time out.
 func (d *Damping) recordProbe(p ProcessProbe, pausedAt time.Time) {
-	if p.Exists || p.Begun.After(pausedAt) {
+	if p.Exists || p.Start.After(pausedAt) {
 		d.Probe = p
 	}
 }
 
-// applies reports whether this director is damped and another one holds the Lease.
-func (d *Damping) applies(v View) bool {
-	return d.active(v.Now) && v.Lease.Holder != "" && v.Lease.Holder != v.Self.Node
-}
-
-// delay returns how long to postpone a takeover that the holder's silence would justify. It
-// is zero once a probe has failed to find the holder's process, and for a holder that wants
-// to hand over.
-func (d *Damping) delay(v View) time.Duration {
-	if !d.applies(v) {
-		return 0
-	}
-	holder, _ := v.peerReport(v.Lease.Holder)
-	gone := d.Probe.Node == v.Lease.Holder && d.Probe.Begun.After(v.Lease.ChangedAt) && !d.Probe.Exists
-	if holder.Claim.Yielding || gone && !holder.told() {
+// delay returns how long to postpone taking another director's Lease. It is zero once a probe has
+// failed to find the holder's process, and for a holder that is yielding.
+func (d *Damping) delay(now time.Time, lease Lease, reports PeerReports) time.Duration {
+	holder := reports.find(lease.Holder)
+	gone := d.Probe.Node == lease.Holder && d.Probe.Start.After(lease.ChangedAt) && !d.Probe.Exists
+	if !d.active(now) || holder.Claim.Yielding || gone && !holder.visiblyClaims() {
 		return 0
 	}
 	return dampingDelay
 }
 
-// target returns the node whose process must be probed now, or "". Probing starts when a
-// renewal is overdue, so a holder that is dead by the expiry is replaced without delay.
-func (d *Damping) target(v View) string {
-	if !d.applies(v) || v.Own.Announcing || !v.Self.Candidate || v.claimed() {
+// probeTarget returns the holder if a standby must probe its process now, or "". Probing starts
+// when a renewal is overdue, so a holder that is dead by the expiry is replaced without delay.
+func (d *Damping) probeTarget(now time.Time, lease Lease, reports PeerReports, setting time.Duration) string {
+	due := later(lease.ChangedAt.Add(lease.durationOr(setting)/2), d.Probe.End.Add(processProbeInterval))
+	if !d.active(now) || now.Before(due) || reports.claimAbove(lease.Epoch) || reports.find(lease.Holder).visiblyClaims() {
 		return ""
 	}
-	holder, _ := v.peerReport(v.Lease.Holder)
-	due := later(v.Lease.ChangedAt.Add(v.otherDuration()/2), d.Probe.Ended.Add(processProbeInterval))
-	if holder.told() || v.Now.Before(due) {
-		return ""
-	}
-	return v.Lease.Holder
-}
-
-// probeProcess probes the director of a node in the background. The result arrives as a message.
-func (l *loop) probeProcess(ctx context.Context, node string) {
-	l.probing = true
-	p := ProcessProbe{Node: node, Begun: l.options.Now()}
-	l.start(func() {
-		probeCtx, cancel := context.WithTimeout(ctx, processProbeTimeout)
-		defer cancel()
-		p.Exists = l.options.ProcessExists != nil && l.options.ProcessExists(probeCtx, node)
-		select {
-		case <-ctx.Done():
-		case l.messages <- func(b *belief, now time.Time) {
-			l.probing, p.Ended = false, now
-			b.wake(now)
-			b.own.Damping.recordProbe(p, b.pausedAt)
-		}:
-		}
-	})
+	return lease.Holder
 }

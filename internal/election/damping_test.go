@@ -13,38 +13,37 @@ import (
 
 // probeProcess simulates a TCP connection to the gossip port of another director. The kernel
 // accepts it while the process exists, stalled or not, and refuses it afterwards.
-func (p *part) probeProcess(node string) {
+func (p *participant) probeProcess(node string) {
 	if node == "" || p.probingProcess {
 		return
 	}
 	p.probingProcess = true
 	w, start, target := p.w, p.starts, p.w.nodes[node[0]-'a']
-	reached := w.medium.gossips && !w.medium.blocked && !target.place.down && w.linked(p.node, target)
-	result, takes := ProcessProbe{Node: node, Begun: w.now, Exists: reached && target.running}, time.Millisecond
+	reached := w.network.gossipEnabled && !w.network.blocked && !target.host.down && w.linked(p.node, target)
+	result, takes := ProcessProbe{Node: node, Start: w.now, Exists: reached && target.running}, time.Millisecond
 	if !reached {
 		takes = processProbeTimeout
 	}
 	w.after(takes, func() {
-		p.live(start, func() {
+		p.inProcess(start, func() {
 			// A process that stalled past the timeout may see the timeout first.
-			result.Exists = result.Exists && w.now.Sub(result.Begun) < processProbeTimeout
-			p.probingProcess, result.Ended = false, w.now
-			p.belief.wake(w.now)
-			p.belief.own.Damping.recordProbe(result, p.belief.pausedAt)
+			result.Exists = result.Exists && w.now.Sub(result.Start) < processProbeTimeout
+			p.probingProcess, result.End = false, w.now
+			p.tracker.onProcessProbe(w.now, result)
 			p.decide()
 		})
 	})
 }
 
-// starve makes a process run for up to 10 s and stall for up to 8 s, in turn, until the given
-// time. Its kernel keeps running.
+// starve alternates between running the process for up to 10 s and stalling it for up to 8 s, until
+// the given time. Its kernel keeps running.
 func (n *node) starve(until time.Time) {
 	w := n.w
 	w.after(time.Duration(w.rand.IntN(10_000))*time.Millisecond, func() {
 		if w.now.After(until) {
 			return
 		}
-		n.paused, n.place.slept = true, w.now
+		n.paused, n.host.pausedAt = true, w.now
 		w.after(time.Duration(w.rand.IntN(8_000))*time.Millisecond, func() {
 			n.resume()
 			n.starve(until)
@@ -55,7 +54,7 @@ func (n *node) starve(until time.Time) {
 // overload describes ten minutes in which directors or the API server are short of CPU.
 type overload struct {
 	nodes, stalling int
-	// latency is the longest time that a request or an answer takes.
+	// latency is the maximum delay of a request or a response.
 	latency time.Duration
 	// priority is that of the first node.
 	priority int32
@@ -67,22 +66,22 @@ type overload struct {
 // answered for the VIPs. The first undamped nodes behave like a version without damping.
 func (o overload) run(t *testing.T, seed uint64, undamped int) (moves map[Reason]int, unanswered float64) {
 	t.Helper()
-	const lasts = 10 * time.Minute
+	const holds = 10 * time.Minute
 	w := newFastWorld(seed, o.nodes, 1, 20*time.Millisecond)
-	w.gossip()
+	w.enableGossip()
 	w.nodes[0].priority = o.priority
 	w.run(4 * duration)
 	clear(w.groups[0].moves)
-	w.slowest = o.latency
+	w.maxLatency = o.latency
 	for i, n := range w.nodes {
 		n.undamped = i < undamped
 		if i < o.stalling {
-			n.starve(w.now.Add(lasts))
+			n.starve(w.now.Add(holds))
 		}
 	}
-	for range lasts / tick {
-		if w.run(tick); !w.allServed() {
-			unanswered += float64(tick) / float64(lasts)
+	for range holds / tick {
+		if w.run(tick); !w.allAnnounced() {
+			unanswered += float64(tick) / float64(holds)
 		}
 	}
 	moves = maps.Clone(w.groups[0].moves)
@@ -118,7 +117,7 @@ func TestOverloadedDirectorsStopPassingTheLeaseAround(t *testing.T) {
 				t.Logf("seed %d: %d moves undamped %v, %d with one undamped director, %d damped %v; ARP unanswered %.0f%% and %.0f%% of the time",
 					seed, sum(before), before, sum(mixed), sum(after), after, 100*gapBefore, 100*gapAfter)
 				if sum(before) <= o.maxMoves {
-					t.Errorf("seed %d: only %d moves without damping, so the model shows nothing", seed, sum(before))
+					t.Errorf("seed %d: only %d moves without damping, so the scenario proves nothing", seed, sum(before))
 				}
 				if sum(after) > o.maxMoves {
 					t.Errorf("seed %d: %d moves, want at most %d", seed, sum(after), o.maxMoves)
@@ -132,17 +131,17 @@ func TestOverloadedDirectorsStopPassingTheLeaseAround(t *testing.T) {
 func (w *world) stallUntilReplaced(t *rapid.T) {
 	t.Helper()
 	n := w.holders(t)[0].node
-	n.paused, n.place.slept = true, w.now
-	w.served(t, duration+dampingDelay+time.Second)
+	n.paused, n.host.pausedAt = true, w.now
+	w.awaitAnnounced(t, duration+dampingDelay+time.Second)
 	n.resume()
-	w.run(starvedFor + time.Second)
+	w.run(stallMemory + time.Second)
 }
 
 // dampedPair returns two directors whose standby has lost the Lease twice.
-func dampedPair(t *rapid.T) (w *world, holder, standby *part) {
+func dampedPair(t *rapid.T) (w *world, holder, standby *participant) {
 	t.Helper()
 	w = newFastWorld(rapid.Uint64().Draw(t, "seed"), 2, 1, 20*time.Millisecond)
-	w.gossip()
+	w.enableGossip()
 	standby = w.settle(t)[0]
 	for range 3 {
 		if standby.decision.Damped {
@@ -154,11 +153,11 @@ func dampedPair(t *rapid.T) (w *world, holder, standby *part) {
 	if holder == standby || !standby.decision.Damped {
 		t.Fatalf("the standby is not damped: %v", w.state())
 	}
-	w.moment(t)
+	w.randomPhase(t)
 	return w, holder, standby
 }
 
-func TestADampedDirectorReplacesADeadHolderPromptly(t *testing.T) {
+func TestDampedDirectorReplacesDeadHolderPromptly(t *testing.T) {
 	// The next decision, the next probe, and a write.
 	const reaction = tick + processProbeInterval + 2*21*time.Millisecond + tick/5
 	for name, tc := range map[string]struct {
@@ -166,9 +165,9 @@ func TestADampedDirectorReplacesADeadHolderPromptly(t *testing.T) {
 		dies    func(*node)
 		limit   time.Duration
 	}{
-		"its node dies":                            {false, (*node).crashMachine, takeoverLimit},
+		"its node dies":                            {false, (*node).crashNode, takeoverLimit},
 		"its process dies":                         {false, (*node).crash, duration + reaction},
-		"its node dies after the Lease expired":    {true, (*node).crashMachine, takeoverLimit},
+		"its node dies after the Lease expired":    {true, (*node).crashNode, takeoverLimit},
 		"its process dies after the Lease expired": {true, (*node).crash, reaction},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -176,14 +175,14 @@ func TestADampedDirectorReplacesADeadHolderPromptly(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
 				w, holder, standby := dampedPair(t)
 				if tc.stalled {
-					holder.paused, holder.place.slept = true, w.now
+					holder.paused, holder.host.pausedAt = true, w.now
 					w.run(duration + time.Duration(rapid.IntRange(0, 10_000).Draw(t, "stalled"))*time.Millisecond)
 					if standby.announces() {
 						t.Fatalf("the damped director replaced a stalled holder: %v", w.state())
 					}
 				}
 				tc.dies(holder.node)
-				w.served(t, tc.limit)
+				w.awaitAnnounced(t, tc.limit)
 			})
 		})
 	}
@@ -195,7 +194,7 @@ func TestDampingIsBounded(t *testing.T) {
 		limit  time.Duration
 	}{
 		"the holder hangs":           {func(*world) {}, duration + dampingDelay},
-		"the gossip port is blocked": {func(w *world) { w.medium.blocked = true }, duration},
+		"the gossip port is blocked": {func(w *world) { w.network.blocked = true }, duration},
 		"the damping period is over": {func(w *world) { w.run(dampingPeriod) }, duration},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -203,14 +202,14 @@ func TestDampingIsBounded(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
 				w, holder, _ := dampedPair(t)
 				tc.before(w)
-				holder.paused, holder.place.slept = true, w.now
-				w.served(t, tc.limit+3*tick)
+				holder.paused, holder.host.pausedAt = true, w.now
+				w.awaitAnnounced(t, tc.limit+3*tick)
 			})
 		})
 	}
 }
 
-func TestADampedDirectorAcceptsAHandover(t *testing.T) {
+func TestDampedDirectorAcceptsHandover(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, holder, standby := dampedPair(t)
 		holder.cordoned = true
@@ -221,7 +220,7 @@ func TestADampedDirectorAcceptsAHandover(t *testing.T) {
 	})
 }
 
-func TestADampedElectorProbesTheHoldersProcess(t *testing.T) {
+func TestDampedElectorProbesHolderProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		a, b := candidates(t, s)
@@ -242,7 +241,7 @@ func TestADampedElectorProbesTheHoldersProcess(t *testing.T) {
 		exists.Store(false)
 		time.Sleep(3 * tick)
 		if got := a.decision(); !got.Confirmed {
-			t.Errorf("the holder's process is gone, and the director decides %+v", got)
+			t.Errorf("decision = %+v, want a takeover once the holder's process is gone", got)
 		}
 	})
 }

@@ -10,26 +10,26 @@ import (
 
 const duration = 3 * time.Second
 
-var epochZero = time.Unix(1_700_000_000, 0)
+var testStart = time.Unix(1_700_000_000, 0)
 
-// at returns the moment so many milliseconds into a test.
+// at returns the time at an offset from the start of a test.
 func at(milliseconds int) time.Time {
-	return epochZero.Add(time.Duration(milliseconds) * time.Millisecond)
+	return testStart.Add(time.Duration(milliseconds) * time.Millisecond)
 }
 
 func TestDecide(t *testing.T) {
-	self := Self{Node: "a", Instance: "a1", Candidate: true}
+	self := Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}}
 	idle := Self{Node: "a", Instance: "a1"}
-	leaving := Self{Node: "a", Instance: "a1", Candidate: true, Terminating: true}
+	leaving := Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}, Terminating: true}
 	mine := Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0)}
 	earlier := Lease{Known: true, Exists: true, Holder: "a", Instance: "a0", Epoch: 7, ChangedAt: at(0)}
 	others := Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)}
 	vacant := Lease{Known: true, Exists: true, Epoch: 7, ChangedAt: at(0)}
 	absent := Lease{Known: true, AbsentSince: at(0)}
-	unsure := func(l Lease) Lease { l.Unsure = true; return l }
+	unsure := func(l Lease) Lease { l.Stale = true; return l }
 	long := func(l Lease) Lease { l.Duration = 10 * time.Second; return l }
 	answered := func(ms int) Contact { return Contact{Answered: at(ms)} }
-	away := func(ms int) Contact { return Contact{Answered: at(0), Failed: at(ms)} }
+	outage := func(ms int) Contact { return Contact{Answered: at(0), Failed: at(ms)} }
 
 	cases := map[string]struct {
 		now     int
@@ -40,39 +40,39 @@ func TestDecide(t *testing.T) {
 		want    Decision
 	}{
 		"a holder announces": {
-			now: 500, self: self, lease: mine, own: Own{RenewSent: at(0)},
+			now: 500, self: self, lease: mine, own: Own{Renewal: Renewal{SentAt: at(0)}},
 			want: Decision{Announce: true, Confirmed: true, Epoch: 7, NextAt: at(1000), Reason: Holding},
 		},
 		"a holder renews after a third": {
-			now: 1000, self: self, lease: mine, own: Own{RenewSent: at(0)},
+			now: 1000, self: self, lease: mine, own: Own{Renewal: Renewal{SentAt: at(0)}},
 			want: Decision{Announce: true, Confirmed: true, Write: Renew, Epoch: 7, NextAt: at(2850), Reason: Holding},
 		},
 		"a holder renews at once when the duration has changed": {
-			now: 500, self: self, lease: mine, own: Own{RenewSent: at(0), Duration: 10 * time.Second},
+			now: 500, self: self, lease: mine, own: Own{Renewal: Renewal{SentAt: at(0), Duration: 10 * time.Second}},
 			want: Decision{Announce: true, Confirmed: true, Write: Renew, Epoch: 7, NextAt: at(9850), Reason: Holding},
 		},
-		"until then its Lease ends as it was written": {
-			now: 1850, self: self, lease: mine, own: Own{RenewSent: at(0), Duration: 2 * time.Second},
+		"the Lease expires by the written duration until then": {
+			now: 1850, self: self, lease: mine, own: Own{Renewal: Renewal{SentAt: at(0), Duration: 2 * time.Second}},
 			want: Decision{Write: Renew, Epoch: 7, Reason: Stalled},
 		},
-		"a holder that is no candidate keeps the Lease": {
-			now: 1000, self: idle, lease: mine, own: Own{RenewSent: at(0)},
+		"a non-candidate holder keeps the Lease": {
+			now: 1000, self: idle, lease: mine, own: Own{Renewal: Renewal{SentAt: at(0)}},
 			want: Decision{Announce: true, Confirmed: true, Write: Renew, Epoch: 7, NextAt: at(2850), Reason: Holding},
 		},
-		"a holder that cannot renew goes on past the expiry": {
-			now: 60_000, self: self, lease: mine, contact: away(59_500), own: Own{Announcing: true},
+		"a holder that cannot renew announces past the expiry": {
+			now: 60_000, self: self, lease: mine, contact: outage(59_500), own: Own{Announcing: true},
 			want: Decision{Announce: true, Write: Renew, Epoch: 7, NextAt: at(62_500), Reason: HoldingUnconfirmed},
 		},
-		"a holder in doubt writes nothing": {
-			now: 2000, self: self, lease: unsure(mine), contact: away(2000), own: Own{RenewSent: at(0)},
+		"a holder does not write a stale Lease": {
+			now: 2000, self: self, lease: unsure(mine), contact: outage(2000), own: Own{Renewal: Renewal{SentAt: at(0)}},
 			want: Decision{Announce: true, Confirmed: true, Epoch: 7, NextAt: at(2850), Reason: Holding},
 		},
-		"a holder that stood still is silent until it knows": {
-			now: 2850, self: self, lease: mine, contact: answered(1000), own: Own{Announcing: true, RenewSent: at(0)},
+		"a stalled holder stops announcing": {
+			now: 2850, self: self, lease: mine, contact: answered(1000), own: Own{Announcing: true, Renewal: Renewal{SentAt: at(0)}},
 			want: Decision{Write: Renew, Epoch: 7, Reason: Stalled},
 		},
-		"a holder that stood still while the API was away too": {
-			now: 60_000, self: self, lease: mine, contact: away(50_000), own: Own{Announcing: true},
+		"a holder that stalled during an outage stops announcing": {
+			now: 60_000, self: self, lease: mine, contact: outage(50_000), own: Own{Announcing: true},
 			want: Decision{Write: Renew, Epoch: 7, Reason: Stalled},
 		},
 		"a standby waits": {
@@ -83,43 +83,43 @@ func TestDecide(t *testing.T) {
 			now: 3000, self: self, lease: others, contact: answered(0),
 			want: Decision{Write: Acquire, Epoch: 8, Reason: Expired},
 		},
-		"a standby waits as long as the holder said": {
+		"a standby honors the Lease's duration": {
 			now: 3000, self: self, lease: long(others), contact: answered(0),
 			want: Decision{Epoch: 7, NextAt: at(10_000), Reason: HeldByOther},
 		},
-		"a standby that is no candidate takes nothing": {
+		"a non-candidate ignores an expired Lease": {
 			now: 60_000, self: idle, lease: others, contact: answered(0),
 			want: Decision{Epoch: 7, Reason: HeldByOther},
 		},
-		"who announced unconfirmed stops when another holds the Lease, expired or not": {
+		"an unconfirmed announcer stops for another holder's expired Lease": {
 			now: 3000, self: self, lease: others, contact: answered(2900), own: Own{Announcing: true},
 			want: Decision{Write: Acquire, Epoch: 8, Reason: Expired},
 		},
-		"a standby that cannot see renewals takes nothing": {
-			now: 60_000, self: self, lease: others, contact: away(59_000),
+		"a standby does not acquire during an outage": {
+			now: 60_000, self: self, lease: others, contact: outage(59_000),
 			want: Decision{Epoch: 7, Reason: HeldByOther},
 		},
-		"a standby leaves the holder time to renew when the API server is back": {
-			now: 60_000, self: self, lease: others, contact: Contact{Answered: at(60_000), BackAt: at(59_000)},
+		"a standby lets the holder renew after an outage": {
+			now: 60_000, self: self, lease: others, contact: Contact{Answered: at(60_000), RecoveredAt: at(59_000)},
 			want: Decision{Epoch: 7, NextAt: at(60_500), Reason: HeldByOther},
 		},
-		"a vacant Lease is taken at once and announced when that is answered": {
+		"a vacant Lease is acquired before announcing": {
 			now: 0, self: self, lease: vacant, contact: answered(0),
 			want: Decision{Write: Acquire, Epoch: 8, Reason: Vacant},
 		},
-		"a vacant Lease is not taken by who is no candidate": {
+		"a non-candidate ignores a vacant Lease": {
 			now: 0, self: idle, lease: vacant, contact: answered(0),
 			want: Decision{Epoch: 7, Reason: Vacant},
 		},
-		"an announcer takes back a Lease that was vacated by hand": {
+		"an active director reclaims a manually vacated Lease": {
 			now: 0, self: idle, lease: vacant, contact: answered(0), own: Own{Announcing: true},
 			want: Decision{Announce: true, Write: Acquire, Epoch: 8, Reason: Reclaiming},
 		},
-		"an announcer takes back a vacated Lease while requests fail": {
-			now: 9000, self: idle, lease: unsure(vacant), contact: away(8900), own: Own{Announcing: true},
+		"an active director reclaims a vacated Lease while requests fail": {
+			now: 9000, self: idle, lease: unsure(vacant), contact: outage(8900), own: Own{Announcing: true},
 			want: Decision{Announce: true, Epoch: 7, Reason: Reclaiming},
 		},
-		"an announcer that stood still has lost a vacated Lease": {
+		"a stalled director does not reclaim a vacated Lease": {
 			now: 9000, self: idle, lease: vacant, contact: answered(0), own: Own{Announcing: true},
 			want: Decision{Epoch: 7, Reason: Vacant},
 		},
@@ -127,15 +127,15 @@ func TestDecide(t *testing.T) {
 			now: 0, self: idle, lease: earlier, contact: answered(0), own: Own{Epoch: 7},
 			want: Decision{Write: Acquire, Epoch: 8, Reason: Restarted},
 		},
-		"after a restart the node's Lease is announced if the API goes away": {
-			now: 1000, self: idle, lease: unsure(earlier), contact: away(1000), own: Own{Epoch: 7},
+		"after a restart the node's Lease is announced during an outage": {
+			now: 1000, self: idle, lease: unsure(earlier), contact: outage(1000), own: Own{Epoch: 7},
 			want: Decision{Announce: true, Epoch: 7, Reason: HoldingUnconfirmed},
 		},
-		"after a restart the epoch exceeds all that was seen": {
+		"after a restart the epoch exceeds the checkpoint's": {
 			now: 0, self: self, lease: vacant, contact: answered(0), own: Own{Epoch: 41},
 			want: Decision{Write: Acquire, Epoch: 42, Reason: Vacant},
 		},
-		"after a restart nothing is announced before an answer or the lack of one": {
+		"after a restart nothing is announced before the first request ends": {
 			now: 0, self: self, own: Own{Restored: true, Epoch: 7},
 			want: Decision{Epoch: 7, Reason: NotRead},
 		},
@@ -147,35 +147,35 @@ func TestDecide(t *testing.T) {
 			now: 1000, self: self, contact: Contact{Failed: at(1000)},
 			want: Decision{Reason: NotRead},
 		},
-		"a deleted Lease is made anew by its holder at once": {
+		"the holder recreates a deleted Lease at once": {
 			now: 100, self: idle, lease: absent, contact: answered(100), own: Own{Announcing: true, Epoch: 7},
 			want: Decision{Announce: true, Write: Create, Epoch: 8, Reason: Reclaiming},
 		},
-		"a deleted Lease is made anew at once by whom the checkpoint names": {
+		"a restored holder recreates a deleted Lease at once": {
 			now: 100, self: idle, lease: absent, contact: answered(100), own: Own{Restored: true, Epoch: 7},
 			want: Decision{Write: Create, Epoch: 8, Reason: Reclaiming},
 		},
-		"a deleted Lease is left alone by others at first": {
+		"a standby waits before it recreates a deleted Lease": {
 			now: 2999, self: self, lease: absent, contact: answered(100), own: Own{Epoch: 7},
 			want: Decision{Epoch: 7, NextAt: at(3000), Reason: Absent},
 		},
-		"a deleted Lease is made by a candidate after a duration": {
+		"a candidate recreates a deleted Lease after a duration": {
 			now: 3000, self: self, lease: absent, contact: answered(100), own: Own{Epoch: 7},
 			want: Decision{Write: Create, Epoch: 8, Reason: Absent},
 		},
-		"a deleted Lease is not made by who is no candidate": {
+		"a non-candidate does not recreate a deleted Lease": {
 			now: 60_000, self: idle, lease: absent, contact: answered(100),
 			want: Decision{Reason: Absent},
 		},
-		"a leaving holder falls silent and releases": {
-			now: 500, self: leaving, lease: mine, contact: answered(0), own: Own{Announcing: true, RenewSent: at(0)},
+		"a terminating holder stops announcing and releases": {
+			now: 500, self: leaving, lease: mine, contact: answered(0), own: Own{Announcing: true, Renewal: Renewal{SentAt: at(0)}},
 			want: Decision{Write: Release, Epoch: 7, Reason: Leaving},
 		},
-		"a leaving holder in doubt reads before it releases": {
+		"a terminating holder rereads a stale Lease before it releases": {
 			now: 500, self: leaving, lease: unsure(mine), contact: answered(0), own: Own{Announcing: true},
 			want: Decision{Epoch: 7, Reason: Leaving},
 		},
-		"a leaving standby takes nothing": {
+		"a terminating standby does not acquire": {
 			now: 60_000, self: leaving, lease: vacant, contact: answered(0),
 			want: Decision{Epoch: 7, Reason: Leaving},
 		},
@@ -197,8 +197,8 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// moments draws a time before, near or after now, or none.
-func moments(now time.Time) *rapid.Generator[time.Time] {
+// pastTimes draws a time within the last 10 s, or zero.
+func pastTimes(now time.Time) *rapid.Generator[time.Time] {
 	return rapid.Custom(func(t *rapid.T) time.Time {
 		if rapid.Bool().Draw(t, "none") {
 			return time.Time{}
@@ -210,16 +210,16 @@ func moments(now time.Time) *rapid.Generator[time.Time] {
 func views() *rapid.Generator[View] {
 	return rapid.Custom(func(t *rapid.T) View {
 		now := at(60_000)
-		moment := moments(now)
+		pastTime := pastTimes(now)
 		nodes := rapid.SampledFrom([]string{"", "a", "b"})
 		v := View{
 			Now: now, LeaseDuration: duration,
 			Self: Self{
 				Node: "a", Instance: "1",
-				Candidate: rapid.Bool().Draw(t, "candidate"), Terminating: rapid.Bool().Draw(t, "terminating"),
+				Standing: Standing{Candidate: rapid.Bool().Draw(t, "candidate")}, Terminating: rapid.Bool().Draw(t, "terminating"),
 			},
-			Contact: Contact{Answered: moment.Draw(t, "answered"), Failed: moment.Draw(t, "failed"), BackAt: moment.Draw(t, "backAt")},
-			HeardAt: moment.Draw(t, "heardAt"),
+			Contact:         Contact{Answered: pastTime.Draw(t, "answered"), Failed: pastTime.Draw(t, "failed"), RecoveredAt: pastTime.Draw(t, "recoveredAt")},
+			PeerAnnouncedAt: pastTime.Draw(t, "peerAnnouncedAt"),
 			Peers: rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) Peer {
 				return Peer{
 					Node:      rapid.SampledFrom([]string{"b", "c", "d"}).Draw(t, "peer"),
@@ -230,89 +230,87 @@ func views() *rapid.Generator[View] {
 			}), 0, 3, func(p Peer) string { return p.Node }).Draw(t, "peers"),
 			Own: Own{
 				Announcing: rapid.Bool().Draw(t, "announcing"), Restored: rapid.Bool().Draw(t, "restored"),
-				Epoch: rapid.Int64Range(0, 9).Draw(t, "own epoch"), RenewSent: moment.Draw(t, "renewSent"),
-				CandidateSince: moment.Draw(t, "candidateSince"), TookBackAt: moment.Draw(t, "tookBackAt"),
-				Duration: rapid.SampledFrom([]time.Duration{0, duration, 2 * time.Second, time.Minute}).Draw(t, "duration"),
-				Yield:    Yield{Asked: moment.Draw(t, "asked"), Why: Cordoned},
+				Epoch: rapid.Int64Range(0, 9).Draw(t, "own epoch"), Renewal: Renewal{SentAt: pastTime.Draw(t, "renewSent"), Duration: rapid.SampledFrom([]time.Duration{0, duration, 2 * time.Second, time.Minute}).Draw(t, "duration")},
+				CandidateSince: pastTime.Draw(t, "candidateSince"), Moves: MoveLimiter{ReclaimedAt: pastTime.Draw(t, "reclaimedAt")},
+				Handover: HandoverProgress{PendingAt: pastTime.Draw(t, "pendingAt"), Reason: Cordoned},
 			},
-			Lease: Lease{Known: rapid.Bool().Draw(t, "known"), Unsure: rapid.Bool().Draw(t, "unsure")},
+			Lease: Lease{Known: rapid.Bool().Draw(t, "known"), Stale: rapid.Bool().Draw(t, "stale")},
 		}
 		if v.Lease.Known && rapid.Bool().Draw(t, "exists") {
 			v.Lease.Exists = true
 			v.Lease.Holder = nodes.Draw(t, "holder")
 			v.Lease.Instance = rapid.SampledFrom([]string{"", "1", "2"}).Draw(t, "instance")
 			v.Lease.Epoch = rapid.Int64Range(0, 9).Draw(t, "epoch")
-			v.Lease.ChangedAt = moment.Draw(t, "changedAt")
+			v.Lease.ChangedAt = pastTime.Draw(t, "changedAt")
 		}
 		v.Self.Unfit, v.Self.Cordoned = rapid.Bool().Draw(t, "unfit"), rapid.Bool().Draw(t, "is cordoned")
-		v.Self.Impaired, v.Own.OutdoneSince = rapid.Bool().Draw(t, "is impaired"), moment.Draw(t, "outdoneSince")
+		v.Self.Impaired, v.Own.Moves.ImpairedSince = rapid.Bool().Draw(t, "is impaired"), pastTime.Draw(t, "impairedSince")
 		v.Self.Priority = rapid.Int32Range(0, 2).Draw(t, "own priority")
 		v.Preemption.Never = rapid.Bool().Draw(t, "never")
-		if begun := moment.Draw(t, "begun"); !begun.IsZero() && !v.holds() {
-			v.Own.Yield = Yield{Begun: begun, LastAt: begun, Tried: []string{"b"}, Why: Unfit}
+		if begun := pastTime.Draw(t, "startedAt"); !begun.IsZero() && !v.Lease.heldBy(v.Self) {
+			v.Own.Handover = HandoverProgress{StartedAt: begun, ReleasedAt: begun, Tried: []string{"b"}, Reason: Unfit}
 			if v.Lease.Exists && v.Lease.Holder != "" {
-				v.Own.Yield.TakenAt = moment.Draw(t, "takenAt")
+				v.Own.Handover.TakenAt = pastTime.Draw(t, "takenAt")
 			}
 		}
 		if v.Lease.Exists {
 			v.Lease.Successor, v.Lease.RequestedBy = nodes.Draw(t, "successor"), nodes.Draw(t, "requestedBy")
 		}
 		if v.Lease.Known && !v.Lease.Exists {
-			v.Lease.AbsentSince = moment.Draw(t, "absentSince")
+			v.Lease.AbsentSince = pastTime.Draw(t, "absentSince")
 		}
 		return v
 	})
 }
 
-// TestDecisionsAreSound states what holds for every view whatsoever.
-func TestADecisionIsPendingWhileTheAPIServerHasYetToAnswer(t *testing.T) {
+func TestDecisionPending(t *testing.T) {
 	for reason, want := range map[Reason]bool{
 		NotRead: true, Restarted: true, Stalled: true, Reclaiming: true,
 		HeldByOther: false, Vacant: false, Absent: false, Expired: false, Superseded: false, Leaving: false, Unfit: false, Preempted: false,
 	} {
 		if got := (Decision{Reason: reason}).Pending(); got != want {
-			t.Errorf("%s: %t", reason, got)
+			t.Errorf("Pending() for %s = %t", reason, got)
 		}
 		if (Decision{Reason: reason, Announce: true}).Pending() {
-			t.Errorf("%s, and it announces, is pending", reason)
+			t.Errorf("Pending() for %s is true while announcing", reason)
 		}
 	}
 }
 
-func TestDecisionsAreSound(t *testing.T) {
+func TestDecisionInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := views().Draw(t, "view")
 		d := Decide(v)
 		heldByOther := v.Lease.Exists && v.Lease.Holder != "" && v.Lease.Holder != v.Self.Node
 		highest := max(v.Lease.Epoch, v.Own.Epoch)
-		unimpaired := func(node string) bool { p, known := v.peer(node); return known && !p.Impaired }
+		unimpaired := func(node string) bool { p, known := v.ranking().find(node); return known && !p.Impaired }
 		switch {
 		case !d.NextAt.IsZero() && !d.NextAt.After(v.Now):
-			t.Fatalf("NextAt %s is not after now: whoever waits for it would spin", d.NextAt.Sub(v.Now))
-		case d.Announce && heldByOther && (v.Own.Yield.Begun.IsZero() || !v.Now.Before(v.Own.Yield.TakenAt.Add(HandoverLimit))):
-			t.Fatal("announces what another holds, and not for the end of a handover")
-		case d.Announce && v.Self.Terminating && !v.holds() && v.Own.Yield.Begun.IsZero():
-			t.Fatal("announces on its way out, and does not hand over")
+			t.Fatalf("NextAt %s is not after now, so the loop would spin", d.NextAt.Sub(v.Now))
+		case d.Announce && heldByOther && (v.Own.Handover.StartedAt.IsZero() || !v.Now.Before(v.Own.Handover.TakenAt.Add(HandoverLimit))):
+			t.Fatal("announces another director's group outside a handover")
+		case d.Announce && v.Self.Terminating && !v.Lease.heldBy(v.Self) && v.Own.Handover.StartedAt.IsZero():
+			t.Fatal("announces while terminating, outside a handover")
 		case d.Write == Release && !v.Self.Terminating && d.Successor == "":
-			t.Fatal("gives up what nobody takes")
-		case (d.Successor != "") != (d.Write == Release && d.Why != ""):
-			t.Fatalf("would %s for %q because of %q", d.Write, d.Successor, d.Why)
+			t.Fatal("releases without a successor")
+		case (d.Successor != "") != (d.Write == Release && d.HandoverReason != ""):
+			t.Fatalf("would %s for %q because of %q", d.Write, d.Successor, d.HandoverReason)
 		case d.Write == Request && (v.Preemption.Never || v.Self.Cordoned || !v.Self.Candidate || !heldByOther):
-			t.Fatal("asks for what it may not have")
+			t.Fatal("requests a group without being entitled to it")
 		case d.Write == Request && v.Self.Impaired && unimpaired(v.Lease.Holder):
-			t.Fatal("asks for what another serves better")
-		case d.Why == Impaired && (!v.Self.Impaired || !unimpaired(d.Successor)):
-			t.Fatalf("hands over to %s, which serves no more", d.Successor)
-		case d.Why == Cordoned && !v.Self.Impaired && !unimpaired(d.Successor):
-			t.Fatalf("hands over to %s, which serves less", d.Successor)
-		case d.Confirmed && (!d.Announce || !v.holds()):
+			t.Fatal("requests a group from an unimpaired holder while impaired")
+		case d.HandoverReason == Impaired && (!v.Self.Impaired || !unimpaired(d.Successor)):
+			t.Fatalf("hands over to %s for impairment without a gain", d.Successor)
+		case d.HandoverReason == Cordoned && !v.Self.Impaired && !unimpaired(d.Successor):
+			t.Fatalf("hands over to %s, which is impaired", d.Successor)
+		case d.Confirmed && (!d.Announce || !v.Lease.heldBy(v.Self)):
 			t.Fatal("confirmed without holding the Lease")
-		case d.Write != None && (v.Lease.Unsure || !v.Lease.Known):
+		case d.Write != None && (v.Lease.Stale || !v.Lease.Known):
 			t.Fatalf("would %s without having read", d.Write)
-		case d.Dismiss && (d.Write != Renew || v.Lease.RequestedBy == ""):
-			t.Fatalf("would %s and dismiss the request of %q", d.Write, v.Lease.RequestedBy)
-		case d.Write == Renew && !v.holds(), d.Write == Release && !v.holds() && v.Own.Yield.Begun.IsZero():
-			t.Fatalf("would %s what it does not hold", d.Write)
+		case d.ClearRequest && (d.Write != Renew || v.Lease.RequestedBy == ""):
+			t.Fatalf("would %s and clear the request of %q", d.Write, v.Lease.RequestedBy)
+		case d.Write == Renew && !v.Lease.heldBy(v.Self), d.Write == Release && !v.Lease.heldBy(v.Self) && v.Own.Handover.StartedAt.IsZero():
+			t.Fatalf("would %s a Lease that it does not hold", d.Write)
 		case d.Write == Create && v.Lease.Exists, d.Write == Acquire && !v.Lease.Exists:
 			t.Fatalf("would %s a Lease with Exists %t", d.Write, v.Lease.Exists)
 		case (d.Write == Acquire || d.Write == Create) && d.Epoch != highest+1:

@@ -7,122 +7,101 @@ import (
 	"sync"
 	"time"
 
-	coordinationv1 "k8s.io/api/coordination/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// tick is the longest time between two decisions.
-const tick = 50 * time.Millisecond
-
-// Restored is what the checkpoint of an earlier process on this node knows of
-// the group.
+// Restored is the group's state in the checkpoint of an earlier process on this node.
 type Restored struct {
-	// Epoch is the highest epoch that it had seen.
+	// Epoch is the highest epoch that the process had seen.
 	Epoch int64
-	// Active says that it announced the group.
+	// Active means that the process announced the group.
 	Active bool
 }
 
-// RoleChange is a change of what this director does for the group.
+// RoleChange reports that this director started or stopped announcing the group.
 type RoleChange struct {
 	At     time.Time
 	Active bool
-	// Confirmed, Epoch and Reason are those of the decision; but for a director
-	// that became active by acquiring the Lease, Reason says why it could:
-	// Expired, HolderDead, Vacant, Absent, Restarted or Reclaiming.
+	// Confirmed, Epoch and Reason are those of the decision. After an acquisition, Reason is why
+	// the Lease could be acquired, such as Expired or HolderDead.
 	Confirmed bool
 	Epoch     int64
 	Reason    Reason
-	// Gap is how long, as far as this director could see, nobody had held or
-	// renewed the Lease when this director became active by acquiring it; else,
-	// and after a handover, zero. Clients may have noticed less of it, since a director whose process
-	// is dead goes on forwarding.
+	// Gap is how long the Lease had gone without a holder or a renewal before this director
+	// acquired it. It is zero for a handover and for other changes. Clients may have seen a shorter
+	// outage, because the kernel of a dead process keeps forwarding.
 	Gap time.Duration
 }
 
-// Options of an Elector. Those not said to be optional are required.
+// Options configures an Elector. The callbacks, Now and Jitter are optional.
 type Options struct {
-	// Leases of the operator's namespace.
 	Leases Leases
-	// Namespace and Name of the group's Lease; see LeaseName.
+	// Namespace and Name identify the group's Lease. See LeaseName.
 	Namespace, Name string
-	// Node and Instance of this director; see Self.
+	// Node and Instance identify this director. See Self.
 	Node, Instance string
-	// Settings to begin with.
-	Settings Settings
-	// Restored is what the checkpoint says; zero if there is none.
+	Settings       Settings
+	// Restored is zero if there is no checkpoint.
 	Restored Restored
-	// OnDecision, if set, is called after each decision, at least every 50 ms
-	// and before the decision's write is sent. It must not block.
+	// OnDecision is called after each decision, at least every 50 ms, and before the decision's
+	// write is sent. It must not block.
 	OnDecision func(Decision)
-	// OnRole, if set, is called when a decision begins or ends an announcement,
-	// after OnDecision. It must not block.
+	// OnRole is called after OnDecision when the role changes. It must not block.
 	OnRole func(RoleChange)
-	// OnError, if set, is called for each request for the Lease that fails, with what was
-	// to be done and the cause: no answer in time, a lack of permission, a webhook that
-	// refuses. To the election they are all alike, an API server that is away. That there
-	// is no Lease, or another version than a write started from, is no failure. It is
-	// called on the request's own goroutine, so maybe by two at once, and again for each
-	// further try, of which there may be several a second. It must not block.
+	// OnError is called for each failed request, such as a timeout or a denial by RBAC or a
+	// webhook. The election treats them all as an unavailable API server. A missing Lease and a
+	// conflict are not failures. Calls may be concurrent and come several times a second. It must
+	// not block.
 	OnError func(error)
-	// ProcessExists, if set, reports whether the director process of another node exists,
-	// even if it is stalled. It must return false when ctx ends. See Damping.
+	// ProcessExists reports whether the director process of another node exists, even if it is
+	// stalled. It must return false when ctx ends. See Damping.
 	ProcessExists func(ctx context.Context, node string) bool
-	// Now is the clock; nil means time.Now. A clock that goes on while the
-	// machine is suspended notices that, which time.Now does not.
+	// Now defaults to time.Now. Use a clock that advances during a suspend to detect one.
 	Now func() time.Time
-	// Jitter returns a number in [0, 1); nil means a random one.
+	// Jitter returns a number in [0, 1). It defaults to a random one.
 	Jitter func() float64
 }
 
-// Settings are what all directors of a pool are to have in common.
+// Settings should be equal on all directors of a pool.
 type Settings struct {
 	// LeaseDuration is 2 to 60 whole seconds.
 	LeaseDuration time.Duration
 	Preemption    Preemption
 }
 
-// Standing is how a director stands; the fields are those of Self.
-type Standing struct {
-	Candidate, Unfit, Impaired, Cordoned, Cold bool
-	Excluded                                   bool
-	Priority                                   int32
-	Held                                       int
-	Wants                                      bool
-}
-
 // Status is a snapshot of an Elector.
 type Status struct {
-	// Decision is the last one.
 	Decision Decision
-	// Lease is what was last read of it.
-	Lease Lease
-	// Contact tells when the API server last answered and when it last did not.
-	Contact Contact
-	// RenewSent is when the last successful renewal was sent; zero if none was.
+	Lease    Lease
+	Contact  Contact
+	// RenewSent is when the last successful renewal was sent, or zero.
 	RenewSent time.Time
 }
 
-// Elector takes part in the election of one group. Its methods but Run may be
-// called at any time from any goroutine.
+// Elector runs the election of one group. All methods except Run are safe for concurrent use.
 type Elector struct {
 	options  Options
-	writer   writer
+	builder  leaseBuilder
 	messages chan message
-	again    chan struct{}
-	nudge    chan struct{}
-	yielded  chan struct{}
+	// inputChanged wakes the loop, and reread the watcher.
+	inputChanged, reread wakeup.Signal
+	yielded              chan struct{}
+	yieldOnce            sync.Once
 
-	mu           sync.Mutex
-	settings     Settings
-	standing     Standing
-	peers        []Peer
-	heardAt      time.Time
-	peerReports  []PeerReport
-	segmentProbe SegmentProbe
-	terminating  bool
-	status       Status
+	mu     sync.Mutex
+	inputs inputs
+	status Status
+}
+
+// inputs is the latest state that the Elector's caller has provided.
+type inputs struct {
+	settings        Settings
+	candidacy       Standing
+	peers           []Peer
+	peerAnnouncedAt time.Time
+	peerReports     []PeerReport
+	networkProbe    SegmentProbe
+	terminating     bool
 }
 
 // New returns an Elector that does nothing until Run.
@@ -134,100 +113,83 @@ func New(options Options) *Elector {
 		options.Jitter = rand.Float64
 	}
 	return &Elector{
-		options: options,
-		writer: writer{
-			namespace: options.Namespace, name: options.Name,
-			self: Self{Node: options.Node, Instance: options.Instance},
-		},
-		settings: options.Settings,
-		messages: make(chan message, 16),
-		again:    make(chan struct{}, 1),
-		nudge:    make(chan struct{}, 1),
-		yielded:  make(chan struct{}),
+		options:      options,
+		builder:      leaseBuilder{options.Namespace, options.Name, Self{Node: options.Node, Instance: options.Instance}},
+		inputs:       inputs{settings: options.Settings},
+		messages:     make(chan message, 16),
+		inputChanged: wakeup.NewSignal(),
+		reread:       wakeup.NewSignal(),
+		yielded:      make(chan struct{}),
 	}
 }
 
-// SetStanding says how this director stands. An Elector starts as no candidate.
-func (e *Elector) SetStanding(standing Standing) {
+// SetCandidacy updates this director's candidacy. An Elector does not start as a candidate.
+func (e *Elector) SetStanding(candidacy Standing) {
 	e.mu.Lock()
-	same := e.standing == standing
-	e.standing = standing
+	changed := e.inputs.candidacy != candidacy
+	e.inputs.candidacy = candidacy
 	e.mu.Unlock()
-	if !same {
-		signal(e.nudge)
+	if changed {
+		e.inputChanged.Notify()
 	}
 }
 
-// SetPeers says which other directors of the pool are alive. The Elector keeps
-// the slice.
-func (e *Elector) SetPeers(peers []Peer) {
-	e.change(func() { e.peers = peers })
-}
+// SetPeers sets the other live directors of the pool. The Elector retains the slice.
+func (e *Elector) SetPeers(peers []Peer) { e.update(func() { e.inputs.peers = peers }) }
 
 // Configure changes the settings.
-func (e *Elector) Configure(settings Settings) {
-	e.change(func() { e.settings = settings })
-}
+func (e *Elector) Configure(settings Settings) { e.update(func() { e.inputs.settings = settings }) }
 
-// Heard says that another director of the pool announced a VIP of the group now.
+// ObserveAnnouncement reports that a peer has just announced a VIP of the group.
 func (e *Elector) Heard() {
 	now := e.options.Now()
-	e.change(func() { e.heardAt = now })
+	e.update(func() { e.inputs.peerAnnouncedAt = now })
 }
 
-// SetGossip says what gossip tells of the other directors of the pool, as to this
-// group; nil if there is no gossip. To be called at each change, and before Run
-// with those that the checkpoint knows: who was never heard is waited for a moment
-// before this director announces by what an earlier process knew. The Elector
-// keeps the slice.
-func (e *Elector) SetGossip(peerReports []PeerReport) {
-	e.change(func() { e.peerReports = peerReports })
+// SetGossip sets the peers' gossip state, or nil without gossip. Call it on every change, and
+// before Run with the peers in the checkpoint, so that the Elector waits for their claims before
+// it announces from the checkpoint. The Elector retains the slice.
+func (e *Elector) SetGossip(reports []PeerReport) {
+	e.update(func() { e.inputs.peerReports = reports })
 }
 
-// SetSegmentProbe tells how the segment answered when Decision.Probe asked for it.
-func (e *Elector) SetSegmentProbe(segmentProbe SegmentProbe) {
-	e.change(func() { e.segmentProbe = segmentProbe })
+// SetNetworkProbe delivers the result of the probe that Decision.Probe requested.
+func (e *Elector) SetSegmentProbe(probe SegmentProbe) {
+	e.update(func() { e.inputs.networkProbe = probe })
 }
 
-// report tells of a request that failed, unless Run ended it.
-func (e *Elector) report(ctx context.Context, err error) {
+// update changes an input under the lock, and triggers a decision.
+func (e *Elector) update(set func()) {
+	e.mu.Lock()
+	set()
+	e.mu.Unlock()
+	e.inputChanged.Notify()
+}
+
+// reportError passes a failure to OnError, unless the end of Run caused it.
+func (e *Elector) reportError(ctx context.Context, err error) {
 	if e.options.OnError != nil && ctx.Err() == nil {
 		e.options.OnError(err)
 	}
 }
 
-// change takes in something new, and has it decided on.
-func (e *Elector) change(set func()) {
-	e.mu.Lock()
-	set()
-	e.mu.Unlock()
-	signal(e.nudge)
-}
-
-// duration is the present LeaseDuration.
 func (e *Elector) duration() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.settings.LeaseDuration
+	return e.inputs.settings.LeaseDuration
 }
 
-// pace is the duration by which the holder renews.
-func (e *Elector) pace() time.Duration {
+func (e *Elector) minDuration() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.status.Lease.pace(e.settings.LeaseDuration)
+	return e.status.Lease.minDuration(e.inputs.settings.LeaseDuration)
 }
 
-// Yield ends this director's part in the election: it hands the group over to a
-// peer that can take it and announces until that one is heard; without such a
-// peer it stops announcing at once and releases the Lease. It returns when the
-// Lease is not this process's any more and the announcement has ended, or with
-// an error when ctx is done. There is no way back. Run has to be running.
+// Yield leaves the election for good. The director hands the group over to a candidate or, if
+// there is none, stops announcing and releases the Lease. Yield returns once this process neither
+// holds the Lease nor announces, or with an error when ctx ends. Run must be running.
 func (e *Elector) Yield(ctx context.Context) error {
-	e.mu.Lock()
-	e.terminating = true
-	e.mu.Unlock()
-	signal(e.nudge)
+	e.update(func() { e.inputs.terminating = true })
 	select {
 	case <-e.yielded:
 		return nil
@@ -236,20 +198,18 @@ func (e *Elector) Yield(ctx context.Context) error {
 	}
 }
 
-// Status returns how things stand.
+// Status returns the state as of the latest decision.
 func (e *Elector) Status() Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.status
 }
 
-// APIReachable says whether the API server answered the last request for the
-// Lease. It is false until the first answer.
+// APIReachable reports whether the API server answered the last request for the Lease.
 func (e *Elector) APIReachable() bool { return e.Status().Contact.Reachable() }
 
-// Run takes part in the election until ctx is done. It may be called once. It
-// makes no last decision: who is told of decisions stops announcing when they
-// cease to come.
+// Run takes part in the election until ctx ends. It may be called once. It makes no final
+// decision: the caller must stop announcing when the last one is older than Fence.
 func (e *Elector) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -257,170 +217,14 @@ func (e *Elector) Run(ctx context.Context) {
 	defer cancel()
 
 	w := &watcher{
-		leases: e.options.Leases, name: e.options.Name, duration: e.duration, pace: e.pace,
-		now: e.options.Now, jitter: e.options.Jitter, again: e.again, out: e.messages, report: e.report,
+		leases: e.options.Leases, name: e.options.Name, duration: e.duration, minDuration: e.minDuration,
+		now: e.options.Now, jitter: e.options.Jitter, reread: e.reread, out: e.messages, onError: e.reportError,
 	}
 	running.Go(func() { w.run(ctx) })
 
-	loop := &loop{
-		Elector: e,
-		belief: belief{
-			self: e.writer.self, duration: e.duration(), group: e.options.Name,
-			own: Own{Restored: e.options.Restored.Active, Epoch: e.options.Restored.Epoch},
-		},
-		start: func(write func()) { running.Go(write) },
-	}
-	loop.run(ctx)
-}
-
-// loop is the state of Run.
-type loop struct {
-	*Elector
-	belief belief
-	// writing is true while a write is under way.
-	writing bool
-	// probing is true while a process probe is under way.
-	probing bool
-	// start runs a write or a probe on a goroutine of its own.
-	start  func(write func())
-	active bool
-}
-
-func (l *loop) run(ctx context.Context) {
-	timer := time.NewTimer(tick)
-	defer timer.Stop()
-	for {
-		d := l.decide()
-		if d.Write != None && !l.writing {
-			l.write(ctx, d)
-		}
-		if d.ProbeProcess != "" && !l.probing {
-			l.probeProcess(ctx, d.ProbeProcess)
-		}
-		timer.Reset(l.until(d))
-		select {
-		case <-ctx.Done():
-			return
-		case m := <-l.messages:
-			m(&l.belief, l.options.Now())
-		case <-l.nudge:
-			l.belief.wake(l.options.Now())
-		case <-timer.C:
-		}
-	}
-}
-
-// until returns how long to wait for an event before deciding again.
-func (l *loop) until(d Decision) time.Duration {
-	if d.NextAt.IsZero() {
-		return tick
-	}
-	return max(0, min(tick, d.NextAt.Sub(l.options.Now())))
-}
-
-// decide decides and tells whoever wants to know.
-func (l *loop) decide() Decision {
-	now := l.options.Now()
-	l.mu.Lock()
-	l.belief.set(now, l.settings, l.standing, l.peers, l.heardAt, l.terminating)
-	l.belief.gossip(now, l.peerReports)
-	l.belief.sounded(now, l.segmentProbe)
-	l.mu.Unlock()
-	d := l.belief.decide(now)
-	d.Claim = l.belief.claim
-
-	l.mu.Lock()
-	l.status = Status{Decision: d, Lease: l.belief.lease, Contact: l.belief.contact, RenewSent: l.belief.own.RenewSent}
-	l.mu.Unlock()
-
-	if l.options.OnDecision != nil {
-		l.options.OnDecision(d)
-	}
-	l.tellRole(now, d)
-	if l.belief.self.Terminating && !d.Announce && !l.writing && l.belief.gone() {
-		l.closeYielded()
-	}
-	return d
-}
-
-func (l *loop) tellRole(now time.Time, d Decision) {
-	change := RoleChange{At: now, Active: d.Announce, Confirmed: d.Confirmed, Epoch: d.Epoch, Reason: d.Reason}
-	if how := l.belief.acquired; d.Confirmed && how.reason != "" {
-		change.Reason = how.reason
-		if how.reason != Handover {
-			change.Gap = now.Sub(how.since)
-		}
-		l.belief.acquired = acquisition{}
-	}
-	if d.Announce == l.active {
-		return
-	}
-	l.active = d.Announce
-	if l.options.OnRole != nil {
-		l.options.OnRole(change)
-	}
-}
-
-func (l *loop) closeYielded() {
-	select {
-	case <-l.yielded:
-	default:
-		close(l.yielded)
-	}
-}
-
-// write sends the decision's write. Its answer comes as a message.
-func (l *loop) write(ctx context.Context, d Decision) {
-	l.writing = true
-	sent := l.options.Now()
-	l.belief.sending(sent, d)
-	object, patience := l.writer.object(d, l.belief.object, sent, l.belief.duration), l.belief.patience(sent)
-	l.start(func() {
-		answer := l.send(ctx, d.Write, object, sent, patience)
-		select {
-		case <-ctx.Done():
-		case l.messages <- func(b *belief, now time.Time) {
-			l.writing = false
-			answer(b, now)
-			if b.lease.Unsure {
-				signal(l.again)
-			}
-		}:
-		}
-	})
-}
-
-// send performs the write and returns what it means to the belief.
-func (l *loop) send(ctx context.Context, write Write, object *coordinationv1.Lease, sent time.Time, patience time.Duration) message {
-	callCtx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	var err error
-	if write == Create {
-		object, err = l.options.Leases.Create(callCtx, object, metav1.CreateOptions{})
-	} else {
-		object, err = l.options.Leases.Update(callCtx, object, metav1.UpdateOptions{})
-	}
-	switch {
-	case err == nil:
-		return func(b *belief, now time.Time) { b.wrote(now, object) }
-	case isRefusal(write, err):
-		return func(b *belief, now time.Time) { b.refused(now) }
-	default:
-		l.report(ctx, fmt.Errorf("writing Lease %s to %s it: %w", l.options.Name, write, err))
-		return func(b *belief, now time.Time) { b.unanswered(now, sent) }
-	}
-}
-
-// isRefusal says that the API server answered, and that the Lease is not what
-// the write started from. What a Create does not find is the namespace.
-func isRefusal(write Write, err error) bool {
-	return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) || apierrors.IsNotFound(err) && write != Create
-}
-
-// signal puts a token into a channel with room for one.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	l := &loop{Elector: e, background: &running, tracker: tracker{
+		self: e.builder.self, duration: e.duration(), group: e.options.Name,
+		own: Own{Restored: e.options.Restored.Active, Epoch: e.options.Restored.Epoch},
+	}}
+	l.run(ctx)
 }

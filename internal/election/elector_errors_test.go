@@ -15,29 +15,29 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// refusing is a way to the API server that refuses some requests.
-type refusing struct {
+// failingLeases fails selected requests.
+type failingLeases struct {
 	Leases
 	get, update, watch error
 	// event ends each watch.
 	event *metav1.Status
 }
 
-func (r refusing) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
+func (r failingLeases) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
 	if r.get != nil {
 		return nil, r.get
 	}
 	return r.Leases.Get(ctx, name, options)
 }
 
-func (r refusing) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+func (r failingLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
 	if r.update != nil {
 		return nil, r.update
 	}
 	return r.Leases.Update(ctx, lease, options)
 }
 
-func (r refusing) Watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+func (r failingLeases) Watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
 	if r.watch != nil {
 		return nil, r.watch
 	}
@@ -49,7 +49,7 @@ func (r refusing) Watch(ctx context.Context, options metav1.ListOptions) (watch.
 	return r.Leases.Watch(ctx, options)
 }
 
-// errorsOf runs an Elector for a while and returns what it reports.
+// errorsOf runs an Elector for three lease durations and returns the errors that it reports.
 func errorsOf(t *testing.T, leases Leases) []error {
 	t.Helper()
 	var mu sync.Mutex
@@ -70,28 +70,28 @@ func errorsOf(t *testing.T, leases Leases) []error {
 }
 
 func TestElectorReportsWhyARequestFails(t *testing.T) {
-	forbidden := apierrors.NewForbidden(resource, "pool-0", errors.New("a webhook has it so"))
+	forbidden := apierrors.NewForbidden(resource, "pool-0", errors.New("denied by a webhook"))
 	broken := apierrors.NewInternalError(errors.New("broken")).Status()
 	old := apierrors.NewResourceExpired("too old").Status()
 	cases := map[string]struct {
-		way  refusing
-		away bool
-		want string
+		leases failingLeases
+		outage bool
+		want   string
 	}{
-		"nothing fails":                          {},
-		"a read is refused":                      {way: refusing{get: forbidden}, want: "reading Lease pool-0: "},
-		"a renewal is refused":                   {way: refusing{update: forbidden}, want: "writing Lease pool-0 to renew it: "},
-		"a watch is refused":                     {way: refusing{watch: forbidden}, want: "watching Lease pool-0: "},
-		"a watch breaks":                         {way: refusing{event: &broken}, want: "watching Lease pool-0: "},
-		"a watch is to begin anew":               {way: refusing{event: &old}},
-		"another version of the Lease is stored": {way: refusing{update: apierrors.NewConflict(resource, "pool-0", errors.New("changed"))}},
-		"the API server does not answer":         {away: true, want: "reading Lease pool-0: "},
+		"nothing fails":                  {},
+		"a read is denied":               {leases: failingLeases{get: forbidden}, want: "reading Lease pool-0: "},
+		"a renewal is denied":            {leases: failingLeases{update: forbidden}, want: "writing Lease pool-0 to renew it: "},
+		"a watch is denied":              {leases: failingLeases{watch: forbidden}, want: "watching Lease pool-0: "},
+		"a watch breaks":                 {leases: failingLeases{event: &broken}, want: "watching Lease pool-0: "},
+		"a watch expires":                {leases: failingLeases{event: &old}},
+		"a write conflicts":              {leases: failingLeases{update: apierrors.NewConflict(resource, "pool-0", errors.New("changed"))}},
+		"the API server does not answer": {outage: true, want: "reading Lease pool-0: "},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				tc.way.Leases = &client{server: newServer(), delay: 5 * time.Millisecond, away: tc.away}
-				reported := errorsOf(t, tc.way)
+				tc.leases.Leases = &client{server: newServer(), delay: 5 * time.Millisecond, unreachable: tc.outage}
+				reported := errorsOf(t, tc.leases)
 				if tc.want == "" && len(reported) > 0 || tc.want != "" && len(reported) < 2 {
 					t.Fatalf("reports %v, want %q", reported, tc.want)
 				}

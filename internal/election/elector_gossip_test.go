@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestElectorTakesOverEarly: it is told of a death by gossip, asks for the machine,
-// and does not wait for the expiry. What it claims it tells with each decision.
+// Gossip reports the holder dead. The Elector requests a probe and does not wait for the expiry.
+// Each decision carries the current claim.
 func TestElectorTakesOverEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
@@ -16,18 +16,18 @@ func TestElectorTakesOverEarly(t *testing.T) {
 		if claim != (Claim{Epoch: 1, Confirmed: true}) || standby.decision().Claim != (Claim{}) {
 			t.Fatalf("claims %+v and %+v", claim, standby.decision().Claim)
 		}
-		peerReport := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: claim, HeardAt: time.Now()}
-		standby.SetGossip([]PeerReport{peerReport})
+		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: claim, HeardAt: time.Now()}
+		standby.SetGossip([]PeerReport{report})
 		active.stop()
 		time.Sleep(500 * time.Millisecond)
 		if probe := standby.decision().Probe; probe != "" {
-			t.Fatalf("it asks for %q, which lives", probe)
+			t.Fatalf("Probe = %q while the holder is alive", probe)
 		}
-		peerReport.DeadAt = time.Now()
-		standby.SetGossip([]PeerReport{peerReport})
+		report.DeadAt = time.Now()
+		standby.SetGossip([]PeerReport{report})
 		time.Sleep(10 * time.Millisecond)
 		if probe := standby.decision().Probe; probe != "a" {
-			t.Fatalf("it asks for %q", probe)
+			t.Fatalf("Probe = %q, want a", probe)
 		}
 		begun := time.Now()
 		time.Sleep(60 * time.Millisecond)
@@ -42,18 +42,17 @@ func TestElectorTakesOverEarly(t *testing.T) {
 	})
 }
 
-// TestElectorClaimsProvisionally without the API server, and writes the Lease when
-// it is back.
+// The Elector claims the group during an outage, and writes the Lease afterward.
 func TestElectorClaimsProvisionally(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
-		peerReport := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: active.decision().Claim, HeardAt: time.Now()}
+		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: active.decision().Claim, HeardAt: time.Now()}
 		standby.client.set(true, false)
 		active.stop()
-		peerReport.DeadAt = time.Now().Add(time.Second)
+		report.DeadAt = time.Now().Add(time.Second)
 		time.Sleep(3 * time.Second)
-		standby.SetGossip([]PeerReport{peerReport})
+		standby.SetGossip([]PeerReport{report})
 		begun := time.Now()
 		time.Sleep(60 * time.Millisecond)
 		standby.SetSegmentProbe(SegmentProbe{Node: "a", Begun: begun, Ended: time.Now(), Asked: 1, Answered: 1})
@@ -65,7 +64,7 @@ func TestElectorClaimsProvisionally(t *testing.T) {
 		standby.client.set(false, false)
 		time.Sleep(4 * time.Second)
 		if got := standby.decision(); !got.Confirmed || s.holder() != "b/b1/3" || len(standby.changes()) != 1 {
-			t.Errorf("b should hold the Lease, and not have wavered: %s, %+v, %+v", s.holder(), got, standby.changes())
+			t.Errorf("b should hold the Lease after one role change: %s, %+v, %+v", s.holder(), got, standby.changes())
 		}
 	})
 }

@@ -7,10 +7,9 @@ import (
 	"time"
 )
 
-// TestAnOutageMovesNothingWhileLeaseDurationGrows has only one of two directors learn the
-// longer duration before the API server becomes unavailable. The Lease still expires after
-// the shorter one, so requests must time out by that one.
-func TestAnOutageMovesNothingWhileLeaseDurationGrows(t *testing.T) {
+// Only one of two directors learns the longer duration before the API server becomes unavailable.
+// The Lease still expires after the shorter one, so requests must time out by that one.
+func TestOutageMovesNothingWhileLeaseDurationGrows(t *testing.T) {
 	for _, learner := range []string{"standby", "holder"} {
 		for _, longer := range []time.Duration{2 * duration, 20 * duration} {
 			for _, outage := range []time.Duration{1200 * time.Millisecond, 2450 * time.Millisecond, 5 * time.Second} {
@@ -38,7 +37,7 @@ func TestAnOutageMovesNothingWhileLeaseDurationGrows(t *testing.T) {
 	}
 }
 
-func TestALongerLeaseDurationHelpsAgainstASlowAPIServer(t *testing.T) {
+func TestLongerLeaseDurationHelpsAgainstSlowAPIServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		holder, standby := candidates(t, s)

@@ -9,11 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 )
 
-// director is an Elector that runs, and what it said.
+// director is a running Elector that records its callbacks.
 type director struct {
 	*Elector
 	client *client
@@ -81,7 +80,7 @@ func (d *director) changes() []RoleChange {
 	return d.roles
 }
 
-// candidates runs a director that acquires a new Lease, and another one.
+// candidates starts an active director and a standby.
 func candidates(t *testing.T, s *server) (active, standby *director) {
 	t.Helper()
 	active = run(t, s, "a", "a1", Restored{})
@@ -114,7 +113,7 @@ func TestElectorTakesOverFromACrashedHolder(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
 		active.stop()
-		// A nudge, so that no tick falls on the expiry by chance.
+		// Offset the wake-up, so that no tick coincides with the expiry.
 		time.Sleep(30 * time.Millisecond)
 		standby.SetStanding(Standing{Candidate: true})
 		time.Sleep(duration + 70*time.Millisecond)
@@ -161,12 +160,12 @@ func TestElectorCannotReleaseWithoutTheAPI(t *testing.T) {
 			t.Errorf("Yield() = %v, want the context's error", err)
 		}
 		if active.decision().Announce {
-			t.Error("it goes on announcing")
+			t.Error("still announcing after Yield")
 		}
 	})
 }
 
-func TestElectorGoesOnWithoutTheAPIUntilAnotherHolds(t *testing.T) {
+func TestElectorAnnouncesDuringOutageUntilReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active := run(t, s, "a", "a1", Restored{})
@@ -175,10 +174,10 @@ func TestElectorGoesOnWithoutTheAPIUntilAnotherHolds(t *testing.T) {
 		active.client.set(true, false)
 		time.Sleep(time.Minute)
 		if got := active.decision(); !got.Announce || got.Reason != HoldingUnconfirmed || active.APIReachable() {
-			t.Fatalf("a should go on unconfirmed: %+v, reachable %t", got, active.APIReachable())
+			t.Fatalf("a should announce unconfirmed: %+v, reachable %t", got, active.APIReachable())
 		}
 		if changes := active.changes(); len(changes) != 1 {
-			t.Fatalf("it wavered: %+v", changes)
+			t.Fatalf("role changes %+v, want one", changes)
 		}
 
 		other := run(t, s, "b", "b1", Restored{})
@@ -188,8 +187,7 @@ func TestElectorGoesOnWithoutTheAPIUntilAnotherHolds(t *testing.T) {
 			t.Fatalf("b should have taken the expired Lease: %+v", other.decision())
 		}
 		active.client.set(false, false)
-		// A request that hangs is given up after a second, the pause after it is
-		// half a second at most.
+		// A hanging request times out after a second, and the backoff is at most half a second.
 		time.Sleep(2 * time.Second)
 		if got := active.decision(); got.Announce || got.Reason != HeldByOther || !active.APIReachable() {
 			t.Errorf("a should have stopped: %+v", got)
@@ -218,7 +216,7 @@ func TestElectorStartsFromTheCheckpoint(t *testing.T) {
 			t.Errorf("a should have the Lease again: %s, %+v", s.holder(), got)
 		}
 		if changes := again.changes(); len(changes) != 1 {
-			t.Errorf("it wavered: %+v", changes)
+			t.Errorf("role changes %+v, want one", changes)
 		}
 	})
 }
@@ -229,7 +227,7 @@ func TestElectorTakesItsLeaseBackAfterARestart(t *testing.T) {
 		active, standby := candidates(t, s)
 		active.stop()
 		time.Sleep(time.Second)
-		again := run(t, s, "a", "a2", Restored{Epoch: 1, Active: true}) // No candidate.
+		again := run(t, s, "a", "a2", Restored{Epoch: 1, Active: true}) // Not a candidate.
 		time.Sleep(50 * time.Millisecond)
 		if got := again.decision(); !got.Confirmed || s.holder() != "a/a2/2" {
 			t.Errorf("a should be active again: %s, %+v", s.holder(), got)
@@ -244,14 +242,13 @@ func TestElectorTakesItsLeaseBackAfterARestart(t *testing.T) {
 	})
 }
 
-// TestElectorGoesOnInItsEpochAfterARestartInTheSamePod: the Lease is its own still.
-func TestElectorGoesOnInItsEpochAfterARestartInTheSamePod(t *testing.T) {
+func TestElectorKeepsEpochAfterRestartInSamePod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
 		active.stop()
 		time.Sleep(time.Second)
-		again := run(t, s, "a", "a1", Restored{Epoch: 1, Active: true}) // No candidate.
+		again := run(t, s, "a", "a1", Restored{Epoch: 1, Active: true}) // Not a candidate.
 		time.Sleep(50 * time.Millisecond)
 		if got := again.decision(); !got.Confirmed || s.holder() != "a/a1/1" {
 			t.Errorf("a should be active again: %s, %+v", s.holder(), got)
@@ -284,7 +281,7 @@ func TestElectorReadsAfterAConflict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, _ := candidates(t, s)
-		// An edit that the holder hears of only by the conflict.
+		// The holder misses the event, and learns of the edit from the conflict.
 		active.client.set(true, false)
 		s.edit(func(l *coordinationv1.Lease) { l.Labels = map[string]string{"team": "net"} })
 		active.client.set(false, false)
@@ -300,14 +297,14 @@ func TestElectorReadsAfterAConflict(t *testing.T) {
 	})
 }
 
-func TestElectorMakesADeletedLeaseAnew(t *testing.T) {
+func TestElectorRecreatesDeletedLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
 		s.remove()
 		time.Sleep(100 * time.Millisecond)
 		if s.holder() != "a/a1/2" || !active.decision().Confirmed {
-			t.Errorf("a should have made it anew: %s, %+v", s.holder(), active.decision())
+			t.Errorf("a should have recreated the Lease: %s, %+v", s.holder(), active.decision())
 		}
 		time.Sleep(10 * time.Second)
 		if standby.decision().Announce || len(active.changes()) != 1 {
@@ -320,9 +317,9 @@ func TestElectorReopensASilentWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
-		// The standby's stream goes silent without ending, as over a dead
-		// connection. It is no candidate, so that no write tells it, and it knows of a
-		// longer duration before the holder does.
+		// The standby's watch stalls without ending, as on a dead connection. The standby is not a
+		// candidate, so no write reveals that, and it learns a longer duration before the holder
+		// does.
 		standby.SetStanding(Standing{Candidate: false})
 		standby.Configure(Settings{LeaseDuration: time.Minute})
 		time.Sleep(duration)
@@ -343,7 +340,7 @@ func TestElectorReopensASilentWatch(t *testing.T) {
 	})
 }
 
-func TestElectorIsGentleToTheAPI(t *testing.T) {
+func TestElectorSteadyStateRequestRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		_, _ = candidates(t, s)
@@ -357,28 +354,11 @@ func TestElectorIsGentleToTheAPI(t *testing.T) {
 			t.Errorf("%d writes in a minute, want 60", got)
 		}
 		if got := s.gets - gets; got != 0 {
-			t.Errorf("%d reads in a minute of peace, want none", got)
+			t.Errorf("%d reads in a minute, want none", got)
 		}
 	})
 }
 
-func TestPauses(t *testing.T) {
-	w := &watcher{pace: func() time.Duration { return duration }, jitter: func() float64 { return 1 }}
-	var got []time.Duration
-	for short := range 6 {
-		got = append(got, w.pause(short, false))
-	}
-	const ms = time.Millisecond
-	want := []time.Duration{100 * ms, 200 * ms, 400 * ms, 800 * ms, time.Second, time.Second}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("pauses (-want +got):\n%s", diff)
-	}
-	if got := w.pause(0, true); got != 0 {
-		t.Errorf("pause of the first session that was asked to end: %s", got)
-	}
-}
-
-// TestElectorKeepsItsGroupWhenTheLeaseDurationChanges, whoever learns of it first.
 func TestElectorKeepsItsGroupWhenTheLeaseDurationChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
@@ -391,7 +371,7 @@ func TestElectorKeepsItsGroupWhenTheLeaseDurationChanges(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 			s.mu.Lock()
 			if got := *s.lease.Spec.LeaseDurationSeconds; got != seconds {
-				t.Errorf("the Lease says %d s, want %d", got, seconds)
+				t.Errorf("leaseDurationSeconds = %d, want %d", got, seconds)
 			}
 			s.mu.Unlock()
 			time.Sleep(45 * time.Second)

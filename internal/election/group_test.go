@@ -1,15 +1,17 @@
 package election
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 )
 
-// TestTheGroupOfAVIPNeverChanges pins groups that are in use somewhere: directors
-// of two versions have to agree during an upgrade.
-func TestTheGroupOfAVIPNeverChanges(t *testing.T) {
+// Directors of two versions must agree on the groups during an upgrade.
+func TestGroupOfIsStable(t *testing.T) {
 	for _, tc := range []struct {
 		vip    string
 		groups int
@@ -32,7 +34,7 @@ func TestTheGroupOfAVIPNeverChanges(t *testing.T) {
 	}
 }
 
-func TestNeighbouringVIPsAreInDifferentGroups(t *testing.T) {
+func TestConsecutiveVIPsAreInDifferentGroups(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		groups := rapid.IntRange(1, MaxGroups).Draw(t, "groups")
 		network := rapid.SliceOfN(rapid.Byte(), 3, 15).Filter(func(b []byte) bool { return len(b) == 3 || len(b) == 15 }).Draw(t, "network")
@@ -42,9 +44,119 @@ func TestNeighbouringVIPsAreInDifferentGroups(t *testing.T) {
 			vip, _ := netip.AddrFromSlice(append(append([]byte{}, network...), byte(begin+i)))
 			group := GroupOf(vip, groups)
 			if group < 0 || group >= groups || seen[group] {
-				t.Fatalf("%s is in group %d of %d: none, or another's of the row", vip, group, groups)
+				t.Fatalf("%s is in group %d of %d, which is out of range or already used", vip, group, groups)
 			}
 			seen[group] = true
 		}
 	})
+}
+
+// From any initial distribution and in any order of requests, the counts end up differing by at
+// most one, after the minimum number of moves.
+func TestBalancingConvergesWithMinimalMoves(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes := []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(1, 5).Draw(t, "directors")]
+		s := Spread{Pool: "pool"}
+		for range rapid.IntRange(1, MaxGroups).Draw(t, "groups") {
+			s.Holders = append(s.Holders, rapid.SampledFrom(nodes).Draw(t, "holder"))
+		}
+		floor, rest := len(s.Holders)/len(nodes), len(s.Holders)%len(nodes)
+		var held []int
+		for _, node := range nodes {
+			held = append(held, s.Held(node))
+		}
+		slices.SortFunc(held, func(a, b int) int { return b - a })
+		needed := 0
+		for i, count := range held {
+			if i < rest {
+				count--
+			}
+			needed += max(0, count-floor)
+		}
+		for moves := 0; ; moves++ {
+			type move struct {
+				group int
+				to    string
+			}
+			var open []move
+			for _, node := range nodes {
+				if group, ok := s.Wanted(Peer{Node: node, Candidate: true}, peersOf(nodes, node)); ok {
+					open = append(open, move{group, node})
+				}
+			}
+			if len(open) == 0 {
+				break
+			}
+			if moves >= needed {
+				t.Fatalf("more than the minimum of %d moves: %v", moves, s.Holders)
+			}
+			next := rapid.SampledFrom(open).Draw(t, "move")
+			if s.Holders[next.group] == next.to {
+				t.Fatalf("%s requests a group that it holds", next.to)
+			}
+			s.Holders[next.group] = next.to
+		}
+		for _, node := range nodes {
+			if held := s.Held(node); held < floor || held > floor+min(rest, 1) {
+				t.Fatalf("%s holds %d of %d groups among %d: %v", node, held, len(s.Holders), len(nodes), s.Holders)
+			}
+		}
+	})
+}
+
+func peersOf(nodes []string, self string) []Peer {
+	var peers []Peer
+	for _, node := range nodes {
+		if node != self {
+			peers = append(peers, Peer{Node: node, Candidate: true})
+		}
+	}
+	return peers
+}
+
+func TestNoGroupToRequest(t *testing.T) {
+	b := Peer{Node: "b", Candidate: true}
+	for name, tc := range map[string]struct {
+		holders []string
+		self    Peer
+		peer    Peer
+	}{
+		"a group has no holder":               {[]string{"b", "b", "b", ""}, Peer{}, b},
+		"only one group":                      {[]string{"b"}, Peer{}, b},
+		"equal counts":                        {[]string{"b", "b", "a", "a"}, Peer{}, b},
+		"counts differ by one":                {[]string{"b", "b", "a"}, Peer{}, b},
+		"the holder is not a peer":            {[]string{"c", "c", "c"}, Peer{}, b},
+		"the holder has a higher priority":    {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidate: true, Priority: 1}},
+		"the requester has a higher priority": {[]string{"b", "b"}, Peer{Priority: 1}, b},
+		"the requester is impaired":           {[]string{"b", "b"}, Peer{Impaired: true}, b},
+		"the requester is cordoned":           {[]string{"b", "b"}, Peer{Cordoned: true}, b},
+		"the holder is cordoned":              {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidate: true, Cordoned: true}},
+		"both are cordoned":                   {[]string{"b", "b"}, Peer{Cordoned: true}, Peer{Node: "b", Candidate: true, Cordoned: true}},
+		"no Lease has been read":              {[]string{"", ""}, Peer{}, b},
+		"the requester holds all groups":      {[]string{"a", "a", "a"}, Peer{}, b},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tc.self.Node, tc.self.Candidate = "a", true
+			if group, ok := (Spread{"pool", tc.holders}).Wanted(tc.self, []Peer{tc.peer}); ok {
+				t.Errorf("requested group %d, want none", group)
+			}
+		})
+	}
+}
+
+func TestGroupToRequestIsBestHashOfFullestPeer(t *testing.T) {
+	s := Spread{Pool: "pool", Holders: []string{"b", "c", "c", "b", "c", "c", "b"}}
+	group, ok := s.Wanted(Peer{Node: "a", Candidate: true}, peersOf([]string{"b", "c"}, ""))
+	if !ok || s.Holders[group] != "c" {
+		t.Fatalf("requested group %d, %t; want one of c's", group, ok)
+	}
+	var weights []string
+	for number, holder := range s.Holders {
+		if holder == "c" {
+			weights = append(weights, fmt.Sprintf("%x %d", rendezvousHash(LeaseName("pool", number), "a"), number))
+		}
+	}
+	if want := slices.Max(weights); !cmp.Equal(want[len(want)-1:], fmt.Sprint(group)) {
+		t.Errorf("requested group %d, want the one with hash %s", group, want)
+	}
 }

@@ -8,33 +8,33 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// Annotations of a Lease, beside the fields that every election uses.
+// Annotations that the election adds to a Lease.
 const (
-	// InstanceAnnotation is the uid of the holder's pod. It tells the pod from an earlier
-	// one on its node, whose Lease it acquires in a new epoch. A container that is started
-	// again in the same pod finds the Lease its own: it renews it, and the epoch goes on.
+	// InstanceAnnotation is the UID of the holder's pod. A new pod on the same node acquires the
+	// Lease in a new epoch. A container that restarts in the same pod renews it and keeps the
+	// epoch.
 	InstanceAnnotation = "lvs-operator.io/instance"
-	// EpochAnnotation counts acquisitions. leaseTransitions would not do: it
-	// starts again with a Lease that was deleted.
+	// EpochAnnotation counts acquisitions. Unlike leaseTransitions, it survives a deletion.
 	EpochAnnotation = "lvs-operator.io/epoch"
-	// SuccessorAnnotation is the node that the holder released the Lease for.
+	// SuccessorAnnotation is the node for which the holder released the Lease.
 	SuccessorAnnotation = "lvs-operator.io/successor"
-	// RequestedByAnnotation is the node of a director that asks for the Lease. The
-	// holder takes it away when it is moot.
+	// RequestedByAnnotation is the node that requests the Lease. The holder removes obsolete
+	// requests.
 	RequestedByAnnotation = "lvs-operator.io/requested-by"
 )
+
+// maxEpoch caps epochs from outside, so that a huge value cannot overflow the counter.
+const maxEpoch = math.MaxInt64 / 2
 
 // LeaseName returns the name of the Lease of a group of a DirectorPool.
 func LeaseName(pool string, group int) string {
 	return fmt.Sprintf("%s-%d", pool, group)
 }
 
-// claim is what a Lease says; two different claims are a change, whatever else
-// of the object is edited.
-type claim struct {
+// leaseRecord holds the fields of a Lease whose change counts as a renewal or a new holder.
+type leaseRecord struct {
 	holder, instance, successor string
 	epoch                       int64
 	duration                    time.Duration
@@ -42,16 +42,14 @@ type claim struct {
 	renewed int64
 }
 
-// claimOf reads a Lease. An epoch that is no number counts as none: whoever
-// acquires the Lease writes a proper one.
-func claimOf(object *coordinationv1.Lease) claim {
-	c := claim{instance: object.Annotations[InstanceAnnotation], successor: object.Annotations[SuccessorAnnotation]}
+// recordOf parses a Lease. An invalid epoch counts as 0, and the next acquisition repairs it.
+func recordOf(object *coordinationv1.Lease) leaseRecord {
+	c := leaseRecord{instance: object.Annotations[InstanceAnnotation], successor: object.Annotations[SuccessorAnnotation]}
 	if object.Spec.HolderIdentity != nil {
 		c.holder = *object.Spec.HolderIdentity
 	}
 	if epoch, err := strconv.ParseInt(object.Annotations[EpochAnnotation], 10, 64); err == nil {
-		// A number that cannot be exceeded by hand must not stop the counting.
-		c.epoch = min(max(epoch, 0), math.MaxInt64/2)
+		c.epoch = min(max(epoch, 0), maxEpoch)
 	}
 	if object.Spec.LeaseDurationSeconds != nil {
 		c.duration = time.Duration(*object.Spec.LeaseDurationSeconds) * time.Second
@@ -62,16 +60,16 @@ func claimOf(object *coordinationv1.Lease) claim {
 	return c
 }
 
-// writer makes the objects that a director writes.
-type writer struct {
+// leaseBuilder builds the Lease objects that a director writes.
+type leaseBuilder struct {
 	namespace, name string
 	self            Self
 }
 
-// object returns the Lease as the decision wants it, made from the one that was
-// last read so that labels, annotations and the resourceVersion stay.
-func (w writer) object(d Decision, read *coordinationv1.Lease, now time.Time, duration time.Duration) *coordinationv1.Lease {
-	object := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: w.name}}
+// build applies the decision's write to a copy of the Lease that was last read, which preserves
+// its labels, annotations and resourceVersion.
+func (b leaseBuilder) build(d Decision, read *coordinationv1.Lease, now time.Time, duration time.Duration) *coordinationv1.Lease {
+	object := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: b.name}}
 	if d.Write != Create {
 		object = read.DeepCopy()
 	}
@@ -79,19 +77,23 @@ func (w writer) object(d Decision, read *coordinationv1.Lease, now time.Time, du
 		object.Annotations = map[string]string{}
 	}
 	if d.Write == Request {
-		// It is no renewal.
-		object.Annotations[RequestedByAnnotation] = w.self.Node
+		// A request must not look like a renewal.
+		object.Annotations[RequestedByAnnotation] = b.self.Node
 		return object
 	}
 	stamp := metav1.NewMicroTime(now)
 	object.Spec.RenewTime = &stamp
 	switch d.Write {
 	case Create, Acquire:
-		w.claim(object, d.Epoch, stamp, duration)
-		object.Spec.LeaseTransitions = transitions(read, d.Write)
+		object.Spec.HolderIdentity, object.Spec.AcquireTime = &b.self.Node, &stamp
+		object.Spec.LeaseDurationSeconds, object.Spec.LeaseTransitions = seconds(duration), transitions(read, d.Write)
+		delete(object.Annotations, RequestedByAnnotation)
+		delete(object.Annotations, SuccessorAnnotation)
+		object.Annotations[InstanceAnnotation] = b.self.Instance
+		object.Annotations[EpochAnnotation] = strconv.FormatInt(d.Epoch, 10)
 	case Renew:
 		object.Spec.LeaseDurationSeconds = seconds(duration)
-		if d.Dismiss {
+		if d.ClearRequest {
 			delete(object.Annotations, RequestedByAnnotation)
 		}
 	case Release:
@@ -107,18 +109,7 @@ func (w writer) object(d Decision, read *coordinationv1.Lease, now time.Time, du
 	return object
 }
 
-func (w writer) claim(object *coordinationv1.Lease, epoch int64, stamp metav1.MicroTime, duration time.Duration) {
-	object.Spec.HolderIdentity = &w.self.Node
-	object.Spec.LeaseDurationSeconds = seconds(duration)
-	object.Spec.AcquireTime = &stamp
-	delete(object.Annotations, RequestedByAnnotation)
-	delete(object.Annotations, SuccessorAnnotation)
-	object.Annotations[InstanceAnnotation] = w.self.Instance
-	object.Annotations[EpochAnnotation] = strconv.FormatInt(epoch, 10)
-}
-
-// transitions counts the acquisitions of this Lease object after the first, as
-// client-go's leader election does.
+// transitions counts the acquisitions after the first, as client-go's leader election does.
 func transitions(read *coordinationv1.Lease, write Write) *int32 {
 	count := int32(0)
 	if write == Acquire && read.Spec.LeaseTransitions != nil {
@@ -132,15 +123,4 @@ func transitions(read *coordinationv1.Lease, write Write) *int32 {
 
 func seconds(d time.Duration) *int32 {
 	return new(int32(math.Ceil(d.Seconds())))
-}
-
-// newer says whether a is a later version of the Lease than b. Versions that
-// cannot be compared count as newer: it is better to believe the last word
-// than none.
-func newer(a, b *coordinationv1.Lease) bool {
-	if b == nil {
-		return true
-	}
-	order, err := resourceversion.CompareResourceVersion(a.ResourceVersion, b.ResourceVersion)
-	return err != nil || order > 0
 }

@@ -11,56 +11,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-// fault is something that happens to a node, in all groups, or to the Lease of a
-// group.
-type fault func(w *world, n *node, g *group)
-
-func crashing(_ *world, n *node, _ *group) { n.crash() }
-
-func starting(_ *world, n *node, _ *group) {
-	if !n.running {
-		n.start()
-	}
-}
-
-func pausing(w *world, n *node, _ *group) {
-	start := n.starts
-	n.paused, n.place.slept = true, w.now
-	w.after(time.Duration(w.rand.IntN(10_000))*time.Millisecond, func() {
-		if n.running && n.starts == start && n.paused {
-			n.resume()
-		}
-	})
-}
-func leaving(_ *world, n *node, _ *group)    { n.leaving = true }
-func deafening(_ *world, n *node, _ *group)  { n.deaf = !n.deaf }
-func breaking(_ *world, n *node, _ *group)   { n.unfit = !n.unfit }
-func cordoning(_ *world, n *node, _ *group)  { n.cordoned = !n.cordoned }
-func cutting(_ *world, n *node, _ *group)    { n.cut = true }
-func joining(_ *world, n *node, _ *group)    { n.cut = false }
-func impairing(_ *world, n *node, _ *group)  { n.impair(!n.impaired) }
-func wavering(_ *world, n *node, _ *group)   { n.candidate = !n.candidate }
-func deleting(_ *world, _ *node, g *group)   { g.remove() }
-func vacating(_ *world, _ *node, g *group)   { g.vacate() }
-func losing(w *world, _ *node, _ *group)     { w.loss = 0.3 }
-func delivering(w *world, _ *node, _ *group) { w.loss = 0 }
-
-// suffer lets a random history of faults happen.
-func suffer(t *rapid.T, w *world, faults map[string]fault) {
-	names := make([]string, 0, len(faults))
-	for name := range faults {
-		names = append(names, name)
-	}
-	// Draws have to be repeatable, which the order of a map is not.
-	slices.Sort(names)
-	for range rapid.IntRange(0, 25).Draw(t, "faults") {
-		w.run(time.Duration(rapid.IntRange(0, 5000).Draw(t, "wait")) * time.Millisecond)
-		name := rapid.SampledFrom(names).Draw(t, "fault")
-		faults[name](w, w.anyNode(t), w.anyGroup(t))
-	}
-	w.run(2 * time.Second)
-}
-
 func (w *world) anyNode(t *rapid.T) *node {
 	return w.nodes[rapid.IntRange(0, len(w.nodes)-1).Draw(t, "node")]
 }
@@ -69,30 +19,29 @@ func (w *world) anyGroup(t *rapid.T) *group {
 	return w.groups[rapid.IntRange(0, len(w.groups)-1).Draw(t, "group")]
 }
 
-func draw(t *rapid.T) *world {
-	return newWorld(rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 5).Draw(t, "nodes"), someGroups(t))
+func drawWorld(t *rapid.T) *world {
+	return newWorld(rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 5).Draw(t, "nodes"), drawGroupCount(t))
 }
 
-func someGroups(t *rapid.T) int { return rapid.SampledFrom([]int{1, 1, 2, 3, 4}).Draw(t, "groups") }
+func drawGroupCount(t *rapid.T) int { return rapid.SampledFrom([]int{1, 1, 2, 3, 4}).Draw(t, "groups") }
 
-// prefer gives the directors of a world priorities.
-func (w *world) prefer(t *rapid.T) {
+// drawPriorities gives each director a random priority.
+func (w *world) drawPriorities(t *rapid.T) {
 	for _, n := range w.nodes {
 		n.priority = int32(rapid.IntRange(0, 2).Draw(t, "priority"))
 	}
 }
 
-// TestTwoDirectorsNeverAnnounceAtOnceWhileTheAPIAnswers: processes crash, stop,
-// wake, restart and leave, links break, nodes are cordoned, but every request is
-// answered in time. Then two announce only while one hands over, and not for
-// longer than HandoverLimit, even if it is deaf.
-func TestTwoDirectorsNeverAnnounceAtOnceWhileTheAPIAnswers(t *testing.T) {
+// Processes crash, stall, restart and terminate, links fail and nodes are cordoned, but every
+// request is answered in time. Two directors then overlap only in a handover, for at most
+// HandoverLimit, even if announcements are lost.
+func TestNoOverlapWhileAPIServerAnswers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		w.prefer(t)
-		suffer(t, w, map[string]fault{
-			"crash": crashing, "start": starting, "pause": pausing, "leave": leaving, "candidate": wavering,
-			"deafen": deafening, "break": breaking, "cordon": cordoning, "impair": impairing, "configure": configuring,
+		w := drawWorld(t)
+		w.drawPriorities(t)
+		injectFaults(t, w, map[string]fault{
+			"crash": crashProcess, "start": startProcess, "pause": stallProcess, "leave": terminate, "candidate": toggleCandidate,
+			"deafen": toggleAnnouncementLoss, "break": toggleUnfit, "cordon": toggleCordon, "impair": toggleImpaired, "configure": changeDuration,
 		})
 		if w.violation != "" {
 			t.Fatal(w.violation)
@@ -100,22 +49,21 @@ func TestTwoDirectorsNeverAnnounceAtOnceWhileTheAPIAnswers(t *testing.T) {
 		if w.overlap() > 0 {
 			t.Fatalf("two directors announced for %s", w.overlap())
 		}
-		// Seeing that the Lease is another's takes an answer.
+		// It takes one response to see the successor's acquisition.
 		if limit := HandoverLimit + duration/6 + tick; w.handover() > limit {
 			t.Fatalf("two directors announced for %s in a handover, want at most %s", w.handover(), limit)
 		}
 	})
 }
 
-// TestAHandoverThatIsHeardIsShort: who hands over stops as soon as it hears the
-// successor.
-func TestAHandoverThatIsHeardIsShort(t *testing.T) {
+// The old holder stops as soon as it receives the successor's announcement.
+func TestHandoverEndsWithSuccessorAnnouncement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		w.prefer(t)
-		suffer(t, w, map[string]fault{
-			"crash": crashing, "start": starting, "leave": leaving, "candidate": wavering, "break": breaking, "cordon": cordoning,
-			"impair": impairing, "configure": configuring,
+		w := drawWorld(t)
+		w.drawPriorities(t)
+		injectFaults(t, w, map[string]fault{
+			"crash": crashProcess, "start": startProcess, "leave": terminate, "candidate": toggleCandidate, "break": toggleUnfit, "cordon": toggleCordon,
+			"impair": toggleImpaired, "configure": changeDuration,
 		})
 		if limit := tick + 10*time.Millisecond; w.handover() > limit {
 			t.Fatalf("two directors announced for %s in a handover, want at most %s", w.handover(), limit)
@@ -123,14 +71,13 @@ func TestAHandoverThatIsHeardIsShort(t *testing.T) {
 	})
 }
 
-// TestTwoDirectorsAnnounceForOneDurationAtMostAfterAnEdit: besides, somebody
-// deletes or vacates the Lease by hand.
-func TestTwoDirectorsAnnounceForOneDurationAtMostAfterAnEdit(t *testing.T) {
+// A user also deletes or vacates the Lease.
+func TestManualEditOverlapsForAtMostOneDuration(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		suffer(t, w, map[string]fault{
-			"crash": crashing, "start": starting, "pause": pausing, "leave": leaving, "candidate": wavering,
-			"delete": deleting, "vacate": vacating,
+		w := drawWorld(t)
+		injectFaults(t, w, map[string]fault{
+			"crash": crashProcess, "start": startProcess, "pause": stallProcess, "leave": terminate, "candidate": toggleCandidate,
+			"delete": deleteLease, "vacate": vacateLease,
 		})
 		if w.overlap() > duration {
 			t.Fatalf("two directors announced for %s", w.overlap())
@@ -138,16 +85,16 @@ func TestTwoDirectorsAnnounceForOneDurationAtMostAfterAnEdit(t *testing.T) {
 	})
 }
 
-// TestEpochsHaveOneHolder: whatever the network does, each epoch of a Lease is
-// one process's, and only it ever announces it as confirmed.
+// Under any network fault, each epoch belongs to one process, and only that process announces it as
+// confirmed.
 func TestEpochsHaveOneHolder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		w.slowest = 900 * time.Millisecond // Some answers come too late, and some writes after they were given up.
-		suffer(t, w, map[string]fault{
-			"crash": crashing, "start": starting, "pause": pausing, "leave": leaving,
-			"cut": cutting, "join": joining, "lose": losing, "deliver": delivering, "vacate": vacating,
-			"deafen": deafening, "break": breaking, "cordon": cordoning, "impair": impairing, "configure": configuring,
+		w := drawWorld(t)
+		w.maxLatency = 900 * time.Millisecond // Some responses are late, and some writes succeed after their timeout.
+		injectFaults(t, w, map[string]fault{
+			"crash": crashProcess, "start": startProcess, "pause": stallProcess, "leave": terminate,
+			"cut": disconnectAPI, "join": reconnectAPI, "lose": dropRequests, "deliver": deliverRequests, "vacate": vacateLease,
+			"deafen": toggleAnnouncementLoss, "break": toggleUnfit, "cordon": toggleCordon, "impair": toggleImpaired, "configure": changeDuration,
 		})
 		if w.violation != "" {
 			t.Fatal(w.violation)
@@ -155,19 +102,18 @@ func TestEpochsHaveOneHolder(t *testing.T) {
 	})
 }
 
-// TestOneDirectorAnnouncesInTheEnd: after any history one of those that live and
-// reach the API server announces, and only one.
-func TestOneDirectorAnnouncesInTheEnd(t *testing.T) {
+// After any history, exactly one live director announces each group.
+func TestConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		suffer(t, w, map[string]fault{
-			"crash": crashing, "start": starting, "pause": pausing, "leave": leaving, "candidate": wavering,
-			"cut": cutting, "join": joining, "lose": losing, "deliver": delivering,
-			"delete": deleting, "vacate": vacating, "deafen": deafening, "break": breaking, "cordon": cordoning, "impair": impairing,
+		w := drawWorld(t)
+		injectFaults(t, w, map[string]fault{
+			"crash": crashProcess, "start": startProcess, "pause": stallProcess, "leave": terminate, "candidate": toggleCandidate,
+			"cut": disconnectAPI, "join": reconnectAPI, "lose": dropRequests, "deliver": deliverRequests,
+			"delete": deleteLease, "vacate": vacateLease, "deafen": toggleAnnouncementLoss, "break": toggleUnfit, "cordon": toggleCordon, "impair": toggleImpaired,
 		})
 		w.heal()
-		// A Lease that is another's for a duration more after the API server is
-		// back, then the time to read and to acquire.
+		// After the outage a Lease stays valid for one more duration, followed by a read and an
+		// acquisition.
 		w.run(4 * duration)
 		gone := w.holders(t)[0].node
 		for _, p := range w.holders(t) {
@@ -176,54 +122,52 @@ func TestOneDirectorAnnouncesInTheEnd(t *testing.T) {
 			}
 		}
 		gone.crash()
-		// Expiry, an acquisition that takes two round trips of 600 ms at most.
+		// The expiry, and an acquisition of two round trips of at most 600 ms.
 		w.run(duration + 2*time.Second + 5*rankDelay)
 		w.holders(t)
 	})
 }
 
-// holders returns who announces each group, which has to be one director.
-func (w *world) holders(t *rapid.T) []*part {
+// holders returns the announcer of each group, and fails unless there is exactly one.
+func (w *world) holders(t *rapid.T) []*participant {
 	t.Helper()
-	holders := make([]*part, 0, len(w.groups))
+	holders := make([]*participant, 0, len(w.groups))
 	for _, g := range w.groups {
 		active := g.announcers()
 		if len(active) != 1 {
-			t.Fatalf("%d directors announce %s at %s: %s", len(active), g.name, w.now.Sub(epochZero), strings.Join(w.state(), "\n"))
+			t.Fatalf("%d directors announce %s at %s: %s", len(active), g.name, w.now.Sub(testStart), strings.Join(w.state(), "\n"))
 		}
 		holders = append(holders, active[0])
 	}
 	return holders
 }
 
-// state says for a failed test how things stand.
+// state describes all directors, for failure messages.
 func (w *world) state() []string {
 	var states []string
 	for _, g := range w.groups {
 		for _, p := range g.parts {
 			states = append(states, fmt.Sprintf("%s: %s (priority %d, impaired %t, running %t, cut %t): %t for %s, and %s; Lease %d of %q",
-				g.name, p.name, p.priority, p.impaired, p.running, p.cut, p.decision.Announce, p.decision.Reason, p.decision.Write, p.belief.lease.Epoch, p.belief.lease.Holder))
+				g.name, p.name, p.priority, p.impaired, p.running, p.disconnected, p.decision.Announce, p.decision.Reason, p.decision.Write, p.tracker.cache.lease.Epoch, p.tracker.cache.lease.Holder))
 		}
 	}
 	return states
 }
 
-// TestALoneHolderNeverStops: without the API server, and through restarts of
-// its process, the holder goes on.
-func TestALoneHolderNeverStops(t *testing.T) {
+// The holder keeps announcing through an outage and through restarts of its process.
+func TestLoneHolderNeverStops(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(rapid.Uint64().Draw(t, "seed"), 1, someGroups(t))
+		w := newWorld(rapid.Uint64().Draw(t, "seed"), 1, drawGroupCount(t))
 		holder := w.nodes[0]
 		w.run(3 * duration)
 		w.holders(t)
-		holder.cut = true
+		holder.disconnected = true
 		for range rapid.IntRange(1, 10).Draw(t, "stretches") {
 			if rapid.Bool().Draw(t, "restart") {
 				holder.crash()
 				w.run(time.Duration(rapid.IntRange(0, 20_000).Draw(t, "down")) * time.Millisecond)
 				holder.start()
-				// It learns that the API server is away by a request that is not
-				// answered within a third of the duration.
+				// It detects the outage when a request times out, after a third of the duration.
 				w.run(duration/3 + tick)
 			}
 			end := w.now.Add(time.Duration(rapid.IntRange(0, 60_000).Draw(t, "up")) * time.Millisecond)
@@ -232,7 +176,7 @@ func TestALoneHolderNeverStops(t *testing.T) {
 				w.holders(t)
 			}
 		}
-		holder.cut = false
+		holder.disconnected = false
 		for range 200 {
 			w.run(tick)
 			w.holders(t)
@@ -245,44 +189,42 @@ func TestALoneHolderNeverStops(t *testing.T) {
 	})
 }
 
-// TestALiveHolderKeepsTheGroup: what others do, and how late news of it comes,
-// does not make a holder stop that reaches the API server; nor does a deletion
-// of its Lease, if those that could make it anew know of it as soon.
-func TestALiveHolderKeepsTheGroup(t *testing.T) {
+// A holder that reaches the API server keeps its group regardless of its peers' faults and of
+// delays. It also survives a deletion of its Lease, if its peers see that no sooner.
+func TestLiveHolderKeepsGroup(t *testing.T) {
 	cases := map[string][]fault{
-		"others come and go":   {crashing, starting, pausing, wavering, cutting, joining, configuring},
-		"the Lease is deleted": {crashing, starting, wavering, deleting},
+		"others come and go":   {crashProcess, startProcess, stallProcess, toggleCandidate, disconnectAPI, reconnectAPI, changeDuration},
+		"the Lease is deleted": {crashProcess, startProcess, toggleCandidate, deleteLease},
 	}
 	for name, faults := range cases {
 		t.Run(name, func(t *testing.T) {
-			rapid.Check(t, func(t *rapid.T) { holdOn(t, faults) })
+			rapid.Check(t, func(t *rapid.T) { expectHolderStays(t, faults) })
 		})
 	}
 }
 
-func holdOn(t *rapid.T, faults []fault) {
-	w := draw(t)
+func expectHolderStays(t *rapid.T, faults []fault) {
+	w := drawWorld(t)
 	w.run(3 * duration)
 	holder := w.holders(t)[0].node
-	held := slices.DeleteFunc(slices.Clone(holder.parts), func(p *part) bool { return !p.announces() })
+	held := slices.DeleteFunc(slices.Clone(holder.parts), func(p *participant) bool { return !p.announces() })
 	others := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == holder })
 	for range rapid.IntRange(0, 15).Draw(t, "faults") {
-		happens := faults[rapid.IntRange(0, len(faults)-1).Draw(t, "fault")]
-		happens(w, others[rapid.IntRange(0, len(others)-1).Draw(t, "node")], w.anyGroup(t))
+		apply := faults[rapid.IntRange(0, len(faults)-1).Draw(t, "fault")]
+		apply(w, others[rapid.IntRange(0, len(others)-1).Draw(t, "node")], w.anyGroup(t))
 		for range rapid.IntRange(0, 60).Draw(t, "wait") {
 			w.run(tick)
 			for _, p := range held {
 				if !p.announces() {
-					t.Fatalf("%s stopped to announce %s: %s", p.name, p.group.name, strings.Join(w.state(), "\n"))
+					t.Fatalf("%s stopped announcing %s: %s", p.name, p.group.name, strings.Join(w.state(), "\n"))
 				}
 			}
 		}
 	}
 }
 
-// settle lets a new world come to rest and returns who announces each group. Who has too
-// many groups of those that came up first gives one up when the others are ready.
-func (w *world) settle(t *rapid.T) []*part {
+// settle runs a new world until its groups are balanced, and returns the holders.
+func (w *world) settle(t *rapid.T) []*participant {
 	t.Helper()
 	w.run(3 * duration)
 	for end := w.now.Add(duration + preemptionDelay + 3*time.Second); !w.isEven() && w.now.Before(end); {
@@ -291,7 +233,7 @@ func (w *world) settle(t *rapid.T) []*part {
 	return w.holders(t)
 }
 
-// isEven says whether groups are spread as evenly as they can be, where all nodes are alike.
+// isEven reports whether the groups are balanced. It is always true if priorities differ.
 func (w *world) isEven() bool {
 	held := map[*node]int{}
 	for _, n := range w.nodes {
@@ -309,12 +251,11 @@ func (w *world) isEven() bool {
 	return counts[len(counts)-1]-counts[0] <= 1
 }
 
-// TestAtRestOnlyTheHolderWrites, every third of the duration, and nobody reads:
-// the watch tells all.
-func TestAtRestOnlyTheHolderWrites(t *testing.T) {
+// The holder renews every third of the duration. The watches make reads unnecessary.
+func TestOnlyHolderWritesInSteadyState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		w.prefer(t)
+		w := drawWorld(t)
+		w.drawPriorities(t)
 		w.run(4*duration + preemptionDelay + 3*time.Second)
 		for _, g := range w.groups {
 			clear(g.writes)
@@ -331,34 +272,33 @@ func TestAtRestOnlyTheHolderWrites(t *testing.T) {
 	})
 }
 
-// TestAReleaseIsTakenAtOnce bounds the time without an announcer when a
-// director leaves.
-func TestAReleaseIsTakenAtOnce(t *testing.T) {
+// The test bounds the time that a handover takes when a director terminates.
+func TestReleasedLeaseIsTakenAtOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := newWorld(rapid.Uint64().Draw(t, "seed"), 2, someGroups(t))
-		w.slowest = 10 * time.Millisecond
+		w := newWorld(rapid.Uint64().Draw(t, "seed"), 2, drawGroupCount(t))
+		w.maxLatency = 10 * time.Millisecond
 		before := w.settle(t)[0].node
 		w.run(time.Duration(rapid.IntRange(0, 1000).Draw(t, "phase")) * time.Millisecond)
-		before.leaving = true
-		// The next decision, a release, an event, an acquisition; or first the
-		// end of a renewal that is under way, and a read.
+		before.terminating = true
+		// A decision, a release, an event and an acquisition, possibly after a renewal in flight
+		// and a read.
 		w.run(tick + 150*time.Millisecond)
 		for _, p := range w.holders(t) {
 			if p.node == before {
-				t.Fatalf("%s announces %s still: %v", p.name, p.group.name, w.state())
+				t.Fatalf("%s still announces %s: %v", p.name, p.group.name, w.state())
 			}
 		}
 	})
 }
 
-// TestAHandoverHasNoGap: somebody announces at every moment, whatever the reason
-// for the handover, also if the successor died a moment ago and nobody knows.
-func TestAHandoverHasNoGap(t *testing.T) {
+// Some director announces at every moment, for any handover reason, even if the successor has just
+// died unnoticed.
+func TestHandoverHasNoGap(t *testing.T) {
 	reasons := map[string]fault{
-		"leave": leaving, "unfit": breaking, "cordon": cordoning,
+		"leave": terminate, "unfit": toggleUnfit, "cordon": toggleCordon,
 		"impaired": func(w *world, n *node, _ *group) {
 			n.impair(true)
-			w.run(outdonePatience - tick)
+			w.run(impairedGrace - tick)
 		},
 		"priority": func(w *world, n *node, _ *group) {
 			for _, m := range w.nodes {
@@ -367,10 +307,10 @@ func TestAHandoverHasNoGap(t *testing.T) {
 			n.priority = 0
 		},
 	}
-	for name, happens := range reasons {
+	for name, apply := range reasons {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				w := draw(t)
+				w := drawWorld(t)
 				holders := w.settle(t)
 				before := holders[0].node
 				w.run(time.Duration(rapid.IntRange(0, 1000).Draw(t, "phase")) * time.Millisecond)
@@ -379,13 +319,13 @@ func TestAHandoverHasNoGap(t *testing.T) {
 					dead = w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return n != before })]
 					dead.crash()
 				}
-				happens(w, before, w.groups[0])
+				apply(w, before, w.groups[0])
 				for range 800 {
 					w.run(5 * time.Millisecond)
 					for _, p := range holders {
-						// What the dead one held has to expire.
+						// The dead director's own Leases must expire first.
 						if p.node != dead && len(p.group.announcers()) == 0 {
-							t.Fatalf("nobody announces %s at %s: %v", p.group.name, w.now.Sub(epochZero), w.state())
+							t.Fatalf("no director announces %s at %s: %v", p.group.name, w.now.Sub(testStart), w.state())
 						}
 					}
 				}
@@ -400,31 +340,31 @@ func TestAHandoverHasNoGap(t *testing.T) {
 	}
 }
 
-// TestTheBestDirectorAnnouncesInTheEnd, that is one that serves all, if there is
-// any, and of those one of the highest priority. Then nothing moves any more.
-func TestTheBestDirectorAnnouncesInTheEnd(t *testing.T) {
+// The best director is an unimpaired one, if there is any, with the highest priority. Once it holds
+// the groups, they stay.
+func TestBestDirectorEventuallyHolds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		w.prefer(t)
-		suffer(t, w, map[string]fault{
-			"crash": crashing, "start": starting, "pause": pausing, "leave": leaving, "candidate": wavering,
-			"cut": cutting, "join": joining, "break": breaking, "cordon": cordoning, "impair": impairing,
+		w := drawWorld(t)
+		w.drawPriorities(t)
+		injectFaults(t, w, map[string]fault{
+			"crash": crashProcess, "start": startProcess, "pause": stallProcess, "leave": terminate, "candidate": toggleCandidate,
+			"cut": disconnectAPI, "join": reconnectAPI, "break": toggleUnfit, "cordon": toggleCordon, "impair": toggleImpaired,
 		})
 		w.heal()
-		w.run(4*duration + preemptionDelay + outdonePatience + 3*time.Second)
-		if w.unruly(t) != "" {
-			// A group that moved much has to wait.
+		w.run(4*duration + preemptionDelay + impairedGrace + 3*time.Second)
+		if w.misplacedGroup(t) != "" {
+			// A group at the move limit must wait.
 			w.run(movesWindow)
 		}
-		if wrong := w.unruly(t); wrong != "" {
+		if wrong := w.misplacedGroup(t); wrong != "" {
 			t.Fatalf("%s: %v", wrong, w.state())
 		}
-		w.rest(t, 20*time.Second)
+		w.expectSameEpochs(t, 20*time.Second)
 	})
 }
 
-// unruly says which group a director holds although another stands better.
-func (w *world) unruly(t *rapid.T) string {
+// misplacedGroup describes a group whose holder is not the best director, or returns "".
+func (w *world) misplacedGroup(t *rapid.T) string {
 	t.Helper()
 	for _, p := range w.holders(t) {
 		for _, n := range w.nodes {
@@ -436,40 +376,39 @@ func (w *world) unruly(t *rapid.T) string {
 	return ""
 }
 
-// rest checks that no group moves for a while.
-func (w *world) rest(t *rapid.T, while time.Duration) {
+// expectSameEpochs runs for the given time and checks that no Lease is acquired.
+func (w *world) expectSameEpochs(t *rapid.T, period time.Duration) {
 	t.Helper()
-	epochs := map[*part]int64{}
+	epochs := map[*participant]int64{}
 	for _, p := range w.holders(t) {
-		epochs[p] = p.belief.lease.Epoch
+		epochs[p] = p.tracker.cache.lease.Epoch
 	}
-	w.run(while)
+	w.run(period)
 	for _, p := range w.holders(t) {
-		if before, same := epochs[p]; !same || p.belief.lease.Epoch != before {
+		if before, same := epochs[p]; !same || p.tracker.cache.lease.Epoch != before {
 			t.Fatalf("%s moved although nothing happened: %v", p.group.name, w.state())
 		}
 	}
 }
 
-// TestAHolderWithoutTheAPIStopsWhenItHearsAnother, and not before.
-func TestAHolderWithoutTheAPIStopsWhenItHearsAnother(t *testing.T) {
+func TestHolderWithoutAPIServerStopsWhenPeerAnnounces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
+		w := drawWorld(t)
 		before := w.settle(t)[0].node
-		before.cut = true
-		w.replaces(t, before, 10*time.Second)
+		before.disconnected = true
+		w.expectReplaced(t, before, 10*time.Second)
 	})
 }
 
-// replaces lets time pass, in which every group is announced all the time, and wants
-// that a node has none in the end and that hardly two announced at once.
-func (w *world) replaces(t *rapid.T, before *node, lasts time.Duration) {
+// expectReplaced runs for the given time. It checks that the node loses all its groups, without a
+// gap and with a negligible overlap.
+func (w *world) expectReplaced(t *rapid.T, before *node, holds time.Duration) {
 	t.Helper()
-	for end := w.now.Add(lasts); w.now.Before(end); {
+	for end := w.now.Add(holds); w.now.Before(end); {
 		w.run(10 * time.Millisecond)
 		for _, g := range w.groups {
 			if len(g.announcers()) == 0 {
-				t.Fatalf("nobody announces %s at %s: %v", g.name, w.now.Sub(epochZero), w.state())
+				t.Fatalf("no director announces %s at %s: %v", g.name, w.now.Sub(testStart), w.state())
 			}
 		}
 	}
@@ -483,26 +422,25 @@ func (w *world) replaces(t *rapid.T, before *node, lasts time.Duration) {
 	}
 }
 
-// TestNobodyLosesAGroupForTheAPIServersAbsence: when it is back for all, the
-// holder still is who it was.
-func TestNobodyLosesAGroupForTheAPIServersAbsence(t *testing.T) {
+// The holders are unchanged when the API server is back.
+func TestOutageMovesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := draw(t)
-		w.slowest = 20 * time.Millisecond
+		w := drawWorld(t)
+		w.maxLatency = 20 * time.Millisecond
 		before := w.settle(t)
 		w.reconfigure(t)
 		for _, n := range w.nodes {
-			n.cut = true
+			n.disconnected = true
 		}
-		away := time.Duration(rapid.IntRange(0, 90_000).Draw(t, "away")) * time.Millisecond
-		for end := w.now.Add(away + 4*duration); w.now.Before(end); {
+		outage := time.Duration(rapid.IntRange(0, 90_000).Draw(t, "outage")) * time.Millisecond
+		for end := w.now.Add(outage + 4*duration); w.now.Before(end); {
 			w.run(tick)
 			if got := w.holders(t); !slices.Equal(got, before) {
-				t.Fatalf("another announces at %s: %v", w.now.Sub(epochZero), w.state())
+				t.Fatalf("the announcer changed at %s: %v", w.now.Sub(testStart), w.state())
 			}
 			if w.now.After(end.Add(-4 * duration)) {
 				for _, n := range w.nodes {
-					n.cut = false
+					n.disconnected = false
 				}
 			}
 		}

@@ -2,49 +2,49 @@ package election
 
 import "time"
 
+// A provisional claimant that sees another director announce, but has no claim from it, stops
+// after contestTimeout. Each rank shortens that by contestStep, down to contestStep, so that one
+// of two claimants outlasts the other.
 const (
-	// blindLimit is how long a director that announces without the API server
-	// keeps a group beside a candidate that the API server answers: it would serve
-	// for ever what was wanted once.
-	blindLimit = 10 * time.Second
-	// A provisional claimant that hears another director announce, and knows no
-	// claim of it, goes on for contestLimit if it is the first in rank, for
-	// contestStep less for each before it, and for contestStep at least: then one
-	// of two is the last.
-	contestLimit = 2 * time.Second
-	contestStep  = 500 * time.Millisecond
+	contestTimeout = 2 * time.Second
+	contestStep    = 500 * time.Millisecond
 )
 
-// away says that the API server did not answer the last request.
-func (v View) away() bool { return v.Contact.Failed.After(v.Contact.Answered) }
-
-// reachedByPeer says that a live candidate is answered by the API server.
-func (v View) reachedByPeer() bool {
-	return v.anyPeerReport(func(w PeerReport) bool { return w.follows() && w.APIReachable })
+// ProvisionalClaim is a claim without a Lease, made while the API server is unreachable.
+type ProvisionalClaim struct {
+	// Epoch is zero if there is no such claim.
+	Epoch int64
+	Since time.Time
+	// ContestedSince is when a peer first announced the group too. It is reset when a probe finds
+	// no other process replying for the VIP.
+	ContestedSince time.Time
 }
 
-// blind says that the API server answers a live candidate and not this director.
-func (v View) blind() bool { return v.away() && v.reachedByPeer() }
-
-// blinded says that it has been so for so long that this director should leave
-// the group to one that knows what is wanted.
-func (v View) blinded() bool {
-	return !v.Own.BlindSince.IsZero() && !v.Now.Before(v.Own.BlindSince.Add(blindLimit))
+func (c *ProvisionalClaim) recordAnnouncement(at time.Time) {
+	if c.Epoch > 0 && c.ContestedSince.IsZero() && at.After(c.Since) {
+		c.ContestedSince = at
+	}
 }
 
-// provisionally adds to a decision by the Lease what the director does while
-// there is nobody to say whose the Lease is.
-func (v View) provisionally(d Decision) Decision {
+// contestLost reports whether a peer still replied for the VIP after this director's share of
+// contestTimeout. rank counts from 0.
+func (c *ProvisionalClaim) contestLost(probe SegmentProbe, rank int) bool {
+	timeout := max(contestStep, contestTimeout-contestStep*time.Duration(rank))
+	return !c.ContestedSince.IsZero() && probe.VIP && !probe.Begun.Before(c.ContestedSince.Add(timeout))
+}
+
+// withProvisional starts or continues a provisional claim if the Lease alone, by decision d, does
+// not let the director announce.
+func (v *View) withProvisional(d Decision) Decision {
 	switch {
 	case d.Announce:
 		return d
-	case v.Own.Provisional > 0:
-		return v.claiming(d)
-	case !v.Self.Candidate || v.Self.Terminating || !v.away() || v.outclaimed():
+	case v.Own.Provisional.Epoch > 0:
+		return v.continueProvisional(d)
+	case !v.Self.Candidate || v.Self.Terminating || !v.Contact.unreachable() || v.PeerReports.any(PeerReport.claims):
 		return d
 	}
-	at := v.claimAt()
-	switch {
+	switch at := v.provisionalAt(); {
 	case at.IsZero():
 		return d
 	case v.Now.Before(at):
@@ -55,101 +55,49 @@ func (v View) provisionally(d Decision) Decision {
 	}
 }
 
-// claimAt is when this director may claim the group provisionally, zero if it may
-// not as far as it knows: when the one that had it is dead and its machine is
-// silent; when one that has it wants to be rid of it; or when nobody has answered
-// for the VIP for a whole duration, if only because nobody answers at all. A candidate that the API server answers is
-// given one more, to take the Lease.
-func (v View) claimAt() time.Time {
-	if v.anyPeerReport(PeerReport.claims) {
-		return time.Time{}
-	}
-	turn, reached := v.liveTurn(), v.reachedByPeer()
-	yielding := v.anyPeerReport(func(w PeerReport) bool { return w.live() && w.Claim.Yielding })
-	if yielding {
-		if turn > 0 || reached {
+// provisionalAt returns when this director may claim a group that no peer claims, or zero. It may
+// if the active director is yielding or dead, or if nothing has replied for the VIP for a lease
+// duration. A candidate that reaches the API server gets one more duration to take the Lease.
+func (v *View) provisionalAt() time.Time {
+	delay, peerReachesAPI := v.ranking().provisionalDelay(), v.PeerReports.candidateReachesAPI()
+	if v.PeerReports.any(func(r PeerReport) bool { return r.live() && r.Claim.Yielding }) {
+		if delay > 0 || peerReachesAPI {
 			return time.Time{}
 		}
 		return v.Now
 	}
-	if node, _ := v.incumbent(); !reached {
-		if w, known := v.peerReport(node); known && w.dead() {
-			if at := v.deathAt(w, w.lostSince(time.Time{})); !at.IsZero() {
-				return later(at, v.entitled(w)).Add(turn)
-			}
-		}
+	if peerReachesAPI {
+		delay += v.LeaseDuration
+	} else if at := v.detector().provisionalTakeoverAt(); !at.IsZero() {
+		return at.Add(delay)
 	}
-	since := v.Own.Silence.VIP
-	if since.IsZero() || !v.Now.Before(v.SegmentProbe.Ended.Add(silenceGap)) {
+	since := v.Network.Silence.VIPSince
+	if since.IsZero() || !v.Network.current(v.Now) {
 		return time.Time{}
 	}
-	if reached {
-		turn += v.LeaseDuration
-	}
-	return later(since, v.HeardAt).Add(v.LeaseDuration + turn + v.Own.Damping.delay(v))
+	return later(since, v.PeerAnnouncedAt).Add(v.LeaseDuration + delay + v.dampingDelay())
 }
 
-// entitled is until when one that is dead by its silence alone would go on if it woke:
-// as long as its Lease is valid it heeds no claim that is not confirmed. Zero if it
-// would not.
-func (v View) entitled(w PeerReport) time.Time {
-	if !w.bySilence() || !w.Claim.Confirmed || w.Node != v.Lease.Holder {
-		return time.Time{}
-	}
-	return v.Lease.ChangedAt.Add(v.otherDuration())
-}
-
-// incumbent is who had the group last, and since when it is lost; if that is not
-// known, the holder of the Lease or, at last, this director itself. Who is heard
-// to claim is not asked for.
-func (v View) incumbent() (node string, since time.Time) {
-	best := int64(0)
-	if v.Lease.Known && v.Lease.Exists && v.Lease.Holder != v.Self.Node {
-		node = v.Lease.Holder
-		best = v.Lease.Epoch - 1
-	}
-	for _, w := range v.PeerReports {
-		lost := w.lostSince(time.Time{})
-		if w.Node != v.Self.Node && !lost.IsZero() && w.Claim.Epoch > best {
-			best, node, since = w.Claim.Epoch, w.Node, lost
-		}
-	}
-	if node == "" {
-		node = v.Self.Node
-	}
-	return node, since
-}
-
-// liveTurn is the turn among those that live and could follow.
-func (v View) liveTurn() time.Duration {
-	wait := time.Duration(0)
-	for _, p := range v.Peers {
-		if w, known := v.peerReport(p.Node); known && w.follows() && v.ranks(p, v.self()) < 0 {
-			wait += rankDelay
-		}
-	}
-	return wait
-}
-
-// claiming is what a director does that claims the group provisionally, and that
-// may not announce by the Lease.
-func (v View) claiming(d Decision) Decision {
-	successors := v.anyPeerReport(PeerReport.follows)
+// continueProvisional decides whether a provisional claim continues. When the API server is back,
+// the claimant gives the Lease's holder half a duration to renew, and then acquires the Lease.
+func (v *View) continueProvisional(d Decision) Decision {
+	claim := &v.Own.Provisional
+	otherHolder := !v.Contact.unreachable() && v.Lease.Exists && v.Lease.namesOther(v.Self.Node)
 	switch {
-	case !v.unbroken():
+	case !v.stillActive():
 		return Decision{Reason: Stalled, Write: d.Write}
-	case v.outclaimed(), v.contested():
+	case v.outclaimed(), claim.contestLost(v.Network.Probe, int(v.takeoverDelay()/rankDelay)):
 		return Decision{Reason: Superseded}
-	case v.Self.Terminating && (!successors || v.heardSince(v.Own.ProvisionalSince)):
+	case v.Self.Terminating && (!v.PeerReports.any(PeerReport.canTakeOver) || v.successorSeenSince(claim.Since)):
 		return d
-	case v.refuted():
+	case otherHolder && v.holderResumed():
 		return d
 	}
 	next := Decision{Announce: true, Reason: Provisional, Write: d.Write}
-	if d.Write != None || v.away() || v.Self.Terminating || !v.Lease.Exists || v.Lease.Holder == "" || v.Lease.Holder == v.Self.Node {
+	if d.Write != None || v.Self.Terminating || !otherHolder {
 		return next
 	}
-	if at := v.Own.SeenAt.Add(v.otherDuration() / 2); v.Now.Before(at) {
+	if at := v.Own.LeaseSeenAt.Add(v.Lease.durationOr(v.LeaseDuration) / 2); v.Now.Before(at) {
 		next.NextAt = at
 	} else {
 		next.Write = Acquire
@@ -157,24 +105,12 @@ func (v View) claiming(d Decision) Decision {
 	return next
 }
 
-// refuted says that the API server shows a holder that lives: one that renews the
-// Lease, or has acquired it since this director claimed the group, and is not
-// known to have died since. One that is heard, and does not say that it announces, has yet
-// to find out: nobody would until then.
-func (v View) refuted() bool {
-	if v.away() || !v.Lease.Known || !v.Lease.Exists || v.Lease.Holder == "" || v.Lease.Holder == v.Self.Node {
+// holderResumed reports whether the Lease's holder renewed it, or acquired it after the
+// provisional claim began, and has not died since. A holder that gossips no claim does not count:
+// it has not noticed yet that it holds the Lease, and the group would have no announcer.
+func (v *View) holderResumed() bool {
+	if r := v.PeerReports.find(v.Lease.Holder); r.live() && r.SilentAt.IsZero() && r.Claim.Epoch == 0 {
 		return false
 	}
-	if w, known := v.peerReport(v.Lease.Holder); known && w.live() && w.SilentAt.IsZero() && w.Claim.Epoch == 0 {
-		return false
-	}
-	return !v.died() && (v.Lease.ChangedAt.After(v.Own.SeenAt) || v.Lease.Epoch >= v.Own.Provisional)
-}
-
-// contested says that another director announces what this one claims, and that
-// it is this one's turn to stop.
-func (v View) contested() bool {
-	since := v.Own.ContestedSince
-	patience := max(contestStep, contestLimit-contestStep*(v.turn()/rankDelay))
-	return !since.IsZero() && v.SegmentProbe.VIP && !v.SegmentProbe.Begun.Before(since.Add(patience))
+	return !v.detector().holderDead() && (v.Lease.ChangedAt.After(v.Own.LeaseSeenAt) || v.Lease.Epoch >= v.Own.Provisional.Epoch)
 }

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// server is an API server with one Lease.
+// server is a fake API server with one Lease.
 type server struct {
 	mu      sync.Mutex
 	lease   *coordinationv1.Lease
@@ -24,14 +24,14 @@ type server struct {
 	gets    int
 }
 
-// client is one director's way to the server.
+// client is one director's connection to the server.
 type client struct {
 	*server
 	mu sync.Mutex
-	// away makes every request hang; loseReplies carries requests out and lets
-	// their answers hang; delay is that of each request.
-	away, loseReplies bool
-	delay             time.Duration
+	// unreachable makes every request hang. loseReplies applies writes but drops the responses.
+	// delay is the latency of each request.
+	unreachable, loseReplies bool
+	delay                    time.Duration
 }
 
 // stream is a watch of one client.
@@ -56,24 +56,23 @@ var resource = schema.GroupResource{Group: "coordination.k8s.io", Resource: "lea
 
 func newServer() *server { return &server{streams: map[*stream]struct{}{}} }
 
-func (c *client) set(away, loseReplies bool) {
+func (c *client) set(outage, loseReplies bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.away, c.loseReplies = away, loseReplies
+	c.unreachable, c.loseReplies = outage, loseReplies
 }
 
-// isAway says whether events are kept from the client too.
-func (c *client) isAway() bool {
+func (c *client) isUnreachable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.away
+	return c.unreachable
 }
 
-func (c *client) travel(ctx context.Context) error {
+func (c *client) sendRequest(ctx context.Context) error {
 	c.mu.Lock()
-	away, delay := c.away, c.delay
+	outage, delay := c.unreachable, c.delay
 	c.mu.Unlock()
-	if away {
+	if outage {
 		<-ctx.Done()
 		return ctx.Err()
 	}
@@ -97,7 +96,7 @@ func (c *client) reply(ctx context.Context) error {
 }
 
 func (c *client) Get(ctx context.Context, name string, _ metav1.GetOptions) (*coordinationv1.Lease, error) {
-	if err := c.travel(ctx); err != nil {
+	if err := c.sendRequest(ctx); err != nil {
 		return nil, err
 	}
 	c.server.mu.Lock()
@@ -110,7 +109,7 @@ func (c *client) Get(ctx context.Context, name string, _ metav1.GetOptions) (*co
 }
 
 func (c *client) Create(ctx context.Context, lease *coordinationv1.Lease, _ metav1.CreateOptions) (*coordinationv1.Lease, error) {
-	if err := c.travel(ctx); err != nil {
+	if err := c.sendRequest(ctx); err != nil {
 		return nil, err
 	}
 	stored, err := c.store(lease, func() error {
@@ -126,7 +125,7 @@ func (c *client) Create(ctx context.Context, lease *coordinationv1.Lease, _ meta
 }
 
 func (c *client) Update(ctx context.Context, lease *coordinationv1.Lease, _ metav1.UpdateOptions) (*coordinationv1.Lease, error) {
-	if err := c.travel(ctx); err != nil {
+	if err := c.sendRequest(ctx); err != nil {
 		return nil, err
 	}
 	stored, err := c.store(lease, func() error {
@@ -146,7 +145,7 @@ func (c *client) Update(ctx context.Context, lease *coordinationv1.Lease, _ meta
 }
 
 func (c *client) Watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
-	if err := c.travel(ctx); err != nil {
+	if err := c.sendRequest(ctx); err != nil {
 		return nil, err
 	}
 	c.server.mu.Lock()
@@ -165,19 +164,19 @@ func (s *server) store(lease *coordinationv1.Lease, check func() error) (*coordi
 	if err := check(); err != nil {
 		return nil, err
 	}
-	c := claimOf(lease)
+	c := recordOf(lease)
 	s.writes = append(s.writes, c.holder+"/"+c.instance+"/"+strconv.FormatInt(c.epoch, 10))
 	s.put(lease.DeepCopy(), watch.Modified)
 	return s.lease.DeepCopy(), nil
 }
 
-// put needs s.mu.
+// put requires s.mu to be held.
 func (s *server) put(lease *coordinationv1.Lease, event watch.EventType) {
 	s.version++
 	lease.ResourceVersion = strconv.Itoa(s.version)
 	s.lease = lease
 	for open := range s.streams {
-		if !open.client.isAway() {
+		if !open.client.isUnreachable() {
 			open.events <- watch.Event{Type: event, Object: lease.DeepCopy()}
 		}
 	}
@@ -206,6 +205,6 @@ func (s *server) holder() string {
 	if s.lease == nil {
 		return "no Lease"
 	}
-	c := claimOf(s.lease)
+	c := recordOf(s.lease)
 	return c.holder + "/" + c.instance + "/" + strconv.FormatInt(c.epoch, 10)
 }

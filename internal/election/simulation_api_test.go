@@ -8,35 +8,35 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// This is the simulated API server, with what lies between it and a director.
+// This file simulates the API server and the network path to it.
 
-// request carries a request to the API server and its outcome back: exactly one
-// of done and lost is called, lost after the patience of who asks.
-func (n *node) request(patience time.Duration, serve func() (answer func()), lost func()) {
+// request simulates one request. It calls either the response that handle returns, or lost after the
+// timeout.
+func (n *node) request(timeout time.Duration, handle func() (answer func()), lost func()) {
 	w, start := n.w, n.starts
-	deadline := w.now.Add(patience)
+	deadline := w.now.Add(timeout)
 	answered := false
-	w.after(patience, func() {
-		n.live(start, func() {
+	w.after(timeout, func() {
+		n.inProcess(start, func() {
 			if !answered {
 				answered = true
 				lost()
 			}
 		})
 	})
-	if n.cut || w.rand.Float64() < w.loss {
+	if n.disconnected || w.rand.Float64() < w.loss {
 		return
 	}
 	w.after(w.delay(), func() {
-		answer := serve()
-		if n.cut || w.rand.Float64() < w.loss {
+		answer := handle()
+		if n.disconnected || w.rand.Float64() < w.loss {
 			return
 		}
 		w.after(w.delay(), func() {
 			if w.now.After(deadline) {
 				return
 			}
-			n.live(start, func() {
+			n.inProcess(start, func() {
 				if !answered {
 					answered = true
 					answer()
@@ -46,7 +46,7 @@ func (n *node) request(patience time.Duration, serve func() (answer func()), los
 	})
 }
 
-// store is what the API server does with a write; nil is a conflict.
+// store applies a write. It returns nil for a conflict.
 func (g *group) store(d Decision, object *coordinationv1.Lease) *coordinationv1.Lease {
 	switch {
 	case d.Write == Create && g.lease != nil:
@@ -54,11 +54,11 @@ func (g *group) store(d Decision, object *coordinationv1.Lease) *coordinationv1.
 	case d.Write != Create && (g.lease == nil || g.lease.ResourceVersion != object.ResourceVersion):
 		return nil
 	}
-	before := claim{}
+	before := leaseRecord{}
 	if g.lease != nil {
-		before = claimOf(g.lease)
+		before = recordOf(g.lease)
 	}
-	if after := claimOf(object); d.Write == Acquire || d.Write == Create {
+	if after := recordOf(object); d.Write == Acquire || d.Write == Create {
 		if after.epoch <= before.epoch {
 			g.w.fail("%s acquired epoch %d of %s after epoch %d", after.instance, after.epoch, g.name, before.epoch)
 		}
@@ -72,7 +72,7 @@ func (g *group) store(d Decision, object *coordinationv1.Lease) *coordinationv1.
 	return g.lease.DeepCopy()
 }
 
-// put stores a version of the Lease and tells all who can hear it.
+// put stores a version of the Lease and sends watch events.
 func (g *group) put(object *coordinationv1.Lease) {
 	g.version++
 	object.ResourceVersion = strconv.Itoa(g.version)
@@ -95,20 +95,20 @@ func (g *group) broadcast(object *coordinationv1.Lease, deleted bool) {
 	w := g.w
 	for _, p := range g.parts {
 		start := p.starts
-		if !p.running || p.cut || w.rand.Float64() < w.loss {
+		if !p.running || p.disconnected || w.rand.Float64() < w.loss {
 			continue
 		}
 		w.after(w.delay(), func() {
-			p.live(start, func() {
-				p.heardOf = w.now
-				p.belief.event(w.now, object, deleted)
+			p.inProcess(start, func() {
+				p.lastEventAt = w.now
+				p.tracker.onEvent(w.now, object, deleted)
 				p.decide()
 			})
 		})
 	}
 }
 
-// vacate is what somebody does who edits the Lease.
+// vacate clears the holder, as a user might.
 func (g *group) vacate() {
 	if g.lease != nil {
 		object := g.lease.DeepCopy()

@@ -2,46 +2,43 @@ package election
 
 import "time"
 
-// This is the simulated segment: machines that answer or not, and gossip. A
-// process that crashes leaves its machine behind, which goes on answering for its
-// own address.
+// This file simulates the L2 network and gossip. When a process crashes, its node keeps replying
+// for its own address.
 
 const (
-	// gossipEvery is how often a director tells the others of itself, silentAfter how
-	// long it takes until it is silent, and deathAfter until that is a death, to which
-	// comes up to a quarter.
-	gossipEvery = 50 * time.Millisecond
-	silentAfter = 3 * gossipEvery
-	deathAfter  = 400 * time.Millisecond
-	// probeTime is how long a segment probe takes.
+	// gossipInterval is the time between a director's messages. A peer is silent after silentAfter,
+	// and dead after deathAfter plus up to a quarter.
+	gossipInterval = 50 * time.Millisecond
+	silentAfter    = 3 * gossipInterval
+	deathAfter     = 400 * time.Millisecond
+	// probeTime is the duration of a network probe.
 	probeTime = 60 * time.Millisecond
 )
 
-// medium is the segment between the directors.
-type medium struct {
-	// gossips says that there is gossip at all; blocked that a firewall drops it;
-	// loss is how much of it gets lost.
-	gossips, blocked bool
-	loss             float64
-	// lonely is a segment that has nobody on it but directors, else there is a
-	// gateway.
-	lonely bool
-	// silent are pairs that do not hear each other's gossip, and split those that
-	// do not hear each other at all.
-	silent, split map[[2]string]bool
-	// early counts the decisions to take the Lease of a holder that is dead.
-	early int
+// l2Network connects the directors.
+type l2Network struct {
+	// gossipEnabled turns gossip on. blocked simulates a firewall, and loss is the share of lost
+	// messages.
+	gossipEnabled, blocked bool
+	loss                   float64
+	// noGateway means that the directors are the only hosts on the network.
+	noGateway bool
+	// gossipCuts holds pairs that cannot exchange gossip, and linkCuts pairs that cannot exchange
+	// any frame.
+	gossipCuts, linkCuts map[[2]string]bool
+	// earlyTakeovers counts the decisions to take a dead holder's Lease.
+	earlyTakeovers int
 }
 
-func (m *medium) heal() { m.blocked, m.loss, m.silent, m.split = false, 0, nil, nil }
+func (m *l2Network) heal() { m.blocked, m.loss, m.gossipCuts, m.linkCuts = false, 0, nil, nil }
 
 func pair(a, b *node) [2]string { return [2]string{min(a.name, b.name), max(a.name, b.name)} }
 
-// part cuts two directors off from each other, or only their gossip.
-func (m *medium) part(a, b *node, gossipOnly bool) {
-	of := &m.split
+// partition cuts the link between two directors, or only their gossip.
+func (m *l2Network) partition(a, b *node, gossipOnly bool) {
+	of := &m.linkCuts
 	if gossipOnly {
-		of = &m.silent
+		of = &m.gossipCuts
 	}
 	if *of == nil {
 		*of = map[[2]string]bool{}
@@ -49,17 +46,16 @@ func (m *medium) part(a, b *node, gossipOnly bool) {
 	(*of)[pair(a, b)] = true
 }
 
-// place is what a node has to do with the segment.
-type place struct {
-	// unplugged says that its announcement interface reaches nobody, though its
-	// link is up; down that the machine is.
+// host is a node's state on the L2 network.
+type host struct {
+	// unplugged means that the link is up but reaches no host. down means that the node is off.
 	unplugged, down bool
-	// slept is when the process last stopped, woke when it last went on.
-	slept, woke time.Time
-	records     map[*node]*record
+	// pausedAt and resumedAt delimit the last stall of the process.
+	pausedAt, resumedAt time.Time
+	records             map[*node]*record
 }
 
-// record is what gossip tells a process of another one.
+// record is the last gossip message from a peer.
 type record struct {
 	at, dead time.Time
 	limit    time.Duration
@@ -68,41 +64,41 @@ type record struct {
 	claims   []Claim
 }
 
-// begin is what a new process does.
-func (l *place) begin() {
-	l.down, l.records, l.slept, l.woke = false, map[*node]*record{}, time.Time{}, time.Time{}
+// reset initializes the state for a new process.
+func (l *host) reset() {
+	l.down, l.records, l.pausedAt, l.resumedAt = false, map[*node]*record{}, time.Time{}, time.Time{}
 }
 
-// gossip has the directors of a new world gossip.
-func (w *world) gossip() {
-	w.medium.gossips = true
+// enableGossip starts gossip in a new world.
+func (w *world) enableGossip() {
+	w.network.gossipEnabled = true
 	for _, n := range w.nodes {
-		n.tell(n.starts)
+		n.sendGossip(n.starts)
 	}
 }
 
-// linked says whether frames get from one director to the other.
+// linked reports whether two directors can exchange frames.
 func (w *world) linked(a, b *node) bool {
-	return !a.place.unplugged && !b.place.unplugged && !w.medium.split[pair(a, b)]
+	return !a.host.unplugged && !b.host.unplugged && !w.network.linkCuts[pair(a, b)]
 }
 
-// tell has a process tell all others of itself again and again.
-func (n *node) tell(start int) {
+// sendGossip sends the process's state to all peers periodically.
+func (n *node) sendGossip(start int) {
 	w := n.w
-	n.live(start, func() {
+	n.inProcess(start, func() {
 		for _, m := range w.nodes {
-			if m == n || !w.linked(n, m) || w.medium.blocked || w.medium.silent[pair(n, m)] || w.rand.Float64() < w.medium.loss {
+			if m == n || !w.linked(n, m) || w.network.blocked || w.network.gossipCuts[pair(n, m)] || w.rand.Float64() < w.network.loss {
 				continue
 			}
-			told, listener := n.record(), m.starts
+			sent, listener := n.record(), m.starts
 			w.after(time.Millisecond+time.Duration(w.rand.IntN(10))*time.Millisecond, func() {
-				m.live(listener, func() {
-					told.at = w.now
-					m.place.records[n] = told
+				m.inProcess(listener, func() {
+					sent.at = w.now
+					m.host.records[n] = sent
 				})
 			})
 		}
-		w.after(gossipEvery, func() { n.tell(start) })
+		w.after(gossipInterval, func() { n.sendGossip(start) })
 	})
 }
 
@@ -112,64 +108,64 @@ func (n *node) record() *record {
 		Excluded: n.excluded && !n.undamped,
 	}}
 	for _, p := range n.parts {
-		r.claims = append(r.claims, p.belief.claim)
-		r.api = r.api && p.belief.contact.Reachable()
+		r.claims = append(r.claims, p.tracker.claim)
+		r.api = r.api && p.tracker.contact.Reachable()
 	}
 	return r
 }
 
-// goodbye is how a process ends that was told to.
-func (n *node) goodbye() {
+// sendLeave sends the final message of a process that terminates gracefully.
+func (n *node) sendLeave() {
 	for _, m := range n.w.nodes {
-		if n.leaving && n.w.linked(n, m) && !n.w.medium.blocked {
-			delete(m.place.records, n)
+		if n.terminating && n.w.linked(n, m) && !n.w.network.blocked {
+			delete(m.host.records, n)
 		}
 	}
 }
 
-// crashMachine ends process and machine.
-func (n *node) crashMachine() {
+// crashNode stops the process and its node.
+func (n *node) crashNode() {
 	n.crash()
-	n.place.down = true
+	n.host.down = true
 }
 
-// listen tells the belief what gossip tells.
-func (p *part) listen() {
+// receiveGossip passes the peers' reports to the tracker.
+func (p *participant) receiveGossip() {
 	w := p.w
-	if !w.medium.gossips {
+	if !w.network.gossipEnabled {
 		return
 	}
-	var peerReports []PeerReport
+	var reports []PeerReport
 	for _, m := range w.nodes {
-		r := p.place.records[m]
+		r := p.host.records[m]
 		switch {
 		case m == p.node:
 			continue
 		case r == nil:
-			peerReports = append(peerReports, PeerReport{Peer: Peer{Node: m.name}})
+			reports = append(reports, PeerReport{Peer: Peer{Node: m.name}})
 			continue
 		case r.dead.IsZero() && w.now.Sub(r.at) > r.limit:
 			r.dead = w.now
 		}
-		peerReport := PeerReport{Peer: r.peer, HeardAt: r.at, DeadAt: r.dead, APIReachable: r.api, APIUnreachable: !r.api}
+		report := PeerReport{Peer: r.peer, HeardAt: r.at, DeadAt: r.dead, APIReachable: r.api, APIUnreachable: !r.api}
 		if at := r.at.Add(silentAfter); !w.now.Before(at) {
-			peerReport.SilentAt = at
+			report.SilentAt = at
 		}
 		for i, g := range w.groups {
 			if g == p.group {
-				peerReport.Claim = r.claims[i]
+				report.Claim = r.claims[i]
 			}
 		}
-		peerReports = append(peerReports, peerReport)
+		reports = append(reports, report)
 	}
-	p.belief.gossip(w.now, peerReports)
+	p.tracker.onGossip(w.now, reports)
 }
 
-// sound does what the decision wants asked of the segment.
-func (p *part) sound(d Decision) {
+// probeNetwork runs the probe that the decision requests.
+func (p *participant) probeNetwork(d Decision) {
 	w := p.w
 	if d.Write == Acquire && d.Reason == HolderDead {
-		w.medium.early++
+		w.network.earlyTakeovers++
 	}
 	if d.Probe == "" || p.probing {
 		return
@@ -177,27 +173,27 @@ func (p *part) sound(d Decision) {
 	p.probing = true
 	begun, start := w.now, p.starts
 	w.after(probeTime, func() {
-		p.live(start, func() {
+		p.inProcess(start, func() {
 			p.probing = false
 			s := SegmentProbe{Node: d.Probe, Begun: begun, Ended: w.now}
-			if slept := p.place.slept; slept.After(begun) && p.place.woke.Sub(slept) > Fence {
-				// Who was not listening heard nothing, or what it likes.
+			if pausedAt := p.host.pausedAt; pausedAt.After(begun) && p.host.resumedAt.Sub(pausedAt) > Fence {
+				// A stalled prober misses replies, so assume the most misleading result.
 				s.Asked, s.Answered = 1, 1
 			} else {
-				p.answers(&s)
+				p.fillReplies(&s)
 			}
-			p.belief.sounded(w.now, s)
+			p.tracker.onNetworkProbe(w.now, s)
 			p.decide()
 		})
 	})
 }
 
-// answers is how the segment answers.
-func (p *part) answers(s *SegmentProbe) {
+// fillReplies sets the probe's results from the state of the network.
+func (p *participant) fillReplies(s *SegmentProbe) {
 	w := p.w
-	if !w.medium.lonely {
+	if !w.network.noGateway {
 		s.Asked++
-		if !p.place.unplugged {
+		if !p.host.unplugged {
 			s.Answered++
 		}
 	}
@@ -205,17 +201,17 @@ func (p *part) answers(s *SegmentProbe) {
 		if m == p.node {
 			continue
 		}
-		there := !m.place.down && w.linked(p.node, m)
+		reachable := !m.host.down && w.linked(p.node, m)
 		if m.name == s.Node {
-			s.Machine = there
+			s.Machine = reachable
 		} else {
 			s.Asked++
-			if there {
+			if reachable {
 				s.Answered++
 			}
 		}
 		for _, q := range p.group.parts {
-			s.VIP = s.VIP || w.nodes[i] == q.node && there && q.announces()
+			s.VIP = s.VIP || w.nodes[i] == q.node && reachable && q.announces()
 		}
 	}
 }

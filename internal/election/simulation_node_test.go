@@ -2,83 +2,80 @@ package election
 
 import "time"
 
-// This is a simulated node: what happens to a director in all groups alike.
-
-// node is a director's node: its process comes and goes, the checkpoint stays.
+// node is a simulated director across all groups. Its checkpoint survives restarts of its process.
 type node struct {
 	w      *world
 	name   string
 	starts int
-	// pod counts the pods: who has crashed is started again in its own, or in another.
+	// pod counts the node's pods. A crashed process restarts in the same pod or in a new one.
 	pod int
-	// setting is the LeaseDuration that its process knows.
-	setting  time.Duration
-	running  bool
-	paused   bool
-	cut      bool
-	deaf     bool
-	leaving  bool
-	unfit    bool
-	cordoned bool
-	excluded bool
-	priority int32
+	// setting is the LeaseDuration that the process has seen.
+	setting            time.Duration
+	running            bool
+	paused             bool
+	disconnected       bool
+	dropsAnnouncements bool
+	terminating        bool
+	unfit              bool
+	cordoned           bool
+	excluded           bool
+	priority           int32
 	// undamped makes it behave like a version without Damping, which does not gossip excluded either.
 	undamped bool
-	// impaired is what the process finds, told what peers know of it.
-	impaired, told bool
-	// died is when it last crashed: for a while peers take it for alive.
-	died time.Time
-	// candidate is what the process is told to be.
+	// impaired is the actual state, and reportedImpaired the state that peers see.
+	impaired, reportedImpaired bool
+	// died is when the process last crashed. The API server lists it as live for staleFor after
+	// that.
+	died      time.Time
 	candidate bool
-	// held back while paused, in order.
+	// inbox holds the events that arrive during a stall.
 	inbox []func()
-	// parts are those in the groups, in the order of these.
-	parts []*part
-	place place
+	// parts has one entry for each group.
+	parts []*participant
+	host  host
 }
 
 func (n *node) start() {
 	n.starts++
-	if n.starts == 1 || n.leaving || n.w.rand.IntN(2) == 0 {
+	if n.starts == 1 || n.terminating || n.w.rand.IntN(2) == 0 {
 		n.pod++
 	}
-	n.running, n.paused, n.leaving, n.unfit, n.inbox = true, false, false, false, nil
-	n.place.begin()
+	n.running, n.paused, n.terminating, n.unfit, n.inbox = true, false, false, false, nil
+	n.host.reset()
 	for _, p := range n.parts {
 		p.start()
 	}
-	if n.w.medium.gossips {
-		n.tell(n.starts)
+	if n.w.network.gossipEnabled {
+		n.sendGossip(n.starts)
 	}
 }
 
 func (n *node) crash() {
 	if n.running {
 		n.running, n.died = false, n.w.now
-		n.goodbye()
+		n.sendLeave()
 	}
 }
 
-// impair makes the kernel refuse some VIPs, or all be well again. Peers learn of
-// it some time later.
+// impair sets whether the kernel rejects some VIPs. Peers see the change after a delay.
 func (n *node) impair(impaired bool) {
 	n.impaired = impaired
-	n.w.after(time.Duration(n.w.rand.Float64()*float64(telling)), func() { n.told = n.impaired })
+	n.w.after(time.Duration(n.w.rand.Float64()*float64(maxPropagation)), func() { n.reportedImpaired = n.impaired })
 }
 
-// telling is how long it takes at most until peers know how a director is.
-const telling = 2 * time.Second
+// maxPropagation is the longest delay until a change reaches the directors through the API server.
+const maxPropagation = 2 * time.Second
 
-// fade is how long a dead process is taken for alive.
-const fade = 5 * time.Second
+// staleFor is how long the API server lists a dead process as live.
+const staleFor = 5 * time.Second
 
-// peers is what the API tells a director of the others.
+// peers returns the other directors as the API server lists them.
 func (n *node) peers() []Peer {
 	var peers []Peer
 	for _, m := range n.w.nodes {
-		if m != n && (m.running && !m.leaving || n.w.now.Sub(m.died) < fade) {
+		if m != n && (m.running && !m.terminating || n.w.now.Sub(m.died) < staleFor) {
 			peers = append(peers, Peer{
-				Node: m.name, Candidate: m.candidate && !m.unfit, Impaired: m.told, Cordoned: m.cordoned, Priority: m.priority,
+				Node: m.name, Candidate: m.candidate && !m.unfit, Impaired: m.reportedImpaired, Cordoned: m.cordoned, Priority: m.priority,
 				Excluded: m.excluded,
 			})
 		}
@@ -86,13 +83,13 @@ func (n *node) peers() []Peer {
 	return peers
 }
 
-// live runs do if the process that asked for it still runs: now, or when its
-// pause ends.
-func (n *node) live(start int, do func()) {
+// inProcess runs do in the process with the given start count: now, after its stall, or never if it
+// has exited.
+func (n *node) inProcess(start int, do func()) {
 	switch {
 	case !n.running || n.starts != start:
 	case n.paused:
-		n.inbox = append(n.inbox, func() { n.live(start, do) })
+		n.inbox = append(n.inbox, func() { n.inProcess(start, do) })
 	default:
 		do()
 	}
@@ -100,31 +97,31 @@ func (n *node) live(start int, do func()) {
 
 func (n *node) resume() {
 	n.paused = false
-	n.place.woke = n.w.now
+	n.host.resumedAt = n.w.now
 	inbox := n.inbox
 	n.inbox = nil
-	// What is ready when a process wakes comes in any order.
+	// A process that resumes handles its pending events in any order.
 	n.w.rand.Shuffle(len(inbox), func(i, j int) { inbox[i], inbox[j] = inbox[j], inbox[i] })
 	for _, do := range inbox {
 		do()
 	}
 }
 
-// settings are the LeaseDurations that the simulated pool may be given.
+// settings are the LeaseDurations that the tests use.
 var settings = []time.Duration{duration, 2 * duration, 20 * duration}
 
-// configure changes the pool's LeaseDuration. Each director learns of it some time
-// later, one that does not reach the API server when it does again.
+// configure changes the pool's LeaseDuration. Each director sees the change after a delay, once it
+// reaches the API server.
 func (w *world) configure(setting time.Duration) {
 	w.setting = setting
 	for _, n := range w.nodes {
-		w.after(time.Duration(w.rand.Float64()*float64(telling)), n.learn)
+		w.after(time.Duration(w.rand.Float64()*float64(maxPropagation)), n.syncSetting)
 	}
 }
 
-func (n *node) learn() {
-	if n.cut {
-		n.w.after(tick, n.learn)
+func (n *node) syncSetting() {
+	if n.disconnected {
+		n.w.after(tick, n.syncSetting)
 		return
 	}
 	n.setting = n.w.setting

@@ -10,13 +10,10 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 )
 
-// The simulation runs directors against the Leases of some groups in virtual
-// time. Their beliefs are the real ones; the network, the segment and the API
-// server are simulated here: every request and every event has a delay, and may
-// get lost. What the API tells of peers is old, as in a cluster. What happens to
-// a node happens to its part in all groups.
+// The simulation runs real trackers in virtual time, against a simulated API server and L2 network.
+// Every request and event is delayed and may be lost. The peer list from the API server lags, as in
+// a cluster. A fault of a node affects all its groups.
 
-// preemptionDelay is the simulated pool's.
 const preemptionDelay = 2 * time.Second
 
 type simEvent struct {
@@ -49,46 +46,44 @@ type world struct {
 	groups []*group
 	nodes  []*node
 
-	violation string
-	loss      float64
-	slowest   time.Duration
-	medium    medium
+	violation  string
+	loss       float64
+	maxLatency time.Duration
+	network    l2Network
 	// setting is the pool's LeaseDuration.
 	setting time.Duration
 }
 
-// group is an election: a Lease, and the parts of all directors in it.
+// group is one election: a Lease and its participants.
 type group struct {
 	w       *world
 	name    string
 	lease   *coordinationv1.Lease
 	version int
-	parts   []*part
+	parts   []*participant
 
-	// epochs says which process was granted each epoch of the present Lease.
+	// epochs maps each epoch to the instance that acquired it.
 	epochs map[int64]string
-	// overlap is how long two directors announced at once that have not released
-	// the Lease.
-	overlap stretch
-	// writes and reads count what each director asked of the API server.
+	// overlap measures how long two directors announced without a handover.
+	overlap streak
+	// writes and reads count each director's requests.
 	writes, reads map[string]int
 	// moves counts the changes of holder by reason, and holder is the last one.
 	moves  map[Reason]int
 	holder string
 }
 
-// part is what a director has to do with one group.
-type part struct {
+// participant is a director's state for one group.
+type participant struct {
 	*node
 	group *group
-	// tail is how long it announced beside another after it had released the
-	// Lease.
-	tail stretch
-	// heardOf is when the watch last had news.
-	heardOf  time.Time
-	restored Restored
+	// tail measures how long it overlapped with its successor in a handover.
+	tail streak
+	// lastEventAt is when the last response or watch event arrived.
+	lastEventAt time.Time
+	restored    Restored
 
-	belief   *belief
+	tracker  *tracker
 	decision Decision
 	writing  bool
 	reading  bool
@@ -101,9 +96,9 @@ func newWorld(seed uint64, nodes, groups int) *world {
 	return newFastWorld(seed, nodes, groups, duration/13)
 }
 
-// newFastWorld is one where nothing takes longer on its way than slowest.
-func newFastWorld(seed uint64, nodes, groups int, slowest time.Duration) *world {
-	w := &world{now: epochZero, rand: rand.New(rand.NewPCG(seed, 1)), slowest: slowest}
+// newFastWorld returns a world with the given maximum latency.
+func newFastWorld(seed uint64, nodes, groups int, maxLatency time.Duration) *world {
+	w := &world{now: testStart, rand: rand.New(rand.NewPCG(seed, 1)), maxLatency: maxLatency}
 	for i := range groups {
 		w.groups = append(w.groups, &group{
 			w: w, name: LeaseName("pool", i), epochs: map[int64]string{}, writes: map[string]int{}, reads: map[string]int{},
@@ -114,7 +109,7 @@ func newFastWorld(seed uint64, nodes, groups int, slowest time.Duration) *world 
 		n := &node{w: w, name: string(rune('a' + i)), candidate: true, setting: duration}
 		w.nodes = append(w.nodes, n)
 		for _, g := range w.groups {
-			p := &part{node: n, group: g}
+			p := &participant{node: n, group: g}
 			n.parts, g.parts = append(n.parts, p), append(g.parts, p)
 		}
 	}
@@ -129,7 +124,7 @@ func (w *world) after(d time.Duration, do func()) {
 	heap.Push(&w.queue, simEvent{w.now.Add(d), w.seq, do})
 }
 
-// run lets the time pass.
+// run advances virtual time.
 func (w *world) run(d time.Duration) {
 	end := w.now.Add(d)
 	for len(w.queue) > 0 && !w.queue[0].at.After(end) {
@@ -143,18 +138,17 @@ func (w *world) run(d time.Duration) {
 }
 
 func (w *world) delay() time.Duration {
-	return time.Millisecond + time.Duration(w.rand.Float64()*float64(w.slowest))
+	return time.Millisecond + time.Duration(w.rand.Float64()*float64(w.maxLatency))
 }
 
-// announces says whether the director answers for the group's VIPs at this
-// moment.
-func (p *part) announces() bool {
+// announces reports whether the director currently answers for the group's VIPs.
+func (p *participant) announces() bool {
 	return p.running && !p.paused && p.decision.Announce && p.w.now.Sub(p.decision.At) <= Fence
 }
 
-// announcers returns who answers for the VIPs at this moment.
-func (g *group) announcers() []*part {
-	var active []*part
+// announcers returns the directors that currently answer for the VIPs.
+func (g *group) announcers() []*participant {
+	var active []*participant
 	for _, p := range g.parts {
 		if p.announces() {
 			active = append(active, p)
@@ -163,15 +157,15 @@ func (g *group) announcers() []*part {
 	return active
 }
 
-// stretch is how long something lasted at most, and since when it has.
-type stretch struct {
+// streak measures the longest time for which a condition held.
+type streak struct {
 	since   time.Time
 	longest time.Duration
 }
 
-func (s *stretch) note(now time.Time, lasts bool) {
+func (s *streak) observe(now time.Time, holds bool) {
 	switch {
-	case !lasts:
+	case !holds:
 		s.since = time.Time{}
 		return
 	case s.since.IsZero():
@@ -197,20 +191,18 @@ func (g *group) measure() {
 		}
 	}
 	for _, p := range g.parts {
-		p.tail.note(g.w.now, active > 1 && p.released() && p.announces())
+		p.tail.observe(g.w.now, active > 1 && p.released() && p.announces())
 	}
-	g.overlap.note(g.w.now, kept > 1)
+	g.overlap.observe(g.w.now, kept > 1)
 }
 
-// released says that the director has released the Lease, or is about to: the
-// successor may announce before the release was answered. As long as nobody is
-// known to have taken the Lease it is so too while it is being taken back.
-func (p *part) released() bool {
-	return p.belief.sent.Write == Release || !p.belief.own.Yield.Begun.IsZero()
+// released reports whether the director is in a handover: from sending the release, since the
+// successor may announce before the response arrives, until it has reclaimed the Lease.
+func (p *participant) released() bool {
+	return p.tracker.sent.decision.Write == Release || !p.tracker.own.Handover.StartedAt.IsZero()
 }
 
-// overlap is how long two directors announced a group at most that neither had
-// released.
+// overlap returns the longest time for which two directors announced a group outside a handover.
 func (w *world) overlap() time.Duration {
 	longest := time.Duration(0)
 	for _, g := range w.groups {
@@ -219,8 +211,7 @@ func (w *world) overlap() time.Duration {
 	return longest
 }
 
-// handover is how long a director announced a group at most that it had
-// released, beside another.
+// handover returns the longest overlap during a handover.
 func (w *world) handover() time.Duration {
 	longest := time.Duration(0)
 	for _, g := range w.groups {
@@ -233,14 +224,14 @@ func (w *world) handover() time.Duration {
 
 func (w *world) fail(format string, arguments ...any) {
 	if w.violation == "" {
-		w.violation = fmt.Sprintf("%s: %s", w.now.Sub(epochZero), fmt.Sprintf(format, arguments...))
+		w.violation = fmt.Sprintf("%s: %s", w.now.Sub(testStart), fmt.Sprintf(format, arguments...))
 	}
 }
 
-func (p *part) start() {
+func (p *participant) start() {
 	p.writing, p.reading, p.probing, p.probingProcess = false, false, false, false
 	p.decision = Decision{}
-	p.belief = &belief{
+	p.tracker = &tracker{
 		self: Self{Node: p.name, Instance: p.name + strconv.Itoa(p.pod)}, duration: p.setting, group: p.group.name,
 		own: Own{Restored: p.restored.Active, Epoch: p.restored.Epoch},
 	}
@@ -248,65 +239,69 @@ func (p *part) start() {
 	p.read()
 }
 
-// call announces on the segment, as often as an announcer does at first.
-func (p *part) call(start int) {
+// startAnnouncing sends announcements on the announcer's initial schedule.
+func (p *participant) startAnnouncing(start int) {
 	for _, at := range []time.Duration{0, 50 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second} {
 		p.w.after(at, func() {
-			if p.starts == start && !p.deaf && p.announces() {
-				p.spread()
+			if p.starts == start && !p.dropsAnnouncements && p.announces() {
+				p.sendAnnouncement()
 			}
 		})
 	}
 }
 
-// spread has all others hear a frame. One that stands still never does: it
-// empties its sockets unread when it wakes.
-func (p *part) spread() {
+// sendAnnouncement delivers one frame to the peers. A stalled process never receives it, because it
+// drains its sockets when it resumes.
+func (p *participant) sendAnnouncement() {
 	w := p.w
 	for _, q := range p.group.parts {
 		start := q.starts
-		if q == p || q.deaf || !w.linked(p.node, q.node) {
+		if q == p || q.dropsAnnouncements || !w.linked(p.node, q.node) {
 			continue
 		}
 		w.after(time.Millisecond, func() {
 			if q.running && q.starts == start && !q.paused {
-				q.belief.heard(w.now, w.now)
+				q.tracker.onAnnouncement(w.now, w.now)
 				q.decide()
 			}
 		})
 	}
 }
 
-func (p *part) tick(start int) {
-	p.live(start, func() {
+func (p *participant) tick(start int) {
+	p.inProcess(start, func() {
 		p.decide()
-		if !p.reading && p.w.now.Sub(p.heardOf) > p.belief.lease.pace(p.setting)/2 {
+		if !p.reading && p.w.now.Sub(p.lastEventAt) > p.tracker.cache.lease.minDuration(p.setting)/2 {
 			p.read()
 		}
 		p.w.after(tick, func() { p.tick(start) })
 	})
 }
 
-func (p *part) decide() {
-	p.belief.set(p.w.now, Settings{LeaseDuration: p.setting, Preemption: Preemption{Delay: preemptionDelay}}, Standing{
-		Candidate: p.candidate && !p.unfit, Unfit: p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
-		Excluded: p.excluded,
-	}, p.view(), time.Time{}, p.leaving)
-	p.listen()
+func (p *participant) decide() {
+	p.tracker.setInputs(p.w.now, inputs{
+		settings: Settings{LeaseDuration: p.setting, Preemption: Preemption{Delay: preemptionDelay}},
+		candidacy: Standing{
+			Candidate: p.candidate && !p.unfit, Unfit: p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
+			Excluded: p.excluded,
+		},
+		peers: p.knownPeers(), terminating: p.terminating,
+	})
+	p.receiveGossip()
 	if p.undamped {
-		p.belief.own.Damping = Damping{}
+		p.tracker.own.Damping = Damping{}
 	}
-	d := p.belief.decide(p.w.now)
-	p.sound(d)
+	d := p.tracker.decide(p.w.now)
+	p.probeNetwork(d)
 	p.probeProcess(d.ProbeProcess)
 	begins := d.Announce && !p.decision.Announce
 	p.decision = d
 	if begins {
-		p.call(p.starts)
+		p.startAnnouncing(p.starts)
 	}
-	p.restored = Restored{Epoch: p.belief.own.Epoch, Active: d.Announce}
+	p.restored = Restored{Epoch: p.tracker.own.Epoch, Active: d.Announce}
 	if d.Confirmed {
-		p.confirmed()
+		p.checkEpoch()
 	}
 	if d.Write != None && !p.writing {
 		p.write(d)
@@ -314,96 +309,95 @@ func (p *part) decide() {
 	p.group.measure()
 }
 
-// view is what a director was last told of its peers: nothing new while it is
-// cut off.
-func (p *part) view() []Peer {
-	if p.cut {
-		return p.belief.peers
+// knownPeers returns the director's peer list, which does not change while it is disconnected.
+func (p *participant) knownPeers() []Peer {
+	if p.disconnected {
+		return p.tracker.peers
 	}
 	return p.peers()
 }
 
-// confirmed checks that the API server granted what the director believes.
-func (p *part) confirmed() {
-	epoch := p.belief.lease.Epoch
-	if granted := p.group.epochs[epoch]; granted != p.belief.self.Instance {
-		p.w.fail("%s announces epoch %d of %s, which is %q's", p.belief.self.Instance, epoch, p.group.name, granted)
+// checkEpoch verifies that the API server granted the epoch to this process.
+func (p *participant) checkEpoch() {
+	epoch := p.tracker.cache.lease.Epoch
+	if granted := p.group.epochs[epoch]; granted != p.tracker.self.Instance {
+		p.w.fail("%s announces epoch %d of %s, which is %q's", p.tracker.self.Instance, epoch, p.group.name, granted)
 	}
 }
 
-func (p *part) read() {
+func (p *participant) read() {
 	p.reading = true
 	p.group.reads[p.name]++
 	sent := p.w.now
-	p.request(p.belief.lease.pace(p.setting)/3, func() func() {
+	p.request(p.tracker.cache.lease.minDuration(p.setting)/3, func() func() {
 		object := p.group.lease.DeepCopy()
 		return func() {
-			p.reading, p.heardOf = false, p.w.now
-			p.belief.read(p.w.now, sent, object)
+			p.reading, p.lastEventAt = false, p.w.now
+			p.tracker.onRead(p.w.now, sent, object)
 			p.decide()
-			if p.belief.lease.Unsure {
+			if p.tracker.cache.lease.Stale {
 				p.readSoon()
 			}
 		}
 	}, func() {
-		p.belief.failed(p.w.now, sent)
+		p.tracker.onFailure(p.w.now, sent)
 		p.decide()
 		p.readSoon()
 	})
 }
 
-func (p *part) readSoon() {
+func (p *participant) readSoon() {
 	start := p.starts
 	p.reading = true
-	p.w.after(shortestPause, func() { p.live(start, p.read) })
+	p.w.after(minBackoff, func() { p.inProcess(start, p.read) })
 }
 
-func (p *part) write(d Decision) {
+func (p *participant) write(d Decision) {
 	p.writing = true
 	p.group.writes[p.name]++
 	sent := p.w.now
-	p.belief.sending(sent, d)
-	object := writer{name: p.group.name, self: p.belief.self}.object(d, p.belief.object, sent, p.belief.duration)
-	p.request(p.belief.patience(sent), func() func() {
+	p.tracker.beginWrite(sent, d)
+	object := leaseBuilder{name: p.group.name, self: p.tracker.self}.build(d, p.tracker.cache.object, sent, p.tracker.duration)
+	p.request(p.tracker.own.Renewal.writeTimeout(sent, p.tracker.duration), func() func() {
 		stored := p.group.store(d, object)
 		return func() {
 			p.writing = false
 			if stored == nil {
-				p.belief.refused(p.w.now)
-				p.doubt()
+				p.tracker.onConflict(p.w.now)
+				p.reread()
 				return
 			}
-			p.belief.wrote(p.w.now, stored)
+			p.tracker.onWritten(p.w.now, stored)
 			p.decide()
 		}
 	}, func() {
 		p.writing = false
-		p.belief.unanswered(p.w.now, sent)
-		p.doubt()
+		p.tracker.onWriteFailure(p.w.now, sent)
+		p.reread()
 	})
 }
 
-func (p *part) doubt() {
+func (p *participant) reread() {
 	p.decide()
 	if !p.reading {
 		p.read()
 	}
 }
 
-// heal makes everything well again: all run, all reach the API server.
+// heal removes all faults and starts all processes.
 func (w *world) heal() {
 	w.loss = 0
-	w.medium.heal()
+	w.network.heal()
 	for _, n := range w.nodes {
-		n.place.unplugged = false
-		n.cut, n.candidate, n.deaf, n.unfit, n.cordoned = false, true, false, false, false
+		n.host.unplugged = false
+		n.disconnected, n.candidate, n.dropsAnnouncements, n.unfit, n.cordoned = false, true, false, false, false
 		if n.paused {
 			n.resume()
 		}
-		if !n.running || n.leaving {
+		if !n.running || n.terminating {
 			n.start()
 		}
-		// The real watcher opens its watch again, with a GET.
+		// The real watcher starts a new session with a GET.
 		for _, p := range n.parts {
 			if !p.reading {
 				p.read()

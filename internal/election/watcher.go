@@ -11,78 +11,65 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// message is something that happened, to be told to the belief.
-type message func(b *belief, now time.Time)
-
-// watcher reads the Lease and follows it. Each session is a GET and then a
-// watch from there; when one ends the next one begins.
+// watcher follows the Lease in sessions. Each session is a GET and a watch from that version.
 type watcher struct {
-	leases   Leases
-	name     string
-	duration func() time.Duration
-	// pace is the duration by which the holder renews.
-	pace   func() time.Duration
-	now    func() time.Time
-	jitter func() float64
-	// again ends the session, so that the Lease is read anew. It has room for
-	// one.
-	again chan struct{}
-	// out takes what is found.
-	out chan<- message
-	// report takes what fails, with the context of run or one made from it.
-	report func(context.Context, error)
+	leases Leases
+	name   string
+	// duration returns the pool's setting, and minDuration the result of Lease.minDuration.
+	duration, minDuration func() time.Duration
+	now                   func() time.Time
+	jitter                func() float64
+	// reread ends the current session.
+	reread  wakeup.Signal
+	out     chan<- message
+	onError func(context.Context, error)
 	// reads are the GETs in flight.
 	reads sync.WaitGroup
 }
 
 const (
-	shortestPause = 100 * time.Millisecond
-	longestPause  = time.Second
-	// settled is how long a session lasts that ends a row of short ones.
-	settled = time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = time.Second
+	// stableSession is how long a session must last to reset the backoff.
+	stableSession = time.Second
 )
 
-// run follows the Lease until ctx is done.
 func (w *watcher) run(ctx context.Context) {
 	defer w.reads.Wait()
-	short := 0
-	for ctx.Err() == nil {
+	for retries := 0; ctx.Err() == nil; retries++ {
 		started := w.now()
-		asked := w.session(ctx)
-		if w.now().Sub(started) >= settled {
-			short = 0
+		requested := w.session(ctx)
+		if w.now().Sub(started) >= stableSession {
+			retries = 0
 		}
-		if pause := w.pause(short, asked); pause > 0 {
-			timer := time.NewTimer(pause)
+		if backoff := w.backoff(retries, requested); backoff > 0 {
 			select {
 			case <-ctx.Done():
-			case <-timer.C:
+			case <-time.After(backoff):
 			}
-			timer.Stop()
 		}
-		short++
 	}
 }
 
-// pause returns how long to wait after so many short sessions in a row: not at
-// all for the first one that was ended on request, else from 100 ms up to a
-// second or a third of the pace, half of it at random.
-func (w *watcher) pause(short int, asked bool) time.Duration {
-	if asked && short == 0 {
+// backoff returns the pause before the next session. It grows exponentially, with jitter, up to
+// maxBackoff or the renewal interval. The first requested reread is immediate.
+func (w *watcher) backoff(retries int, requested bool) time.Duration {
+	if requested && retries == 0 {
 		return 0
 	}
-	longest := max(min(longestPause, w.pace()/3), shortestPause)
-	pause := min(shortestPause<<min(short, 10), longest)
-	return max(shortestPause, pause/2+time.Duration(w.jitter()*float64(pause/2)))
+	limit := max(min(maxBackoff, w.minDuration()/3), minBackoff)
+	backoff := min(minBackoff<<min(retries, 10), limit)
+	return max(minBackoff, backoff/2+time.Duration(w.jitter()*float64(backoff/2)))
 }
 
-// session reads the Lease and watches it until the watch ends. It returns true
-// if it was asked to end.
-func (w *watcher) session(ctx context.Context) (asked bool) {
+// session reads the Lease and watches it. It reports whether a reread ended the watch.
+func (w *watcher) session(ctx context.Context) (requested bool) {
 	select {
-	case <-w.again: // It is about to be read anyway.
+	case <-w.reread: // The GET below satisfies it.
 	default:
 	}
 	version, ok := w.get(ctx)
@@ -91,8 +78,8 @@ func (w *watcher) session(ctx context.Context) (asked bool) {
 	}
 	watchCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The deadline is for the answer; the stream that follows has none.
-	deadline := time.AfterFunc(w.pace()/3, cancel)
+	// The timeout covers establishing the watch, not the stream.
+	deadline := time.AfterFunc(w.minDuration()/3, cancel)
 	stream, err := w.leases.Watch(watchCtx, metav1.ListOptions{
 		FieldSelector:   fields.OneTermEqualSelector(metav1.ObjectNameField, w.name).String(),
 		ResourceVersion: version,
@@ -101,43 +88,39 @@ func (w *watcher) session(ctx context.Context) (asked bool) {
 	if err == nil {
 		defer stream.Stop()
 	}
-	switch {
-	case late:
-		w.failed(ctx, "watching", context.DeadlineExceeded)
-		return false
-	case err != nil:
-		w.failed(ctx, "watching", err)
+	if late {
+		err = context.DeadlineExceeded
+	}
+	if err != nil {
+		w.reportError(ctx, "watching", err)
 		return false
 	}
 	return w.follow(ctx, stream)
 }
 
-// failed reports what failed.
-func (w *watcher) failed(ctx context.Context, doing string, err error) {
-	w.report(ctx, fmt.Errorf("%s Lease %s: %w", doing, w.name, err))
+func (w *watcher) reportError(ctx context.Context, action string, err error) {
+	w.onError(ctx, fmt.Errorf("%s Lease %s: %w", action, w.name, err))
 }
 
-// get reads the Lease and returns the version to watch from. A Lease that does
-// not exist has none: the watch then begins with what exists by then.
+// get reads the Lease and returns the version to watch from, which is empty for a missing Lease.
 //
-// A read counts as failed after a third of the pace, so that an outage is noticed
-// before the Lease expires. If the pool's duration is longer, the request stays open for a
-// third of that and a late answer is still used: raising the duration must help against
-// a slow API server.
+// A read counts as failed after a third of minDuration, so that an outage is noticed before the
+// Lease expires. If the pool's duration is longer, the request stays open for a third of that and a
+// late response is still used: raising the duration must help against a slow API server.
 func (w *watcher) get(ctx context.Context) (version string, ok bool) {
 	type result struct {
 		version string
 		err     error
 	}
-	sent, pace, duration := w.now(), w.pace(), w.duration()
+	sent, minDuration, duration := w.now(), w.minDuration(), w.duration()
 	done := make(chan result, 1)
 	w.reads.Go(func() {
 		version, err := w.read(ctx, sent, duration/3)
 		done <- result{version, err}
 	})
 	var overdue <-chan time.Time
-	if pace < duration {
-		overdue = time.After(pace / 3)
+	if minDuration < duration {
+		overdue = time.After(minDuration / 3)
 	}
 	r := result{err: context.DeadlineExceeded}
 	select {
@@ -145,47 +128,46 @@ func (w *watcher) get(ctx context.Context) (version string, ok bool) {
 	case <-overdue:
 	}
 	if r.err != nil {
-		w.failed(ctx, "reading", r.err)
-		w.tell(ctx, func(b *belief, now time.Time) { b.failed(now, sent) })
+		w.reportError(ctx, "reading", r.err)
+		post(ctx, w.out, func(t *tracker, now time.Time) { t.onFailure(now, sent) })
 	}
 	return r.version, r.err == nil
 }
 
-// read sends one GET and passes its answer on to the election.
+// read sends one GET and posts its result.
 func (w *watcher) read(ctx context.Context, sent time.Time, timeout time.Duration) (version string, err error) {
 	callCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	object, err := w.leases.Get(callCtx, w.name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		w.tell(ctx, func(b *belief, now time.Time) { b.read(now, sent, nil) })
+		post(ctx, w.out, func(t *tracker, now time.Time) { t.onRead(now, sent, nil) })
 		return "", nil
 	case err != nil:
 		return "", err
 	}
-	w.tell(ctx, func(b *belief, now time.Time) { b.read(now, sent, object) })
+	post(ctx, w.out, func(t *tracker, now time.Time) { t.onRead(now, sent, object) })
 	return object.ResourceVersion, nil
 }
 
-// follow reports events until the stream ends, or has been silent for half a
-// duration: a holder renews every third. If there is one, either it or this
-// director cannot reach the API server, and a GET tells which before the Lease
-// expires.
-func (w *watcher) follow(ctx context.Context, stream watch.Interface) (asked bool) {
-	silence := time.NewTimer(w.pace() / 2)
-	defer silence.Stop()
+// follow posts events until the stream ends or has been idle for half a duration. A holder renews
+// every third, so either it or this director has lost the API server. The next GET shows which,
+// before the Lease expires.
+func (w *watcher) follow(ctx context.Context, stream watch.Interface) (requested bool) {
+	idle := time.NewTimer(w.minDuration() / 2)
+	defer idle.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-w.again:
+		case <-w.reread:
 			return true
-		case <-silence.C:
+		case <-idle.C:
 			return false
 		case event, open := <-stream.ResultChan():
 			object, isLease := event.Object.(*coordinationv1.Lease)
 			if open && event.Type == watch.Error {
-				w.interrupted(ctx, apierrors.FromObject(event.Object))
+				w.reportWatchError(ctx, apierrors.FromObject(event.Object))
 			}
 			if !open || !isLease || event.Type == watch.Error {
 				return false
@@ -194,23 +176,15 @@ func (w *watcher) follow(ctx context.Context, stream watch.Interface) (asked boo
 				continue
 			}
 			deleted := event.Type == watch.Deleted
-			w.tell(ctx, func(b *belief, now time.Time) { b.event(now, object, deleted) })
-			silence.Reset(w.pace() / 2)
+			post(ctx, w.out, func(t *tracker, now time.Time) { t.onEvent(now, object, deleted) })
+			idle.Reset(w.minDuration() / 2)
 		}
 	}
 }
 
-// interrupted reports why the API server ended a watch, unless it only wants the Lease
-// to be read anew.
-func (w *watcher) interrupted(ctx context.Context, err error) {
+// reportWatchError reports why the API server ended a watch, unless the version merely expired.
+func (w *watcher) reportWatchError(ctx context.Context, err error) {
 	if !apierrors.IsGone(err) && !apierrors.IsResourceExpired(err) {
-		w.failed(ctx, "watching", err)
-	}
-}
-
-func (w *watcher) tell(ctx context.Context, m message) {
-	select {
-	case <-ctx.Done():
-	case w.out <- m:
+		w.reportError(ctx, "watching", err)
 	}
 }

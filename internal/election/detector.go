@@ -1,0 +1,128 @@
+package election
+
+import "time"
+
+// failureDetector decides whether the active director is dead. Gossip only raises the suspicion;
+// a probe of the L2 network must confirm it.
+type failureDetector struct {
+	now     time.Time
+	self    string
+	lease   Lease
+	reports PeerReports
+	network Network
+	// duration is the lease duration that applies to the holder.
+	duration time.Duration
+}
+
+func (v *View) detector() failureDetector {
+	return failureDetector{v.Now, v.Self.Node, v.Lease, v.PeerReports, v.Network, v.Lease.durationOr(v.LeaseDuration)}
+}
+
+// holderLostAt returns when gossip lost the holder, or zero if it has not or the holder renewed
+// since. The holder must have claimed the Lease's epoch: otherwise a firewall may be blocking its
+// gossip, and the directors would take the group from each other forever.
+func (f failureDetector) holderLostAt() time.Time {
+	r := f.reports.find(f.lease.Holder)
+	if r.Claim.Epoch != f.lease.Epoch {
+		return time.Time{}
+	}
+	return r.lostSince(f.lease.ChangedAt)
+}
+
+func (f failureDetector) holderDead() bool {
+	return f.reports.find(f.lease.Holder).dead() && !f.holderLostAt().IsZero()
+}
+
+// earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero. In two cases
+// a renewal must be missing too. Without reference hosts, this node may be the one that is cut
+// off. And if this process stalled recently, the holder's node may be stalling as well.
+func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
+	if !f.holderDead() {
+		return time.Time{}
+	}
+	at := f.network.downSince(f.now, f.lease.Holder, f.holderLostAt())
+	if !at.IsZero() && (f.network.Probe.Asked == 0 || stalled) {
+		return later(at, f.lease.ChangedAt.Add(f.duration/2))
+	}
+	return at
+}
+
+// lastActive returns the lost peer with the latest claim, and when it was lost. It falls back to
+// the Lease's holder, and then to this director.
+func (f failureDetector) lastActive() (node string, lostAt time.Time) {
+	epoch := int64(0)
+	if f.lease.present() && f.lease.Holder != f.self {
+		node, epoch = f.lease.Holder, f.lease.Epoch-1
+	}
+	for _, r := range f.reports {
+		if at := r.lostSince(time.Time{}); !at.IsZero() && r.Claim.Epoch > epoch {
+			epoch, node, lostAt = r.Claim.Epoch, r.Node, at
+		}
+	}
+	if node == "" {
+		node = f.self
+	}
+	return node, lostAt
+}
+
+// provisionalTakeoverAt returns when the last active director may be replaced without the API
+// server, or zero if it is not confirmed dead.
+func (f failureDetector) provisionalTakeoverAt() time.Time {
+	node, _ := f.lastActive()
+	r := f.reports.find(node)
+	if !r.dead() {
+		return time.Time{}
+	}
+	at := f.network.downSince(f.now, node, r.lostSince(time.Time{}))
+	if !at.IsZero() && r.DeadAt.Equal(r.SilentAt) && r.Claim.Confirmed && node == f.lease.Holder {
+		// Only a probe, not gossip, found the holder dead. If it was merely paused, it ignores
+		// provisional claims until its Lease expires.
+		return later(at, f.lease.ChangedAt.Add(f.duration))
+	}
+	return at
+}
+
+// lastDead returns the peer that died most recently, and when.
+func (f failureDetector) lastDead(peers []Peer) (node string, deadAt time.Time) {
+	for _, p := range peers {
+		if r := f.reports.find(p.Node); r.dead() && r.DeadAt.After(deadAt) {
+			node, deadAt = r.Node, r.DeadAt
+		}
+	}
+	return node, deadAt
+}
+
+// probeTarget returns the value of Decision.Probe.
+func (v *View) probeTarget(d Decision) string {
+	if node, since := v.suspect(d); node != "" && v.Network.probeDue(v.Now, node, since) {
+		return node
+	}
+	return ""
+}
+
+// suspect returns the node whose state is in question, and since when. Earlier probes do not count.
+func (v *View) suspect(d Decision) (node string, since time.Time) {
+	apiDown := v.Contact.unreachable()
+	switch {
+	case v.Self.Terminating, len(v.PeerReports) == 0:
+		return "", since
+	case !v.Own.Provisional.ContestedSince.IsZero():
+		return v.Self.Node, v.Own.Provisional.ContestedSince
+	case d.Announce && !apiDown && v.PeerReports.any(PeerReport.live):
+		return "", since
+	case d.Announce:
+		// If gossip has lost all peers, this node may be isolated. Without the API server, any
+		// lost peer may be announcing too.
+		return v.detector().lastDead(v.ranking().candidates())
+	case apiDown && v.Self.Candidate && !v.PeerReports.any(PeerReport.visiblyClaims):
+		return v.detector().lastActive()
+	}
+	if at := v.detector().holderLostAt(); !at.IsZero() && v.Self.Candidate && !apiDown {
+		return v.Lease.Holder, at
+	}
+	if at := v.Network.Silence.IsolatedSince; !at.IsZero() {
+		// Keep probing, to notice when the network is back.
+		return v.Network.Probe.Node, at
+	}
+	return "", since
+}

@@ -1,0 +1,115 @@
+package election
+
+import "time"
+
+const (
+	// probeTTL is how long a probe's result can justify a takeover.
+	probeTTL = 500 * time.Millisecond
+	// Probes follow each other after fastProbeInterval for the first fastProbePeriod of a
+	// suspicion, and after slowProbeInterval from then on.
+	fastProbeInterval = 200 * time.Millisecond
+	fastProbePeriod   = 2 * time.Second
+	slowProbeInterval = time.Second
+	// maxProbeGap is the longest pause after which two probes still count as consecutive.
+	maxProbeGap = 2 * slowProbeInterval
+	// isolationTimeout is how long all probes must go unanswered before a director is isolated.
+	isolationTimeout = 500 * time.Millisecond
+)
+
+// SegmentProbe is the result of ARP requests or neighbor solicitations for a director's node, a
+// VIP of the group, and reference hosts. The prober must drain its socket before it reports a
+// missing reply. Times are by the Elector's clock.
+type SegmentProbe struct {
+	// Node is the probed director, or this director if there was none to probe.
+	Node string
+	// Start is when the first request was sent, and End when the wait for replies ended.
+	Begun, Ended time.Time
+	// NodeReplied means that the node's own address replied.
+	Machine bool
+	// VIPReplied means that a peer's process replied for the VIP. The kernel of a dead director
+	// does not count.
+	VIP bool
+	// HostsProbed and HostsReplied count the reference hosts: gateways, neighbors and directors
+	// other than Node that have replied in the past.
+	Asked, Answered int
+}
+
+// isolated reports whether nothing replied, which means that this node has lost the network.
+func (p SegmentProbe) isolated() bool { return p.Asked > 0 && p.Answered == 0 && !p.Machine && !p.VIP }
+
+// nodeDown reports whether neither the node nor the VIP replied, and this node is not isolated.
+func (p SegmentProbe) nodeDown() bool { return !p.Machine && !p.VIP && !p.isolated() }
+
+// Network accumulates the results of consecutive probes of the L2 network.
+type Network struct {
+	// Probe is the latest result.
+	Probe   SegmentProbe
+	Silence Silence
+}
+
+// Silence records since when consecutive probes went unanswered. A zero time means that the
+// condition did not hold for the latest probe.
+type Silence struct {
+	// NodeSince is the end of the first probe that found Node down.
+	Node      string
+	NodeSince time.Time
+	// VIPSince is the start of the first probe in which no process replied for the VIP.
+	VIPSince time.Time
+	// IsolatedSince is the start of the first probe in which nothing replied.
+	IsolatedSince time.Time
+}
+
+// record adds a result and reports whether it was used. It drops a probe that started before the
+// process last paused, because replies may have been missed.
+func (n *Network) record(p SegmentProbe, pausedAt time.Time) bool {
+	if !p.Begun.After(n.Probe.Begun) || !p.Begun.After(pausedAt) {
+		return false
+	}
+	s := &n.Silence
+	if p.Begun.Sub(n.Probe.Ended) > maxProbeGap {
+		*s = Silence{}
+	}
+	if s.Node != p.Node {
+		s.Node, s.NodeSince = p.Node, time.Time{}
+	}
+	trackSince(&s.NodeSince, p.nodeDown(), p.Ended)
+	trackSince(&s.VIPSince, !p.VIP, p.Begun)
+	trackSince(&s.IsolatedSince, p.isolated(), p.Begun)
+	n.Probe = p
+	return true
+}
+
+// recordGossip ends isolation if a peer's message arrived after the latest probe started.
+func (n *Network) recordGossip(receivedAt time.Time) {
+	if receivedAt.After(n.Probe.Begun) {
+		n.Silence.IsolatedSince = time.Time{}
+	}
+}
+
+func (n *Network) current(now time.Time) bool { return now.Before(n.Probe.Ended.Add(maxProbeGap)) }
+
+// isolated reports whether nothing has replied to this director for isolationTimeout.
+func (n *Network) isolated(now time.Time) bool {
+	since := n.Silence.IsolatedSince
+	return !since.IsZero() && n.Probe.Ended.Sub(since) >= isolationTimeout && n.current(now)
+}
+
+// downSince returns since when probes confirm that a node, which gossip lost at lostAt, is down.
+// It returns zero unless the latest probe is fresh and started after lostAt.
+func (n *Network) downSince(now time.Time, node string, lostAt time.Time) time.Time {
+	p, s := n.Probe, n.Silence
+	fresh := now.Before(p.Ended.Add(probeTTL))
+	if p.Node != node || !p.Begun.After(lostAt) || !p.nodeDown() || !fresh || s.Node != node || s.NodeSince.IsZero() {
+		return time.Time{}
+	}
+	return later(s.NodeSince, lostAt)
+}
+
+// probeDue reports whether to probe a node that has been suspect since the given time.
+func (n *Network) probeDue(now time.Time, node string, since time.Time) bool {
+	interval := fastProbeInterval
+	if now.Sub(since) > fastProbePeriod {
+		interval = slowProbeInterval
+	}
+	return n.Probe.Node != node || !n.Probe.Begun.After(since) || !now.Before(n.Probe.Ended.Add(interval))
+}

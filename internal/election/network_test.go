@@ -1,0 +1,156 @@
+package election
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestIsolatedHolderHandsOver(t *testing.T) {
+	isolated := func(v *View) {
+		v.Now, v.Network.Probe = at(1250), SegmentProbe{Node: "b", Begun: at(1140), Ended: at(1200), Asked: 1}
+		v.Network.Silence = Silence{Node: "b", IsolatedSince: at(600)}
+	}
+	cases := map[string]struct {
+		modify func(v *View)
+		want   Reason
+	}{
+		"no host replies":                {func(*View) {}, Isolated},
+		"not long enough":                {func(v *View) { v.Network.Silence.IsolatedSince = at(701) }, ""},
+		"a host replies":                 {func(v *View) { v.Network.Silence.IsolatedSince = time.Time{} }, ""},
+		"without the API server":         {func(v *View) { v.Contact.Failed = at(1240) }, ""},
+		"reclaimed before the isolation": {func(v *View) { v.Own.Moves.ReclaimedAt = at(-20_000) }, Isolated},
+		"reclaimed during the isolation": {func(v *View) { v.Own.Moves.ReclaimedAt = at(601) }, ""},
+	}
+	for name, tc := range cases {
+		t.Run(name, func(t *testing.T) {
+			v := holder()
+			isolated(&v)
+			tc.modify(&v)
+			d := Decide(v)
+			if d.HandoverReason != tc.want || !d.Announce || (d.Write == Release) != (tc.want != "") {
+				t.Errorf("Decide() = %+v, want %q", d, tc.want)
+			}
+		})
+	}
+}
+
+func TestTrackerAccumulatesProbes(t *testing.T) {
+	none := SegmentProbe{Node: "b", Asked: 1}
+	silent := func(s SegmentProbe, ms int) SegmentProbe {
+		s.Begun, s.Ended, s.Answered = at(ms), at(ms+60), 1
+		return s
+	}
+	cases := map[string]struct {
+		apply func(b *tracker)
+		want  Silence
+	}{
+		"consecutive probes keep the start time": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), silent(none, 100))
+				b.decide(at(180))
+				b.onNetworkProbe(at(260), silent(none, 200))
+			},
+			Silence{Node: "b", NodeSince: at(160), VIPSince: at(100)},
+		},
+		"a reply from the node ends it": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), silent(none, 100))
+				b.decide(at(180))
+				b.onNetworkProbe(at(260), silent(SegmentProbe{Node: "b", Machine: true, Asked: 1}, 200))
+			},
+			Silence{Node: "b", VIPSince: at(100)},
+		},
+		"a reply for the VIP ends it": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), silent(none, 100))
+				b.decide(at(180))
+				b.onNetworkProbe(at(260), silent(SegmentProbe{Node: "b", VIP: true, Asked: 1}, 200))
+			},
+			Silence{Node: "b"},
+		},
+		"another node restarts it": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), silent(none, 100))
+				b.decide(at(180))
+				b.onNetworkProbe(at(260), silent(SegmentProbe{Node: "c", Asked: 1}, 200))
+			},
+			Silence{Node: "c", NodeSince: at(260), VIPSince: at(100)},
+		},
+		"a probe from before a pause is ignored": {
+			func(b *tracker) { b.decide(at(0)); b.decide(at(151)); b.onNetworkProbe(at(160), silent(none, 100)) },
+			Silence{},
+		},
+		"a gap between probes restarts it": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), silent(none, 100))
+				for ms := 200; ms < 3000; ms += 50 {
+					b.decide(at(ms))
+				}
+				b.onNetworkProbe(at(3000), silent(none, 2900))
+			},
+			Silence{Node: "b", NodeSince: at(2960), VIPSince: at(2900)},
+		},
+		"no reply at all is isolation": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), SegmentProbe{Node: "b", Begun: at(100), Ended: at(160), Asked: 1})
+			},
+			Silence{Node: "b", VIPSince: at(100), IsolatedSince: at(100)},
+		},
+		"a gossip message ends isolation": {
+			func(b *tracker) {
+				b.onNetworkProbe(at(160), SegmentProbe{Node: "b", Begun: at(100), Ended: at(160), Asked: 1})
+				b.onGossip(at(170), []PeerReport{{Peer: Peer{Node: "c"}, HeardAt: at(165)}})
+			},
+			Silence{Node: "b", VIPSince: at(100)},
+		},
+	}
+	for name, tc := range cases {
+		t.Run(name, func(t *testing.T) {
+			b := newTestTracker()
+			b.decide(at(90))
+			if name == "a probe from before a pause is ignored" {
+				b = newTestTracker()
+			}
+			tc.apply(b)
+			if diff := cmp.Diff(tc.want, b.network.Silence); diff != "" {
+				t.Errorf("silence (-want +got):\n%s", diff)
+			}
+		})
+	}
+}
+
+func TestIsolatedDirectorAcquiresLast(t *testing.T) {
+	for name, lease := range map[string]Lease{
+		"vacant":   {Known: true, Exists: true, Epoch: 7, ChangedAt: at(0)},
+		"released": {Known: true, Exists: true, Epoch: 7, ChangedAt: at(0), Successor: "a"},
+		"expired":  {Known: true, Exists: true, Holder: "b", Epoch: 7, ChangedAt: at(-3000)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := standby()
+			v.Lease, v.Network.Probe.Answered, v.Network.Silence.IsolatedSince = lease, 0, at(0)
+			if d := Decide(v); d.Write != None || !d.Isolated || d.NextAt.Before(at(3000)) {
+				t.Errorf("Decide() = %+v, want to wait for 3 s", d)
+			}
+			// It also waits for b's rank and for a named successor.
+			v.Now, v.Network.Probe.Ended = at(3400), at(3300)
+			if d := Decide(v); d.Write != Acquire {
+				t.Errorf("Decide() = %+v, want to acquire", d)
+			}
+		})
+	}
+}
+
+func TestNetworkIsolationNeedsTimeoutAndRecentProbe(t *testing.T) {
+	var n Network
+	for start, step := 0, 220; start <= 440; start += step {
+		n.record(SegmentProbe{Node: "b", Begun: at(start), Ended: at(start + 60), Asked: 1}, time.Time{})
+		if got, want := n.isolated(at(start+60)), start == 440; got != want {
+			t.Errorf("isolated() after the probe at %d ms = %t, want %t", start, got, want)
+		}
+	}
+	if n.isolated(at(500).Add(maxProbeGap)) {
+		t.Error("isolated() is true without a recent probe")
+	}
+}

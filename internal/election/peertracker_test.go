@@ -1,0 +1,93 @@
+package election
+
+import (
+	"testing"
+	"time"
+)
+
+// Gossip has fresher candidacy than the API server, but the group counts come from the Leases.
+func TestPeerTrackerMergeKeepsHeld(t *testing.T) {
+	peers := peerTracker{reports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true, Priority: 7}, HeardAt: at(0)}}}
+	if got, want := peers.merge([]Peer{{Node: "b", Held: 3}}, true)[0], (Peer{Node: "b", Candidate: true, Priority: 7, Held: 3}); got != want {
+		t.Errorf("merge() = %+v, want %+v", got, want)
+	}
+}
+
+// A silent peer is dead once a probe confirms it, until it gossips or replies again.
+func TestProbeConfirmsSilentPeerDead(t *testing.T) {
+	silent := SegmentProbe{Node: "b", Begun: at(201), Ended: at(301), Asked: 1, Answered: 1}
+	reports := func(silentAt, deadAt time.Time) []PeerReport {
+		return []PeerReport{{Peer: Peer{Node: "b"}, HeardAt: at(50), SilentAt: silentAt, DeadAt: deadAt}}
+	}
+	cases := map[string]struct {
+		probe func(s *SegmentProbe)
+		next  func(b *tracker)
+		want  time.Time
+	}{
+		"neither node nor VIP replies": {func(*SegmentProbe) {}, func(*tracker) {}, at(200)},
+		"its node replies":             {func(s *SegmentProbe) { s.Machine = true }, func(*tracker) {}, time.Time{}},
+		"its process replies":          {func(s *SegmentProbe) { s.VIP = true }, func(*tracker) {}, time.Time{}},
+		"no host replies":              {func(s *SegmentProbe) { s.Answered = 0 }, func(*tracker) {}, time.Time{}},
+		"confirmed, then this node is isolated": {func(*SegmentProbe) {}, func(b *tracker) {
+			b.own.Stalls.DecidedAt = at(590)
+			b.onNetworkProbe(at(600), SegmentProbe{Node: "b", Begun: at(500), Ended: at(600), Asked: 1})
+			b.onGossip(at(600), reports(at(200), time.Time{}))
+		}, at(200)},
+		"another node was probed":   {func(s *SegmentProbe) { s.Node = "c" }, func(*tracker) {}, time.Time{}},
+		"probed before the silence": {func(s *SegmentProbe) { s.Begun = at(200) }, func(*tracker) {}, time.Time{}},
+		"it stays silent":           {func(*SegmentProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(at(200), time.Time{})) }, at(200)},
+		"it gossips again":          {func(*SegmentProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(time.Time{}, time.Time{})) }, time.Time{}},
+		"it gossips and falls silent again": {func(*SegmentProbe) {}, func(b *tracker) {
+			b.onGossip(at(400), reports(time.Time{}, time.Time{}))
+			b.onGossip(at(600), reports(at(600), time.Time{}))
+		}, time.Time{}},
+		"gossip declares it dead": {func(*SegmentProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(at(200), at(400))) }, at(400)},
+		"its node replies again": {func(*SegmentProbe) {}, func(b *tracker) {
+			b.own.Stalls.DecidedAt = at(590)
+			b.onNetworkProbe(at(600), SegmentProbe{Node: "b", Begun: at(500), Ended: at(600), Machine: true, Asked: 1, Answered: 1})
+			b.onGossip(at(600), reports(at(200), time.Time{}))
+		}, time.Time{}},
+	}
+	for name, tc := range cases {
+		t.Run(name, func(t *testing.T) {
+			b := tracker{self: Self{Node: "a"}, duration: duration, own: Own{Stalls: Stalls{DecidedAt: at(300)}}}
+			b.onGossip(at(200), reports(at(200), time.Time{}))
+			s := silent
+			tc.probe(&s)
+			b.onNetworkProbe(at(301), s)
+			tc.next(&b)
+			if got := b.gossip.reports[0].DeadAt; !got.Equal(tc.want) {
+				t.Errorf("dead since %s, want %s", got, tc.want)
+			}
+		})
+	}
+}
+
+// A peer that falls silent repeatedly is losing packets.
+func TestPeerTrackerIgnoresRepeatedSilence(t *testing.T) {
+	var peers peerTracker
+	for _, step := range []struct {
+		name                  string
+		at                    int
+		silentAt, announcedAt int
+		want                  bool
+	}{
+		{"gossiping", 0, 0, 0, false},
+		{"silent", 200, 200, 0, true},
+		{"still silent", 250, 200, 0, true},
+		{"recovered", 300, 0, 290, false},
+		{"silent again", 500, 490, 290, false},
+		{"silent again, for long", 2285, 490, 290, false},
+		{"recovered, and silent within 2 s of the first recovery", 2289, 2289, 2100, false},
+		{"silent after that", 2600, 2590, 2400, true},
+	} {
+		w := PeerReport{Peer: Peer{Node: "b"}, HeardAt: at(step.announcedAt)}
+		if step.silentAt > 0 {
+			w.SilentAt = at(step.silentAt)
+		}
+		peers.update("a", []PeerReport{w})
+		if got := !peers.reports[0].SilentAt.IsZero(); got != step.want {
+			t.Errorf("%s: silent = %t, want %t", step.name, got, step.want)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package election
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+func TestExcludedHolderHandsOverOnlyToFitDirector(t *testing.T) {
+	for name, tc := range map[string]struct {
+		peer Peer
+		want Reason
+	}{
+		"a fit director":       {Peer{Candidate: true}, Excluded},
+		"a lower priority":     {Peer{Candidate: true, Priority: -1}, Excluded},
+		"an excluded director": {Peer{Candidate: true, Excluded: true}, ""},
+		"a non-candidate":      {Peer{}, ""},
+		"a cordoned director":  {Peer{Candidate: true, Cordoned: true}, ""},
+		"a cold director":      {Peer{Candidate: true, Cold: true}, ""},
+		"an impaired director": {Peer{Candidate: true, Impaired: true}, ""},
+	} {
+		tc.peer.Node = "b"
+		d := Decide(View{
+			Now: at(500), LeaseDuration: duration, Preemption: Preemption{Never: true},
+			Self: Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true, Excluded: true}}, Peers: []Peer{tc.peer},
+			Lease: Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7}, Own: Own{Announcing: true, Renewal: Renewal{SentAt: at(0)}},
+		})
+		if d.HandoverReason != tc.want || !d.Announce {
+			t.Errorf("with %s: %+v, want the handover reason %q", name, d, tc.want)
+		}
+	}
+}
+
+func TestExcludedDirectorDoesNotPreempt(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := drawGossipWorld(t, 20*time.Millisecond)
+		preferred := w.anyNode(t)
+		preferred.priority = 1
+		w.run(5 * duration)
+		preferred.excluded = true
+		w.run(time.Second)
+		for _, p := range w.holders(t) {
+			if p.node == preferred {
+				t.Fatalf("the excluded director still announces: %v", w.state())
+			}
+		}
+		w.run(2 * duration)
+		w.expectSameEpochs(t, 20*time.Second)
+	})
+}
+
+// The test runs one history twice. Priorities, cordons and balancing must have the same effect with
+// the label on all nodes as without it.
+func TestExcludingEveryNodeChangesNothing(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		seed, nodes, groups := rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 3).Draw(t, "nodes"), drawGroupCount(t)
+		plain, labeled := newWorld(seed, nodes, groups), newWorld(seed, nodes, groups)
+		for _, n := range labeled.nodes {
+			n.excluded, n.undamped = true, rapid.Bool().Draw(t, "earlier version")
+		}
+		plain.enableGossip()
+		labeled.enableGossip()
+		for range 4 {
+			i, priority, cordoned := rapid.IntRange(0, nodes-1).Draw(t, "node"), rapid.Int32Range(0, 1).Draw(t, "priority"), rapid.Bool().Draw(t, "cordoned")
+			for _, w := range []*world{plain, labeled} {
+				w.nodes[i].priority, w.nodes[i].cordoned = priority, cordoned
+				w.run(3 * duration)
+			}
+			for g := range groups {
+				if want, got := recordOf(plain.groups[g].lease), recordOf(labeled.groups[g].lease); got != want {
+					t.Fatalf("the Lease of group %d is %+v, and %+v without the label", g, got, want)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,86 @@
+package election
+
+import (
+	"slices"
+	"time"
+)
+
+// startupTimeout is how long a new process waits for its peers' claims.
+const startupTimeout = 500 * time.Millisecond
+
+// PeerReport is a peer's gossip state for one group. Its times are by the Elector's clock.
+type PeerReport struct {
+	Peer
+	// Claim is the last one received. A dead peer keeps its claim.
+	Claim Claim
+	// LastSeen is when a message last came directly from the peer. It is zero for an expected peer
+	// that has sent none, or has left. Such a peer is neither live nor dead.
+	HeardAt time.Time
+	// SilentAt is since when several consecutive messages are missing, or zero.
+	SilentAt time.Time
+	// DeadAt is since when the peer is dead, or zero. Either gossip declared it dead, or it is
+	// silent and did not answer a later NetworkProbe.
+	DeadAt time.Time
+	// APIReachable and APIUnreachable are both false if the peer's state was only relayed.
+	APIReachable, APIUnreachable bool
+}
+
+func (r PeerReport) live() bool { return !r.HeardAt.IsZero() && r.DeadAt.IsZero() }
+func (r PeerReport) dead() bool { return !r.HeardAt.IsZero() && !r.DeadAt.IsZero() }
+
+// canTakeOver reports whether the peer is a live candidate that is not giving up the group.
+func (r PeerReport) canTakeOver() bool { return r.live() && r.Candidate && !r.Claim.Yielding }
+
+// claims reports whether the peer announces the group and intends to keep it.
+func (r PeerReport) claims() bool { return r.live() && r.Claim.Epoch > 0 && !r.Claim.Yielding }
+
+// visiblyClaims reports whether the peer claims the group and its messages still arrive.
+func (r PeerReport) visiblyClaims() bool { return r.claims() && r.SilentAt.IsZero() }
+
+// lostSince returns when the peer fell silent or died, whichever was first, or zero. It ignores
+// either event if it precedes aliveAt, another sign of life such as a renewal.
+func (r PeerReport) lostSince(aliveAt time.Time) time.Time {
+	var since time.Time
+	for _, at := range []time.Time{r.SilentAt, r.DeadAt} {
+		if !r.HeardAt.IsZero() && !at.IsZero() && !aliveAt.After(at) && (since.IsZero() || at.Before(since)) {
+			since = at
+		}
+	}
+	return since
+}
+
+// PeerReports has one report for each peer, and none for this director.
+type PeerReports []PeerReport
+
+// find returns the node's report, or the zero report, which is neither live nor dead.
+func (rs PeerReports) find(node string) PeerReport {
+	if i := slices.IndexFunc(rs, func(r PeerReport) bool { return r.Node == node }); i >= 0 {
+		return rs[i]
+	}
+	return PeerReport{}
+}
+
+func (rs PeerReports) any(match func(PeerReport) bool) bool { return slices.ContainsFunc(rs, match) }
+
+// claimAbove reports whether a peer claims a later epoch, and so is about to write the Lease.
+func (rs PeerReports) claimAbove(epoch int64) bool {
+	return rs.any(func(r PeerReport) bool { return r.claims() && r.Claim.Epoch > epoch })
+}
+
+// confirmedClaimAbove reports whether a peer has acquired the Lease in a later epoch.
+func (rs PeerReports) confirmedClaimAbove(epoch int64) bool {
+	return rs.any(func(r PeerReport) bool { return r.claims() && r.Claim.Confirmed && r.Claim.Epoch > epoch })
+}
+
+func (rs PeerReports) candidateReachesAPI() bool {
+	return rs.any(func(r PeerReport) bool { return r.canTakeOver() && r.APIReachable })
+}
+
+// startupWait returns until when a new process waits for peers that have sent nothing yet, or zero.
+func (rs PeerReports) startupWait(now, startedAt time.Time) time.Time {
+	until := startedAt.Add(startupTimeout)
+	if startedAt.IsZero() || !now.Before(until) || !rs.any(func(r PeerReport) bool { return r.HeardAt.IsZero() }) {
+		return time.Time{}
+	}
+	return until
+}
