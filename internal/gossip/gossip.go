@@ -1,10 +1,11 @@
-// Package gossip lets the directors of a pool tell each other how they are, faster
-// than the API server could and without it, and says which of them have died.
+// Package gossip exchanges state between the directors of a pool and detects their failures, faster
+// than the API server can and independently of it. See docs/gossip.md.
 //
-// Who is there is memberlist's knowledge (SWIM: each member probes the others, and
-// asks third ones to when it gets no answer). What a director says of itself
-// goes straight to every other, at once when it changes and again and again: every
-// 50 ms while it announces a group, so that its silence is noticed.
+// Membership comes from memberlist (SWIM). Each director sends its own [State] and health reports
+// directly to every member: at once when they change, and periodically so that silence is noticed.
+//
+// Start with [Gossip], which does all I/O. memberTable holds what was received, healthSender
+// schedules health reports, and state.go and healthwire.go define the wire format.
 package gossip
 
 import (
@@ -12,44 +13,44 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
-	// DefaultPort is the port of gossip where the pool does not say; TCP and UDP.
+	// DefaultPort is the default TCP and UDP port.
 	DefaultPort = 7956
-	// DefaultProbeInterval is the time between two probes where it does not say.
+	// DefaultProbeInterval is the default time between two memberlist probes.
 	DefaultProbeInterval = 100 * time.Millisecond
-	// leastInterval and mostInterval bound it.
-	leastInterval = 50 * time.Millisecond
-	mostInterval  = time.Second
-	// beatActive and beatIdle are how often a director says how it is, while it
-	// claims a group and else.
-	beatActive = 50 * time.Millisecond
-	beatIdle   = 500 * time.Millisecond
-	// repeats is how often what is new is said again within the next beats.
+	minProbeInterval     = 50 * time.Millisecond
+	maxProbeInterval     = time.Second
+	// A director sends its state every activeInterval while it claims a group, and otherwise every
+	// idleInterval.
+	activeInterval = 50 * time.Millisecond
+	idleInterval   = 500 * time.Millisecond
+	// repeats is how many times a change is retransmitted.
 	repeats = 2
-	// stall is how much later than due a beat has to be for this process to have
-	// stood still.
-	stall = 150 * time.Millisecond
-	// rejoinEvery is how often directors that are missing are contacted: memberlist
-	// forgets members for good. rejoinPause is the shortest time between two contacts.
-	rejoinEvery = 5 * time.Second
-	rejoinPause = 500 * time.Millisecond
-	// leavePatience bounds how long others are told that this director leaves.
-	leavePatience = 300 * time.Millisecond
-	// keyGrace is how long directors have to hear of new keys.
+	// stallThreshold is how late a tick must be for this process to count as stalled.
+	stallThreshold = 150 * time.Millisecond
+	// Missing directors are contacted every rejoinInterval, because memberlist forgets dead
+	// members, and at most every minRejoinInterval.
+	rejoinInterval    = 5 * time.Second
+	minRejoinInterval = 500 * time.Millisecond
+	leaveTimeout      = 300 * time.Millisecond
+	// keyGrace is how long all directors have to see new keys.
 	keyGrace = 30 * time.Second
 )
 
-// Event is what is counted.
+// Event is a label of the gossip message counter.
 type Event string
 
-// The events: a message sent to one member, one received, one received that cannot
-// be read, and something that went wrong, such as a packet in another key.
+// Sent counts a message to one member, Received an incoming one, Refused an invalid one, and Fault
+// other errors, such as a packet with an unknown key.
 const (
 	Sent     Event = "Sent"
 	Received Event = "Received"
@@ -57,31 +58,29 @@ const (
 	Fault    Event = "Fault"
 )
 
-// Config is what a Gossip is made of.
+// Config configures a Gossip.
 type Config struct {
-	// Node is the name of this director's node, Instance tells its process from the
-	// next, Pool is its DirectorPool: others' packets are dropped.
+	// Node is this director's node, and Instance identifies its process. Packets of another Pool
+	// are dropped.
 	Node, Instance, Pool string
-	// Bind is the node's own address on the announcement interface, global and
-	// without a zone. Port is the port there, TCP and UDP, and that of all others.
+	// Bind is the node's global address on the announcement interface, without a zone. All members
+	// use the same Port.
 	Bind netip.Addr
 	Port uint16
-	// ProbeInterval is the time between two probes, 0 for DefaultProbeInterval. A
-	// dead member is known to be after about four of them, and not before 0.3 s. One
-	// that claims a group is silent after one and three quarters, and not before 175 ms.
+	// ProbeInterval defaults to DefaultProbeInterval. A member is dead after about four intervals,
+	// and at least 0.3 s. An active member is silent after 1.75 intervals, and at least 175 ms.
 	ProbeInterval time.Duration
-	// Keys for AES-256, of 32 bytes each: the first is spoken, all are understood.
+	// Keys are AES-256 keys. The first encrypts, and all decrypt.
 	Keys [][]byte
-	// Changed is called after what View returns has changed by more than times. It
-	// must not block; nil calls nothing.
+	// Changed, if set, is called when the View changes in more than its times. It must not block.
 	Changed func()
-	// Count counts events; nil does not.
+	// Count, if set, counts events.
 	Count func(Event)
 	Log   *slog.Logger
-	// Now is the clock of all times in a View; nil is time.Now.
+	// Now is the clock for all times in a View. It defaults to time.Now.
 	Now func() time.Time
 
-	// keyGrace is keyGrace, 0 for the constant. wrap is put around the network.
+	// Tests set keyGrace to shorten key rotation, and wrap to intercept the transport.
 	keyGrace time.Duration
 	wrap     func(memberlist.NodeAwareTransport) memberlist.NodeAwareTransport
 }
@@ -89,40 +88,36 @@ type Config struct {
 // Peer is another director of the pool.
 type Peer struct {
 	Node string
-	// Addr is its node's own address on its announcement interface, of the family
-	// of Config.Bind.
+	// Addr is its address on the announcement interface, in the family of Config.Bind.
 	Addr netip.Addr
 }
 
-// Gossip is one director's part in the gossip of its pool. All methods may be
-// called at any time.
+// Gossip is one director's member of the pool's gossip. It is safe for concurrent use.
 type Gossip struct {
 	cfg     Config
 	started int64
-	// said wakes who sends, rejoin who contacts the others.
-	said, rejoin chan struct{}
-	warnings     rarely
+	// sendNow wakes the sender, and rejoin the loop that contacts missing directors.
+	sendNow, rejoin wakeup.Signal
+	warnings        throttledLog
 
-	mu    sync.Mutex
-	book  *book
-	ring  ring
-	peers []Peer
-	state *State
-	// recital is what it says of its services.
-	recital recital
-	// number is that of the last message, again how often the last news are still to
-	// be repeated, sentAt when the last message was sent.
-	number uint64
-	again  int
-	sentAt time.Time
-	// beatAt is when this process was last seen to run, zero while it does not.
-	beatAt, woke time.Time
-	// shown is who was last said to be alive and dead.
-	shown string
+	mu      sync.Mutex
+	members *memberTable
+	keys    keyRotation
+	peers   []Peer
+	state   *State
+	health  healthSender
+	// number is the sequence number of the last message. pendingSends is how many more times the
+	// state is sent ahead of schedule, and sentAt when it was last sent.
+	number       uint64
+	pendingSends int
+	sentAt       time.Time
+	// tickAt is the time of the last tick, or zero outside Run. See View.ResumedAt for resumedAt.
+	tickAt, resumedAt time.Time
+	// summary is the liveness of all members when Changed was last considered.
+	summary string
 }
 
-// New returns a Gossip that has yet to Run. It refuses what no pool may ask for, and
-// keys that are none.
+// New validates the configuration and returns a Gossip that does nothing until Run.
 func New(cfg Config) (*Gossip, error) {
 	if err := checkKeys(cfg.Keys); err != nil {
 		return nil, fmt.Errorf("preparing gossip: %w", err)
@@ -139,132 +134,126 @@ func New(cfg Config) (*Gossip, error) {
 	if cfg.ProbeInterval == 0 {
 		cfg.ProbeInterval = DefaultProbeInterval
 	}
-	if cfg.ProbeInterval < leastInterval || cfg.ProbeInterval > mostInterval {
-		return nil, fmt.Errorf("preparing gossip: a probe every %s is not within %s and %s", cfg.ProbeInterval, leastInterval, mostInterval)
+	if cfg.ProbeInterval < minProbeInterval || cfg.ProbeInterval > maxProbeInterval {
+		return nil, fmt.Errorf("preparing gossip: probe interval %s is not between %s and %s", cfg.ProbeInterval, minProbeInterval, maxProbeInterval)
 	}
 	if cfg.keyGrace == 0 {
 		cfg.keyGrace = keyGrace
 	}
 	return &Gossip{
 		cfg: cfg, started: time.Now().UnixNano(),
-		said: make(chan struct{}, 1), rejoin: make(chan struct{}, 1),
-		warnings: rarely{log: cfg.Log, every: time.Minute},
-		book:     newBook(cfg.Node, cfg.ProbeInterval*7/4), ring: newRing(cfg.Keys),
+		sendNow: wakeup.NewSignal(), rejoin: wakeup.NewSignal(),
+		warnings: throttledLog{log: cfg.Log, interval: time.Minute},
+		members:  newMemberTable(cfg.Node, cfg.ProbeInterval*7/4), keys: newKeyRotation(cfg.Keys),
 	}, nil
 }
 
-// Tell sets what this director says of itself, as Node and Instance of the
-// Config. Whoever is there hears of a change at once. It does not block.
+// PublishState sets this director's state, with Node and Instance from the Config. A change is sent
+// at once. It does not block.
 func (g *Gossip) Tell(state State) {
 	state.Node, state.Instance = g.cfg.Node, g.cfg.Instance
 	g.mu.Lock()
-	same := g.state != nil && g.state.equal(state)
-	if !same {
-		g.state, g.again = &state, repeats+1
-	}
-	g.mu.Unlock()
-	if !same {
-		wake(g.said)
+	defer g.mu.Unlock()
+	if g.state == nil || !g.state.equal(state) {
+		g.state, g.pendingSends = &state, repeats+1
+		g.sendNow.Notify()
 	}
 }
 
-// SetPeers says which other directors the pool has. Those that are not there are
-// contacted at once if they are others than before, and again every 5 s. Members that
-// are gone and not among them are forgotten.
+// SetPeers sets the other directors of the pool. Those that are not members are contacted when the
+// list changes, and every 5 s. Former members that are not listed are forgotten.
 func (g *Gossip) SetPeers(peers []Peer) {
 	nodes := map[string]bool{}
 	for _, peer := range peers {
 		nodes[peer.Node] = true
 	}
 	g.mu.Lock()
-	same := fmt.Sprint(g.peers) == fmt.Sprint(peers)
+	changed := !slices.Equal(g.peers, peers)
 	g.peers = peers
-	forgot := g.book.retain(nodes)
+	forgot := g.members.retain(nodes)
 	g.mu.Unlock()
-	if !same {
-		wake(g.rejoin)
+	if changed {
+		g.rejoin.Notify()
 	}
 	if forgot {
 		g.cfg.Changed()
 	}
 }
 
-// SetKeys exchanges the keys. All are understood at once; the first is spoken after
-// 30 s, and those that are not among them are dropped after 60 s, so that no
-// director that hears of them within 30 s loses a message.
+// SetKeys rotates the keys. All decrypt at once, the first encrypts after 30 s, and unlisted keys
+// are dropped after 60 s. No message is lost if all directors get the keys within 30 s.
 func (g *Gossip) SetKeys(list [][]byte) error {
 	if err := checkKeys(list); err != nil {
-		return fmt.Errorf("exchanging the keys of gossip: %w", err)
+		return fmt.Errorf("rotating the gossip keys: %w", err)
 	}
 	g.mu.Lock()
-	g.ring.set(list, g.cfg.Now(), g.cfg.keyGrace)
+	g.keys.set(list, g.cfg.Now(), g.cfg.keyGrace)
 	g.mu.Unlock()
-	wake(g.said)
+	g.sendNow.Notify()
 	return nil
 }
 
-// View returns what is known of the other members now.
+// View returns the current state of the other members.
 func (g *Gossip) View() View {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	now := g.look()
-	return View{Now: now, Members: g.book.members(now, g.woke), Woke: g.woke}
+	now := g.now()
+	return View{Now: now, Members: g.members.list(now, g.resumedAt), Woke: g.resumedAt}
 }
 
-// Run takes part in the gossip until ctx ends, and then takes leave, for at most
-// 0.3 s and what a try to contact somebody takes, 1 s. An error says that it
-// could not begin, because the address is not there or in use, say; then it may be
-// called again.
+// Run gossips until ctx ends. Leaving then takes up to 0.3 s, plus 1 s for a join in progress. An
+// error means that it could not start, for example because the address is in use, and that it may
+// be called again.
 func (g *Gossip) Run(ctx context.Context) error {
 	list, keyring, err := g.open()
 	if err != nil {
 		return fmt.Errorf("gossiping on %s: %w", netip.AddrPortFrom(g.cfg.Bind, g.cfg.Port), err)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { g.contact(ctx, list) })
-	g.beats(ctx, list, keyring)
+	running.Go(func() { g.joinLoop(ctx, list) })
+	g.sendLoop(ctx, list, keyring)
 	g.leave(list)
 	running.Wait()
 	return nil
 }
 
-// beats sends and looks at the clock until ctx ends.
-func (g *Gossip) beats(ctx context.Context, list *memberlist.Memberlist, keyring *memberlist.Keyring) {
-	ticker := time.NewTicker(beatActive)
+// sendLoop sends messages and watches for silent members until ctx ends.
+func (g *Gossip) sendLoop(ctx context.Context, list *memberlist.Memberlist, keyring *memberlist.Keyring) {
+	ticker := time.NewTicker(activeInterval)
 	defer ticker.Stop()
-	silence := time.NewTimer(beatActive)
+	silence := time.NewTimer(activeInterval)
 	defer silence.Stop()
-	g.beat(list, keyring)
+	g.tick(list, keyring)
 	for {
-		silence.Reset(g.notice())
+		silence.Reset(g.checkLiveness())
 		select {
 		case <-ctx.Done():
 			return
-		case <-g.said:
+		case <-g.sendNow:
 		case <-ticker.C:
 		case <-silence.C:
 			continue
 		}
-		g.beat(list, keyring)
+		g.tick(list, keyring)
 	}
 }
 
-// beat sends what is due.
-func (g *Gossip) beat(list *memberlist.Memberlist, keyring *memberlist.Keyring) {
+// tick advances the key rotation and sends the messages that are due.
+func (g *Gossip) tick(list *memberlist.Memberlist, keyring *memberlist.Keyring) {
 	g.mu.Lock()
-	now := g.look()
-	g.beatAt = now
-	keys := g.ring.at(now, g.cfg.keyGrace)
+	now := g.now()
+	g.tickAt = now
+	keys := g.keys.at(now, g.cfg.keyGrace)
 	var messages [][]byte
-	if message := g.due(now); message != nil {
+	if message := g.dueState(now); message != nil {
 		messages = append(messages, message)
 	}
-	messages = append(messages, g.dueVerdicts(now)...)
-	targets := g.book.targets()
+	messages = append(messages, g.dueHealth(now)...)
+	targets := g.members.targets()
 	g.mu.Unlock()
-	if !same(keyring, keys) {
-		if err := install(keyring, keys); err != nil {
-			g.warnings.warn("Exchanging the keys of gossip", "error", err)
+	if !hasKeys(keyring, keys) {
+		if err := installKeys(keyring, keys); err != nil {
+			g.warnings.warn("Failed to rotate the gossip keys", "error", err)
 		}
 	}
 	for _, message := range messages {
@@ -272,19 +261,18 @@ func (g *Gossip) beat(list *memberlist.Memberlist, keyring *memberlist.Keyring) 
 	}
 }
 
-// notice looks who has died or fallen silent, and says so. It returns how long it takes
-// at least until somebody else falls silent.
-func (g *Gossip) notice() time.Duration {
+// checkLiveness calls Changed if a member's liveness has changed. It returns when to check again.
+func (g *Gossip) checkLiveness() time.Duration {
 	g.mu.Lock()
-	now := g.look()
-	shown := fmt.Sprint(g.woke)
-	for _, m := range g.book.members(now, g.woke) {
-		shown += fmt.Sprint(m.Node, m.Alive, m.Dead, m.Left, m.Silent)
+	now := g.now()
+	summary := fmt.Sprint(g.resumedAt)
+	for _, m := range g.members.list(now, g.resumedAt) {
+		summary += fmt.Sprint(m.Node, m.Alive, m.Dead, m.Left, m.Silent)
 	}
-	changed := shown != g.shown
-	g.shown = shown
-	next := beatActive
-	if at := g.book.nextSilence(now, g.woke); !at.IsZero() {
+	changed := summary != g.summary
+	g.summary = summary
+	next := activeInterval
+	if at := g.members.nextSilence(now, g.resumedAt); !at.IsZero() {
 		next = min(next, at.Sub(now))
 	}
 	g.mu.Unlock()
@@ -294,42 +282,42 @@ func (g *Gossip) notice() time.Duration {
 	return next
 }
 
-// look returns the time, and notes if this process has stood still. g.mu is held.
-func (g *Gossip) look() time.Time {
+// now returns the time, and records whether this process has stalled. g.mu must be held.
+func (g *Gossip) now() time.Time {
 	now := g.cfg.Now()
-	if !g.beatAt.IsZero() && now.Sub(g.beatAt) > beatActive+stall {
-		g.woke = now
+	if !g.tickAt.IsZero() && now.Sub(g.tickAt) > activeInterval+stallThreshold {
+		g.resumedAt = now
 	}
 	return now
 }
 
-// due returns the message that is to be sent now, nil if none is. g.mu is held.
-func (g *Gossip) due(now time.Time) []byte {
+// dueState returns the state message if one is due, or nil. g.mu must be held.
+func (g *Gossip) dueState(now time.Time) []byte {
 	if g.state == nil {
 		return nil
 	}
-	// A beat may be a little early by this clock.
-	if g.again == 0 && now.Sub(g.sentAt) < g.every()-beatActive/2 {
+	// A tick may be slightly early by this clock.
+	if g.pendingSends == 0 && now.Sub(g.sentAt) < g.interval()-activeInterval/2 {
 		return nil
 	}
-	g.again = max(g.again-1, 0)
+	g.pendingSends = max(g.pendingSends-1, 0)
 	g.sentAt = now
-	return g.message(false)
+	return g.stateMessage(false)
 }
 
-func (g *Gossip) every() time.Duration {
+func (g *Gossip) interval() time.Duration {
 	if len(g.state.Claims) > 0 {
-		return beatActive
+		return activeInterval
 	}
-	return beatIdle
+	return idleInterval
 }
 
-// message returns the next message. g.mu is held.
-func (g *Gossip) message(leaving bool) []byte {
+// stateMessage encodes the state with the next sequence number. g.mu must be held.
+func (g *Gossip) stateMessage(leaving bool) []byte {
 	g.number++
-	buf, err := encode(message{State: *g.state, Started: g.started, Number: g.number, Every: g.every(), Leaving: leaving})
+	buf, err := encodeState(stateMessage{State: *g.state, Started: g.started, Number: g.number, Interval: g.interval(), Leaving: leaving})
 	if err != nil {
-		g.warnings.warn("This director says what no director says", "error", err)
+		g.warnings.warn("Failed to encode this director's gossip state", "error", err)
 		return nil
 	}
 	return buf
@@ -339,92 +327,81 @@ func (g *Gossip) send(list *memberlist.Memberlist, targets map[string]netip.Addr
 	for node, addr := range targets {
 		if err := list.SendToAddress(memberlist.Address{Addr: addr.String(), Name: node}, message); err != nil {
 			g.cfg.Count(Fault)
-			g.cfg.Log.Debug("Sending gossip", "to", node, "address", addr, "error", err)
+			g.cfg.Log.Debug("Failed to send gossip", "to", node, "address", addr, "error", err)
 			continue
 		}
 		g.cfg.Count(Sent)
 	}
 }
 
-// leave tells all others that this director goes, and closes the network.
+// leave sends the final message, twice in case of loss, and shuts memberlist down.
 func (g *Gossip) leave(list *memberlist.Memberlist) {
 	g.mu.Lock()
 	var last []byte
 	if g.state != nil {
-		last = g.message(true)
+		last = g.stateMessage(true)
 	}
-	targets := g.book.targets()
-	g.beatAt = time.Time{}
+	targets := g.members.targets()
+	g.tickAt = time.Time{}
 	g.mu.Unlock()
 	if last != nil {
 		g.send(list, targets, last)
 	}
-	if err := list.Leave(leavePatience); err != nil {
-		g.cfg.Log.Debug("Leaving the gossip", "error", err)
+	if err := list.Leave(leaveTimeout); err != nil {
+		g.cfg.Log.Debug("Failed to leave gossip", "error", err)
 	}
 	if last != nil {
 		g.send(list, targets, last)
 	}
 	if err := list.Shutdown(); err != nil {
-		g.cfg.Log.Debug("Closing the gossip", "error", err)
+		g.cfg.Log.Debug("Failed to shut gossip down", "error", err)
 	}
 }
 
-// contact contacts those directors that are not there, again and again, until ctx ends.
-func (g *Gossip) contact(ctx context.Context, list *memberlist.Memberlist) {
+// joinLoop contacts missing directors until ctx ends.
+func (g *Gossip) joinLoop(ctx context.Context, list *memberlist.Memberlist) {
 	for {
 		g.join(list)
-		if !pause(ctx, rejoinPause, nil) || !pause(ctx, rejoinEvery-rejoinPause, g.rejoin) {
+		if !sleep(ctx, minRejoinInterval, nil) || !sleep(ctx, rejoinInterval-minRejoinInterval, g.rejoin) {
 			return
 		}
 	}
 }
 
-// join contacts once every other director that is not there.
 func (g *Gossip) join(list *memberlist.Memberlist) {
 	var joining sync.WaitGroup
 	for node, addr := range g.missing() {
 		joining.Go(func() {
 			if _, err := list.Join([]string{node + "/" + addr.String()}); err != nil {
-				g.cfg.Log.Debug("Contacting a director", "node", node, "address", addr, "error", err)
+				g.cfg.Log.Debug("Failed to contact a director", "node", node, "address", addr, "error", err)
 			}
 		})
 	}
 	joining.Wait()
 }
 
-// missing returns, by node, where the directors should be that are not members now.
-// The others exchange what they know every 10 s by themselves, and to do that with each
-// of them took a standby a quarter of its work.
+// missing returns the addresses of the peers that are not members. memberlist already syncs with
+// members every 10 s, and joining them too would take a quarter of a standby's CPU time.
 func (g *Gossip) missing() map[string]netip.AddrPort {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	all := map[string]netip.AddrPort{}
 	for _, peer := range g.peers {
 		addr := netip.AddrPortFrom(peer.Addr, g.cfg.Port)
-		if peer.Addr.IsValid() && peer.Addr != g.cfg.Bind && peer.Addr.Is4() == g.cfg.Bind.Is4() && !g.book.has(peer.Node, addr) {
+		if peer.Addr.IsValid() && peer.Addr != g.cfg.Bind && peer.Addr.Is4() == g.cfg.Bind.Is4() && !g.members.has(peer.Node, addr) {
 			all[peer.Node] = addr
 		}
 	}
 	return all
 }
 
-// pause waits, or until it is woken. False says that ctx ended.
-func pause(ctx context.Context, d time.Duration, woken <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+// sleep waits for d or a wake-up. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration, wake wakeup.Signal) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-timer.C:
-	case <-woken:
+	case <-time.After(d):
+	case <-wake:
 	}
 	return true
-}
-
-func wake(channel chan<- struct{}) {
-	select {
-	case channel <- struct{}{}:
-	default:
-	}
 }

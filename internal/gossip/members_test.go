@@ -7,252 +7,249 @@ import (
 )
 
 var (
-	noon   = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
-	atPeer = netip.MustParseAddrPort("192.0.2.12:7956")
+	noon     = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+	peerAddr = netip.MustParseAddrPort("192.0.2.12:7956")
 )
 
 func after(d time.Duration) time.Time { return noon.Add(d) }
 
-// said is a message of lb-2 with this number, which claims group 0 in the epoch of
-// its number.
-func said(started int64, number uint64) message {
-	return message{
+// stateOf returns a message of lb-2 that claims group 0, with its number as the epoch.
+func stateOf(started int64, number uint64) stateMessage {
+	return stateMessage{
 		State:   State{Node: "lb-2", Instance: "x", Claims: []Claim{{Epoch: int64(number)}}},
-		Started: started, Number: number, Every: beatActive,
+		Started: started, Number: number, Interval: activeInterval,
 	}
 }
 
-func TestAnOldMessageNeverOverwritesANewerOne(t *testing.T) {
+func TestOlderMessageNeverOverwritesNewer(t *testing.T) {
 	for name, tc := range map[string]struct {
-		known, next message
-		knownOwn    bool
-		nextOwn     bool
+		known, next stateMessage
+		knownDirect bool
+		nextDirect  bool
 		at          time.Duration
 		want        uint64
 		wantRelayed bool
 	}{
-		"the next":                  {said(1, 5), said(1, 6), true, true, 0, 6, false},
-		"the one before":            {said(1, 5), said(1, 4), true, true, 0, 5, false},
-		"the next, told by another": {said(1, 5), said(1, 6), true, false, 0, 6, true},
-		"the same, told by another": {said(1, 5), said(1, 5), true, false, 0, 5, false},
-		"the same from itself":      {said(1, 5), said(1, 5), false, true, 0, 5, false},
-		"the one before, which took longer than what another told": {said(1, 5), said(1, 4), false, true, 0, 5, true},
-		"of the next process":                      {said(1, 5), said(2, 1), true, true, 0, 1, false},
-		"of the process before":                    {said(2, 1), said(1, 9), true, true, 0, 1, false},
-		"of the process before, told":              {said(2, 1), said(1, 9), true, false, time.Hour, 1, false},
-		"of a process whose clock was set back":    {said(2, 1), said(1, 9), true, true, olderAfter, 9, false},
-		"from itself, where another told nonsense": {said(2, 1), said(1, 9), false, true, 0, 9, false},
+		"newer":                                {stateOf(1, 5), stateOf(1, 6), true, true, 0, 6, false},
+		"older":                                {stateOf(1, 5), stateOf(1, 4), true, true, 0, 5, false},
+		"newer, relayed":                       {stateOf(1, 5), stateOf(1, 6), true, false, 0, 6, true},
+		"same, relayed":                        {stateOf(1, 5), stateOf(1, 5), true, false, 0, 5, false},
+		"same, direct after relayed":           {stateOf(1, 5), stateOf(1, 5), false, true, 0, 5, false},
+		"older direct after newer relayed":     {stateOf(1, 5), stateOf(1, 4), false, true, 0, 5, true},
+		"later process":                        {stateOf(1, 5), stateOf(2, 1), true, true, 0, 1, false},
+		"earlier process":                      {stateOf(2, 1), stateOf(1, 9), true, true, 0, 1, false},
+		"earlier process, relayed":             {stateOf(2, 1), stateOf(1, 9), true, false, time.Hour, 1, false},
+		"clock was set back":                   {stateOf(2, 1), stateOf(1, 9), true, true, clockResetTimeout, 9, false},
+		"direct after a relayed later process": {stateOf(2, 1), stateOf(1, 9), false, true, 0, 9, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBook("lb-1", 3*beatActive)
-			b.take(tc.known, nil, tc.knownOwn, noon)
-			b.take(tc.next, nil, tc.nextOwn, after(tc.at))
-			m := b.members(after(tc.at), time.Time{})[0]
+			b := newMemberTable("lb-1", 3*activeInterval)
+			b.applyState(tc.known, nil, tc.knownDirect, noon)
+			b.applyState(tc.next, nil, tc.nextDirect, after(tc.at))
+			m := b.list(after(tc.at), time.Time{})[0]
 			if got := m.State.Claims[0].Epoch; got != int64(tc.want) || m.Relayed != tc.wantRelayed {
-				t.Errorf("number %d counts, relayed: %t; want %d, %t", got, m.Relayed, tc.want, tc.wantRelayed)
+				t.Errorf("stored message %d, relayed: %t; want %d, %t", got, m.Relayed, tc.want, tc.wantRelayed)
 			}
 		})
 	}
 }
 
-func TestOnlyWhatAMemberSaysItselfIsHeard(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
-	if told := b.take(said(1, 1), nil, false, noon); !told.news || told.doubted {
-		t.Errorf("told %+v by another, want news", told)
+func TestOnlyDirectMessagesCountAsSeen(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
+	if result := b.applyState(stateOf(1, 1), nil, false, noon); !result.changed || result.needsJoin {
+		t.Errorf("relayed message: %+v, want only a change", result)
 	}
-	if m := b.members(noon, time.Time{})[0]; !m.HeardAt.IsZero() || !m.Relayed || len(m.State.Claims) != 1 || len(m.Said) != 0 {
-		t.Errorf("told by another: %+v", m)
+	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.IsZero() || !m.Relayed || len(m.State.Claims) != 1 || len(m.Said) != 0 {
+		t.Errorf("after a relayed message: %+v", m)
 	}
-	// The same said by itself is news: now it counts.
-	if told := b.take(said(1, 1), nil, true, after(time.Second)); !told.news || !told.doubted {
-		t.Errorf("told %+v by itself, want news and doubt that it is away", told)
+	// The direct copy is a change, because its claims count.
+	if result := b.applyState(stateOf(1, 1), nil, true, after(time.Second)); !result.changed || !result.needsJoin {
+		t.Errorf("direct message: %+v, want a change and a join", result)
 	}
-	if m := b.members(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) || m.Relayed || len(m.Said) != 1 {
-		t.Errorf("heard: %+v", m)
+	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) || m.Relayed || len(m.Said) != 1 {
+		t.Errorf("after a direct message: %+v", m)
 	}
-	again := said(1, 2)
-	again.State = said(1, 1).State
-	if told := b.take(again, nil, false, after(2*time.Second)); told.news {
-		t.Errorf("told %+v by another what it said itself, want no news", told)
+	again := stateOf(1, 2)
+	again.State = stateOf(1, 1).State
+	if result := b.applyState(again, nil, false, after(2*time.Second)); result.changed {
+		t.Errorf("relayed copy of the same state: %+v, want no change", result)
 	}
-	if m := b.members(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) || m.Relayed {
-		t.Errorf("said, and told by another: %+v", m)
+	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) || m.Relayed {
+		t.Errorf("after a relayed copy: %+v", m)
 	}
-	if told := b.take(said(1, 1), nil, true, after(2*time.Second)); told.news {
-		t.Errorf("told %+v, want that a repetition is no news", told)
+	if result := b.applyState(stateOf(1, 1), nil, true, after(2*time.Second)); result.changed {
+		t.Errorf("duplicate message: %+v, want no change", result)
 	}
-	if m := b.members(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) {
-		t.Errorf("a message that came twice was heard twice: %+v", m)
+	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) {
+		t.Errorf("a duplicate message advanced the last-seen time: %+v", m)
 	}
 }
 
-// TestWhatOthersTellFasterSilencesNobody has another member tell all that one says
-// before that one's own message is read, as on a machine that is very busy.
-func TestWhatOthersTellFasterSilencesNobody(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
+// Relayed messages overtake the direct ones, as on a busy node.
+func TestFasterRelaysDoNotCauseSilence(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
 	for i := range 10 {
-		now, m := after(time.Duration(i)*beatActive), said(1, uint64(i+1))
-		later := said(1, uint64(i+3))
+		now, m := after(time.Duration(i)*activeInterval), stateOf(1, uint64(i+1))
+		later := stateOf(1, uint64(i+3))
 		m.Claims, later.Claims = nil, nil
-		b.take(later, nil, false, now)
-		b.take(m, nil, true, now)
-		if got := b.members(now, time.Time{})[0]; !got.HeardAt.Equal(now) || got.Relayed {
-			t.Fatalf("after %d messages: %+v, want that it was just heard", i+1, got)
+		b.applyState(later, nil, false, now)
+		b.applyState(m, nil, true, now)
+		if got := b.list(now, time.Time{})[0]; !got.HeardAt.Equal(now) || got.Relayed {
+			t.Fatalf("after %d messages: %+v, want it to be seen just now", i+1, got)
 		}
 	}
 }
 
-func TestWhatADirectorSaysOfItselfIsNotTakenFromOthers(t *testing.T) {
-	b := newBook("lb-2", 3*beatActive)
-	b.take(said(1, 1), nil, true, noon)
-	b.joined("lb-2", atPeer)
-	if all := b.members(noon, time.Time{}); len(all) != 0 {
+func TestOwnNodeIsNotAMember(t *testing.T) {
+	b := newMemberTable("lb-2", 3*activeInterval)
+	b.applyState(stateOf(1, 1), nil, true, noon)
+	b.markJoined("lb-2", peerAddr)
+	if all := b.list(noon, time.Time{}); len(all) != 0 {
 		t.Errorf("members: %+v", all)
 	}
 }
 
-// TestDeathTakesSilence walks through what one member is taken for.
-func TestDeathTakesSilence(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
-	woke := time.Time{}
+func TestDeathRequiresFailedProbesAndSilence(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
+	resumedAt := time.Time{}
 	expect := func(d time.Duration, what string, alive, dead bool, diedAt time.Duration) {
 		t.Helper()
-		m := b.members(after(d), woke)[0]
+		m := b.list(after(d), resumedAt)[0]
 		if m.Alive != alive || m.Dead != dead || dead && !m.DeadAt.Equal(after(diedAt)) {
 			t.Errorf("%s: %+v, want alive %t, dead %t after %s", what, m, alive, dead, diedAt)
 		}
 	}
-	b.joined("lb-2", atPeer)
-	b.take(said(1, 1), nil, true, after(0))
-	expect(0, "it is there", true, false, 0)
-	expect(time.Minute, "it is silent and answers probes", true, false, 0)
+	b.markJoined("lb-2", peerAddr)
+	b.applyState(stateOf(1, 1), nil, true, after(0))
+	expect(0, "joined", true, false, 0)
+	expect(time.Minute, "silent but answering probes", true, false, 0)
 
-	b.gone("lb-2", after(100*time.Millisecond))
-	expect(199*time.Millisecond, "it answers no probe and was heard a moment ago", true, false, 0)
-	expect(200*time.Millisecond, "and no more", false, true, 200*time.Millisecond)
-	b.take(said(1, 2), nil, true, after(300*time.Millisecond))
-	expect(400*time.Millisecond, "it is heard", true, false, 0)
-	expect(time.Second, "and no more", false, true, 500*time.Millisecond)
+	b.markDown("lb-2", after(100*time.Millisecond))
+	expect(199*time.Millisecond, "failed probes, recent message", true, false, 0)
+	expect(200*time.Millisecond, "failed probes, no recent message", false, true, 200*time.Millisecond)
+	b.applyState(stateOf(1, 2), nil, true, after(300*time.Millisecond))
+	expect(400*time.Millisecond, "sent another message", true, false, 0)
+	expect(time.Second, "stopped sending again", false, true, 500*time.Millisecond)
 
-	woke = after(time.Hour)
-	expect(time.Hour, "nobody listened for an hour", true, false, 0)
-	expect(time.Hour+200*time.Millisecond, "nor was it there then", false, true, time.Hour+200*time.Millisecond)
+	resumedAt = after(time.Hour)
+	expect(time.Hour, "this process stalled for an hour", true, false, 0)
+	expect(time.Hour+200*time.Millisecond, "no message after the stall", false, true, time.Hour+200*time.Millisecond)
 
-	b.joined("lb-2", atPeer)
-	expect(2*time.Hour, "it is back", true, false, 0)
-	b.gone("lb-2", after(3*time.Hour))
-	expect(3*time.Hour, "and gone", false, true, 3*time.Hour)
+	b.markJoined("lb-2", peerAddr)
+	expect(2*time.Hour, "rejoined", true, false, 0)
+	b.markDown("lb-2", after(3*time.Hour))
+	expect(3*time.Hour, "failed again", false, true, 3*time.Hour)
 }
 
-// TestMissingMessagesAreSilence, which is no death and passes with the next one.
-func TestMissingMessagesAreSilence(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
-	woke := time.Time{}
+// Silence is not death, and ends with the next message.
+func TestMissingMessagesCauseSilence(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
+	resumedAt := time.Time{}
 	expect := func(d time.Duration, what string, silentAt time.Duration) {
 		t.Helper()
-		m := b.members(after(d), woke)[0]
+		m := b.list(after(d), resumedAt)[0]
 		if want := silentAt >= 0; m.Silent != want || want && !m.SilentAt.Equal(after(silentAt)) || m.Dead {
 			t.Errorf("%s: %+v, want it silent after %s", what, m, silentAt)
 		}
 	}
-	b.joined("lb-2", atPeer)
-	expect(time.Hour, "it was never heard", -1)
-	b.take(said(1, 1), nil, true, after(0))
-	if next := b.nextSilence(after(20*time.Millisecond), woke); !next.Equal(after(175 * time.Millisecond)) {
-		t.Errorf("it is silent by %s, want 175 ms after it was heard", next)
+	b.markJoined("lb-2", peerAddr)
+	expect(time.Hour, "never seen", -1)
+	b.applyState(stateOf(1, 1), nil, true, after(0))
+	if next := b.nextSilence(after(20*time.Millisecond), resumedAt); !next.Equal(after(175 * time.Millisecond)) {
+		t.Errorf("nextSilence() = %s, want 175 ms after the message", next)
 	}
 	expect(174*time.Millisecond, "two are missing, and the third is late", -1)
 	expect(175*time.Millisecond, "three are missing", 175*time.Millisecond)
-	if next := b.nextSilence(after(175*time.Millisecond), woke); !next.IsZero() {
-		t.Errorf("the next one is silent by %s, and there is none", next)
+	if next := b.nextSilence(after(175*time.Millisecond), resumedAt); !next.IsZero() {
+		t.Errorf("nextSilence() = %s, want zero", next)
 	}
-	if told := b.take(said(1, 2), nil, true, after(time.Second)); !told.news {
-		t.Error("nobody is told that it is heard again")
+	if result := b.applyState(stateOf(1, 2), nil, true, after(time.Second)); !result.changed {
+		t.Error("the end of a silence is not reported as a change")
 	}
-	expect(time.Second, "it is heard again", -1)
-	woke = after(2 * time.Second)
-	expect(2*time.Second, "nobody listened", -1)
-	expect(2175*time.Millisecond, "nor was it there then", 2175*time.Millisecond)
+	expect(time.Second, "sent another message", -1)
+	resumedAt = after(2 * time.Second)
+	expect(2*time.Second, "this process stalled", -1)
+	expect(2175*time.Millisecond, "no message after the stall", 2175*time.Millisecond)
 
-	idle := said(1, 3)
-	idle.Every = beatIdle
-	b.take(idle, nil, true, after(3*time.Second))
-	expect(4*time.Second, "it says little", -1)
-	last := said(1, 4)
+	idle := stateOf(1, 3)
+	idle.Interval = idleInterval
+	b.applyState(idle, nil, true, after(3*time.Second))
+	expect(4*time.Second, "idle interval", -1)
+	last := stateOf(1, 4)
 	last.Leaving = true
-	b.take(last, nil, true, after(5*time.Second))
-	expect(time.Hour, "it took its leave", -1)
+	b.applyState(last, nil, true, after(5*time.Second))
+	expect(time.Hour, "left", -1)
 
-	b.patience = time.Second
-	b.take(said(2, 1), nil, true, after(2*time.Hour))
-	expect(2*time.Hour+time.Second-1, "probes are rare", -1)
+	b.minSilence = time.Second
+	b.applyState(stateOf(2, 1), nil, true, after(2*time.Hour))
+	expect(2*time.Hour+time.Second-1, "long probe interval", -1)
 }
 
-func TestAMemberThatWasNeverHeardDiesByProbesAlone(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
-	b.joined("lb-2", atPeer)
-	b.gone("lb-2", noon)
-	if m := b.members(noon, time.Time{})[0]; !m.Dead || !m.HeardAt.IsZero() {
-		t.Errorf("%+v, want it dead and never heard", m)
+func TestUnseenMemberDiesByProbesAlone(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
+	b.markJoined("lb-2", peerAddr)
+	b.markDown("lb-2", noon)
+	if m := b.list(noon, time.Time{})[0]; !m.Dead || !m.HeardAt.IsZero() {
+		t.Errorf("%+v, want it dead and never seen", m)
 	}
 }
 
-func TestWhoTakesLeaveIsNotDead(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
-	b.joined("lb-2", atPeer)
-	b.take(said(1, 1), nil, true, noon)
-	last := said(1, 2)
+func TestMemberThatLeftIsNotDead(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
+	b.markJoined("lb-2", peerAddr)
+	b.applyState(stateOf(1, 1), nil, true, noon)
+	last := stateOf(1, 2)
 	last.Leaving = true
-	b.take(last, nil, true, noon)
-	b.gone("lb-2", noon)
-	b.take(said(1, 1), nil, true, noon) // on its way for longer
-	m := b.members(after(time.Minute), time.Time{})[0]
+	b.applyState(last, nil, true, noon)
+	b.markDown("lb-2", noon)
+	b.applyState(stateOf(1, 1), nil, true, noon) // delayed in transit
+	m := b.list(after(time.Minute), time.Time{})[0]
 	if !m.Left || m.Dead || m.Alive || len(m.State.Claims) != 0 || len(b.targets()) != 0 || len(b.relays()) != 0 {
-		t.Errorf("%+v, want that it left, claims nothing and is told nothing", m)
+		t.Errorf("%+v, want it to have left, without claims and not as a target", m)
 	}
-	// The next process on its node.
-	if told := b.take(said(2, 1), nil, true, noon); !told.doubted || !told.news {
-		t.Errorf("told %+v by the next process, want that it is looked for", told)
+	// A new process starts on the node.
+	if result := b.applyState(stateOf(2, 1), nil, true, noon); !result.needsJoin || !result.changed {
+		t.Errorf("message of the new process: %+v, want a change and a join", result)
 	}
-	b.joined("lb-2", atPeer)
-	if m := b.members(noon, time.Time{})[0]; m.Left || !m.Alive || len(m.State.Claims) != 1 {
+	b.markJoined("lb-2", peerAddr)
+	if m := b.list(noon, time.Time{})[0]; m.Left || !m.Alive || len(m.State.Claims) != 1 {
 		t.Errorf("%+v, want it to be back", m)
 	}
 }
 
-func TestTheDeadStayUntilTheyAreNoDirectors(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
-	b.joined("lb-2", atPeer)
+func TestDeadMemberStaysWhileItIsAPeer(t *testing.T) {
+	b := newMemberTable("lb-1", 3*activeInterval)
+	b.markJoined("lb-2", peerAddr)
 	if b.retain(nil) {
-		t.Error("a member that is there was forgotten because the API server does not know it")
+		t.Error("a current member was forgotten because it is not a peer")
 	}
-	b.gone("lb-2", noon)
+	b.markDown("lb-2", noon)
 	if b.retain(map[string]bool{"lb-2": true}) || len(b.targets()) != 1 {
-		t.Error("a director that is dead was forgotten")
+		t.Error("a dead peer was forgotten")
 	}
-	if !b.retain(map[string]bool{"lb-3": true}) || len(b.members(noon, time.Time{})) != 0 {
-		t.Error("one that is no director any more was not forgotten")
+	if !b.retain(map[string]bool{"lb-3": true}) || len(b.list(noon, time.Time{})) != 0 {
+		t.Error("a dead member that is no longer a peer was kept")
 	}
 }
 
-func TestAViewHasMembersByTheirNodes(t *testing.T) {
+func TestViewMember(t *testing.T) {
 	v := View{Members: []Member{{Node: "lb-2", HeardAt: noon}, {Node: "lb-3"}}}
-	if m, met := v.Member("lb-2"); !met || !m.HeardAt.Equal(noon) {
-		t.Errorf("lb-2 is %+v, met: %t", m, met)
+	if m, found := v.Member("lb-2"); !found || !m.HeardAt.Equal(noon) {
+		t.Errorf("lb-2 is %+v, found: %t", m, found)
 	}
-	if _, met := v.Member("lb-1"); met {
-		t.Error("lb-1 was met")
+	if _, found := v.Member("lb-1"); found {
+		t.Error("lb-1 was found")
 	}
 }
 
 func TestMembersAreBounded(t *testing.T) {
-	b := newBook("lb-1", 3*beatActive)
+	b := newMemberTable("lb-1", 3*activeInterval)
 	for i := range 2 * maxMembers {
-		m := said(1, 1)
+		m := stateOf(1, 1)
 		m.Node = time.Duration(i).String()
-		b.take(m, nil, true, noon)
+		b.applyState(m, nil, true, noon)
 	}
-	if n := len(b.members(noon, time.Time{})); n != maxMembers {
+	if n := len(b.list(noon, time.Time{})); n != maxMembers {
 		t.Errorf("%d members", n)
 	}
 }

@@ -18,7 +18,7 @@ const acceptedFor = 50 * time.Millisecond
 // gossip messages cannot distinguish. The result is false for a member that never joined.
 func (g *Gossip) ProcessExists(ctx context.Context, node string) bool {
 	g.mu.Lock()
-	r := g.book.records[node]
+	r := g.members.records[node]
 	if r == nil || !r.addr.IsValid() {
 		g.mu.Unlock()
 		return false

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-func TestProcessExistsWhileItsPortAcceptsConnections(t *testing.T) {
-	s := newSegment(t)
+func TestProcessExistsWhilePortAcceptsConnections(t *testing.T) {
+	s := newNetwork(t)
 	prober, target := s.start(1, 2, nil), s.start(2, 2, nil)
 	prober.await("lb-2 has joined", sees("lb-2", 0))
 	target.await("lb-1 has joined", sees("lb-1", 0))

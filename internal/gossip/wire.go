@@ -11,67 +11,92 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// value is a field's value as it was read.
+// value is the undecoded value of a field.
 type value struct {
-	kind   protowire.Type
-	varint uint64
-	bytes  []byte
+	wireType protowire.Type
+	varint   uint64
+	bytes    []byte
 }
 
-var errKind = errors.New("it is of another type")
+var errWireType = errors.New("wrong wire type")
 
-// fields reads fields one after the other. Each may be there once, except the one
-// that is repeated (0 for none). Numbers that know does not know it has to ignore.
-func fields(buf []byte, repeated protowire.Number, know func(protowire.Number, value) error) error {
+// nextField splits the first field off buf.
+func nextField(buf []byte) (field protowire.Number, v value, rest []byte, err error) {
+	field, kind, n := protowire.ConsumeTag(buf)
+	if n < 0 {
+		return 0, v, nil, fmt.Errorf("reading a field: %w", protowire.ParseError(n))
+	}
+	buf, v.wireType = buf[n:], kind
+	switch kind {
+	case protowire.VarintType:
+		v.varint, n = protowire.ConsumeVarint(buf)
+	case protowire.BytesType:
+		v.bytes, n = protowire.ConsumeBytes(buf)
+	default:
+		n = protowire.ConsumeFieldValue(field, kind, buf)
+	}
+	if n < 0 {
+		return 0, v, nil, fmt.Errorf("reading field %d: %w", field, protowire.ParseError(n))
+	}
+	return field, v, buf[n:], nil
+}
+
+// forEachField calls handle for each field. Only the repeated field, 0 for none, may occur twice.
+func forEachField(buf []byte, repeated protowire.Number, handle func(protowire.Number, value) error) error {
 	seen := map[protowire.Number]bool{}
 	for len(buf) > 0 {
-		field, kind, n := protowire.ConsumeTag(buf)
-		if n < 0 {
-			return fmt.Errorf("reading a field: %w", protowire.ParseError(n))
+		field, v, rest, err := nextField(buf)
+		if err != nil {
+			return err
 		}
-		buf = buf[n:]
-		v := value{kind: kind}
-		switch kind {
-		case protowire.VarintType:
-			v.varint, n = protowire.ConsumeVarint(buf)
-		case protowire.BytesType:
-			v.bytes, n = protowire.ConsumeBytes(buf)
-		default:
-			n = protowire.ConsumeFieldValue(field, kind, buf)
-		}
-		if n < 0 {
-			return fmt.Errorf("reading field %d: %w", field, protowire.ParseError(n))
-		}
-		buf = buf[n:]
 		if seen[field] && field != repeated {
-			return fmt.Errorf("field %d is there twice", field)
+			return fmt.Errorf("duplicate field %d", field)
 		}
-		seen[field] = true
-		if err := know(field, v); err != nil {
+		buf, seen[field] = rest, true
+		if err := handle(field, v); err != nil {
 			return fmt.Errorf("reading field %d: %w", field, err)
 		}
 	}
 	return nil
 }
 
-func (v value) number(most uint64) (uint64, error) {
+// decodeFields is forEachField for a whole message. It also checks the size and the version.
+func decodeFields(buf []byte, repeated protowire.Number, handle func(protowire.Number, value) error) error {
+	if len(buf) > maxBytes {
+		return fmt.Errorf("message has %d bytes, more than %d", len(buf), maxBytes)
+	}
+	var version int64
+	err := forEachField(buf, repeated, func(field protowire.Number, v value) (err error) {
+		if field != fieldMinVersion {
+			return handle(field, v)
+		}
+		version, err = v.int64()
+		return err
+	})
+	if err == nil && version > currentVersion {
+		return errNewer
+	}
+	return err
+}
+
+func (v value) number(limit uint64) (uint64, error) {
 	switch {
-	case v.kind != protowire.VarintType:
-		return 0, errKind
-	case v.varint > most:
+	case v.wireType != protowire.VarintType:
+		return 0, errWireType
+	case v.varint > limit:
 		return 0, fmt.Errorf("%d is too large", v.varint)
 	default:
 		return v.varint, nil
 	}
 }
 
-func (v value) positive() (int64, error) {
+func (v value) int64() (int64, error) {
 	n, err := v.number(math.MaxInt64)
 	return int64(n), err
 }
 
 func (v value) milliseconds() (time.Duration, error) {
-	n, err := v.number(uint64(maxEvery / time.Millisecond))
+	n, err := v.number(uint64(maxInterval / time.Millisecond))
 	return time.Duration(n) * time.Millisecond, err
 }
 
@@ -80,19 +105,25 @@ func (v value) zigzag() (int32, error) {
 	return int32(protowire.DecodeZigZag(n)), err
 }
 
-func (v value) text(most int) (string, error) {
+func (v value) octets(limit int) (string, error) {
 	switch {
-	case v.kind != protowire.BytesType:
-		return "", errKind
-	case len(v.bytes) > most || !utf8.Valid(v.bytes):
-		return "", errors.New("it is too long, or no text")
+	case v.wireType != protowire.BytesType:
+		return "", errWireType
+	case len(v.bytes) > limit:
+		return "", errors.New("value is too long")
 	default:
 		return string(v.bytes), nil
 	}
 }
 
-// flags reads flags, the first of which is the lowest bit. Those beyond are a newer
-// director's.
+func (v value) text(limit int) (string, error) {
+	if !utf8.Valid(v.bytes) {
+		return "", errors.New("invalid UTF-8")
+	}
+	return v.octets(limit)
+}
+
+// flags is the inverse of packFlags. It ignores additional bits.
 func (v value) flags(all ...*bool) error {
 	n, err := v.number(math.MaxUint64)
 	for i, flag := range all {
@@ -103,22 +134,20 @@ func (v value) flags(all ...*bool) error {
 
 func (v value) claim() (Claim, error) {
 	var claim Claim
-	if v.kind != protowire.BytesType {
-		return claim, errKind
+	if v.wireType != protowire.BytesType {
+		return claim, errWireType
 	}
-	err := fields(v.bytes, 0, func(field protowire.Number, v value) error {
-		var err error
+	err := forEachField(v.bytes, 0, func(field protowire.Number, v value) (err error) {
 		switch field {
 		case claimGroup:
 			var n uint64
 			n, err = v.number(MaxGroups - 1)
 			claim.Group = int(n)
 		case claimEpoch:
-			claim.Epoch, err = v.positive()
+			claim.Epoch, err = v.int64()
 		case claimFlags:
 			err = v.flags(&claim.Confirmed, &claim.Yielding)
-		default:
-			// A newer director's.
+		default: // Added by a later version.
 		}
 		return err
 	})
@@ -126,11 +155,11 @@ func (v value) claim() (Claim, error) {
 }
 
 func (v value) macs() ([]MAC, error) {
-	if v.kind != protowire.BytesType {
-		return nil, errKind
+	if v.wireType != protowire.BytesType {
+		return nil, errWireType
 	}
 	if len(v.bytes)%len(MAC{}) != 0 {
-		return nil, errors.New("half a MAC address")
+		return nil, errors.New("truncated MAC address")
 	}
 	all := make([]MAC, 0, len(v.bytes)/len(MAC{}))
 	for part := range slices.Chunk(v.bytes, len(MAC{})) {
@@ -141,11 +170,11 @@ func (v value) macs() ([]MAC, error) {
 
 func (v value) reaches() ([]Reach, error) {
 	const size = len(MAC{}) + 1
-	if v.kind != protowire.BytesType {
-		return nil, errKind
+	if v.wireType != protowire.BytesType {
+		return nil, errWireType
 	}
 	if len(v.bytes)%size != 0 {
-		return nil, errors.New("half of what it reaches")
+		return nil, errors.New("truncated reachability result")
 	}
 	var all []Reach
 	for part := range slices.Chunk(v.bytes, size) {
@@ -154,7 +183,7 @@ func (v value) reaches() ([]Reach, error) {
 	return all, nil
 }
 
-// bundle makes one text of several messages, for who joins.
+// bundle concatenates messages for memberlist's state sync.
 func bundle(messages [][]byte) []byte {
 	var buf []byte
 	for _, m := range messages {
@@ -163,7 +192,7 @@ func bundle(messages [][]byte) []byte {
 	return buf
 }
 
-// unbundle returns the messages in a bundle, up to what cannot be read.
+// unbundle splits a bundle. It stops at the first malformed entry.
 func unbundle(buf []byte) [][]byte {
 	var messages [][]byte
 	for len(buf) > 0 && len(messages) < maxMembers {

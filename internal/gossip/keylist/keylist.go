@@ -1,9 +1,9 @@
-// Package keylist reads and writes the keys that directors' gossip is encrypted
-// with, as a list in text: of several, all are understood and the first is spoken,
-// so that they can be exchanged while directors run.
+// Package keylist parses and formats the list of gossip encryption keys. The first key encrypts and
+// all decrypt, which allows rotation without downtime. Start with [Parse].
 package keylist
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -12,25 +12,25 @@ import (
 	"strings"
 )
 
-// KeySize of a key in bytes: AES-256.
+// KeySize is the size of an AES-256 key in bytes.
 const KeySize = 32
 
-// Max is how many keys a list may have.
+// Max is the maximum number of keys in a list.
 const Max = 8
 
-// ErrNone says that a list has no key.
-var ErrNone = errors.New("there is no key")
+// ErrNone means that the list is empty.
+var ErrNone = errors.New("no keys")
 
 // NewKey returns a random key.
 func NewKey() []byte {
 	key := make([]byte, KeySize)
-	// It never fails: crypto/rand ends the program instead.
+	// Read never returns an error.
 	_, _ = rand.Read(key)
 	return key
 }
 
-// Parse reads a list: one key a line in base64, the newest first. Empty lines count
-// for nothing. The error says which line is wrong, and nothing of what it holds.
+// Parse reads one base64 key per line, newest first, and ignores blank lines. An error names the
+// invalid line but never quotes it.
 func Parse(text []byte) ([][]byte, error) {
 	var list [][]byte
 	number := 0
@@ -43,13 +43,13 @@ func Parse(text []byte) ([][]byte, error) {
 		key, err := base64.StdEncoding.Strict().DecodeString(line)
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("line %d is not in base64", number)
+			return nil, fmt.Errorf("line %d is not valid base64", number)
 		case len(key) != KeySize:
-			return nil, fmt.Errorf("the key on line %d has %d bytes, it needs %d", number, len(key), KeySize)
+			return nil, fmt.Errorf("the key on line %d has %d bytes, want %d", number, len(key), KeySize)
 		case slices.ContainsFunc(list, func(k []byte) bool { return string(k) == string(key) }):
-			return nil, fmt.Errorf("the key on line %d is there twice", number)
+			return nil, fmt.Errorf("the key on line %d is a duplicate", number)
 		case len(list) == Max:
-			return nil, fmt.Errorf("there are more than %d keys", Max)
+			return nil, fmt.Errorf("more than %d keys", Max)
 		}
 		list = append(list, key)
 	}
@@ -59,7 +59,7 @@ func Parse(text []byte) ([][]byte, error) {
 	return list, nil
 }
 
-// Format writes a list as Parse reads it.
+// Format is the inverse of Parse.
 func Format(list [][]byte) []byte {
 	var text []byte
 	for _, key := range list {
@@ -69,7 +69,5 @@ func Format(list [][]byte) []byte {
 	return text
 }
 
-// Equal says whether two lists are the same, in the same order.
-func Equal(a, b [][]byte) bool {
-	return slices.EqualFunc(a, b, func(x, y []byte) bool { return string(x) == string(y) })
-}
+// Equal reports whether two lists have the same keys in the same order.
+func Equal(a, b [][]byte) bool { return slices.EqualFunc(a, b, bytes.Equal) }

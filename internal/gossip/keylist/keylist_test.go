@@ -21,20 +21,20 @@ func TestParse(t *testing.T) {
 		want int
 		err  string
 	}{
-		"one":                             {text: first + "\n", want: 1},
-		"two, and the last without end":   {text: first + "\n" + second, want: 2},
-		"lines of Windows, and empty":     {text: "\n  " + first + "\r\n\r\n" + second + " \r\n", want: 2},
-		"as many as there may be":         {text: string(Format(many[1:])), want: Max},
-		"nothing":                         {text: " \n\n", err: "no key"},
-		"no base64":                       {text: first + "\nsecret?\n", err: "line 2 is not in base64"},
-		"base64 of the web":               {text: strings.Repeat("_", 43) + "=\n", err: "line 1 is not"},
-		"a short key":                     {text: "c2hvcnQ=\n", err: "line 1 has 5 bytes, it needs 32"},
-		"a key for another cipher":        {text: "AAECAwQFBgcICQoLDA0ODw==", err: "it needs 32"},
-		"one twice":                       {text: first + "\n" + first, err: "line 2 is there twice"},
-		"more than there may be":          {text: string(Format(many)), err: "more than 8"},
-		"a key with bits after its end":   {text: first[:42] + "9=", err: "line 1 is not in base64"},
-		"two on a line":                   {text: first + " " + second, err: "line 1 is not in base64"},
-		"a word that no error may repeat": {text: "hunter2hunter2", err: "line 1"},
+		"one key":                   {text: first + "\n", want: 1},
+		"no final newline":          {text: first + "\n" + second, want: 2},
+		"CRLF and blank lines":      {text: "\n  " + first + "\r\n\r\n" + second + " \r\n", want: 2},
+		"maximum number":            {text: string(Format(many[1:])), want: Max},
+		"empty":                     {text: " \n\n", err: "no key"},
+		"not base64":                {text: first + "\nsecret?\n", err: "line 2 is not valid base64"},
+		"URL-safe base64":           {text: strings.Repeat("_", 43) + "=\n", err: "line 1 is not"},
+		"short key":                 {text: "c2hvcnQ=\n", err: "line 1 has 5 bytes, want 32"},
+		"AES-128 key":               {text: "AAECAwQFBgcICQoLDA0ODw==", err: "want 32"},
+		"duplicate":                 {text: first + "\n" + first, err: "line 2 is a duplicate"},
+		"too many":                  {text: string(Format(many)), err: "more than 8"},
+		"trailing bits":             {text: first[:42] + "9=", err: "line 1 is not valid base64"},
+		"two on a line":             {text: first + " " + second, err: "line 1 is not valid base64"},
+		"error does not quote text": {text: "hunter2hunter2", err: "line 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			list, err := Parse([]byte(tc.text))
@@ -42,7 +42,7 @@ func TestParse(t *testing.T) {
 				t.Fatalf("Parse() = %d keys, %v; want %d, %q", len(list), err, tc.want, tc.err)
 			}
 			if err != nil && (!strings.Contains(err.Error(), tc.err) || strings.Contains(err.Error(), "hunter2")) {
-				t.Errorf("Parse() = %v, want it to say %q and nothing of the key", err, tc.err)
+				t.Errorf("Parse() = %v, want an error with %q and without the key", err, tc.err)
 			}
 		})
 	}

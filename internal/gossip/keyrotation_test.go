@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 )
 
-// key is a key of one byte repeated.
+// key returns a key of one repeated byte.
 func key(b byte) []byte { return bytes.Repeat([]byte{b}, keylist.KeySize) }
 
 func keyList(letters string) [][]byte {
@@ -31,8 +31,8 @@ func letters(list [][]byte) string {
 	return string(text)
 }
 
-func TestNewKeysComeIntoUseStepByStep(t *testing.T) {
-	r := newRing(keyList("a"))
+func TestKeyRotationSteps(t *testing.T) {
+	r := newKeyRotation(keyList("a"))
 	expect := func(d time.Duration, want string) {
 		t.Helper()
 		if got := letters(r.at(after(d), time.Second)); got != want {
@@ -43,13 +43,13 @@ func TestNewKeysComeIntoUseStepByStep(t *testing.T) {
 	r.set(keyList("ba"), after(0), time.Second)
 	expect(0, "ab")
 	expect(time.Second, "ba")
-	r.set(keyList("ba"), after(3*time.Second), time.Second) // the same
+	r.set(keyList("ba"), after(3*time.Second), time.Second) // unchanged
 	expect(3*time.Second, "ba")
 	r.set(keyList("c"), after(4*time.Second), time.Second)
 	expect(4*time.Second, "bca")
 	expect(5*time.Second, "cba")
 	expect(6*time.Second, "c")
-	// Another change before the last has come into use.
+	// A second change arrives during a rotation.
 	r.set(keyList("d"), after(7*time.Second), time.Second)
 	r.set(keyList("e"), after(7*time.Second), time.Second)
 	expect(7*time.Second, "ced")
@@ -57,12 +57,11 @@ func TestNewKeysComeIntoUseStepByStep(t *testing.T) {
 	expect(9*time.Second, "e")
 }
 
-// TestTwoDirectorsUnderstandEachOther exchanges keys any number of times, with
-// each director hearing of it within the grace.
-func TestTwoDirectorsUnderstandEachOther(t *testing.T) {
+// Keys rotate repeatedly, and both directors get each change within the grace period.
+func TestKeyRotationKeepsDirectorsCompatible(t *testing.T) {
 	const grace = 10
 	rapid.Check(t, func(t *rapid.T) {
-		rings := [2]ring{newRing(keyList("a")), newRing(keyList("a"))}
+		rings := [2]keyRotation{newKeyRotation(keyList("a")), newKeyRotation(keyList("a"))}
 		now := 0
 		for range rapid.IntRange(1, 4).Draw(t, "exchanges") {
 			next := keyList(string(rapid.SliceOfNDistinct(rapid.ByteRange('a', 'f'), 1, 3, rapid.ID).Draw(t, "keys")))
@@ -76,19 +75,19 @@ func TestTwoDirectorsUnderstandEachOther(t *testing.T) {
 				a, b := rings[0].at(after(time.Duration(now)), grace), rings[1].at(after(time.Duration(now)), grace)
 				for _, pair := range [][2][][]byte{{a, b}, {b, a}} {
 					if !slices.ContainsFunc(pair[1], func(k []byte) bool { return bytes.Equal(k, pair[0][0]) }) {
-						t.Fatalf("%q is spoken and only %q understood", letters(pair[0][:1]), letters(pair[1]))
+						t.Fatalf("one director encrypts with %q, and the other has only %q", letters(pair[0][:1]), letters(pair[1]))
 					}
 				}
 				now++
 			}
 			if got := letters(rings[0].at(after(time.Duration(now)), grace)); got != letters(next) {
-				t.Fatalf("in the end there is %q, want %q", got, letters(next))
+				t.Fatalf("final keys are %q, want %q", got, letters(next))
 			}
 		}
 	})
 }
 
-func TestAKeyringHoldsWhatIsInstalled(t *testing.T) {
+func TestInstallKeys(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ring, err := memberlist.NewKeyring(nil, key('a'))
 		if err != nil {
@@ -97,14 +96,14 @@ func TestAKeyringHoldsWhatIsInstalled(t *testing.T) {
 		for range 3 {
 			want := keyList(string(rapid.SliceOfNDistinct(rapid.ByteRange('a', 'f'), 1, 5, rapid.ID).Draw(t, "keys")))
 			held, copied := ring.GetKeys(), letters(ring.GetKeys())
-			if err := install(ring, want); err != nil {
+			if err := installKeys(ring, want); err != nil {
 				t.Fatal(err)
 			}
 			if got := letters(ring.GetKeys()); got != letters(want) {
-				t.Fatalf("it holds %q, want %q", got, letters(want))
+				t.Fatalf("keyring holds %q, want %q", got, letters(want))
 			}
 			if letters(held) != copied {
-				t.Fatalf("who read %q reads %q now", copied, letters(held))
+				t.Fatalf("a slice that was read earlier changed from %q to %q", copied, letters(held))
 			}
 		}
 	})

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// TestThoseThatAreMissingAreContacted has lb-1 come to know of others by the API server.
-func TestThoseThatAreMissingAreContacted(t *testing.T) {
-	port := atPeer.Port()
+// Director lb-1 learns of its peers from the API server.
+func TestMissingPeersAreContacted(t *testing.T) {
+	port := peerAddr.Port()
 	g, err := New(Config{
 		Node: "lb-1", Instance: "x", Bind: netip.MustParseAddr("192.0.2.1"), Port: port, Keys: keyList("a"), Log: slog.New(slog.DiscardHandler),
 	})
@@ -21,24 +21,24 @@ func TestThoseThatAreMissingAreContacted(t *testing.T) {
 	expect := func(when string, want ...string) {
 		t.Helper()
 		if got := slices.Sorted(maps.Keys(g.missing())); !slices.Equal(got, want) {
-			t.Errorf("%s it contacts %v, want %v", when, got, want)
+			t.Errorf("%s: missing() = %v, want %v", when, got, want)
 		}
 	}
 	third := netip.MustParseAddr("192.0.2.3")
 	g.SetPeers([]Peer{
-		{"lb-2", atPeer.Addr()},
+		{"lb-2", peerAddr.Addr()},
 		{"lb-3", third},
 		{"itself-by-another-name", g.cfg.Bind},
 		{"without-an-address", netip.Addr{}},
 		{"of-the-other-family", netip.MustParseAddr("2001:db8::4")},
 	})
 	expect("at first", "lb-2", "lb-3")
-	g.note("lb-2", func(b *book, _ time.Time) { b.joined("lb-2", atPeer) })
-	expect("once lb-2 is there", "lb-3")
-	g.note("lb-3", func(b *book, _ time.Time) {
-		b.joined("lb-3", netip.AddrPortFrom(netip.MustParseAddr("192.0.2.33"), port))
+	g.updateMember("lb-2", func(b *memberTable, _ time.Time) { b.markJoined("lb-2", peerAddr) })
+	expect("after lb-2 joined", "lb-3")
+	g.updateMember("lb-3", func(b *memberTable, _ time.Time) {
+		b.markJoined("lb-3", netip.AddrPortFrom(netip.MustParseAddr("192.0.2.33"), port))
 	})
-	expect("once lb-3 is there, where it no longer should be,", "lb-3")
-	g.note("lb-2", func(b *book, now time.Time) { b.gone("lb-2", now) })
-	expect("once lb-2 answers no more", "lb-2", "lb-3")
+	expect("after lb-3 joined from an outdated address", "lb-3")
+	g.updateMember("lb-2", func(b *memberTable, now time.Time) { b.markDown("lb-2", now) })
+	expect("after lb-2 failed", "lb-2", "lb-3")
 }

@@ -1,0 +1,277 @@
+package gossip
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log"
+	"log/slog"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+const (
+	// minSuspicion is the minimum time that a suspected member has to refute its death.
+	minSuspicion = 300 * time.Millisecond
+	// streamTimeout bounds a TCP exchange.
+	streamTimeout = time.Second
+	// packetSize fits an Ethernet frame and leaves room for tunnel headers.
+	packetSize = 1400
+)
+
+// open binds the address and starts memberlist.
+func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
+	g.mu.Lock()
+	keys := g.keys.at(g.cfg.Now(), g.cfg.keyGrace)
+	g.mu.Unlock()
+	keyring, err := memberlist.NewKeyring(keys, keys[0])
+	if err != nil {
+		return nil, nil, fmt.Errorf("preparing the keys: %w", err)
+	}
+	logger := log.New(g.memberlistLog(), "", 0)
+	network, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
+		BindAddrs: []string{g.cfg.Bind.String()}, BindPort: int(g.cfg.Port), Logger: logger,
+	})
+	if err != nil {
+		return nil, nil, fmt.Errorf("binding: %w", err)
+	}
+	var transport memberlist.NodeAwareTransport = boundTransport{network, g.cfg.Bind}
+	if g.cfg.wrap != nil {
+		transport = g.cfg.wrap(transport)
+	}
+	config := memberlistConfig(g.cfg)
+	config.Keyring, config.Logger, config.Transport = keyring, logger, transport
+	listener := delegate{g}
+	config.Delegate, config.Events, config.Conflict = listener, listener, listener
+	list, err := memberlist.Create(config)
+	if err != nil {
+		_ = network.Shutdown()
+		return nil, nil, fmt.Errorf("starting: %w", err)
+	}
+	return list, keyring, nil
+}
+
+// memberlistConfig tunes memberlist. A dead member is probed within one interval, suspected at the
+// end of that interval, and declared dead when the suspicion times out.
+func memberlistConfig(cfg Config) *memberlist.Config {
+	c := memberlist.DefaultLANConfig()
+	c.Name, c.Label = cfg.Node, cfg.Pool
+	c.BindAddr, c.BindPort = cfg.Bind.String(), int(cfg.Port)
+	c.AdvertiseAddr, c.AdvertisePort = c.BindAddr, c.BindPort
+	c.ProbeInterval, c.ProbeTimeout = cfg.ProbeInterval, cfg.ProbeInterval*8/10
+	c.SuspicionMult = max(2, int((minSuspicion+c.ProbeInterval-1)/c.ProbeInterval))
+	// With more than two members, an unconfirmed suspicion lasts twice as long.
+	c.SuspicionMaxTimeoutMult = 2
+	// View.ResumedAt detects local stalls more precisely than memberlist's awareness score.
+	c.AwarenessMaxMultiplier = 1
+	c.GossipInterval, c.GossipNodes = c.ProbeInterval/2, 3
+	c.GossipToTheDeadTime = 30 * time.Second
+	// A node that died may come back with another address.
+	c.DeadNodeReclaimTime = time.Second
+	// State messages use UDP, so a member that is reachable only by TCP must count as failed.
+	c.DisableTcpPings = true
+	c.TCPTimeout, c.PushPullInterval = streamTimeout, 10*time.Second
+	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
+	c.EnableCompression = false
+	c.UDPBufferSize = packetSize
+	return c
+}
+
+// boundTransport opens TCP connections from the address that the other members know.
+type boundTransport struct {
+	*memberlist.NetTransport
+	addr netip.Addr
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport.
+func (b boundTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	ctx, done := context.WithTimeout(context.Background(), timeout)
+	defer done()
+	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(b.addr, 0))}
+	return dialer.DialContext(ctx, "tcp", a.Addr)
+}
+
+// DialTimeout implements memberlist.Transport.
+func (b boundTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	return b.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
+}
+
+// delegate receives memberlist's callbacks. They run under memberlist's locks, so they must not
+// call memberlist.
+type delegate struct{ g *Gossip }
+
+// NodeMeta implements memberlist.Delegate.
+func (delegate) NodeMeta(int) []byte { return nil }
+
+// GetBroadcasts implements memberlist.Delegate. Nothing is broadcast, because a message must show
+// that its author is reachable.
+func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
+
+// NotifyMsg implements memberlist.Delegate.
+func (d delegate) NotifyMsg(buf []byte) {
+	d.g.cfg.Count(Received)
+	d.g.receive(buf, true)
+}
+
+// LocalState implements memberlist.Delegate.
+func (d delegate) LocalState(bool) []byte {
+	g := d.g
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	messages := g.members.relays()
+	if g.state != nil && !g.tickAt.IsZero() {
+		if direct := g.stateMessage(false); direct != nil {
+			messages = append(messages, direct)
+		}
+	}
+	return bundle(messages)
+}
+
+// MergeRemoteState implements memberlist.Delegate.
+func (d delegate) MergeRemoteState(buf []byte, _ bool) {
+	for _, message := range unbundle(buf) {
+		d.g.receive(message, false)
+	}
+}
+
+// receive handles a message. direct means that it came by UDP from its author, and not in a state
+// sync over TCP.
+func (g *Gossip) receive(buf []byte, direct bool) {
+	messageKind, err := kindOf(buf)
+	switch {
+	case err != nil:
+		g.reject(err)
+	case messageKind == kindState:
+		g.receiveState(buf, direct)
+	case messageKind == kindHealth && direct:
+		g.receiveHealth(buf)
+	}
+}
+
+func (g *Gossip) reject(err error) {
+	g.cfg.Count(Refused)
+	g.warnings.warn("Received an invalid gossip message", "error", err)
+}
+
+func (g *Gossip) receiveHealth(buf []byte) {
+	m, err := decodeHealth(buf)
+	if err != nil {
+		g.reject(err)
+		return
+	}
+	g.mu.Lock()
+	changed := g.members.applyHealth(m, g.now())
+	g.mu.Unlock()
+	if changed {
+		g.cfg.Changed()
+	}
+}
+
+func (g *Gossip) receiveState(buf []byte, direct bool) {
+	m, err := decodeState(buf)
+	if err != nil {
+		g.reject(err)
+		return
+	}
+	g.mu.Lock()
+	result := g.members.applyState(m, buf, direct, g.now())
+	g.mu.Unlock()
+	if result.needsJoin {
+		g.rejoin.Notify()
+	}
+	if result.changed {
+		g.cfg.Changed()
+	}
+}
+
+// NotifyJoin implements memberlist.EventDelegate.
+func (d delegate) NotifyJoin(node *memberlist.Node) {
+	addr, _ := netip.AddrFromSlice(node.Addr)
+	addr = addr.Unmap()
+	d.g.updateMember(node.Name, func(b *memberTable, _ time.Time) { b.markJoined(node.Name, netip.AddrPortFrom(addr, node.Port)) })
+	if node.Name != d.g.cfg.Node {
+		d.g.cfg.Log.Debug("A director joined gossip", "node", node.Name, "address", addr)
+		// Send it the state and the health reports at once.
+		d.g.mu.Lock()
+		d.g.pendingSends = repeats + 1
+		d.g.health.restartRound()
+		d.g.mu.Unlock()
+		d.g.sendNow.Notify()
+	}
+}
+
+// NotifyLeave implements memberlist.EventDelegate.
+func (d delegate) NotifyLeave(node *memberlist.Node) {
+	d.g.updateMember(node.Name, func(b *memberTable, now time.Time) { b.markDown(node.Name, now) })
+	if node.Name != d.g.cfg.Node {
+		d.g.cfg.Log.Debug("A director failed or left gossip", "node", node.Name)
+	}
+}
+
+// NotifyUpdate implements memberlist.EventDelegate.
+func (delegate) NotifyUpdate(*memberlist.Node) {}
+
+// NotifyConflict implements memberlist.ConflictDelegate. The existing member stays until it dies.
+func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
+	d.g.cfg.Count(Fault)
+	d.g.warnings.warn("Two directors use the same node name", "node", existing.Name,
+		"address", existing.Addr.String(), "other", other.Addr.String())
+}
+
+// updateMember changes the table entry of another node, and calls Changed.
+func (g *Gossip) updateMember(node string, change func(*memberTable, time.Time)) {
+	if node == g.cfg.Node {
+		return
+	}
+	g.mu.Lock()
+	change(g.members, g.now())
+	g.mu.Unlock()
+	g.cfg.Changed()
+}
+
+// memberlistLog forwards memberlist's log at debug level. It also counts errors and warns of them.
+func (g *Gossip) memberlistLog() io.Writer {
+	return lineWriter(func(line string) {
+		level, text, _ := strings.Cut(line, " ")
+		text = strings.TrimPrefix(text, "memberlist: ")
+		g.cfg.Log.Debug("Message from memberlist", "level", level, "text", text)
+		if level == "[ERR]" {
+			g.cfg.Count(Fault)
+			g.warnings.warn("Gossip error: a peer is unreachable, belongs to another pool or uses another key", "last", text)
+		}
+	})
+}
+
+// lineWriter adapts a function to the output of a log.Logger.
+type lineWriter func(string)
+
+// Write implements io.Writer. A log.Logger calls it once per line.
+func (l lineWriter) Write(line []byte) (int, error) {
+	l(strings.TrimSpace(string(line)))
+	return len(line), nil
+}
+
+// throttledLog logs at most one warning per interval, because any host can trigger warnings.
+type throttledLog struct {
+	log      *slog.Logger
+	interval time.Duration
+
+	mu    sync.Mutex
+	last  time.Time
+	count int
+}
+
+func (r *throttledLog) warn(text string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.count++
+	if now := time.Now(); r.last.IsZero() || now.Sub(r.last) >= r.interval {
+		r.log.Warn(text, append(args, "times", r.count)...)
+		r.last, r.count = now, 0
+	}
+}
