@@ -9,10 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -22,105 +22,91 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// settleTime is what a director that lost its group has to say so itself, before
-// its successor says that it was superseded. It writes its status once a second.
-const settleTime = 1500 * time.Millisecond
+// supersededGrace is how long a director that lost a group has to update its own status, which it
+// does once a second, before it is marked Superseded.
+const supersededGrace = 1500 * time.Millisecond
 
-// silentTime is how long gossip's word that a director died counts. The API server
-// knows of a machine that failed after 40 s; one that is well and that only gossip
-// cannot reach is alive again after it.
-const silentTime = time.Minute
+// silentPeriod is how long a death in gossip marks a director Silent. The API server detects a
+// failed node within 40 s. A healthy node that only gossip cannot reach is Alive again afterward.
+const silentPeriod = time.Minute
 
-// Serving says what a director serves.
+// ElectionState is the local director's view of its pool's elections.
 type Serving interface {
-	// PoolName is the pool that it is in, or empty.
+	// PoolName returns its pool, or "".
 	PoolName() string
-	// Term is the epoch in which a group's Lease is its own, and since when; 0 if the
-	// Lease is not, or not known to be.
+	// Term returns the epoch in which it holds the group's Lease, and since when. The epoch is 0 if
+	// it is not the confirmed holder.
 	Term(group int32) (epoch int64, since time.Time)
-	// Holdings say who holds the Leases of the pool's groups, in order.
+	// Holders returns the holder of each group's Lease, indexed by group.
 	Holdings() []Holding
-	// Died is when gossip saw the director of a node die; zero if it has not, or if it
-	// is there again.
+	// DeadSince returns when gossip declared the node's director dead, or zero if it is not.
 	Died(node string) time.Time
 }
 
-// Holding is who holds the Lease of a group, as far as a director knows.
+// LeaseHolder is the last observed holder of a group's Lease.
 type Holding struct {
-	// Node that the Lease names, empty if it names none, and the Lease's epoch.
+	// Node is empty for a vacant Lease.
 	Node  string
 	Epoch int64
-	// Since is when the director first saw that.
+	// Since is when this holder was first observed.
 	Since time.Time
 }
 
-// Alive writes, while the Lease of group 0 is its director's, the condition Alive
-// of all directors of the pool: of each once a term, and then what changes.
+// Alive maintains the Alive condition of all Directors in the pool while the local director holds
+// the Lease of group 0. It writes each condition once per term, and then on changes.
 type Alive struct {
 	Client   client.Client
 	Node     string
 	Director Serving
-	// Changed has an event whenever Term, Holdings or Died return something new.
+	// Changed delivers an event whenever the ElectionState changes.
 	Changed <-chan event.TypedGenericEvent[netstate.Key]
 	Now     func() time.Time
 
-	// said is what was last written of each director in the term of that epoch. The
-	// cache may have yet to see it, and what the director before wrote: after the API
-	// server was away it watches again after half a minute or more.
-	said  map[string]metav1.Condition
-	epoch int64
+	// written holds the conditions that were written in the current epoch. The cache may lack them,
+	// or the previous holder's: after an outage, its watch takes 30 s or more to resume.
+	written map[string]metav1.Condition
+	epoch   int64
 }
 
 // SetupWithManager starts the controller with the manager.
 func (a *Alive) SetupWithManager(mgr manager.Manager) error {
-	once := []reconcile.Request{{}}
-	all := handler.EnqueueRequestsFromMapFunc(func(context.Context, client.Object) []reconcile.Request { return once })
+	all := enqueue[client.Object](types.NamespacedName{})
 	return builder.ControllerManagedBy(mgr).
 		Named("alive").
 		Watches(&v1alpha1.Director{}, all).
-		Watches(&corev1.Node{}, all, builder.WithPredicates(standingChanged())).
+		Watches(&corev1.Node{}, all, builder.WithPredicates(nodeChanged())).
 		Watches(&corev1.Pod{}, all).
-		WatchesRawSource(source.TypedChannel(a.Changed, handler.TypedEnqueueRequestsFromMapFunc(
-			func(context.Context, netstate.Key) []reconcile.Request { return once }))).
+		WatchesRawSource(source.TypedChannel(a.Changed, enqueue[netstate.Key](types.NamespacedName{}))).
 		Complete(a)
 }
 
-// Reconcile writes what changed.
+// Reconcile updates the Alive conditions.
 func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	pool := a.Director.PoolName()
 	epoch, _ := a.Director.Term(0)
 	if pool == "" || epoch == 0 {
 		return reconcile.Result{}, nil
 	}
-	if epoch != a.epoch || a.said == nil {
-		a.said, a.epoch = map[string]metav1.Condition{}, epoch
+	if epoch != a.epoch || a.written == nil {
+		a.written, a.epoch = map[string]metav1.Condition{}, epoch
 	}
-	holdings := a.Director.Holdings()
-	var directors v1alpha1.DirectorList
-	if err := a.Client.List(ctx, &directors, client.UnsafeDisableDeepCopy); err != nil {
-		return reconcile.Result{}, fmt.Errorf("listing Directors: %w", err)
+	holders := a.Director.Holdings()
+	cluster, err := listCluster(ctx, a.Client)
+	if err != nil {
+		return reconcile.Result{}, err
 	}
-	var pods corev1.PodList
-	if err := a.Client.List(ctx, &pods, client.MatchingLabels{ComponentLabel: ComponentDirector}, client.UnsafeDisableDeepCopy); err != nil {
-		return reconcile.Result{}, fmt.Errorf("listing the pods of directors: %w", err)
-	}
-	var nodes corev1.NodeList
-	if err := a.Client.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
-		return reconcile.Result{}, fmt.Errorf("listing Nodes: %w", err)
-	}
-	seen := view{nodes: nodes.Items, pods: pods.Items}
 	var result reconcile.Result
-	for i := range directors.Items {
-		director := &directors.Items[i]
+	for i := range cluster.directors {
+		director := &cluster.directors[i]
 		if director.Spec.DirectorPoolName != pool {
 			continue
 		}
 		reason, message := "", ""
 		if director.Name != a.Node {
-			superseded, left := superseded(director, holdings, a.Now())
-			silent, lasts := silent(director.Name, a.Director.Died(director.Name), holdings, a.Now())
-			result.RequeueAfter = sooner(result.RequeueAfter, sooner(left, lasts))
-			reason, message = seen.notAlive(director.Name, superseded, silent)
+			superseded, left := superseded(director, holders, a.Now())
+			silent, remaining := silent(director.Name, a.Director.Died(director.Name), holders, a.Now())
+			result.RequeueAfter = sooner(result.RequeueAfter, sooner(left, remaining))
+			reason, message = cluster.notAlive(director.Name, superseded, silent)
 		}
 		if err := a.write(ctx, director, reason, message); err != nil {
 			return reconcile.Result{}, err
@@ -129,42 +115,39 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	return result, nil
 }
 
-// superseded says whether a director shows that it is active for a group that
-// another one has held for a while, or, if not yet, how long it still has to say that
-// it is active no more. Of its successor's term it may show that, while it hands over.
-func superseded(director *v1alpha1.Director, holdings []Holding, now time.Time) (yes bool, left time.Duration) {
+// superseded reports whether a Director still lists a group that another node has held for
+// supersededGrace. Otherwise it returns the remaining grace, if any. A director in a handover may
+// list its successor's epoch.
+func superseded(director *v1alpha1.Director, holders []Holding, now time.Time) (ok bool, left time.Duration) {
 	for _, claim := range director.Status.Groups {
-		if int(claim.Group) >= len(holdings) {
+		if int(claim.Group) >= len(holders) {
 			continue
 		}
-		held := holdings[claim.Group]
+		held := holders[claim.Group]
 		if held.Node == "" || held.Node == director.Name || claim.Epoch > held.Epoch {
 			continue
 		}
-		wait := settleTime - now.Sub(held.Since)
+		wait := supersededGrace - now.Sub(held.Since)
 		if wait <= 0 {
 			return true, 0
 		}
-		if left == 0 || wait < left {
-			left = wait
-		}
+		left = sooner(left, wait)
 	}
 	return false, left
 }
 
-// silent says whether a director that gossip saw die at that time counts as dead, and
-// for how long it still does. One that holds a Lease does not: somebody renews it, or
-// it is about to be taken over.
-func silent(node string, died time.Time, holdings []Holding, now time.Time) (yes bool, lasts time.Duration) {
-	lasts = silentTime - now.Sub(died)
-	holds := slices.ContainsFunc(holdings, func(h Holding) bool { return h.Node == node })
-	if died.IsZero() || holds || lasts <= 0 {
+// silent reports whether a death in gossip marks a director Silent, and for how much longer. It
+// never does for a Lease's holder, which either still renews or is about to be replaced.
+func silent(node string, died time.Time, holders []Holding, now time.Time) (ok bool, remaining time.Duration) {
+	remaining = silentPeriod - now.Sub(died)
+	holds := slices.ContainsFunc(holders, func(h Holding) bool { return h.Node == node })
+	if died.IsZero() || holds || remaining <= 0 {
 		return false, 0
 	}
-	return true, lasts
+	return true, remaining
 }
 
-// sooner returns the lesser of two times of which 0 is never.
+// sooner returns the shorter of two delays, where 0 means never.
 func sooner(a, b time.Duration) time.Duration {
 	if a == 0 || b == 0 {
 		return a + b
@@ -172,45 +155,45 @@ func sooner(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// notAlive returns why the director of a node is not alive, nothing if it is.
-func (v view) notAlive(name string, superseded, silent bool) (reason, message string) {
+// notAlive returns why a node's director is not alive, or empty strings if it is.
+func (v clusterState) notAlive(name string, superseded, silent bool) (reason, message string) {
 	node := v.node(name)
 	switch {
 	case node == nil:
-		return v1alpha1.ReasonNodeNotReady, "the node is gone"
+		return v1alpha1.ReasonNodeNotReady, "the Node does not exist"
 	case !nodeReady(node):
 		return v1alpha1.ReasonNodeNotReady, "the node is not ready"
 	case !v.podReady(name):
-		return v1alpha1.ReasonPodNotReady, "no director's pod is ready on the node"
+		return v1alpha1.ReasonPodNotReady, "the node has no ready director pod"
 	case superseded:
-		return v1alpha1.ReasonSuperseded, "another director has taken over, and this one still shows that it is active"
+		return v1alpha1.ReasonSuperseded, "another director has taken over, but this one still reports that it is active"
 	case silent:
-		return v1alpha1.ReasonSilent, "the other directors hear nothing of it any more"
+		return v1alpha1.ReasonSilent, "the other directors no longer receive its gossip"
 	default:
 		return "", ""
 	}
 }
 
 func (a *Alive) write(ctx context.Context, director *v1alpha1.Director, reason, message string) error {
-	wanted := conditions.Alive(director, reason, message, a.Now())
-	have := meta.FindStatusCondition(director.Status.Conditions, wanted.Type)
-	if said, known := a.said[director.Name]; known && have != nil && saysTheSame(said, wanted) && saysTheSame(*have, wanted) {
+	desired := conditions.Alive(director, reason, message, a.Now())
+	have := meta.FindStatusCondition(director.Status.Conditions, desired.Type)
+	if previous, known := a.written[director.Name]; known && have != nil && sameCondition(previous, desired) && sameCondition(*have, desired) {
 		return nil
 	}
-	apply, err := conditions.AliveApply(director, wanted)
+	apply, err := conditions.AliveApply(director, desired)
 	if err != nil {
 		return err
 	}
-	// One that is gone keeps nobody from hearing of the others.
+	// A deleted Director must not block the updates of the others.
 	if err := a.Client.Status().Apply(ctx, client.ApplyConfigurationFromUnstructured(apply),
 		client.FieldOwner(conditions.AliveManager), client.ForceOwnership); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("writing whether Director %s is alive: %w", director.Name, err)
+		return fmt.Errorf("writing the Alive condition of Director %s: %w", director.Name, err)
 	}
-	a.said[director.Name] = wanted
+	a.written[director.Name] = desired
 	return nil
 }
 
-// saysTheSame compares two conditions of one type, but for when they came about.
-func saysTheSame(a, b metav1.Condition) bool {
+// sameCondition compares two conditions of one type, ignoring their times.
+func sameCondition(a, b metav1.Condition) bool {
 	return a.Status == b.Status && a.Reason == b.Reason && a.Message == b.Message
 }

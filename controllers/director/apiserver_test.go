@@ -31,29 +31,29 @@ import (
 
 const operatorNamespace = "lvs-operator-system"
 
-// keyed hands on the keys that it gets.
-type keyed chan [][]byte
+// keyChannel forwards the keys that it receives.
+type keyChannel chan [][]byte
 
-func (k keyed) SetGossipKeys(keys [][]byte) { k <- keys }
+func (k keyChannel) SetGossipKeys(keys [][]byte) { k <- keys }
 
-func (k keyed) await(t *testing.T) [][]byte {
+func (k keyChannel) await(t *testing.T) [][]byte {
 	t.Helper()
 	select {
 	case keys := <-k:
 		return keys
 	case <-time.After(30 * time.Second):
-		t.Fatal("no keys came")
+		t.Fatal("timed out waiting for keys")
 		return nil
 	}
 }
 
-// TestKeysTakeNoMoreThanADirectorsRights runs the controller with the rights of
-// config/rbac and no others, against an API server that enforces them.
-func TestKeysTakeNoMoreThanADirectorsRights(t *testing.T) {
+// The controller runs with only the permissions in config/rbac, against an API server that enforces
+// them.
+func TestGossipKeysWithDirectorRBAC(t *testing.T) {
 	server := apiserver.New(t)
 	admin, scheme, all := server.Config, server.Scheme, server.Client
 	other := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: operatorNamespace, Name: "other"}}
-	for _, object := range append(rights(t), other) {
+	for _, object := range append(rbacObjects(t), other) {
 		if err := all.Create(t.Context(), object); err != nil {
 			t.Fatal(err)
 		}
@@ -65,15 +65,15 @@ func TestKeysTakeNoMoreThanADirectorsRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := restricted.Get(t.Context(), client.ObjectKeyFromObject(other), other); !apierrors.IsForbidden(err) {
-		t.Errorf("reading another Secret: %v, want that it is forbidden", err)
+		t.Errorf("reading another Secret: %v, want Forbidden", err)
 	}
 	if err := restricted.Delete(t.Context(), other); !apierrors.IsForbidden(err) {
-		t.Errorf("deleting another Secret: %v, want that it is forbidden", err)
+		t.Errorf("deleting another Secret: %v, want Forbidden", err)
 	}
 
-	arrive := keyed(make(chan [][]byte, 16))
+	arrive := keyChannel(make(chan [][]byte, 16))
 	run(t, own, scheme, arrive)
-	// The Secret is made once there is something to gossip about.
+	// The first pool triggers the creation of the Secret.
 	if err := all.Create(t.Context(), makePool("default", 0, map[string]string{"director": "true"})); err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestKeysTakeNoMoreThanADirectorsRights(t *testing.T) {
 	for keys := first; !cmp.Equal(keys, want); {
 		keys = arrive.await(t)
 	}
-	// One that is deleted by mistake is made anew.
+	// A deleted Secret is recreated.
 	if err := all.Delete(t.Context(), secret); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestKeysTakeNoMoreThanADirectorsRights(t *testing.T) {
 }
 
 // run runs the controller until the test ends.
-func run(t *testing.T, config *rest.Config, scheme *runtime.Scheme, director Gossiping) {
+func run(t *testing.T, config *rest.Config, scheme *runtime.Scheme, director KeyReceiver) {
 	t.Helper()
 	mgr, err := manager.New(config, manager.Options{
 		Scheme: scheme, Metrics: server.Options{BindAddress: "0"},
@@ -123,8 +123,8 @@ func run(t *testing.T, config *rest.Config, scheme *runtime.Scheme, director Gos
 	t.Cleanup(func() { end(); running.Wait() })
 }
 
-// rights are the operator's namespace, and what a director may do.
-func rights(t *testing.T) []client.Object {
+// rbacObjects returns the operator's namespace and the director's RBAC objects.
+func rbacObjects(t *testing.T) []client.Object {
 	t.Helper()
 	objects := []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: operatorNamespace}}}
 	for _, file := range []string{"role.yaml", "role_binding.yaml"} {

@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
@@ -47,14 +48,13 @@ func makePool(name string, age time.Duration, selector map[string]string) *v1alp
 	}
 }
 
-// member notes what its membership does.
+// member records the calls of a Membership.
 type member struct {
-	pool   string
-	marked bool
-	failed error
-	joined []string
-	left   int
-	// decided says that this process was told of a pool, or of none.
+	pool    string
+	marked  bool
+	failed  error
+	joined  []string
+	left    int
 	decided bool
 }
 
@@ -88,7 +88,7 @@ func TestMembership(t *testing.T) {
 		objects  []client.Object
 		member   member
 		wantPool string
-		// wantLeftAt is after how long the director leaves; negative if never.
+		// wantLeftAt is when the director leaves, or negative for never.
 		wantLeftAt time.Duration
 	}{
 		"the pool that selects the node": {
@@ -134,7 +134,7 @@ func TestMembership(t *testing.T) {
 			objects:  []client.Object{makeNode("lb-1", lvs), ownPod, removedPool("earlier")},
 			wantPool: "one", wantLeftAt: -1,
 		},
-		"a director without a pod is removed by nobody": {
+		"a director without a pod ignores removal marks": {
 			objects:  []client.Object{makeNode("lb-1", lvs), removedPool("set")},
 			wantPool: "one", wantLeftAt: -1,
 		},
@@ -169,11 +169,11 @@ func TestMembership(t *testing.T) {
 	}
 }
 
-func TestAPoolThatComesBackWithinTheGraceCostsNothing(t *testing.T) {
+func TestPoolRestoredWithinGraceIsNotLeft(t *testing.T) {
 	now := noon
 	c := newClient(t, makeNode("lb-1", nil))
-	who := &member{pool: "one", marked: true}
-	m := &Membership{Reader: c, Node: "lb-1", Member: who, Now: func() time.Time { return now }}
+	local := &member{pool: "one", marked: true}
+	m := &Membership{Reader: c, Node: "lb-1", Member: local, Now: func() time.Time { return now }}
 	for range 3 {
 		reconcileMembership(t, m)
 		now = now.Add(missingPoolGrace - time.Second)
@@ -185,8 +185,8 @@ func TestAPoolThatComesBackWithinTheGraceCostsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if who.left > 0 || who.pool != "one" {
-		t.Errorf("left %d times, in pool %q", who.left, who.pool)
+	if local.left > 0 || local.pool != "one" {
+		t.Errorf("left %d times, in pool %q", local.left, local.pool)
 	}
 }
 
@@ -197,43 +197,42 @@ func reconcileMembership(t *testing.T, m *Membership) {
 	}
 }
 
-func TestALeaveThatFailedIsTriedAgain(t *testing.T) {
+func TestFailedLeaveIsRetried(t *testing.T) {
 	now := noon
-	who := &member{pool: "one", marked: true, failed: errors.New("the kernel is busy")}
+	local := &member{pool: "one", marked: true, failed: errors.New("the kernel is busy")}
 	m := &Membership{
 		Reader: newClient(t, makeNode("lb-1", nil), makePool("one", 0, map[string]string{"a": "b"})),
-		Node:   "lb-1", Member: who, Now: func() time.Time { return now },
+		Node:   "lb-1", Member: local, Now: func() time.Time { return now },
 	}
-	if _, err := m.Reconcile(t.Context(), reconcile.Request{}); !errors.Is(err, who.failed) {
+	if _, err := m.Reconcile(t.Context(), reconcile.Request{}); !errors.Is(err, local.failed) {
 		t.Fatalf("err = %v", err)
 	}
-	who.failed = nil
+	local.failed = nil
 	reconcileMembership(t, m)
 	now = now.Add(missingPoolGrace)
 	reconcileMembership(t, m)
-	if who.left != 2 || who.marked {
-		t.Errorf("left %d times, marked: %t", who.left, who.marked)
+	if local.left != 2 || local.marked {
+		t.Errorf("left %d times, marked: %t", local.left, local.marked)
 	}
 }
 
-// TestAnotherPoolIsJoinedOnAnEmptyNode: what is left of the first is not the second's.
-func TestAnotherPoolIsJoinedOnAnEmptyNode(t *testing.T) {
-	who := &member{pool: "one", marked: true, decided: true, failed: errors.New("the kernel is busy")}
+func TestCleanupFinishesBeforeJoiningAnotherPool(t *testing.T) {
+	local := &member{pool: "one", marked: true, decided: true, failed: errors.New("the kernel is busy")}
 	m := &Membership{
 		Reader: newClient(t, makeNode("lb-1", map[string]string{"a": "b"}), makePool("two", 0, map[string]string{"a": "b"})),
-		Node:   "lb-1", Member: who, Now: func() time.Time { return noon },
+		Node:   "lb-1", Member: local, Now: func() time.Time { return noon },
 	}
 	for range 2 {
-		if _, err := m.Reconcile(t.Context(), reconcile.Request{}); !errors.Is(err, who.failed) || len(who.joined) > 0 {
-			t.Fatalf("err = %v, joined %v", err, who.joined)
+		if _, err := m.Reconcile(t.Context(), reconcile.Request{}); !errors.Is(err, local.failed) || len(local.joined) > 0 {
+			t.Fatalf("err = %v, joined %v", err, local.joined)
 		}
 	}
-	who.failed = nil
+	local.failed = nil
 	reconcileMembership(t, m)
-	if who.left != 3 || !slices.Equal(who.joined, []string{"two"}) {
-		t.Errorf("left %d times, joined %v", who.left, who.joined)
+	if local.left != 3 || !slices.Equal(local.joined, []string{"two"}) {
+		t.Errorf("left %d times, joined %v", local.left, local.joined)
 	}
-	// A process that starts takes over what the one before had.
+	// A new process adopts the state of the previous one.
 	next := &member{marked: true}
 	m.Member = next
 	reconcileMembership(t, m)
@@ -242,17 +241,17 @@ func TestAnotherPoolIsJoinedOnAnEmptyNode(t *testing.T) {
 	}
 }
 
-// befriended notes its peers.
-type befriended struct {
+// peerRecorder records the calls of SetPeers.
+type peerRecorder struct {
 	pool  string
-	told  int
-	own   Rank
-	peers []Peer
+	calls int
+	own   peers.Rank
+	peers []peers.Peer
 }
 
-func (b *befriended) PoolName() string { return b.pool }
-func (b *befriended) SetPeers(own Rank, peers []Peer) {
-	b.told, b.own, b.peers = b.told+1, own, peers
+func (b *peerRecorder) PoolName() string { return b.pool }
+func (b *peerRecorder) SetPeers(own peers.Rank, others []peers.Peer) {
+	b.calls, b.own, b.peers = b.calls+1, own, others
 }
 
 func makeDirector(name, pool string, conditions ...string) *v1alpha1.Director {
@@ -281,14 +280,14 @@ func TestPeers(t *testing.T) {
 	unready := makeNode("lb-2", nil)
 	unready.Status.Conditions[0].Status = corev1.ConditionUnknown
 	good := []client.Object{makeDirector("lb-2", "one", "Ready", "Candidate"), makeNode("lb-2", nil), makePod("lb-2", corev1.ConditionTrue)}
-	peer := Peer{Node: "lb-2", Address: netip.MustParseAddr("192.168.11.12"), MAC: "02:00:00:00:00:12", Live: true, Candidate: true}
-	with := func(change func(*Peer)) []Peer {
+	peer := peers.Peer{Node: "lb-2", Address: netip.MustParseAddr("192.168.11.12"), MAC: "02:00:00:00:00:12", Live: true, Candidate: true}
+	with := func(change func(*peers.Peer)) []peers.Peer {
 		changed := peer
 		change(&changed)
-		return []Peer{changed}
+		return []peers.Peer{changed}
 	}
-	dead := with(func(p *Peer) { p.Live = false })
-	idle := func(p *Peer) { p.Candidate = false }
+	dead := with(func(p *peers.Peer) { p.Live = false })
+	idle := func(p *peers.Peer) { p.Candidate = false }
 	refusing := makeDirector("lb-2", "one", "Ready", "Candidate")
 	refusing.Status.Conditions = append(refusing.Status.Conditions, metav1.Condition{
 		Type: v1alpha1.ConditionFullyProgrammed, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonKernelError,
@@ -301,51 +300,51 @@ func TestPeers(t *testing.T) {
 		})
 		return d
 	}
-	shares := func(p *Peer) { p.SyncAddress = netip.MustParseAddr("198.51.100.12") }
-	cold := func(p *Peer) { shares(p); p.Cold = true }
+	shares := func(p *peers.Peer) { p.SyncAddress = netip.MustParseAddr("198.51.100.12") }
+	cold := func(p *peers.Peer) { shares(p); p.Cold = true }
 	for name, tc := range map[string]struct {
 		objects []client.Object
-		want    []Peer
+		want    []peers.Peer
 	}{
-		"it shares connections":      {[]client.Object{listening(metav1.ConditionTrue, v1alpha1.ReasonSynced), good[1], good[2]}, with(shares)},
-		"it has just begun to":       {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonCold), good[1], good[2]}, with(cold)},
-		"it is about to":             {[]client.Object{listening(metav1.ConditionUnknown, v1alpha1.ReasonStarting), good[1], good[2]}, with(cold)},
-		"it cannot":                  {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonSyncFailed), good[1], good[2]}, with(shares)},
-		"its kernel refuses some":    {[]client.Object{refusing, good[1], good[2]}, with(func(p *Peer) { p.Impaired = true })},
-		"a live one":                 {good, []Peer{peer}},
-		"the director itself":        {[]client.Object{makeDirector("lb-1", "one", "Ready"), makeNode("lb-1", nil), makePod("lb-1", corev1.ConditionTrue)}, nil},
-		"of another pool":            {[]client.Object{makeDirector("lb-2", "two", "Ready"), good[1], good[2]}, nil},
-		"not ready":                  {[]client.Object{makeDirector("lb-2", "one", "Candidate"), good[1], good[2]}, dead},
-		"its node is not ready":      {[]client.Object{good[0], unready, good[2]}, dead},
-		"its node is gone":           {[]client.Object{good[0], good[2]}, dead},
-		"its pod is not ready":       {[]client.Object{good[0], good[1], makePod("lb-2", corev1.ConditionFalse)}, dead},
-		"its pod is being deleted":   {[]client.Object{good[0], good[1], deleted}, dead},
-		"its pod is gone":            {good[:2], dead},
-		"no candidate":               {[]client.Object{makeDirector("lb-2", "one", "Ready"), good[1], good[2]}, with(idle)},
-		"its kernel answers for all": {[]client.Object{makeDirector("lb-2", "one", "Ready", "KernelAnswers"), good[1], good[2]}, with(func(p *Peer) { p.Candidate, p.KernelAnswers = false, true })},
+		"sync is running":          {[]client.Object{listening(metav1.ConditionTrue, v1alpha1.ReasonSynced), good[1], good[2]}, with(shares)},
+		"sync is catching up":      {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonCold), good[1], good[2]}, with(cold)},
+		"sync is starting":         {[]client.Object{listening(metav1.ConditionUnknown, v1alpha1.ReasonStarting), good[1], good[2]}, with(cold)},
+		"sync failed":              {[]client.Object{listening(metav1.ConditionFalse, v1alpha1.ReasonSyncFailed), good[1], good[2]}, with(shares)},
+		"impaired":                 {[]client.Object{refusing, good[1], good[2]}, with(func(p *peers.Peer) { p.Impaired = true })},
+		"live":                     {good, []peers.Peer{peer}},
+		"the director itself":      {[]client.Object{makeDirector("lb-1", "one", "Ready"), makeNode("lb-1", nil), makePod("lb-1", corev1.ConditionTrue)}, nil},
+		"of another pool":          {[]client.Object{makeDirector("lb-2", "two", "Ready"), good[1], good[2]}, nil},
+		"not ready":                {[]client.Object{makeDirector("lb-2", "one", "Candidate"), good[1], good[2]}, dead},
+		"its node is not ready":    {[]client.Object{good[0], unready, good[2]}, dead},
+		"its node is gone":         {[]client.Object{good[0], good[2]}, dead},
+		"its pod is not ready":     {[]client.Object{good[0], good[1], makePod("lb-2", corev1.ConditionFalse)}, dead},
+		"its pod is being deleted": {[]client.Object{good[0], good[1], deleted}, dead},
+		"its pod is gone":          {good[:2], dead},
+		"not a candidate":          {[]client.Object{makeDirector("lb-2", "one", "Ready"), good[1], good[2]}, with(idle)},
+		"its kernel answers ARP":   {[]client.Object{makeDirector("lb-2", "one", "Ready", "KernelAnswers"), good[1], good[2]}, with(func(p *peers.Peer) { p.Candidate, p.KernelAnswers = false, true })},
 		"two, in order": {
 			append([]client.Object{makeDirector("lb-0", "one", "Ready"), makeNode("lb-0", nil), makePod("lb-0", corev1.ConditionTrue)}, good...),
-			append(with(func(p *Peer) { p.Node, p.Candidate = "lb-0", false }), peer),
+			append(with(func(p *peers.Peer) { p.Node, p.Candidate = "lb-0", false }), peer),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := &befriended{pool: "one"}
+			b := &peerRecorder{pool: "one"}
 			p := &Peers{Reader: newClient(t, append(slices.Clone(tc.objects), makePool("one", 0, nil))...), Node: "lb-1", Director: b}
 			if _, err := p.Reconcile(t.Context(), reconcile.Request{}); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tc.want, b.peers, cmpopts.EquateComparable(netip.Addr{})); diff != "" || b.told != 1 {
-				t.Errorf("told %d times (-want +got):\n%s", b.told, diff)
+			if diff := cmp.Diff(tc.want, b.peers, cmpopts.EquateComparable(netip.Addr{})); diff != "" || b.calls != 1 {
+				t.Errorf("%d calls of SetPeers (-want +got):\n%s", b.calls, diff)
 			}
 		})
 	}
 }
 
-func TestADirectorInNoPoolIsNotTakenForAlone(t *testing.T) {
-	b := &befriended{}
+func TestPeersAreNotSetWithoutPool(t *testing.T) {
+	b := &peerRecorder{}
 	result, err := (&Peers{Reader: newClient(t), Node: "lb-1", Director: b}).Reconcile(t.Context(), reconcile.Request{})
-	if err != nil || result.RequeueAfter == 0 || b.told > 0 {
-		t.Errorf("result %+v, err %v, told %d times", result, err, b.told)
+	if err != nil || result.RequeueAfter == 0 || b.calls > 0 {
+		t.Errorf("result %+v, err %v, %d calls of SetPeers", result, err, b.calls)
 	}
 }
 
@@ -363,15 +362,15 @@ func TestRanks(t *testing.T) {
 	for name, tc := range map[string]struct {
 		labels map[string]string
 		change func(*corev1.Node)
-		want   Rank
+		want   peers.Rank
 	}{
-		"the first entry that selects it": {labels: map[string]string{"site": "a"}, want: Rank{Priority: 100}},
-		"a later one":                     {labels: map[string]string{"site": "b"}, want: Rank{Priority: 50}},
-		"cordoned":                        {change: cordoned, want: Rank{Priority: 50, Cordoned: true}},
-		"to be emptied":                   {change: tainted("site/repair", corev1.TaintEffectNoExecute), want: Rank{Priority: 50, Cordoned: true}},
-		"to be removed by the autoscaler": {change: tainted(autoscalerTaint, corev1.TaintEffectNoSchedule), want: Rank{Priority: 50, Cordoned: true}},
-		"not schedulable for most pods":   {change: tainted("node-role.kubernetes.io/lb", corev1.TaintEffectNoSchedule), want: Rank{Priority: 50}},
-		"cut off for a moment":            {change: tainted(corev1.TaintNodeUnreachable, corev1.TaintEffectNoExecute), want: Rank{Priority: 50}},
+		"the first matching entry":        {labels: map[string]string{"site": "a"}, want: peers.Rank{Priority: 100}},
+		"a later entry":                   {labels: map[string]string{"site": "b"}, want: peers.Rank{Priority: 50}},
+		"cordoned":                        {change: cordoned, want: peers.Rank{Priority: 50, Cordoned: true}},
+		"tainted with NoExecute":          {change: tainted("site/repair", corev1.TaintEffectNoExecute), want: peers.Rank{Priority: 50, Cordoned: true}},
+		"to be removed by the autoscaler": {change: tainted(autoscalerTaint, corev1.TaintEffectNoSchedule), want: peers.Rank{Priority: 50, Cordoned: true}},
+		"not schedulable for most pods":   {change: tainted("node-role.kubernetes.io/lb", corev1.TaintEffectNoSchedule), want: peers.Rank{Priority: 50}},
+		"unreachable":                     {change: tainted(corev1.TaintNodeUnreachable, corev1.TaintEffectNoExecute), want: peers.Rank{Priority: 50}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := makeNode("lb-1", tc.labels)
@@ -380,7 +379,7 @@ func TestRanks(t *testing.T) {
 				tc.change(node)
 				tc.change(other)
 			}
-			b := &befriended{pool: "one"}
+			b := &peerRecorder{pool: "one"}
 			reader := newClient(t, pool, node, other, makeDirector("lb-2", "one", "Ready"), makePod("lb-2", corev1.ConditionTrue))
 			if _, err := (&Peers{Reader: reader, Node: "lb-1", Director: b}).Reconcile(t.Context(), reconcile.Request{}); err != nil {
 				t.Fatal(err)

@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -23,33 +22,30 @@ import (
 )
 
 const (
-	// KeysSecret is the Secret in the operator's namespace that holds the keys of
-	// gossip, of all pools. Directors may read no other, which is why it is one.
+	// KeysSecret is the Secret in the operator's namespace with the gossip keys of all pools. There
+	// is only one, so that RBAC can limit directors to it by name.
 	KeysSecret = "lvs-gossip"
-	// KeysEntry is the entry in it: one key of 32 bytes a line in base64, the newest
-	// first.
-	KeysEntry = "keys"
-	// reasonKeysInvalid is the event's reason when the keys cannot be read.
+	// KeysEntry is the Secret's data key. See keylist.Parse for the format.
+	KeysEntry         = "keys"
 	reasonKeysInvalid = "GossipKeysInvalid"
 )
 
-// Gossiping is who gossips.
-type Gossiping interface {
-	// SetGossipKeys hands over all keys, the newest first.
+// KeyReceiver is the local director.
+type KeyReceiver interface {
+	// SetGossipKeys sets all keys, newest first.
 	SetGossipKeys(keys [][]byte)
 }
 
-// GossipKeys keeps a director's keys of gossip as the Secret has them. Whichever
-// director comes first makes the Secret; from then on it is the administrator's,
-// who edits it to exchange keys. What cannot be read changes nothing.
+// GossipKeys passes the keys in the Secret to the director, and ignores invalid contents. The first
+// director creates the Secret. After that the administrator owns it, and edits it to rotate keys.
 type GossipKeys struct {
 	Client    client.Client
 	Namespace string
-	Director  Gossiping
+	Director  KeyReceiver
 	Events    events.EventRecorder
 }
 
-// KeysCache limits a cache of Secrets to the one that there is to read.
+// KeysCache restricts a cache of Secrets to KeysSecret.
 func KeysCache(namespace string) cache.ByObject {
 	return cache.ByObject{
 		Namespaces: map[string]cache.Config{
@@ -61,20 +57,16 @@ func KeysCache(namespace string) cache.ByObject {
 
 // SetupWithManager starts the controller with the manager.
 func (k *GossipKeys) SetupWithManager(mgr manager.Manager) error {
-	name := types.NamespacedName{Namespace: k.Namespace, Name: KeysSecret}
-	toIt := handler.EnqueueRequestsFromMapFunc(func(context.Context, client.Object) []reconcile.Request {
-		return []reconcile.Request{{NamespacedName: name}}
-	})
-	// Without a Secret there is no event of it: the pools are what there is in any
-	// case, when keys are needed.
+	secret := enqueue[client.Object](types.NamespacedName{Namespace: k.Namespace, Name: KeysSecret})
+	// A missing Secret causes no event, so pools trigger its creation.
 	return builder.ControllerManagedBy(mgr).
 		Named("gossipkeys").
-		Watches(&corev1.Secret{}, toIt, builder.WithPredicates(named(KeysSecret))).
-		Watches(&v1alpha1.DirectorPool{}, toIt, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&corev1.Secret{}, secret, builder.WithPredicates(named(KeysSecret))).
+		Watches(&v1alpha1.DirectorPool{}, secret, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Complete(k)
 }
 
-// Reconcile hands the keys over, and makes the Secret if there is none.
+// Reconcile passes the keys to the director, or creates the Secret.
 func (k *GossipKeys) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	var secret corev1.Secret
 	err := k.Client.Get(ctx, types.NamespacedName{Namespace: k.Namespace, Name: KeysSecret}, &secret)
@@ -87,15 +79,15 @@ func (k *GossipKeys) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	keys, err := keylist.Parse(secret.Data[KeysEntry])
 	if err != nil {
 		k.Events.Eventf(&secret, nil, corev1.EventTypeWarning, reasonKeysInvalid, "Read",
-			"%s: %v; directors go on with the keys that they have", KeysEntry, err)
-		// Another try helps only after an edit, which is an event.
+			"%s: %v; directors keep using their current keys", KeysEntry, err)
+		// Only an edit can fix this, and that causes an event.
 		return reconcile.Result{}, reconcile.TerminalError(fmt.Errorf("reading %s of Secret %s: %w", KeysEntry, KeysSecret, err))
 	}
 	k.Director.SetGossipKeys(keys)
 	return reconcile.Result{}, nil
 }
 
-// create makes the Secret. If another director was faster its Secret is an event.
+// create creates the Secret. If another director wins the race, its Secret causes an event.
 func (k *GossipKeys) create(ctx context.Context) error {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
@@ -105,7 +97,7 @@ func (k *GossipKeys) create(ctx context.Context) error {
 		Data: map[string][]byte{KeysEntry: keylist.Format([][]byte{keylist.NewKey()})},
 	}
 	if err := k.Client.Create(ctx, secret); err != nil && !apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("making Secret %s: %w", KeysSecret, err)
+		return fmt.Errorf("creating Secret %s: %w", KeysSecret, err)
 	}
 	return nil
 }

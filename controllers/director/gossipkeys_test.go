@@ -15,15 +15,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 )
 
-// gossiper notes the keys that it gets.
-type gossiper struct{ keys [][]byte }
+// keyRecorder records the keys that it receives.
+type keyRecorder struct{ keys [][]byte }
 
-func (g *gossiper) SetGossipKeys(keys [][]byte) { g.keys = keys }
+func (g *keyRecorder) SetGossipKeys(keys [][]byte) { g.keys = keys }
 
-func TestTheFirstDirectorMakesTheKeysAndAllUseThem(t *testing.T) {
+func TestAllDirectorsUseTheFirstSecret(t *testing.T) {
 	client := newClient(t)
 	recorder := events.NewFakeRecorder(10)
-	var all [2]gossiper
+	var all [2]keyRecorder
 	for range 2 {
 		for i := range all {
 			keys := GossipKeys{Client: client, Namespace: "lvs", Director: &all[i], Events: recorder}
@@ -33,12 +33,12 @@ func TestTheFirstDirectorMakesTheKeysAndAllUseThem(t *testing.T) {
 		}
 	}
 	if len(all[0].keys) != 1 || !cmp.Equal(all[0].keys, all[1].keys) {
-		t.Errorf("one has %d keys, the other %d, and they are not one and the same", len(all[0].keys), len(all[1].keys))
+		t.Errorf("the directors have %d and %d keys, want the same single key", len(all[0].keys), len(all[1].keys))
 	}
 }
 
-// TestWhoIsSecondTakesWhatIsThere has a cache that does not know the Secret yet.
-func TestWhoIsSecondTakesWhatIsThere(t *testing.T) {
+// The cache has not seen the Secret yet.
+func TestCreateKeepsExistingSecret(t *testing.T) {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: KeysSecret}}
 	client := newClient(t, secret)
 	keys := GossipKeys{Client: client, Namespace: "lvs"}
@@ -51,7 +51,7 @@ func TestWhoIsSecondTakesWhatIsThere(t *testing.T) {
 	}
 }
 
-func TestAnEditedSecretIsUsedIfItCanBeRead(t *testing.T) {
+func TestEditedSecretIsUsedOnlyIfValid(t *testing.T) {
 	first, second := keylist.NewKey(), keylist.NewKey()
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: KeysSecret},
@@ -59,7 +59,7 @@ func TestAnEditedSecretIsUsedIfItCanBeRead(t *testing.T) {
 	}
 	client := newClient(t, secret)
 	recorder := events.NewFakeRecorder(10)
-	var director gossiper
+	var director keyRecorder
 	keys := GossipKeys{Client: client, Namespace: "lvs", Director: &director, Events: recorder}
 	edit := func(content string) error {
 		t.Helper()
@@ -76,7 +76,7 @@ func TestAnEditedSecretIsUsedIfItCanBeRead(t *testing.T) {
 	}
 	err := edit("hunter2")
 	if !errors.Is(err, reconcile.TerminalError(nil)) || !cmp.Equal(director.keys, both) {
-		t.Errorf("%d keys, %v; want those of before, and an error that is not tried again", len(director.keys), err)
+		t.Errorf("%d keys, %v; want the previous keys and a terminal error", len(director.keys), err)
 	}
 	select {
 	case event := <-recorder.Events:
@@ -84,9 +84,9 @@ func TestAnEditedSecretIsUsedIfItCanBeRead(t *testing.T) {
 			t.Errorf("event %q", event)
 		}
 	default:
-		t.Error("there is no event")
+		t.Error("no event was recorded")
 	}
 	if err := edit(""); err == nil || !cmp.Equal(director.keys, both) {
-		t.Errorf("%d keys, %v; want those of before, and an error", len(director.keys), err)
+		t.Errorf("%d keys, %v; want the previous keys and an error", len(director.keys), err)
 	}
 }

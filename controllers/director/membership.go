@@ -1,5 +1,7 @@
-// Package director keeps a director in step with the cluster: which pool its
-// node is in, which peers it has, and its own Director object.
+// Package director holds the controllers that connect a director process to the API server. Start
+// with [Membership], which chooses the node's pool. [Peers] lists the other directors, [GossipKeys]
+// provides the gossip keys, [Reporter] maintains the node's Director object, and [Alive] maintains
+// the Alive condition of all Directors in the pool.
 package director
 
 import (
@@ -17,7 +19,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -25,58 +26,49 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// missingPoolGrace is how long a director goes on when its pool is gone: a
-// mistaken `kubectl delete` that is undone within it costs nothing.
+// missingPoolGrace is how long a director keeps running after its pool is deleted, so that an
+// accidental `kubectl delete` can be undone without an outage.
 const missingPoolGrace = 30 * time.Second
 
-// Member is the director whose membership is decided.
+// Member is the local director.
 type Member interface {
-	// Join makes the director serve the pool, with these settings from now on.
+	// Join joins the pool, or applies its new settings.
 	Join(v1alpha1.DirectorPool)
-	// Leave makes it stop serving and clean up its node. After an error it is to
-	// be called again.
+	// Leave stops forwarding and cleans up the node. It must be retried after an error.
 	Leave(ctx context.Context) error
-	// PoolName is the pool that it is in, or empty.
+	// PoolName returns the current pool, or "".
 	PoolName() string
-	// Marked says that there is something to clean up on its node.
+	// Marked reports whether the node has state to clean up.
 	Marked() bool
-	// Decided says that it has been told its pool, or that it has none.
+	// Decided reports whether Join or Leave has been called in this process.
 	Decided() bool
 }
 
-// Membership has a director join the pool whose nodeSelector matches its node:
-// of several the oldest; of none, none.
+// Membership makes the director join the oldest pool whose nodeSelector matches its node.
 type Membership struct {
 	Reader client.Reader
 	Node   string
 	Member Member
-	// Installation is this director's, for pools that are marked for removal.
+	// Installation identifies the removal marks that apply to this director.
 	Installation Installation
 	Now          func() time.Time
 
-	// missingSince is when the pool was first found to be gone.
+	// missingSince is when the pool was first found missing.
 	missingSince time.Time
 }
 
 // SetupWithManager starts the membership controller with the manager.
 func (m *Membership) SetupWithManager(mgr manager.Manager) error {
-	me := handler.EnqueueRequestsFromMapFunc(func(context.Context, client.Object) []reconcile.Request {
-		return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: m.Node}}}
-	})
+	self := enqueue[client.Object](types.NamespacedName{Name: m.Node})
 	return builder.ControllerManagedBy(mgr).
 		Named("membership").
-		Watches(&v1alpha1.DirectorPool{}, me, builder.WithPredicates(
+		Watches(&v1alpha1.DirectorPool{}, self, builder.WithPredicates(
 			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
-		Watches(&corev1.Node{}, me, builder.WithPredicates(predicate.LabelChangedPredicate{}, named(m.Node))).
+		Watches(&corev1.Node{}, self, builder.WithPredicates(predicate.LabelChangedPredicate{}, named(m.Node))).
 		Complete(m)
 }
 
-// named lets through the events of one object.
-func named(name string) predicate.Predicate {
-	return predicate.NewPredicateFuncs(func(object client.Object) bool { return object.GetName() == name })
-}
-
-// Reconcile decides the membership anew.
+// Reconcile joins or leaves a pool.
 func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	pool, err := PoolOf(ctx, m.Reader, m.Node, m.Installation)
 	if err != nil {
@@ -87,7 +79,7 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		return m.leave(ctx, current)
 	}
 	m.missingSince = time.Time{}
-	// What is left of a pool that it left and that could not be cleaned up is not this one's.
+	// After a failed Leave, finish the cleanup before joining another pool.
 	unclean := current == "" && m.Member.Decided() && m.Member.Marked()
 	if unclean || current != "" && current != pool.Name {
 		if err := m.Member.Leave(ctx); err != nil {
@@ -98,10 +90,8 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	return reconcile.Result{}, nil
 }
 
-// leave leaves the pool: at once if it no longer selects the node, after a
-// while if one of the two is gone, which may be a mistake. What an earlier
-// process left of a pool whose name nobody knows any more stays for that while
-// too.
+// leave leaves the pool. It waits for missingPoolGrace if the pool or the Node was deleted, which
+// may be a mistake, or if an earlier process left state of an unknown pool.
 func (m *Membership) leave(ctx context.Context, current string) (reconcile.Result, error) {
 	missing, err := m.missing(ctx, current)
 	if err != nil {
@@ -122,7 +112,7 @@ func (m *Membership) leave(ctx context.Context, current string) (reconcile.Resul
 	return reconcile.Result{}, nil
 }
 
-// missing says whether the pool or the node is gone, or no pool is known.
+// missing reports whether the pool is unknown, or the pool or the Node does not exist.
 func (m *Membership) missing(ctx context.Context, current string) (bool, error) {
 	if current == "" {
 		return true, nil
@@ -135,9 +125,8 @@ func (m *Membership) missing(ctx context.Context, current string) (bool, error) 
 	return poolErr != nil || nodeErr != nil, nil
 }
 
-// PoolOf returns the DirectorPool that the node belongs to, or nil. A node that
-// is gone belongs to none, and a pool that is marked for the removal of this
-// installation has none.
+// PoolOf returns the node's DirectorPool, or nil if it has none or does not exist. It skips pools
+// that are marked for the removal of this installation.
 func PoolOf(ctx context.Context, reader client.Reader, nodeName string, own Installation) (*v1alpha1.DirectorPool, error) {
 	var node corev1.Node
 	if err := reader.Get(ctx, types.NamespacedName{Name: nodeName}, &node); err != nil {

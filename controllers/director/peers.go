@@ -17,61 +17,30 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
 
-// ComponentLabel and ComponentDirector mark the pods of directors.
+// ComponentLabel with the value ComponentDirector selects director pods.
 const (
 	ComponentLabel    = "app.kubernetes.io/component"
 	ComponentDirector = "director"
 )
 
-// Peer is another director of the pool.
-type Peer struct {
-	Node string
-	// Address and IPv6Address are the node's own on its announcement interface.
-	Address, IPv6Address netip.Addr
-	// SyncAddress is the one from which it sends its connections, if it does.
-	SyncAddress netip.Addr
-	MAC         string
-	// Live says that its Node and pod are ready, and that it says that it can
-	// serve.
-	Live bool
-	// Candidate says that it could become active, KernelAnswers that its kernel
-	// answers for the VIPs.
-	Candidate, KernelAnswers bool
-	// Impaired says that its kernel refuses some of the VIPs.
-	Impaired bool
-	// Cold says that it may not know all connections of the others yet.
-	Cold bool
-	Rank Rank
-}
-
-// Rank is what a node counts for in the election.
-type Rank struct {
-	Priority int32
-	// Cordoned says that it is to be emptied.
-	Cordoned bool
-	// Excluded reports that it has the label node.kubernetes.io/exclude-from-external-load-balancers.
-	Excluded bool
-}
-
-// Befriended is told of its peers.
+// PeerReceiver is the local director.
 type Befriended interface {
-	// PoolName is the pool that it is in, or empty.
+	// PoolName returns the current pool, or "".
 	PoolName() string
-	// SetPeers tells what its own node counts for and all peers, in order of
-	// their nodes.
-	SetPeers(own Rank, peers []Peer)
+	// SetPeers sets the local node's rank and all peers, sorted by node.
+	SetPeers(own peers.Rank, others []peers.Peer)
 }
 
-// Peers tells a director which other directors its pool has. One is live whose
-// Director object says that it can serve and whose Node and pod are Ready.
+// Peers passes the other directors of the pool to the local director. A peer is live if its
+// Director, Node and pod are all Ready.
 type Peers struct {
 	Reader   client.Reader
 	Node     string
@@ -80,21 +49,18 @@ type Peers struct {
 
 // SetupWithManager starts the controller with the manager.
 func (p *Peers) SetupWithManager(mgr manager.Manager) error {
-	me := handler.EnqueueRequestsFromMapFunc(func(context.Context, client.Object) []reconcile.Request {
-		return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: p.Node}}}
-	})
+	self := enqueue[client.Object](types.NamespacedName{Name: p.Node})
 	return builder.ControllerManagedBy(mgr).
 		Named("peers").
-		Watches(&v1alpha1.Director{}, me).
-		Watches(&corev1.Node{}, me, builder.WithPredicates(standingChanged())).
-		Watches(&corev1.Pod{}, me).
-		Watches(&v1alpha1.DirectorPool{}, me, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.Director{}, self).
+		Watches(&corev1.Node{}, self, builder.WithPredicates(nodeChanged())).
+		Watches(&corev1.Pod{}, self).
+		Watches(&v1alpha1.DirectorPool{}, self, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
 		Complete(p)
 }
 
-// standingChanged lets through what changes whether nodes are ready, and what
-// they count for.
-func standingChanged() predicate.Predicate {
+// nodeChanged passes Node events that can change readiness or rank.
+func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, ok := e.ObjectOld.(*corev1.Node)
 		after, okAfter := e.ObjectNew.(*corev1.Node)
@@ -103,79 +69,86 @@ func standingChanged() predicate.Predicate {
 	}}
 }
 
-// Reconcile looks for peers.
+// Reconcile updates the peers.
 func (p *Peers) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	name := p.Director.PoolName()
 	if name == "" {
-		// Nobody has peers yet, and that is not to be taken for being alone.
+		// Without a pool the peers are unknown. An empty list would mean that the director is
+		// alone.
 		return reconcile.Result{RequeueAfter: time.Second}, nil
 	}
 	var pool v1alpha1.DirectorPool
 	if err := p.Reader.Get(ctx, types.NamespacedName{Name: name}, &pool); err != nil {
-		// Without its pool a director leaves; until then its peers stay.
+		// If the pool is deleted, keep the peers until the director leaves.
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
-	var directors v1alpha1.DirectorList
-	if err := p.Reader.List(ctx, &directors, client.UnsafeDisableDeepCopy); err != nil {
-		return reconcile.Result{}, fmt.Errorf("listing Directors: %w", err)
+	cluster, err := listCluster(ctx, p.Reader)
+	if err != nil {
+		return reconcile.Result{}, err
 	}
-	var pods corev1.PodList
-	if err := p.Reader.List(ctx, &pods, client.MatchingLabels{ComponentLabel: ComponentDirector}, client.UnsafeDisableDeepCopy); err != nil {
-		return reconcile.Result{}, fmt.Errorf("listing the pods of directors: %w", err)
+	var own peers.Rank
+	if node := cluster.node(p.Node); node != nil {
+		own = rankOf(node, pool.Spec.Election.Priorities)
 	}
-	var nodes corev1.NodeList
-	if err := p.Reader.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
-		return reconcile.Result{}, fmt.Errorf("listing Nodes: %w", err)
-	}
-	own, peers := view{pool.Spec.Election.Priorities, nodes.Items, pods.Items}.peers(p.Node, name, directors.Items)
-	p.Director.SetPeers(own, peers)
+	p.Director.SetPeers(own, cluster.peersOf(p.Node, &pool))
 	return reconcile.Result{}, nil
 }
 
-// view is what is known of a cluster's nodes and directors' pods.
-type view struct {
-	priorities []v1alpha1.NodePriority
-	nodes      []corev1.Node
-	pods       []corev1.Pod
+// clusterState holds the cached Directors, director pods and Nodes. They must not be modified.
+type clusterState struct {
+	directors []v1alpha1.Director
+	pods      []corev1.Pod
+	nodes     []corev1.Node
 }
 
-// peers returns what the node self counts for, and the other directors of the
-// pool.
-func (v view) peers(self, pool string, directors []v1alpha1.Director) (own Rank, peers []Peer) {
-	if node := v.node(self); node != nil {
-		own = v.rank(node)
+func listCluster(ctx context.Context, reader client.Reader) (clusterState, error) {
+	var directors v1alpha1.DirectorList
+	if err := reader.List(ctx, &directors, client.UnsafeDisableDeepCopy); err != nil {
+		return clusterState{}, fmt.Errorf("listing Directors: %w", err)
 	}
-	for i := range directors {
-		director := &directors[i]
-		if director.Spec.DirectorPoolName != pool || director.Name == self {
+	var pods corev1.PodList
+	if err := reader.List(ctx, &pods, client.MatchingLabels{ComponentLabel: ComponentDirector}, client.UnsafeDisableDeepCopy); err != nil {
+		return clusterState{}, fmt.Errorf("listing director pods: %w", err)
+	}
+	var nodes corev1.NodeList
+	if err := reader.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
+		return clusterState{}, fmt.Errorf("listing Nodes: %w", err)
+	}
+	return clusterState{directors.Items, pods.Items, nodes.Items}, nil
+}
+
+// peersOf returns the pool's directors other than self, sorted by node.
+func (v clusterState) peersOf(self string, pool *v1alpha1.DirectorPool) (others []peers.Peer) {
+	for i := range v.directors {
+		director := &v.directors[i]
+		if director.Spec.DirectorPoolName != pool.Name || director.Name == self {
 			continue
 		}
 		peer := peerOf(director)
 		if node := v.node(director.Name); node != nil {
-			peer.Rank = v.rank(node)
+			peer.Rank = rankOf(node, pool.Spec.Election.Priorities)
 			peer.Live = nodeReady(node) && v.podReady(director.Name) &&
 				meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionReady)
 		}
-		peers = append(peers, peer)
+		others = append(others, peer)
 	}
-	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.Node, b.Node) })
-	return own, peers
+	slices.SortFunc(others, func(a, b peers.Peer) int { return cmp.Compare(a.Node, b.Node) })
+	return others
 }
 
-func (v view) node(name string) *corev1.Node {
-	i := slices.IndexFunc(v.nodes, func(n corev1.Node) bool { return n.Name == name })
-	if i < 0 {
-		return nil
+func (v clusterState) node(name string) *corev1.Node {
+	if i := slices.IndexFunc(v.nodes, func(n corev1.Node) bool { return n.Name == name }); i >= 0 {
+		return &v.nodes[i]
 	}
-	return &v.nodes[i]
+	return nil
 }
 
-// rank returns what a node counts for. A selector that cannot be read selects
-// nothing.
-func (v view) rank(node *corev1.Node) Rank {
+// rankOf returns a node's rank. The first matching priority applies, and an invalid selector
+// matches nothing.
+func rankOf(node *corev1.Node, priorities []v1alpha1.NodePriority) peers.Rank {
 	_, excluded := node.Labels[corev1.LabelNodeExcludeBalancers]
-	rank := Rank{Cordoned: cordoned(node), Excluded: excluded}
-	for _, entry := range v.priorities {
+	rank := peers.Rank{Cordoned: cordoned(node), Excluded: excluded}
+	for _, entry := range priorities {
 		selector, err := metav1.LabelSelectorAsSelector(&entry.NodeSelector)
 		if err == nil && selector.Matches(labels.Set(node.Labels)) {
 			if entry.Priority != nil {
@@ -187,19 +160,19 @@ func (v view) rank(node *corev1.Node) Rank {
 	return rank
 }
 
-// podReady says whether a director's pod on the node is.
-func (v view) podReady(node string) bool {
+// podReady reports whether the node has a ready director pod that is not terminating.
+func (v clusterState) podReady(node string) bool {
 	return slices.ContainsFunc(v.pods, func(pod corev1.Pod) bool {
 		return pod.Spec.NodeName == node && pod.DeletionTimestamp.IsZero() && podReady(&pod)
 	})
 }
 
-func peerOf(director *v1alpha1.Director) Peer {
-	// An address that cannot be read is none: the peer is one nevertheless.
+func peerOf(director *v1alpha1.Director) peers.Peer {
+	// A peer with an invalid address is still a peer.
 	addr, _ := netip.ParseAddr(director.Status.Address)
 	addr6, _ := netip.ParseAddr(director.Status.IPv6Address)
 	syncAddr, _ := netip.ParseAddr(director.Status.SyncAddress)
-	return Peer{
+	return peers.Peer{
 		Node:          director.Name,
 		SyncAddress:   syncAddr,
 		Address:       addr,
@@ -212,8 +185,8 @@ func peerOf(director *v1alpha1.Director) Peer {
 	}
 }
 
-// cold says whether a director may not know all connections of the others yet. One
-// that does not listen at all is not waited for.
+// cold reports whether a director's connection sync is still catching up. A director whose sync has
+// failed or is disabled is not cold, since waiting would not help.
 func cold(director *v1alpha1.Director) bool {
 	synced := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionConnectionsSynced)
 	return synced != nil && (synced.Reason == v1alpha1.ReasonCold || synced.Reason == v1alpha1.ReasonStarting)
@@ -222,8 +195,8 @@ func cold(director *v1alpha1.Director) bool {
 // autoscalerTaint marks a node that the cluster autoscaler is about to remove.
 const autoscalerTaint = "ToBeDeletedByClusterAutoscaler"
 
-// cordoned says whether a node is to be emptied. The taints that Kubernetes gives
-// a node that it cannot reach say nothing of the kind.
+// cordoned reports whether a node is about to be drained. The not-ready and unreachable taints do
+// not count.
 func cordoned(node *corev1.Node) bool {
 	if node.Spec.Unschedulable {
 		return true

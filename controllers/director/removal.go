@@ -16,23 +16,22 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// Installation is the one that a director belongs to: that of the DaemonSet which
-// made its pod. The zero Installation is never removed.
+// Installation identifies a director's installation by the DaemonSet that owns its pod. The zero
+// Installation is never removed.
 type Installation struct {
 	Reader    client.Reader
 	Namespace string
 	PodUID    types.UID
 }
 
-// owner returns the DaemonSet that made the director's pod, nil for a director without
-// one.
+// owner returns the DaemonSet that owns the director's pod, or nil.
 func (i Installation) owner(ctx context.Context) (*metav1.OwnerReference, error) {
 	if i.Reader == nil {
 		return nil, nil
 	}
 	var pods corev1.PodList
 	if err := i.Reader.List(ctx, &pods, client.InNamespace(i.Namespace)); err != nil {
-		return nil, fmt.Errorf("looking for the director's own pod: %w", err)
+		return nil, fmt.Errorf("finding the director's own pod: %w", err)
 	}
 	for _, pod := range pods.Items {
 		if owner := metav1.GetControllerOf(&pod); pod.UID == i.PodUID && owner != nil {
@@ -42,9 +41,8 @@ func (i Installation) owner(ctx context.Context) (*metav1.OwnerReference, error)
 	return nil, nil
 }
 
-// Selects says whether the node is to have a director of this installation: one that
-// ends is followed by another. A director that no DaemonSet has made, or whose DaemonSet
-// is gone, is followed by whoever started it.
+// Selects reports whether the DaemonSet selects the node, so that a terminating director will be
+// replaced. Without a DaemonSet it assumes that something else restarts the director.
 func (i Installation) Selects(ctx context.Context, nodeName string) (bool, error) {
 	owner, err := i.owner(ctx)
 	if err != nil || owner == nil {
@@ -61,7 +59,7 @@ func (i Installation) Selects(ctx context.Context, nodeName string) (bool, error
 	return labels.SelectorFromSet(set.Spec.Template.Spec.NodeSelector).Matches(labels.Set(node.Labels)), nil
 }
 
-// removed says whether the pool is marked for the removal of this installation.
+// removed reports whether the pool is marked for the removal of this installation.
 func (i Installation) removed(ctx context.Context, pool *v1alpha1.DirectorPool) (bool, error) {
 	mark := pool.Annotations[v1alpha1.AnnotationRemoval]
 	if mark == "" {
@@ -72,9 +70,9 @@ func (i Installation) removed(ctx context.Context, pool *v1alpha1.DirectorPool) 
 		return false, err
 	}
 	if own == nil || string(own.UID) != mark {
-		log.FromContext(ctx).V(1).Info("Passing over the mark of an installation that was removed", "pool", pool.Name, "daemonSet", mark)
+		log.FromContext(ctx).V(1).Info("Ignoring the removal mark of another installation", "pool", pool.Name, "daemonSet", mark)
 		return false, nil
 	}
-	log.FromContext(ctx).Info("The DirectorPool is marked for removal; its director leaves", "pool", pool.Name)
+	log.FromContext(ctx).Info("Leaving the DirectorPool, which is marked for removal", "pool", pool.Name)
 	return true, nil
 }

@@ -16,7 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
-	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -27,66 +26,58 @@ import (
 )
 
 const (
-	// reportEvery bounds how often a Director is written.
-	reportEvery = time.Second
-	// reportAudit is how often it is looked at without any event.
-	reportAudit = time.Minute
+	// minReportInterval is the minimum time between two status writes.
+	minReportInterval = time.Second
+	// resyncInterval is how often the status is checked without an event.
+	resyncInterval = time.Minute
 )
 
-// Reported is the director that is reported.
+// StatusSource is the local director.
 type Reported interface {
-	// PoolName is the pool that it is in, or empty.
+	// PoolName, Decided and Marked are as in Member.
 	PoolName() string
-	// Decided says that it is known which pool that is, or that it is none.
 	Decided() bool
-	// Marked says that there is something to clean up on its node.
 	Marked() bool
-	// Outcome returns how the director finds itself, but for the object and the
-	// time.
+	// Outcome returns the director's state. The Reporter sets its Director and Now.
 	Outcome() conditions.DirectorOutcome
 }
 
-// Reporter makes the Director object of this node and keeps its status. But for the
-// condition Alive nobody else writes that.
+// Reporter creates this node's Director object and writes all of its status except the Alive
+// condition.
 type Reporter struct {
 	Client client.Client
-	// Live reads past the cache.
+	// Live bypasses the cache.
 	Live     client.Reader
 	Node     string
 	Director Reported
-	// Changed has an event whenever Outcome returns something new.
+	// Changed delivers an event whenever the Outcome changes.
 	Changed <-chan event.TypedGenericEvent[netstate.Key]
 	Events  events.EventRecorder
 	Now     func() time.Time
 
-	written time.Time
-	// said is the status that was last written, which the cache may have yet to see:
-	// after the API server was away it watches again after half a minute or more.
-	said *v1alpha1.DirectorStatus
-	// conflicts are those that people have been told of.
-	conflicts []conditions.Conflict
-	// told are the transitions of groups that events have been made of.
-	told map[int32]v1alpha1.DirectorTransition
+	lastWrite time.Time
+	// lastStatus is the status that was last written. The cache may lack it: after an outage, its
+	// watch takes 30 s or more to resume.
+	lastStatus *v1alpha1.DirectorStatus
+	// conflicts and transitions have already been reported as events.
+	conflicts   []conditions.Conflict
+	transitions map[int32]v1alpha1.DirectorTransition
 }
 
 // SetupWithManager starts the reporter with the manager.
 func (r *Reporter) SetupWithManager(mgr manager.Manager) error {
-	toMe := func(context.Context) []reconcile.Request {
-		return []reconcile.Request{{NamespacedName: types.NamespacedName{Name: r.Node}}}
-	}
 	return builder.ControllerManagedBy(mgr).
 		Named("director").
 		For(&v1alpha1.Director{}, builder.WithPredicates(named(r.Node))).
-		WatchesRawSource(source.TypedChannel(r.Changed, handler.TypedEnqueueRequestsFromMapFunc(
-			func(ctx context.Context, _ netstate.Key) []reconcile.Request { return toMe(ctx) }))).
+		WatchesRawSource(source.TypedChannel(r.Changed, enqueue[netstate.Key](types.NamespacedName{Name: r.Node}))).
 		Complete(r)
 }
 
-// Reconcile makes the object say what is.
+// Reconcile creates, updates or deletes the Director.
 func (r *Reporter) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 	if !r.Director.Decided() {
-		// The object of an earlier process stays: peers go by it.
-		return reconcile.Result{RequeueAfter: reportEvery}, nil
+		// Keep the object of an earlier process, because peers rely on it.
+		return reconcile.Result{RequeueAfter: minReportInterval}, nil
 	}
 	pool := r.Director.PoolName()
 	var director v1alpha1.Director
@@ -96,15 +87,15 @@ func (r *Reporter) Reconcile(ctx context.Context, _ reconcile.Request) (reconcil
 	}
 	found := err == nil
 	if found && pool == "" && r.Director.Marked() {
-		// Without the object nobody would know what is still to be cleaned up.
-		return reconcile.Result{RequeueAfter: reportEvery}, nil
+		// The object is the only sign that the node still needs a cleanup.
+		return reconcile.Result{RequeueAfter: minReportInterval}, nil
 	}
 	if found && director.Spec.DirectorPoolName != pool {
-		// A director of another pool is another director: spec is immutable.
+		// The spec is immutable, so a change of pool needs a new object.
 		if err := Withdraw(ctx, r.Client, r.Live, r.Node, r.Now()); err != nil {
 			return reconcile.Result{}, err
 		}
-		return reconcile.Result{RequeueAfter: reportEvery}, nil
+		return reconcile.Result{RequeueAfter: minReportInterval}, nil
 	}
 	if pool == "" {
 		return reconcile.Result{}, nil
@@ -117,7 +108,7 @@ func (r *Reporter) Reconcile(ctx context.Context, _ reconcile.Request) (reconcil
 	return r.report(ctx, &director)
 }
 
-// create makes the Director. It goes with its Node.
+// create creates the Director, owned by its Node.
 func (r *Reporter) create(ctx context.Context, pool string, director *v1alpha1.Director) error {
 	var node corev1.Node
 	if err := r.Client.Get(ctx, types.NamespacedName{Name: r.Node}, &node); err != nil {
@@ -133,7 +124,7 @@ func (r *Reporter) create(ctx context.Context, pool string, director *v1alpha1.D
 		Spec: v1alpha1.DirectorSpec{NodeName: r.Node, DirectorPoolName: pool},
 	}
 	if err := r.Client.Create(ctx, director); err != nil && !apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("making Director %s: %w", r.Node, err)
+		return fmt.Errorf("creating Director %s: %w", r.Node, err)
 	}
 	return nil
 }
@@ -141,19 +132,20 @@ func (r *Reporter) create(ctx context.Context, pool string, director *v1alpha1.D
 func (r *Reporter) report(ctx context.Context, director *v1alpha1.Director) (reconcile.Result, error) {
 	outcome := r.Director.Outcome()
 	if outcome.RolePending {
-		// What was last said is true still, or another director becomes active.
-		return reconcile.Result{RequeueAfter: reportEvery}, nil
+		// The last status stays valid unless another director takes over.
+		return reconcile.Result{RequeueAfter: minReportInterval}, nil
 	}
 	outcome.Director, outcome.Now = director, r.Now()
-	wanted := conditions.Director(outcome)
-	if !conditions.DirectorDiffers(director, wanted) && !r.saidOther(wanted) {
-		return reconcile.Result{RequeueAfter: reportAudit}, nil
+	desired := conditions.Director(outcome)
+	changedSinceWrite := r.lastStatus != nil && conditions.DirectorDiffers(&v1alpha1.Director{Status: *r.lastStatus}, desired)
+	if !conditions.DirectorDiffers(director, desired) && !changedSinceWrite {
+		return reconcile.Result{RequeueAfter: resyncInterval}, nil
 	}
-	if left := reportEvery - r.Now().Sub(r.written); left > 0 {
+	if left := minReportInterval - r.Now().Sub(r.lastWrite); left > 0 {
 		return reconcile.Result{RequeueAfter: left}, nil
 	}
-	r.written = r.Now()
-	apply, err := conditions.DirectorApply(director, wanted)
+	r.lastWrite = r.Now()
+	apply, err := conditions.DirectorApply(director, desired)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
@@ -161,26 +153,21 @@ func (r *Reporter) report(ctx context.Context, director *v1alpha1.Director) (rec
 		client.FieldOwner(conditions.DirectorManager), client.ForceOwnership); err != nil {
 		return reconcile.Result{}, fmt.Errorf("writing the status of Director %s: %w", r.Node, err)
 	}
-	r.said = &wanted
-	for _, e := range joined(slices.Concat(changes(director, wanted), conditions.ConflictEvents(r.conflicts, outcome.Conflicts))) {
+	r.lastStatus = &desired
+	for _, e := range mergeEvents(slices.Concat(conditionEvents(director, desired), conditions.ConflictEvents(r.conflicts, outcome.Conflicts))) {
 		r.Events.Eventf(director, nil, string(e.Type), e.Reason, "Report", "%s", e.Message)
 	}
 	r.conflicts = outcome.Conflicts
-	for _, e := range joined(r.moves(outcome.Transitions)) {
+	for _, e := range mergeEvents(r.roleEvents(outcome.Transitions)) {
 		r.Events.Eventf(director, nil, string(e.Type), e.Reason, "Elect", "%s", e.Message)
 	}
-	return reconcile.Result{RequeueAfter: reportAudit}, nil
+	return reconcile.Result{RequeueAfter: resyncInterval}, nil
 }
 
-// saidOther says whether what was last written is something else.
-func (r *Reporter) saidOther(wanted v1alpha1.DirectorStatus) bool {
-	return r.said != nil && conditions.DirectorDiffers(&v1alpha1.Director{Status: *r.said}, wanted)
-}
-
-// changes returns events of the conditions that changed.
-func changes(director *v1alpha1.Director, wanted v1alpha1.DirectorStatus) []conditions.Event {
+// conditionEvents returns an event for each condition that changed.
+func conditionEvents(director *v1alpha1.Director, desired v1alpha1.DirectorStatus) []conditions.Event {
 	var all []conditions.Event
-	for _, condition := range wanted.Conditions {
+	for _, condition := range desired.Conditions {
 		before := meta.FindStatusCondition(director.Status.Conditions, condition.Type)
 		if before != nil && before.Status == condition.Status && before.Reason == condition.Reason {
 			continue
@@ -192,13 +179,12 @@ func changes(director *v1alpha1.Director, wanted v1alpha1.DirectorStatus) []cond
 	return all
 }
 
-// moves returns events of changes of role: of each group the last one since it was told
-// of before.
-func (r *Reporter) moves(transitions map[int32]v1alpha1.DirectorTransition) []conditions.Event {
+// roleEvents returns an event for each group's latest role change, unless it was already reported.
+func (r *Reporter) roleEvents(transitions map[int32]v1alpha1.DirectorTransition) []conditions.Event {
 	var all []conditions.Event
 	for _, group := range slices.Sorted(maps.Keys(transitions)) {
 		last := transitions[group]
-		if told, before := r.told[group]; before && told.Time.Equal(&last.Time) && told.Reason == last.Reason {
+		if reported, before := r.transitions[group]; before && reported.Time.Equal(&last.Time) && reported.Reason == last.Reason {
 			continue
 		}
 		gap := ""
@@ -207,14 +193,13 @@ func (r *Reporter) moves(transitions map[int32]v1alpha1.DirectorTransition) []co
 		}
 		all = append(all, conditions.Event{Type: conditions.Normal, Reason: "RoleChanged", Message: last.Reason + gap})
 	}
-	r.told = maps.Clone(transitions)
+	r.transitions = maps.Clone(transitions)
 	return all
 }
 
-// joined makes one event of those with the same type and reason. Kubernetes' recorder does
-// not compare messages: it takes the second event of one report for a repetition of the
-// first, and its message is lost.
-func joined(all []conditions.Event) []conditions.Event {
+// mergeEvents combines events of the same type and reason. The Kubernetes recorder does not compare
+// messages, so it would count the second as a repetition and drop its message.
+func mergeEvents(all []conditions.Event) []conditions.Event {
 	messages := map[conditions.Event][]string{}
 	var order []conditions.Event
 	for _, e := range all {
@@ -227,20 +212,20 @@ func joined(all []conditions.Event) []conditions.Event {
 		}
 	}
 	for i, kind := range order {
-		order[i].Message = listed(messages[kind])
+		order[i].Message = joinMessages(messages[kind])
 	}
 	return order
 }
 
-// longestNote is what the API server accepts as an event's message, in bytes.
-const longestNote = 1024
+// maxEventMessage is the API server's limit for an event's message, in bytes.
+const maxEventMessage = 1024
 
-// listed returns as many of the messages as an event holds, and how many there are besides.
-func listed(messages []string) string {
+// joinMessages joins as many messages as fit into an event, and counts the rest.
+func joinMessages(messages []string) string {
 	text := messages[0]
 	for i, message := range messages[1:] {
 		more := fmt.Sprintf("; and %d more", len(messages)-1-i)
-		if len(text)+len("; ")+len(message)+len(more) > longestNote {
+		if len(text)+len("; ")+len(message)+len(more) > maxEventMessage {
 			return text + more
 		}
 		text += "; " + message

@@ -14,13 +14,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 )
 
-// Withdraw deletes the Director of a node that has left its pool. If nobody is left
-// who could serve, the pool's VirtualServers say so from then on: nobody else could
-// tell. A Director that is gone is no error.
+// Withdraw deletes the Director of a node that has left its pool. If it was the last director, it
+// also updates the status of the pool's VirtualServers, since no other writer remains. A missing
+// Director is not an error. live must bypass the cache.
 //
-// The Director first says that it has left, and goes last. So of several that leave at
-// once the last one to say it sees that all others have, and after an error, or in the
-// next process, a further call does what is still to be done. Live reads past any cache.
+// The Director is first marked as having left, and is deleted last. Of several concurrent callers,
+// the last one therefore sees all marks, and a retry completes an interrupted call.
 func Withdraw(ctx context.Context, writer client.Client, live client.Reader, node string, now time.Time) error {
 	var own v1alpha1.Director
 	if err := live.Get(ctx, client.ObjectKey{Name: node}, &own); err != nil {
@@ -32,14 +31,14 @@ func Withdraw(ctx context.Context, writer client.Client, live client.Reader, nod
 	}
 	if err := writer.Status().Apply(ctx, client.ApplyConfigurationFromUnstructured(left),
 		client.FieldOwner(conditions.DirectorManager), client.ForceOwnership); client.IgnoreNotFound(err) != nil {
-		return fmt.Errorf("writing that Director %s has left: %w", node, err)
+		return fmt.Errorf("marking Director %s as having left: %w", node, err)
 	}
 	pool := own.Spec.DirectorPoolName
-	served, err := isServed(ctx, live, pool)
+	remains, err := hasDirector(ctx, live, pool)
 	if err != nil {
 		return err
 	}
-	if !served {
+	if !remains {
 		if err := abandonAll(ctx, writer, live, pool, now); err != nil {
 			return err
 		}
@@ -50,22 +49,22 @@ func Withdraw(ctx context.Context, writer client.Client, live client.Reader, nod
 	return nil
 }
 
-// isServed says whether a pool has a director that is alive and has not left.
-func isServed(ctx context.Context, live client.Reader, pool string) (bool, error) {
+// hasDirector reports whether a pool has a director that is alive and has not left.
+func hasDirector(ctx context.Context, live client.Reader, pool string) (bool, error) {
 	var all v1alpha1.DirectorList
 	if err := live.List(ctx, &all); err != nil {
-		return false, fmt.Errorf("listing who is left of DirectorPool %s: %w", pool, err)
+		return false, fmt.Errorf("listing the Directors of DirectorPool %s: %w", pool, err)
 	}
 	return slices.ContainsFunc(all.Items, func(d v1alpha1.Director) bool {
 		return d.Spec.DirectorPoolName == pool && !conditions.HasLeft(&d) && !meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionAlive)
 	}), nil
 }
 
-// abandonAll writes of all VirtualServers of a pool that nobody serves them.
+// abandonAll calls abandon for each VirtualServer of the pool.
 func abandonAll(ctx context.Context, writer client.Client, live client.Reader, pool string, now time.Time) error {
 	var all v1alpha1.VirtualServerList
 	if err := live.List(ctx, &all); err != nil {
-		return fmt.Errorf("listing what DirectorPool %s served: %w", pool, err)
+		return fmt.Errorf("listing the VirtualServers of DirectorPool %s: %w", pool, err)
 	}
 	for i := range all.Items {
 		if all.Items[i].Spec.DirectorPoolName != pool {
@@ -78,9 +77,9 @@ func abandonAll(ctx context.Context, writer client.Client, live client.Reader, p
 	return nil
 }
 
-// abandon writes that nobody serves a VirtualServer any more.
+// abandon records in a VirtualServer's status that it has no director.
 func abandon(ctx context.Context, writer client.Client, vs *v1alpha1.VirtualServer, now time.Time) error {
-	wanted, changes := conditions.Abandoned(vs, now)
+	desired, changes := conditions.Abandoned(vs, now)
 	if !changes {
 		return nil
 	}
@@ -90,16 +89,16 @@ func abandon(ctx context.Context, writer client.Client, vs *v1alpha1.VirtualServ
 				client.FieldOwner(manager), client.ForceOwnership))
 		}
 		if err != nil {
-			return fmt.Errorf("writing that nobody serves VirtualServer %s/%s: %w", vs.Namespace, vs.Name, err)
+			return fmt.Errorf("writing the status of VirtualServer %s/%s: %w", vs.Namespace, vs.Name, err)
 		}
 		return nil
 	}
-	for _, group := range conditions.Groups(vs, wanted) {
-		object, err := conditions.AddressesApply(vs, group, wanted)
+	for _, group := range conditions.Groups(vs, desired) {
+		object, err := conditions.AddressesApply(vs, group, desired)
 		if err := apply(object, err, conditions.AddressesManager(vs.Spec.DirectorPoolName, group)); err != nil {
 			return err
 		}
 	}
-	object, err := conditions.ReporterApply(vs, wanted)
+	object, err := conditions.ReporterApply(vs, desired)
 	return apply(object, err, conditions.ReporterManager)
 }

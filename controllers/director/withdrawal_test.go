@@ -20,8 +20,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 )
 
-// served is a VirtualServer that a director serves.
-func served(name, pool, director string) *v1alpha1.VirtualServer {
+// readyServer returns a VirtualServer that a director announces.
+func readyServer(name, pool, director string) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}}
 	vs.Spec.DirectorPoolName = pool
 	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
@@ -33,16 +33,16 @@ func served(name, pool, director string) *v1alpha1.VirtualServer {
 	return vs
 }
 
-// bare is a VirtualServer without its status.
-func bare(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
+// withoutStatus returns a copy with an empty status.
+func withoutStatus(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	bare := vs.DeepCopy()
 	bare.Status = v1alpha1.VirtualServerStatus{}
 	return bare
 }
 
-// write writes the status of a VirtualServer as directors do, who own what they wrote. Who
-// reports writes the addresses of its groups with the rest; without any another one does.
-func write(t *testing.T, api client.Client, vs *v1alpha1.VirtualServer, groups ...int32) {
+// writeStatus applies a status with the directors' field managers. The reporter owns the addresses
+// of the given groups. Without groups, another manager owns them.
+func writeStatus(t *testing.T, api client.Client, vs *v1alpha1.VirtualServer, groups ...int32) {
 	t.Helper()
 	report, err := conditions.ReporterApply(vs, vs.Status, groups...)
 	if err != nil {
@@ -63,8 +63,8 @@ func write(t *testing.T, api client.Client, vs *v1alpha1.VirtualServer, groups .
 	}
 }
 
-// site is the API with two pools: default has lb-1 and lb-2, which serve web, and edge has
-// lb-3, which serves other.
+// site is a fake API server with two pools. "default" has lb-1, lb-2 and the VirtualServer web.
+// "edge" has lb-3 and the VirtualServer other.
 type site struct {
 	client.WithWatch
 	t          *testing.T
@@ -80,15 +80,15 @@ func newSite(t *testing.T) *site {
 	in := func(pool, node string) *v1alpha1.Director {
 		return &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.DirectorSpec{NodeName: node, DirectorPoolName: pool}}
 	}
-	s := &site{t: t, web: served("web", "default", "lb-2"), other: served("other", "edge", "lb-3")}
+	s := &site{t: t, web: readyServer("web", "default", "lb-2"), other: readyServer("other", "edge", "lb-3")}
 	s.WithWatch = fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(s.web, &v1alpha1.Director{}).
-		WithObjects(in("default", "lb-1"), in("default", "lb-2"), in("edge", "lb-3"), bare(s.web), bare(s.other)).Build()
-	write(t, s, s.web, 0)
-	write(t, s, s.other)
+		WithObjects(in("default", "lb-1"), in("default", "lb-2"), in("edge", "lb-3"), withoutStatus(s.web), withoutStatus(s.other)).Build()
+	writeStatus(t, s, s.web, 0)
+	writeStatus(t, s, s.other)
 	return s
 }
 
-func (s *site) shown(vs *v1alpha1.VirtualServer) string {
+func (s *site) status(vs *v1alpha1.VirtualServer) string {
 	s.t.Helper()
 	if err := s.Get(s.t.Context(), client.ObjectKeyFromObject(vs), vs); err != nil {
 		s.t.Fatal(err)
@@ -99,12 +99,12 @@ func (s *site) shown(vs *v1alpha1.VirtualServer) string {
 }
 
 const (
-	isServing = "Programmed True 2/2 lb-2 1"
+	announced = "Programmed True 2/2 lb-2 1"
 	abandoned = "NoDirector False 0/2  0"
 )
 
-// leaves withdraws a director by that client, and wants it to be gone.
-func (s *site) leaves(node string, by client.Client) {
+// withdraw withdraws a director through the given client.
+func (s *site) withdraw(node string, by client.Client) {
 	s.t.Helper()
 	err := Withdraw(s.t.Context(), by, by, node, time.Unix(2, 0))
 	gone := client.IgnoreNotFound(s.Get(s.t.Context(), client.ObjectKey{Name: node}, &v1alpha1.Director{}))
@@ -113,28 +113,28 @@ func (s *site) leaves(node string, by client.Client) {
 	}
 }
 
-func TestTheLastDirectorThatLeavesSaysThatNobodyServes(t *testing.T) {
+func TestLastDirectorAbandonsVirtualServers(t *testing.T) {
 	s := newSite(t)
 	for _, step := range []struct{ leaves, web string }{
-		{"lb-1", isServing},
+		{"lb-1", announced},
 		{"lb-2", abandoned},
-		{"lb-2", abandoned}, // twice does no harm
+		{"lb-2", abandoned}, // idempotent
 	} {
-		s.leaves(step.leaves, s)
-		if got := s.shown(s.web); got != step.web {
+		s.withdraw(step.leaves, s)
+		if got := s.status(s.web); got != step.web {
 			t.Errorf("after %s left it shows %q, want %q", step.leaves, got, step.web)
 		}
-		if got := s.shown(s.other); got != "Programmed True 2/2 lb-3 1" {
+		if got := s.status(s.other); got != "Programmed True 2/2 lb-3 1" {
 			t.Errorf("after %s left another pool's shows %q", step.leaves, got)
 		}
 	}
-	s.leaves("lb-3", s)
-	if got := s.shown(s.other); got != abandoned {
-		t.Errorf("one whose status two directors wrote shows %q, want %q", got, abandoned)
+	s.withdraw("lb-3", s)
+	if got := s.status(s.other); got != abandoned {
+		t.Errorf("a status with two field managers shows %q, want %q", got, abandoned)
 	}
 }
 
-func TestADirectorThatIsDeadServesNothing(t *testing.T) {
+func TestDeadDirectorDoesNotCountAsRemaining(t *testing.T) {
 	s := newSite(t)
 	var dead v1alpha1.Director
 	if err := s.Get(t.Context(), client.ObjectKey{Name: "lb-1"}, &dead); err != nil {
@@ -144,21 +144,21 @@ func TestADirectorThatIsDeadServesNothing(t *testing.T) {
 	if err := s.Status().Update(t.Context(), &dead); err != nil {
 		t.Fatal(err)
 	}
-	s.leaves("lb-2", s)
-	if got := s.shown(s.web); got != abandoned {
-		t.Errorf("beside one that is dead the last one leaves, and it shows %q", got)
+	s.withdraw("lb-2", s)
+	if got := s.status(s.web); got != abandoned {
+		t.Errorf("status = %q after the last live director left", got)
 	}
 }
 
-// Whichever write fails, the next attempt does what is left to do.
-func TestADirectorThatIsInterruptedLeavesAsOneThatIsNot(t *testing.T) {
+// Whichever write fails, the retry completes the withdrawal.
+func TestInterruptedWithdrawalIsCompleted(t *testing.T) {
 	failures := 0
 	for fails := 0; ; fails++ {
 		s, writes, failed := newSite(t), 0, false
 		attempt := func() error {
 			if writes++; writes-1 == fails {
 				failed = true
-				return errors.New("the API server is away")
+				return errors.New("the API server is unavailable")
 			}
 			return nil
 		}
@@ -176,12 +176,12 @@ func TestADirectorThatIsInterruptedLeavesAsOneThatIsNot(t *testing.T) {
 				return c.Delete(ctx, object, options...)
 			},
 		})
-		s.leaves("lb-1", s)
+		s.withdraw("lb-1", s)
 		if err := Withdraw(t.Context(), flaky, flaky, "lb-2", time.Unix(2, 0)); (err != nil) != failed {
 			t.Fatalf("write %d failed: %t, and withdrawing returned %v", fails, failed, err)
 		}
-		s.leaves("lb-2", flaky)
-		if got := s.shown(s.web); got != abandoned {
+		s.withdraw("lb-2", flaky)
+		if got := s.status(s.web); got != abandoned {
 			t.Errorf("after write %d had failed it shows %q", fails, got)
 		}
 		if !failed {
@@ -194,11 +194,11 @@ func TestADirectorThatIsInterruptedLeavesAsOneThatIsNot(t *testing.T) {
 	}
 }
 
-// Of two that leave at once one sees that both do, whatever comes between.
-func TestOfTwoThatLeaveAtOnceOneSaysThatNobodyServes(t *testing.T) {
+// In either interleaving, one of the two sees that both are leaving.
+func TestConcurrentWithdrawals(t *testing.T) {
 	for _, after := range []bool{false, true} {
 		s, once := newSite(t), sync.Once{}
-		meanwhile := func() { once.Do(func() { s.leaves("lb-1", s) }) }
+		meanwhile := func() { once.Do(func() { s.withdraw("lb-1", s) }) }
 		slow := interceptor.NewClient(s, interceptor.Funcs{
 			SubResourceApply: func(ctx context.Context, c client.Client, of string, object runtime.ApplyConfiguration, options ...client.SubResourceApplyOption) error {
 				if !after {
@@ -209,9 +209,9 @@ func TestOfTwoThatLeaveAtOnceOneSaysThatNobodyServes(t *testing.T) {
 				return err
 			},
 		})
-		s.leaves("lb-2", slow)
-		if got := s.shown(s.web); got != abandoned {
-			t.Errorf("lb-1 left after lb-2 had said that it leaves: %t; it shows %q", after, got)
+		s.withdraw("lb-2", slow)
+		if got := s.status(s.web); got != abandoned {
+			t.Errorf("lb-1 left after lb-2 was marked: %t; status = %q", after, got)
 		}
 	}
 }

@@ -33,22 +33,21 @@ const (
 	agentsName = "lvs-operator-realserver"
 )
 
-// leaving is a director that cleans up, and whose agent does. Joined is closed
-// when it joins a pool.
-type leaving struct {
+// fakeMember cleans up for both a director and its agent. joined is closed when it joins a pool.
+type fakeMember struct {
 	api    client.Client
 	joined chan struct{}
 	pool   string
 }
 
-func (l *leaving) Join(pool v1alpha1.DirectorPool) {
+func (l *fakeMember) Join(pool v1alpha1.DirectorPool) {
 	l.pool = pool.Name
 	close(l.joined)
 }
-func (l *leaving) PoolName() string { return l.pool }
-func (l *leaving) Marked() bool     { return l.pool != "" }
-func (l *leaving) Decided() bool    { return true }
-func (l *leaving) Leave(ctx context.Context) error {
+func (l *fakeMember) PoolName() string { return l.pool }
+func (l *fakeMember) Marked() bool     { return l.pool != "" }
+func (l *fakeMember) Decided() bool    { return true }
+func (l *fakeMember) Leave(ctx context.Context) error {
 	if l.pool == "" {
 		return nil
 	}
@@ -58,37 +57,36 @@ func (l *leaving) Leave(ctx context.Context) error {
 		return err
 	}
 	node.Status.Pods = nil
-	return errors.Join(l.api.Status().Update(ctx, node), l.api.Delete(ctx, left("lb-1")))
+	return errors.Join(l.api.Status().Update(ctx, node), l.api.Delete(ctx, directorOn("lb-1")))
 }
 
-// TestUninstallMayDoWhatItDoes runs it with the rights of its Job, beside a
-// director's membership.
-func TestUninstallMayDoWhatItDoes(t *testing.T) {
+// Run uses only the permissions of the uninstall Job, against a real Membership controller.
+func TestUninstallWithJobRBAC(t *testing.T) {
 	apiServer := apiserver.New(t)
 	admin, scheme, api := apiServer.Config, apiServer.Scheme, apiServer.Client
 	log.SetLogger(logr.Discard())
-	pod := furnish(t, api)
-	member := &leaving{api: api, joined: make(chan struct{})}
-	membership(t, admin, scheme, &director.Membership{Node: "lb-1", Member: member, Now: time.Now}, pod)
+	pod := populate(t, api)
+	member := &fakeMember{api: api, joined: make(chan struct{})}
+	runMembership(t, admin, scheme, &director.Membership{Node: "lb-1", Member: member, Now: time.Now}, pod)
 	select {
 	case <-member.joined:
 	case <-time.After(time.Minute):
-		t.Fatal("the director joins no pool")
+		t.Fatal("timed out waiting for the director to join a pool")
 	}
 	job, err := client.New(asJob(admin), client.Options{Scheme: scheme})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var said strings.Builder
+	var output strings.Builder
 	err = Run(t.Context(), Options{
 		Client: job, DaemonSet: client.ObjectKey{Namespace: namespace, Name: setName.Name},
-		Agents: client.ObjectKey{Namespace: namespace, Name: agentsName}, Timeout: time.Minute, Progress: &said,
+		Agents: client.ObjectKey{Namespace: namespace, Name: agentsName}, Timeout: time.Minute, Progress: &output,
 	})
 	if err != nil {
-		t.Fatalf("%v, after\n%s", err, said.String())
+		t.Fatalf("%v, after\n%s", err, output.String())
 	}
-	t.Log(said.String())
-	if strings.Contains(said.String(), "Leases stay") {
+	t.Log(output.String())
+	if strings.Contains(output.String(), "Leases were not deleted") {
 		t.Error("the Job may not delete Leases")
 	}
 	var leases coordinationv1.LeaseList
@@ -97,9 +95,8 @@ func TestUninstallMayDoWhatItDoes(t *testing.T) {
 	}
 }
 
-// furnish makes a cluster with a director and a real server, and returns the
-// director's pod.
-func furnish(t *testing.T, api client.Client) *corev1.Pod {
+// populate creates a cluster with a director and a real server, and returns the director's pod.
+func populate(t *testing.T, api client.Client) *corev1.Pod {
 	t.Helper()
 	labels := map[string]string{"app": "director"}
 	template := corev1.PodSpec{Containers: []corev1.Container{{Name: "director", Image: "director"}}}
@@ -113,7 +110,7 @@ func furnish(t *testing.T, api client.Client) *corev1.Pod {
 	objects := append([]client.Object{
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "lb-1", Labels: map[string]string{"role": "lb"}}},
-		set, agents, selecting, left("lb-1"), lease(namespace, "one-0", ""), lease(namespace, "gone-3", "lb-1"),
+		set, agents, selecting, directorOn("lb-1"), lease(namespace, "one-0", ""), lease(namespace, "gone-3", "lb-1"),
 	}, apiserver.Manifests(t, namespace, "uninstall/rbac.yaml")...)
 	for _, object := range objects {
 		if object.GetNamespace() == "" {
@@ -141,7 +138,7 @@ func furnish(t *testing.T, api client.Client) *corev1.Pod {
 	return pod
 }
 
-// asJob returns the configuration of a client that may do what the Job may.
+// asJob returns a configuration that impersonates the Job's service account.
 func asJob(admin *rest.Config) *rest.Config {
 	c := rest.CopyConfig(admin)
 	c.Impersonate = rest.ImpersonationConfig{
@@ -151,8 +148,8 @@ func asJob(admin *rest.Config) *rest.Config {
 	return c
 }
 
-// membership runs a director's membership until the test ends.
-func membership(t *testing.T, admin *rest.Config, scheme *runtime.Scheme, m *director.Membership, pod *corev1.Pod) {
+// runMembership runs a Membership controller until the test ends.
+func runMembership(t *testing.T, admin *rest.Config, scheme *runtime.Scheme, m *director.Membership, pod *corev1.Pod) {
 	t.Helper()
 	mgr, err := manager.New(admin, manager.Options{
 		Scheme: scheme, Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true)},

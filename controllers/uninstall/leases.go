@@ -11,10 +11,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 )
 
-// removeLeases deletes the Leases by which directors were elected, those of pools and
-// groups that do not exist any more included, but for those that a passed-over
-// director holds: it may run, and another installation may share the namespace.
-func (o Options) removeLeases(ctx context.Context, passedOver []string) error {
+// removeLeases deletes the election Leases, including those of deleted pools and groups. It keeps
+// those that a skipped director holds: that director may belong to another installation in the same
+// namespace.
+func (o Options) removeLeases(ctx context.Context, skipped []string) error {
 	var leases coordinationv1.LeaseList
 	if err := o.Client.List(ctx, &leases, client.InNamespace(o.DaemonSet.Namespace)); err != nil {
 		return fmt.Errorf("listing Leases: %w", err)
@@ -22,7 +22,7 @@ func (o Options) removeLeases(ctx context.Context, passedOver []string) error {
 	for i := range leases.Items {
 		lease := &leases.Items[i]
 		_, ours := lease.Annotations[election.EpochAnnotation]
-		held := lease.Spec.HolderIdentity != nil && slices.Contains(passedOver, *lease.Spec.HolderIdentity)
+		held := lease.Spec.HolderIdentity != nil && slices.Contains(skipped, *lease.Spec.HolderIdentity)
 		if !ours || held {
 			continue
 		}

@@ -1,5 +1,5 @@
-// Package uninstall has directors and agents leave a cluster as they found it,
-// while they still run.
+// Package uninstall makes the running directors and agents clean up their nodes before the operator
+// is deleted. Start with [Run].
 package uninstall
 
 import (
@@ -19,99 +19,94 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// lookEvery is how often it is looked what is left.
-const lookEvery = 2 * time.Second
+const pollInterval = 2 * time.Second
 
-// Options are what is uninstalled.
+// Options configures Run.
 type Options struct {
 	Client client.Client
-	// DaemonSet is the directors'.
+	// DaemonSet names the directors' DaemonSet.
 	DaemonSet types.NamespacedName
-	// Agents is the real-server agents'. Where it runs none nobody takes VIPs off pods,
-	// and they are not waited for. Without a name it is believed to run everywhere.
+	// Agents names the real-server agents' DaemonSet. Run does not wait for pods on nodes that it
+	// does not select. If the name is empty, agents are assumed to run on all nodes.
 	Agents types.NamespacedName
-	// Timeout is how long directors and agents may take together.
+	// Timeout bounds the whole cleanup.
 	Timeout time.Duration
-	// Progress is told what is waited for, whenever that changes, and at the end
-	// what was passed over.
+	// Progress receives a line whenever the remaining work changes, and a final summary.
 	Progress io.Writer
 }
 
-// ErrLeft says that something is left on nodes after all; the error names them.
-var ErrLeft = errors.New("not all nodes are as they were found")
+// ErrIncomplete means that some nodes were not cleaned up. The wrapping error names them.
+var ErrIncomplete = errors.New("not all nodes are cleaned up")
 
-// Run marks every DirectorPool for the removal of the installation, so that its
-// directors leave, and waits until no Director is left and no pod has a VIP any
-// more. DirectorPools that are made meanwhile are marked too. Directors that nobody of
-// this installation removes, for their Node does not exist or the DaemonSet does not
-// select it, are passed over after a minute. At the end the Leases of the elections
-// are deleted. A failure of the API server is waited for. After an error, which wraps
-// ErrLeft unless ctx ended, the pools stay marked, and Run can be called again.
+// Run marks all DirectorPools for removal, including those created meanwhile, so that the directors
+// leave. It waits until no Director remains and no pod has a VIP, and then deletes the election
+// Leases. After a minute it skips Directors whose Node does not exist or is not selected by the
+// DaemonSet. It retries API errors.
+//
+// An error wraps ErrIncomplete unless ctx was canceled. The pools then stay marked, and Run can be
+// called again.
 func Run(ctx context.Context, o Options) error {
 	ctx, done := context.WithTimeout(ctx, o.Timeout)
 	defer done()
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	patient := time.Now().Add(min(strayPatience, o.Timeout/2))
+	strayDeadline := time.Now().Add(min(strayTimeout, o.Timeout/2))
 	var last string
 	for {
-		remains, err := o.look(ctx)
-		said := remains.String()
+		remains, err := o.poll(ctx)
+		output := remains.String()
 		switch {
 		case err != nil:
-			said = "Trying again: " + err.Error()
-		case remains.none(time.Now().Before(patient)):
+			output = "Retrying: " + err.Error()
+		case remains.finished(time.Now().Before(strayDeadline)):
 			if err := o.removeLeases(ctx, slices.Concat(remains.gone, remains.others)); err != nil {
-				// They hurt nobody: a later installation takes them over.
-				fmt.Fprintln(o.Progress, "Leases stay: "+err.Error())
+				// Leftover Leases are harmless: a later installation takes them over.
+				fmt.Fprintln(o.Progress, "Leases were not deleted: "+err.Error())
 			}
-			fmt.Fprintln(o.Progress, remains.done())
+			fmt.Fprintln(o.Progress, remains.summary())
 			return nil
 		case remains.orphaned:
-			return fmt.Errorf("%w: DaemonSet %s is not there, so nobody cleans up: %s; run director cleanup there", ErrLeft, o.DaemonSet, remains)
+			return fmt.Errorf("%w: DaemonSet %s does not exist, so no director can clean up: %s; run director cleanup on these nodes", ErrIncomplete, o.DaemonSet, remains)
 		}
-		if said != last && ctx.Err() == nil {
-			fmt.Fprintln(o.Progress, said)
-			last = said
+		if output != last && ctx.Err() == nil {
+			fmt.Fprintln(o.Progress, output)
+			last = output
 		}
 		select {
 		case <-ctx.Done():
 			if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return ctx.Err()
 			}
-			return fmt.Errorf("%w after %s. %s.\n%s", ErrLeft, o.Timeout, last, advice)
+			return fmt.Errorf("%w after %s. %s.\n%s", ErrIncomplete, o.Timeout, last, advice)
 		case <-ticker.C:
 		}
 	}
 }
 
-const advice = "See the log of the director there (kubectl describe director NODE), or stop it and run director cleanup on the node. A node that is " +
-	"down cannot be cleaned up: what is in its kernel goes with a reboot. Delete its Node, or its Director, and uninstall again; or pass " +
-	"over it with helm uninstall --no-hooks. To go on serving instead, take the mark away: " +
+const advice = "Check the director on each node (its log, and kubectl describe director NODE), or stop it and run director cleanup there. " +
+	"A node that is down cannot be cleaned up, but a reboot clears its kernel state. Delete its Node or its Director and uninstall again, " +
+	"or skip the cleanup with helm uninstall --no-hooks. To cancel the uninstallation, remove the mark: " +
 	"kubectl annotate directorpools --all " + v1alpha1.AnnotationRemoval + "-"
 
-// look marks what is not marked, and returns what is left.
-func (o Options) look(ctx context.Context) (remaining, error) {
+// poll marks any unmarked pools, and returns what is left.
+func (o Options) poll(ctx context.Context) (remaining, error) {
 	var set appsv1.DaemonSet
 	err := o.Client.Get(ctx, o.DaemonSet, &set)
 	if client.IgnoreNotFound(err) != nil {
 		return remaining{}, fmt.Errorf("reading DaemonSet %s: %w", o.DaemonSet, err)
 	}
-	orphaned := apierrors.IsNotFound(err)
-	if !orphaned {
-		if err := o.mark(ctx, string(set.UID)); err != nil {
-			return remaining{}, err
-		}
-	}
-	if orphaned {
+	if apierrors.IsNotFound(err) {
 		left, err := o.remaining(ctx, nil)
 		left.orphaned = true
 		return left, err
 	}
+	if err := o.mark(ctx, string(set.UID)); err != nil {
+		return remaining{}, err
+	}
 	return o.remaining(ctx, &set)
 }
 
-// mark marks every DirectorPool.
+// mark annotates every DirectorPool with the DaemonSet's UID.
 func (o Options) mark(ctx context.Context, uid string) error {
 	var pools v1alpha1.DirectorPoolList
 	if err := o.list(ctx, &pools); err != nil {
@@ -135,7 +130,7 @@ func (o Options) mark(ctx context.Context, uid string) error {
 	return nil
 }
 
-// remaining reads what is left. Set is nil if the DaemonSet is not there.
+// remaining reads what is left. set is nil if the DaemonSet does not exist.
 func (o Options) remaining(ctx context.Context, set *appsv1.DaemonSet) (remaining, error) {
 	var directors v1alpha1.DirectorList
 	if err := o.list(ctx, &directors); err != nil {
@@ -145,20 +140,20 @@ func (o Options) remaining(ctx context.Context, set *appsv1.DaemonSet) (remainin
 	if err := o.list(ctx, &nodes); err != nil {
 		return remaining{}, fmt.Errorf("listing RealServerNodes: %w", err)
 	}
-	fates, err := o.fates(ctx, directors.Items, set)
+	placements, err := o.placements(ctx, directors.Items, set)
 	if err != nil {
 		return remaining{}, err
 	}
-	attended, err := o.attendance(ctx, nodes.Items)
+	hasAgent, err := o.agentNodes(ctx, nodes.Items)
 	if err != nil {
 		return remaining{}, fmt.Errorf("reading DaemonSet %s: %w", o.Agents, err)
 	}
-	left := remainingOf(directors.Items, fates, nodes.Items, attended)
-	left.labelled, err = o.labelled(ctx)
+	left := remainingOf(directors.Items, placements, nodes.Items, hasAgent)
+	left.labeled, err = o.labeledNodes(ctx)
 	return left, err
 }
 
-// list lists a kind; of one that does not exist any more there is nothing.
+// list treats a kind whose CRD is already deleted as empty.
 func (o Options) list(ctx context.Context, into client.ObjectList) error {
 	err := o.Client.List(ctx, into)
 	if meta.IsNoMatchError(err) || apierrors.IsNotFound(err) {

@@ -38,11 +38,11 @@ func pool(name, mark string) *v1alpha1.DirectorPool {
 	return p
 }
 
-func left(node string) *v1alpha1.Director {
+func directorOn(node string) *v1alpha1.Director {
 	return &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: node}, Spec: v1alpha1.DirectorSpec{NodeName: node, DirectorPoolName: "one"}}
 }
 
-// lease returns a Lease of a director's election, but for the one named other.
+// lease returns an election Lease, or an unrelated one if name is "other".
 func lease(namespace, name, holder string) *coordinationv1.Lease {
 	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
 	if name != "other" {
@@ -54,7 +54,7 @@ func lease(namespace, name, holder string) *coordinationv1.Lease {
 	return l
 }
 
-func machine(name string, labels map[string]string) *corev1.Node {
+func makeNode(name string, labels map[string]string) *corev1.Node {
 	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
 }
 
@@ -65,7 +65,7 @@ func realServerNode(node string, vips ...string) *v1alpha1.RealServerNode {
 	}
 }
 
-// cluster is a fake API server.
+// cluster returns a fake API server.
 func cluster(t *testing.T, objects ...client.Object) client.WithWatch {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -91,32 +91,32 @@ func marks(t *testing.T, api client.Client) string {
 	return strings.Join(all, " ")
 }
 
-// TestLabelsOfTheManagerAreWaitedFor until it has taken them off, or a minute is over.
-func TestLabelsOfTheManagerAreWaitedFor(t *testing.T) {
+// Run waits until the manager removes the labels, or for strayTimeout.
+func TestUninstallWaitsForManagerLabels(t *testing.T) {
 	for name, manager := range map[string]bool{"with a manager": true, "without": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				chosen := machine("lb-1", map[string]string{"role": "lb"})
+				chosen := makeNode("lb-1", map[string]string{"role": "lb"})
 				chosen.Annotations = map[string]string{v1alpha1.AnnotationChosenDirector: "true"}
 				api := cluster(t, daemonSet(), pool("one", ""), chosen)
 				if manager {
 					time.AfterFunc(10*time.Second, func() {
-						if err := api.Update(context.Background(), machine("lb-1", nil)); err != nil {
+						if err := api.Update(context.Background(), makeNode("lb-1", nil)); err != nil {
 							t.Error(err)
 						}
 					})
 				}
-				var said strings.Builder
+				var output strings.Builder
 				start := time.Now()
-				if err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &said}); err != nil {
+				if err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &output}); err != nil {
 					t.Fatal(err)
 				}
-				want, patience := "All nodes are as they were found.", 10*time.Second
+				want, wait := "All nodes are cleaned up.", 10*time.Second
 				if !manager {
-					want, patience = "No manager took the directors' labels off lb-1", strayPatience
+					want, wait = "No manager removed the director labels from lb-1", strayTimeout
 				}
-				if !strings.Contains(said.String(), want) || time.Since(start) < patience {
-					t.Errorf("after %s it said %q, want %q after %s", time.Since(start), said.String(), want, patience)
+				if !strings.Contains(output.String(), want) || time.Since(start) < wait {
+					t.Errorf("after %s the output is %q, want %q after %s", time.Since(start), output.String(), want, wait)
 				}
 			})
 		})
@@ -125,29 +125,29 @@ func TestLabelsOfTheManagerAreWaitedFor(t *testing.T) {
 
 func TestUninstallMarksPoolsAndWaitsForDirectorsAndThenForPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := cluster(t, daemonSet(), pool("one", ""), pool("two", "earlier"), left("lb-1"), left("lb-2"),
-			machine("lb-1", nil), machine("lb-2", nil), realServerNode("w-1", "192.0.2.1"), realServerNode("w-2"))
-		var said strings.Builder
+		api := cluster(t, daemonSet(), pool("one", ""), pool("two", "earlier"), directorOn("lb-1"), directorOn("lb-2"),
+			makeNode("lb-1", nil), makeNode("lb-2", nil), realServerNode("w-1", "192.0.2.1"), realServerNode("w-2"))
+		var output strings.Builder
 		ended := make(chan error, 1)
 		go func() {
-			ended <- Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &said})
+			ended <- Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &output})
 		}()
 		steps := []struct {
 			change func() error
 			want   string
 		}{
-			{func() error { return nil }, "directors are left on lb-1, lb-2; pods have VIPs on w-1"},
+			{func() error { return nil }, "directors remain on lb-1, lb-2; pods have VIPs on w-1"},
 			{func() error { return api.Create(t.Context(), pool("late", "")) }, "DirectorPool late is marked for removal."},
 			{func() error {
-				return errors.Join(api.Delete(t.Context(), left("lb-1")), api.Delete(t.Context(), left("lb-2")))
+				return errors.Join(api.Delete(t.Context(), directorOn("lb-1")), api.Delete(t.Context(), directorOn("lb-2")))
 			}, "\npods have VIPs on w-1\n"},
 			{func() error {
-				// Its agent lists no VIP any more, and has yet to take one off.
+				// The agent no longer lists a VIP, but has not removed it yet.
 				busy := realServerNode("w-3")
 				busy.Status.Counts = &v1alpha1.RealServerNodeCounts{NetworkNamespaces: new(int32(1))}
 				return errors.Join(api.Create(t.Context(), busy), api.Delete(t.Context(), realServerNode("w-1")))
 			}, "\npods have VIPs on w-3\n"},
-			{func() error { return api.Delete(t.Context(), realServerNode("w-3")) }, "All nodes are as they were found."},
+			{func() error { return api.Delete(t.Context(), realServerNode("w-3")) }, "All nodes are cleaned up."},
 		}
 		for i, step := range steps {
 			synctest.Wait()
@@ -159,10 +159,10 @@ func TestUninstallMarksPoolsAndWaitsForDirectorsAndThenForPods(t *testing.T) {
 			if err := step.change(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(2 * lookEvery)
+			time.Sleep(2 * pollInterval)
 			synctest.Wait()
-			if !strings.Contains(said.String(), step.want) {
-				t.Errorf("step %d: said\n%s\nwithout %q", i, said.String(), step.want)
+			if !strings.Contains(output.String(), step.want) {
+				t.Errorf("step %d: output\n%s\nlacks %q", i, output.String(), step.want)
 			}
 		}
 		if err := <-ended; err != nil {
@@ -171,13 +171,13 @@ func TestUninstallMarksPoolsAndWaitsForDirectorsAndThenForPods(t *testing.T) {
 		if got, want := marks(t, api), "late=set one=set two=set"; got != want {
 			t.Errorf("marks are %q, want %q", got, want)
 		}
-		if got := strings.Count(said.String(), "directors are left"); got != 1 {
-			t.Errorf("said %d times what had not changed:\n%s", got, said.String())
+		if got := strings.Count(output.String(), "directors remain"); got != 1 {
+			t.Errorf("an unchanged state was printed %d times:\n%s", got, output.String())
 		}
 	})
 }
 
-func TestUninstallNamesWhatIsLeft(t *testing.T) {
+func TestUninstallNamesRemainingNodes(t *testing.T) {
 	for name, tc := range map[string]struct {
 		objects []client.Object
 		broken  error
@@ -185,22 +185,22 @@ func TestUninstallNamesWhatIsLeft(t *testing.T) {
 		after   time.Duration
 	}{
 		"a node that is down": {
-			objects: []client.Object{daemonSet(), pool("one", ""), left("lb-2"), machine("lb-2", nil)},
-			want:    []string{"5m0s", "directors are left on lb-2", "director cleanup", "--no-hooks", "lvs-operator.io/removal-"}, after: 5 * time.Minute,
+			objects: []client.Object{daemonSet(), pool("one", ""), directorOn("lb-2"), makeNode("lb-2", nil)},
+			want:    []string{"5m0s", "directors remain on lb-2", "director cleanup", "--no-hooks", "lvs-operator.io/removal-"}, after: 5 * time.Minute,
 		},
 		"pods of a node that is down": {
 			objects: []client.Object{daemonSet(), realServerNode("w-1", "192.0.2.1")},
 			want:    []string{"pods have VIPs on w-1"}, after: 5 * time.Minute,
 		},
-		"a node that is down, of a pool that is gone, beside one that is gone itself": {
-			objects: []client.Object{daemonSet(), left("lb-1"), left("lb-2"), machine("lb-2", nil)},
-			want:    []string{"directors are left on lb-2", "nodes that do not exist: lb-1"}, after: 5 * time.Minute,
+		"a node that is down and a deleted node, without a pool": {
+			objects: []client.Object{daemonSet(), directorOn("lb-1"), directorOn("lb-2"), makeNode("lb-2", nil)},
+			want:    []string{"directors remain on lb-2", "nodes that do not exist: lb-1"}, after: 5 * time.Minute,
 		},
-		"nobody who could clean up": {
-			objects: []client.Object{pool("one", ""), left("lb-1"), machine("lb-1", nil)},
-			want:    []string{"lvs/lvs-operator-director is not there", "lb-1", "director cleanup"},
+		"no DaemonSet": {
+			objects: []client.Object{pool("one", ""), directorOn("lb-1"), makeNode("lb-1", nil)},
+			want:    []string{"lvs/lvs-operator-director does not exist", "lb-1", "director cleanup"},
 		},
-		"an API server that refuses": {
+		"the API server denies requests": {
 			objects: []client.Object{daemonSet()}, broken: errors.New("forbidden"),
 			want: []string{"forbidden"}, after: 5 * time.Minute,
 		},
@@ -215,15 +215,15 @@ func TestUninstallNamesWhatIsLeft(t *testing.T) {
 						return c.List(ctx, into, options...)
 					},
 				})
-				begun := time.Now()
-				var said strings.Builder
-				err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &said})
-				if !errors.Is(err, ErrLeft) || time.Since(begun) != tc.after {
-					t.Fatalf("%v after %s, want ErrLeft after %s", err, time.Since(begun), tc.after)
+				start := time.Now()
+				var output strings.Builder
+				err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &output})
+				if !errors.Is(err, ErrIncomplete) || time.Since(start) != tc.after {
+					t.Fatalf("%v after %s, want ErrIncomplete after %s", err, time.Since(start), tc.after)
 				}
 				for _, want := range tc.want {
 					if !strings.Contains(err.Error(), want) {
-						t.Errorf("error %q does not say %q", err, want)
+						t.Errorf("error %q does not contain %q", err, want)
 					}
 				}
 			})
@@ -231,9 +231,9 @@ func TestUninstallNamesWhatIsLeft(t *testing.T) {
 	}
 }
 
-func TestUninstallOfNothingIsDone(t *testing.T) {
-	var said strings.Builder
-	if err := Run(t.Context(), Options{Client: cluster(t, pool("one", "")), DaemonSet: setName, Timeout: time.Minute, Progress: &said}); err != nil {
+func TestUninstallWithNothingInstalled(t *testing.T) {
+	var output strings.Builder
+	if err := Run(t.Context(), Options{Client: cluster(t, pool("one", "")), DaemonSet: setName, Timeout: time.Minute, Progress: &output}); err != nil {
 		t.Error(err)
 	}
 }
@@ -241,16 +241,15 @@ func TestUninstallOfNothingIsDone(t *testing.T) {
 func TestUninstallIsInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	var said strings.Builder
-	err := Run(ctx, Options{Client: cluster(t, daemonSet(), left("lb-1"), machine("lb-1", nil)), DaemonSet: setName, Timeout: time.Minute, Progress: &said})
+	var output strings.Builder
+	err := Run(ctx, Options{Client: cluster(t, daemonSet(), directorOn("lb-1"), makeNode("lb-1", nil)), DaemonSet: setName, Timeout: time.Minute, Progress: &output})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want the context's error", err)
 	}
 }
 
-// TestUninstallPassesOverDirectorsThatNobodyRemoves has Directors whose Node was
-// deleted, or that the DaemonSet does not run on.
-func TestUninstallPassesOverDirectorsThatNobodyRemoves(t *testing.T) {
+// The Directors' Nodes were deleted, or are not selected by the DaemonSet.
+func TestUninstallSkipsStrayDirectors(t *testing.T) {
 	ours := map[string]string{"role": "lb"}
 	set := daemonSet()
 	set.Spec.Template.Spec.NodeSelector = ours
@@ -261,85 +260,84 @@ func TestUninstallPassesOverDirectorsThatNobodyRemoves(t *testing.T) {
 		after   time.Duration
 	}{
 		"a node that does not exist": {
-			objects: []client.Object{set, pool("one", ""), left("lb-1")},
-			want:    "they do not exist any more: lb-1.", timeout: 5 * time.Minute, after: strayPatience,
+			objects: []client.Object{set, pool("one", ""), directorOn("lb-1")},
+			want:    "nodes that no longer exist: lb-1.", timeout: 5 * time.Minute, after: strayTimeout,
 		},
-		"another installation's": {
-			objects: []client.Object{set, pool("one", ""), left("lb-1"), machine("lb-1", map[string]string{"role": "edge"})},
-			want:    "the DaemonSet does not run there: lb-1.", timeout: 5 * time.Minute, after: strayPatience,
+		"a node of another installation": {
+			objects: []client.Object{set, pool("one", ""), directorOn("lb-1"), makeNode("lb-1", map[string]string{"role": "edge"})},
+			want:    "the DaemonSet does not select: lb-1.", timeout: 5 * time.Minute, after: strayTimeout,
 		},
-		"with little time": {
-			objects: []client.Object{set, pool("one", ""), left("lb-1")},
-			want:    "they do not exist any more: lb-1.", timeout: 20 * time.Second, after: 10 * time.Second,
+		"a short timeout": {
+			objects: []client.Object{set, pool("one", ""), directorOn("lb-1")},
+			want:    "nodes that no longer exist: lb-1.", timeout: 20 * time.Second, after: 10 * time.Second,
 		},
-		"with nobody who could be waited for": {
-			objects: []client.Object{pool("one", ""), left("lb-1")},
-			want:    "they do not exist any more: lb-1.", timeout: 5 * time.Minute,
+		"no DaemonSet": {
+			objects: []client.Object{pool("one", ""), directorOn("lb-1")},
+			want:    "nodes that no longer exist: lb-1.", timeout: 5 * time.Minute,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				begun := time.Now()
-				var said strings.Builder
-				err := Run(t.Context(), Options{Client: cluster(t, tc.objects...), DaemonSet: setName, Timeout: tc.timeout, Progress: &said})
-				if err != nil || time.Since(begun) != tc.after {
-					t.Errorf("%v after %s, want no error after %s", err, time.Since(begun), tc.after)
+				start := time.Now()
+				var output strings.Builder
+				err := Run(t.Context(), Options{Client: cluster(t, tc.objects...), DaemonSet: setName, Timeout: tc.timeout, Progress: &output})
+				if err != nil || time.Since(start) != tc.after {
+					t.Errorf("%v after %s, want no error after %s", err, time.Since(start), tc.after)
 				}
-				if !strings.Contains(said.String(), tc.want) || strings.Contains(said.String(), "All nodes are") {
-					t.Errorf("said\n%s\nwant %q, and not that all nodes are clean", said.String(), tc.want)
+				if !strings.Contains(output.String(), tc.want) || strings.Contains(output.String(), "All nodes are") {
+					t.Errorf("output\n%s\nwant %q, and no claim that all nodes are clean", output.String(), tc.want)
 				}
 			})
 		})
 	}
 }
 
-// Whoever has agents no more, or on fewer nodes, could else never uninstall.
-func TestUninstallPassesOverPodsThatNoAgentLooksAfter(t *testing.T) {
+// Otherwise, disabling agents or narrowing their selector would block the uninstallation.
+func TestUninstallSkipsPodsWithoutAgent(t *testing.T) {
 	agents := types.NamespacedName{Namespace: setName.Namespace, Name: "lvs-operator-realserver"}
 	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: agents.Namespace, Name: agents.Name}}
 	set.Spec.Template.Spec.NodeSelector = map[string]string{"role": "web"}
 	for name, objects := range map[string][]client.Object{
-		"there are no agents":  {machine("w-1", nil)},
-		"none runs there":      {machine("w-1", map[string]string{"role": "db"}), set},
-		"the node is gone too": {set},
+		"there are no agents":      {makeNode("w-1", nil)},
+		"the node is not selected": {makeNode("w-1", map[string]string{"role": "db"}), set},
+		"the node is gone too":     {set},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				begun := time.Now()
-				var said strings.Builder
+				start := time.Now()
+				var output strings.Builder
 				api := cluster(t, append(objects, daemonSet(), pool("one", ""), realServerNode("w-1", "192.0.2.1"))...)
-				err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Agents: agents, Timeout: time.Minute, Progress: &said})
-				if err != nil || time.Since(begun) != 0 || !strings.Contains(said.String(), "runs any more: w-1.") {
-					t.Errorf("%v after %s, said\n%s\nwant w-1 to be passed over at once, and named", err, time.Since(begun), said.String())
+				err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Agents: agents, Timeout: time.Minute, Progress: &output})
+				if err != nil || time.Since(start) != 0 || !strings.Contains(output.String(), "no longer run a real-server agent: w-1.") {
+					t.Errorf("%v after %s, output\n%s\nwant w-1 to be skipped at once, and named", err, time.Since(start), output.String())
 				}
 			})
 		})
 	}
 }
 
-// TestUninstallWaitsForADirectorThatLeavesLate has one whose Node was deleted while
-// its machine runs, and one whose node was just taken from the DaemonSet.
-func TestUninstallWaitsForADirectorThatLeavesLate(t *testing.T) {
+// One director's Node was deleted while it runs, and the other's was just deselected.
+func TestUninstallWaitsForLateDirectors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		set := daemonSet()
 		set.Spec.Template.Spec.NodeSelector = map[string]string{"role": "lb"}
-		api := cluster(t, set, pool("one", ""), left("lb-1"), left("lb-2"), machine("lb-2", nil))
+		api := cluster(t, set, pool("one", ""), directorOn("lb-1"), directorOn("lb-2"), makeNode("lb-2", nil))
 		time.AfterFunc(45*time.Second, func() {
-			if err := errors.Join(api.Delete(t.Context(), left("lb-1")), api.Delete(t.Context(), left("lb-2"))); err != nil {
+			if err := errors.Join(api.Delete(t.Context(), directorOn("lb-1")), api.Delete(t.Context(), directorOn("lb-2"))); err != nil {
 				t.Error(err)
 			}
 		})
-		var said strings.Builder
-		err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &said})
-		if err != nil || !strings.HasSuffix(said.String(), "All nodes are as they were found.\n") {
-			t.Errorf("%v, said\n%s\nwant all nodes to be as they were found", err, said.String())
+		var output strings.Builder
+		err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &output})
+		if err != nil || !strings.HasSuffix(output.String(), "All nodes are cleaned up.\n") {
+			t.Errorf("%v, output\n%s\nwant all nodes to be cleaned up", err, output.String())
 		}
 	})
 }
 
-func TestUninstallDeletesTheLeasesOfWhoHasLeft(t *testing.T) {
+func TestUninstallDeletesElectionLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		api := cluster(t, daemonSet(), pool("one", ""), left("lb-9"), realServerNode("w-1", "192.0.2.1"),
+		api := cluster(t, daemonSet(), pool("one", ""), directorOn("lb-9"), realServerNode("w-1", "192.0.2.1"),
 			lease("lvs", "one-0", ""), lease("lvs", "one-7", "lb-1"), lease("lvs", "deleted-0", "lb-2"),
 			lease("lvs", "one-1", "lb-9"), lease("lvs", "other", ""), lease("elsewhere", "one-0", ""))
 		leases := func() (all []string) {
@@ -360,13 +358,13 @@ func TestUninstallDeletesTheLeasesOfWhoHasLeft(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		var said strings.Builder
-		if err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &said}); err != nil {
+		var output strings.Builder
+		if err := Run(t.Context(), Options{Client: api, DaemonSet: setName, Timeout: 5 * time.Minute, Progress: &output}); err != nil {
 			t.Fatal(err)
 		}
-		// The holder of one-1 was passed over: it may run.
+		// The holder of one-1 was skipped, and may still be running.
 		if diff := cmp.Diff([]string{"elsewhere/one-0", "lvs/one-1", "lvs/other"}, leases()); diff != "" {
-			t.Errorf("Leases (-want +got):\n%s\nafter\n%s", diff, said.String())
+			t.Errorf("Leases (-want +got):\n%s\nafter\n%s", diff, output.String())
 		}
 	})
 }
