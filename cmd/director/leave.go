@@ -14,48 +14,43 @@ import (
 )
 
 const (
-	// belongingPatience bounds how long a director that ends asks whether its node
-	// is still to have one.
-	belongingPatience = time.Second
-	// cleanupPatience bounds what a director does at its end when its node is no
-	// longer a director's.
-	cleanupPatience = 15 * time.Second
-	// withdrawEvery is how soon it tries again to have its Director deleted.
-	withdrawEvery = time.Second
+	// membershipTimeout bounds the check of whether the node should still run a director.
+	membershipTimeout = time.Second
+	// cleanupTimeout bounds the cleanup at exit.
+	cleanupTimeout = 15 * time.Second
+	// withdrawInterval is the time between attempts to delete the Director object.
+	withdrawInterval = time.Second
 )
 
-// departing is a director that ends.
-type departing interface {
-	// Decided says that it is known which pool PoolName is, or that it is none.
+// stoppedDirector is the part of director.Director that is used after Run has returned.
+type stoppedDirector interface {
 	Decided() bool
 	PoolName() string
-	// Cleanup takes away all that the operator owns on the node.
 	Cleanup(context.Context) error
 }
 
-// leaveForGood cleans the node up if it is no longer a director's: the director
-// was about to leave when it was told to end, or the API server says so. Without
-// an answer it still is one.
-func leaveForGood(ctx context.Context, d departing, live client.Client, node string, installation directorcontroller.Installation, log *slog.Logger) error {
+// cleanupIfRemoved cleans up the node at exit if the director had left its pool, or if the API
+// server shows that the node should no longer run one. Without a response, everything stays.
+func cleanupIfRemoved(ctx context.Context, d stoppedDirector, live client.Client, node string, installation directorcontroller.Installation, log *slog.Logger) error {
 	if left := d.Decided() && d.PoolName() == ""; !left {
 		belongs, err := belongs(ctx, live, node, installation)
 		if err != nil {
-			log.Warn("It is not known whether the node is still to have a director; everything stays in place", "error", err)
+			log.Warn("Failed to check whether this node should still run a director; leaving the kernel unchanged", "error", err)
 			return nil
 		}
 		if belongs {
 			return nil
 		}
 	}
-	log.Info("This node is to have no director any more; cleaning it up")
-	cleaning, done := context.WithTimeout(ctx, cleanupPatience)
+	log.Info("This node no longer runs a director; cleaning up")
+	cleaning, done := context.WithTimeout(ctx, cleanupTimeout)
 	defer done()
 	if err := d.Cleanup(cleaning); err != nil {
 		return err
 	}
-	// Where the DaemonSet makes no other director nobody else would do it.
+	// If the DaemonSet starts no successor here, nothing else would delete the Director object.
 	var last error
-	if err := wait.PollUntilContextCancel(cleaning, withdrawEvery, true, func(ctx context.Context) (bool, error) {
+	if err := wait.PollUntilContextCancel(cleaning, withdrawInterval, true, func(ctx context.Context) (bool, error) {
 		last = directorcontroller.Withdraw(ctx, live, live, node, time.Now())
 		return last == nil, nil
 	}); err != nil {
@@ -64,13 +59,13 @@ func leaveForGood(ctx context.Context, d departing, live client.Client, node str
 	return nil
 }
 
-// belongs says whether a pool selects the node, and the DaemonSet does. Without the
-// latter no director follows, and the kernel would answer for VIPs that another one serves.
+// belongs reports whether both a pool and the DaemonSet select the node. Without the DaemonSet no
+// director follows, and the kernel would keep answering for VIPs that have moved.
 func belongs(ctx context.Context, live client.Client, node string, installation directorcontroller.Installation) (bool, error) {
-	asking, done := context.WithTimeout(ctx, belongingPatience)
-	defer done()
-	if pool, err := directorcontroller.PoolOf(asking, live, node, installation); err != nil || pool == nil {
+	ctx, cancel := context.WithTimeout(ctx, membershipTimeout)
+	defer cancel()
+	if pool, err := directorcontroller.PoolOf(ctx, live, node, installation); err != nil || pool == nil {
 		return false, err
 	}
-	return installation.Selects(asking, node)
+	return installation.Selects(ctx, node)
 }

@@ -24,23 +24,23 @@ import (
 
 var errStuck = errors.New("device or resource busy")
 
-// ending is a director that ends, and what it is told to do.
-type ending struct {
+// fakeDirector is a stoppedDirector that counts cleanups.
+type fakeDirector struct {
 	decided bool
 	pool    string
 	err     error
 	cleaned int
 }
 
-func (e *ending) Decided() bool    { return e.decided }
-func (e *ending) PoolName() string { return e.pool }
-func (e *ending) Cleanup(context.Context) error {
+func (e *fakeDirector) Decided() bool    { return e.decided }
+func (e *fakeDirector) PoolName() string { return e.pool }
+func (e *fakeDirector) Cleanup(context.Context) error {
 	e.cleaned++
 	return e.err
 }
 
-// TestLeaveForGood is about lb-1, which has a Director object.
-func TestLeaveForGood(t *testing.T) {
+// The node in all cases is lb-1, which has a Director object.
+func TestCleanupIfRemoved(t *testing.T) {
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, v1alpha1.AddToScheme} {
 		if err := add(scheme); err != nil {
@@ -67,46 +67,45 @@ func TestLeaveForGood(t *testing.T) {
 		pool.Annotations = map[string]string{v1alpha1.AnnotationRemoval: mark}
 		return pool
 	}
-	joined := ending{decided: true, pool: "default"}
+	joined := fakeDirector{decided: true, pool: "default"}
 	for name, tc := range map[string]struct {
-		director ending
+		director fakeDirector
 		objects  []client.Object
-		// silent is an API server that answers no question; nothing is said of
-		// what is to be deleted.
+		// silent makes membership queries hang. Deletions still succeed.
 		silent bool
-		// refused is how many requests to delete its Director fail first.
+		// refused is how many attempts to delete the Director fail.
 		refused int
-		asks    bool
+		queries bool
 		cleans  bool
 		takes   time.Duration
 		wantErr error
 	}{
-		"it was leaving, and asks no more":             {director: ending{decided: true}, objects: []client.Object{node, selecting("lb")}, cleans: true},
-		"it was leaving, and the API server is silent": {director: ending{decided: true}, silent: true, cleans: true},
-		"its Director is deleted at the third attempt": {director: ending{decided: true}, refused: 2, cleans: true, takes: 2 * withdrawEvery},
-		"its node is in the pool":                      {director: joined, objects: []client.Object{node, selecting("lb")}, asks: true},
-		"its DaemonSet has it followed by another":     {director: joined, objects: []client.Object{node, pod, selecting("lb"), daemonSet("lb")}, asks: true},
-		"its DaemonSet selects the node no more":       {director: joined, objects: []client.Object{node, pod, selecting("lb"), daemonSet("web")}, asks: true, cleans: true},
-		"its DaemonSet is gone":                        {director: joined, objects: []client.Object{node, pod, selecting("lb")}, asks: true},
-		"no pool selects its node":                     {director: joined, objects: []client.Object{node, selecting("web")}, asks: true, cleans: true},
-		"its pool is being removed":                    {director: joined, objects: []client.Object{node, pod, marked("set")}, asks: true, cleans: true},
-		"another installation was removed":             {director: joined, objects: []client.Object{node, pod, marked("earlier")}, asks: true},
-		"there is no pool":                             {director: joined, objects: []client.Object{node}, asks: true, cleans: true},
-		"its node is gone":                             {director: joined, objects: []client.Object{selecting("lb")}, asks: true, cleans: true},
-		"the API server is silent":                     {director: joined, silent: true, asks: true, takes: time.Second},
-		"it ends before it knows, in the pool":         {objects: []client.Object{node, selecting("lb")}, asks: true},
-		"it ends before it knows, and nobody tells":    {silent: true, asks: true, takes: time.Second},
-		"what cannot be cleaned up keeps its Director": {director: ending{decided: true, err: errStuck}, cleans: true, wantErr: errStuck},
+		"already leaving, needs no query":       {director: fakeDirector{decided: true}, objects: []client.Object{node, selecting("lb")}, cleans: true},
+		"already leaving, API server hangs":     {director: fakeDirector{decided: true}, silent: true, cleans: true},
+		"Director deleted on the third attempt": {director: fakeDirector{decided: true}, refused: 2, cleans: true, takes: 2 * withdrawInterval},
+		"node is in the pool":                   {director: joined, objects: []client.Object{node, selecting("lb")}, queries: true},
+		"DaemonSet starts a successor":          {director: joined, objects: []client.Object{node, pod, selecting("lb"), daemonSet("lb")}, queries: true},
+		"DaemonSet no longer selects the node":  {director: joined, objects: []client.Object{node, pod, selecting("lb"), daemonSet("web")}, queries: true, cleans: true},
+		"DaemonSet is deleted":                  {director: joined, objects: []client.Object{node, pod, selecting("lb")}, queries: true},
+		"no pool selects its node":              {director: joined, objects: []client.Object{node, selecting("web")}, queries: true, cleans: true},
+		"its pool is being removed":             {director: joined, objects: []client.Object{node, pod, marked("set")}, queries: true, cleans: true},
+		"another installation was removed":      {director: joined, objects: []client.Object{node, pod, marked("earlier")}, queries: true},
+		"there is no pool":                      {director: joined, objects: []client.Object{node}, queries: true, cleans: true},
+		"its node is gone":                      {director: joined, objects: []client.Object{selecting("lb")}, queries: true, cleans: true},
+		"API server hangs":                      {director: joined, silent: true, queries: true, takes: time.Second},
+		"undecided, node is in the pool":        {objects: []client.Object{node, selecting("lb")}, queries: true},
+		"undecided, API server hangs":           {silent: true, queries: true, takes: time.Second},
+		"failed cleanup keeps the Director":     {director: fakeDirector{decided: true, err: errStuck}, cleans: true, wantErr: errStuck},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				asked := false
+				queried := false
 				answer := func(ctx context.Context, about any) error {
 					switch about.(type) {
 					case *v1alpha1.Director, *v1alpha1.DirectorList, *v1alpha1.VirtualServerList:
-						return nil // that is no question of whether the node belongs to a pool
+						return nil // These requests are not membership queries.
 					}
-					if asked = true; tc.silent {
+					if queried = true; tc.silent {
 						<-ctx.Done()
 						return ctx.Err()
 					}
@@ -135,13 +134,13 @@ func TestLeaveForGood(t *testing.T) {
 					},
 				})
 				begun, director := time.Now(), tc.director
-				err := leaveForGood(t.Context(), &director, live, "lb-1", directorcontroller.Installation{Reader: live, Namespace: "lvs", PodUID: "pod"}, slog.New(slog.DiscardHandler))
-				if !errors.Is(err, tc.wantErr) || asked != tc.asks || (director.cleaned == 1) != tc.cleans || time.Since(begun) != tc.takes {
-					t.Errorf("err = %v, asked %t, cleaned up %d times, took %s", err, asked, director.cleaned, time.Since(begun))
+				err := cleanupIfRemoved(t.Context(), &director, live, "lb-1", directorcontroller.Installation{Reader: live, Namespace: "lvs", PodUID: "pod"}, slog.New(slog.DiscardHandler))
+				if !errors.Is(err, tc.wantErr) || queried != tc.queries || (director.cleaned == 1) != tc.cleans || time.Since(begun) != tc.takes {
+					t.Errorf("err = %v, queried %t, cleaned up %d times, took %s", err, queried, director.cleaned, time.Since(begun))
 				}
 				err = store.Get(t.Context(), client.ObjectKeyFromObject(own), own)
 				if gone := apierrors.IsNotFound(err); gone != (tc.cleans && tc.wantErr == nil) {
-					t.Errorf("the Director is gone: %t (%v)", gone, err)
+					t.Errorf("Director deleted: %t (%v)", gone, err)
 				}
 			})
 		})

@@ -1,6 +1,6 @@
-// Command director runs a Linux Virtual Server director on a node: it programs
-// IPVS, checks the health of real servers, takes part in the election of the
-// directors of its pool and announces the VIPs that it is active for.
+// Command director runs a Linux Virtual Server director on a node. It programs IPVS, checks the
+// health of real servers, takes part in its pool's election, and announces VIPs while it is active.
+// Start with serve; newCluster connects internal/director to the controllers.
 package main
 
 import (
@@ -18,11 +18,11 @@ import (
 const usage = `director runs a Linux Virtual Server director on this node.
 
 Usage:
-  director [flags]           serve the VIPs of the DirectorPool that selects the node
-  director cleanup [flags]   take away all that directors left on the node: VIPs,
-                             IPVS services, nftables tables, changed sysctls
-  director uninstall [flags] have all directors leave, and agents take VIPs off pods,
-                             and wait until they have; needs the API server only
+  director [flags]            forward the VIPs of the DirectorPool that selects this node
+  director cleanup [flags]    remove what directors left on this node: VIPs, IPVS services,
+                              nftables tables and changed sysctls
+  director uninstall [flags]  make all directors clean up their nodes and all agents remove
+                              VIPs from pods, and wait for them; needs only the API server
 
 Flags:
 `
@@ -33,7 +33,7 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// run returns the exit status: 0, 1 for a failure, 2 for a misuse.
+// run returns the exit status: 0 on success, 1 on failure and 2 on a usage error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	options, err := parse(args, os.Getenv)
 	switch {

@@ -10,28 +10,28 @@ import (
 	"k8s.io/client-go/tools/events"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
-	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
 
-// notifying records events, and has who the pool names told of them too.
-type notifying struct {
+// notifyingRecorder records events and also posts them to the pool's notification URL.
+type notifyingRecorder struct {
 	events.EventRecorder
 
 	c *cluster
 }
 
 // Eventf implements events.EventRecorder.
-func (n notifying) Eventf(regarding, related runtime.Object, eventtype, reason, action, note string, args ...any) {
+func (n notifyingRecorder) Eventf(regarding, related runtime.Object, eventtype, reason, action, note string, args ...any) {
 	n.EventRecorder.Eventf(regarding, related, eventtype, reason, action, note, args...)
 	if reason == "RoleChanged" {
-		return // It was told when it happened: see changedRole.
+		return // notifyRoleChange has already posted it.
 	}
 	object, err := meta.Accessor(regarding)
 	if err != nil {
 		return
 	}
-	kind, err := apiutil.GVKForObject(regarding, n.c.scheme)
+	kind, err := apiutil.GVKForObject(regarding, n.c.api.Scheme)
 	if err != nil {
 		return
 	}
@@ -42,9 +42,9 @@ func (n notifying) Eventf(regarding, related runtime.Object, eventtype, reason, 
 	})
 }
 
-// changedRole tells that the director became active or a standby, as keepalived does by
-// notify_master and notify_backup. That takes no API server.
-func (c *cluster) changedRole(pool string, t director.Transition) {
+// notifyRoleChange posts a role change, like keepalived's notify_master and notify_backup. It works
+// without the API server.
+func (c *cluster) notifyRoleChange(pool string, t roles.Transition) {
 	reason := "Standby"
 	if t.Active {
 		reason = "Active"

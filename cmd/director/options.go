@@ -15,7 +15,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
-// options are the flags of the program.
 type options struct {
 	flags              *pflag.FlagSet
 	cleanup, uninstall bool
@@ -26,32 +25,32 @@ type options struct {
 	metrics, health         string
 	sysctls, stateDir       string
 	logLevel                slog.Level
-	ipvsTakenOK             bool
+	kubeProxyExcludesVIPs   bool
 	daemonSet, agents       string
 	timeout                 time.Duration
 }
 
-// parse reads the command line. The environment only supplies what a pod is
-// told that way: the API server's address.
+// parse reads the command line. Only the API server's address comes from the environment.
 func parse(args []string, getenv func(string) string) (options, error) {
 	o := options{apiServer: getenv("KUBERNETES_SERVICE_HOST")}
-	hostname, _ := os.Hostname() // without one the flag is needed, and validate says so
+	hostname, _ := os.Hostname() // Without a hostname, validate requires the flag.
 	level := "info"
 	f := pflag.NewFlagSet("director", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.Usage = func() {}
 	f.StringVar(&o.node, "node-name", strings.ToLower(hostname), "name of the Node that this director runs on")
-	f.StringVar(&o.namespace, "namespace", "lvs-operator-system", "namespace of the operator, where its Leases are")
-	f.StringVar(&o.podUID, "pod-uid", "", "uid of the pod; tells the pod from an earlier one on the node (default: made from the process)")
+	f.StringVar(&o.namespace, "namespace", "lvs-operator-system", "namespace of the operator and its Leases")
+	f.StringVar(&o.podUID, "pod-uid", "", "UID of this pod, which distinguishes it from earlier pods on the node (default: node name and process ID)")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
-	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7957", "address and port to serve /metrics on; 0 serves none")
-	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port to serve /healthz and /readyz on; 0 serves none")
-	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "where the node's /proc/sys/net is mounted")
-	f.StringVar(&o.stateDir, "state-dir", kernel.DefaultStateDir, "directory for what must outlive the process and go with a reboot")
-	f.BoolVar(&o.ipvsTakenOK, "kube-proxy-excludes-vips", false, "deprecated, and not needed: know services by their addresses although kube-proxy runs in ipvs mode here: its --ipvs-exclude-cidrs name the VIPs")
+	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7957", "address and port for /metrics; 0 disables it")
+	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port for /healthz and /readyz; 0 disables them")
+	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "mount point of the node's /proc/sys/net")
+	f.StringVar(&o.stateDir, "state-dir", kernel.DefaultStateDir, "directory for state that must survive a restart of the process, but not a reboot")
+	f.BoolVar(&o.kubeProxyExcludesVIPs, "kube-proxy-excludes-vips", false,
+		"deprecated and unnecessary: do not use firewall marks beside kube-proxy in ipvs mode, because its --ipvs-exclude-cidrs cover the VIPs")
 	f.StringVar(&o.daemonSet, "daemonset", "lvs-operator-director", "uninstall: name of the directors' DaemonSet")
 	f.StringVar(&o.agents, "realserver-daemonset", "lvs-operator-realserver", "uninstall: name of the real-server agents' DaemonSet")
-	f.DurationVar(&o.timeout, "timeout", 270*time.Second, "uninstall: how long directors and agents may take to leave")
+	f.DurationVar(&o.timeout, "timeout", 270*time.Second, "uninstall: how long to wait for directors and agents to clean up")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {
@@ -66,23 +65,23 @@ func parse(args []string, getenv func(string) string) (options, error) {
 		return o, fmt.Errorf("unknown argument %q; see --help", rest[0])
 	}
 	if err := o.logLevel.UnmarshalText([]byte(level)); err != nil {
-		return o, fmt.Errorf("--log-level %q is none of debug, info, warn, error", level)
+		return o, fmt.Errorf("--log-level %q must be debug, info, warn or error", level)
 	}
 	return o, o.validate()
 }
 
 func (o *options) validate() error {
-	// Who cleans up or uninstalls is no Node, or need not be one any more.
+	// The cleanup and uninstall commands may run on a host that is not a Node.
 	serving := !o.cleanup && !o.uninstall
 	if errs := validation.IsDNS1123Subdomain(o.node); serving && len(errs) > 0 {
-		return fmt.Errorf("--node-name %q is no name of a Node: %s", o.node, strings.Join(errs, "; "))
+		return fmt.Errorf("--node-name %q is not a valid Node name: %s", o.node, strings.Join(errs, "; "))
 	}
 	if errs := validation.IsDNS1123Label(o.namespace); len(errs) > 0 {
-		return fmt.Errorf("--namespace %q is no name of a namespace: %s", o.namespace, strings.Join(errs, "; "))
+		return fmt.Errorf("--namespace %q is not a valid namespace name: %s", o.namespace, strings.Join(errs, "; "))
 	}
 	for flag, name := range map[string]string{"daemonset": o.daemonSet, "realserver-daemonset": o.agents} {
 		if errs := validation.IsDNS1123Subdomain(name); len(errs) > 0 {
-			return fmt.Errorf("--%s %q is no name of a DaemonSet: %s", flag, name, strings.Join(errs, "; "))
+			return fmt.Errorf("--%s %q is not a valid DaemonSet name: %s", flag, name, strings.Join(errs, "; "))
 		}
 	}
 	if o.timeout <= 0 {
@@ -90,7 +89,7 @@ func (o *options) validate() error {
 	}
 	for flag, path := range map[string]string{"proc-sys-net": o.sysctls, "state-dir": o.stateDir} {
 		if !filepath.IsAbs(path) {
-			return fmt.Errorf("--%s %q is no absolute path", flag, path)
+			return fmt.Errorf("--%s %q is not an absolute path", flag, path)
 		}
 	}
 	for flag, address := range map[string]string{"metrics-bind-address": o.metrics, "health-bind-address": o.health} {

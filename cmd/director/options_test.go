@@ -22,7 +22,7 @@ func TestParse(t *testing.T) {
 	}
 	if o.node != "lb-1" || o.namespace != "lvs" || o.podUID != "abc" || o.kubeconfig != "/k" || o.apiServer != "10.96.0.1" ||
 		o.metrics != "[10.0.0.1]:1" || o.health != "0" || o.sysctls != "/host/proc/sys/net" || o.stateDir != "/run/x" ||
-		!o.ipvsTakenOK || o.logLevel != slog.LevelDebug || o.cleanup {
+		!o.kubeProxyExcludesVIPs || o.logLevel != slog.LevelDebug || o.cleanup {
 		t.Errorf("options = %+v", o)
 	}
 	o, err = parse([]string{"cleanup", "--node-name=lb-1"}, environment(nil))
@@ -38,9 +38,8 @@ func TestParseUninstall(t *testing.T) {
 	}
 }
 
-// The Job of an uninstallation runs in the network of a node, whose hostname may be no
-// name of a Node.
-func TestOnlyWhoServesNeedsANode(t *testing.T) {
+// The uninstall Job uses the host network, and the hostname may not be a valid Node name.
+func TestSubcommandsNeedNoNodeName(t *testing.T) {
 	for _, command := range []string{"uninstall", "cleanup"} {
 		if _, err := parse([]string{command, "--node-name=LB_1"}, environment(nil)); err != nil {
 			t.Errorf("%s on a host called LB_1: %v", command, err)
@@ -48,7 +47,7 @@ func TestOnlyWhoServesNeedsANode(t *testing.T) {
 	}
 }
 
-func TestAMisuseIsOneLineAndStatus2(t *testing.T) {
+func TestUsageErrorPrintsOneLineAndExits2(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
 		want string
@@ -75,15 +74,15 @@ func TestAMisuseIsOneLineAndStatus2(t *testing.T) {
 			if status := run(t.Context(), args, &stdout, &stderr); status != 2 {
 				t.Errorf("status = %d", status)
 			}
-			said := stderr.String()
-			if strings.Count(said, "\n") != 1 || !strings.HasPrefix(said, "director: ") || !strings.Contains(said, tc.want) || stdout.Len() > 0 {
-				t.Errorf("stdout %q, stderr %q, want one line with %q", stdout.String(), said, tc.want)
+			output := stderr.String()
+			if strings.Count(output, "\n") != 1 || !strings.HasPrefix(output, "director: ") || !strings.Contains(output, tc.want) || stdout.Len() > 0 {
+				t.Errorf("stdout %q, stderr %q, want one line with %q", stdout.String(), output, tc.want)
 			}
 		})
 	}
 }
 
-func TestHelpIsNoMisuse(t *testing.T) {
+func TestHelpExitsZero(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	if status := run(t.Context(), []string{"--help"}, &stdout, &stderr); status != 0 || stderr.Len() > 0 ||
 		!strings.Contains(stdout.String(), "director cleanup") || !strings.Contains(stdout.String(), "--node-name") {

@@ -8,17 +8,45 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// The API's defaults of spec.election.preemption.delay. With connection
-// synchronisation it gives a director the time to hear of the connections of the
-// others.
+// Defaults of spec.election.preemption.delay. With connection sync, a director needs the longer one
+// to receive the connections of its peers.
 const (
 	preemptionDelay     = 5 * time.Second
 	preemptionDelaySync = 30 * time.Second
 )
+
+// poolOf extracts the director's settings from a DirectorPool.
+func poolOf(pool v1alpha1.DirectorPool) state.Pool {
+	spec := pool.Spec
+	p := state.Pool{
+		Name:           pool.Name,
+		Refresh:        spec.Announcement.RefreshInterval.Duration,
+		Election:       election.Settings{LeaseDuration: spec.Election.LeaseDuration.Duration, Preemption: preemptionOf(spec)},
+		Gossip:         peers.GossipSettings{Port: uint16(spec.Gossip.Port), ProbeInterval: spec.Gossip.ProbeInterval.Duration},
+		Groups:         int(spec.Election.Groups),
+		ConnectionSync: syncOf(pool),
+		Guard:          spec.Guard != v1alpha1.GuardDisabled,
+		Timeouts:       netstate.Timeouts{TCP: spec.IPVS.TCPTimeout.Duration, TCPFin: spec.IPVS.TCPFinTimeout.Duration, UDP: spec.IPVS.UDPTimeout.Duration},
+	}
+	if spec.Interface != nil {
+		p.Interface = spec.Interface.Name
+	}
+	for _, rule := range spec.Allow {
+		for _, text := range rule.Addresses {
+			if r, err := plan.ParseRange(string(text)); err == nil {
+				p.Within = append(p.Within, r.First())
+			}
+		}
+	}
+	return p
+}
 
 func preemptionOf(spec v1alpha1.DirectorPoolSpec) election.Preemption {
 	p := spec.Election.Preemption
@@ -32,13 +60,12 @@ func preemptionOf(spec v1alpha1.DirectorPoolSpec) election.Preemption {
 	return preemption
 }
 
-// syncOf takes from a DirectorPool how its directors share connections.
-func syncOf(pool v1alpha1.DirectorPool) director.ConnectionSync {
+func syncOf(pool v1alpha1.DirectorPool) state.ConnectionSync {
 	spec := pool.Spec.ConnectionSync
 	if spec.Mode == v1alpha1.ConnectionSyncDisabled {
-		return director.ConnectionSync{}
+		return state.ConnectionSync{}
 	}
-	sync := director.ConnectionSync{Enabled: true, ID: syncIDOf(pool.UID), Port: uint16(spec.Port)}
+	sync := state.ConnectionSync{Enabled: true, ID: syncIDOf(pool.UID), Port: uint16(spec.Port)}
 	if spec.SyncID != nil {
 		sync.ID = uint8(*spec.SyncID)
 	}
@@ -51,8 +78,8 @@ func syncOf(pool v1alpha1.DirectorPool) director.ConnectionSync {
 	return sync
 }
 
-// syncIDOf returns the number of a pool that has none: 1 to 255, since a director
-// with 0 takes what anybody sends.
+// syncIDOf derives a default sync ID from 1 to 255. A daemon with ID 0 would accept any pool's
+// messages.
 func syncIDOf(pool types.UID) uint8 {
 	h := fnv.New32a()
 	h.Write([]byte(pool))

@@ -11,6 +11,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -18,7 +22,7 @@ import (
 // Outcome implements directorcontroller.Reported.
 func (m member) Outcome() conditions.DirectorOutcome { return outcomeOf(m.c.director.Status()) }
 
-// outcomeOf says in the words of the API how a director finds itself.
+// outcomeOf converts a director's status to the input of package conditions.
 func outcomeOf(s director.Status) conditions.DirectorOutcome {
 	outcome := conditions.DirectorOutcome{
 		Address: s.Address, IPv6Address: s.IPv6Address, Addresses: s.Addresses, Interface: s.Link.Name, MAC: s.Link.MAC.String(),
@@ -78,7 +82,7 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 	return outcome
 }
 
-// lackingOf names the first thing that the kernel's IPVS lacks.
+// lackingOf returns the first failure that is due to a missing scheduler.
 func lackingOf(failures []programmer.Failure) conditions.Failure {
 	for _, failure := range failures {
 		if named := failureOf(failure.Err); named.Reason == v1alpha1.ReasonSchedulerUnavailable {
@@ -89,8 +93,7 @@ func lackingOf(failures []programmer.Failure) conditions.Failure {
 	return conditions.Failure{}
 }
 
-// refusedOf names the first key that the kernel refuses, and says how many there
-// are.
+// refusedOf summarizes the rejected VIPs by their number and the first error.
 func refusedOf(refused []programmer.Failure) conditions.Failure {
 	if len(refused) == 0 {
 		return conditions.Failure{}
@@ -100,7 +103,6 @@ func refusedOf(refused []programmer.Failure) conditions.Failure {
 	return named
 }
 
-// waitingOf names what keeps a director from becoming active.
 func waitingOf(w director.Waiting) conditions.Failure {
 	reasons := map[director.Wait]string{
 		director.WaitingForPool:      v1alpha1.ReasonNoDirectorPool,
@@ -108,7 +110,7 @@ func waitingOf(w director.Waiting) conditions.Failure {
 		director.WaitingForLink:      v1alpha1.ReasonLinkDown,
 		director.WaitingForPlan:      v1alpha1.ReasonStarting,
 		director.WaitingForKernel:    v1alpha1.ReasonStarting,
-		director.WaitingForVerdicts:  v1alpha1.ReasonWaitingForVerdicts,
+		director.WaitingForHealth:    v1alpha1.ReasonWaitingForVerdicts,
 		director.WaitingForPeer:      v1alpha1.ReasonPeerKernelAnswers,
 		director.WaitingForPeerGuard: v1alpha1.ReasonUnknownToPeer,
 	}
@@ -137,8 +139,7 @@ func answeringOf(s director.Status) conditions.Answering {
 	}
 }
 
-// syncingOf says how connections are shared. A director that belongs to no pool
-// has nobody to share them with.
+// syncingOf converts the status of connection sync. Without a pool it does not count as disabled.
 func syncingOf(s director.Status) conditions.Syncing {
 	syncing := conditions.Syncing{Disabled: s.Pool != "" && !s.Sync.Enabled, Running: s.Sync.Running}
 	if s.Sync.Cold {
@@ -154,9 +155,8 @@ func syncingOf(s director.Status) conditions.Syncing {
 	return syncing
 }
 
-// transitionOf tells of a transition in a pool of so many groups: of one alone it
-// need not say which.
-func transitionOf(last director.Transition, groups int) v1alpha1.DirectorTransition {
+// transitionOf converts a transition. It names the group only if the pool has several.
+func transitionOf(last roles.Transition, groups int) v1alpha1.DirectorTransition {
 	role, of := "Standby", ""
 	if last.Active {
 		role = "Active"
@@ -171,24 +171,23 @@ func transitionOf(last director.Transition, groups int) v1alpha1.DirectorTransit
 	return t
 }
 
-// timeOf returns the time as the API stores it, so that what is read back
-// equals what was written.
+// timeOf truncates a time as the API server does, so that a status equals its stored copy.
 func timeOf(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Second)) }
 
-// failureOf names what keeps a director from serving.
+// failureOf maps an error to a condition reason. Errors that only mean "not yet" map to none.
 func failureOf(err error) conditions.Failure {
 	var (
 		scheduler kernel.SchedulerUnavailable
-		claimed   director.AddressClaimed
+		claimed   l2.AddressClaimed
 		module    kernel.ModuleMissing
 	)
 	switch {
-	case err == nil, errors.Is(err, director.ErrPending), errors.Is(err, programmer.ErrUnconfirmed),
+	case err == nil, errors.Is(err, state.ErrPending), errors.Is(err, programmer.ErrUnconfirmed),
 		errors.Is(err, programmer.ErrDirectorsUnknown):
 		return conditions.Failure{}
 	case errors.Is(err, kernel.ErrNoIPVS):
 		return conditions.Failure{Reason: v1alpha1.ReasonIPVSUnavailable, Message: "the kernel has no IPVS (module ip_vs)"}
-	case errors.Is(err, director.ErrNeedsGuard):
+	case errors.Is(err, uplink.ErrNeedsGuard):
 		return conditions.Failure{Reason: v1alpha1.ReasonGuardDisabled, Message: err.Error()}
 	case errors.As(err, &claimed):
 		return conditions.Failure{Reason: v1alpha1.ReasonAddressClaimed, Message: err.Error()}

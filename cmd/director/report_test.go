@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-func TestTheStatusNamesMissingModulesAndTheirFeatures(t *testing.T) {
+func TestStatusListsMissingModules(t *testing.T) {
 	module := kernel.ModuleMissing{Name: "nft_socket", Feature: "socket lookups"}
 	outcome := outcomeOf(director.Status{Facts: kernel.Facts{Missing: []kernel.ModuleMissing{module}}})
 	outcome.Director = &v1alpha1.Director{}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -20,7 +21,7 @@ import (
 
 // serve runs the director until ctx ends.
 func serve(ctx context.Context, o options, stderr io.Writer) error {
-	go saveMemory(ctx)
+	go tuneGC(ctx)
 	log := logging.Start(stderr, o.logLevel)
 
 	lock, err := checkpoint.Acquire(o.stateDir, o.podUID)
@@ -30,7 +31,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	defer func() { _ = lock.Release() }()
 	client, err := kernel.New(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
-		return fmt.Errorf("opening the kernel: %w", err)
+		return fmt.Errorf("connecting to the kernel: %w", err)
 	}
 	defer func() { _ = client.Close() }()
 	cluster, err := newCluster(o, client, log)
@@ -38,11 +39,11 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	// The director tells of its last change of role after ctx has ended.
-	directing, directed := context.WithCancel(context.WithoutCancel(ctx))
-	group.Go(func() error { defer directed(); cluster.director.Run(ctx); return nil })
-	group.Go(func() error { cluster.run(ctx); return nil })
-	group.Go(func() error { cluster.notifications.Run(directing); return nil })
+	// The director reports its last role change after ctx has ended.
+	notifyCtx, stopNotifying := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
+	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
+	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
 	})
@@ -50,11 +51,11 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	return leaveForGood(context.WithoutCancel(ctx), cluster.director, cluster.live, o.node, cluster.installation(cluster.live), log)
+	return cleanupIfRemoved(context.WithoutCancel(ctx), cluster.director, cluster.live, o.node, cluster.installation(cluster.live), log)
 }
 
-// cleanup takes away what directors left on the node, and the agent's table: nobody changes
-// that where no agent runs, and one that does writes it again.
+// cleanup removes what directors left on the node. It also removes the agent's tables, which would
+// go stale without an agent. A running agent recreates them.
 func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	lock, err := checkpoint.Acquire(o.stateDir, "director cleanup")
 	if err != nil {
@@ -63,25 +64,23 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	defer func() { _ = lock.Release() }()
 	client, err := kernel.New(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
-		return fmt.Errorf("opening the kernel: %w", err)
+		return fmt.Errorf("connecting to the kernel: %w", err)
 	}
 	defer func() { _ = client.Close() }()
-	if err := client.Restore(ctx); err != nil {
-		return fmt.Errorf("cleaning the node up: %w", err)
+	for _, remove := range []func(context.Context) error{
+		client.Restore, (&lasthop.LastHop{Timeout: kernel.DefaultTimeout}).Remove, lasthop.TunnelFilter{Timeout: kernel.DefaultTimeout}.Remove,
+	} {
+		if err := remove(ctx); err != nil {
+			return fmt.Errorf("cleaning up the node: %w", err)
+		}
 	}
-	if err := (&lasthop.LastHop{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
-		return fmt.Errorf("cleaning the node up: %w", err)
-	}
-	if err := (lasthop.TunnelFilter{Timeout: kernel.DefaultTimeout}).Remove(ctx); err != nil {
-		return fmt.Errorf("cleaning the node up: %w", err)
-	}
-	if err := director.RemoveCheckpoints(o.stateDir); err != nil {
+	if err := checkpoint.NewStore(o.stateDir, slog.Default()).Remove(); err != nil {
 		return err
 	}
-	fmt.Fprintln(stdout, "The node is as it was found.")
+	fmt.Fprintln(stdout, "The node has been restored to its original state.")
 	return nil
 }
 
-// healthHandler answers the kubelet's probes. Neither asks the API server: a
-// director must not be restarted because that is away.
+// healthHandler serves the kubelet's probes. Neither depends on the API server, whose outage must
+// not restart a director.
 func healthHandler(d *director.Director) http.Handler { return listen.Health(d.Alive, d.Ready) }

@@ -9,25 +9,29 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// nodeKernel is a kernel that nobody looks at.
+// nodeKernel is a kernel that the test never calls.
 type nodeKernel struct{ director.NodeKernel }
 
 func TestHealthEndpoints(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	idle := director.New(director.Config{Kernel: nodeKernel{}, Log: log})
 	joined := director.New(director.Config{Kernel: nodeKernel{}, Log: log, Changed: func(netstate.Key) {}, SiteChanged: func() {}})
-	joined.Join(director.Pool{Name: "default"})
+	joined.Join(state.Pool{Name: "default"})
 	for name, tc := range map[string]struct {
 		director *director.Director
 		method   string
@@ -35,12 +39,12 @@ func TestHealthEndpoints(t *testing.T) {
 		want     int
 		wantBody string
 	}{
-		"alive":                    {idle, http.MethodGet, "/healthz", http.StatusOK, "ok"},
-		"not ready before a pool":  {idle, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "DirectorPool"},
-		"not ready before a look":  {joined, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "not been prepared"},
-		"alive before a look":      {joined, http.MethodGet, "/healthz", http.StatusOK, "ok"},
-		"another path":             {idle, http.MethodGet, "/", http.StatusNotFound, ""},
-		"something to be written?": {idle, http.MethodPost, "/healthz", http.StatusMethodNotAllowed, ""},
+		"alive":                                 {idle, http.MethodGet, "/healthz", http.StatusOK, "ok"},
+		"not ready before a pool":               {idle, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "DirectorPool"},
+		"not ready before the node is prepared": {joined, http.MethodGet, "/readyz", http.StatusServiceUnavailable, "not been prepared"},
+		"alive before the node is prepared":     {joined, http.MethodGet, "/healthz", http.StatusOK, "ok"},
+		"another path":                          {idle, http.MethodGet, "/", http.StatusNotFound, ""},
+		"POST is not allowed":                   {idle, http.MethodPost, "/healthz", http.StatusMethodNotAllowed, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			recorder := httptest.NewRecorder()
@@ -52,17 +56,17 @@ func TestHealthEndpoints(t *testing.T) {
 	}
 }
 
-func TestFailuresHaveTheReasonsOfTheAPI(t *testing.T) {
+func TestFailureReasons(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err  error
 		want string
 	}{
 		"none":          {nil, ""},
-		"not known yet": {director.ErrPending, ""},
+		"not known yet": {state.ErrPending, ""},
 		"not confirmed": {programmer.ErrUnconfirmed, ""},
 		"no IPVS":       {fmt.Errorf("preparing the node: %w", kernel.ErrNoIPVS), v1alpha1.ReasonIPVSUnavailable},
 		"no scheduler":  {fmt.Errorf("adding: %w", kernel.SchedulerUnavailable{Name: "mh"}), v1alpha1.ReasonSchedulerUnavailable},
-		"kube-proxy":    {director.ErrNeedsGuard, v1alpha1.ReasonGuardDisabled},
+		"kube-proxy":    {uplink.ErrNeedsGuard, v1alpha1.ReasonGuardDisabled},
 		"anything else": {errors.New("no space left"), v1alpha1.ReasonKernelError},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +86,7 @@ func TestFailuresHaveTheReasonsOfTheAPI(t *testing.T) {
 	}
 }
 
-func TestWhatTheKernelRefusesIsCountedAndNamed(t *testing.T) {
+func TestRefusedVIPsAreSummarized(t *testing.T) {
 	want := conditions.Failure{Reason: v1alpha1.ReasonKernelError, Message: "2 VIPs; 192.0.2.1: no space left"}
 	got := refusedOf([]programmer.Failure{
 		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}, Err: errors.New("no space left")},
@@ -96,7 +100,7 @@ func TestWhatTheKernelRefusesIsCountedAndNamed(t *testing.T) {
 	}
 }
 
-func TestARoleThatIsPendingIsNotReported(t *testing.T) {
+func TestOutcomeCarriesRolePending(t *testing.T) {
 	for _, pending := range []bool{true, false} {
 		if got := outcomeOf(director.Status{RolePending: pending}).RolePending; got != pending {
 			t.Errorf("pending: %t, want %t", got, pending)
@@ -104,34 +108,32 @@ func TestARoleThatIsPendingIsNotReported(t *testing.T) {
 	}
 }
 
-func TestNewsAreNeverLostAndComeOnce(t *testing.T) {
-	n := newChangedKeys()
-	for range 3 {
-		for i := range 10000 {
-			n.add(netstate.Key{Mark: uint32(i)})
+func TestForwardDeliversEachChangedKeyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cluster{
+			director: director.New(director.Config{Kernel: nodeKernel{}, Log: slog.New(slog.DiscardHandler)}),
+			changed:  wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal(),
 		}
-	}
-	taken := map[netstate.Key]int{}
-	for range 20000 {
-		select {
-		case <-n.wake:
-			if key, any := n.take(); any {
-				taken[key]++
+		go c.director.Plans.Run(t.Context()) // Stops the worker when the test ends.
+		const vips = 10000
+		for range 3 {
+			c.changed.Add(netstate.Key{})
+			for i := range vips {
+				c.changed.Add(netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})})
 			}
-		default:
-			if len(taken) != 10000 {
-				t.Errorf("%d of 10000 taken", len(taken))
-			}
-			return
 		}
-	}
-	t.Error("there is no end of it")
-}
-
-func TestAddressesOfTheAPIServer(t *testing.T) {
-	want := []netip.Addr{netip.MustParseAddr("10.96.0.1"), netip.MustParseAddr("fd00::1"), netip.MustParseAddr("10.0.0.1")}
-	got := addressesOf("https://10.96.0.1:443", "https://[fd00::1]:6443", "10.0.0.1", "https://api.example:6443", "")
-	if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
-		t.Errorf("addresses (-want +got):\n%s", diff)
-	}
+		sites, servers, own, terms := make(chan keyEvent, 3), make(chan keyEvent, 3*vips), make(chan keyEvent, 3), make(chan keyEvent, 3)
+		go c.forward(t.Context(), sites, servers, own, terms)
+		synctest.Wait()
+		if len(sites) != 0 || len(servers) != vips || len(own) != 1 || len(terms) != 1 {
+			t.Errorf("events: %d sites, %d servers, %d own, %d terms; want 0, %d, 1, 1", len(sites), len(servers), len(own), len(terms), vips)
+		}
+		seen := map[netstate.Key]bool{}
+		for len(servers) > 0 {
+			seen[(<-servers).Object] = true
+		}
+		if len(seen) != vips {
+			t.Errorf("got %d distinct VIPs, want %d", len(seen), vips)
+		}
+	})
 }

@@ -1,6 +1,7 @@
-// Package checkpoint keeps what a director must remember to go on without the
-// API server after its process has been restarted. The file lies where a
-// reboot removes it, as it removes the kernel's tables.
+// Package checkpoint saves the state that a restarted director needs to continue without the API
+// server. The file is in a directory that a reboot clears, as it clears the kernel's tables. Start
+// with Store. This file defines the stored format, and convert.go maps it to plans and pool
+// settings.
 package checkpoint
 
 import (
@@ -16,95 +17,71 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Version is the version of the file's schema. It grows with every change of
-// what is stored: a director refuses every other version and starts without a
-// checkpoint then, which costs it something only while the API server is away.
+// Version is the schema version. It must be raised with every incompatible change. A director
+// ignores a checkpoint of any other version, which matters only while the API server is
+// unavailable.
 const Version = 5
 
-// Checkpoint is what is kept.
+// Checkpoint is the saved state of a director.
 type Checkpoint struct {
-	// Pool is the director's DirectorPool, NodeName its node.
 	Pool     string `json:"pool"`
 	NodeName string `json:"nodeName"`
-	// Node holds the settings of the pool that concern the node as a whole.
-	Node netstate.Node `json:"node"`
-	// Within are addresses by which the announcement interface is found if Node
-	// does not name it; Refresh is the time between two announcements of a VIP.
-	Within  []netip.Addr  `json:"within,omitempty"`
-	Refresh time.Duration `json:"refresh,omitempty"`
-	// Election and Gossip hold the pool's settings of them.
-	Election Election `json:"election"`
-	Gossip   Gossip   `json:"gossip"`
-	// ConnectionSync holds those of sharing connections.
-	ConnectionSync ConnectionSync `json:"connectionSync,omitzero"`
+	// Node holds the pool's node-wide settings. It and the next five fields make up a state.Pool.
+	Node           netstate.Node        `json:"node"`
+	Within         []netip.Addr         `json:"within,omitempty"`
+	Refresh        time.Duration        `json:"refresh,omitempty"`
+	Election       Election             `json:"election"`
+	Gossip         peers.GossipSettings `json:"gossip"`
+	ConnectionSync state.ConnectionSync `json:"connectionSync,omitzero"`
 
-	Keys   []Key   `json:"keys,omitempty"`
-	Groups []Group `json:"groups,omitempty"`
-	Peers  []Peer  `json:"peers,omitempty"`
+	Keys   []Key        `json:"keys,omitempty"`
+	Groups []Group      `json:"groups,omitempty"`
+	Peers  []peers.Peer `json:"peers,omitempty"`
 
-	// EachKey has the keys to save in place of Keys, one after the other: thousands of them at
-	// once take as much memory as the plans that they are made of. Load leaves it nil.
+	// EachKey, if set, replaces Keys when saving. It yields one key at a time, because all keys
+	// together take as much memory as their plans. Load leaves it nil.
 	EachKey iter.Seq[Source] `json:"-"`
 }
 
-// Source is a key that is made only if its text is not known.
+// Source produces a Key on demand, so that an unchanged key need not be encoded again.
 type Source struct {
 	Key netstate.Key
-	// Serial is another number whenever Make returns something else; 0 if that is not known.
+	// Serial changes whenever the result of Make does. Zero means unknown.
 	Serial uint64
 	Make   func() Key
 }
 
-// Election is how a pool's directors decide who serves.
+// Election holds the pool's election settings.
 type Election struct {
 	LeaseDuration   time.Duration `json:"leaseDuration"`
 	NeverPreempt    bool          `json:"neverPreempt,omitempty"`
 	PreemptionDelay time.Duration `json:"preemptionDelay,omitempty"`
-	// Groups is how many groups the VIPs are divided into; 0 is one.
+	// Groups is the number of VIP groups. Zero means one.
 	Groups int `json:"groups,omitempty"`
 }
 
-// ConnectionSync is how a pool's directors share connections.
-type ConnectionSync struct {
-	Enabled   bool       `json:"enabled,omitempty"`
-	Interface string     `json:"interface,omitempty"`
-	ID        uint8      `json:"id,omitempty"`
-	Group     netip.Addr `json:"group,omitzero"`
-	Port      uint16     `json:"port,omitempty"`
-}
-
-// Gossip is how a pool's directors hear of each other. The keys are in a file of
-// their own: see SaveKeys.
-type Gossip struct {
-	Port          uint16        `json:"port,omitempty"`
-	ProbeInterval time.Duration `json:"probeInterval,omitempty"`
-}
-
-// Key is the wanted state of one key.
+// Key is the stored form of a plan.Desired. JSON objects cannot have struct keys, so the plan's
+// maps are stored as lists of the entry types below.
 type Key struct {
-	Key netstate.Key `json:"key"`
-	// State has every enabled real server with its full weight.
-	State  netstate.State `json:"state"`
-	Checks []Check        `json:"checks,omitempty"`
-	Owners []Owner        `json:"owners,omitempty"`
-	// Policies of its services, each at most once.
-	Policies []Policy `json:"policies,omitempty"`
-	// Unready are destinations that are to get no new connections.
-	Unready []Unready `json:"unready,omitempty"`
-	// Links are the interfaces, other than the announcement interface, by which
-	// its real servers are reached.
-	Links []string `json:"links,omitempty"`
-	// Delivered are the pods that are reached through their nodes, and Nodes says where the
-	// destinations lead that stand for these. No VIP without them has either: directors
-	// before them know neither.
+	Key      netstate.Key   `json:"key"`
+	State    netstate.State `json:"state"`
+	Checks   []Check        `json:"checks,omitempty"`
+	Owners   []Owner        `json:"owners,omitempty"`
+	Policies []Policy       `json:"policies,omitempty"`
+	Unready  []Unready      `json:"unready,omitempty"`
+	Links    []string       `json:"links,omitempty"`
+	// Delivered and Nodes are omitted unless pods are reached through their nodes, because older
+	// versions reject unknown fields.
 	Delivered []Delivered `json:"delivered,omitempty"`
 	Nodes     []Node      `json:"nodes,omitempty"`
 }
 
-// Delivered is a pod that is reached through its node, which By stands for.
+// Delivered is a pod that is reached through its node. By is that node's delivery address.
 type Delivered struct {
 	Pod         netstate.DestinationKey `json:"pod"`
 	By          netip.Addr              `json:"by"`
@@ -112,14 +89,13 @@ type Delivered struct {
 	Leaving     bool                    `json:"leaving,omitempty"`
 }
 
-// Node is the address of a node, by the one that stands for it.
+// Node maps the delivery address By to a node's address.
 type Node struct {
 	By   netip.Addr `json:"by"`
 	Addr netip.Addr `json:"addr"`
 }
 
-// Policy is how a service deals with real servers that are down, come up or
-// leave. Durations are stored in nanoseconds, weights as State has them.
+// Policy is the stored form of a service's plan.Policy. Durations are in nanoseconds.
 type Policy struct {
 	Service      netstate.ServiceKey `json:"service"`
 	Quiesce      bool                `json:"quiesce,omitempty"`
@@ -128,44 +104,38 @@ type Policy struct {
 	Scale        uint32              `json:"scale"`
 	Quorum       uint64              `json:"quorum"`
 	Hysteresis   uint64              `json:"hysteresis,omitempty"`
-	// Sorry is the sorry server, if there is one.
-	Sorry netip.Addr `json:"sorry,omitzero"`
-	// Proxied services are left to the cluster's own proxy.
-	Proxied bool `json:"proxied,omitempty"`
-	// Overrule has servers go on while all fail their checks.
-	Overrule bool `json:"overrule,omitempty"`
+	Sorry        netip.Addr          `json:"sorry,omitzero"`
+	Proxied      bool                `json:"proxied,omitempty"`
+	Overrule     bool                `json:"overrule,omitempty"`
 }
 
-// Unready is a destination that is to get no new connections, with why.
+// Unready is a destination that must receive no new connections, with the reason.
 type Unready struct {
 	Destination netstate.DestinationKey `json:"destination"`
 	Why         string                  `json:"why"`
 }
 
-// Check is one check of one destination.
+// Check is the stored form of a destination's plan.Check.
 type Check struct {
 	Destination netstate.DestinationKey `json:"destination"`
 	Name        string                  `json:"name"`
 	Target      Target                  `json:"target"`
 	Schedule    Schedule                `json:"schedule"`
 	InitiallyUp bool                    `json:"initiallyUp,omitempty"`
-	// Weighs says that its answer has the server's weight.
-	Weighs bool `json:"weighs,omitempty"`
+	Weighs      bool                    `json:"weighs,omitempty"`
 }
 
-// Target is what a check asks.
+// Target is the stored form of a health.Target.
 type Target struct {
 	Type string     `json:"type"`
 	Addr netip.Addr `json:"addr"`
 	Port uint16     `json:"port"`
-	// Question is the text of a health.Question. Checks that directors before it know have none.
-	Question string `json:"question,omitempty"`
-	// Server is the real server that is meant if somebody else is asked.
-	Server netip.AddrPort `json:"server,omitzero"`
+	// Question is empty for check types that predate the field.
+	Question string         `json:"question,omitempty"`
+	Server   netip.AddrPort `json:"server,omitzero"`
 }
 
-// Schedule says how often a check runs and what its results mean. Durations
-// are stored in nanoseconds.
+// Schedule is the stored form of a health.Schedule. Durations are in nanoseconds.
 type Schedule struct {
 	Interval         time.Duration `json:"interval"`
 	Timeout          time.Duration `json:"timeout"`
@@ -174,60 +144,42 @@ type Schedule struct {
 	SuccessThreshold int           `json:"successThreshold"`
 }
 
-// Owner names the VirtualServer that a service is of.
+// Owner names the VirtualServer that owns a service.
 type Owner struct {
 	Service   netstate.ServiceKey `json:"service"`
 	Namespace string              `json:"namespace"`
 	Name      string              `json:"name"`
 }
 
-// Group is this director's part in an election group.
+// Group is the director's role in one group.
 type Group struct {
 	Group int `json:"group"`
-	// Epoch is the highest that was seen of the group.
+	// Epoch is the highest epoch that the director has seen.
 	Epoch int64 `json:"epoch"`
-	// Active says that this director announced it.
+	// Active is true if the director led the group.
 	Active bool `json:"active,omitempty"`
-	// Previous is the node of the last other director that held it, if any did.
+	// Previous is the last other director that held the Lease.
 	Previous string `json:"previous,omitempty"`
 }
 
-// Peer is another director of the pool.
-type Peer struct {
-	Node string     `json:"node"`
-	Addr netip.Addr `json:"addr"`
-	// IPv6Addr is its IPv6 address, if it has one.
-	IPv6Addr netip.Addr `json:"ipv6Addr,omitzero"`
-	// SyncAddr is the one from which it sends its connections, if it does.
-	SyncAddr netip.Addr `json:"syncAddr,omitzero"`
-	MAC      MAC        `json:"mac,omitempty"`
-	// Live says that it could take over when that was last known.
-	Live bool `json:"live,omitempty"`
-}
-
-// MAC is a link-layer address in the usual notation, empty if not known.
-type MAC string
-
-// What is wrong with a checkpoint that Load refuses.
+// Errors of Load.
 var (
-	// ErrVersion marks one of another schema version.
+	// ErrVersion means that the file has another schema version.
 	ErrVersion = errors.New("unknown schema version")
-	// ErrCorrupt marks one that cannot be read or that contradicts itself.
+	// ErrCorrupt means that the file is malformed or inconsistent.
 	ErrCorrupt = errors.New("corrupt checkpoint")
 )
 
-// file is what is stored.
 type file struct {
 	Version int `json:"version"`
 	Checkpoint
 }
 
-// Path returns the file of a pool's checkpoint in a folder.
+// Path returns the path of a pool's checkpoint in dir.
 func Path(dir, pool string) string { return filepath.Join(dir, pool+".json") }
 
-// Load reads the checkpoint at path. The error wraps os.ErrNotExist if there is
-// none, ErrVersion or ErrCorrupt if it is not usable; in each case the director
-// starts without.
+// Load reads the checkpoint at path. The error wraps os.ErrNotExist if there is none, and
+// ErrVersion or ErrCorrupt if it is unusable.
 func Load(path string) (Checkpoint, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -240,9 +192,8 @@ func Load(path string) (Checkpoint, error) {
 	return c, nil
 }
 
-// checkVersion refuses a file of another version.
 func checkVersion(data []byte) error {
-	// A director begins its file with the version. Looking for it elsewhere reads all of the file twice more.
+	// Directors write the version first. The general case below reads the whole file twice more.
 	if bytes.HasPrefix(data, fmt.Appendf(nil, `{"version":%d,`, Version)) {
 		return nil
 	}
@@ -253,7 +204,7 @@ func checkVersion(data []byte) error {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if head.Version != Version {
-		return fmt.Errorf("%w: it has %d, this program reads %d", ErrVersion, head.Version, Version)
+		return fmt.Errorf("%w: the file has version %d, but this program reads version %d", ErrVersion, head.Version, Version)
 	}
 	return nil
 }
@@ -269,7 +220,7 @@ func decode(data []byte) (Checkpoint, error) {
 		return Checkpoint{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return Checkpoint{}, fmt.Errorf("%w: there is something after its end", ErrCorrupt)
+		return Checkpoint{}, fmt.Errorf("%w: trailing data", ErrCorrupt)
 	}
 	for _, key := range f.Keys {
 		if key.State.Services == nil {
@@ -291,24 +242,23 @@ func decode(data []byte) (Checkpoint, error) {
 	return f.Checkpoint, nil
 }
 
-// distinct are the keys of a checkpoint, each of which is there once.
+// distinct detects duplicate keys.
 type distinct map[netstate.Key]struct{}
 
-// add refuses a key that is there already.
 func (d distinct) add(key netstate.Key) error {
 	if _, twice := d[key]; twice {
-		return fmt.Errorf("key %s is there twice", key)
+		return fmt.Errorf("duplicate key %s", key)
 	}
 	d[key] = struct{}{}
 	return nil
 }
 
-// validate refuses what no director writes, in all but the keys.
+// validate checks everything except the keys.
 func (c Checkpoint) validate() error {
 	groups := map[int]bool{}
 	for _, group := range c.Groups {
 		if groups[group.Group] || group.Group < 0 || group.Epoch < 0 {
-			return fmt.Errorf("group %d is there twice or has negative numbers", group.Group)
+			return fmt.Errorf("group %d is duplicated or has a negative number or epoch", group.Group)
 		}
 		groups[group.Group] = true
 	}
@@ -316,12 +266,12 @@ func (c Checkpoint) validate() error {
 }
 
 func (k Key) validate() error {
-	if k.Key.Addr.IsValid() == (k.Key.Mark != 0) {
-		return errors.New("it needs an address or a mark, and not both")
+	if !k.Key.Addr.IsValid() {
+		return errors.New("the key has no address")
 	}
 	for _, check := range k.Checks {
 		if check.Destination.Service.Key != k.Key {
-			return fmt.Errorf("check %q is of another key", check.Name)
+			return fmt.Errorf("check %q belongs to another key", check.Name)
 		}
 		if err := check.validate(); err != nil {
 			return fmt.Errorf("check %q: %w", check.Name, err)
@@ -340,9 +290,9 @@ func (k Key) validatePolicies() error {
 	for _, policy := range k.Policies {
 		switch {
 		case policy.Service.Key != k.Key:
-			return fmt.Errorf("the policy of %s is of another key", policy.Service)
+			return fmt.Errorf("the policy of %s belongs to another key", policy.Service)
 		case seen[policy.Service]:
-			return fmt.Errorf("the policy of %s is there twice", policy.Service)
+			return fmt.Errorf("duplicate policy of %s", policy.Service)
 		case policy.DrainTimeout < 0 || policy.SlowStart < 0:
 			return fmt.Errorf("the policy of %s has a negative duration", policy.Service)
 		}
@@ -350,21 +300,21 @@ func (k Key) validatePolicies() error {
 	}
 	for _, unready := range k.Unready {
 		if unready.Destination.Service.Key != k.Key {
-			return fmt.Errorf("%s, which is not ready, is of another key", unready.Destination)
+			return fmt.Errorf("unready destination %s belongs to another key", unready.Destination)
 		}
 	}
 	for _, delivered := range k.Delivered {
 		if delivered.Pod.Service.Key != k.Key || !delivered.By.IsValid() {
-			return fmt.Errorf("%s is of another key, or of no node", delivered.Pod)
+			return fmt.Errorf("pod %s belongs to another key or has no node", delivered.Pod)
 		}
 	}
 	for _, node := range k.Nodes {
 		if !node.By.IsValid() || !node.Addr.IsValid() {
-			return errors.New("it has a node without an address")
+			return errors.New("a node has no address")
 		}
 	}
 	if slices.Contains(k.Links, "") {
-		return errors.New("it has an interface without a name")
+		return errors.New("an interface has no name")
 	}
 	return nil
 }
@@ -373,11 +323,11 @@ func (c Check) validate() error {
 	s := c.Schedule
 	switch {
 	case !c.Target.Addr.IsValid():
-		return errors.New("it has no target address")
+		return errors.New("the target has no address")
 	case s.Interval <= 0 || s.Timeout <= 0 || s.RetryInterval <= 0:
-		return errors.New("its durations have to be positive")
+		return errors.New("durations must be positive")
 	case s.FailureThreshold < 1 || s.SuccessThreshold < 1:
-		return errors.New("its thresholds have to be positive")
+		return errors.New("thresholds must be positive")
 	default:
 		return nil
 	}

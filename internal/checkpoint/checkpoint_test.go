@@ -15,29 +15,33 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// alike compares checkpoints; an empty list is no list.
+// alike treats nil and empty lists as equal.
 var alike = cmp.Options{
 	cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{}), cmpopts.EquateEmpty(),
 }
 
-// example has one of everything.
+func save(path string, c Checkpoint) error { return (&saver{path: path}).save(c) }
+
+// example returns a checkpoint with one entry of each kind.
 func example() Checkpoint {
 	key := netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}
 	service := netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80}
 	destination := netstate.DestinationKey{Service: service, Addr: netip.MustParseAddr("10.0.0.7"), Port: 80}
-	state := netstate.New()
-	state.Guard[netstate.GuardKey{VIP: key.Addr}] = netstate.Present{}
-	state.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: key.Addr}] = netstate.Address{}
-	state.Services[service] = netstate.Service{Scheduler: "wrr", PersistencePrefix: 32}
-	state.Destinations[destination] = netstate.Destination{Method: netstate.DR, Weight: 3}
+	desired := netstate.New()
+	desired.Guard[netstate.GuardKey{VIP: key.Addr}] = netstate.Present{}
+	desired.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: key.Addr}] = netstate.Address{}
+	desired.Services[service] = netstate.Service{Scheduler: "wrr", PersistencePrefix: 32}
+	desired.Destinations[destination] = netstate.Destination{Method: netstate.DR, Weight: 3}
 	return Checkpoint{
 		Pool: "default", NodeName: "node-a",
 		Node: netstate.Node{Interface: "eth0", Guard: true, Timeouts: netstate.Timeouts{TCP: 15 * time.Minute}},
 		Keys: []Key{{
-			Key: key, State: state,
+			Key: key, State: desired,
 			Checks: []Check{{
 				Destination: destination, Name: "default", InitiallyUp: true,
 				Target: Target{Type: "TCP", Addr: destination.Addr, Port: 80},
@@ -55,20 +59,19 @@ func example() Checkpoint {
 			Links:   []string{"veth0"},
 		}},
 		Election: Election{LeaseDuration: 3 * time.Second, NeverPreempt: true, PreemptionDelay: 5 * time.Second},
-		Gossip:   Gossip{Port: 7956, ProbeInterval: 100 * time.Millisecond},
-		ConnectionSync: ConnectionSync{
+		Gossip:   peers.GossipSettings{Port: 7956, ProbeInterval: 100 * time.Millisecond},
+		ConnectionSync: state.ConnectionSync{
 			Enabled: true, Interface: "eth1", ID: 7, Group: netip.MustParseAddr("224.0.0.81"), Port: 8848,
 		},
 		Groups: []Group{{Group: 0, Epoch: 7, Active: true, Previous: "node-b"}},
-		Peers: []Peer{{
-			Node: "node-b", Addr: netip.MustParseAddr("192.0.2.12"), MAC: "02:00:00:00:00:0b",
-			IPv6Addr: netip.MustParseAddr("2001:db8::12"), SyncAddr: netip.MustParseAddr("198.51.100.12"), Live: true,
+		Peers: []peers.Peer{{
+			Node: "node-b", Address: netip.MustParseAddr("192.0.2.12"), MAC: "02:00:00:00:00:0b",
+			IPv6Address: netip.MustParseAddr("2001:db8::12"), SyncAddress: netip.MustParseAddr("198.51.100.12"), Live: true,
 		}},
 	}
 }
 
-// versionFive is a file of schema version 5. It must go on being read until
-// Version is another one: who changes what is stored has to raise that.
+// versionFive is a file of schema version 5. It must stay readable for as long as Version is 5.
 const versionFive = `{"version":5,"pool":"default","nodeName":"node-a",` +
 	`"node":{"Interface":"eth0","Guard":true,"Timeouts":{"TCP":900000000000,"TCPFin":0,"UDP":0}},` +
 	`"election":{"leaseDuration":3000000000,"neverPreempt":true,"preemptionDelay":5000000000},"gossip":{"port":7956,"probeInterval":100000000},` +
@@ -89,9 +92,9 @@ const versionFive = `{"version":5,"pool":"default","nodeName":"node-a",` +
 	`"groups":[{"group":0,"epoch":7,"active":true,"previous":"node-b"}],` +
 	`"peers":[{"node":"node-b","addr":"192.0.2.12","ipv6Addr":"2001:db8::12","syncAddr":"198.51.100.12","mac":"02:00:00:00:00:0b","live":true}]}` + "\n"
 
-func TestTheFormatIsThatOfItsVersion(t *testing.T) {
+func TestFormatMatchesVersion(t *testing.T) {
 	path := Path(t.TempDir(), "default")
-	if err := Save(path, example()); err != nil {
+	if err := save(path, example()); err != nil {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(path)
@@ -110,7 +113,7 @@ func TestTheFormatIsThatOfItsVersion(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadRejectsInvalidFiles(t *testing.T) {
 	valid := func(old, replacement string) string {
 		if !strings.Contains(versionFive, old) {
 			t.Fatalf("the file has no %s", old)
@@ -121,32 +124,32 @@ func TestLoadRefuses(t *testing.T) {
 		content string
 		want    error
 	}{
-		"another version":              {content: valid(`"version":5`, `"version":4`), want: ErrVersion},
-		"no version":                   {content: `{"pool":"default"}`, want: ErrVersion},
-		"an empty file":                {content: "", want: ErrCorrupt},
-		"half a file":                  {content: versionFive[:len(versionFive)/2], want: ErrCorrupt},
-		"something else":               {content: "[1,2,3]", want: ErrCorrupt},
-		"more than one value":          {content: versionFive + "{}", want: ErrCorrupt},
-		"a field of a later version":   {content: valid(`"pool"`, `"color":"red","pool"`), want: ErrCorrupt},
-		"a state that is none":         {content: valid("guard 192", "guard x192"), want: ErrCorrupt},
-		"a key without a state":        {content: valid(`"state":"guard`, `"name":"guard`), want: ErrCorrupt},
-		"a null state":                 {content: `{"version":5,"keys":[{"key":{"Addr":"192.0.2.1"},"state":null}]}`, want: ErrCorrupt},
-		"a key without a name":         {content: `{"version":5,"keys":[{"key":{"Addr":""},"state":""}]}`, want: ErrCorrupt},
-		"a key with two names":         {content: `{"version":5,"keys":[{"key":{"Addr":"192.0.2.1","Mark":3},"state":""}]}`, want: ErrCorrupt},
-		"a key twice":                  {content: `{"version":5,"keys":[{"key":{"Mark":3},"state":""},{"key":{"Mark":3},"state":""}]}`, want: ErrCorrupt},
-		"a check of another key":       {content: valid(`"destination":{"Service":{"Key":{"Addr":"192.0.2.1"`, `"destination":{"Service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
-		"an owner of another key":      {content: valid(`"owners":[{"service":{"Key":{"Addr":"192.0.2.1"`, `"owners":[{"service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
-		"a policy of another key":      {content: valid(`"policies":[{"service":{"Key":{"Addr":"192.0.2.1"`, `"policies":[{"service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
-		"a policy twice":               {content: valid(`"policies":[`, `"policies":[{"service":{"Key":{"Addr":"192.0.2.1","Mark":0},"Protocol":6,"Port":80}},`), want: ErrCorrupt},
-		"a negative drain":             {content: valid(`"drainTimeout":30000000000`, `"drainTimeout":-1`), want: ErrCorrupt},
-		"a negative slow start":        {content: valid(`"slowStart":60000000000`, `"slowStart":-1`), want: ErrCorrupt},
-		"a readiness of another key":   {content: valid(`"unready":[{"destination":{"Service":{"Key":{"Addr":"192.0.2.1"`, `"unready":[{"destination":{"Service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
-		"an interface without a name":  {content: valid(`"veth0"`, `""`), want: ErrCorrupt},
-		"a check without an interval":  {content: valid(`"interval":2000000000`, `"interval":0`), want: ErrCorrupt},
-		"a check without a threshold":  {content: valid(`"failureThreshold":3`, `"failureThreshold":0`), want: ErrCorrupt},
-		"a check of no address":        {content: valid(`"addr":"10.0.0.7","port":80}`, `"addr":"","port":80}`), want: ErrCorrupt},
-		"a group twice":                {content: valid(`"groups":[`, `"groups":[{"group":0,"epoch":1},`), want: ErrCorrupt},
-		"an epoch that is out of hand": {content: valid(`"epoch":7`, `"epoch":-7`), want: ErrCorrupt},
+		"another version":             {content: valid(`"version":5`, `"version":4`), want: ErrVersion},
+		"no version":                  {content: `{"pool":"default"}`, want: ErrVersion},
+		"an empty file":               {content: "", want: ErrCorrupt},
+		"half a file":                 {content: versionFive[:len(versionFive)/2], want: ErrCorrupt},
+		"not an object":               {content: "[1,2,3]", want: ErrCorrupt},
+		"more than one value":         {content: versionFive + "{}", want: ErrCorrupt},
+		"a field of a later version":  {content: valid(`"pool"`, `"color":"red","pool"`), want: ErrCorrupt},
+		"a malformed state":           {content: valid("guard 192", "guard x192"), want: ErrCorrupt},
+		"a key without a state":       {content: valid(`"state":"guard`, `"name":"guard`), want: ErrCorrupt},
+		"a null state":                {content: `{"version":5,"keys":[{"key":{"Addr":"192.0.2.1"},"state":null}]}`, want: ErrCorrupt},
+		"a key without an address":    {content: `{"version":5,"keys":[{"key":{"Addr":""},"state":""}]}`, want: ErrCorrupt},
+		"a key with only a mark":      {content: `{"version":5,"keys":[{"key":{"Mark":3},"state":""}]}`, want: ErrCorrupt},
+		"a duplicate key":             {content: `{"version":5,"keys":[{"key":{"Addr":"192.0.2.1"},"state":""},{"key":{"Addr":"192.0.2.1"},"state":""}]}`, want: ErrCorrupt},
+		"a check of another key":      {content: valid(`"destination":{"Service":{"Key":{"Addr":"192.0.2.1"`, `"destination":{"Service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
+		"an owner of another key":     {content: valid(`"owners":[{"service":{"Key":{"Addr":"192.0.2.1"`, `"owners":[{"service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
+		"a policy of another key":     {content: valid(`"policies":[{"service":{"Key":{"Addr":"192.0.2.1"`, `"policies":[{"service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
+		"a policy twice":              {content: valid(`"policies":[`, `"policies":[{"service":{"Key":{"Addr":"192.0.2.1","Mark":0},"Protocol":6,"Port":80}},`), want: ErrCorrupt},
+		"a negative drain":            {content: valid(`"drainTimeout":30000000000`, `"drainTimeout":-1`), want: ErrCorrupt},
+		"a negative slow start":       {content: valid(`"slowStart":60000000000`, `"slowStart":-1`), want: ErrCorrupt},
+		"a readiness of another key":  {content: valid(`"unready":[{"destination":{"Service":{"Key":{"Addr":"192.0.2.1"`, `"unready":[{"destination":{"Service":{"Key":{"Addr":"192.0.2.2"`), want: ErrCorrupt},
+		"an interface without a name": {content: valid(`"veth0"`, `""`), want: ErrCorrupt},
+		"a check without an interval": {content: valid(`"interval":2000000000`, `"interval":0`), want: ErrCorrupt},
+		"a check without a threshold": {content: valid(`"failureThreshold":3`, `"failureThreshold":0`), want: ErrCorrupt},
+		"a check of no address":       {content: valid(`"addr":"10.0.0.7","port":80}`, `"addr":"","port":80}`), want: ErrCorrupt},
+		"a group twice":               {content: valid(`"groups":[`, `"groups":[{"group":0,"epoch":1},`), want: ErrCorrupt},
+		"a negative epoch":            {content: valid(`"epoch":7`, `"epoch":-7`), want: ErrCorrupt},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -159,23 +162,22 @@ func TestLoadRefuses(t *testing.T) {
 				t.Errorf("Load() = %v, want %v that names the file", err, tc.want)
 			}
 			if diff := cmp.Diff(Checkpoint{}, got, alike); diff != "" {
-				t.Errorf("Load() gave something (-want +got):\n%s", diff)
+				t.Errorf("Load() returned data with an error (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-func TestLoadSaysThatThereIsNone(t *testing.T) {
+func TestLoadReportsMissingFile(t *testing.T) {
 	if _, err := Load(Path(t.TempDir(), "default")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("Load() = %v, want os.ErrNotExist", err)
 	}
 }
 
-// TestACrashBeforeTheRenameKeepsTheOldOne leaves behind what a process that
-// died while saving does.
-func TestACrashBeforeTheRenameKeepsTheOldOne(t *testing.T) {
+// A process that dies while saving leaves a partial temporary file.
+func TestCrashBeforeRenameKeepsOldFile(t *testing.T) {
 	path := Path(t.TempDir(), "default")
-	if err := Save(path, example()); err != nil {
+	if err := save(path, example()); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(path+".part", []byte(versionFive[:40]), 0o644); err != nil {
@@ -191,7 +193,7 @@ func TestACrashBeforeTheRenameKeepsTheOldOne(t *testing.T) {
 
 	later := example()
 	later.Groups[0].Epoch = 8
-	if err := Save(path, later); err != nil {
+	if err := save(path, later); err != nil {
 		t.Fatal(err)
 	}
 	if got, err = Load(path); err != nil || got.Groups[0].Epoch != 8 {
@@ -199,13 +201,13 @@ func TestACrashBeforeTheRenameKeepsTheOldOne(t *testing.T) {
 	}
 	entries, err := os.ReadDir(filepath.Dir(path))
 	if err != nil || len(entries) != 1 {
-		t.Errorf("the folder holds %v, %v; want the checkpoint alone", entries, err)
+		t.Errorf("the directory holds %v, %v; want only the checkpoint", entries, err)
 	}
 }
 
-func TestAFailedSaveKeepsTheOldOne(t *testing.T) {
+func TestFailedSaveKeepsOldFile(t *testing.T) {
 	path := Path(t.TempDir(), "default")
-	if err := Save(path, example()); err != nil {
+	if err := save(path, example()); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.MkdirAll(filepath.Join(path+".part", "in the way"), 0o700); err != nil {
@@ -214,23 +216,23 @@ func TestAFailedSaveKeepsTheOldOne(t *testing.T) {
 	later, wrong := example(), example()
 	later.Groups[0].Epoch = 8
 	wrong.Keys = append(wrong.Keys, wrong.Keys[0])
-	if err := Save(path, later); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("Save() = %v, want an error that names the file", err)
+	if err := save(path, later); err == nil || !strings.Contains(err.Error(), path) {
+		t.Errorf("save() = %v, want an error that names the file", err)
 	}
-	if err := Save(path, wrong); err == nil {
-		t.Error("Save() took what Load would refuse")
+	if err := save(path, wrong); err == nil {
+		t.Error("save() accepted a checkpoint that Load rejects")
 	}
 	if got, err := Load(path); err != nil || got.Groups[0].Epoch != 7 {
-		t.Errorf("the old one: %+v, %v", got.Groups, err)
+		t.Errorf("old checkpoint: %+v, %v", got.Groups, err)
 	}
 }
 
-func TestOnlyTheOwnerReadsTheFile(t *testing.T) {
+func TestFileIsPrivate(t *testing.T) {
 	path := Path(t.TempDir(), "default")
 	if err := os.WriteFile(path+".part", nil, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if err := Save(path, example()); err != nil {
+	if err := save(path, example()); err != nil {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(path)
@@ -251,16 +253,12 @@ func addresses() *rapid.Generator[netip.Addr] {
 
 func keys() *rapid.Generator[Key] {
 	return rapid.Custom(func(t *rapid.T) Key {
-		key := netstate.Key{Mark: rapid.Uint32Range(0, 3).Draw(t, "mark")}
-		if key.Mark == 0 {
-			key.Addr = addresses().Draw(t, "VIP")
-		}
+		key := netstate.Key{Addr: addresses().Draw(t, "VIP")}
 		k := Key{Key: key, State: netstate.New()}
 		for range rapid.IntRange(0, 3).Draw(t, "services") {
-			service := netstate.ServiceKey{Key: key}
-			if key.Mark == 0 {
-				service.Protocol = rapid.SampledFrom([]netstate.Protocol{netstate.TCP, netstate.UDP}).Draw(t, "protocol")
-				service.Port = rapid.Uint16Min(1).Draw(t, "port")
+			service := netstate.ServiceKey{
+				Key: key, Port: rapid.Uint16Min(1).Draw(t, "port"),
+				Protocol: rapid.SampledFrom([]netstate.Protocol{netstate.TCP, netstate.UDP}).Draw(t, "protocol"),
 			}
 			k.State.Services[service] = netstate.Service{Scheduler: "wlc"}
 			k.Owners = append(k.Owners, Owner{Service: service, Namespace: rapid.String().Draw(t, "namespace"), Name: "web"})
@@ -325,18 +323,18 @@ func checkpoints() *rapid.Generator[Checkpoint] {
 					Active: rapid.Bool().Draw(t, "active"),
 				}
 			}), 0, 3, func(g Group) int { return g.Group }).Draw(t, "groups"),
-			Peers: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Peer {
-				return Peer{Node: rapid.String().Draw(t, "peer"), Addr: addresses().Draw(t, "address"), MAC: "02:00:00:00:00:01"}
+			Peers: rapid.SliceOfN(rapid.Custom(func(t *rapid.T) peers.Peer {
+				return peers.Peer{Node: rapid.String().Draw(t, "peer"), Address: addresses().Draw(t, "address"), MAC: "02:00:00:00:00:01"}
 			}), 0, 3).Draw(t, "peers"),
 		}
 	})
 }
 
-func TestWhatIsSavedIsLoaded(t *testing.T) {
+func TestSaveAndLoadRoundTrip(t *testing.T) {
 	path := Path(t.TempDir(), "default")
 	rapid.Check(t, func(t *rapid.T) {
 		want := checkpoints().Draw(t, "checkpoint")
-		if err := Save(path, want); err != nil {
+		if err := save(path, want); err != nil {
 			t.Fatal(err)
 		}
 		got, err := Load(path)
@@ -365,18 +363,18 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if err := c.validate(); err != nil {
-			t.Errorf("decode() let through: %v", err)
+			t.Errorf("decode() accepted an invalid checkpoint: %v", err)
 		}
 		var encoded bytes.Buffer
 		if err := new(encoder).encode(&encoded, c); err != nil {
-			t.Fatalf("what was read cannot be written: %v", err)
+			t.Fatalf("encoding a decoded checkpoint: %v", err)
 		}
 		again, err := decode(encoded.Bytes())
 		if err != nil {
-			t.Fatalf("what was written cannot be read: %v", err)
+			t.Fatalf("decoding an encoded checkpoint: %v", err)
 		}
 		if diff := cmp.Diff(c, again, alike); diff != "" {
-			t.Errorf("it changed on the way (-first +second):\n%s", diff)
+			t.Errorf("round trip (-first +second):\n%s", diff)
 		}
 	})
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 )
 
-func TestKeysAreSavedForTheirOwnerAlone(t *testing.T) {
-	path := KeysPath(t.TempDir(), "default")
-	if _, err := LoadKeys(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("LoadKeys() = %v without a file, want os.ErrNotExist", err)
+func TestKeysRoundTripInPrivateFile(t *testing.T) {
+	path := keysPath(t.TempDir(), "default")
+	if _, err := loadKeys(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("loadKeys() = %v without a file, want os.ErrNotExist", err)
 	}
 	for range 2 {
 		want := [][]byte{keylist.NewKey(), keylist.NewKey()}
-		if err := SaveKeys(path, want); err != nil {
+		if err := saveKeys(path, want); err != nil {
 			t.Fatal(err)
 		}
-		got, err := LoadKeys(path)
+		got, err := loadKeys(path)
 		if err != nil || !cmp.Equal(want, got) {
-			t.Errorf("LoadKeys() = %d keys, %v", len(got), err)
+			t.Errorf("loadKeys() = %d keys, %v", len(got), err)
 		}
 	}
 	info, err := os.Stat(path)
@@ -32,7 +32,7 @@ func TestKeysAreSavedForTheirOwnerAlone(t *testing.T) {
 	if err := os.WriteFile(path, []byte("half a k"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadKeys(path); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("LoadKeys() = %v, want ErrCorrupt", err)
+	if _, err := loadKeys(path); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("loadKeys() = %v, want ErrCorrupt", err)
 	}
 }

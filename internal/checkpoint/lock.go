@@ -10,18 +10,17 @@ import (
 	"syscall"
 )
 
-// ErrLocked says that another director runs on this node.
+// ErrLocked means that another director holds the lock.
 var ErrLocked = errors.New("another director runs on this node")
 
-// Lock keeps a second director off the node. The kernel ends it with the
-// process, however that dies.
+// Lock prevents a second director from running on the node. The kernel releases it when the process
+// exits.
 type Lock struct {
 	file *os.File
 }
 
-// Acquire takes the lock of a folder, which is made if need be. holder is what
-// a second director is told of this one: its pod, say. If the lock is taken the
-// error wraps ErrLocked and names its holder.
+// Acquire locks dir, creating it if necessary. The holder, such as a pod's name, is recorded in the
+// lock file. If the lock is taken, the error wraps ErrLocked and names the holder.
 func Acquire(dir, holder string) (*Lock, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
@@ -51,17 +50,17 @@ func lock(f *os.File, holder string) error {
 	return err
 }
 
-// holderOf returns what the holder of a lock wrote into its file.
+// holderOf returns the holder that is recorded in a lock file.
 func holderOf(f *os.File) string {
-	const enough = 1024
-	text, err := io.ReadAll(io.LimitReader(f, enough))
+	const maxLength = 1024
+	text, err := io.ReadAll(io.LimitReader(f, maxLength))
 	if name := strings.TrimSpace(string(text)); err == nil && name != "" {
 		return name
 	}
-	return "its name is not known"
+	return "unknown holder"
 }
 
-// Release gives the lock up.
+// Release releases the lock.
 func (l *Lock) Release() error {
 	if err := l.file.Close(); err != nil {
 		return fmt.Errorf("unlocking %s: %w", filepath.Dir(l.file.Name()), err)

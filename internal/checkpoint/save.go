@@ -11,27 +11,25 @@ import (
 	"iter"
 	"os"
 	"slices"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
 
-// Save replaces the checkpoint at path. After a crash at any moment the old one
-// or the new one is there, never a part of one. Only one process may save to a
-// path at a time; see Acquire.
-func Save(path string, c Checkpoint) error { return (&saver{path: path}).save(c) }
-
-// saver saves to one path again and again. It copies the text of keys that have not changed
-// from the file before: to encode thousands takes seconds, and to keep their text takes memory.
+// saver writes successive checkpoints to one path, which no other process may write; see Acquire.
+// It copies unchanged keys from the previous file, because encoding thousands takes seconds and
+// caching their text takes memory.
 type saver struct {
 	path  string
 	spans spans
 }
 
-// spans say where a file has the text of each key, by its Source.Serial.
+// spans locates the text of each key in a file, by Source.Serial.
 type spans map[uint64]span
 
 type span struct {
 	at     int64
 	length int
-	// sum tells whether somebody else has changed the file.
+	// sum detects changes to the file by other programs.
 	sum uint32
 }
 
@@ -48,33 +46,27 @@ func (s *saver) replace(c Checkpoint) error {
 	}
 	var e encoder
 	if old, err := os.Open(s.path); err == nil {
-		defer old.Close() //nolint:errcheck // it was only read
+		defer old.Close() //nolint:errcheck // The file is only read.
 		e.old, e.before = old, s.spans
 	}
-	// The name is always the same, so that crashes leave at most one file.
-	part := s.path + ".part"
-	if err := write(part, func(w io.Writer) error { return e.encode(w, c) }); err != nil {
-		return err
-	}
-	if err := os.Rename(part, s.path); err != nil {
+	if err := replaceFile(s.path, func(w io.Writer) error { return e.encode(w, c) }); err != nil {
 		return err
 	}
 	s.spans = e.now
 	return nil
 }
 
-// encoder writes one file. The zero encoder knows no file before it.
+// encoder writes one file. The zero value has no previous file to copy from.
 type encoder struct {
 	old         io.ReaderAt
 	before, now spans
 	buffer      []byte
 }
 
-// encode writes a checkpoint as JSON, key by key: with thousands of them the whole text
-// would take as much memory as they do. A key that Load would refuse is an error, so that the
-// text never replaces a file of use.
+// encode streams a checkpoint as JSON, one key at a time, to bound memory. It fails on a key that
+// Load would reject, so that a usable file is never replaced by an unusable one.
 func (e *encoder) encode(w io.Writer, c Checkpoint) error {
-	before, after := file{Version: Version, Checkpoint: c}, behindKeys{Groups: c.Groups, Peers: c.Peers}
+	before, after := file{Version: Version, Checkpoint: c}, trailer{Groups: c.Groups, Peers: c.Peers}
 	before.Keys, before.Groups, before.Peers = nil, nil, nil
 	begin, err := json.Marshal(before)
 	if err != nil {
@@ -116,12 +108,12 @@ func (e *encoder) encode(w io.Writer, c Checkpoint) error {
 	return err
 }
 
-// textOf returns the text of a key, which is good until the next call, with its sum.
+// textOf returns the JSON text of a key and its checksum. The text is valid until the next call.
 func (e *encoder) textOf(source Source) ([]byte, uint32, error) {
-	if known, there := e.before[source.Serial]; there && source.Serial != 0 {
-		e.buffer = slices.Grow(e.buffer[:0], known.length)[:known.length]
-		if _, err := e.old.ReadAt(e.buffer, known.at); err == nil && crc32.ChecksumIEEE(e.buffer) == known.sum {
-			return e.buffer, known.sum, nil
+	if old, ok := e.before[source.Serial]; ok && source.Serial != 0 {
+		e.buffer = slices.Grow(e.buffer[:0], old.length)[:old.length]
+		if _, err := e.old.ReadAt(e.buffer, old.at); err == nil && crc32.ChecksumIEEE(e.buffer) == old.sum {
+			return e.buffer, old.sum, nil
 		}
 	}
 	key := source.Make()
@@ -146,19 +138,21 @@ func (c Checkpoint) sources() iter.Seq[Source] {
 	}
 }
 
-// behindKeys is what follows the keys in the file.
-type behindKeys struct {
-	Groups []Group `json:"groups,omitempty"`
-	Peers  []Peer  `json:"peers,omitempty"`
+// trailer holds the fields that follow the keys in the file.
+type trailer struct {
+	Groups []Group      `json:"groups,omitempty"`
+	Peers  []peers.Peer `json:"peers,omitempty"`
 }
 
-// write writes a file that only its owner reads, and brings it to the disk.
-func write(path string, fill func(io.Writer) error) error {
-	// One that was left behind keeps its own permissions.
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+// replaceFile atomically replaces path with a file that only its owner can read.
+func replaceFile(path string, fill func(io.Writer) error) error {
+	// With a fixed name, crashes leave at most one temporary file. A leftover one is removed because
+	// it would keep its permissions.
+	temporary := path + ".part"
+	if err := os.Remove(temporary); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -169,5 +163,8 @@ func write(path string, fill func(io.Writer) error) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(temporary, path)
 }

@@ -10,13 +10,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// history is a checkpoint whose keys come, change and go between saves.
+// history is a checkpoint whose keys are added, changed and removed between saves.
 type history struct {
 	saver
 	sources []Source
-	// serial is that of the last key, saved that of the last one in an undamaged file.
+	// serial is the newest key's serial, and saved the newest one in an undamaged file.
 	serial, saved uint64
-	// made are the keys that the last save encoded.
+	// made lists the keys that the last save encoded.
 	made []uint64
 }
 
@@ -55,7 +55,7 @@ func (h *history) saveAndCompare(t *rapid.T) {
 	}
 }
 
-func TestASaveEncodesOnlyWhatChangedAndWritesTheSameFile(t *testing.T) {
+func TestSaveEncodesOnlyChangedKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pool.json")
 	rapid.Check(t, func(t *rapid.T) {
 		h := &history{saver: saver{path: path}}

@@ -3,54 +3,48 @@ package checkpoint
 import (
 	"sync"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-// Writer keeps a checkpoint file up to date with something that changes.
+// Writer keeps a checkpoint file up to date in the background.
 type Writer struct {
 	file     saver
 	snapshot func() Checkpoint
-	every    time.Duration
+	interval time.Duration
 	onError  func(error)
 
-	dirty   chan struct{}
+	dirty   wakeup.Signal
 	closing chan struct{}
 	closed  sync.WaitGroup
 	once    sync.Once
 	last    error
 }
 
-// longestPause is how long a Writer waits at most after it could not write: a full disk
-// is not emptied by trying.
-const longestPause = 30 * time.Second
+// maxBackoff bounds the pause after a failed write.
+const maxBackoff = 30 * time.Second
 
-// restAfter is how many times as long as a write took the Writer rests after it: with
-// thousands of keys a write takes a while, and they change one after the other.
-const restAfter = 9
+// restFactor is the pause after a write as a multiple of its duration. It limits writing to a tenth
+// of the time while thousands of keys change one after another.
+const restFactor = 9
 
-// NewWriter returns a Writer that saves what snapshot returns to path after
-// each call of Changed: at once, but not more often than every so long, so that
-// a burst of changes costs one write, and never for more than a tenth of the time. snapshot is called on the Writer's
-// goroutine. A write that failed is reported to onError and repeated after that
-// time, which doubles up to half a minute as long as none succeeds. Close must be called.
-func NewWriter(path string, every time.Duration, snapshot func() Checkpoint, onError func(error)) *Writer {
+// NewWriter returns a Writer that saves the result of snapshot to path after each call of Changed.
+// Writes are at least interval apart, so a burst of changes costs one. The snapshot is taken on the
+// Writer's goroutine. A failed write is reported to onError and retried with exponential backoff.
+// The caller must call Close.
+func NewWriter(path string, interval time.Duration, snapshot func() Checkpoint, onError func(error)) *Writer {
 	w := &Writer{
-		file: saver{path: path}, snapshot: snapshot, every: every, onError: onError,
-		dirty: make(chan struct{}, 1), closing: make(chan struct{}),
+		file: saver{path: path}, snapshot: snapshot, interval: interval, onError: onError,
+		dirty: wakeup.NewSignal(), closing: make(chan struct{}),
 	}
 	w.closed.Go(w.run)
 	return w
 }
 
-// Changed says that the file is out of date. It does not wait for the write.
-func (w *Writer) Changed() {
-	select {
-	case w.dirty <- struct{}{}:
-	default:
-	}
-}
+// Changed marks the file as out of date. It never blocks.
+func (w *Writer) Changed() { w.dirty.Notify() }
 
-// Close writes what has not been written and ends the Writer. It returns the
-// error of the last write.
+// Close writes pending changes and stops the Writer. It returns the error of the last write.
 func (w *Writer) Close() error {
 	w.once.Do(func() { close(w.closing) })
 	w.closed.Wait()
@@ -58,7 +52,7 @@ func (w *Writer) Close() error {
 }
 
 func (w *Writer) run() {
-	every := w.every
+	backoff := w.interval
 	for {
 		select {
 		case <-w.closing:
@@ -66,23 +60,20 @@ func (w *Writer) run() {
 			return
 		case <-w.dirty:
 		}
-		began := time.Now()
-		w.save()
-		if w.last == nil {
-			every = w.every
+		start := time.Now()
+		if w.save(); w.last == nil {
+			backoff = w.interval
 		}
-		pause := time.NewTimer(max(every, restAfter*time.Since(began)))
-		every = min(2*every, max(w.every, longestPause))
 		select {
 		case <-w.closing:
-		case <-pause.C:
+		case <-time.After(max(backoff, restFactor*time.Since(start))):
 		}
-		pause.Stop()
+		backoff = min(2*backoff, max(w.interval, maxBackoff))
 	}
 }
 
-// save writes once. The mark of a change is gone before the snapshot is taken,
-// so that a change while it is taken leads to another write.
+// save writes once. The dirty signal has been consumed before the snapshot is taken, so a
+// concurrent change causes another write.
 func (w *Writer) save() {
 	w.last = w.file.save(w.snapshot())
 	if w.last != nil {
@@ -91,7 +82,6 @@ func (w *Writer) save() {
 	}
 }
 
-// flush writes what is still to be written.
 func (w *Writer) flush() {
 	select {
 	case <-w.dirty:

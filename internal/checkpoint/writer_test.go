@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// source counts how often it was asked, and changes each time it is told to.
+// source provides snapshots, and counts them and the failed writes.
 type source struct {
-	epoch, asked, failures atomic.Int64
+	epoch, snapshots, failures atomic.Int64
 }
 
 func (s *source) snapshot() Checkpoint {
-	s.asked.Add(1)
+	s.snapshots.Add(1)
 	c := example()
 	c.Groups[0].Epoch = s.epoch.Load()
 	return c
@@ -34,7 +34,7 @@ func epochAt(t *testing.T, path string) int64 {
 	return c.Groups[0].Epoch
 }
 
-func TestWriterWritesTheFirstChangeAtOnceAndGathersTheRest(t *testing.T) {
+func TestWriterWritesFirstChangeImmediatelyAndBatchesTheRest(t *testing.T) {
 	path := Path(t.TempDir(), "default")
 	synctest.Test(t, func(t *testing.T) {
 		var s source
@@ -50,8 +50,8 @@ func TestWriterWritesTheFirstChangeAtOnceAndGathersTheRest(t *testing.T) {
 			w.Changed()
 		}
 		time.Sleep(3 * time.Second)
-		if got, asked := epochAt(t, path), s.asked.Load(); got != 499 || asked != 2 {
-			t.Errorf("epoch %d after %d writes, want 499 after 2", got, asked)
+		if got, snapshots := epochAt(t, path), s.snapshots.Load(); got != 499 || snapshots != 2 {
+			t.Errorf("epoch %d after %d writes, want 499 after 2", got, snapshots)
 		}
 		if err := w.Close(); err != nil {
 			t.Error(err)
@@ -59,7 +59,7 @@ func TestWriterWritesTheFirstChangeAtOnceAndGathersTheRest(t *testing.T) {
 	})
 }
 
-func TestWriterWritesWhatIsLeftWhenItIsClosed(t *testing.T) {
+func TestWriterFlushesOnClose(t *testing.T) {
 	path := Path(t.TempDir(), "default")
 	synctest.Test(t, func(t *testing.T) {
 		var s source
@@ -77,7 +77,7 @@ func TestWriterWritesWhatIsLeftWhenItIsClosed(t *testing.T) {
 	})
 }
 
-func TestWriterTriesAgainAfterAFailureLessAndLessOften(t *testing.T) {
+func TestWriterRetriesWithBackoff(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "later")
 	path := Path(dir, "default")
 	synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestWriterTriesAgainAfterAFailureLessAndLessOften(t *testing.T) {
 		w.Changed()
 		time.Sleep(6 * time.Second)
 		if got := s.failures.Load(); got != 3 {
-			t.Errorf("%d failures in 6 s, want 3: at once, after 1 s and after 3 s", got)
+			t.Errorf("%d failures in 6 s, want 3: immediately, after 1 s and after 3 s", got)
 		}
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
@@ -97,12 +97,12 @@ func TestWriterTriesAgainAfterAFailureLessAndLessOften(t *testing.T) {
 			t.Errorf("epoch %d, want 3", got)
 		}
 		if err := w.Close(); err != nil {
-			t.Errorf("Close() = %v, though the last write went well", err)
+			t.Errorf("Close() = %v after a successful write", err)
 		}
 	})
 }
 
-func TestWriterReportsAFailedLastWrite(t *testing.T) {
+func TestWriterReportsFailedLastWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s source
 		w := NewWriter(Path(filepath.Join(t.TempDir(), "missing"), "default"), time.Hour, s.snapshot, s.failed)
@@ -114,7 +114,7 @@ func TestWriterReportsAFailedLastWrite(t *testing.T) {
 	})
 }
 
-func TestOneDirectorANode(t *testing.T) {
+func TestLockAdmitsOneDirector(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "made")
 	first, err := Acquire(dir, "pod director-x of a very long name")
 	if err != nil {

@@ -1,40 +1,44 @@
 package director
 
 import (
+	"context"
 	"maps"
 	"net/netip"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
-
-	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
+	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
-	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
+	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
 
-// active is a director that is alone, active, and serves vip1.
-func active(t *testing.T, l *leases, dir string) *process {
+// active starts a director that is alone and announces vip1.
+func active(t *testing.T, l *fakeLeases, dir string) *process {
 	t.Helper()
 	return activeOn(t, l, newNode(11), dir)
 }
 
-func activeOn(t *testing.T, l *leases, n *node, dir string) *process {
+func activeOn(t *testing.T, l *fakeLeases, n *fakeNode, dir string) *process {
 	t.Helper()
 	p := start(t, "lb-1", n, l, dir)
 	p.Join(pool())
-	p.SetPeers(Rank{}, nil)
-	pass(time.Second)
+	p.SetPeers(peers.Rank{}, nil)
+	advance(time.Second)
 	p.plan(vip1)
-	pass(5 * time.Second)
-	if !p.Active(0) || !p.Announces(vip1.Addr) || l.holder() != "lb-1" {
-		t.Fatalf("not active: %+v, the Lease is %q's", p.Status(), l.holder())
+	advance(5 * time.Second)
+	if !p.leads(0) || !p.Announces(vip1.Addr) || l.holder() != "lb-1" {
+		t.Fatalf("not active: %+v, holder %q", p.Status(), l.holder())
 	}
 	return p
 }
@@ -47,9 +51,9 @@ func answering(s netstate.State) netstate.State {
 	return s
 }
 
-func TestADirectorThatIsAloneServesAndTheKernelAnswers(t *testing.T) {
+func TestLoneDirectorAnnouncesAndKernelAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
 		if err := p.Ready(); err != nil {
 			t.Errorf("not ready: %v", err)
@@ -58,45 +62,45 @@ func TestADirectorThatIsAloneServesAndTheKernelAnswers(t *testing.T) {
 		if !status.KernelAnswers || !status.Programmed || status.VIPs != 1 || status.Address != netip.MustParseAddr("192.168.11.11") {
 			t.Errorf("status = %+v", status)
 		}
-		// The VIP on the interface is neither the node's own nor its source.
-		pass(2 * prepareAudit)
+		// The VIP is on the interface now, but must not count as a node address.
+		advance(2 * programmer.AuditInterval)
 		local := p.Local()
 		if len(local.Own) != 1 || local.Own[0] != status.Address || local.Source != status.Address {
 			t.Errorf("local = %+v", local)
 		}
 
-		p.SetPeers(Rank{}, []Peer{{Node: "lb-2", Live: true}})
-		pass(time.Second)
+		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true}})
+		advance(time.Second)
 		expect(t, p.node.fake, desired(vip1, rs1, rs2).State)
 	})
 }
 
-func TestARestartLosesNothing(t *testing.T) {
-	for name, away := range map[string]bool{"with the API": false, "with the API away": true} {
+func TestRestartLeavesKernelUnchanged(t *testing.T) {
+	for name, unavailable := range map[string]bool{"API server available": false, "API server unavailable": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, dir := &leases{}, t.TempDir()
+				l, dir := &fakeLeases{}, t.TempDir()
 				first := active(t, l, dir)
-				// The dead could not take over, and are not forgotten.
-				first.SetPeers(Rank{}, []Peer{{Node: "lb-9", Address: netip.MustParseAddr("192.168.11.19"), MAC: "02:00:00:00:00:19"}})
-				l.setAway(away)
-				pass(time.Second)
+				// A dead peer stays in the list, but cannot take over.
+				first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-9", Address: netip.MustParseAddr("192.168.11.19"), MAC: "02:00:00:00:00:19"}})
+				l.setUnavailable(unavailable)
+				advance(time.Second)
 				first.stop()
-				held := map[bool]string{false: "", true: "lb-1"}[away]
+				held := map[bool]string{false: "", true: "lb-1"}[unavailable]
 				if l.holder() != held {
-					t.Errorf("after the end the Lease is %q's", l.holder())
+					t.Errorf("holder after the stop = %q", l.holder())
 				}
 				before := len(first.node.fake.Applied())
 				expect(t, first.node.fake, answering(desired(vip1, rs1, rs2).State))
 
 				second := start(t, "lb-1", first.node, l, dir)
-				if !away {
-					pass(time.Second)
+				if !unavailable {
+					advance(time.Second)
 					second.Join(pool())
 					second.plan(vip1)
 				}
-				pass(2 * syncPatience)
-				if !second.Active(0) || !second.Announces(vip1.Addr) {
+				advance(2 * checkpointDelay)
+				if !second.leads(0) || !second.Announces(vip1.Addr) {
 					t.Errorf("not active: %+v", second.Status())
 				}
 				if err := second.Ready(); err != nil {
@@ -105,75 +109,75 @@ func TestARestartLosesNothing(t *testing.T) {
 				if ops := first.node.fake.Applied()[before:]; len(ops) > 0 {
 					t.Errorf("the restart changed the kernel: %v", ops)
 				}
-				// Then the API is there, and has one VIP more.
-				l.setAway(false)
+				// The API server returns with an additional VIP.
+				l.setUnavailable(false)
 				second.Join(pool())
-				second.SetPeers(Rank{}, nil)
+				second.SetPeers(peers.Rank{}, nil)
 				second.plan(vip1, vip2)
-				pass(2 * time.Second)
+				advance(2 * time.Second)
 				expect(t, second.node.fake, answering(desired(vip1, rs1, rs2).State), answering(desired(vip2, rs1, rs2).State))
 			})
 		})
 	}
 }
 
-func TestTheAPIServerGoesAndNothingIsDropped(t *testing.T) {
+func TestAPIServerOutageDropsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leases{}
+		l := &fakeLeases{}
 		p := active(t, l, t.TempDir())
-		l.setAway(true)
+		l.setUnavailable(true)
 		for range 100 {
-			pass(time.Second)
-			if !p.Active(0) || !p.Announces(vip1.Addr) {
+			advance(time.Second)
+			if !p.leads(0) || !p.Announces(vip1.Addr) {
 				t.Fatal("the director stopped")
 			}
 		}
 		if p.Status().APIReachable {
 			t.Error("the API server counts as reachable")
 		}
-		// Drift is repaired all the same.
+		// Drift is still repaired.
 		p.node.fake.Meddle(func(s netstate.State) { clear(s.Services); clear(s.Destinations) })
-		pass(programmer.AuditInterval)
+		advance(programmer.AuditInterval)
 		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
 	})
 }
 
-func TestWhatWasDeletedWhileTheDirectorWasDownGoesAfterTheNextStart(t *testing.T) {
+func TestVIPDeletedDuringDowntimeIsRemovedAfterRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dir := &leases{}, t.TempDir()
+		l, dir := &fakeLeases{}, t.TempDir()
 		first := active(t, l, dir)
 		first.plan(vip2)
-		pass(time.Second)
+		advance(time.Second)
 		first.stop()
 		second := start(t, "lb-1", first.node, l, dir)
 		second.Join(pool())
-		second.SetPeers(Rank{}, nil)
-		pass(time.Second)
-		second.plan(vip1) // And not vip2.
-		pass(removalDoubt)
+		second.SetPeers(peers.Rank{}, nil)
+		advance(time.Second)
+		second.plan(vip1) // vip2 is missing.
+		advance(removal.ConfirmDelay)
 		if !second.Announces(vip2.Addr) {
-			t.Error("withdrawn on one list")
+			t.Error("vip2 was withdrawn without confirmation")
 		}
-		pass(2 * removalGather)
+		advance(2 * removal.BatchWindow)
 		if second.Announces(vip2.Addr) || !second.Announces(vip1.Addr) {
-			t.Error("announces what nobody wants, or not what is")
+			t.Error("want vip1 announced and vip2 withdrawn")
 		}
-		pass(programmer.LingerTime)
+		advance(programmer.LingerTime)
 		expect(t, second.node.fake, answering(desired(vip1, rs1, rs2).State))
 	})
 }
 
-func TestASecondDirectorIsWarmAndSilentAndTakesOver(t *testing.T) {
+func TestStandbyIsProgrammedSilentAndTakesOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leases{}
+		l := &fakeLeases{}
 		first := active(t, l, t.TempDir())
 		second := start(t, "lb-2", newNode(12), l, t.TempDir())
 		second.Join(pool())
-		second.SetPeers(Rank{}, []Peer{{Node: "lb-1", Live: true, KernelAnswers: true}})
-		pass(time.Second)
+		second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true, KernelAnswers: true}})
+		advance(time.Second)
 		second.plan(vip1)
-		pass(time.Minute)
-		if second.Active(0) || second.Announces(vip1.Addr) {
+		advance(time.Minute)
+		if second.leads(0) || second.Announces(vip1.Addr) {
 			t.Fatal("two directors announce")
 		}
 		expect(t, second.node.fake, desired(vip1, rs1, rs2).State)
@@ -183,67 +187,67 @@ func TestASecondDirectorIsWarmAndSilentAndTakesOver(t *testing.T) {
 		if err := second.Ready(); err != nil {
 			t.Errorf("a standby is not ready: %v", err)
 		}
-		first.SetPeers(Rank{}, []Peer{{Node: "lb-2", Live: true}})
-		second.SetPeers(Rank{}, []Peer{{Node: "lb-1", Live: true}})
-		pass(time.Second)
+		first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true}})
+		second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true}})
+		advance(time.Second)
 		first.stop()
-		pass(time.Second)
-		if !second.Active(0) || !second.Announces(vip1.Addr) || l.holder() != "lb-2" {
+		advance(time.Second)
+		if !second.leads(0) || !second.Announces(vip1.Addr) || l.holder() != "lb-2" {
 			t.Errorf("no takeover: %+v", second.Status())
 		}
 		if last := second.Status().Last; last == nil || !last.Active {
 			t.Errorf("last transition = %+v", last)
 		}
-		epoch, since := second.Term(0)
-		pass(time.Minute)
-		if later, when := second.Term(0); epoch != 2 || later != epoch || when != since || time.Since(since) < time.Minute {
-			t.Errorf("in term %d since %s, and a minute later in %d since %s", epoch, since, later, when)
+		role := second.Role(0)
+		advance(time.Minute)
+		if later := second.Role(0); role.Term != 2 || later != role || time.Since(role.TermSince) < time.Minute {
+			t.Errorf("role = %+v, and a minute later %+v", role, later)
 		}
-		if epoch, _ := first.Term(0); epoch != 0 {
-			t.Errorf("the one before is in term %d", epoch)
+		if term := first.Role(0).Term; term != 0 {
+			t.Errorf("the previous leader is in term %d", term)
 		}
 	})
 }
 
-func TestADirectorThatCannotServeHandsOver(t *testing.T) {
+func TestUnfitDirectorHandsOver(t *testing.T) {
 	for name, fails := range map[string]func(*process){
-		"its link is down": func(p *process) {
+		"link down": func(p *process) {
 			down := p.node.link
 			down.Running = false
-			p.node.news <- down
+			p.node.linkUpdates <- down
 		},
-		"its kernel refuses": func(p *process) { p.node.setIPVS(false) },
-		"its node is cordoned": func(p *process) {
-			p.SetPeers(Rank{Cordoned: true}, []Peer{{Node: "lb-2", Live: true, Candidate: true}})
+		"IPVS missing": func(p *process) { p.node.setIPVS(false) },
+		"node cordoned": func(p *process) {
+			p.SetPeers(peers.Rank{Cordoned: true}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &leases{}
+				l := &fakeLeases{}
 				first := active(t, l, t.TempDir())
 				second := start(t, "lb-2", newNode(12), l, t.TempDir())
 				second.Join(pool())
-				second.SetPeers(Rank{}, []Peer{{Node: "lb-1", Live: true, Candidate: true}})
+				second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true, Candidate: true}})
 				second.plan(vip1)
-				first.SetPeers(Rank{}, []Peer{{Node: "lb-2", Live: true, Candidate: true}})
-				pass(15 * time.Second)
-				if !first.Active(0) || second.Active(0) {
-					t.Fatal("the first is not the active one")
+				first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true}})
+				advance(15 * time.Second)
+				if !first.leads(0) || second.leads(0) {
+					t.Fatal("lb-1 is not the only active director")
 				}
 				fails(first)
-				// What a kernel refuses is noticed when it is next looked at.
-				pass(prepareAudit + time.Second)
-				if first.Active(0) || !second.Active(0) || l.holder() != "lb-2" {
-					t.Errorf("not handed over: %+v, the Lease is %q's", first.Status(), l.holder())
+				// The next audit notices a kernel failure.
+				advance(programmer.AuditInterval + time.Second)
+				if first.leads(0) || !second.leads(0) || l.holder() != "lb-2" {
+					t.Errorf("no handover: %+v, holder %q", first.Status(), l.holder())
 				}
 			})
 		})
 	}
 }
 
-func TestLeavingCleansUpAndWhatFailsIsTriedAgain(t *testing.T) {
+func TestLeaveCleansUpAndCanBeRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dir := &leases{}, t.TempDir()
+		l, dir := &fakeLeases{}, t.TempDir()
 		p := active(t, l, dir)
 		restores := 0
 		p.node.Script(func(c kernelCall) kernelFault {
@@ -257,92 +261,92 @@ func TestLeavingCleansUpAndWhatFailsIsTriedAgain(t *testing.T) {
 		if err := p.Leave(t.Context()); err == nil || !p.Marked() {
 			t.Errorf("err = %v, marked: %t", err, p.Marked())
 		}
-		if l.holder() != "" || p.PoolName() != "" || p.Active(0) {
-			t.Errorf("the Lease is %q's, the pool %q", l.holder(), p.PoolName())
+		if l.holder() != "" || p.PoolName() != "" || p.leads(0) {
+			t.Errorf("holder %q, pool %q", l.holder(), p.PoolName())
 		}
-		p.Program(desired(vip1, rs1)) // What was on its way comes too late.
+		p.Plans.Program(desired(vip1, rs1)) // A plan that was in flight must be ignored.
 		if err := p.Leave(t.Context()); err != nil || p.Marked() {
 			t.Errorf("err = %v, marked: %t", err, p.Marked())
 		}
-		pass(2 * programmer.AuditInterval)
+		advance(2 * programmer.AuditInterval)
 		expect(t, p.node.fake)
-		if p.store.load() != nil {
-			t.Error("the checkpoint is still there")
+		if p.store.Load() != nil {
+			t.Error("the checkpoint still exists")
 		}
 		if err := p.Ready(); err != nil {
-			t.Errorf("in no pool: %v", err)
+			t.Errorf("not ready without a pool: %v", err)
 		}
 
 		p.Join(pool())
-		pass(time.Second)
+		advance(time.Second)
 		p.plan(vip1)
-		pass(5 * time.Second)
-		if !p.Active(0) {
-			t.Errorf("back in the pool: %+v", p.Status())
+		advance(5 * time.Second)
+		if !p.leads(0) {
+			t.Errorf("not active after rejoining: %+v", p.Status())
 		}
 	})
 }
 
-func TestANodeWithoutIPVSTakesPartAsSoonAsItHasIt(t *testing.T) {
+func TestNodeJoinsOnceIPVSIsLoaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(11)
 		n.setIPVS(false)
-		p := start(t, "lb-1", n, &leases{}, t.TempDir())
+		p := start(t, "lb-1", n, &fakeLeases{}, t.TempDir())
 		if err := p.Ready(); err == nil {
-			t.Error("ready before it is known which pool it is in")
+			t.Error("ready before its pool is known")
 		}
 		p.Join(pool())
-		pass(time.Second)
+		advance(time.Second)
 		p.plan(vip1)
-		pass(time.Minute)
+		advance(time.Minute)
 		status := p.Status()
 		if status.Err == nil || status.Facts.IPVS || status.Announcing || p.Ready() == nil || p.Alive() != nil {
 			t.Errorf("status = %+v, ready: %v, alive: %v", status, p.Ready(), p.Alive())
 		}
 		n.setIPVS(true)
-		pass(prepareRetry + time.Second)
-		if !p.Active(0) || p.Ready() != nil {
+		advance(uplink.RetryInterval + time.Second)
+		if !p.leads(0) || p.Ready() != nil {
 			t.Errorf("status = %+v, ready: %v", p.Status(), p.Ready())
 		}
-		expect(t, n.fake, desired(vip1, rs1, rs2).State) // It is not known whether it is alone.
+		expect(t, n.fake, desired(vip1, rs1, rs2).State) // The peers are unknown, so the kernel must not answer.
 	})
 }
 
-func TestAFlushedGuardIsBackAtOnce(t *testing.T) {
+func TestFlushedGuardIsRestoredImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		p.node.fake.FlushGuard()
 		p.node.guard <- struct{}{}
-		pass(time.Second)
+		advance(time.Second)
 		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
 	})
 }
 
-func TestChangedSettingsReachTheNode(t *testing.T) {
+func TestChangedSettingsAreApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		changed := pool()
 		changed.Timeouts = netstate.Timeouts{TCP: time.Minute}
 		p.Join(changed)
-		pass(time.Second)
+		advance(time.Second)
 		if prepared, _ := p.node.fake.Node(); prepared.Timeouts != changed.Timeouts {
 			t.Errorf("prepared %+v", prepared)
 		}
-		if !p.Active(0) || !p.Announces(vip1.Addr) {
+		if !p.leads(0) || !p.Announces(vip1.Addr) {
 			t.Error("a changed setting ended the announcement")
 		}
 	})
 }
 
-func TestWhyADirectorIsNoCandidate(t *testing.T) {
+func TestCandidacyPreconditions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(11)
 		n.link.Running = false
-		l := &leases{}
+		l := &fakeLeases{}
 		p := start(t, "lb-1", n, l, t.TempDir())
 		want := func(wait Wait) {
 			t.Helper()
-			pass(time.Second)
+			advance(time.Second)
 			if got := p.Status().Waiting; got.For != wait {
 				t.Errorf("waiting for %d (%s), want %d", got.For, got.Message, wait)
 			}
@@ -352,141 +356,115 @@ func TestWhyADirectorIsNoCandidate(t *testing.T) {
 		p.Join(pool())
 		want(WaitingForNode)
 		n.setIPVS(true)
-		pass(prepareRetry)
+		advance(uplink.RetryInterval)
 		want(WaitingForLink)
 		up := n.link
 		up.Running = true
-		n.news <- up
+		n.linkUpdates <- up
 		want(WaitingForPlan)
-		p.worker.Block(ErrPending)
-		// It is prepared for the plan, and the worker goes on after that.
+		p.Plans.Worker.Block(state.ErrPending)
+		// The worker resumes only after the node has been prepared for the plan.
 		n.setSlow(1500 * time.Millisecond)
 		p.plan(vip1)
 		want(WaitingForKernel)
 		n.setSlow(0)
-		renew(l) // by lb-2
-		p.SetPeers(Rank{}, []Peer{{Node: "lb-2", Live: true, KernelAnswers: true}})
+		renew(l)
+		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, KernelAnswers: true}})
 		want(WaitingForPeer)
-		p.SetPeers(Rank{}, nil)
+		p.SetPeers(peers.Rank{}, nil)
 		want(WaitingForNothing)
-		// A VIP that is added later is no reason not to serve the others.
-		p.worker.Block(ErrPending)
+		// A VIP that is added later does not end the candidacy.
+		p.Plans.Worker.Block(state.ErrPending)
 		p.plan(vip1, vip2)
 		want(WaitingForNothing)
 		if !p.Status().Programmed {
-			t.Error("the director is not ready for the sake of one VIP")
+			t.Error("one pending VIP cleared Programmed")
 		}
-		p.worker.Block(nil)
+		p.Plans.Worker.Block(nil)
 	})
 }
 
-func TestClaimsOfAVIP(t *testing.T) {
-	type source struct {
-		mac  ethernet.MAC
-		peer Peer
-	}
-	stranger := source{mac: ethernet.MAC{2, 9}}
-	peer := source{ethernet.MAC{2, 8}, Peer{Node: "lb-8", Live: true}}
-	dead := source{ethernet.MAC{2, 7}, Peer{Node: "lb-7"}}
-	confirmed := election.Decision{Announce: true, Confirmed: true}
-	by := func(s source, node string) []Conflict { return []Conflict{{vip1.Addr, s.mac, node}} }
-	for name, tc := range map[string]struct {
-		decision election.Decision
-		since    time.Duration
-		from     source
-		want     []Conflict
-	}{
-		"of a stranger":                        {election.Decision{Announce: true}, time.Second, stranger, by(stranger, "")},
-		"of a peer":                            {confirmed, time.Minute, peer, by(peer, "")},
-		"of a peer, just after a takeover":     {confirmed, time.Second, peer, nil},
-		"of a peer that may hold the Lease":    {election.Decision{Announce: true}, time.Minute, peer, nil},
-		"of a dead peer's kernel":              {confirmed, time.Minute, dead, by(dead, "lb-7")},
-		"of a dead peer, just after it died":   {confirmed, time.Second, dead, nil},
-		"of one that is dead or cut off alone": {election.Decision{Announce: true}, time.Minute, dead, nil},
-		"on a standby":                         {election.Decision{}, time.Minute, stranger, nil},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				g := &group{decision: tc.decision, since: time.Now().Add(-tc.since)}
-				s := &session{groups: []*group{g}}
-				claim := announce.Claim{VIP: vip1.Addr, MAC: tc.from.mac, When: time.Now()}
-				for _, first := range []bool{true, false} {
-					if got, news := s.disputes(claim, tc.from.peer); got != (tc.want != nil) || news != (got && first) {
-						t.Errorf("a conflict: %t, and news: %t", got, news)
-					}
-				}
-				if diff := cmp.Diff(tc.want, g.conflicts.present(), cmpopts.EquateComparable(netip.Addr{})); diff != "" {
-					t.Errorf("conflicts (-want +got):\n%s", diff)
-				}
-				time.Sleep(2 * conflictFade)
-				if g.conflicts.present() != nil || g.conflicts.fade() != (tc.want != nil) || g.conflicts.fade() {
-					t.Error("a conflict stays for ever")
-				}
-			})
-		})
-	}
-}
-
-func TestConflictsAreBounded(t *testing.T) {
+func TestDeadDirectorsKernelIsOverriddenAndReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c conflicts
-		for i := range 2 * maxConflicts {
-			claim := announce.Claim{VIP: vip1.Addr, MAC: ethernet.MAC{2, byte(i >> 8), byte(i)}, When: time.Now()}
-			if news := c.add(claim, ""); news != (i < maxConflicts) {
-				t.Fatalf("claim %d is news: %t", i, news)
-			}
+		p := active(t, &fakeLeases{}, t.TempDir())
+		dead := peers.Peer{Node: "lb-2", MAC: macOf2.String()}
+		p.node.setOwners(vip1.Addr, macOf2)
+		claim := func() (conflicts []l2.Conflict, repeats int) {
+			p.receive(announce.Claim{VIP: vip1.Addr, MAC: macOf2})
+			return p.Status().Conflicts, len(p.spy.repeats())
 		}
-		if got := len(c.present()); got != maxConflicts {
-			t.Errorf("%d conflicts, want %d", got, maxConflicts)
+		p.SetPeers(peers.Rank{}, []peers.Peer{dead})
+		claim()
+		if got, repeats := claim(); len(got) != 1 || got[0] != (l2.Conflict{VIP: vip1.Addr, MAC: macOf2, Peer: "lb-2"}) || repeats != 1 {
+			t.Errorf("conflicts = %+v with %d repeats, want 1", got, repeats)
 		}
-	})
-}
-
-// spoken notes what is announced and defended.
-type spoken struct{ announced, defended int }
-
-func (s *spoken) Repeat(...netip.Addr)    { s.announced++ }
-func (s *spoken) Defend(netip.Addr) error { s.defended++; return nil }
-
-func TestADeadDirectorsKernelIsAnsweredAndShown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
-		dead := Peer{Node: "lb-2", MAC: "02:00:00:00:00:12"}
-		heard := ethernet.MAC{2, 0, 0, 0, 0, 0x12}
-		said := &spoken{}
-		hear := func() []Conflict {
-			p.present().hear(announce.Claim{VIP: vip1.Addr, MAC: heard, When: time.Now()}, said)
-			return p.Status().Conflicts
+		advance(time.Second)
+		if _, repeats := claim(); repeats != 2 {
+			t.Errorf("%d repeats a second later, want 2", repeats)
 		}
-		p.SetPeers(Rank{}, []Peer{dead})
-		hear()
-		if got := hear(); len(got) != 1 || got[0] != (Conflict{vip1.Addr, heard, "lb-2"}) || said.announced != 1 {
-			t.Errorf("conflicts = %+v, announced %d times at once, want once", got, said.announced)
-		}
-		pass(time.Second)
-		if hear(); said.announced != 2 {
-			t.Errorf("announced %d times, want again a second later", said.announced)
-		}
-		// When it lives again, its frames are those of a peer.
+		// Once it is live again, its frames are those of an ordinary peer.
 		dead.Live = true
-		p.SetPeers(Rank{}, []Peer{dead})
-		pass(time.Second)
-		if got := hear(); len(got) != 1 || got[0].Peer != "" || said.announced != 2 {
-			t.Errorf("conflicts = %+v, announced %d times", got, said.announced)
+		p.SetPeers(peers.Rank{}, []peers.Peer{dead})
+		advance(time.Second)
+		if got, repeats := claim(); len(got) != 1 || got[0].Peer != "" || repeats != 2 {
+			t.Errorf("conflicts = %+v with %d repeats", got, repeats)
 		}
 		changes := p.changes()
-		pass(conflictFade + time.Second)
+		advance(l2.ConflictExpiry + time.Second)
 		if got := p.Status().Conflicts; got != nil || p.changes() == changes {
-			t.Errorf("conflicts = %+v a minute later, or nobody was told", got)
+			t.Errorf("a minute later: conflicts = %+v, %d status changes", got, p.changes()-changes)
 		}
 	})
 }
 
-func TestAFailedLookAtTheNodeForgetsNothing(t *testing.T) {
+// recorder is an Advertiser that keeps the last call for each VIP, and the last View.
+type recorder struct {
+	calls sync.Map
+	view  atomic.Pointer[state.View]
+}
+
+func (r *recorder) record(call string, vips []netip.Addr) {
+	for _, vip := range vips {
+		r.calls.Store(vip, call)
+	}
+}
+
+func (r *recorder) Run(ctx context.Context) error { <-ctx.Done(); return nil }
+func (r *recorder) Advertise(vips ...netip.Addr)  { r.record("Advertise", vips) }
+func (r *recorder) Hold(vips ...netip.Addr)       { r.record("Hold", vips) }
+func (r *recorder) Drop(vips ...netip.Addr)       { r.record("Drop", vips) }
+func (r *recorder) Update(view *state.View)       { r.view.Store(view) }
+
+func TestInjectedAdvertiserFollowsRoleAndStanding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		l, r := &fakeLeases{}, &recorder{}
+		p := startAs(t, "lb-1", newNode(11), l, t.TempDir(), func(c *Config) {
+			c.Advertisers = []func() advertise.Advertiser{func() advertise.Advertiser { return r }}
+		})
+		want := func(call string, cordoned bool) {
+			t.Helper()
+			if got, _ := r.calls.Load(vip1.Addr); got != call || r.view.Load().Standing.Cordoned != cordoned {
+				t.Errorf("last call %v with %+v, want %s and cordoned %t", got, r.view.Load().Standing, call, cordoned)
+			}
+		}
+		p.Join(pool())
+		p.plan(vip1)
+		advance(5 * time.Second)
+		want("Advertise", false)
+		l.takeAs("lb-2", "10")
+		p.SetPeers(peers.Rank{Cordoned: true}, nil)
+		advance(time.Second)
+		want("Hold", true)
+		p.Plans.Worker.Leave(vip1)
+		want("Drop", true)
+	})
+}
+
+func TestFailedInspectionKeepsFacts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := active(t, &fakeLeases{}, t.TempDir())
 		before := p.Local()
-		p.present().noteNode(kernel.Facts{}, errBroken)
+		p.current().preparer.Record(kernel.Facts{}, errBroken)
 		if after := p.Local(); after.Pool != before.Pool || len(after.Own) != len(before.Own) {
 			t.Errorf("local = %+v, before %+v", after, before)
 		}

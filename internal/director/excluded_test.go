@@ -15,17 +15,18 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
 
 // peersOf connects the peers controller to a director, as cmd/director does.
 type peersOf struct{ *process }
 
-func (p peersOf) SetPeers(own controller.Rank, peers []controller.Peer) {
-	var all []Peer
-	for _, peer := range peers {
-		all = append(all, Peer{Node: peer.Node, Live: peer.Live, Candidate: peer.Candidate, Rank: Rank(peer.Rank)})
+func (p peersOf) SetPeers(own controller.Rank, list []controller.Peer) {
+	var all []peers.Peer
+	for _, peer := range list {
+		all = append(all, peers.Peer{Node: peer.Node, Live: peer.Live, Candidate: peer.Candidate, Rank: peers.Rank(peer.Rank)})
 	}
-	p.process.SetPeers(Rank(own), all)
+	p.process.SetPeers(peers.Rank(own), all)
 }
 
 // excludeNodes runs each director's peers controller on a cluster in which exactly the given
@@ -62,9 +63,9 @@ func excludeNodes(ctx context.Context, t *testing.T, directors map[string]*proce
 	}
 }
 
-func TestTheExclusionLabelMovesTheVIPsToAnUnlabelledNode(t *testing.T) {
+func TestExclusionLabelMovesVIPsToUnlabeledNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leases{}
+		l := &fakeLeases{}
 		first, second := active(t, l, t.TempDir()), start(t, "lb-2", newNode(12), l, t.TempDir())
 		second.Join(pool())
 		second.plan(vip1)
@@ -80,15 +81,15 @@ func TestTheExclusionLabelMovesTheVIPsToAnUnlabelledNode(t *testing.T) {
 			{[]string{"lb-2"}, "lb-1"},
 		} {
 			excludeNodes(t.Context(), t, directors, step.excluded...)
-			pass(15 * time.Second)
+			advance(15 * time.Second)
 			if l.holder() != step.holder || !directors[step.holder].Announces(vip1.Addr) {
 				t.Fatalf("with the label on %v the holder is %q, want %s to announce", step.excluded, l.holder(), step.holder)
 			}
 		}
 		first.stop()
-		pass(time.Second)
+		advance(time.Second)
 		if !second.Announces(vip1.Addr) {
-			t.Error("the labelled director did not take over from the one that stopped")
+			t.Error("the labeled director did not take over from the stopped one")
 		}
 	})
 }

@@ -14,12 +14,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
@@ -31,25 +33,25 @@ import (
 )
 
 var (
-	leaseResource = schema.GroupResource{Group: "coordination.k8s.io", Resource: "leases"}
-	errAway       = errors.New("connection refused")
+	leaseResource  = schema.GroupResource{Group: "coordination.k8s.io", Resource: "leases"}
+	errUnavailable = errors.New("connection refused")
 )
 
-// leases are one Lease in memory, for any number of directors.
-type leases struct {
-	mu       sync.Mutex
-	away     bool
-	slow     time.Duration
-	version  int
-	lease    *coordinationv1.Lease
-	watchers []*watch.RaceFreeFakeWatcher
+// fakeLeases is one Lease in memory, shared by any number of directors.
+type fakeLeases struct {
+	mu          sync.Mutex
+	unavailable bool
+	slow        time.Duration
+	version     int
+	lease       *coordinationv1.Lease
+	watchers    []*watch.RaceFreeFakeWatcher
 }
 
-func (l *leases) setAway(away bool) {
+func (l *fakeLeases) setUnavailable(unavailable bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.away = away
-	if away {
+	l.unavailable = unavailable
+	if unavailable {
 		for _, w := range l.watchers {
 			w.Stop()
 		}
@@ -57,15 +59,15 @@ func (l *leases) setAway(away bool) {
 	}
 }
 
-// setSlow makes every answer take so long.
-func (l *leases) setSlow(slow time.Duration) {
+// setSlow delays every response.
+func (l *fakeLeases) setSlow(slow time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.slow = slow
 }
 
-// answer takes as long as answers do, or until nobody waits for it any more.
-func (l *leases) answer(ctx context.Context) error {
+// wait applies the delay of a response.
+func (l *fakeLeases) wait(ctx context.Context) error {
 	l.mu.Lock()
 	slow := l.slow
 	l.mu.Unlock()
@@ -77,7 +79,7 @@ func (l *leases) answer(ctx context.Context) error {
 	}
 }
 
-func (l *leases) holder() string {
+func (l *fakeLeases) holder() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lease == nil || l.lease.Spec.HolderIdentity == nil {
@@ -86,22 +88,22 @@ func (l *leases) holder() string {
 	return *l.lease.Spec.HolderIdentity
 }
 
-func (l *leases) Get(ctx context.Context, name string, _ metav1.GetOptions) (*coordinationv1.Lease, error) {
-	if err := l.answer(ctx); err != nil {
+func (l *fakeLeases) Get(ctx context.Context, name string, _ metav1.GetOptions) (*coordinationv1.Lease, error) {
+	if err := l.wait(ctx); err != nil {
 		return nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.away:
-		return nil, errAway
+	case l.unavailable:
+		return nil, errUnavailable
 	case l.lease == nil:
 		return nil, apierrors.NewNotFound(leaseResource, name)
 	}
 	return l.lease.DeepCopy(), nil
 }
 
-func (l *leases) put(lease *coordinationv1.Lease, event watch.EventType) *coordinationv1.Lease {
+func (l *fakeLeases) put(lease *coordinationv1.Lease, event watch.EventType) *coordinationv1.Lease {
 	l.version++
 	l.lease = lease.DeepCopy()
 	l.lease.ResourceVersion = strconv.Itoa(l.version)
@@ -111,45 +113,44 @@ func (l *leases) put(lease *coordinationv1.Lease, event watch.EventType) *coordi
 	return l.lease.DeepCopy()
 }
 
-func (l *leases) Create(_ context.Context, lease *coordinationv1.Lease, _ metav1.CreateOptions) (*coordinationv1.Lease, error) {
+func (l *fakeLeases) Create(_ context.Context, lease *coordinationv1.Lease, _ metav1.CreateOptions) (*coordinationv1.Lease, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.away:
-		return nil, errAway
+	case l.unavailable:
+		return nil, errUnavailable
 	case l.lease != nil:
 		return nil, apierrors.NewAlreadyExists(leaseResource, lease.Name)
 	}
 	return l.put(lease, watch.Added), nil
 }
 
-func (l *leases) Update(ctx context.Context, lease *coordinationv1.Lease, _ metav1.UpdateOptions) (*coordinationv1.Lease, error) {
-	if err := l.answer(ctx); err != nil {
+func (l *fakeLeases) Update(ctx context.Context, lease *coordinationv1.Lease, _ metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+	if err := l.wait(ctx); err != nil {
 		return nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.away:
-		return nil, errAway
+	case l.unavailable:
+		return nil, errUnavailable
 	case l.lease == nil || l.lease.ResourceVersion != lease.ResourceVersion:
 		return nil, apierrors.NewConflict(leaseResource, lease.Name, errors.New("changed"))
 	}
 	return l.put(lease, watch.Modified), nil
 }
 
-func (l *leases) Watch(context.Context, metav1.ListOptions) (watch.Interface, error) {
+func (l *fakeLeases) Watch(context.Context, metav1.ListOptions) (watch.Interface, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.away {
-		return nil, errAway
+	if l.unavailable {
+		return nil, errUnavailable
 	}
 	w := watch.NewRaceFreeFake()
 	l.watchers = append(l.watchers, w)
 	return w, nil
 }
 
-// The names of kerneltest's scripts.
 type (
 	kernelCall  = kerneltest.Call
 	kernelFault = kerneltest.Fault
@@ -160,51 +161,50 @@ const (
 	kernelFails = kerneltest.Fail
 )
 
-// node is a director's node: a kernel in memory, and a link.
-type node struct {
+// fakeNode is a director's node: an in-memory kernel and one link.
+type fakeNode struct {
 	*kerneltest.Faulty
 	fake *kerneltest.Fake
 	mu   sync.Mutex
 	link kernel.Link
-	// news has every state of the link since.
-	news  chan kernel.Link
-	guard chan struct{}
-	ipvs  bool
-	// slow is how long it takes to look at the node.
+	// linkUpdates delivers later states of the link.
+	linkUpdates chan kernel.Link
+	guard       chan struct{}
+	ipvs        bool
+	// slow is how long Facts takes.
 	slow  time.Duration
 	relay kernel.Relay
-	// nodes are where delivery addresses lead.
+	// nodes holds the routes from SetNodes.
 	nodes map[netip.Addr]netip.Addr
-	// gap says that for a moment nobody took up connections in their middle.
+	// gap is true if the relay ended before sloppy mode was on.
 	gap bool
-	// directors are the MAC addresses that it was told, unless it refuses.
+	// directors holds the MAC addresses from SetDirectors.
 	directors        []string
 	refusesDirectors bool
-	// sync is what the kernel shares, synced what it says of it, syncs how often it
-	// was asked.
+	// sync is the last request to SyncConnections, synced its result, and syncs the number of calls.
 	sync    kernel.Sync
 	synced  kernel.SyncState
 	syncErr error
 	syncs   int
-	// others are the stations that answer for addresses, of which other hosts have them.
-	others map[netip.Addr]ethernet.MAC
-	// dropping are the directors on which nothing can be opened, chains what drops here.
+	// others holds the hosts that answer for each address. probed lists the targets of all probes.
+	others   map[netip.Addr][]ethernet.MAC
+	probed   []netip.Addr
+	probeErr error
+	// dropping lists the peers that drop connections, and chains this node's dropping chains.
 	dropping []string
 	chains   []firewall.Chain
 	counts   reachability.Counts
 	counted  []netstate.ServiceKey
-	// gone are neighbours that do not answer.
-	gone map[netip.Addr]bool
-	// reaches are what is not simply adjacent; routes has a value for each change.
-	reaches map[netip.Addr]kernel.Reach
-	routes  chan struct{}
+	// down holds the neighbors that fail a kernel probe.
+	down   map[netip.Addr]bool
+	routes chan struct{}
 }
 
-func newNode(number byte) *node {
+func newNode(number byte) *fakeNode {
 	fake := kerneltest.NewFake()
-	return &node{
+	return &fakeNode{
 		Faulty: kerneltest.NewFaulty(fake, errBroken), fake: fake, ipvs: true,
-		news: make(chan kernel.Link, 16), guard: make(chan struct{}, 1), routes: make(chan struct{}, 1),
+		linkUpdates: make(chan kernel.Link, 16), guard: make(chan struct{}, 1), routes: make(chan struct{}, 1),
 		link: kernel.Link{
 			Name: "eth0", Index: 424242, Up: true, Running: true, MAC: net.HardwareAddr{2, 0, 0, 0, 0, number},
 			Addresses: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 168, 11, number}), 24)},
@@ -212,7 +212,7 @@ func newNode(number byte) *node {
 	}
 }
 
-func (n *node) Facts(context.Context) (kernel.Facts, error) {
+func (n *fakeNode) Facts(context.Context) (kernel.Facts, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.slow > 0 {
@@ -222,7 +222,7 @@ func (n *node) Facts(context.Context) (kernel.Facts, error) {
 		n.mu.Lock()
 	}
 	facts := kernel.Facts{Release: "7.1", IPVS: n.ipvs, Addresses: n.link.Addresses, Gateways: []netip.Addr{netip.MustParseAddr("192.168.11.1")}}
-	if prepared, any := n.fake.Node(); any {
+	if prepared, ok := n.fake.Node(); ok {
 		facts.Links = prepared.Links
 	}
 	for address := range n.fake.State().Addresses {
@@ -233,13 +233,13 @@ func (n *node) Facts(context.Context) (kernel.Facts, error) {
 	return facts, nil
 }
 
-func (n *node) Link(context.Context, string) (kernel.Link, error) {
+func (n *fakeNode) Link(context.Context, string) (kernel.Link, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.link, nil
 }
 
-func (n *node) WatchLink(ctx context.Context, _ string) (<-chan kernel.Link, error) {
+func (n *fakeNode) WatchLink(ctx context.Context, _ string) (<-chan kernel.Link, error) {
 	out := make(chan kernel.Link)
 	n.mu.Lock()
 	link := n.link
@@ -255,32 +255,27 @@ func (n *node) WatchLink(ctx context.Context, _ string) (<-chan kernel.Link, err
 			select {
 			case <-ctx.Done():
 				return
-			case link = <-n.news:
+			case link = <-n.linkUpdates:
 			}
 		}
 	}()
 	return out, nil
 }
 
-func (n *node) WatchGuard(context.Context) (<-chan struct{}, error) { return n.guard, nil }
+func (n *fakeNode) WatchGuard(context.Context) (<-chan struct{}, error) { return n.guard, nil }
 
-func (n *node) WatchRoutes(context.Context) (<-chan struct{}, error) { return n.routes, nil }
+func (n *fakeNode) WatchRoutes(context.Context) (<-chan struct{}, error) { return n.routes, nil }
 
-func (n *node) Reach(_ context.Context, addr netip.Addr) (kernel.Reach, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if reach, set := n.reaches[addr]; set {
-		return reach, nil
-	}
+func (n *fakeNode) Reach(context.Context, netip.Addr) (kernel.Reach, error) {
 	return kernel.Reach{Link: "eth0"}, nil
 }
 
-func (n *node) SetRelay(_ context.Context, relay kernel.Relay) error {
+func (n *fakeNode) SetRelay(_ context.Context, relay kernel.Relay) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	prepared, _ := n.fake.Node()
 	if !prepared.Guard {
-		return nil // as the kernel's client does
+		return nil // The real client does the same.
 	}
 	if len(n.relay.To) > 0 && len(relay.To) == 0 {
 		n.gap = prepared.Sloppy == nil || !prepared.Sloppy.TCP
@@ -289,7 +284,7 @@ func (n *node) SetRelay(_ context.Context, relay kernel.Relay) error {
 	return nil
 }
 
-func (n *node) SyncConnections(_ context.Context, sync kernel.Sync) (kernel.SyncState, error) {
+func (n *fakeNode) SyncConnections(_ context.Context, sync kernel.Sync) (kernel.SyncState, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.sync = sync
@@ -300,94 +295,95 @@ func (n *node) SyncConnections(_ context.Context, sync kernel.Sync) (kernel.Sync
 	return n.synced, nil
 }
 
-// shares returns what the node shares.
-func (n *node) shares() kernel.Sync {
+func (n *fakeNode) syncRequest() kernel.Sync {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.sync
 }
 
-func (n *node) Probe(_ context.Context, _ string, addr netip.Addr) (bool, error) {
+func (n *fakeNode) Probe(_ context.Context, _ string, addr netip.Addr) (bool, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return !n.gone[addr], nil
+	return !n.down[addr], nil
 }
 
-// relaysTo returns, in order, where the node hands on what it does not know.
-func (n *node) relaysTo() []netip.Addr {
+// relaysTo returns the sorted next hops of the relay.
+func (n *fakeNode) relaysTo() []netip.Addr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Compact(slices.SortedFunc(maps.Values(n.relay.To), netip.Addr.Compare))
 }
 
-// relayOf returns where the node hands on what it does not know of a VIP.
-func (n *node) relayOf(vip netip.Addr) netip.Addr {
+// relayOf returns the relay's next hop for a VIP.
+func (n *fakeNode) relayOf(vip netip.Addr) netip.Addr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.relay.To[vip]
 }
 
-func (n *node) setGone(addr netip.Addr) {
+func (n *fakeNode) setDown(addr netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.gone = map[netip.Addr]bool{addr: true}
+	n.down = map[netip.Addr]bool{addr: true}
 }
 
-func (n *node) setSlow(slow time.Duration) {
+func (n *fakeNode) setSlow(slow time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.slow = slow
 }
 
-func (n *node) setIPVS(there bool) {
+func (n *fakeNode) setIPVS(loaded bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.ipvs = there
-	n.fake.SetIPVS(map[bool]kerneltest.Presence{false: kerneltest.Missing, true: kerneltest.There}[there])
+	n.ipvs = loaded
+	n.fake.SetIPVS(map[bool]kerneltest.Presence{false: kerneltest.Missing, true: kerneltest.There}[loaded])
 }
 
-// process is a director that runs.
+// process is a running director.
 type process struct {
 	*Director
-	node *node
-	end  context.CancelFunc
-	gone chan struct{}
+	node   *fakeNode
+	cancel context.CancelFunc
+	done   chan struct{}
+	spy    *announcerSpy
 
-	mu     sync.Mutex
-	wanted map[netstate.Key]struct{}
-	sites  int
-	// changed counts what was told of the director as a whole.
+	mu      sync.Mutex
+	desired map[netstate.Key]struct{}
+	sites   int
+	// changed counts the calls of Config.Changed for the director as a whole.
 	changed int
-	// slept is how long the machine was suspended.
+	// slept is how long the host has been suspended.
 	slept time.Duration
 }
 
-// start runs a director in a bubble; dir outlives it.
-func start(t *testing.T, name string, n *node, l election.Leases, dir string) *process {
+// start runs a director in a synctest bubble. The state directory dir outlives it.
+func start(t *testing.T, name string, n *fakeNode, l election.Leases, dir string) *process {
 	t.Helper()
-	return startWith(t, name, n, l, dir, nil)
+	return startAs(t, name, n, l, dir, func(*Config) {})
 }
 
-func startWith(t *testing.T, name string, n *node, l election.Leases, dir string, metrics *Metrics) *process {
+func startWith(t *testing.T, name string, n *fakeNode, l election.Leases, dir string, registry prometheus.Registerer) *process {
 	t.Helper()
-	return startAs(t, name, n, l, dir, func(c *Config) { c.Metrics = metrics })
+	return startAs(t, name, n, l, dir, func(c *Config) { c.Metrics = registry })
 }
 
-// startAs starts a director whose configuration is changed before.
-func startAs(t *testing.T, name string, n *node, l election.Leases, dir string, change func(*Config)) *process {
+// startAs starts a director with a modified configuration.
+func startAs(t *testing.T, name string, n *fakeNode, l election.Leases, dir string, change func(*Config)) *process {
 	t.Helper()
-	p := &process{node: n, gone: make(chan struct{}), wanted: map[netstate.Key]struct{}{}}
-	begun := time.Now()
+	p := &process{node: n, done: make(chan struct{}), desired: map[netstate.Key]struct{}{}}
+	p.spy = &announcerSpy{claims: make(chan announce.Claim), pointed: map[netip.Addr]ethernet.MAC{}}
+	startedAt := time.Now()
 	cfg := Config{
 		Node: name, Instance: name + time.Now().String(), Namespace: "lvs", Kernel: n, Leases: l, StateDir: dir,
-		Neighbors: func(string) announce.Neighbors { return nil },
-		Segment:   func(string, func() time.Duration) Segment { return wireOf{n} },
-		Open:      n.openOn,
-		Firewall:  n,
+		Network: Network{
+			Announcer: p.spy.wrap, Connect: n.connect, Firewall: n,
+			Prober: func(_ string, clock func() time.Duration) LinkProber { return fakeProber{n, clock} },
+		},
 		Wanted: func(context.Context) (map[netstate.Key]struct{}, error) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return p.wanted, nil
+			return p.desired, nil
 		},
 		Changed: func(key netstate.Key) {
 			p.mu.Lock()
@@ -405,20 +401,20 @@ func startAs(t *testing.T, name string, n *node, l election.Leases, dir string, 
 		Clock: func() time.Duration {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return time.Since(begun) + p.slept
+			return time.Since(startedAt) + p.slept
 		},
 	}
 	change(&cfg)
 	p.Director = New(cfg)
 	ctx, end := context.WithCancel(context.WithoutCancel(t.Context()))
-	p.end = end
-	go func() { p.Run(ctx); close(p.gone) }()
+	p.cancel = end
+	go func() { p.Run(ctx); close(p.done) }()
 	t.Cleanup(p.stop)
 	return p
 }
 
-// sleep suspends the machine.
-func (p *process) sleep(d time.Duration) {
+// suspend advances the director's clock as a suspend of the host does.
+func (p *process) suspend(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.slept += d
@@ -431,24 +427,28 @@ func (p *process) changes() int {
 }
 
 func (p *process) stop() {
-	p.end()
-	<-p.gone
+	p.cancel()
+	<-p.done
 }
 
-func pool() Pool { return Pool{Name: "default", Interface: "eth0", Guard: true, Refresh: time.Minute} }
+func (p *process) leads(group int) bool { return p.Role(group).Leader }
 
-// plan hands VIPs over as the planner does.
+func pool() state.Pool {
+	return state.Pool{Name: "default", Interface: "eth0", Guard: true, Refresh: time.Minute}
+}
+
+// plan delivers VIPs as the planner does.
 func (p *process) plan(keys ...netstate.Key) {
 	for _, key := range keys {
 		p.mu.Lock()
-		p.wanted[key] = struct{}{}
+		p.desired[key] = struct{}{}
 		p.mu.Unlock()
-		p.Program(desired(key, rs1, rs2))
+		p.Plans.Program(desired(key, rs1, rs2))
 	}
 	p.Synced("default")
 }
 
-func pass(d time.Duration) {
+func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }

@@ -15,47 +15,48 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// manyLeases are the Leases of all groups of a pool.
+// manyLeases holds the Leases of all groups of a pool.
 type manyLeases struct {
 	mu       sync.Mutex
-	by       map[string]*leases
+	by       map[string]*fakeLeases
 	requests int
 }
 
-func (m *manyLeases) of(name string) *leases {
+func (m *manyLeases) of(name string) *fakeLeases {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.by == nil {
-		m.by = map[string]*leases{}
+		m.by = map[string]*fakeLeases{}
 	}
 	if m.by[name] == nil {
-		m.by[name] = &leases{}
+		m.by[name] = &fakeLeases{}
 	}
 	return m.by[name]
 }
 
 func (m *manyLeases) Get(ctx context.Context, name string, options metav1.GetOptions) (*coordinationv1.Lease, error) {
-	return m.asked(name).Get(ctx, name, options)
+	return m.request(name).Get(ctx, name, options)
 }
 
 func (m *manyLeases) Create(ctx context.Context, lease *coordinationv1.Lease, options metav1.CreateOptions) (*coordinationv1.Lease, error) {
-	return m.asked(lease.Name).Create(ctx, lease, options)
+	return m.request(lease.Name).Create(ctx, lease, options)
 }
 
 func (m *manyLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
-	return m.asked(lease.Name).Update(ctx, lease, options)
+	return m.request(lease.Name).Update(ctx, lease, options)
 }
 
 func (m *manyLeases) Watch(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
-	return m.asked(strings.TrimPrefix(options.FieldSelector, "metadata.name=")).Watch(ctx, options)
+	return m.request(strings.TrimPrefix(options.FieldSelector, "metadata.name=")).Watch(ctx, options)
 }
 
-// asked counts a request for a Lease.
-func (m *manyLeases) asked(name string) *leases {
+func (m *manyLeases) request(name string) *fakeLeases {
 	m.mu.Lock()
 	m.requests++
 	m.mu.Unlock()
@@ -68,15 +69,15 @@ func (m *manyLeases) count() int {
 	return m.requests
 }
 
-func (m *manyLeases) all() []*leases {
+func (m *manyLeases) all() []*fakeLeases {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Collect(maps.Values(m.by))
 }
 
-func (m *manyLeases) setAway(away bool) {
+func (m *manyLeases) setUnavailable(unavailable bool) {
 	for _, l := range m.all() {
-		l.setAway(away)
+		l.setUnavailable(unavailable)
 	}
 }
 
@@ -86,7 +87,7 @@ func (m *manyLeases) setSlow(slow time.Duration) {
 	}
 }
 
-// holders returns who holds the groups of the pool, in order.
+// holders returns the holder of each group.
 func (m *manyLeases) holders(groups int) []string {
 	var holders []string
 	for number := range groups {
@@ -95,7 +96,7 @@ func (m *manyLeases) holders(groups int) []string {
 	return holders
 }
 
-// give makes a node the holder of a group, as if by hand.
+// give edits a Lease so that a node holds the group.
 func (m *manyLeases) give(group int, node string) {
 	l := m.of(election.LeaseName("default", group))
 	l.mu.Lock()
@@ -105,14 +106,13 @@ func (m *manyLeases) give(group int, node string) {
 	l.put(given, watch.Modified)
 }
 
-// cut is the pool in so many groups.
-func cut(groups int) Pool {
+func poolWithGroups(groups int) state.Pool {
 	p := pool()
 	p.Groups = groups
 	return p
 }
 
-// inGroup returns a VIP of a group of so many.
+// inGroup returns a VIP that belongs to a group.
 func inGroup(group, groups int) netstate.Key {
 	for last := byte(200); ; last++ {
 		vip := netip.AddrFrom4([4]byte{192, 168, 11, last})
@@ -122,7 +122,7 @@ func inGroup(group, groups int) netstate.Key {
 	}
 }
 
-// oneOfEach returns a VIP of each group, in order.
+// oneOfEach returns one VIP for each group, in order.
 func oneOfEach(groups int) []netstate.Key {
 	var vips []netstate.Key
 	for number := range groups {
@@ -131,26 +131,26 @@ func oneOfEach(groups int) []netstate.Key {
 	return vips
 }
 
-// team is the directors of a pool in groups that know each other.
-type team struct {
+// fakePool is a set of directors that share a pool and know each other.
+type fakePool struct {
 	t      *testing.T
-	pool   Pool
+	pool   state.Pool
 	leases *manyLeases
 	vips   []netstate.Key
-	nodes  map[string]*node
+	nodes  map[string]*fakeNode
 	dirs   map[string]string
 	up     map[string]*process
 }
 
-func newTeam(t *testing.T, p Pool) *team {
-	return &team{
-		t: t, pool: p, leases: &manyLeases{}, vips: oneOfEach(p.groups()),
-		nodes: map[string]*node{}, dirs: map[string]string{}, up: map[string]*process{},
+func newFakePool(t *testing.T, p state.Pool) *fakePool {
+	return &fakePool{
+		t: t, pool: p, leases: &manyLeases{}, vips: oneOfEach(p.GroupCount()),
+		nodes: map[string]*fakeNode{}, dirs: map[string]string{}, up: map[string]*process{},
 	}
 }
 
-// start starts directors, again or for the first time, and has all know of each other.
-func (m *team) start(names ...string) {
+// start starts or restarts directors, and updates all peer lists.
+func (m *fakePool) start(names ...string) {
 	m.t.Helper()
 	for _, name := range names {
 		if m.nodes[name] == nil {
@@ -159,47 +159,41 @@ func (m *team) start(names ...string) {
 		m.up[name] = start(m.t, name, m.nodes[name], m.leases, m.dirs[name])
 		m.up[name].Join(m.pool)
 	}
-	pass(time.Second)
+	advance(time.Second)
 	for _, name := range names {
 		m.up[name].plan(m.vips...)
 	}
-	m.introduce()
+	m.updatePeers()
 }
 
-// stop ends a director.
-func (m *team) stop(name string) {
+func (m *fakePool) stop(name string) {
 	m.up[name].stop()
 	delete(m.up, name)
-	m.introduce()
+	m.updatePeers()
 }
 
-func (m *team) introduce() {
+func (m *fakePool) updatePeers() {
 	for name, p := range m.up {
-		peers := []Peer{}
+		list := []peers.Peer{}
 		for _, other := range slices.Sorted(maps.Keys(m.up)) {
 			if other != name {
 				link := m.nodes[other].link
-				peers = append(peers, Peer{
+				list = append(list, peers.Peer{
 					Node: other, Address: link.Addresses[0].Addr(), MAC: link.MAC.String(), Live: true, Candidate: true,
 				})
 			}
 		}
-		p.SetPeers(Rank{}, peers)
+		p.SetPeers(peers.Rank{}, list)
 	}
 }
 
-// speaksFor says whether the announcer was told to announce the VIP.
-func (p *process) speaksFor(vip netip.Addr) bool {
-	return p.present().advertising.advertises(vip)
-}
-
-// announcers lists, for each group, who announces its VIP.
-func (m *team) announcers() []string {
+// announcers returns the directors that announce each group's VIP, joined by "+".
+func (m *fakePool) announcers() []string {
 	var all []string
 	for number, vip := range m.vips {
 		var who []string
 		for _, name := range slices.Sorted(maps.Keys(m.up)) {
-			if p := m.up[name]; p.Active(number) && p.Announces(vip.Addr) && p.speaksFor(vip.Addr) {
+			if p := m.up[name]; p.leads(number) && p.Announces(vip.Addr) {
 				who = append(who, name)
 			}
 		}
@@ -208,8 +202,8 @@ func (m *team) announcers() []string {
 	return all
 }
 
-// shares returns how many groups each director announces, in order of their names.
-func (m *team) shares() string {
+// shares returns how many groups each director announces, sorted by name.
+func (m *fakePool) shares() string {
 	var shares []string
 	all := m.announcers()
 	for _, name := range slices.Sorted(maps.Keys(m.up)) {
@@ -224,16 +218,16 @@ func (m *team) shares() string {
 	return strings.Join(shares, " ")
 }
 
-// served fails the test if for a while a group is announced by nobody, and returns
-// the groups that were announced by others than before at any time.
-func (m *team) served(over time.Duration) (moved map[int]bool) {
+// observe advances time and returns the groups that moved. It fails the test if a group is ever
+// unannounced.
+func (m *fakePool) observe(over time.Duration) (moved map[int]bool) {
 	m.t.Helper()
 	before, moved := m.announcers(), map[int]bool{}
 	for began := time.Now(); time.Since(began) < over; {
-		pass(10 * time.Millisecond)
+		advance(10 * time.Millisecond)
 		for number, who := range m.announcers() {
 			if who == "" {
-				m.t.Fatalf("after %s nobody announces group %d, before %s did", time.Since(began), number, before[number])
+				m.t.Fatalf("after %s no director announces group %d; %s did before", time.Since(began), number, before[number])
 			}
 			if who != before[number] {
 				moved[number] = true

@@ -11,44 +11,47 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-func TestGroupsAreSpreadEvenlyAfterADirectorComesAndGoes(t *testing.T) {
+func TestGroupsStayBalancedAsDirectorsComeAndGo(t *testing.T) {
 	for name, tc := range map[string]struct {
 		groups int
 		all    []string
 		want   string
 		others string
 	}{
-		"four among two":   {4, []string{"lb-1", "lb-2"}, "lb-1:2 lb-2:2", "lb-1:4"},
-		"three among two":  {3, []string{"lb-1", "lb-2"}, "lb-1:2 lb-2:1", "lb-1:3"},
-		"six among three":  {6, []string{"lb-1", "lb-2", "lb-3"}, "lb-1:2 lb-2:2 lb-3:2", "lb-1:3 lb-2:3"},
-		"two of one among": {2, []string{"lb-1", "lb-2"}, "lb-1:1 lb-2:1", "lb-1:2"},
+		"four among two":  {4, []string{"lb-1", "lb-2"}, "lb-1:2 lb-2:2", "lb-1:4"},
+		"three among two": {3, []string{"lb-1", "lb-2"}, "lb-1:2 lb-2:1", "lb-1:3"},
+		"six among three": {6, []string{"lb-1", "lb-2", "lb-3"}, "lb-1:2 lb-2:2 lb-3:2", "lb-1:3 lb-2:3"},
+		"two among two":   {2, []string{"lb-1", "lb-2"}, "lb-1:1 lb-2:1", "lb-1:2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := newTeam(t, cut(tc.groups))
+				m := newFakePool(t, poolWithGroups(tc.groups))
 				m.start("lb-1")
-				pass(5 * time.Second)
+				advance(5 * time.Second)
 				if got := m.shares(); got != "lb-1:"+string(rune('0'+tc.groups)) {
-					t.Fatalf("alone it announces %s", got)
+					t.Fatalf("a lone director announces %s", got)
 				}
 				m.start(tc.all[1:]...)
 				last := tc.all[len(tc.all)-1]
 				for range 2 {
-					m.served(30 * time.Second)
+					m.observe(30 * time.Second)
 					if got := m.shares(); got != tc.want {
 						t.Errorf("with %s they announce %s, want %s", last, got, tc.want)
 					}
-					if moved := m.served(time.Minute); len(moved) > 0 {
-						t.Errorf("evenly spread, groups %v move", moved)
+					if moved := m.observe(time.Minute); len(moved) > 0 {
+						t.Errorf("groups %v moved although balanced", moved)
 					}
 					m.stop(last)
-					m.served(30 * time.Second)
+					m.observe(30 * time.Second)
 					if got := m.shares(); got != tc.others {
 						t.Errorf("without %s they announce %s, want %s", last, got, tc.others)
 					}
@@ -59,34 +62,34 @@ func TestGroupsAreSpreadEvenlyAfterADirectorComesAndGoes(t *testing.T) {
 	}
 }
 
-func TestGroupsStayWhereTheyAreWithoutPreemption(t *testing.T) {
+func TestGroupsStayWithoutPreemption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := cut(3)
+		p := poolWithGroups(3)
 		p.Election.Preemption.Never = true
-		m := newTeam(t, p)
+		m := newFakePool(t, p)
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.start("lb-2")
-		if moved := m.served(time.Minute); len(moved) > 0 {
+		if moved := m.observe(time.Minute); len(moved) > 0 {
 			t.Errorf("groups %v moved", moved)
 		}
 	})
 }
 
-func TestAGroupMovesByItself(t *testing.T) {
+func TestGroupsMoveIndependently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := cut(3)
+		p := poolWithGroups(3)
 		p.Election.Preemption.Never = true
-		m := newTeam(t, p)
+		m := newFakePool(t, p)
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.start("lb-2")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.leases.give(1, "lb-2")
 		for range 2000 {
-			pass(time.Millisecond)
+			advance(time.Millisecond)
 			if got := m.announcers(); got[0] != "lb-1" || got[2] != "lb-1" {
-				t.Fatalf("the VIPs are announced by %q, and only group 1 was to move", got)
+				t.Fatalf("announcers = %q, but only group 1 should move", got)
 			}
 		}
 		if diff := cmp.Diff([]string{"lb-1", "lb-2", "lb-1"}, m.announcers()); diff != "" {
@@ -94,7 +97,7 @@ func TestAGroupMovesByItself(t *testing.T) {
 		}
 		one, two := m.up["lb-1"].Status(), m.up["lb-2"].Status()
 		if len(one.Active) != 2 || one.Groups != 3 || len(two.Active) != 1 || two.Active[0].Group != 1 || two.Active[0].Epoch != 2 {
-			t.Errorf("lb-1 says %+v of %d, lb-2 %+v", one.Active, one.Groups, two.Active)
+			t.Errorf("lb-1 reports %+v of %d, lb-2 %+v", one.Active, one.Groups, two.Active)
 		}
 		if one.Last == nil || one.Last.Group != 1 || one.Last.Active || len(one.Transitions) != 3 {
 			t.Errorf("lb-1's last transition is %+v of %+v", one.Last, one.Transitions)
@@ -102,93 +105,93 @@ func TestAGroupMovesByItself(t *testing.T) {
 		for number, want := range []string{"lb-1", "lb-2", "lb-1"} {
 			for name, p := range m.up {
 				role := p.Roles()[number]
-				if role.Holder != want || role.Active != (name == want) || (role.Term != 0) != (name == want) {
-					t.Errorf("%s says of group %d %+v, want it %s's", name, number, role, want)
+				if role.Holder != want || role.Leader != (name == want) || role.Advertising != role.Leader || (role.Term != 0) != (name == want) {
+					t.Errorf("%s reports %+v for group %d, want holder %s", name, role, number, want)
 				}
 			}
 		}
-		// Unknown connections go where the group is, or was before.
+		// Unknown connections go to the group's current or previous holder.
 		if got := m.nodes["lb-1"].relayOf(m.vips[1].Addr); got != second4 {
-			t.Errorf("lb-1 hands on to %s what is for group 1, want lb-2", got)
+			t.Errorf("lb-1 relays group 1 to %s, want lb-2", got)
 		}
 		if got := m.nodes["lb-2"].relayOf(m.vips[1].Addr); got != first4 {
-			t.Errorf("lb-2 hands on to %s what is for group 1, want lb-1", got)
+			t.Errorf("lb-2 relays group 1 to %s, want lb-1", got)
 		}
 		if got := m.nodes["lb-1"].relayOf(m.vips[0].Addr); got.IsValid() {
-			t.Errorf("lb-1 hands on to %s what is for group 0, which nobody had before it", got)
+			t.Errorf("lb-1 relays group 0 to %s, but it had no previous holder", got)
 		}
 	})
 }
 
-func TestARestartRestoresEachGroup(t *testing.T) {
+func TestRestartRestoresEachGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newTeam(t, cut(4))
+		m := newFakePool(t, poolWithGroups(4))
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.start("lb-2")
-		pass(10 * time.Second)
+		advance(10 * time.Second)
 		want := m.announcers()
-		m.leases.setAway(true)
-		pass(time.Second)
+		m.leases.setUnavailable(true)
+		advance(time.Second)
 		m.up["lb-1"].stop()
 		m.up["lb-1"] = start(t, "lb-1", m.nodes["lb-1"], m.leases, m.dirs["lb-1"])
-		pass(2 * syncPatience)
+		advance(2 * checkpointDelay)
 		if diff := cmp.Diff(want, m.announcers()); diff != "" || m.shares() != "lb-1:2 lb-2:2" {
 			t.Errorf("announcers (-before +after):\n%s", diff)
 		}
 	})
 }
 
-func TestAPoolThatIsMadeAnewWithOtherGroups(t *testing.T) {
+func TestPoolRecreatedWithOtherGroupCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newTeam(t, cut(3))
+		m := newFakePool(t, poolWithGroups(3))
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		p := m.up["lb-1"]
-		m.vips, m.pool = oneOfEach(2), cut(2)
+		m.vips, m.pool = oneOfEach(2), poolWithGroups(2)
 		p.Join(m.pool)
-		pass(time.Second)
+		advance(time.Second)
 		p.plan(m.vips...)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		if got := m.announcers(); !slices.Equal(got, []string{"lb-1", "lb-1"}) || p.Status().Groups != 2 {
-			t.Errorf("of %d groups it announces %q", p.Status().Groups, got)
+			t.Errorf("%d groups, announcers = %q", p.Status().Groups, got)
 		}
 		if got := m.leases.holders(3); !slices.Equal(got, []string{"lb-1", "lb-1", ""}) {
-			t.Errorf("the Leases are of %q, want the third given up", got)
+			t.Errorf("holders = %q, want the third Lease released", got)
 		}
 	})
 }
 
-func TestAllGroupsAreGivenUpAtOnce(t *testing.T) {
+func TestAllLeasesAreReleasedConcurrently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const groups = election.MaxGroups
-		m := newTeam(t, cut(groups))
+		m := newFakePool(t, poolWithGroups(groups))
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.leases.setSlow(500 * time.Millisecond)
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		began := time.Now()
 		m.up["lb-1"].stop()
-		// A renewal under way, and the release.
+		// One renewal in flight, then the release.
 		if took := time.Since(began); took > 2*500*time.Millisecond+100*time.Millisecond {
-			t.Errorf("it took %s to give up %d groups", took, groups)
+			t.Errorf("took %s to release %d groups", took, groups)
 		}
 		if held := slices.DeleteFunc(m.leases.holders(groups), func(holder string) bool { return holder == "" }); len(held) > 0 {
-			t.Errorf("%d Leases are held still", len(held))
+			t.Errorf("%d Leases are still held", len(held))
 		}
 	})
 }
 
-// TestWhatManyGroupsCost: each is renewed once a second, and nothing else is asked.
-func TestWhatManyGroupsCost(t *testing.T) {
+// Each Lease is renewed once per second, and there are no other requests.
+func TestRequestRateWithManyGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newTeam(t, cut(election.MaxGroups))
+		m := newFakePool(t, poolWithGroups(election.MaxGroups))
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.start("lb-2")
-		pass(time.Minute)
+		advance(time.Minute)
 		before := m.leases.count()
-		pass(time.Minute)
+		advance(time.Minute)
 		perSecond := float64(m.leases.count()-before) / 60
 		t.Logf("%.1f requests a second for %d groups and two directors", perSecond, election.MaxGroups)
 		if perSecond > election.MaxGroups+0.5 {
@@ -197,37 +200,35 @@ func TestWhatManyGroupsCost(t *testing.T) {
 	})
 }
 
-func TestAClaimIsOfOneGroup(t *testing.T) {
+func TestClaimAffectsOnlyItsGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newTeam(t, cut(3))
+		m := newFakePool(t, poolWithGroups(3))
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		p := m.up["lb-1"]
-		stranger := announce.Claim{VIP: m.vips[2].Addr, MAC: ethernet.MAC{2, 9}, When: time.Now()}
-		p.present().hear(stranger, &spoken{})
-		if got := p.Status().Conflicts; len(got) != 1 || got[0].VIP != stranger.VIP {
+		p.receive(announce.Claim{VIP: m.vips[2].Addr, MAC: rogue})
+		if got := p.Status().Conflicts; len(got) != 1 || got[0].VIP != m.vips[2].Addr {
 			t.Errorf("conflicts = %+v", got)
 		}
-		// Without the API server what is heard of a peer is all there is to go by.
-		p.SetPeers(Rank{}, []Peer{{Node: "lb-2", MAC: "02:00:00:00:00:0c", Live: true}})
-		m.leases.setAway(true)
-		pass(10 * time.Second)
+		// Without the API server, a peer's frames are the only evidence.
+		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", MAC: "02:00:00:00:00:0c", Live: true}})
+		m.leases.setUnavailable(true)
+		advance(10 * time.Second)
 		peer := ethernet.MAC{2, 0, 0, 0, 0, 12}
-		claim := announce.Claim{VIP: m.vips[1].Addr, MAC: peer, When: time.Now()}
-		p.present().hear(claim, &spoken{})
-		p.present().verify(t.Context(), claim, &answerer{holder: []ethernet.MAC{peer}})
-		pass(time.Second)
+		p.node.setOwners(m.vips[1].Addr, peer)
+		p.receive(announce.Claim{VIP: m.vips[1].Addr, MAC: peer})
+		advance(time.Second)
 		if diff := cmp.Diff([]string{"lb-1", "", "lb-1"}, m.announcers()); diff != "" {
 			t.Errorf("announcers (-want +got):\n%s", diff)
 		}
 	})
 }
 
-func TestTheKernelAnswersForTheGroupsThatAreItsDirectors(t *testing.T) {
+func TestKernelAnswersOnlyForOwnGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newTeam(t, cut(3))
+		m := newFakePool(t, poolWithGroups(3))
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		answered := func() string {
 			var vips []string
 			for address := range m.nodes["lb-1"].fake.State().Addresses {
@@ -247,64 +248,37 @@ func TestTheKernelAnswersForTheGroupsThatAreItsDirectors(t *testing.T) {
 			return strings.Join(vips, " ")
 		}
 		if got, want := answered(), texts(0, 1, 2); got != want {
-			t.Errorf("alone its kernel answers for %s, want %s", got, want)
+			t.Errorf("alone, the kernel answers for %s, want %s", got, want)
 		}
-		// Somebody who is no peer here, and whose Lease runs out.
+		// lb-9 is not a peer, and never renews the Lease.
 		m.leases.give(1, "lb-9")
-		pass(time.Second)
+		advance(time.Second)
 		if got, want := answered(), texts(0, 2); got != want {
-			t.Errorf("while another has group 1 its kernel answers for %s, want %s", got, want)
+			t.Errorf("while lb-9 holds group 1, the kernel answers for %s, want %s", got, want)
 		}
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		if got, want := answered(), texts(0, 1, 2); got != want {
 			t.Errorf("with all groups again its kernel answers for %s, want %s", got, want)
 		}
 		m.start("lb-2")
-		pass(2 * time.Second)
+		advance(2 * time.Second)
 		if got := answered(); got != "" {
-			t.Errorf("beside others its kernel answers for %s", got)
+			t.Errorf("with a peer, the kernel answers for %s", got)
 		}
 	})
 }
 
-// TestTheFenceIsAsOldAsTheOldestDecision: no group is answered for while one has not
-// decided afresh.
-func TestTheFenceIsAsOldAsTheOldestDecision(t *testing.T) {
-	now := time.Duration(0)
-	s := &session{fence: announce.NewFence(func() time.Duration { return now })}
-	s.groups = []*group{{s: s, number: 0}, {s: s, number: 1}}
-	s.beat(s.groups[0], now)
-	if s.fence.Fresh() {
-		t.Error("fresh before all have decided")
-	}
-	s.beat(s.groups[1], now)
-	if !s.fence.Fresh() {
-		t.Error("not fresh although all have decided")
-	}
-	for range 4 {
-		now += 50 * time.Millisecond
-		s.beat(s.groups[0], now)
-	}
-	if s.fence.Fresh() {
-		t.Error("fresh although one has not decided for 200 ms")
-	}
-	s.beat(s.groups[1], now)
-	if !s.fence.Fresh() {
-		t.Error("not fresh although all have decided again")
-	}
-}
-
-// refused has two directors, of which the first holds all groups, and its kernel refuses
-// the VIP of group 1 from now on.
-func refused(t *testing.T, groups int) *team {
+// rejectingGroup1 starts two directors. lb-1 holds all groups, and its kernel then starts to reject
+// the VIP of group 1.
+func rejectingGroup1(t *testing.T, groups int) *fakePool {
 	t.Helper()
-	p := cut(groups)
+	p := poolWithGroups(groups)
 	p.Election.Preemption.Never = true
-	m := newTeam(t, p)
+	m := newFakePool(t, p)
 	m.start("lb-1")
-	pass(5 * time.Second)
+	advance(5 * time.Second)
 	m.start("lb-2")
-	pass(5 * time.Second)
+	advance(5 * time.Second)
 	m.nodes["lb-1"].Script(func(c kernelCall) kernelFault {
 		if c.Method == "Observe" && c.Key == m.vips[1] {
 			return kernelFails
@@ -314,44 +288,43 @@ func refused(t *testing.T, groups int) *team {
 	return m
 }
 
-// TestAVIPThatIsRefusedImpairsItsGroup: the others have no reason to move.
-func TestAVIPThatIsRefusedImpairsItsGroup(t *testing.T) {
+func TestRejectedVIPMovesOnlyItsGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := refused(t, 3)
-		moved := m.served(2 * programmer.AuditInterval)
+		m := rejectingGroup1(t, 3)
+		moved := m.observe(2 * programmer.AuditInterval)
 		if diff := cmp.Diff(map[int]bool{1: true}, moved); diff != "" {
 			t.Errorf("groups that moved (-want +got):\n%s", diff)
 		}
 	})
 }
 
-// TestWhoIsImpairedForOneGroupAsksForNone: its peers, who are told of no groups, would
-// dismiss each request.
-func TestWhoIsImpairedForOneGroupAsksForNone(t *testing.T) {
+// Peers see one flag for all groups, and would dismiss each request.
+func TestImpairedDirectorRequestsNoGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := refused(t, 2)
+		m := rejectingGroup1(t, 2)
 		impaired := func(group int) bool {
-			return m.up["lb-1"].present().groups[group].standing(Waiting{}, Rank{}).Impaired
+			p := m.up["lb-1"]
+			return roles.Fitness{Rejected: p.Status().Refused}.Impairs(p.current().env.View(), group)
 		}
-		pass(2 * programmer.AuditInterval)
+		advance(2 * programmer.AuditInterval)
 		if got := m.announcers(); !slices.Equal(got, []string{"lb-1", "lb-2"}) || impaired(0) {
-			t.Errorf("%q announce, and lb-1 takes itself for impaired for what it serves: %t", got, impaired(0))
+			t.Errorf("announcers = %q, lb-1 impaired for its own group: %t", got, impaired(0))
 		}
 		m.leases.give(0, "lb-2")
-		if pass(5 * time.Second); m.announcers()[0] != "lb-2" || !impaired(0) {
-			t.Errorf("%q announce, and lb-1 takes itself for impaired: %t", m.announcers(), impaired(0))
+		if advance(5 * time.Second); m.announcers()[0] != "lb-2" || !impaired(0) {
+			t.Errorf("announcers = %q, lb-1 impaired: %t", m.announcers(), impaired(0))
 		}
 	})
 }
 
-func TestAMachineThatIsGoneIsFoundOutForEachGroup(t *testing.T) {
+func TestDownNodeIsDetectedPerGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := cut(3)
-		m := newTeam(t, p)
+		p := poolWithGroups(3)
+		m := newFakePool(t, p)
 		m.start("lb-1")
-		pass(5 * time.Second)
+		advance(5 * time.Second)
 		m.start("lb-2", "lb-3")
-		pass(20 * time.Second)
+		advance(20 * time.Second)
 		shown := func(name string) map[netip.Addr]bool {
 			to := map[netip.Addr]bool{}
 			for _, vip := range m.vips {
@@ -361,28 +334,29 @@ func TestAMachineThatIsGoneIsFoundOutForEachGroup(t *testing.T) {
 			}
 			return to
 		}
-		// Each of them has one group, which the first had before.
+		// Each director has one group, which lb-1 had before.
 		if got := m.shares(); got != "lb-1:1 lb-2:1 lb-3:1" {
 			t.Fatalf("they announce %s", got)
 		}
 		third4 := netip.MustParseAddr("192.168.11.13")
 		if diff := cmp.Diff([]netip.Addr{first4, third4}, slices.SortedFunc(maps.Keys(shown("lb-2")), netip.Addr.Compare), addr); diff != "" {
-			t.Errorf("lb-2 hands on (-want +got):\n%s", diff)
+			t.Errorf("relay targets of lb-2 (-want +got):\n%s", diff)
 		}
-		// It stays a peer, as it does until its Node says otherwise. A holder of a Lease would count as there.
+		// lb-1 stays a peer, as it does until its Node changes. It is stopped because a Lease
+		// holder would count as up.
 		own := slices.Index(m.announcers(), "lb-2")
 		m.up["lb-1"].stop()
-		pass(handoverPatience)
+		advance(roles.HandoverTimeout)
 		if to := m.nodes["lb-2"].relayOf(m.vips[own].Addr); to != first4 {
-			t.Fatalf("lb-2 hands on to %s what is for its own group, want lb-1, whose machine is there", to)
+			t.Fatalf("lb-2 relays its group to %s, want lb-1, whose node is up", to)
 		}
-		m.nodes["lb-2"].setGone(first4)
-		pass(2 * (probeEvery + judgeEvery))
+		m.nodes["lb-2"].setDown(first4)
+		advance(2 * (handoff.ProbeInterval + evaluateInterval))
 		if to := m.nodes["lb-2"].relayOf(m.vips[own].Addr); to.IsValid() {
-			t.Errorf("lb-2 hands on to %s what is for its own group, and that machine is gone", to)
+			t.Errorf("lb-2 relays its group to %s, whose node is down", to)
 		}
 		if !shown("lb-2")[third4] {
-			t.Errorf("lb-2 hands nothing on to lb-3, which is there: %v", shown("lb-2"))
+			t.Errorf("lb-2 relays nothing to lb-3, which is up: %v", shown("lb-2"))
 		}
 	})
 }

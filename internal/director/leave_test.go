@@ -4,13 +4,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 )
 
-// TestANodeIsCleanedUpWhenItsConnectionsAreShared: the kernel gathers them before it tells
-// the other directors, and until then the new one hands on what it does not know.
-func TestANodeIsCleanedUpWhenItsConnectionsAreShared(t *testing.T) {
+// The kernel batches connection sync, and until the batch is sent the successor relays unknown
+// connections to this node.
+func TestCleanupWaitsForConnectionSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first, second := pair(t, &leases{})
+		first, second := pair(t, &fakeLeases{})
 		var restored time.Time
 		first.node.Script(func(c kernelCall) kernelFault {
 			if c.Method == "Restore" {
@@ -21,16 +23,16 @@ func TestANodeIsCleanedUpWhenItsConnectionsAreShared(t *testing.T) {
 		left := make(chan error, 1)
 		go func() { left <- first.Leave(t.Context()) }()
 		for range 100 {
-			if pass(10 * time.Millisecond); second.Active(0) {
+			if advance(10 * time.Millisecond); second.leads(0) {
 				break
 			}
 		}
 		taken := time.Now()
-		if err := <-left; err != nil || !second.Active(0) {
-			t.Fatalf("leaving: %v, the other one is active: %t", err, second.Active(0))
+		if err := <-left; err != nil || !second.leads(0) {
+			t.Fatalf("Leave() = %v, successor active: %t", err, second.leads(0))
 		}
-		if took := restored.Sub(taken); took < 2*time.Second || took > young+time.Second {
-			t.Errorf("cleaned up %s after the other one took over, want about %s", took, young)
+		if took := restored.Sub(taken); took < 2*time.Second || took > handoff.SyncDelay+time.Second {
+			t.Errorf("cleaned up %s after the takeover, want about %s", took, handoff.SyncDelay)
 		}
 	})
 }

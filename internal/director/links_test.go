@@ -1,6 +1,7 @@
 package director
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,24 +11,24 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// planOver hands VIPs over whose real servers are reached by the links.
+// planOver delivers VIPs whose real servers are reached through links.
 func (p *process) planOver(links []string, keys ...netstate.Key) {
 	for _, key := range keys {
 		d := desired(key, rs1, rs2)
 		d.Links = links
-		p.Program(d)
+		p.Plans.Program(d)
 	}
 }
 
-func wantLinks(t *testing.T, n *node, want ...string) {
+func wantLinks(t *testing.T, n *fakeNode, want ...string) {
 	t.Helper()
 	if prepared, _ := n.fake.Node(); !slices.Equal(prepared.Links, want) {
 		t.Errorf("prepared %v, want links %v", prepared.Links, want)
 	}
 }
 
-// countPrepares returns how often the node is prepared from now on.
-func (n *node) countPrepares() func() int {
+// countPrepares counts the calls of Prepare from now on.
+func (n *fakeNode) countPrepares() func() int {
 	prepared := 0
 	n.Script(func(c kernelCall) kernelFault {
 		if c.Method == "Prepare" {
@@ -38,87 +39,140 @@ func (n *node) countPrepares() func() int {
 	return func() int { return prepared }
 }
 
-func TestLinksOfRealServersArePreparedAtOnce(t *testing.T) {
+func TestServerLinksArePreparedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		p.plan(vip1, vip2)
-		pass(time.Second)
+		advance(time.Second)
 		prepared := p.node.countPrepares()
 		wantLinks(t, p.node)
 		p.planOver([]string{"veth1", "veth2"}, vip1)
 		p.planOver([]string{"veth0", "veth1"}, vip2)
-		pass(100 * time.Millisecond)
+		advance(100 * time.Millisecond)
 		wantLinks(t, p.node, "veth0", "veth1", "veth2")
 		if prepared() != 1 {
 			t.Errorf("prepared %d times for two plans, want once", prepared())
 		}
-		// The same once more is no news.
+		// The set of links does not change.
 		p.planOver([]string{"veth0", "veth1", "veth2"}, vip2)
-		pass(100 * time.Millisecond)
+		advance(100 * time.Millisecond)
 		if prepared() != 1 {
 			t.Errorf("prepared %d times for links that were prepared, want once", prepared())
 		}
 		p.planOver(nil, vip1, vip2)
-		pass(100 * time.Millisecond)
+		advance(100 * time.Millisecond)
 		wantLinks(t, p.node)
 	})
 }
 
-func TestLinksOfAVIPThatLeavesStayAsLongAsItIsServed(t *testing.T) {
+func TestServerLinksStayWhileVIPLingers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		p.planOver([]string{"veth1"}, vip1)
-		pass(time.Second)
+		advance(time.Second)
 		p.mu.Lock()
-		delete(p.wanted, vip1)
+		delete(p.desired, vip1)
 		p.mu.Unlock()
-		p.Remove(vip1)
-		pass(programmer.LingerTime - 10*time.Second)
+		p.Plans.Remove(vip1)
+		advance(programmer.LingerTime - 10*time.Second)
 		wantLinks(t, p.node, "veth1")
-		pass(30*time.Second + prepareAudit)
+		advance(30*time.Second + programmer.AuditInterval)
 		wantLinks(t, p.node)
 	})
 }
 
-func TestLinksStayOverARestart(t *testing.T) {
-	for name, tc := range map[string]struct{ away, forgets bool }{
-		"with the API": {}, "with the API away": {away: true}, "without a checkpoint": {forgets: true},
+func TestServerLinksSurviveRestart(t *testing.T) {
+	for name, tc := range map[string]struct{ unavailable, noCheckpoint bool }{
+		"API server available": {}, "API server unavailable": {unavailable: true}, "no checkpoint": {noCheckpoint: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, dir := &leases{}, t.TempDir()
+				l, dir := &fakeLeases{}, t.TempDir()
 				first := active(t, l, dir)
 				first.planOver([]string{"veth1"}, vip1)
-				pass(time.Second)
-				l.setAway(tc.away)
+				advance(time.Second)
+				l.setUnavailable(tc.unavailable)
 				first.stop()
-				if tc.forgets {
-					if err := RemoveCheckpoints(dir); err != nil {
+				if tc.noCheckpoint {
+					if err := first.store.Remove(); err != nil {
 						t.Fatal(err)
 					}
 				}
 
 				second := start(t, "lb-1", first.node, l, dir)
-				if tc.forgets {
+				if tc.noCheckpoint {
 					second.Join(pool())
 				}
-				pass(time.Second)
-				wantLinks(t, second.node, "veth1") // Nobody has said yet what to serve.
-				if tc.away {
-					pass(2*syncPatience + prepareAudit)
+				advance(time.Second)
+				wantLinks(t, second.node, "veth1") // No plan has arrived yet.
+				if tc.unavailable {
+					advance(2*checkpointDelay + programmer.AuditInterval)
 					wantLinks(t, second.node, "veth1")
 				}
-				l.setAway(false)
+				l.setUnavailable(false)
 				second.Join(pool())
 				second.planOver([]string{"veth2"}, vip1)
-				pass(100 * time.Millisecond)
-				if !tc.away {
-					wantLinks(t, second.node, "veth1", "veth2") // Others may be planned yet.
+				advance(100 * time.Millisecond)
+				if !tc.unavailable {
+					wantLinks(t, second.node, "veth1", "veth2") // More plans may follow.
 				}
 				second.Synced("default")
-				pass(100 * time.Millisecond)
+				advance(100 * time.Millisecond)
 				wantLinks(t, second.node, "veth2")
 			})
 		})
 	}
+}
+
+func TestNodeIsPreparedForLocalPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, n, dir := &fakeLeases{}, newNode(11), t.TempDir()
+		first := start(t, "lb-1", n, l, dir)
+		prepared := func() []string {
+			node, _ := n.fake.Node()
+			return node.Links
+		}
+		prepareAgain := func() []string {
+			n.guard <- struct{}{} // This triggers Prepare.
+			advance(time.Second)
+			return prepared()
+		}
+		planWith := func(p *process, servers []netip.Addr, links ...string) {
+			d := desired(vip1, servers...)
+			d.Links = links
+			p.mu.Lock()
+			p.desired[vip1] = struct{}{}
+			p.mu.Unlock()
+			p.Plans.Program(d)
+			p.Synced("default")
+		}
+		first.Join(pool())
+		advance(time.Second)
+		planWith(first, []netip.Addr{rs1, rs2}, "veth-b", "veth-a")
+		advance(time.Second)
+		if got := prepared(); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
+			t.Errorf("prepared %v", got)
+		}
+		first.stop()
+
+		// The next process keeps the links until it has the plans.
+		second := start(t, "lb-1", n, l, dir)
+		second.Join(pool())
+		advance(time.Second)
+		if got := prepareAgain(); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
+			t.Errorf("after a restart prepared %v", got)
+		}
+		// A draining server keeps its link until its connections have ended.
+		n.fake.SetConnections(destinationOf(vip1, rs2), netstate.Connections{Active: 1})
+		planWith(second, []netip.Addr{rs1}, "veth-b")
+		advance(time.Second)
+		if got := prepareAgain(); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
+			t.Errorf("prepared %v while a server drains", got)
+		}
+		n.fake.SetConnections(destinationOf(vip1, rs2), netstate.Connections{})
+		advance(2 * time.Second)
+		if got := prepareAgain(); !slices.Equal(got, []string{"veth-b"}) {
+			t.Errorf("at the end prepared %v", got)
+		}
+	})
 }

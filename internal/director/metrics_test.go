@@ -1,6 +1,7 @@
 package director
 
 import (
+	"log/slog"
 	"os"
 	"strings"
 	"testing"
@@ -8,6 +9,12 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func TestEveryMetricIsDocumented(t *testing.T) {
@@ -16,17 +23,18 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	registry := prometheus.NewRegistry()
-	m := NewMetrics(registry)
-	m.role("default", "0", true, "Holding")
-	m.living(1)
-	m.gossiped("Sent")
-	m.lease("default", "0", time.Unix(1, 0), true)
+	d := New(Config{Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
+	d.Join(pool())
+	s := d.nextSession()
+	s.onTransition(roles.Transition{Active: true, Reason: "Holding"})
+	s.measure()
+	d.metrics.countGossip("Sent")
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(families) < 12 {
-		t.Fatalf("%d metrics are known, want them all", len(families))
+	if len(families) < 15 {
+		t.Fatalf("gathered only %d metrics", len(families))
 	}
 	for _, family := range families {
 		if !strings.Contains(string(text), "`"+family.GetName()+"`") {
@@ -35,12 +43,12 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 	}
 }
 
-// Alerts would wait for somebody to be active in a pool that is gone.
-func TestNoGroupIsToldOfOnceThePoolIsLeft(t *testing.T) {
+// Alerts would keep firing for a pool without an active director.
+func TestGroupMetricsAreDeletedOnLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewRegistry()
-		p := startWith(t, "lb-1", newNode(11), &leases{}, t.TempDir(), NewMetrics(registry))
-		ofGroups := func() (told []string) {
+		p := startWith(t, "lb-1", newNode(11), &fakeLeases{}, t.TempDir(), registry)
+		ofGroups := func() (names []string) {
 			families, err := registry.Gather()
 			if err != nil {
 				t.Fatal(err)
@@ -49,34 +57,67 @@ func TestNoGroupIsToldOfOnceThePoolIsLeft(t *testing.T) {
 				for _, metric := range family.GetMetric() {
 					for _, label := range metric.GetLabel() {
 						if label.GetName() == "pool" {
-							told = append(told, family.GetName())
+							names = append(names, family.GetName())
 						}
 					}
 				}
 			}
-			return told
+			return names
 		}
 		p.Join(pool())
-		p.SetPeers(Rank{}, nil)
-		if pass(5 * time.Second); len(ofGroups()) == 0 {
-			t.Error("tells of no group of its pool")
+		p.SetPeers(peers.Rank{}, nil)
+		if advance(5 * time.Second); len(ofGroups()) == 0 {
+			t.Error("no per-group metrics in a pool")
 		}
 		if err := p.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if pass(5 * time.Second); len(ofGroups()) != 0 {
-			t.Errorf("still tells %v of the pool that it left", ofGroups())
+		if advance(5 * time.Second); len(ofGroups()) != 0 {
+			t.Errorf("metrics %v remain after leaving the pool", ofGroups())
 		}
 	})
 }
 
-func TestADirectorThatNobodyAnswersIsIsolated(t *testing.T) {
-	s := &session{groups: []*group{{}, {}}}
-	if s.isolated() {
-		t.Error("isolated at first")
+func TestIsolatedMetricFollowsAnyGroup(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	d := New(Config{Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
+	d.Join(poolWithGroups(2))
+	s := d.nextSession()
+	for want, isolated := range []bool{false, true} {
+		s.env.SetGroup(1, state.Group{Decision: election.Decision{Isolated: isolated}})
+		if s.measure(); gauge(t, registry, "lvs_director_isolated") != float64(want) {
+			t.Errorf("lvs_director_isolated is not %d", want)
+		}
 	}
-	s.groups[1].decision.Isolated = true
-	if !s.isolated() {
-		t.Error("not isolated, though one of the elections found it")
+}
+
+func gauge(t *testing.T, registry *prometheus.Registry, name string) float64 {
+	t.Helper()
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
 	}
+	for _, family := range families {
+		if family.GetName() == name {
+			return family.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	t.Fatalf("metric %s is missing", name)
+	return 0
+}
+
+func TestLeaseMetrics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		registry := prometheus.NewRegistry()
+		p := startWith(t, "lb-1", newNode(11), &fakeLeases{}, t.TempDir(), registry)
+		p.Join(pool())
+		p.plan(vip1)
+		advance(5 * time.Second)
+		if age := float64(time.Now().UnixMilli())/1000 - gauge(t, registry, "lvs_director_lease_renewed_timestamp_seconds"); age < 0 || age > 2 {
+			t.Errorf("the Lease was renewed %v s ago, want at most 2", age)
+		}
+		if gauge(t, registry, "lvs_director_relaying") != 0 {
+			t.Error("relaying without a previous director")
+		}
+	})
 }

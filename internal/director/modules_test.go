@@ -8,15 +8,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 )
 
-func TestAMissingModuleReachesTheWorkerAndTheStatus(t *testing.T) {
+func TestMissingModuleReachesWorkerAndStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		facts := p.Status().Facts
 		facts.Missing = []kernel.ModuleMissing{{Name: kernel.GuardModule}}
-		p.present().noteNode(facts, nil)
-		pass(time.Second)
-		if state := p.node.fake.State(); len(state.Guard) > 0 || len(state.Services) == 0 {
-			t.Errorf("without nftables the kernel has %d entries of the guard and %d services", len(state.Guard), len(state.Services))
+		p.current().preparer.Record(facts, nil)
+		advance(time.Second)
+		if got := p.node.fake.State(); len(got.Guard) > 0 || len(got.Services) == 0 {
+			t.Errorf("without nftables the kernel has %d guard entries and %d services", len(got.Guard), len(got.Services))
 		}
 		if status := p.Status(); len(status.Facts.Missing) != 1 || status.Err != nil || !status.Announcing {
 			t.Errorf("missing %v, error %v, announcing %t", status.Facts.Missing, status.Err, status.Announcing)
@@ -24,9 +24,9 @@ func TestAMissingModuleReachesTheWorkerAndTheStatus(t *testing.T) {
 	})
 }
 
-func TestAModuleThatIsLoadedBetweenTheFactsAndPrepareIsNoticedAtOnce(t *testing.T) {
+func TestIPVSLoadedDuringPrepareIsNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		setIPVS := func(loaded bool) {
 			p.node.mu.Lock()
 			defer p.node.mu.Unlock()
@@ -39,8 +39,8 @@ func TestAModuleThatIsLoadedBetweenTheFactsAndPrepareIsNoticedAtOnce(t *testing.
 			return kernelWorks
 		})
 		setIPVS(false)
-		p.node.guard <- struct{}{} // makes the director read the facts
-		pass(3 * time.Second)
+		p.node.guard <- struct{}{} // This makes the director read the facts.
+		advance(3 * time.Second)
 		if status := p.Status(); !status.Facts.IPVS || status.Err != nil {
 			t.Errorf("IPVS is reported as available: %t, error %v", status.Facts.IPVS, status.Err)
 		}

@@ -4,8 +4,13 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
+	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
@@ -13,32 +18,91 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 )
 
-// wireOf is the segment that a node is on.
-type wireOf struct{ *node }
-
-func (w wireOf) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error) {
-	if !wait(ctx, 100*time.Millisecond) {
-		return neighbor.Probed{}, ctx.Err()
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
-	for _, target := range targets {
-		if mac, any := w.others[target]; any {
-			found.Answers[target] = []ethernet.MAC{mac}
-		}
-	}
-	return found, nil
+// fakeProber probes the link of a fakeNode.
+type fakeProber struct {
+	*fakeNode
+	clock func() time.Duration
 }
 
-func (wireOf) Present(netip.Addr) (there, known bool) { return true, true }
-func (wireOf) MonitorLiveness(ctx context.Context)    { <-ctx.Done() }
-func (wireOf) SetLink(neighbor.Link)                  {}
-func (wireOf) SetOwn(own []netip.Prefix)              {}
+func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error) {
+	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: p.clock()}
+	if !loop.Sleep(ctx, 100*time.Millisecond) {
+		return neighbor.Probed{}, ctx.Err()
+	}
+	found.Ended = p.clock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.probed = append(p.probed, targets...)
+	for _, target := range targets {
+		if macs, ok := p.others[target]; ok {
+			found.Answers[target] = macs
+		}
+	}
+	return found, p.probeErr
+}
 
-// openOn opens services on another director: all are reached but those of directors
-// that this node knows to drop.
-func (n *node) openOn(_ context.Context, from reachability.Prober, on reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
+func (fakeProber) Present(netip.Addr) (up, known bool) { return true, true }
+func (fakeProber) MonitorLiveness(ctx context.Context) { <-ctx.Done() }
+func (fakeProber) SetLink(neighbor.Link)               {}
+func (fakeProber) SetOwn([]netip.Prefix)               {}
+
+// announcerSpy feeds claims to a director and records its reactions.
+type announcerSpy struct {
+	claims chan announce.Claim
+
+	mu       sync.Mutex
+	repeated []netip.Addr
+	defended int
+	pointed  map[netip.Addr]ethernet.MAC
+}
+
+// spiedAnnouncer is a real announcer, except for the methods that announcerSpy replaces.
+type spiedAnnouncer struct {
+	*announce.Announcer
+	spy *announcerSpy
+}
+
+func (s *announcerSpy) wrap(cfg announce.Config) (l2.Announcer, error) {
+	announcer, err := announce.New(cfg)
+	return spiedAnnouncer{announcer, s}, err
+}
+
+func (s *announcerSpy) locked(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+func (s *announcerSpy) repeats() (vips []netip.Addr) {
+	s.locked(func() { vips = slices.Clone(s.repeated) })
+	return vips
+}
+
+func (a spiedAnnouncer) Claims() <-chan announce.Claim { return a.spy.claims }
+
+func (a spiedAnnouncer) Repeat(vips ...netip.Addr) {
+	a.spy.locked(func() { a.spy.repeated = append(a.spy.repeated, vips...) })
+}
+
+func (a spiedAnnouncer) Defend(netip.Addr) error {
+	a.spy.locked(func() { a.spy.defended++ })
+	return nil
+}
+
+func (a spiedAnnouncer) PointTo(vip netip.Addr, owner ethernet.MAC) error {
+	a.spy.locked(func() { a.spy.pointed[vip] = owner })
+	return nil
+}
+
+// receive delivers a claim and waits until the director has handled it.
+func (p *process) receive(claim announce.Claim) {
+	claim.When = time.Now()
+	p.spy.claims <- claim
+	synctest.Wait()
+}
+
+// connect reaches the services of all peers except those in dropping.
+func (n *fakeNode) connect(_ context.Context, from reachability.Prober, on reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var results []reachability.Result
@@ -52,28 +116,26 @@ func (n *node) openOn(_ context.Context, from reachability.Prober, on reachabili
 	return results, nil
 }
 
-// Drops implements Firewall.
-func (n *node) Drops(context.Context, firewall.Packet) ([]firewall.Chain, error) {
+func (n *fakeNode) Drops(context.Context, firewall.Packet) ([]firewall.Chain, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.chains, nil
 }
 
-// setOther has another host answer for an address; the zero MAC has it give it up.
-func (n *node) setOther(addr netip.Addr, mac ethernet.MAC) {
+// setOwners sets the hosts that answer for an address.
+func (n *fakeNode) setOwners(addr netip.Addr, macs ...ethernet.MAC) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.others == nil {
-		n.others = map[netip.Addr]ethernet.MAC{}
+		n.others = map[netip.Addr][]ethernet.MAC{}
 	}
-	n.others[addr] = mac
-	if mac.IsZero() {
+	if n.others[addr] = macs; len(macs) == 0 {
 		delete(n.others, addr)
 	}
 }
 
-// Counts implements Firewall: the same for each service.
-func (n *node) Counts(_ context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error) {
+// Counts returns the same counters for every service.
+func (n *fakeNode) Counts(_ context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	counts := map[netstate.ServiceKey]reachability.Counts{}
@@ -84,16 +146,15 @@ func (n *node) Counts(_ context.Context, services []netstate.ServiceKey) (map[ne
 	return counts, nil
 }
 
-// SetNodes implements NodeKernel.
-func (n *node) SetNodes(_ context.Context, nodes map[netip.Addr]netip.Addr) error {
+func (n *fakeNode) SetNodes(_ context.Context, nodes map[netip.Addr]netip.Addr) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.nodes = nodes
 	return nil
 }
 
-// arrive counts packets for each service, of which IPVS gets some.
-func (n *node) arrive(packets, taken uint64) {
+// arrive adds packets to the counters, of which taken reach IPVS.
+func (n *fakeNode) arrive(packets, taken uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.counts.Arrived += packets

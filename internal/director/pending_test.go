@@ -8,16 +8,15 @@ import (
 
 	"k8s.io/apimachinery/pkg/watch"
 
-	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// watchRole looks every millisecond how a director finds itself, and returns for
-// how long in all its role was pending, and for how long it said that it was not
-// active.
+// watchRole samples the status every millisecond, and returns how long it showed a pending role and
+// how long a standby.
 func watchRole(p *process, over time.Duration) (pending, standby time.Duration) {
 	for began := time.Now(); time.Since(began) < over; {
-		pass(time.Millisecond)
+		advance(time.Millisecond)
 		switch status := p.Status(); {
 		case status.RolePending:
 			pending += time.Millisecond
@@ -28,86 +27,86 @@ func watchRole(p *process, over time.Duration) (pending, standby time.Duration) 
 	return pending, standby
 }
 
-func TestAHolderThatStoodStillDoesNotSayThatItIsStandby(t *testing.T) {
-	for name, slow := range map[string]time.Duration{"the API server answers": 300 * time.Millisecond, "it does not": time.Minute} {
+func TestStalledLeaderDoesNotReportStandby(t *testing.T) {
+	for name, slow := range map[string]time.Duration{"API server responds": 300 * time.Millisecond, "API server hangs": time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &leases{}
+				l := &fakeLeases{}
 				p := active(t, l, t.TempDir())
 				l.setSlow(slow)
-				p.sleep(5 * time.Second)
-				pass(100 * time.Millisecond)
-				if p.Active(0) {
-					t.Fatal("it announces before it knows whether the Lease is another's")
+				p.suspend(5 * time.Second)
+				advance(100 * time.Millisecond)
+				if p.leads(0) {
+					t.Fatal("active before the Lease has been read")
 				}
 				changes := p.changes()
 				pending, standby := watchRole(p, 5*time.Second)
-				if !p.Active(0) || standby > 0 || pending == 0 || pending > 2500*time.Millisecond {
-					t.Errorf("active: %t, pending for %s, said for %s that it was not active", p.Active(0), pending, standby)
+				if !p.leads(0) || standby > 0 || pending == 0 || pending > 2500*time.Millisecond {
+					t.Errorf("active: %t, pending for %s, standby for %s", p.leads(0), pending, standby)
 				}
 				if p.changes() == changes {
-					t.Error("nobody was told that it is active still")
+					t.Error("no status change after the role was confirmed")
 				}
 			})
 		})
 	}
 }
 
-func TestAHolderThatStoodStillSaysAtOnceThatTheLeaseIsAnothers(t *testing.T) {
+func TestStalledLeaderReportsLostLeaseImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leases{}
+		l := &fakeLeases{}
 		p := active(t, l, t.TempDir())
-		p.sleep(5 * time.Second)
+		p.suspend(5 * time.Second)
 		l.mu.Lock()
 		taken := l.lease.DeepCopy()
 		taken.Spec.HolderIdentity = new("lb-2")
 		l.put(taken, watch.Modified)
 		l.mu.Unlock()
-		const look = time.Second
-		if pending, standby := watchRole(p, look); pending > 100*time.Millisecond || pending+standby != look {
-			t.Errorf("pending for %s, said for %s that it was not active", pending, standby)
+		const window = time.Second
+		if pending, standby := watchRole(p, window); pending > 100*time.Millisecond || pending+standby != window {
+			t.Errorf("pending for %s, standby for %s", pending, standby)
 		}
 	})
 }
 
-func TestADirectorThatCannotFindOutSaysThatItIsNotActive(t *testing.T) {
+func TestPendingRoleTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leases{}
-		l.setAway(true)
+		l := &fakeLeases{}
+		l.setUnavailable(true)
 		p := start(t, "lb-1", newNode(11), l, t.TempDir())
 		p.Join(pool())
-		if pending, standby := watchRole(p, 2*pendingPatience); pending > pendingPatience || standby < pendingPatience {
-			t.Errorf("pending for %s, said for %s that it was not active", pending, standby)
+		if pending, standby := watchRole(p, 2*pendingTimeout); pending > pendingTimeout || standby < pendingTimeout {
+			t.Errorf("pending for %s, standby for %s", pending, standby)
 		}
 	})
 }
 
-func TestAHolderThatIsStartedAgainNeverSaysThatItIsStandby(t *testing.T) {
+func TestRestartedLeaderNeverReportsStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, dir := &leases{}, t.TempDir()
+		l, dir := &fakeLeases{}, t.TempDir()
 		first := active(t, l, dir)
-		// As if it had been killed: it gives nothing up.
-		l.setAway(true)
+		// A killed process releases nothing.
+		l.setUnavailable(true)
 		first.stop()
-		l.setAway(false)
+		l.setUnavailable(false)
 		l.setSlow(500 * time.Millisecond)
 		second := start(t, "lb-1", first.node, l, dir)
 		second.Join(pool())
 		pending, standby := watchRole(second, 5*time.Second)
-		if !second.Active(0) || standby > 0 || pending == 0 {
-			t.Errorf("active: %t, pending for %s, said for %s that it was not active", second.Active(0), pending, standby)
+		if !second.leads(0) || standby > 0 || pending == 0 {
+			t.Errorf("active: %t, pending for %s, standby for %s", second.leads(0), pending, standby)
 		}
 	})
 }
 
-func TestWhatIsInTheKernelOfTheActiveDirectorIsSaidToBeAnnounced(t *testing.T) {
+func TestProgrammedVIPIsReportedAsAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
+		p := active(t, &fakeLeases{}, t.TempDir())
 		p.plan(vip1, vip2)
 		for range 1000 {
-			pass(time.Millisecond)
-			if outcome, _ := p.Outcome(vip2); outcome.Programmed && !p.Announces(vip2.Addr) {
-				t.Fatal("the VIP is in the kernel, and nobody is said to announce it")
+			advance(time.Millisecond)
+			if outcome, _ := p.Plans.Outcome(vip2); outcome.Programmed && !p.Announces(vip2.Addr) {
+				t.Fatal("the VIP is programmed but not reported as announced")
 			}
 		}
 		if !p.Announces(vip2.Addr) {
@@ -116,10 +115,10 @@ func TestWhatIsInTheKernelOfTheActiveDirectorIsSaidToBeAnnounced(t *testing.T) {
 	})
 }
 
-func TestTheRoleIsPendingBeforeAnyDecision(t *testing.T) {
+func TestRoleIsPendingBeforeFirstDecision(t *testing.T) {
 	d := New(Config{Node: "lb-1", Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler)})
 	if d.Status().RolePending {
-		t.Error("the role in no pool is pending")
+		t.Error("the role is pending without a pool")
 	}
 	d.Join(pool())
 	if !d.Status().RolePending {
@@ -131,38 +130,17 @@ func TestTheRoleIsPendingBeforeAnyDecision(t *testing.T) {
 	}
 }
 
-func TestADirectorThatJustWokeSaysNothing(t *testing.T) {
+func TestResumedDirectorReportsNoRoleBeforeDeciding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := active(t, &leases{}, t.TempDir())
-		// Nobody has decided since.
-		p.sleep(LeaseDuration)
-		if epoch, _ := p.Term(0); epoch != 0 || p.Active(0) || !p.Status().RolePending {
-			t.Errorf("in term %d, active: %t, and pending: %t", epoch, p.Active(0), p.Status().RolePending)
+		p := active(t, &fakeLeases{}, t.TempDir())
+		// No elector has run since the suspend.
+		p.suspend(state.DefaultLeaseDuration)
+		if epoch := p.Role(0).Term; epoch != 0 || p.leads(0) || !p.Status().RolePending {
+			t.Errorf("in term %d, active: %t, and pending: %t", epoch, p.leads(0), p.Status().RolePending)
 		}
-		pass(time.Second)
-		if epoch, _ := p.Term(0); epoch == 0 || !p.Active(0) || p.Status().RolePending {
-			t.Errorf("a second later in term %d, active: %t, and pending: %t", epoch, p.Active(0), p.Status().RolePending)
-		}
-	})
-}
-
-func TestTheEndOfDoubtIsNews(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, standby := pair(t, &leases{})
-		s := standby.present()
-		g := s.groups[0]
-		s.mu.Lock()
-		decision := g.decision
-		s.mu.Unlock()
-		for _, step := range []struct {
-			reason election.Reason
-			news   int
-		}{{election.HeldByOther, 0}, {election.NotRead, 0}, {election.NotRead, 0}, {election.HeldByOther, 1}, {election.HeldByOther, 0}} {
-			decision.Reason = step.reason
-			before := standby.changes()
-			if g.decide(decision); standby.changes()-before != step.news {
-				t.Errorf("%s: told %d times, want %d", step.reason, standby.changes()-before, step.news)
-			}
+		advance(time.Second)
+		if epoch := p.Role(0).Term; epoch == 0 || !p.leads(0) || p.Status().RolePending {
+			t.Errorf("a second later in term %d, active: %t, and pending: %t", epoch, p.leads(0), p.Status().RolePending)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 )
 
-func TestKernelTimeoutsMoveTheVIPsOnlyWhenTheyLast(t *testing.T) {
+func TestKernelTimeoutsMoveVIPsOnlyIfPersistent(t *testing.T) {
 	for name, tc := range map[string]struct {
 		guardDeleted bool
 		lasts        time.Duration
@@ -20,7 +20,7 @@ func TestKernelTimeoutsMoveTheVIPsOnlyWhenTheyLast(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &leases{}
+				l := &fakeLeases{}
 				first, _ := pair(t, l)
 				timedOut := make(chan struct{}, 1000)
 				first.node.Err = kernel.ErrLostReply
@@ -35,7 +35,7 @@ func TestKernelTimeoutsMoveTheVIPsOnlyWhenTheyLast(t *testing.T) {
 					first.node.guard <- struct{}{}
 				}
 				<-timedOut
-				pass(tc.lasts)
+				advance(tc.lasts)
 				if l.holder() != tc.holder {
 					t.Errorf("the holder is %q, want %q", l.holder(), tc.holder)
 				}

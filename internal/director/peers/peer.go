@@ -4,8 +4,11 @@
 package peers
 
 import (
+	"net"
 	"net/netip"
 	"slices"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 // Peer is another director of the pool. Its JSON keys are part of the checkpoint format.
@@ -48,4 +51,12 @@ func (p Peer) Durable() Peer {
 // Addresses returns the peer's distinct, valid addresses on its announcement interface.
 func (p Peer) Addresses() []netip.Addr {
 	return slices.Compact(slices.DeleteFunc([]netip.Addr{p.Address, p.IPv6Address}, func(a netip.Addr) bool { return !a.IsValid() }))
+}
+
+// ParsedMAC returns the peer's MAC address, or false if it has no Ethernet address.
+func (p Peer) ParsedMAC() (ethernet.MAC, bool) { return parseMAC(p.MAC) }
+
+func parseMAC(text string) (ethernet.MAC, bool) {
+	hw, _ := net.ParseMAC(text) // MACFrom rejects the empty result of a failure.
+	return ethernet.MACFrom(hw)
 }

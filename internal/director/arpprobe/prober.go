@@ -1,0 +1,175 @@
+// Package arpprobe probes a suspected director by ARP or NDP on behalf of the election. Lost
+// gossip alone proves nothing, so a Prober checks whether the director's node and VIPs still
+// answer. It probes reference hosts at the same time, to distinguish a dead node from this
+// director's own isolation. Start with Prober.Run.
+package arpprobe
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+// Network finds the owners of addresses on one link.
+type Network interface {
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+}
+
+// Config configures a Prober.
+type Config struct {
+	// Interface names the link in the View.
+	Interface string
+	// Representative returns a VIP of a group, or the zero Addr.
+	Representative func(group int) netip.Addr
+	// Plans yields the plans, whose real servers can be reference hosts.
+	Plans func() iter.Seq2[uint64, plan.Desired]
+	// Report passes a result to a group's elector.
+	Report func(group int, result election.SegmentProbe)
+}
+
+// Prober probes the directors that the decisions in the View name, on one link.
+type Prober struct {
+	env       *state.Env
+	cfg       Config
+	requested wakeup.Signal
+
+	mu sync.Mutex
+	// inFlight holds the nodes that are being probed.
+	inFlight map[string]bool
+	// reportedAt is when each group last received a result, by Env.Clock.
+	reportedAt map[int]time.Time
+	// references lists the reference hosts in order of preference.
+	references []reference
+}
+
+// New returns a Prober.
+func New(env *state.Env, cfg Config) *Prober {
+	return &Prober{env: env, cfg: cfg, requested: wakeup.NewSignal(), inFlight: map[string]bool{}, reportedAt: map[int]time.Time{}}
+}
+
+// Request reports that a decision needs a probe. It never blocks.
+func (p *Prober) Request() { p.requested.Notify() }
+
+// Run probes until ctx ends. A probe takes 100 ms, so different nodes are probed concurrently.
+func (p *Prober) Run(ctx context.Context, network Network) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { p.watchReferences(ctx, network) })
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.requested:
+		}
+		for _, node := range p.suspects() {
+			if p.begin(node) {
+				wg.Go(func() {
+					defer p.end(node)
+					p.probeAndReport(ctx, network, node)
+				})
+			}
+		}
+	}
+}
+
+// begin returns false if the node is already being probed.
+func (p *Prober) begin(node string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	busy := p.inFlight[node]
+	p.inFlight[node] = true
+	return !busy
+}
+
+func (p *Prober) end(node string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.inFlight, node)
+}
+
+// suspects returns the nodes to probe. It ignores decisions that predate the group's last result.
+func (p *Prober) suspects() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var nodes []string
+	for number, g := range p.env.View().Groups {
+		if node := g.Decision.Probe; node != "" && g.Decision.At.After(p.reportedAt[number]) && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// probeAndReport reports to the groups that need a result when the probe ends. After a failure
+// the next decision requests another probe.
+func (p *Prober) probeAndReport(ctx context.Context, network Network, node string) {
+	results, err := p.probe(ctx, network, node)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, neighbor.ErrStalled) && !errors.Is(err, neighbor.ErrNotReady) {
+		p.env.Log.Warn("Failed to probe another director", "node", node, "error", err)
+	}
+	for number, result := range results {
+		if p.env.View().Groups[number].Decision.Probe != node {
+			continue
+		}
+		p.cfg.Report(number, result)
+		p.mu.Lock()
+		p.reportedAt[number] = p.env.Clock.Now()
+		p.mu.Unlock()
+	}
+}
+
+// probe probes a node, the reference hosts and one VIP of each affected group, and returns the
+// results by group. All groups that the node holds are affected, because their electors notice
+// its death one after another.
+func (p *Prober) probe(ctx context.Context, network Network, node string) (map[int]election.SegmentProbe, error) {
+	addresses := p.env.Peers().ByNode(node).Addresses()
+	references := p.responsiveReferences(addresses)
+	targets, vips := slices.Concat(addresses, references), map[int]netip.Addr{}
+	for number, g := range p.env.View().Groups {
+		if g.Decision.Probe != node && g.Holder != node {
+			continue
+		}
+		if vips[number] = p.cfg.Representative(number); vips[number].IsValid() {
+			targets = append(targets, vips[number])
+		}
+	}
+	if len(targets) == 0 {
+		return nil, nil
+	}
+	found, err := network.Probe(ctx, targets)
+	if err != nil {
+		return nil, err
+	}
+	p.recordAnswers(found)
+	results, view, set := map[int]election.SegmentProbe{}, p.env.View(), p.env.Peers()
+	for number, vip := range vips {
+		// Two unconfirmed holders that counted each other's answers would both stop announcing.
+		includeLost := view.Groups[number].Decision.Reason != election.HoldingUnconfirmed
+		results[number] = election.SegmentProbe{
+			Node: node, Begun: p.env.Clock.FromBoot(found.Begun), Ended: p.env.Clock.FromBoot(found.Ended),
+			Machine: countAnswered(found, addresses) > 0, VIP: set.AnyRunning(found.Answers[vip], includeLost),
+			Asked: len(references), Answered: countAnswered(found, references),
+		}
+	}
+	return results, nil
+}
+
+func countAnswered(found neighbor.Probed, addrs []netip.Addr) int {
+	n := 0
+	for _, addr := range addrs {
+		if len(found.Answers[addr]) > 0 {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,147 @@
+package arpprobe
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+)
+
+const (
+	// The interval between probes of the reference hosts starts at minReferenceInterval, because a
+	// new director may need them right away, and doubles up to maxReferenceInterval.
+	minReferenceInterval = time.Second
+	maxReferenceInterval = 20 * time.Second
+	// referenceExpiry is how long a host may stay silent while others answer.
+	referenceExpiry = 4 * maxReferenceInterval
+	// maxReferences is how many reference hosts accompany the probe of a director.
+	maxReferences = 6
+	// maxCandidates is how many hosts of each kind are tracked.
+	maxCandidates = 10
+)
+
+// reference is a host on the link whose answer shows that this director is not isolated.
+type reference struct {
+	addr netip.Addr
+	// answeredAt is zero if the host has never answered.
+	answeredAt time.Time
+}
+
+// responsiveReferences returns the hosts that answered recently, except the given ones. Recency
+// is relative to the latest answer of any host, so an isolated director keeps its references for as
+// long as the isolation lasts.
+func (p *Prober) responsiveReferences(except []netip.Addr) []netip.Addr {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var latest time.Time
+	for _, r := range p.references {
+		if r.answeredAt.After(latest) {
+			latest = r.answeredAt
+		}
+	}
+	var hosts []netip.Addr
+	for _, r := range p.references {
+		if !r.answeredAt.IsZero() && latest.Sub(r.answeredAt) < referenceExpiry && !slices.Contains(except, r.addr) {
+			hosts = append(hosts, r.addr)
+		}
+	}
+	return hosts[:min(len(hosts), maxReferences)]
+}
+
+func (p *Prober) recordAnswers(found neighbor.Probed) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, r := range p.references {
+		if len(found.Answers[r.addr]) > 0 {
+			p.references[i].answeredAt = time.Now()
+		}
+	}
+}
+
+// setReferences replaces the reference hosts. A host that stays keeps its last answer.
+func (p *Prober) setReferences(hosts []netip.Addr) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := make([]reference, len(hosts))
+	for i, addr := range hosts {
+		next[i].addr = addr
+		if j := slices.IndexFunc(p.references, func(r reference) bool { return r.addr == addr }); j >= 0 {
+			next[i] = p.references[j]
+		}
+	}
+	p.references = next
+}
+
+// watchReferences learns which hosts answer while the network is healthy, until ctx ends.
+func (p *Prober) watchReferences(ctx context.Context, network Network) {
+	p.setReferences(nil)
+	for interval := minReferenceInterval; ; interval = min(2*interval, maxReferenceInterval) {
+		if !p.probeReferences(ctx, network) {
+			interval = minReferenceInterval
+		}
+		if !loop.Sleep(ctx, interval) {
+			return
+		}
+	}
+}
+
+// probeReferences returns false if no host could be probed.
+func (p *Prober) probeReferences(ctx context.Context, network Network) bool {
+	hosts := p.candidates()
+	p.setReferences(hosts)
+	if len(hosts) == 0 {
+		return false
+	}
+	found, err := network.Probe(ctx, hosts)
+	if err == nil {
+		p.recordAnswers(found)
+	}
+	return err == nil
+}
+
+// candidates lists the known hosts on the link: gateways, then directors, then real servers.
+func (p *Prober) candidates() []netip.Addr {
+	view := p.env.View()
+	own := p.env.WithoutVIPs(view.Link(p.cfg.Interface).Addresses)
+	var directors, hosts []netip.Addr
+	for _, peer := range p.env.Peers().List {
+		directors = append(directors, peer.Address)
+	}
+	for _, kind := range [][]netip.Addr{view.Host.Facts.Gateways, directors, p.realServers(own)} {
+		limit := len(hosts) + maxCandidates
+		for _, addr := range kind {
+			if len(hosts) < limit && isNeighbor(own, addr) && !slices.Contains(hosts, addr) {
+				hosts = append(hosts, addr)
+			}
+		}
+	}
+	return hosts
+}
+
+// realServers returns sorted real servers on the link. It omits pods, since a pod on this node
+// answers even if the link is isolated. It stops reading plans once it has enough, allowing for
+// gateways and directors among them.
+func (p *Prober) realServers(own []netip.Prefix) []netip.Addr {
+	hosts := map[netip.Addr]struct{}{}
+	for _, desired := range p.cfg.Plans() {
+		for key := range desired.State.Destinations {
+			if desired.Servers != nil && desired.Servers[key].Pod == "" && isNeighbor(own, key.Addr) {
+				hosts[key.Addr] = struct{}{}
+			}
+		}
+		if len(hosts) >= 3*maxCandidates {
+			break
+		}
+	}
+	return slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare)
+}
+
+// isNeighbor reports whether addr belongs to another host in one of the node's own networks.
+func isNeighbor(own []netip.Prefix, addr netip.Addr) bool {
+	return slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(addr) }) &&
+		!slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == addr })
+}

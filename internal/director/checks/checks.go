@@ -1,0 +1,121 @@
+// Package checks implements the two health checks that need the announcement interface:
+// health.Node and health.VIP. Start with Checks.Checkers.
+package checks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync/atomic"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+var errNoLink = fmt.Errorf("%w: the announcement interface is not ready", health.ErrInconclusive)
+
+// Network probes hosts on one link.
+type Network interface {
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+	// Present reports whether a host answers, once MonitorLiveness has found out.
+	Present(netip.Addr) (up, known bool)
+	MonitorLiveness(context.Context)
+}
+
+// Link is the link on which the checks run.
+type Link struct {
+	Network Network
+	// Origin returns the source for connections, and whether the link is ready.
+	Origin func() (reachability.Prober, bool)
+	// Connect connects to services on another host the way a client on the link does.
+	Connect func(context.Context, reachability.Prober, reachability.Director, []netstate.ServiceKey) ([]reachability.Result, error)
+}
+
+// Checks runs the checks on the current link. They are inconclusive while there is none. The zero
+// value is ready to use.
+type Checks struct {
+	link atomic.Pointer[Link]
+}
+
+// Checkers returns the standard checkers plus those that only a director has.
+func (c *Checks) Checkers() map[health.Type]health.Checker {
+	all := health.Standard()
+	all[health.Node], all[health.RemoteNode], all[health.VIP] = nodeCheck{c}, &health.RemoteNodeCheck{}, vipCheck{c}
+	return all
+}
+
+// Run makes the checks use a link until ctx ends.
+func (c *Checks) Run(ctx context.Context, link Link) {
+	c.link.Store(&link)
+	defer c.link.Store(nil)
+	link.Network.MonitorLiveness(ctx)
+	<-ctx.Done()
+}
+
+// nodeCheck passes if a node answers ARP or NDP, which a host firewall does not block.
+type nodeCheck struct{ *Checks }
+
+// Check implements health.Checker.
+func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Answer, error) {
+	link := c.link.Load()
+	if link == nil {
+		return health.Answer{}, errNoLink
+	}
+	switch up, known := link.Network.Present(target.Addr); {
+	case !known:
+		return health.Answer{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)
+	case !up:
+		return health.Answer{}, errors.New("it does not answer")
+	default:
+		return health.Answer{}, nil
+	}
+}
+
+// vipCheck connects to the VIP on one real server, with the frames that direct routing sends. It
+// detects a server that lacks the VIP on lo or does not listen on it.
+type vipCheck struct{ *Checks }
+
+// Check implements health.Checker.
+func (c vipCheck) Check(ctx context.Context, target health.Target) (health.Answer, error) {
+	link := c.link.Load()
+	if link == nil {
+		return health.Answer{}, errNoLink
+	}
+	return health.Answer{}, link.checkVIP(ctx, target)
+}
+
+func (l *Link) checkVIP(ctx context.Context, target health.Target) error {
+	origin, ready := l.Origin()
+	if !ready {
+		return errNoLink
+	}
+	server := target.Server.Addr()
+	found, err := l.Network.Probe(ctx, []netip.Addr{server})
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil:
+		return fmt.Errorf("%w: %w", health.ErrInconclusive, err)
+	case len(found.Answers[server]) == 0:
+		return errors.New("the host does not answer")
+	}
+	to := reachability.Director{Node: server.String(), MAC: found.Answers[server][0][:], IsServer: true}
+	service := netstate.ServiceKey{Key: netstate.Key{Addr: target.Addr}, Protocol: netstate.TCP, Port: target.Port}
+	switch results, err := l.Connect(ctx, origin, to, []netstate.ServiceKey{service}); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil || len(results) != 1:
+		return fmt.Errorf("%w: %w", health.ErrInconclusive, err)
+	case results[0].State == reachability.Reached:
+		return nil
+	case results[0].State == reachability.Refused:
+		return errors.New("it refuses connections to the VIP: it lacks the VIP on lo, or no program listens there")
+	case results[0].State == reachability.Dropped:
+		return errors.New("it does not answer for the VIP")
+	default:
+		return fmt.Errorf("%w: the director has no address of the VIP's family", health.ErrInconclusive)
+	}
+}

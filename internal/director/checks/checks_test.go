@@ -1,0 +1,78 @@
+package checks
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// hosts is a Network on which the listed addresses answer.
+type hosts map[netip.Addr]ethernet.MAC
+
+func (h hosts) Probe(_ context.Context, targets []netip.Addr) (neighbor.Probed, error) {
+	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
+	for _, target := range targets {
+		if mac, ok := h[target]; ok {
+			found.Answers[target] = []ethernet.MAC{mac}
+		}
+	}
+	return found, nil
+}
+
+func (h hosts) Present(addr netip.Addr) (up, known bool) {
+	mac, known := h[addr]
+	return !mac.IsZero(), known
+}
+
+func (hosts) MonitorLiveness(ctx context.Context) { <-ctx.Done() }
+
+func TestNodeAndVIPChecks(t *testing.T) {
+	server, vip, mac := netip.MustParseAddr("192.168.11.135"), netip.MustParseAddr("192.168.11.200"), ethernet.MAC{2, 1}
+	viaVIP := health.Target{Type: health.VIP, Addr: vip, Port: 80, Server: netip.AddrPortFrom(server, 80)}
+	node := health.Target{Type: health.Node, Addr: server}
+	for name, tc := range map[string]struct {
+		target       health.Target
+		network      hosts
+		state        reachability.State
+		want         string
+		inconclusive bool
+	}{
+		"VIP answers":          {viaVIP, hosts{server: mac}, reachability.Reached, "", false},
+		"server lacks the VIP": {viaVIP, hosts{server: mac}, reachability.Refused, "it refuses connections to the VIP", false},
+		"VIP is silent":        {viaVIP, hosts{server: mac}, reachability.Dropped, "it does not answer for the VIP", false},
+		"server is down":       {viaVIP, hosts{}, reachability.Reached, "the host does not answer", false},
+		"no source address":    {viaVIP, hosts{server: mac}, reachability.Unknown, "no address of the VIP's family", true},
+		"VIP without a link":   {viaVIP, nil, reachability.Reached, "is not ready", true},
+		"node answers":         {node, hosts{server: mac}, reachability.Unknown, "", false},
+		"node is down":         {node, hosts{server: {}}, reachability.Unknown, "it does not answer", false},
+		"node is unknown":      {node, hosts{}, reachability.Unknown, "has not answered yet", true},
+		"node without a link":  {node, nil, reachability.Unknown, "is not ready", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var c Checks
+			if tc.network != nil {
+				c.link.Store(&Link{
+					Network: tc.network, Origin: func() (reachability.Prober, bool) { return reachability.Prober{}, true },
+					Connect: func(_ context.Context, _ reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
+						if to.MAC.String() != mac.String() || !to.IsServer || len(services) != 1 || services[0].Key.Addr != vip || services[0].Port != 80 {
+							t.Errorf("connected to %v on %+v", services, to)
+						}
+						return []reachability.Result{{State: tc.state}}, nil
+					},
+				})
+			}
+			_, err := c.Checkers()[tc.target.Type].Check(t.Context(), tc.target)
+			if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) || errors.Is(err, health.ErrInconclusive) != tc.inconclusive {
+				t.Errorf("Check() = %v, want %q", err, tc.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,118 @@
+package director
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
+	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/plans"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// NodeKernel is everything that the parts of a director need from the kernel.
+type NodeKernel interface {
+	plans.Kernel
+	uplink.NodeKernel
+	uplink.LinkKernel
+	uplink.RouteKernel
+	handoff.RelayKernel
+	handoff.DirectorsKernel
+	handoff.SyncKernel
+	// Restore removes everything that the operator owns on the node.
+	Restore(context.Context) error
+}
+
+// LinkProber probes hosts on one link, as a *neighbor.Prober does.
+type LinkProber interface {
+	checks.Network
+	SetLink(neighbor.Link)
+	// SetOwn sets the node's addresses on the link, without VIPs.
+	SetOwn([]netip.Prefix)
+}
+
+// Network is a director's access to its links. Only Announcer is required. The other fields
+// default to the network namespace of this process.
+type Network struct {
+	// Announcer creates the ARP and NDP announcer of one link.
+	Announcer func(announce.Config) (l2.Announcer, error)
+	// Prober creates the prober of one link. The clock keeps running during a suspend.
+	Prober   func(link string, clock func() time.Duration) LinkProber
+	Connect  selfcheck.Connect
+	Firewall selfcheck.Firewall
+}
+
+// Config configures a Director. Its callbacks must not block.
+type Config struct {
+	// Node is the node's name. Instance distinguishes this pod from the next one on the node.
+	Node, Instance string
+	Kernel         NodeKernel
+	Network        Network
+	// Advertisers create optional advertisers that are not tied to a link, such as a routing
+	// protocol. Each runs for as long as the director is in one pool.
+	Advertisers []func() advertise.Advertiser
+	// Leases is a dedicated client for the Leases in the operator's Namespace.
+	Leases    election.Leases
+	Namespace string
+	// StateDir holds state that must survive a restart of the process, but not a reboot.
+	StateDir string
+	// Wanted lists the desired VIPs from the API server, bypassing caches. Nothing is removed while
+	// it fails.
+	Wanted func(context.Context) (map[netstate.Key]struct{}, error)
+	// Changed is called when the status of a VIP has changed. The zero Key stands for the director.
+	Changed func(netstate.Key)
+	// SiteChanged is called when all plans are out of date.
+	SiteChanged func()
+	// ChangedRole, if set, is called when the director becomes active or standby.
+	ChangedRole func(pool string, to roles.Transition)
+	// Gossip creates a gossip instance. Nil disables gossip.
+	Gossip func(gossip.Config) (peers.Transport, error)
+	// IPVSTakenOK means that kube-proxy in ipvs mode excludes the VIPs, so services need no marks.
+	IPVSTakenOK bool
+	// Metrics, if set, receives the director's metrics.
+	Metrics prometheus.Registerer
+	Log     *slog.Logger
+	// Clock must keep running while the host is suspended. It defaults to announce.Boottime.
+	Clock announce.Clock
+	// Neighbors is the former way to configure Network.Announcer. See transition.go.
+	Neighbors func(link string) announce.Neighbors
+}
+
+func withDefaults(cfg Config) Config {
+	cfg = withNeighbors(cfg)
+	if cfg.Clock == nil {
+		cfg.Clock = announce.Boottime
+	}
+	if cfg.Network.Prober == nil {
+		cfg.Network.Prober = func(link string, clock func() time.Duration) LinkProber { return neighbor.New(link, clock) }
+	}
+	if cfg.Network.Connect == nil {
+		cfg.Network.Connect = func(
+			ctx context.Context, from reachability.Prober, to reachability.Director, services []netstate.ServiceKey,
+		) ([]reachability.Result, error) {
+			return from.Probe(ctx, to, services)
+		}
+	}
+	if cfg.Network.Firewall == nil {
+		cfg.Network.Firewall = selfcheck.SystemFirewall{}
+	}
+	if cfg.Metrics == nil {
+		cfg.Metrics = prometheus.NewRegistry()
+	}
+	return cfg
+}

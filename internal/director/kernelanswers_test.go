@@ -1,0 +1,41 @@
+package director
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// busyNode applies changes slowly, as a kernel with thousands of VIPs does.
+type busyNode struct{ *fakeNode }
+
+const busyFor = 5 * time.Second
+
+func (n busyNode) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
+	loop.Sleep(ctx, busyFor)
+	return n.fakeNode.ApplyAll(ctx, ops)
+}
+
+func TestEndOfKernelAnswersIsReportedImmediately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(11)
+		p := startAs(t, "lb-1", n, &manyLeases{}, t.TempDir(), func(c *Config) { c.Kernel = busyNode{n} })
+		p.Join(pool())
+		advance(time.Second)
+		p.plan(oneOfEach(1)...)
+		p.SetPeers(peers.Rank{}, nil)
+		advance(10 * busyFor)
+		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true}})
+		advance(busyFor - time.Second)
+		before, answered := p.changes(), p.Status().KernelAnswers
+		advance(2 * time.Second)
+		if answers := p.Status().KernelAnswers; !answered || answers || p.changes() == before {
+			t.Errorf("kernel answers before: %t, after: %t, with %d status changes", answered, answers, p.changes()-before)
+		}
+	})
+}

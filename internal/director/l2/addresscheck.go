@@ -1,0 +1,311 @@
+package l2
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+const (
+	// freeRounds is how many consecutive probes must go unanswered before an address is free. A
+	// busy host may miss one.
+	freeRounds = 2
+	// ReleasedRounds replaces freeRounds for an address that had an owner, which may only be busy.
+	ReleasedRounds = 15
+	// RoundInterval is the time between those probes.
+	RoundInterval = 200 * time.Millisecond
+	// OccupiedInterval is the time between probes while the owner answers.
+	OccupiedInterval = 3 * time.Second
+	// probeFailureTimeout is how long a new VIP waits while probes fail on a link that is up.
+	probeFailureTimeout = 10 * time.Second
+	// maxConcurrentProbes leaves capacity for the election's probes.
+	maxConcurrentProbes = 4
+)
+
+// AddressClaimed is the error of a VIP whose address belongs to another host.
+type AddressClaimed struct {
+	VIP netip.Addr
+	MAC ethernet.MAC
+}
+
+// Error names the other host.
+func (e AddressClaimed) Error() string {
+	return fmt.Sprintf("%s belongs to another host on the network, with the MAC address %s; it will be announced once that host releases it", e.VIP, e.MAC)
+}
+
+// AddressCheckConfig configures an AddressCheck. Exempt and Release run under its lock, which keeps
+// the plans of a VIP in order.
+type AddressCheckConfig struct {
+	// Exempt reports whether a VIP needs no check because it is already in use.
+	Exempt func(netstate.Key) bool
+	// Release receives a plan that may be programmed.
+	Release func(plan.Desired)
+	// Changed reports a new result for a VIP. The zero Key means that Occupied has changed.
+	Changed func(netstate.Key)
+	Log     *slog.Logger
+}
+
+// AddressCheck holds back the plan of a new VIP while it probes for another owner of the address
+// (RFC 5227, section 2.1). Standbys check too, so that a takeover needs no probe.
+type AddressCheck struct {
+	cfg   AddressCheckConfig
+	added wakeup.Signal
+
+	mu   sync.Mutex
+	held map[netstate.Key]*heldPlan
+}
+
+type heldPlan struct {
+	desired   plan.Desired
+	nextProbe time.Time
+	// silent counts consecutive unanswered probes.
+	silent int
+	// failingSince is zero unless probes are failing.
+	failingSince time.Time
+	// owner is zero until another host has answered.
+	owner ethernet.MAC
+}
+
+// NewAddressCheck returns an AddressCheck.
+func NewAddressCheck(cfg AddressCheckConfig) *AddressCheck {
+	return &AddressCheck{cfg: cfg, added: wakeup.NewSignal(), held: map[netstate.Key]*heldPlan{}}
+}
+
+// Submit releases a plan as soon as its address is known to be free.
+func (c *AddressCheck) Submit(desired plan.Desired) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch held := c.held[desired.Key]; {
+	case !desired.Key.Addr.IsValid() || c.cfg.Exempt(desired.Key):
+		delete(c.held, desired.Key)
+		c.cfg.Release(desired)
+	case held != nil:
+		held.desired = desired
+	default:
+		c.held[desired.Key] = &heldPlan{desired: desired}
+		c.added.Notify()
+	}
+}
+
+// Drop discards the held plan of a VIP.
+func (c *AddressCheck) Drop(key netstate.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.held, key)
+}
+
+// Reset discards all held plans.
+func (c *AddressCheck) Reset() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.held)
+}
+
+// Keys returns the VIPs that are held back.
+func (c *AddressCheck) Keys() []netstate.Key {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Keys(c.held))
+}
+
+// Undecided reports whether any VIP still awaits its first result.
+func (c *AddressCheck) Undecided() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, held := range c.held {
+		if held.owner.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// Claimed returns the held plan and an AddressClaimed error if another host owns the VIP.
+func (c *AddressCheck) Claimed(key netstate.Key) (plan.Desired, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held := c.held[key]
+	if held == nil || held.owner.IsZero() {
+		return plan.Desired{}, nil
+	}
+	return held.desired, AddressClaimed{VIP: key.Addr, MAC: held.owner}
+}
+
+// Occupied returns the sorted VIPs that other hosts own.
+func (c *AddressCheck) Occupied() []netip.Addr {
+	return c.list(func(held *heldPlan) bool { return !held.owner.IsZero() })
+}
+
+func (c *AddressCheck) list(match func(*heldPlan) bool) []netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var vips []netip.Addr
+	for key, held := range c.held {
+		if match(held) {
+			vips = append(vips, key.Addr)
+		}
+	}
+	slices.SortFunc(vips, netip.Addr.Compare)
+	return vips
+}
+
+// Run probes for the held VIPs until ctx ends. The fromPool function reports whether an answer
+// shows that the pool already announces the VIP.
+func (c *AddressCheck) Run(ctx context.Context, network Network, fromPool func(netip.Addr, ethernet.MAC) bool) {
+	for delay := time.Duration(0); ; delay = c.untilNextProbe() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.added:
+			if !loop.Sleep(ctx, loop.Debounce) {
+				return
+			}
+		case <-time.After(delay):
+		}
+		var probes errgroup.Group
+		probes.SetLimit(maxConcurrentProbes)
+		due := c.list(func(held *heldPlan) bool { return !held.nextProbe.After(time.Now()) })
+		for batch := range slices.Chunk(due, neighbor.Limit) {
+			probes.Go(func() error { c.probe(ctx, network, fromPool, batch); return nil })
+		}
+		_ = probes.Wait() // No probe returns an error.
+	}
+}
+
+func (c *AddressCheck) untilNextProbe() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delay := OccupiedInterval
+	for _, held := range c.held {
+		delay = min(delay, time.Until(held.nextProbe))
+	}
+	return delay
+}
+
+func (c *AddressCheck) probe(ctx context.Context, network Network, fromPool func(netip.Addr, ethernet.MAC) bool, vips []netip.Addr) {
+	found, err := network.Probe(ctx, vips)
+	if errors.Is(err, neighbor.ErrStalled) {
+		// The socket buffers answers during a stall. Only their timing is lost, which matters to
+		// the election alone.
+		err = nil
+	}
+	for _, vip := range vips {
+		key, answers, owner, failure := netstate.Key{Addr: vip}, found.Answers[vip], ethernet.MAC{}, err
+		if slices.ContainsFunc(answers, func(mac ethernet.MAC) bool { return fromPool(vip, mac) }) {
+			failure = nil
+		} else if len(answers) > 0 {
+			owner, failure = c.foreignOwner(ctx, network, key, answers)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		c.record(key, owner, failure)
+	}
+}
+
+// foreignOwner returns an answering host that is not a real server of the VIP, or the zero MAC. A
+// real server is meant to have the address, and merely lacks its ARP settings.
+func (c *AddressCheck) foreignOwner(ctx context.Context, network Network, key netstate.Key, answers []ethernet.MAC) (ethernet.MAC, error) {
+	var serverMACs []ethernet.MAC
+	if servers := c.realServers(key); len(servers) > 0 {
+		found, err := network.Probe(ctx, servers)
+		if err != nil {
+			return ethernet.MAC{}, err
+		}
+		serverMACs = slices.Concat(slices.Collect(maps.Values(found.Answers))...)
+	}
+	for _, mac := range answers {
+		if !slices.Contains(serverMACs, mac) {
+			return mac, nil
+		}
+	}
+	return ethernet.MAC{}, nil
+}
+
+// realServers returns as many real servers of a held VIP as fit in one probe. It omits nodes that
+// forward to their pods: if such a node answers for the VIP, another load balancer runs there.
+func (c *AddressCheck) realServers(key netstate.Key) []netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held := c.held[key]
+	if held == nil {
+		return nil
+	}
+	var servers []netip.Addr
+	for destination := range held.desired.State.Destinations {
+		if _, isNode := held.desired.Nodes[destination.Addr]; !isNode {
+			servers = append(servers, destination.Addr)
+		}
+	}
+	slices.SortFunc(servers, netip.Addr.Compare)
+	servers = slices.Compact(servers)
+	return servers[:min(len(servers), neighbor.Limit)]
+}
+
+// record applies the result of a probe: an owner, an error, or neither.
+func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
+	c.mu.Lock()
+	held := c.held[key]
+	if held == nil {
+		c.mu.Unlock()
+		return
+	}
+	before := held.owner
+	free := held.advance(owner, err, time.Now())
+	after := held.owner
+	if free {
+		after = ethernet.MAC{}
+		delete(c.held, key)
+		c.cfg.Release(held.desired)
+	}
+	c.mu.Unlock()
+	switch {
+	case free && err != nil:
+		c.cfg.Log.Warn("Programming a VIP without checking for another owner of its address", "vip", key, "error", err)
+	case free && after != before:
+		c.cfg.Log.Info("The other host has released the address of a VIP", "vip", key, "mac", before.String())
+	case after != before:
+		c.cfg.Log.Warn("Not programming a VIP whose address belongs to another host", "vip", key, "mac", after.String())
+	}
+	if free || after != before {
+		c.cfg.Changed(key)
+	}
+	if before.IsZero() != after.IsZero() {
+		c.cfg.Changed(netstate.Key{})
+	}
+}
+
+// advance applies the result of a probe, and reports whether the address now counts as free.
+func (h *heldPlan) advance(owner ethernet.MAC, err error, now time.Time) (free bool) {
+	h.nextProbe = now.Add(RoundInterval)
+	switch {
+	case errors.Is(err, neighbor.ErrNotReady):
+		// Wait indefinitely for a link that is down: nothing can be announced on it.
+		return false
+	case err != nil:
+		h.failingSince = cmp.Or(h.failingSince, now)
+		return h.owner.IsZero() && now.Sub(h.failingSince) >= probeFailureTimeout
+	case !owner.IsZero():
+		h.owner, h.silent, h.nextProbe = owner, 0, now.Add(OccupiedInterval)
+	default:
+		h.silent++
+	}
+	h.failingSince = time.Time{}
+	return h.owner.IsZero() && h.silent >= freeRounds || h.silent >= ReleasedRounds
+}

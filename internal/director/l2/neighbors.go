@@ -1,0 +1,111 @@
+package l2
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+)
+
+const (
+	// reclaimInterval is the time between probes for VIPs that are in conflict.
+	reclaimInterval = 5 * time.Second
+	// Neighbors are pointed to the new owner of a withdrawn VIP several times, because a frame may
+	// be lost.
+	redirectRounds   = 3
+	redirectInterval = time.Second
+)
+
+// withdraw schedules a redirect for those of the VIPs that this director was announcing.
+func (m *Monitor) withdraw(vips []netip.Addr) {
+	view := m.env.View()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, vip := range vips {
+		if view.Groups[view.GroupOf(vip)].Leader {
+			m.withdrawn[vip] = redirectRounds
+			m.withdrawal.Notify()
+		}
+	}
+}
+
+// nextRound returns the withdrawn VIPs that have rounds left, and uses one up.
+func (m *Monitor) nextRound() []netip.Addr {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	vips := slices.Collect(maps.Keys(m.withdrawn))
+	for _, vip := range vips {
+		if m.withdrawn[vip]--; m.withdrawn[vip] == 0 {
+			delete(m.withdrawn, vip)
+		}
+	}
+	return vips
+}
+
+// correctNeighbors updates the neighbors' caches after a conflict ends, until ctx ends. They would
+// otherwise send to the wrong host for a minute or longer.
+func (m *Monitor) correctNeighbors(ctx context.Context, network Network, announcer Announcer) {
+	ticker := time.NewTicker(reclaimInterval)
+	defer ticker.Stop()
+	var reclaimed map[netip.Addr]bool
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			reclaimed = m.reclaim(ctx, network, announcer, reclaimed)
+		case <-m.withdrawal:
+			for vips := m.nextRound(); len(vips) > 0; vips = m.nextRound() {
+				m.redirect(ctx, network, announcer, vips)
+				if !loop.Sleep(ctx, redirectInterval) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// redirect points neighbors to the hosts that answer for withdrawn VIPs.
+func (m *Monitor) redirect(ctx context.Context, network Network, announcer Announcer, vips []netip.Addr) {
+	for batch := range slices.Chunk(vips, neighbor.Limit) {
+		found, _ := network.Probe(ctx, batch) // The next round makes up for a failure.
+		set := m.env.Peers()
+		for vip, owners := range found.Answers {
+			if slices.ContainsFunc(owners, func(mac ethernet.MAC) bool { return set.NodeByMAC(mac) != "" }) {
+				continue // The pool announces the VIP again.
+			}
+			if err := announcer.PointTo(vip, owners[0]); err != nil {
+				m.env.Log.Warn("Failed to point neighbors to the owner of a withdrawn VIP", "vip", vip, "mac", owners[0].String(), "error", err)
+			}
+		}
+	}
+}
+
+// reclaim announces the VIPs in conflict for which no other host answers any longer, and returns
+// them. It skips those in done, the previous result.
+func (m *Monitor) reclaim(ctx context.Context, network Network, announcer Announcer, done map[netip.Addr]bool) map[netip.Addr]bool {
+	var vips []netip.Addr
+	for _, conflict := range m.Conflicts() {
+		vips = append(vips, conflict.VIP)
+	}
+	if vips = slices.Compact(vips); len(vips) == 0 {
+		return nil
+	}
+	vips = vips[:min(len(vips), neighbor.Limit)]
+	found, err := network.Probe(ctx, vips)
+	if err != nil {
+		return done
+	}
+	free := map[netip.Addr]bool{}
+	for _, vip := range vips {
+		if free[vip] = len(found.Answers[vip]) == 0; free[vip] && !done[vip] {
+			announcer.Repeat(vip)
+		}
+	}
+	return free
+}

@@ -1,0 +1,140 @@
+// Package peerhealth shares health results between directors, so that standbys build the same IPVS
+// tables as the leader. The leader of a group publishes which servers receive new connections, and
+// the other directors follow it. Start with Exchange.Sync.
+package peerhealth
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+// Gossip is the part of peers.Gossip that an Exchange uses.
+type Gossip interface {
+	PublishHealth([]gossip.HealthReport)
+	HealthReports(node string) map[gossip.Service]gossip.ReceivedReport
+}
+
+// Worker is the part of programmer.Worker that an Exchange uses.
+type Worker interface {
+	HealthReports() []gossip.HealthReport
+	Enqueue(netstate.Key)
+}
+
+// Exchange publishes this director's health results and stores those of the other leaders.
+type Exchange struct {
+	env    *state.Env
+	gossip Gossip
+	worker Worker
+
+	mu sync.Mutex
+	// reports is replaced, never modified.
+	reports map[gossip.Service]report
+}
+
+// report is a leader's last report on a service.
+type report struct {
+	gossip.ReceivedReport
+	// inherited is true if this director has since become the leader.
+	inherited bool
+}
+
+func (r report) fresh(now time.Time) bool { return now.Sub(r.At) <= gossip.ReportTTL }
+
+// New returns an Exchange.
+func New(env *state.Env, g Gossip, worker Worker) *Exchange {
+	return &Exchange{env: env, gossip: g, worker: worker}
+}
+
+// Sync publishes the results of the groups that this director leads, and reads those of the other
+// groups. Calls must not overlap.
+func (e *Exchange) Sync() {
+	view := e.env.View()
+	leads := func(vip netip.Addr) bool { return view.Groups[view.GroupOf(vip)].Leader }
+	e.gossip.PublishHealth(slices.DeleteFunc(e.worker.HealthReports(), func(r gossip.HealthReport) bool { return !leads(r.Service.VIP) }))
+
+	// A report lasts until it is replaced or expires.
+	before, next, now := e.current(), map[gossip.Service]report{}, e.env.Clock.Now()
+	for service, r := range before {
+		if r.fresh(now) {
+			next[service] = report{r.ReceivedReport, leads(service.VIP)}
+		}
+	}
+	members, leaders := e.env.Peers().Gossip, make([]string, len(view.Groups))
+	for number, g := range view.Groups {
+		if !g.Leader {
+			leaders[number] = leaderOf(members, number)
+		}
+	}
+	for _, node := range slices.Compact(slices.Sorted(slices.Values(leaders))) {
+		for service, received := range e.gossip.HealthReports(node) {
+			if r := (report{ReceivedReport: received}); leaders[view.GroupOf(service.VIP)] == node && r.fresh(now) {
+				next[service] = r
+			}
+		}
+	}
+	e.mu.Lock()
+	e.reports = next
+	e.mu.Unlock()
+	for _, vip := range changedVIPs(before, next) {
+		e.worker.Enqueue(netstate.Key{Addr: vip})
+	}
+}
+
+func (e *Exchange) current() map[gossip.Service]report {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.reports
+}
+
+func changedVIPs(before, after map[gossip.Service]report) []netip.Addr {
+	changed := map[netip.Addr]bool{}
+	for service, a := range after {
+		if b, ok := before[service]; !ok || a.HealthReport != b.HealthReport || a.inherited != b.inherited {
+			changed[service.VIP] = true
+		}
+	}
+	for service := range before {
+		if _, ok := after[service]; !ok {
+			changed[service.VIP] = true
+		}
+	}
+	return slices.SortedFunc(maps.Keys(changed), netip.Addr.Compare)
+}
+
+// leaderOf returns the peer whose own messages carry the strongest claim on a group, or "". It may
+// be dead: until a takeover, its last report describes the table that its connections used.
+func leaderOf(view gossip.View, group int) string {
+	node, best := "", gossip.Claim{}
+	for _, m := range view.Members {
+		if m.Left || m.Relayed || m.HeardAt.IsZero() {
+			continue
+		}
+		for _, c := range m.State.Claims {
+			better := c.Epoch > best.Epoch || c.Epoch == best.Epoch && c.Confirmed && !best.Confirmed
+			if c.Group == group && (node == "" || better) {
+				node, best = m.Node, c
+			}
+		}
+	}
+	return node
+}
+
+// For returns the leader's results for the servers of a plan. After a takeover this director's own
+// results take precedence, and its predecessor's only fill the gaps.
+func (e *Exchange) For(desired plan.Desired) programmer.PeerVerdicts {
+	reports, view, now := e.current(), e.env.View(), e.env.Clock.Now()
+	statuses := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.HealthReport, bool) {
+		r, ok := reports[service]
+		return r.HealthReport, ok && r.fresh(now)
+	})
+	return programmer.PeerVerdicts{Statuses: statuses, OwnFirst: view.Groups[view.GroupOf(desired.Key.Addr)].Leader}
+}

@@ -1,0 +1,170 @@
+package peers
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+)
+
+// Set is a snapshot of everything known about the other directors. It must not be modified.
+type Set struct {
+	// List holds the other directors, live or not. Known distinguishes an empty list from one
+	// that has not been read yet.
+	List  []Peer
+	Known bool
+	// Restored is the list from the checkpoint, or nil without one. Gossip uses it until List is known.
+	Restored []Peer
+	// Rank is this director's own rank.
+	Rank Rank
+	// Keys are the gossip encryption keys, or nil if unknown.
+	Keys [][]byte
+	// Gossip is empty while gossip is not running.
+	Gossip gossip.View
+}
+
+// ByNode returns the peer on a node, or the zero Peer.
+func (s Set) ByNode(node string) Peer {
+	return s.find(func(p Peer) bool { return p.Node == node })
+}
+
+// ByMAC returns the peer with a MAC address, or the zero Peer.
+func (s Set) ByMAC(mac ethernet.MAC) Peer {
+	return s.find(func(p Peer) bool { return strings.EqualFold(p.MAC, mac.String()) })
+}
+
+func (s Set) find(match func(Peer) bool) Peer {
+	if i := slices.IndexFunc(s.List, match); i >= 0 {
+		return s.List[i]
+	}
+	return Peer{}
+}
+
+// NodeByMAC returns the node of the director with a MAC address, or "". Unlike ByMAC it also
+// considers addresses that only gossip has reported.
+func (s Set) NodeByMAC(mac ethernet.MAC) string {
+	if node := s.ByMAC(mac).Node; node != "" {
+		return node
+	}
+	for _, m := range s.Gossip.Members {
+		if strings.EqualFold(m.State.MAC, mac.String()) {
+			return m.Node
+		}
+	}
+	return ""
+}
+
+// Electorate returns the peers that could take over. These are the live peers, and those that
+// report themselves as candidates by gossip, which the API server may not know.
+func (s Set) Electorate() []Peer {
+	return slices.DeleteFunc(slices.Clone(s.List), func(p Peer) bool {
+		m, _ := s.Gossip.Member(p.Node)
+		return !p.Live && (!m.Alive || m.Relayed || !m.State.Candidate)
+	})
+}
+
+// Expected returns the live peers that gossip should reach. A starting director waits briefly for
+// each of them. Without keys no peer can be reached, so none is expected.
+func (s Set) Expected() []Peer {
+	if len(s.Keys) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.listOrRestored()), func(p Peer) bool { return !p.Live })
+}
+
+func (s Set) listOrRestored() []Peer {
+	if s.Known {
+		return s.List
+	}
+	return s.Restored
+}
+
+// AnyRunning reports whether one of the MAC addresses belongs to a peer that gossip has not lost.
+// With includeLost a lost peer counts too, unless its kernel answers for the VIPs: the kernel
+// keeps answering long after the process has died.
+func (s Set) AnyRunning(macs []ethernet.MAC, includeLost bool) bool {
+	return slices.ContainsFunc(macs, func(mac ethernet.MAC) bool {
+		p := s.ByMAC(mac)
+		m, _ := s.Gossip.Member(p.Node)
+		return p.Node != "" && (!m.Dead && !m.Left || includeLost && !p.KernelAnswers)
+	})
+}
+
+// MACs returns the sorted MAC addresses of the peers from the API server and from gossip, and
+// whether every live peer has one.
+func (s Set) MACs() (macs []ethernet.MAC, complete bool) {
+	add := func(text string) bool {
+		mac, ok := parseMAC(text)
+		if ok {
+			macs = append(macs, mac)
+		}
+		return ok
+	}
+	gossiped := map[string]bool{}
+	for _, m := range s.Gossip.Members {
+		gossiped[m.Node] = add(m.State.MAC)
+	}
+	complete = true
+	for _, p := range s.List {
+		if !add(p.MAC) && p.Live && !gossiped[p.Node] {
+			complete = false
+		}
+	}
+	slices.SortFunc(macs, func(a, b ethernet.MAC) int { return slices.Compare(a[:], b[:]) })
+	return slices.Compact(macs), complete
+}
+
+// Registry holds the peer list and the gossip keys. The zero value knows neither. It is safe for
+// concurrent use.
+type Registry struct {
+	mu  sync.Mutex
+	set Set
+}
+
+// Snapshot returns the registry's content, without Set.Gossip.
+func (r *Registry) Snapshot() Set {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.set
+}
+
+// SetList stores the list from the API server. It reports whether anything changed, and whether
+// an impaired peer has recovered.
+func (r *Registry) SetList(own Rank, list []Peer) (changed, recovered bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	changed = !r.set.Known || r.set.Rank != own || !slices.Equal(r.set.List, list)
+	recovered = slices.ContainsFunc(list, func(p Peer) bool { return !p.Impaired && r.set.ByNode(p.Node).Impaired })
+	r.set.Rank, r.set.List, r.set.Known = own, list, true
+	return changed, recovered
+}
+
+// SetRestored stores the list from the checkpoint.
+func (r *Registry) SetRestored(list []Peer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.set.Restored = list
+}
+
+// UseRestored makes the list from the checkpoint the current one, unless a list is known.
+func (r *Registry) UseRestored() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.set.List, r.set.Known = r.set.listOrRestored(), true
+}
+
+// Forget discards both lists.
+func (r *Registry) Forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.set.List, r.set.Known, r.set.Restored = nil, false, nil
+}
+
+// SetKeys stores the gossip keys.
+func (r *Registry) SetKeys(keys [][]byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.set.Keys = keys
+}

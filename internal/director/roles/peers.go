@@ -1,0 +1,61 @@
+package roles
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+)
+
+// lateAnswerGrace is how long a director may keep answering for a VIP after the Lease has moved.
+const lateAnswerGrace = 10 * time.Second
+
+// IsPoolAnswer reports whether an ARP or NDP answer for a VIP shows that the pool already
+// announces it. A director's MAC address is not enough, because another load balancer may run on a
+// standby's node. While the Lease is unknown, every director counts.
+func (e *Elections) IsPoolAnswer(vip netip.Addr, mac ethernet.MAC) bool {
+	node, view := e.env.Peers().NodeByMAC(mac), e.env.View()
+	number := view.GroupOf(vip)
+	lease, g := e.electors[number].Status().Lease, view.Groups[number]
+	return node != "" && (!lease.Known || node == lease.Holder || node == g.Previous && time.Since(g.HeldSince) < lateAnswerGrace)
+}
+
+// AnsweringPeer returns a peer whose kernel answers for the VIPs and whose director can still stop
+// that, or "". A leader waits for no peer: without the API server, a peer stops its kernel only for
+// a director that reports itself as a candidate.
+func (e *Elections) AnsweringPeer() string {
+	if e.env.View().Any(func(g *state.Group) bool { return g.Leader }) {
+		return ""
+	}
+	set := e.env.Peers()
+	for _, p := range set.List {
+		if p.Live && p.KernelAnswers && e.responsive(p.Node, set.Gossip) {
+			return p.Node
+		}
+	}
+	return ""
+}
+
+// responsive reports whether a peer can change its kernel and update its status. The API server
+// needs most of a minute to notice a dead node, so gossip decides. For a peer that gossip has never
+// reached, or that cannot reach the API server, the Leases decide: it is unresponsive once each of
+// them has expired or belongs to another director.
+func (e *Elections) responsive(node string, view gossip.View) bool {
+	m, _ := view.Member(node)
+	if m.Dead || m.Left {
+		return false
+	}
+	if m.Alive && (m.Relayed || m.State.APIReachable) {
+		return true
+	}
+	return slices.ContainsFunc(e.electors, func(elector *election.Elector) bool {
+		lease := elector.Status().Lease
+		fresh := e.env.Clock.Now().Before(lease.ChangedAt.Add(cmp.Or(lease.Duration, state.DefaultLeaseDuration)))
+		return !lease.Known || fresh && (lease.Holder == "" || lease.Holder == node)
+	})
+}

@@ -1,0 +1,227 @@
+// Package selfcheck detects a host firewall that drops client traffic before IPVS receives it.
+// There are two kinds of evidence: peers connect to this director's services and report the result
+// by gossip (probe.go), and the director compares its own packet counters (counters.go). If either
+// shows drops, the director searches its firewall for the responsible chain. Start with Checker.Run.
+package selfcheck
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+const (
+	// probeInterval is the time between probes of the peers.
+	probeInterval = 10 * time.Second
+	// retryInterval replaces probeInterval after a service has failed to answer.
+	retryInterval = 2 * time.Second
+	// CountInterval is the time between readings of the counters.
+	CountInterval = 5 * time.Second
+	// searchInterval is the time between searches of the firewall while there is evidence of drops.
+	searchInterval = 30 * time.Second
+	// maxSearchedVIPs bounds one search.
+	maxSearchedVIPs = 256
+)
+
+// Network finds the owners of addresses on one link.
+type Network interface {
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+}
+
+// Firewall reads the node's firewall.
+type Firewall interface {
+	// Drops lists the chains that drop a packet before IPVS receives it.
+	Drops(context.Context, firewall.Packet) ([]firewall.Chain, error)
+	// Counts returns how many packets arrived for each service, and how many reached IPVS.
+	Counts(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error)
+}
+
+// Connect connects to services on another host the way a client on the link does.
+type Connect func(ctx context.Context, from reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error)
+
+// Worker is the part of programmer.Worker that a Checker uses.
+type Worker interface {
+	Outcome(netstate.Key) (programmer.Outcome, bool)
+	Plan(netstate.Key) (plan.Desired, bool)
+}
+
+// Config configures a Checker.
+type Config struct {
+	// Interface names the link in the View.
+	Interface string
+	Firewall  Firewall
+	Connect   Connect
+	Worker    Worker
+	// Sample returns up to n programmed VIPs.
+	Sample func(n int) []netip.Addr
+	// Publish changes this director's gossip state. If it is nil, peers are not probed.
+	Publish func(func(*gossip.State))
+}
+
+// Dropped explains why clients cannot reach a service on this director.
+type Dropped struct {
+	// Chain drops their packets. Advice is a command that allows them.
+	Chain, Advice string
+}
+
+// Checker checks the firewall for one link.
+type Checker struct {
+	env *state.Env
+	cfg Config
+
+	// These fields belong to Run.
+	probes     map[probeKey]probeHistory
+	counters   map[netstate.ServiceKey]counter
+	searchedAt time.Time
+
+	mu sync.Mutex
+	// dropped is replaced, never modified.
+	dropped map[netstate.ServiceKey]Dropped
+}
+
+// New returns a Checker.
+func New(env *state.Env, cfg Config) *Checker {
+	return &Checker{env: env, cfg: cfg, probes: map[probeKey]probeHistory{}}
+}
+
+// Run checks until ctx ends.
+func (c *Checker) Run(ctx context.Context, network Network) {
+	var probedAt, countedAt time.Time
+	for loop.Sleep(ctx, retryInterval) {
+		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt) >= probeInterval) {
+			probedAt = time.Now()
+			c.probePeers(ctx, network)
+		}
+		if time.Since(countedAt) >= CountInterval {
+			countedAt = time.Now()
+			c.count(ctx)
+		}
+		c.searchFirewall(ctx)
+	}
+}
+
+// Dropped returns the services that the firewall drops, by unmarked key. The caller must not
+// modify the map.
+func (c *Checker) Dropped() map[netstate.ServiceKey]Dropped {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dropped
+}
+
+// searchFirewall updates Dropped. If no chain explains the evidence, the cause is elsewhere, such
+// as real servers that lack the VIP, and the director is not impaired.
+func (c *Checker) searchFirewall(ctx context.Context) {
+	view, before := c.env.View(), c.Dropped()
+	link := view.Link(c.cfg.Interface)
+	var dropped map[netstate.ServiceKey]Dropped
+	var searchedAt time.Time
+	if peersReportDrops(c.env.Peers().Gossip, link.MAC) || c.countersShowDrops() {
+		if time.Since(c.searchedAt) < searchInterval {
+			return
+		}
+		dropped = c.findChains(ctx, link.Name, view.Pool.Guard)
+		searchedAt = time.Now()
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if c.searchedAt = searchedAt; maps.Equal(before, dropped) {
+		return
+	}
+	c.mu.Lock()
+	c.dropped = dropped
+	c.mu.Unlock()
+	for service, why := range dropped {
+		c.env.Log.Warn("A firewall on this node drops client traffic", "services", len(dropped), "example", service, "chain", why.Chain, "advice", why.Advice)
+		break
+	}
+	for _, services := range []map[netstate.ServiceKey]Dropped{before, dropped} {
+		for service := range services {
+			c.env.Changed(service.Key)
+		}
+	}
+	c.env.Reevaluate()
+}
+
+// peersReportDrops reports whether peers fail to connect to this director. One peer that succeeds
+// outweighs the others, whose own path may be broken.
+func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
+	drops := false
+	for _, m := range view.Members {
+		for _, report := range m.State.Reaches {
+			if !m.Alive || m.Relayed || !slices.Equal(report.MAC[:], own) {
+				continue
+			}
+			if !report.Drops {
+				return false
+			}
+			drops = true
+		}
+	}
+	return drops
+}
+
+func (c *Checker) findChains(ctx context.Context, link string, guarded bool) map[netstate.ServiceKey]Dropped {
+	dropped := map[netstate.ServiceKey]Dropped{}
+	for _, vip := range c.cfg.Sample(maxSearchedVIPs) {
+		outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
+		for service := range outcome.State.Services {
+			packet := firewall.Packet{Interface: link, VIP: vip, Protocol: service.Protocol, Port: service.Port, Tracked: !guarded}
+			chains, err := c.cfg.Firewall.Drops(ctx, packet)
+			if err != nil {
+				c.warn(ctx, "Failed to search the firewall for the chain that drops client traffic", "error", err)
+				return dropped
+			}
+			if len(chains) > 0 {
+				dropped[service.Unmarked()] = Dropped{Chain: chains[0].String(), Advice: chains[0].Advice(packet)}
+			}
+		}
+	}
+	return dropped
+}
+
+// usableServices returns the services of a VIP that have a server for new connections.
+func (c *Checker) usableServices(vip netip.Addr) []netstate.ServiceKey {
+	outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
+	var services []netstate.ServiceKey
+	for destination, value := range outcome.State.Destinations {
+		if value.Weight > 0 && !slices.Contains(services, destination.Service) {
+			services = append(services, destination.Service)
+		}
+	}
+	return services
+}
+
+// warn logs a failure, unless the end of ctx caused it.
+func (c *Checker) warn(ctx context.Context, message string, args ...any) {
+	if ctx.Err() == nil {
+		c.env.RetryLog.Warn(message, args...)
+	}
+}
+
+// SystemFirewall is the Firewall of this process's network namespace.
+type SystemFirewall struct{}
+
+// Drops implements Firewall.
+func (SystemFirewall) Drops(ctx context.Context, packet firewall.Packet) ([]firewall.Chain, error) {
+	return firewall.Find(ctx, packet)
+}
+
+// Counts implements Firewall.
+func (SystemFirewall) Counts(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error) {
+	return reachability.ReadCounts(ctx, services)
+}

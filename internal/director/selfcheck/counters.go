@@ -1,0 +1,73 @@
+package selfcheck
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// maxCountedServices bounds the counters in the guard.
+const maxCountedServices = 256
+
+type counter struct {
+	last   reachability.Counts
+	status reachability.Verdict
+}
+
+// count compares the packets that arrive for each service with those that reach IPVS. This is the
+// only evidence for UDP, and for a director without peers.
+func (c *Checker) count(ctx context.Context) {
+	view, services := c.env.View(), c.servicesToCount()
+	// The counters are part of the guard. An empty list is sent once, to delete the last of them.
+	if !view.Pool.Guard || !view.Host.Guarded || len(services) == 0 && c.counters != nil && len(c.counters) == 0 {
+		return
+	}
+	counts, err := c.cfg.Firewall.Counts(ctx, services)
+	if err != nil {
+		c.warn(ctx, "Failed to count the packets that pass the node's firewall", "error", err)
+		return
+	}
+	next := map[netstate.ServiceKey]counter{}
+	for service, count := range counts {
+		before, ok := c.counters[service]
+		if ok {
+			before.status = before.status.Next(count.Sign(before.last), time.Now())
+		}
+		next[service] = counter{count, before.status}
+	}
+	c.counters = next
+}
+
+// servicesToCount returns the usable services that are counted already, then others up to the limit.
+func (c *Checker) servicesToCount() []netstate.ServiceKey {
+	vips := c.cfg.Sample(maxCountedServices)
+	for service := range c.counters {
+		if !slices.Contains(vips, service.Key.Addr) {
+			vips = append(vips, service.Key.Addr)
+		}
+	}
+	var counted, others []netstate.ServiceKey
+	for _, vip := range vips {
+		for _, service := range c.usableServices(vip) {
+			if _, ok := c.counters[service]; ok {
+				counted = append(counted, service)
+			} else {
+				others = append(others, service)
+			}
+		}
+	}
+	all := slices.Concat(counted, others)
+	return all[:min(len(all), maxCountedServices)]
+}
+
+func (c *Checker) countersShowDrops() bool {
+	for _, counter := range c.counters {
+		if counter.status.Says == reachability.Drops {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,149 @@
+package selfcheck
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+const (
+	// servicesPerPeer is how many services are probed on each peer in one round.
+	servicesPerPeer = 4
+	// probeExpiry is how long the history of a service lasts after its last probe.
+	probeExpiry = time.Minute
+)
+
+// probeKey is a service on a peer.
+type probeKey struct {
+	peer    gossip.MAC
+	service netstate.ServiceKey
+}
+
+type probeHistory struct {
+	status reachability.Verdict
+	last   reachability.Sign
+	at     time.Time
+}
+
+// Origin returns the source for connections from a link, and whether that link is ready.
+func Origin(env *state.Env, name string) (reachability.Prober, bool) {
+	link := env.View().Link(name)
+	return reachability.Prober{Node: env.Node, Interface: link.Index, MAC: link.MAC, Addresses: env.WithoutVIPs(link.Addresses)},
+		link.Running && len(link.MAC) == len(gossip.MAC{})
+}
+
+// probePeers connects to some services on each assigned peer, and publishes the results.
+func (c *Checker) probePeers(ctx context.Context, network Network) {
+	origin, ready := Origin(c.env, c.cfg.Interface)
+	if !ready {
+		return
+	}
+	// A service that is withdrawn or has no server will never answer again.
+	maps.DeleteFunc(c.probes, func(key probeKey, _ probeHistory) bool {
+		_, planned := c.cfg.Worker.Plan(netstate.Key{Addr: key.service.Key.Addr})
+		return !planned || !slices.Contains(c.usableServices(key.service.Key.Addr), key.service)
+	})
+	assigned := assignedPeers(c.env.Node, c.env.Peers().List)
+	macs, results := make([]ethernet.MAC, len(assigned)), make([][]reachability.Result, len(assigned))
+	var wg sync.WaitGroup
+	for i, peer := range assigned {
+		mac, ok := peer.ParsedMAC()
+		if !ok {
+			continue
+		}
+		from, services := origin, c.servicesToProbe(gossip.MAC(mac))
+		from.Present = func(ctx context.Context, _ reachability.Director) bool {
+			found, err := network.Probe(ctx, []netip.Addr{peer.Address, peer.IPv6Address})
+			return err == nil && len(found.Answers) > 0
+		}
+		wg.Go(func() {
+			found, err := c.cfg.Connect(ctx, from, reachability.Director{Node: peer.Node, MAC: mac[:]}, services)
+			if err != nil {
+				c.warn(ctx, "Failed to probe the services of another director", "node", peer.Node, "error", err)
+				return
+			}
+			macs[i], results[i] = mac, found
+		})
+	}
+	wg.Wait()
+	for i, mac := range macs {
+		if !mac.IsZero() {
+			c.record(gossip.MAC(mac), results[i])
+		}
+	}
+	reports := c.reports()
+	c.cfg.Publish(func(s *gossip.State) { s.Reaches = reports })
+}
+
+// assignedPeers returns the live peers whose names follow node cyclically, as many as fit in a
+// gossip message. Every director is thus probed, at a cost that does not grow with the pool.
+func assignedPeers(node string, list []peers.Peer) []peers.Peer {
+	live := slices.DeleteFunc(slices.Clone(list), func(p peers.Peer) bool { return !p.Live })
+	slices.SortFunc(live, func(a, b peers.Peer) int { return strings.Compare(a.Node, b.Node) })
+	first, _ := slices.BinarySearchFunc(live, node, func(p peers.Peer, node string) int { return strings.Compare(p.Node, node) })
+	return slices.Concat(live[first:], live[:first])[:min(len(live), gossip.MaxReaches)]
+}
+
+// servicesToProbe returns the services that last failed on a peer, then others up to the limit.
+func (c *Checker) servicesToProbe(peer gossip.MAC) []netstate.ServiceKey {
+	var services []netstate.ServiceKey
+	for key, history := range c.probes {
+		if key.peer == peer && history.last == reachability.Drops {
+			services = append(services, key.service)
+		}
+	}
+	for _, vip := range c.cfg.Sample(servicesPerPeer) {
+		for _, service := range c.usableServices(vip) {
+			if service.Protocol == netstate.TCP && !slices.Contains(services, service) {
+				services = append(services, service)
+				break
+			}
+		}
+	}
+	return services[:min(len(services), servicesPerPeer)]
+}
+
+func (c *Checker) anyUnanswered() bool {
+	for _, history := range c.probes {
+		if history.last == reachability.Drops {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Checker) record(peer gossip.MAC, results []reachability.Result) {
+	for _, result := range results {
+		if sign := result.Sign(); sign != reachability.NoSign {
+			key := probeKey{peer, result.Service}
+			c.probes[key] = probeHistory{c.probes[key].status.Next(sign, result.At), sign, result.At}
+		}
+	}
+	maps.DeleteFunc(c.probes, func(_ probeKey, h probeHistory) bool { return time.Since(h.at) > probeExpiry })
+}
+
+// reports returns the result for each probed peer, sorted by MAC address.
+func (c *Checker) reports() []gossip.Reach {
+	drops := map[gossip.MAC]bool{}
+	for key, history := range c.probes {
+		if history.status.Says != reachability.NoSign {
+			drops[key.peer] = drops[key.peer] || history.status.Says == reachability.Drops
+		}
+	}
+	var reports []gossip.Reach
+	for _, mac := range slices.SortedFunc(maps.Keys(drops), func(a, b gossip.MAC) int { return slices.Compare(a[:], b[:]) }) {
+		reports = append(reports, gossip.Reach{MAC: mac, Drops: drops[mac]})
+	}
+	return reports[:min(len(reports), gossip.MaxReaches)]
+}

@@ -1,0 +1,276 @@
+package uplink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+const (
+	// RetryInterval is the time between attempts on a node that cannot be prepared. It bounds how
+	// long a newly loaded module goes unnoticed.
+	RetryInterval = 5 * time.Second
+	// QuickRetryInterval applies after a failure that was tolerated.
+	QuickRetryInterval = time.Second
+	// timeoutGrace is how long requests to the kernel may keep timing out before a node that
+	// forwards is considered unfit.
+	timeoutGrace = time.Minute
+)
+
+// ErrNeedsGuard means that services must be marked to survive kube-proxy's ipvs mode, but the
+// guard that would mark their packets is disabled.
+var ErrNeedsGuard = errors.New("kube-proxy runs in ipvs mode on this node and would delete the services; " +
+	"preventing that requires the DirectorPool's guard, which is Disabled")
+
+// NodeKernel reads and changes node-wide settings.
+type NodeKernel interface {
+	Facts(context.Context) (kernel.Facts, error)
+	// Keys lists the VIPs in the kernel.
+	Keys(context.Context) ([]netstate.Key, error)
+	// Prepare configures the node for VIPs, or repairs that configuration.
+	Prepare(context.Context, netstate.Node) error
+	// WatchGuard sends a value when the guard is deleted.
+	WatchGuard(context.Context) (<-chan struct{}, error)
+}
+
+// Worker is the part of programmer.Worker that a Preparer uses.
+type Worker interface {
+	Links() []string
+	Limit([]kernel.ModuleMissing)
+	Block(error)
+	Audit()
+}
+
+// Plans is the part of plans.Manager that a Preparer uses.
+type Plans interface {
+	Adopt([]netstate.Key)
+	Settled(pool string) bool
+	PruneRoutes(context.Context)
+}
+
+// PreparerConfig configures a Preparer.
+type PreparerConfig struct {
+	Kernel NodeKernel
+	Worker Worker
+	Plans  Plans
+	// ServerLinks lists the interfaces through which the previous process reached real servers.
+	ServerLinks []string
+	// Sloppy returns the desired sloppy mode, and whether it has been applied.
+	Sloppy func() (mode *netstate.Sloppy, applied bool)
+	// NeedsMarks reports whether services must be marked on a node with these facts.
+	NeedsMarks func(kernel.Facts) bool
+	// SiteChanged is called when plans that depend on the node's facts are out of date.
+	SiteChanged func()
+}
+
+// Preparer keeps the node configured for VIPs, and blocks the worker while it is not. Recheck and
+// Reset may be called at any time; Run and Record must not run concurrently.
+type Preparer struct {
+	env            *state.Env
+	cfg            PreparerConfig
+	recheck, reset wakeup.Signal
+	// serverLinks lists the prepared interfaces other than the announcement interface.
+	serverLinks []string
+}
+
+// NewPreparer returns a Preparer.
+func NewPreparer(env *state.Env, cfg PreparerConfig) *Preparer {
+	return &Preparer{env: env, cfg: cfg, recheck: wakeup.NewSignal(), reset: wakeup.NewSignal(), serverLinks: cfg.ServerLinks}
+}
+
+// Recheck prepares the node again if the sloppy mode or the interfaces to real servers changed.
+func (p *Preparer) Recheck() { p.recheck.Notify() }
+
+// Reset prepares the node again and audits all VIPs, because kernel state was lost.
+func (p *Preparer) Reset() { p.reset.Notify() }
+
+// Run prepares the node for the View's primary link until ctx ends. It passes each reading of the
+// node's gateways to setGateways.
+func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]netip.Addr)) {
+	guard, err := p.cfg.Kernel.WatchGuard(ctx)
+	if err != nil {
+		p.env.Log.Warn("Failed to watch the guard; relying on the periodic audit", "error", err)
+	}
+	deleted, failures := false, failureStreak{}
+	for ctx.Err() == nil {
+		start := time.Now()
+		facts, err := p.prepare(ctx, pool)
+		if ctx.Err() != nil {
+			return
+		}
+		tolerated := failures.tolerate(err, deleted, time.Now()) && transient(err, p.env.View().Host)
+		if tolerated {
+			p.env.Log.Warn("Failed to prepare the node; retrying", "error", err)
+		} else {
+			p.Record(facts, err)
+		}
+		if facts.Release != "" {
+			setGateways(facts.Gateways)
+		}
+		if deleted && err == nil {
+			// The recreated interface or guard has no entries yet.
+			p.cfg.Worker.Audit()
+			deleted = false
+		}
+		delay := programmer.AuditPause(time.Since(start))
+		switch {
+		case tolerated, err == nil && !facts.IPVS:
+			// In the second case IPVS was loaded after the facts were read. Until they are read
+			// again the status reports it as missing, and peers do not count on this director.
+			delay = QuickRetryInterval
+		case err != nil:
+			delay = RetryInterval
+		}
+		deleted = p.wait(ctx, delay, &guard) || deleted
+	}
+}
+
+// wait blocks until the node must be prepared again, and reports whether kernel state was deleted.
+// It sets the guard watch to nil if that has been closed.
+func (p *Preparer) wait(ctx context.Context, delay time.Duration, guard *<-chan struct{}) (deleted bool) {
+	timeout := time.After(delay)
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-timeout:
+			return false
+		case _, open := <-*guard:
+			if !open {
+				*guard = nil
+			}
+			return open
+		case <-p.reset:
+			return true
+		case <-p.recheck:
+			// One pod can change the plans of many VIPs.
+			if !loop.Sleep(ctx, loop.Debounce) || !slices.Equal(p.serverLinks, p.desiredLinks(p.serverLinks)) {
+				return false
+			}
+			if _, applied := p.cfg.Sloppy(); !applied {
+				return false
+			}
+		}
+	}
+}
+
+// desiredLinks returns the sorted interfaces through which the plans reach real servers. It keeps
+// the previous ones until all plans are known and no server or VIP is draining.
+func (p *Preparer) desiredLinks(previous []string) []string {
+	links := p.cfg.Worker.Links()
+	if !p.cfg.Plans.Settled(p.env.View().Pool.Name) {
+		links = append(links, previous...)
+	}
+	slices.Sort(links)
+	return slices.Compact(links)
+}
+
+func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, error) {
+	facts, err := p.cfg.Kernel.Facts(ctx)
+	if err != nil {
+		return kernel.Facts{}, fmt.Errorf("inspecting the node: %w", err)
+	}
+	// Adopt leftover VIPs before the facts are published, or they would count as node addresses.
+	keys, err := p.cfg.Kernel.Keys(ctx)
+	if err != nil {
+		return kernel.Facts{}, fmt.Errorf("listing the VIPs in the kernel: %w", err)
+	}
+	p.cfg.Plans.Adopt(keys)
+	if p.cfg.NeedsMarks(facts) && !pool.Guard {
+		return facts, ErrNeedsGuard
+	}
+	// Without a checkpoint, only facts.Links shows what the previous process prepared.
+	links := p.desiredLinks(slices.Concat(p.serverLinks, facts.Links))
+	sloppy, _ := p.cfg.Sloppy()
+	view := p.env.View()
+	node := netstate.Node{Interface: view.Primary().Interface, Guard: pool.Guard, Timeouts: pool.Timeouts, Links: links, Sloppy: sloppy}
+	if err := p.cfg.Kernel.Prepare(ctx, node); err != nil {
+		return facts, fmt.Errorf("preparing the node: %w", err)
+	}
+	if p.cfg.Plans.Settled(pool.Name) {
+		p.cfg.Plans.PruneRoutes(ctx)
+	}
+	p.serverLinks = links
+	p.env.Update(func(v *state.View) { v.Host.Guarded, v.Host.Sloppy = true, cmp.Or(sloppy, v.Host.Sloppy) })
+	if sloppy != nil && *sloppy != *cmp.Or(view.Host.Sloppy, &netstate.Sloppy{}) {
+		p.env.Log.Info("Changed the IPVS sloppy mode", "tcp", sloppy.TCP, "sctp", sloppy.SCTP)
+	}
+	return facts, nil
+}
+
+// Record publishes the result of an attempt, and blocks or unblocks the worker accordingly. Zero
+// facts leave the previous ones in place.
+func (p *Preparer) Record(facts kernel.Facts, err error) {
+	before := p.env.View().Host
+	if facts.Release == "" {
+		facts = before.Facts
+	}
+	p.env.Update(func(v *state.View) { v.Host.Facts, v.Host.Err = facts, err })
+	p.cfg.Worker.Limit(facts.Missing)
+	p.cfg.Worker.Block(err)
+	errChanged := fmt.Sprint(before.Err) != fmt.Sprint(err)
+	if errChanged && err != nil {
+		p.env.Log.Error("The node cannot forward traffic for VIPs", "error", err)
+		// If the guard is missing, services with source ranges must stop immediately.
+		p.cfg.Worker.Audit()
+	}
+	for _, module := range facts.Missing {
+		if !slices.Contains(before.Facts.Missing, module) {
+			p.env.Log.Warn("The kernel lacks a module", "module", module.Name, "feature", module.Feature)
+		}
+	}
+	if errChanged || !reflect.DeepEqual(before.Facts, facts) {
+		p.env.Changed(netstate.Key{})
+	}
+	if !samePlanInputs(before.Facts, facts) {
+		p.cfg.SiteChanged()
+	}
+	p.env.Reevaluate()
+}
+
+func samePlanInputs(a, b kernel.Facts) bool {
+	return a.Release == b.Release && a.KubeProxyIPVS == b.KubeProxyIPVS && slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Gateways, b.Gateways)
+}
+
+// transient reports whether err may be a glitch on a node that forwards. A single lost netlink
+// reply must not move all VIPs.
+func transient(err error, host state.Host) bool {
+	permanent := errors.Is(err, kernel.ErrNoIPVS) || errors.Is(err, kernel.ErrNoLink) || errors.Is(err, ErrNeedsGuard)
+	return err != nil && !permanent && host.Err == nil
+}
+
+// failureStreak tracks consecutive failures to prepare the node.
+type failureStreak struct {
+	// since is the time of the first failure, or zero after a success.
+	since time.Time
+}
+
+// tolerate records the result of an attempt and reports whether a failure may be retried without
+// making the node unfit. The first one may. Timeouts may for timeoutGrace: they mean that the
+// process lacks CPU while the kernel still forwards, and a handover would only move the load to the
+// next director. That does not hold if kernel state was deleted and has yet to be restored.
+func (f *failureStreak) tolerate(err error, deleted bool, now time.Time) bool {
+	switch {
+	case err == nil:
+		f.since = time.Time{}
+		return false
+	case f.since.IsZero():
+		f.since = now
+		return true
+	}
+	var netErr interface{ Timeout() bool }
+	timedOut := errors.Is(err, kernel.ErrLostReply) || errors.As(err, &netErr) && netErr.Timeout()
+	return timedOut && !deleted && now.Sub(f.since) < timeoutGrace
+}
