@@ -10,14 +10,19 @@ import (
 	directorcontroller "github.com/lvs-operator/lvs-operator/controllers/director"
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // member adapts the director to the controllers for membership, peers and the Director's status.
@@ -163,23 +168,43 @@ func (p forwarder) Site() virtualserver.Site {
 	return site
 }
 
+// hostKernel is the part of director.NodeKernel that kernel.Client implements itself.
+type hostKernel interface {
+	programmer.Kernel
+	Facts(context.Context) (kernel.Facts, error)
+	Prepare(context.Context, netstate.Node) error
+	Restore(context.Context) error
+}
+
+// kernelOf combines a client with its facilities.
+func kernelOf(k *kernel.Client) director.NodeKernel {
+	return struct {
+		hostKernel
+		*netdev.Links
+		*route.Resolver
+		*route.Delivery
+		*kernel.Guard
+		*ipvs.Syncer
+	}{k, k.Links, k.Routes, k.Delivery, k.Guard, k.Syncer}
+}
+
 // announcerFactory returns the constructor of the ARP and NDP announcers.
 func announcerFactory(k *kernel.Client) func(announce.Config) (l2.Announcer, error) {
 	return func(cfg announce.Config) (l2.Announcer, error) {
-		cfg.Neighbors = neighbors{k, cfg.Interface}
+		cfg.Neighbors = neighbors{k.Links, cfg.Interface}
 		return announce.New(cfg)
 	}
 }
 
 // neighbors is the kernel's neighbor table for one link.
 type neighbors struct {
-	kernel *kernel.Client
-	link   string
+	links *netdev.Links
+	link  string
 }
 
 // Lookup implements announce.Neighbors.
 func (n neighbors) Lookup(ctx context.Context, addr netip.Addr) (ethernet.MAC, bool) {
-	mac, err := n.kernel.Neighbor(ctx, n.link, addr)
+	mac, err := n.links.Neighbor(ctx, n.link, addr)
 	if err != nil {
 		return ethernet.MAC{}, false
 	}

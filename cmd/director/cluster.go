@@ -75,21 +75,21 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}
 	c.director = director.New(director.Config{
-		Node:        o.node,
-		Instance:    o.podUID,
-		Namespace:   o.namespace,
-		Kernel:      k,
-		Network:     director.Network{Announcer: announcerFactory(k)},
-		Leases:      leases,
-		StateDir:    o.stateDir,
-		Wanted:      c.listDesired,
-		Changed:     func(key netstate.Key) { c.changed.Add(key) },
-		SiteChanged: c.siteChanged.Notify,
-		ChangedRole: c.notifyRoleChange,
-		Gossip:      func(cfg gossip.Config) (peers.Transport, error) { return gossip.New(cfg) },
-		IPVSTakenOK: o.kubeProxyExcludesVIPs,
-		Metrics:     metrics.Registry,
-		Log:         log,
+		Node:                  o.node,
+		Instance:              o.podUID,
+		Namespace:             o.namespace,
+		Kernel:                kernelOf(k),
+		Network:               director.Network{Announcer: announcerFactory(k)},
+		Leases:                leases,
+		StateDir:              o.stateDir,
+		ListDesired:           c.listDesired,
+		Changed:               func(key netstate.Key) { c.changed.Add(key) },
+		SiteChanged:           c.siteChanged.Notify,
+		RoleChanged:           c.notifyRoleChange,
+		Gossip:                func(cfg gossip.Config) (peers.Transport, error) { return gossip.New(cfg) },
+		KubeProxyExcludesVIPs: o.kubeProxyExcludesVIPs,
+		Metrics:               metrics.Registry,
+		Log:                   log,
 	})
 	return c, nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
@@ -44,8 +44,8 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7957", "address and port for /metrics; 0 disables it")
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port for /healthz and /readyz; 0 disables them")
-	f.StringVar(&o.sysctls, "proc-sys-net", kernel.DefaultSysctls, "mount point of the node's /proc/sys/net")
-	f.StringVar(&o.stateDir, "state-dir", kernel.DefaultStateDir, "directory for state that must survive a restart of the process, but not a reboot")
+	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
+	f.StringVar(&o.stateDir, "state-dir", netns.DefaultStateDir, "directory for state that must survive a restart of the process, but not a reboot")
 	f.BoolVar(&o.kubeProxyExcludesVIPs, "kube-proxy-excludes-vips", false,
 		"deprecated and unnecessary: do not use firewall marks beside kube-proxy in ipvs mode, because its --ipvs-exclude-cidrs cover the VIPs")
 	f.StringVar(&o.daemonSet, "daemonset", "lvs-operator-director", "uninstall: name of the directors' DaemonSet")

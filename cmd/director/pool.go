@@ -12,7 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // Defaults of spec.election.preemption.delay. With connection sync, a director needs the longer one
@@ -40,7 +40,7 @@ func poolOf(pool v1alpha1.DirectorPool) state.Pool {
 	}
 	for _, rule := range spec.Allow {
 		for _, text := range rule.Addresses {
-			if r, err := plan.ParseRange(string(text)); err == nil {
+			if r, err := iprange.Parse(string(text)); err == nil {
 				p.Within = append(p.Within, r.First())
 			}
 		}

@@ -15,7 +15,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -147,7 +148,7 @@ func syncingOf(s director.Status) conditions.Syncing {
 	}
 	switch {
 	case s.Sync.Err == nil:
-	case errors.Is(s.Sync.Err, kernel.ErrSyncDaemonTaken):
+	case errors.Is(s.Sync.Err, ipvs.ErrSyncDaemonTaken):
 		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncDaemonTaken, Message: s.Sync.Err.Error()}
 	default:
 		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncFailed, Message: s.Sync.Err.Error()}
@@ -177,15 +178,15 @@ func timeOf(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Sec
 // failureOf maps an error to a condition reason. Errors that only mean "not yet" map to none.
 func failureOf(err error) conditions.Failure {
 	var (
-		scheduler kernel.SchedulerUnavailable
+		scheduler ipvs.SchedulerUnavailable
 		claimed   l2.AddressClaimed
-		module    kernel.ModuleMissing
+		module    kmod.Missing
 	)
 	switch {
 	case err == nil, errors.Is(err, state.ErrPending), errors.Is(err, programmer.ErrUnconfirmed),
 		errors.Is(err, programmer.ErrDirectorsUnknown):
 		return conditions.Failure{}
-	case errors.Is(err, kernel.ErrNoIPVS):
+	case errors.Is(err, ipvs.ErrNoIPVS):
 		return conditions.Failure{Reason: v1alpha1.ReasonIPVSUnavailable, Message: "the kernel has no IPVS (module ip_vs)"}
 	case errors.Is(err, uplink.ErrNeedsGuard):
 		return conditions.Failure{Reason: v1alpha1.ReasonGuardDisabled, Message: err.Error()}

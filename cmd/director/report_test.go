@@ -10,12 +10,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 func TestStatusListsMissingModules(t *testing.T) {
-	module := kernel.ModuleMissing{Name: "nft_socket", Feature: "socket lookups"}
-	outcome := outcomeOf(director.Status{Facts: kernel.Facts{Missing: []kernel.ModuleMissing{module}}})
+	module := kmod.Missing{Name: "nft_socket", Feature: "socket lookups"}
+	outcome := outcomeOf(director.Status{Facts: kernel.Facts{Missing: []kmod.Missing{module}}})
 	outcome.Director = &v1alpha1.Director{}
 	want := []v1alpha1.MissingModule{{Name: "nft_socket", Feature: "socket lookups"}}
 	if diff := cmp.Diff(want, conditions.Director(outcome).MissingModules); diff != "" {

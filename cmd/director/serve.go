@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -29,7 +30,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	defer func() { _ = lock.Release() }()
-	client, err := kernel.New(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	client, err := kernel.New(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
 		return fmt.Errorf("connecting to the kernel: %w", err)
 	}
@@ -62,13 +63,13 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 		return err
 	}
 	defer func() { _ = lock.Release() }()
-	client, err := kernel.New(kernel.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
+	client, err := kernel.New(netns.Options{Sysctls: o.sysctls, StateDir: o.stateDir})
 	if err != nil {
 		return fmt.Errorf("connecting to the kernel: %w", err)
 	}
 	defer func() { _ = client.Close() }()
 	for _, remove := range []func(context.Context) error{
-		client.Restore, (&lasthop.LastHop{Timeout: kernel.DefaultTimeout}).Remove, lasthop.TunnelFilter{Timeout: kernel.DefaultTimeout}.Remove,
+		client.Restore, (&lasthop.LastHop{Timeout: netns.DefaultTimeout}).Remove, lasthop.TunnelFilter{Timeout: netns.DefaultTimeout}.Remove,
 	} {
 		if err := remove(ctx); err != nil {
 			return fmt.Errorf("cleaning up the node: %w", err)

@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -64,8 +64,8 @@ func TestFailureReasons(t *testing.T) {
 		"none":          {nil, ""},
 		"not known yet": {state.ErrPending, ""},
 		"not confirmed": {programmer.ErrUnconfirmed, ""},
-		"no IPVS":       {fmt.Errorf("preparing the node: %w", kernel.ErrNoIPVS), v1alpha1.ReasonIPVSUnavailable},
-		"no scheduler":  {fmt.Errorf("adding: %w", kernel.SchedulerUnavailable{Name: "mh"}), v1alpha1.ReasonSchedulerUnavailable},
+		"no IPVS":       {fmt.Errorf("preparing the node: %w", ipvs.ErrNoIPVS), v1alpha1.ReasonIPVSUnavailable},
+		"no scheduler":  {fmt.Errorf("adding: %w", ipvs.SchedulerUnavailable{Name: "mh"}), v1alpha1.ReasonSchedulerUnavailable},
 		"kube-proxy":    {uplink.ErrNeedsGuard, v1alpha1.ReasonGuardDisabled},
 		"anything else": {errors.New("no space left"), v1alpha1.ReasonKernelError},
 	} {
@@ -78,7 +78,7 @@ func TestFailureReasons(t *testing.T) {
 	}
 	lacking := lackingOf([]programmer.Failure{
 		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}, Err: errors.New("no space left")},
-		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: kernel.SchedulerUnavailable{Name: "mh"}},
+		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: ipvs.SchedulerUnavailable{Name: "mh"}},
 	})
 	want := conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: `192.0.2.2: the kernel has no scheduler "mh" (module ip_vs_mh)`}
 	if diff := cmp.Diff(want, lacking); diff != "" {
@@ -90,7 +90,7 @@ func TestRefusedVIPsAreSummarized(t *testing.T) {
 	want := conditions.Failure{Reason: v1alpha1.ReasonKernelError, Message: "2 VIPs; 192.0.2.1: no space left"}
 	got := refusedOf([]programmer.Failure{
 		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}, Err: errors.New("no space left")},
-		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: kernel.SchedulerUnavailable{Name: "mh"}},
+		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: ipvs.SchedulerUnavailable{Name: "mh"}},
 	})
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("refused (-want +got):\n%s", diff)

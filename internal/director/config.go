@@ -71,30 +71,27 @@ type Config struct {
 	Namespace string
 	// StateDir holds state that must survive a restart of the process, but not a reboot.
 	StateDir string
-	// Wanted lists the desired VIPs from the API server, bypassing caches. Nothing is removed while
+	// ListDesired lists the desired VIPs from the API server, bypassing caches. Nothing is removed while
 	// it fails.
-	Wanted func(context.Context) (map[netstate.Key]struct{}, error)
+	ListDesired func(context.Context) (map[netstate.Key]struct{}, error)
 	// Changed is called when the status of a VIP has changed. The zero Key stands for the director.
 	Changed func(netstate.Key)
 	// SiteChanged is called when all plans are out of date.
 	SiteChanged func()
-	// ChangedRole, if set, is called when the director becomes active or standby.
-	ChangedRole func(pool string, to roles.Transition)
+	// RoleChanged, if set, is called when the director becomes active or standby.
+	RoleChanged func(pool string, to roles.Transition)
 	// Gossip creates a gossip instance. Nil disables gossip.
 	Gossip func(gossip.Config) (peers.Transport, error)
-	// IPVSTakenOK means that kube-proxy in ipvs mode excludes the VIPs, so services need no marks.
-	IPVSTakenOK bool
+	// KubeProxyExcludesVIPs means that kube-proxy in ipvs mode excludes the VIPs, so services need no marks.
+	KubeProxyExcludesVIPs bool
 	// Metrics, if set, receives the director's metrics.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
 	// Clock must keep running while the host is suspended. It defaults to announce.Boottime.
 	Clock announce.Clock
-	// Neighbors is the former way to configure Network.Announcer. See transition.go.
-	Neighbors func(link string) announce.Neighbors
 }
 
 func withDefaults(cfg Config) Config {
-	cfg = withNeighbors(cfg)
 	if cfg.Clock == nil {
 		cfg.Clock = announce.Boottime
 	}

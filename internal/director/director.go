@@ -28,6 +28,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -50,7 +51,7 @@ type shared struct {
 }
 
 func (s *shared) needsMarks(facts kernel.Facts) bool {
-	return facts.KubeProxyIPVS && !s.cfg.IPVSTakenOK
+	return facts.KubeProxyIPVS && !s.cfg.KubeProxyExcludesVIPs
 }
 
 // Director forwards the VIPs of one pool on one node.
@@ -86,7 +87,7 @@ func New(cfg Config) *Director {
 		loaded:      make(chan struct{}),
 	}
 	d.Plans = plans.New(plans.Config{
-		Kernel: cfg.Kernel, Checkers: d.checks.Checkers(), ListDesired: cfg.Wanted,
+		Kernel: cfg.Kernel, Checkers: d.checks.Checkers(), ListDesired: cfg.ListDesired,
 		PeerHealth: d.peerHealth, Changed: d.vipChanged, LinksChanged: d.recheckNode, Persist: d.store.Changed,
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})
@@ -115,7 +116,7 @@ func (d *Director) Run(ctx context.Context) {
 func (d *Director) load(ctx context.Context) {
 	defer close(d.loaded)
 	keys, err := d.cfg.Kernel.Keys(ctx)
-	if errors.Is(err, kernel.ErrNoIPVS) {
+	if errors.Is(err, ipvs.ErrNoIPVS) {
 		err = nil
 	}
 	if err != nil {

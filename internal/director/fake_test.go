@@ -24,12 +24,16 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
 var (
@@ -166,14 +170,14 @@ type fakeNode struct {
 	*kerneltest.Faulty
 	fake *kerneltest.Fake
 	mu   sync.Mutex
-	link kernel.Link
+	link netdev.Link
 	// linkUpdates delivers later states of the link.
-	linkUpdates chan kernel.Link
+	linkUpdates chan netdev.Link
 	guard       chan struct{}
 	ipvs        bool
 	// slow is how long Facts takes.
 	slow  time.Duration
-	relay kernel.Relay
+	relay guard.Relay
 	// nodes holds the routes from SetNodes.
 	nodes map[netip.Addr]netip.Addr
 	// gap is true if the relay ended before sloppy mode was on.
@@ -182,8 +186,8 @@ type fakeNode struct {
 	directors        []string
 	refusesDirectors bool
 	// sync is the last request to SyncConnections, synced its result, and syncs the number of calls.
-	sync    kernel.Sync
-	synced  kernel.SyncState
+	sync    ipvs.Sync
+	synced  ipvs.SyncState
 	syncErr error
 	syncs   int
 	// others holds the hosts that answer for each address. probed lists the targets of all probes.
@@ -204,8 +208,8 @@ func newNode(number byte) *fakeNode {
 	fake := kerneltest.NewFake()
 	return &fakeNode{
 		Faulty: kerneltest.NewFaulty(fake, errBroken), fake: fake, ipvs: true,
-		linkUpdates: make(chan kernel.Link, 16), guard: make(chan struct{}, 1), routes: make(chan struct{}, 1),
-		link: kernel.Link{
+		linkUpdates: make(chan netdev.Link, 16), guard: make(chan struct{}, 1), routes: make(chan struct{}, 1),
+		link: netdev.Link{
 			Name: "eth0", Index: 424242, Up: true, Running: true, MAC: net.HardwareAddr{2, 0, 0, 0, 0, number},
 			Addresses: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 168, 11, number}), 24)},
 		},
@@ -233,14 +237,14 @@ func (n *fakeNode) Facts(context.Context) (kernel.Facts, error) {
 	return facts, nil
 }
 
-func (n *fakeNode) Link(context.Context, string) (kernel.Link, error) {
+func (n *fakeNode) Link(context.Context, string) (netdev.Link, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.link, nil
 }
 
-func (n *fakeNode) WatchLink(ctx context.Context, _ string) (<-chan kernel.Link, error) {
-	out := make(chan kernel.Link)
+func (n *fakeNode) WatchLink(ctx context.Context, _ string) (<-chan netdev.Link, error) {
+	out := make(chan netdev.Link)
 	n.mu.Lock()
 	link := n.link
 	n.mu.Unlock()
@@ -266,11 +270,11 @@ func (n *fakeNode) WatchGuard(context.Context) (<-chan struct{}, error) { return
 
 func (n *fakeNode) WatchRoutes(context.Context) (<-chan struct{}, error) { return n.routes, nil }
 
-func (n *fakeNode) Reach(context.Context, netip.Addr) (kernel.Reach, error) {
-	return kernel.Reach{Link: "eth0"}, nil
+func (n *fakeNode) Reach(context.Context, netip.Addr) (route.Reach, error) {
+	return route.Reach{Link: "eth0"}, nil
 }
 
-func (n *fakeNode) SetRelay(_ context.Context, relay kernel.Relay) error {
+func (n *fakeNode) SetRelay(_ context.Context, relay guard.Relay) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	prepared, _ := n.fake.Node()
@@ -284,18 +288,18 @@ func (n *fakeNode) SetRelay(_ context.Context, relay kernel.Relay) error {
 	return nil
 }
 
-func (n *fakeNode) SyncConnections(_ context.Context, sync kernel.Sync) (kernel.SyncState, error) {
+func (n *fakeNode) SyncConnections(_ context.Context, sync ipvs.Sync) (ipvs.SyncState, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.sync = sync
 	n.syncs++
 	if n.syncErr != nil || sync.Interface == "" {
-		return kernel.SyncState{}, n.syncErr
+		return ipvs.SyncState{}, n.syncErr
 	}
 	return n.synced, nil
 }
 
-func (n *fakeNode) syncRequest() kernel.Sync {
+func (n *fakeNode) syncRequest() ipvs.Sync {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.sync
@@ -380,7 +384,7 @@ func startAs(t *testing.T, name string, n *fakeNode, l election.Leases, dir stri
 			Announcer: p.spy.wrap, Connect: n.connect, Firewall: n,
 			Prober: func(_ string, clock func() time.Duration) LinkProber { return fakeProber{n, clock} },
 		},
-		Wanted: func(context.Context) (map[netstate.Key]struct{}, error) {
+		ListDesired: func(context.Context) (map[netstate.Key]struct{}, error) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			return p.desired, nil

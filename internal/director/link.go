@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -105,7 +106,7 @@ func (s *session) runLink(ctx context.Context, l *link, announcer l2.Announcer, 
 	watcher := uplink.Watcher{
 		Env: s.env, Kernel: s.cfg.Kernel, Interface: l.name,
 		OnReset: s.preparer.Reset, OnRename: s.relink.Notify, SiteChanged: s.cfg.SiteChanged,
-		Apply: func(current kernel.Link) error {
+		Apply: func(current netdev.Link) error {
 			mac, _ := ethernet.MACFrom(current.MAC)
 			up, own := current.Up && current.Running, s.env.WithoutVIPs(current.Addresses)
 			err := announcer.LinkChanged(announce.LinkState{

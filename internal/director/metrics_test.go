@@ -18,7 +18,7 @@ import (
 )
 
 func TestEveryMetricIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/metrics.md")
+	text, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 	}
 	for _, family := range families {
 		if !strings.Contains(string(text), "`"+family.GetName()+"`") {
-			t.Errorf("docs/metrics.md does not name %s", family.GetName())
+			t.Errorf("docs/reference/metrics.md does not name %s", family.GetName())
 		}
 	}
 }

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 )
 
 func TestMissingModuleReachesWorkerAndStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
 		facts := p.Status().Facts
-		facts.Missing = []kernel.ModuleMissing{{Name: kernel.GuardModule}}
+		facts.Missing = []kmod.Missing{{Name: kernel.GuardModule}}
 		p.current().preparer.Record(facts, nil)
 		advance(time.Second)
 		if got := p.node.fake.State(); len(got.Guard) > 0 || len(got.Services) == 0 {

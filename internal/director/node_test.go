@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -16,7 +16,7 @@ func TestLeaderHandsOverWhenInterfaceIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLeases{}
 		first, second := pair(t, l)
-		first.node.linkUpdates <- kernel.Link{}
+		first.node.linkUpdates <- netdev.Link{}
 		advance(2 * time.Second)
 		if first.leads(0) || !second.leads(0) || l.holder() != "lb-2" {
 			t.Errorf("holder %q; lb-1 active: %t, lb-2: %t", l.holder(), first.leads(0), second.leads(0))
@@ -32,20 +32,20 @@ func TestRecreatedInterfaceIsPreparedImmediately(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
 		prepared := p.node.countPrepares()
 		link := p.node.link
-		publish := func(change func(*kernel.Link)) {
+		publish := func(change func(*netdev.Link)) {
 			change(&link)
 			p.node.linkUpdates <- link
 			advance(100 * time.Millisecond)
 		}
-		publish(func(l *kernel.Link) { l.Running = false })
-		publish(func(l *kernel.Link) { l.Running = true })
+		publish(func(l *netdev.Link) { l.Running = false })
+		publish(func(l *netdev.Link) { l.Running = true })
 		if prepared() != 0 {
 			t.Errorf("prepared %d times after a carrier change", prepared())
 		}
 
-		p.node.linkUpdates <- kernel.Link{}
+		p.node.linkUpdates <- netdev.Link{}
 		p.node.fake.Meddle(func(s netstate.State) { delete(s.Addresses, netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}) })
-		publish(func(l *kernel.Link) { l.Index++ })
+		publish(func(l *netdev.Link) { l.Index++ })
 		if prepared() != 1 {
 			t.Errorf("prepared %d times for another interface, want once", prepared())
 		}

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 )
 
 func TestKernelTimeoutsMoveVIPsOnlyIfPersistent(t *testing.T) {
@@ -23,7 +23,7 @@ func TestKernelTimeoutsMoveVIPsOnlyIfPersistent(t *testing.T) {
 				l := &fakeLeases{}
 				first, _ := pair(t, l)
 				timedOut := make(chan struct{}, 1000)
-				first.node.Err = kernel.ErrLostReply
+				first.node.Err = netns.ErrLostReply
 				first.node.Script(func(c kernelCall) kernelFault {
 					if c.Method != "Prepare" {
 						return kernelWorks

@@ -14,8 +14,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
 var (
@@ -185,7 +185,7 @@ type countingNode struct {
 	calls *atomic.Int32
 }
 
-func (n countingNode) SetRelay(ctx context.Context, relay kernel.Relay) error {
+func (n countingNode) SetRelay(ctx context.Context, relay guard.Relay) error {
 	n.calls.Add(1)
 	return n.busyNode.SetRelay(ctx, relay)
 }

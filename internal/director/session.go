@@ -227,8 +227,8 @@ func (s *session) onTransition(t roles.Transition) {
 	s.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
 	s.metrics.transitions.WithLabelValues(t.Reason).Inc()
 	s.cfg.Log.Info("Changed role", "pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap)
-	if s.cfg.ChangedRole != nil {
-		s.cfg.ChangedRole(s.name, t)
+	if s.cfg.RoleChanged != nil {
+		s.cfg.RoleChanged(s.name, t)
 	}
 	if t.Active && t.Reason == string(election.HolderDead) {
 		// The node has just failed a probe, so relaying to it is pointless.

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -26,7 +27,7 @@ type Status struct {
 	Pool string
 	// Link is the announcement interface. Address is the node's address on it, preferably IPv4.
 	// IPv6Address may be link-local.
-	Link                 kernel.Link
+	Link                 netdev.Link
 	Address, IPv6Address netip.Addr
 	Facts                kernel.Facts
 	// NeedsMarks is true if services must be marked on this node.

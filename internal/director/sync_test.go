@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -31,14 +31,14 @@ func withSyncAddress(p peers.Peer, from string) peers.Peer {
 	return p
 }
 
-func wantSync(t *testing.T, when string, n *fakeNode, want kernel.Sync) {
+func wantSync(t *testing.T, when string, n *fakeNode, want ipvs.Sync) {
 	t.Helper()
 	if diff := cmp.Diff(want, n.syncRequest(), addr); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", when, diff)
 	}
 }
 
-func (n *fakeNode) setSynced(state kernel.SyncState, err error) {
+func (n *fakeNode) setSynced(state ipvs.SyncState, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.synced, n.syncErr = state, err
@@ -53,7 +53,7 @@ func (n *fakeNode) syncCalls() int {
 func TestConnectionSyncFollowsPoolAndPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(11)
-		n.setSynced(kernel.SyncState{Running: true, Source: first4}, nil)
+		n.setSynced(ipvs.SyncState{Running: true, Source: first4}, nil)
 		p := start(t, "lb-1", n, &fakeLeases{}, t.TempDir())
 		p.Join(syncPool())
 		advance(5 * time.Second)
@@ -62,8 +62,8 @@ func TestConnectionSyncFollowsPoolAndPeers(t *testing.T) {
 		}
 		p.SetPeers(peers.Rank{}, []peers.Peer{withSyncAddress(lb2(), "192.168.11.12"), {Node: "lb-3"}})
 		advance(time.Second)
-		want := kernel.Sync{
-			SyncDaemon: kernel.SyncDaemon{Interface: "eth0", ID: 7, Group: netip.MustParseAddr("224.0.0.81"), Port: 8848},
+		want := ipvs.Sync{
+			SyncDaemon: ipvs.SyncDaemon{Interface: "eth0", ID: 7, Group: netip.MustParseAddr("224.0.0.81"), Port: 8848},
 			Members:    []netip.Addr{second4},
 		}
 		wantSync(t, "with one syncing peer", n, want)
@@ -85,7 +85,7 @@ func TestConnectionSyncFollowsPoolAndPeers(t *testing.T) {
 
 		p.Join(pool())
 		advance(time.Second)
-		wantSync(t, "when it is turned off", n, kernel.Sync{})
+		wantSync(t, "when it is turned off", n, ipvs.Sync{})
 		if got := p.Status().Sync; got.Enabled || got.Running || got.Cold {
 			t.Errorf("status %+v", got)
 		}
@@ -95,7 +95,7 @@ func TestConnectionSyncFollowsPoolAndPeers(t *testing.T) {
 func TestConnectionSyncIsAuditedAndRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(11)
-		n.setSynced(kernel.SyncState{Running: true}, nil)
+		n.setSynced(ipvs.SyncState{Running: true}, nil)
 		p := start(t, "lb-1", n, &fakeLeases{}, t.TempDir())
 		p.Join(syncPool())
 		p.SetPeers(peers.Rank{}, nil)
@@ -114,17 +114,17 @@ func TestConnectionSyncIsAuditedAndRetried(t *testing.T) {
 		if got := n.syncCalls(); got != 3 {
 			t.Errorf("%d calls after an address change, want 3", got)
 		}
-		n.setSynced(kernel.SyncState{}, kernel.ErrSyncDaemonTaken)
+		n.setSynced(ipvs.SyncState{}, ipvs.ErrSyncDaemonTaken)
 		advance(programmer.AuditInterval)
 		before := n.syncCalls()
-		if got := p.Status().Sync; got.Running || !errors.Is(got.Err, kernel.ErrSyncDaemonTaken) {
+		if got := p.Status().Sync; got.Running || !errors.Is(got.Err, ipvs.ErrSyncDaemonTaken) {
 			t.Errorf("status %+v", got)
 		}
 		advance(uplink.RetryInterval)
 		if n.syncCalls() <= before {
 			t.Error("the failure was not retried")
 		}
-		n.setSynced(kernel.SyncState{Running: true}, nil)
+		n.setSynced(ipvs.SyncState{Running: true}, nil)
 		advance(uplink.RetryInterval)
 		if got := p.Status().Sync; !got.Running || got.Err != nil {
 			t.Errorf("status %+v", got)
@@ -134,13 +134,13 @@ func TestConnectionSyncIsAuditedAndRetried(t *testing.T) {
 
 func TestDirectorIsColdUntilSyncHasCaughtUp(t *testing.T) {
 	for name, tc := range map[string]struct {
-		state kernel.SyncState
+		state ipvs.SyncState
 		err   error
 		until time.Duration
 	}{
-		"daemons just started":              {state: kernel.SyncState{Running: true, Since: 4 * time.Second}, until: 34 * time.Second},
-		"daemons from the previous process": {state: kernel.SyncState{Running: true, Since: -time.Hour}, until: time.Second},
-		"daemons cannot start":              {err: kernel.ErrSyncRefused, until: time.Second},
+		"daemons just started":              {state: ipvs.SyncState{Running: true, Since: 4 * time.Second}, until: 34 * time.Second},
+		"daemons from the previous process": {state: ipvs.SyncState{Running: true, Since: -time.Hour}, until: time.Second},
+		"daemons cannot start":              {err: ipvs.ErrSyncRefused, until: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -167,7 +167,7 @@ func TestDirectorIsColdUntilSyncHasCaughtUp(t *testing.T) {
 func TestEndOfColdIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(11)
-		n.setSynced(kernel.SyncState{Running: true, Since: 4*time.Second + 300*time.Millisecond}, nil)
+		n.setSynced(ipvs.SyncState{Running: true, Since: 4*time.Second + 300*time.Millisecond}, nil)
 		p := start(t, "lb-1", n, &fakeLeases{}, t.TempDir())
 		p.Join(syncPool())
 		p.SetPeers(peers.Rank{}, nil)

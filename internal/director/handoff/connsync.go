@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -24,8 +25,8 @@ const syncRetryInterval = 5 * time.Second
 // SyncKernel runs the IPVS sync daemons.
 type SyncKernel interface {
 	// SyncConnections starts, stops or repairs the daemons.
-	SyncConnections(context.Context, kernel.Sync) (kernel.SyncState, error)
-	WatchLink(context.Context, string) (<-chan kernel.Link, error)
+	SyncConnections(context.Context, ipvs.Sync) (ipvs.SyncState, error)
+	WatchLink(context.Context, string) (<-chan netdev.Link, error)
 }
 
 // SyncStatus is the status of connection sync.
@@ -50,12 +51,12 @@ type ConnSync struct {
 
 	// The following fields belong to Run. The last request was applied while the primary link was
 	// as binding describes.
-	applied      *kernel.Sync
+	applied      *ipvs.Sync
 	binding      string
 	reportedCold bool
 
 	mu    sync.Mutex
-	state kernel.SyncState
+	state ipvs.SyncState
 	err   error
 }
 
@@ -71,7 +72,7 @@ func (c *ConnSync) Recheck() { c.recheck.Notify() }
 func (c *ConnSync) Run(ctx context.Context) {
 	var (
 		watched   string
-		changes   <-chan kernel.Link
+		changes   <-chan netdev.Link
 		nextAudit time.Time
 	)
 	stopWatch := func() {}
@@ -109,7 +110,7 @@ func (c *ConnSync) Run(ctx context.Context) {
 }
 
 // watch watches the daemons' interface, unless it is the primary link, which is watched already.
-func (c *ConnSync) watch(ctx context.Context, name string) (<-chan kernel.Link, context.CancelFunc) {
+func (c *ConnSync) watch(ctx context.Context, name string) (<-chan netdev.Link, context.CancelFunc) {
 	if name == "" || name == c.env.View().Primary().Name {
 		return nil, func() {}
 	}
@@ -125,16 +126,16 @@ func (c *ConnSync) watch(ctx context.Context, name string) (<-chan kernel.Link, 
 // desired returns the configuration of the daemons, or false if it must not be applied yet. While
 // the peers are unknown, the guard would block them all, even those that the previous process
 // admitted.
-func (c *ConnSync) desired() (kernel.Sync, bool) {
+func (c *ConnSync) desired() (ipvs.Sync, bool) {
 	view, set := c.env.View(), c.env.Peers()
 	link, settings := view.Primary(), view.Pool.ConnectionSync
 	if view.Host.Err != nil || !link.Exists() {
-		return kernel.Sync{}, false
+		return ipvs.Sync{}, false
 	}
 	if !settings.Enabled {
-		return kernel.Sync{}, true
+		return ipvs.Sync{}, true
 	}
-	desired := kernel.Sync{SyncDaemon: kernel.SyncDaemon{
+	desired := ipvs.Sync{SyncDaemon: ipvs.SyncDaemon{
 		Interface: cmp.Or(settings.Interface, link.Name), ID: settings.ID, Group: settings.Group, Port: settings.Port,
 	}}
 	for _, peer := range set.List {
@@ -153,7 +154,7 @@ func (c *ConnSync) currentBinding() string {
 	return fmt.Sprint(link.Index, link.Up, own)
 }
 
-func (c *ConnSync) apply(ctx context.Context, desired kernel.Sync) error {
+func (c *ConnSync) apply(ctx context.Context, desired ipvs.Sync) error {
 	binding := c.currentBinding()
 	current, err := c.kernel.SyncConnections(ctx, desired)
 	if ctx.Err() != nil {

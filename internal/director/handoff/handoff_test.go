@@ -12,19 +12,19 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // fakeKernel records the relay. All its neighbors are down.
 type fakeKernel struct {
-	relay kernel.Relay
+	relay guard.Relay
 	err   error
 }
 
-func (k *fakeKernel) SetRelay(_ context.Context, relay kernel.Relay) error {
+func (k *fakeKernel) SetRelay(_ context.Context, relay guard.Relay) error {
 	k.relay = relay
 	return k.err
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -34,7 +34,7 @@ const (
 // RelayKernel programs the relay.
 type RelayKernel interface {
 	// SetRelay sets where packets of unknown connections are forwarded.
-	SetRelay(context.Context, kernel.Relay) error
+	SetRelay(context.Context, guard.Relay) error
 	// Probe starts a neighbor probe. It returns false once the neighbor is known to be down.
 	Probe(ctx context.Context, link string, addr netip.Addr) (bool, error)
 }
@@ -65,12 +65,12 @@ type Relay struct {
 	// vips holds every VIP with any state in the kernel.
 	vips map[netip.Addr]struct{}
 	// desired was built from basis, and from vips unless stale is set.
-	desired kernel.Relay
+	desired guard.Relay
 	basis   relayBasis
 	stale   bool
 	// applied is nil until this process has programmed a relay. Until then the relay of the
 	// previous process stays in place.
-	applied *kernel.Relay
+	applied *guard.Relay
 	retry   retry
 }
 
@@ -172,14 +172,14 @@ func (r *Relay) Sync(ctx context.Context) {
 }
 
 // desiredRelay returns the relay to program, or false if that cannot be decided yet.
-func (r *Relay) desiredRelay() (kernel.Relay, bool) {
+func (r *Relay) desiredRelay() (guard.Relay, bool) {
 	set, busy := r.env.Peers(), r.worker.Busy()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	view := r.env.View()
 	basis := relayBasis{link: view.Primary().Name}
 	if view.Host.Err != nil || !view.Host.Guarded || basis.link == "" || !view.Any(hasPrevious) {
-		return kernel.Relay{}, false
+		return guard.Relay{}, false
 	}
 	for _, g := range view.Groups {
 		basis.groups = append(basis.groups, r.target(g.Role, set.ByNode(g.Previous)))
@@ -215,8 +215,8 @@ func (r *Relay) target(role state.Role, previous peers.Peer) relayTarget {
 	return t
 }
 
-func buildRelay(basis relayBasis, vips map[netip.Addr]struct{}) kernel.Relay {
-	relay := kernel.Relay{Interface: basis.link, To: map[netip.Addr]netip.Addr{}, Moving: map[netip.Addr]bool{}}
+func buildRelay(basis relayBasis, vips map[netip.Addr]struct{}) guard.Relay {
+	relay := guard.Relay{Interface: basis.link, To: map[netip.Addr]netip.Addr{}, Moving: map[netip.Addr]bool{}}
 	for vip := range vips {
 		target := basis.groups[election.GroupOf(vip, len(basis.groups))]
 		to := target.v6
@@ -232,7 +232,7 @@ func buildRelay(basis relayBasis, vips map[netip.Addr]struct{}) kernel.Relay {
 		}
 	}
 	if len(relay.To) == 0 {
-		return kernel.Relay{}
+		return guard.Relay{}
 	}
 	for _, text := range basis.directors {
 		if mac, err := net.ParseMAC(text); err == nil {

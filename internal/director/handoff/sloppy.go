@@ -1,8 +1,8 @@
 package handoff
 
 import (
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -36,7 +36,7 @@ func (r *Relay) Sloppy() (mode *netstate.Sloppy, applied bool) {
 
 // state returns relayOn if a relay is both desired and programmed. A relay is possible if there is
 // a guard and a previous director. The caller holds mu.
-func (r *Relay) state(desired kernel.Relay, possible bool) relayState {
+func (r *Relay) state(desired guard.Relay, possible bool) relayState {
 	switch {
 	case !possible:
 		return relayOff

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -69,7 +70,7 @@ type Link struct {
 	// Interface is its name, even while no such interface exists.
 	Interface string
 	// Link is valid if Observed is true. The zero value then means that the interface is missing.
-	kernel.Link
+	netdev.Link
 	Observed bool
 	// Err is why VIPs cannot be announced on it.
 	Err error

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -24,9 +24,9 @@ const rewatchDelay = time.Second
 // LinkKernel reads network interfaces.
 type LinkKernel interface {
 	// Link returns an interface by its name or an alternative name.
-	Link(context.Context, string) (kernel.Link, error)
+	Link(context.Context, string) (netdev.Link, error)
 	// WatchLink sends the state of an interface immediately and after each change.
-	WatchLink(context.Context, string) (<-chan kernel.Link, error)
+	WatchLink(context.Context, string) (<-chan netdev.Link, error)
 }
 
 // Choose returns the announcement interface: the one that the pool names, or else the one whose
@@ -89,7 +89,7 @@ type Watcher struct {
 	Interface string
 	// Apply passes a new state to the users of the interface before it is published. An error
 	// means that VIPs cannot be announced on it.
-	Apply func(kernel.Link) error
+	Apply func(netdev.Link) error
 	// OnReset is called when the interface has lost its routes, addresses or sysctls.
 	OnReset func()
 	// OnRename is called when an interface that was chosen by its network has been renamed.
@@ -112,7 +112,7 @@ func (w Watcher) Run(ctx context.Context) {
 	}
 }
 
-func (w Watcher) update(link kernel.Link) {
+func (w Watcher) update(link netdev.Link) {
 	before, next := w.Env.View().Link(w.Interface), state.Link{Interface: w.Interface, Link: link, Observed: true, Err: w.Apply(link)}
 	w.Env.Update(func(v *state.View) {
 		v.Links = slices.Clone(v.Links)

@@ -8,7 +8,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 )
 
 func TestOnlyGlitchesOnWorkingNodeAreTransient(t *testing.T) {
@@ -16,11 +18,11 @@ func TestOnlyGlitchesOnWorkingNodeAreTransient(t *testing.T) {
 		before, err error
 		want        bool
 	}{
-		"lost reply":                {nil, kernel.ErrLostReply, true},
+		"lost reply":                {nil, netns.ErrLostReply, true},
 		"no failure":                {nil, nil, false},
-		"unprepared node":           {state.ErrPending, kernel.ErrLostReply, false},
-		"no IPVS":                   {nil, kernel.ErrNoIPVS, false},
-		"no announcement interface": {nil, kernel.ErrNoLink, false},
+		"unprepared node":           {state.ErrPending, netns.ErrLostReply, false},
+		"no IPVS":                   {nil, ipvs.ErrNoIPVS, false},
+		"no announcement interface": {nil, netdev.ErrNoLink, false},
 		"kube-proxy without guard":  {nil, ErrNeedsGuard, false},
 	} {
 		err := tc.err
@@ -37,8 +39,8 @@ func TestEachWatcherUpdatesOnlyItsLink(t *testing.T) {
 	env := statetest.NewEnv(1, &peers.Set{})
 	SetLinks(env, "eth0", "eth1")
 	errBond := errors.New("unsupported bond mode")
-	watcher := Watcher{Env: env, Interface: "eth1", Apply: func(kernel.Link) error { return errBond }, SiteChanged: func() {}}
-	watcher.update(kernel.Link{Name: "eth1", Index: 3})
+	watcher := Watcher{Env: env, Interface: "eth1", Apply: func(netdev.Link) error { return errBond }, SiteChanged: func() {}}
+	watcher.update(netdev.Link{Name: "eth1", Index: 3})
 	view := env.View()
 	if second := view.Link("eth1"); !second.Observed || second.Index != 3 || !errors.Is(second.Err, errBond) {
 		t.Errorf("eth1 = %+v", second)

@@ -13,6 +13,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -48,7 +52,7 @@ type NodeKernel interface {
 // Worker is the part of programmer.Worker that a Preparer uses.
 type Worker interface {
 	Links() []string
-	Limit([]kernel.ModuleMissing)
+	Limit([]kmod.Missing)
 	Block(error)
 	Audit()
 }
@@ -247,7 +251,7 @@ func samePlanInputs(a, b kernel.Facts) bool {
 // transient reports whether err may be a glitch on a node that forwards. A single lost netlink
 // reply must not move all VIPs.
 func transient(err error, host state.Host) bool {
-	permanent := errors.Is(err, kernel.ErrNoIPVS) || errors.Is(err, kernel.ErrNoLink) || errors.Is(err, ErrNeedsGuard)
+	permanent := errors.Is(err, ipvs.ErrNoIPVS) || errors.Is(err, netdev.ErrNoLink) || errors.Is(err, ErrNeedsGuard)
 	return err != nil && !permanent && host.Err == nil
 }
 
@@ -271,6 +275,6 @@ func (f *failureStreak) tolerate(err error, deleted bool, now time.Time) bool {
 		return true
 	}
 	var netErr interface{ Timeout() bool }
-	timedOut := errors.Is(err, kernel.ErrLostReply) || errors.As(err, &netErr) && netErr.Timeout()
+	timedOut := errors.Is(err, netns.ErrLostReply) || errors.As(err, &netErr) && netErr.Timeout()
 	return timedOut && !deleted && now.Sub(f.since) < timeoutGrace
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -32,7 +32,7 @@ const (
 // RouteKernel reads the routing table.
 type RouteKernel interface {
 	// Reach looks up the route to an address.
-	Reach(context.Context, netip.Addr) (kernel.Reach, error)
+	Reach(context.Context, netip.Addr) (route.Reach, error)
 	// WatchRoutes sends a value after each change that may affect a lookup.
 	WatchRoutes(context.Context) (<-chan struct{}, error)
 }
@@ -67,7 +67,7 @@ func (c *RouteCache) Lookup(addr netip.Addr) (plan.Reach, bool) {
 	if ok || suspended {
 		return cached, ok
 	}
-	route, err := c.query(context.Background(), addr, lookupTimeout)
+	reach, err := c.query(context.Background(), addr, lookupTimeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
@@ -77,16 +77,16 @@ func (c *RouteCache) Lookup(addr netip.Addr) (plan.Reach, bool) {
 		return plan.Reach{}, false
 	}
 	if c.generation == generation {
-		c.routes[addr] = route
+		c.routes[addr] = reach
 	}
-	return route, true
+	return reach, true
 }
 
 func (c *RouteCache) query(ctx context.Context, addr netip.Addr, timeout time.Duration) (plan.Reach, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	route, err := c.kernel.Reach(ctx, addr)
-	return plan.Reach(route), err
+	reach, err := c.kernel.Reach(ctx, addr)
+	return plan.Reach(reach), err
 }
 
 // Run refreshes the cache after route changes until ctx ends.
@@ -138,7 +138,7 @@ func (c *RouteCache) refresh(ctx context.Context) bool {
 	c.mu.Unlock()
 	updates, complete := map[netip.Addr]plan.Reach{}, true
 	for addr, cached := range before {
-		route, err := c.query(ctx, addr, refreshTimeout)
+		reach, err := c.query(ctx, addr, refreshTimeout)
 		if ctx.Err() != nil {
 			return true
 		}
@@ -147,8 +147,8 @@ func (c *RouteCache) refresh(ctx context.Context) bool {
 			complete = false
 			break
 		}
-		if route != cached {
-			updates[addr] = route
+		if reach != cached {
+			updates[addr] = reach
 		}
 	}
 	if len(updates) > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -27,7 +27,7 @@ func NewEnv(groups int, set *peers.Set) *state.Env {
 	env.Init(state.Pool{Name: "default", Groups: groups, Guard: true})
 	env.Update(func(v *state.View) {
 		v.Host = state.Host{Guarded: true}
-		v.Links = []state.Link{{Interface: "eth0", Observed: true, Link: kernel.Link{
+		v.Links = []state.Link{{Interface: "eth0", Observed: true, Link: netdev.Link{
 			Name: "eth0", Index: 2, Up: true, Running: true, MAC: net.HardwareAddr{2, 0, 0, 0, 0, 11},
 			Addresses: []netip.Prefix{netip.PrefixFrom(Host(11), 24)},
 		}}}
