@@ -141,7 +141,7 @@ func TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort(t *testing.T) {
 			for family, address := range families {
 				source := ""
 				if client == node && family == "IPv6" {
-					source = nodeAddresses[i][1] // A director's process must bind an address, see docs/limits.md.
+					source = nodeAddresses[i][1] // A director's process must bind an address, see docs/reference/limits.md.
 				}
 				if answer, err := client.Ask("tcp", source, address); err != nil || !strings.HasPrefix(answer, "hosted ") {
 					t.Errorf("%s gets %q (%v) over %s from node %d", name, answer, err, family, i+1)

@@ -31,9 +31,6 @@ func (k ServiceKey) Unmarked() ServiceKey {
 func (k ServiceKey) String() string { return "service " + k.name() }
 
 func (k ServiceKey) name() string {
-	if k.Key.Mark != 0 {
-		return "fwmark " + strconv.FormatUint(uint64(k.Key.Mark), 10)
-	}
 	return markedName(k.Marked) + protocolName(k.Protocol) + " " + netip.AddrPortFrom(k.Key.Addr, k.Port).String()
 }
 

@@ -4,7 +4,7 @@
 package netstate
 
 import (
-	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"time"
@@ -13,16 +13,34 @@ import (
 // Key identifies the unit of work: everything that belongs to one VIP.
 type Key struct {
 	Addr netip.Addr
-	// Mark is unused, and always 0 outside of tests.
-	Mark uint32
 }
 
 // String returns the VIP.
 func (k Key) String() string { return k.Addr.String() }
 
 // Compare orders keys by address.
-func (k Key) Compare(other Key) int {
-	return cmp.Or(cmp.Compare(k.Mark, other.Mark), k.Addr.Compare(other.Addr))
+func (k Key) Compare(other Key) int { return k.Addr.Compare(other.Addr) }
+
+// storedKey is a Key in a checkpoint. Mark is always 0, but is part of the released format.
+type storedKey struct {
+	Addr netip.Addr
+	Mark uint32
+}
+
+// MarshalJSON implements json.Marshaler.
+func (k Key) MarshalJSON() ([]byte, error) { return json.Marshal(storedKey{Addr: k.Addr}) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (k *Key) UnmarshalJSON(data []byte) error {
+	var stored storedKey
+	if err := json.Unmarshal(data, &stored); err != nil {
+		return err
+	}
+	if stored.Mark != 0 {
+		return fmt.Errorf("unsupported key with firewall mark %d", stored.Mark)
+	}
+	k.Addr = stored.Addr
+	return nil
 }
 
 // Protocol is an IP protocol number that IPVS can schedule.

@@ -125,9 +125,6 @@ func (r *tokenReader) protocol() Protocol {
 }
 
 func (r *tokenReader) serviceKey() ServiceKey {
-	if r.optional("fwmark") {
-		return ServiceKey{Key: Key{Mark: uint32(r.number(math.MaxUint32))}}
-	}
 	k := ServiceKey{Marked: r.optional("marked")}
 	k.Protocol = r.protocol()
 	k.Key.Addr, k.Port = r.addrPort()

@@ -90,9 +90,7 @@ func (w *textWriter) addressEntry(k AddressKey, v Address) {
 }
 
 func (w *textWriter) service(k ServiceKey, v Service) {
-	if k.Key.Mark == 0 {
-		w.address(k.Key.Addr)
-	}
+	w.address(k.Key.Addr)
 	w.token("scheduler", v.Scheduler)
 	tokens := []string{k.String(), v.Scheduler}
 	if v.Flags != 0 {
@@ -121,9 +119,7 @@ func defaultPrefix(k ServiceKey) uint8 {
 }
 
 func (w *textWriter) destination(k DestinationKey, v Destination) {
-	if k.Service.Key.Mark == 0 {
-		w.address(k.Service.Key.Addr)
-	}
+	w.address(k.Service.Key.Addr)
 	w.address(k.Addr)
 	tokens := []string{
 		k.String(), strings.ReplaceAll(v.Method.String(), " ", "-"),

@@ -1,6 +1,7 @@
 package netstate
 
 import (
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"strings"
@@ -108,6 +109,7 @@ func TestUnmarshalTextRejectsInvalidInput(t *testing.T) {
 		"trailing token":        "address 192.0.2.1 dev dummy-lvs src 10.0.0.1 10.0.0.2",
 		"no scheduler":          "service TCP 192.0.2.1:80",
 		"unknown option":        "service TCP 192.0.2.1:80 wrr pe sip",
+		"firewall mark":         "service fwmark 7 wrr",
 		"prefix out of range":   "service TCP 192.0.2.1:80 wrr prefix 256",
 		"persistence overflows": "service TCP 192.0.2.1:80 wrr persistence 9223372037",
 		"no weight":             "destination TCP 192.0.2.1:80 10.0.0.7:80 DR",
@@ -172,6 +174,23 @@ func TestTextRoundTrip(t *testing.T) {
 			t.Errorf("state after a round trip (-want +got):\n%s", diff)
 		}
 	})
+}
+
+func TestKeyKeepsItsStoredFormat(t *testing.T) {
+	const stored = `{"Addr":"192.0.2.1","Mark":0}`
+	key := Key{Addr: netip.MustParseAddr("192.0.2.1")}
+	if data, err := json.Marshal(key); err != nil || string(data) != stored {
+		t.Errorf("Marshal() = %s, %v, want %s", data, err, stored)
+	}
+	var got Key
+	decoder := json.NewDecoder(strings.NewReader(stored))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&got); err != nil || got != key {
+		t.Errorf("Decode() = %s, %v, want %s", got, err, key)
+	}
+	if err := json.Unmarshal([]byte(`{"Addr":"","Mark":7}`), &got); err == nil {
+		t.Error("Unmarshal() accepts a firewall mark")
+	}
 }
 
 func FuzzUnmarshalText(f *testing.F) {
