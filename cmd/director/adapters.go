@@ -12,7 +12,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
-	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -25,7 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// member adapts the director to the controllers for membership, peers and the Director's status.
+// member adapts the director to the controllers for membership and the Director's status.
 type member struct{ c *cluster }
 
 // Join implements directorcontroller.Member.
@@ -49,19 +48,6 @@ func (m member) Marked() bool { return m.c.director.Marked() }
 
 // Decided implements directorcontroller.Member and Reported.
 func (m member) Decided() bool { return m.c.director.Decided() }
-
-// SetPeers passes on the result of directorcontroller.Peers.
-func (m member) SetPeers(own directorcontroller.Rank, list []directorcontroller.Peer) {
-	all := make([]peers.Peer, len(list))
-	for i, peer := range list {
-		all[i] = peers.Peer{
-			Node: peer.Node, Address: peer.Address, IPv6Address: peer.IPv6Address, SyncAddress: peer.SyncAddress,
-			MAC: peer.MAC, Live: peer.Live,
-			Candidate: peer.Candidate, Impaired: peer.Impaired, Cold: peer.Cold, KernelAnswers: peer.KernelAnswers, Rank: peers.Rank(peer.Rank),
-		}
-	}
-	m.c.director.SetPeers(peers.Rank(own), all)
-}
 
 // forwarder adapts the director to the controllers for plans, VirtualServer status and liveness.
 type forwarder struct{ c *cluster }

@@ -160,7 +160,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 			Reader: mgr.GetClient(), Node: c.options.node, Member: member{c}, Installation: c.installation(mgr.GetClient()), Now: time.Now,
 		},
 		&directorcontroller.Peers{
-			Reader: mgr.GetClient(), Node: c.options.node, Director: member{c},
+			Reader: mgr.GetClient(), Node: c.options.node, Director: c.director,
 		},
 		&directorcontroller.GossipKeys{
 			Client: mgr.GetClient(), Namespace: c.options.namespace, Director: c.director, Events: recorder,

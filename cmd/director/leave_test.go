@@ -73,16 +73,16 @@ func TestCleanupIfRemoved(t *testing.T) {
 		objects  []client.Object
 		// silent makes membership queries hang. Deletions still succeed.
 		silent bool
-		// refused is how many attempts to delete the Director fail.
-		refused int
-		queries bool
-		cleans  bool
-		takes   time.Duration
-		wantErr error
+		// failedDeletes is how many attempts to delete the Director fail.
+		failedDeletes int
+		queries       bool
+		cleans        bool
+		takes         time.Duration
+		wantErr       error
 	}{
 		"already leaving, needs no query":       {director: fakeDirector{decided: true}, objects: []client.Object{node, selecting("lb")}, cleans: true},
 		"already leaving, API server hangs":     {director: fakeDirector{decided: true}, silent: true, cleans: true},
-		"Director deleted on the third attempt": {director: fakeDirector{decided: true}, refused: 2, cleans: true, takes: 2 * withdrawInterval},
+		"Director deleted on the third attempt": {director: fakeDirector{decided: true}, failedDeletes: 2, cleans: true, takes: 2 * withdrawInterval},
 		"node is in the pool":                   {director: joined, objects: []client.Object{node, selecting("lb")}, queries: true},
 		"DaemonSet starts a successor":          {director: joined, objects: []client.Object{node, pod, selecting("lb"), daemonSet("lb")}, queries: true},
 		"DaemonSet no longer selects the node":  {director: joined, objects: []client.Object{node, pod, selecting("lb"), daemonSet("web")}, queries: true, cleans: true},
@@ -127,7 +127,7 @@ func TestCleanupIfRemoved(t *testing.T) {
 						return c.List(ctx, into, options...)
 					},
 					Delete: func(ctx context.Context, c client.WithWatch, object client.Object, options ...client.DeleteOption) error {
-						if tc.refused--; tc.refused >= 0 {
+						if tc.failedDeletes--; tc.failedDeletes >= 0 {
 							return errStuck
 						}
 						return c.Delete(ctx, object, options...)

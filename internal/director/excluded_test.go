@@ -15,19 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/director"
-	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
-
-// peersOf connects the peers controller to a director, as cmd/director does.
-type peersOf struct{ *process }
-
-func (p peersOf) SetPeers(own controller.Rank, list []controller.Peer) {
-	var all []peers.Peer
-	for _, peer := range list {
-		all = append(all, peers.Peer{Node: peer.Node, Live: peer.Live, Candidate: peer.Candidate, Rank: peers.Rank(peer.Rank)})
-	}
-	p.process.SetPeers(peers.Rank(own), all)
-}
 
 // excludeNodes runs each director's peers controller on a cluster in which exactly the given
 // nodes have the label that excludes them from load balancers.
@@ -57,7 +45,7 @@ func excludeNodes(ctx context.Context, t *testing.T, directors map[string]*proce
 	}
 	reader := cluster.Build()
 	for name, p := range directors {
-		if _, err := (&controller.Peers{Reader: reader, Node: name, Director: peersOf{p}}).Reconcile(ctx, reconcile.Request{}); err != nil {
+		if _, err := (&controller.Peers{Reader: reader, Node: name, Director: p}).Reconcile(ctx, reconcile.Request{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -148,7 +148,7 @@ func TestDirectorWaitsForGossipingPeer(t *testing.T) {
 	})
 }
 
-// Such a peer cannot report that its kernel has stopped answering, and its Lease expires.
+// A peer without the API server cannot report that its kernel has stopped answering, and its Lease expires.
 func TestDirectorDoesNotWaitForPeerWithoutAPIServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rejoin(t)
