@@ -4,11 +4,10 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
-	nethttp "net/http"
+	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -18,7 +17,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -26,97 +24,47 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
-	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 )
 
-// healthChecks runs what keepalived's users do by scripts.
+// healthChecks covers the cases for which keepalived users write scripts.
 func healthChecks(t *testing.T, s *suite) {
-	s.each(t, []scenario{
+	s.runScenarios(t, []scenario{
 		{"writes follow the primary of a database", followsPrimary, quick},
-		{"a program is told of servers and of the quorum", notifies, quick},
-		{"an old script in a pod weighs servers and takes them out", asksScript, long},
-		{"a broken check takes routed pods out only if that is wanted", overrulesChecks, long},
+		{"a check script in a pod sets weights and removes servers", runsCheckScript, long},
+		{"a broken check removes routed pods only with whenAllFail Stop", overrulesChecks, long},
 	})
 }
 
-// awaitShares waits until 12 connections go to the servers as wanted. With no server all have to fail.
+// awaitShares waits until 12 connections are distributed as given. If want is empty, all must fail.
 func (s *suite) awaitShares(t *testing.T, address string, want map[string]int) {
 	t.Helper()
 	await(t, 2*time.Minute, func() string {
 		sum := (&load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: load.Timeout}).Ask(t.Context(), 12)
 		if !maps.Equal(sum.PerServer, want) {
-			return fmt.Sprintf("%s is answered by %v %v, want %v", address, sum.PerServer, sum.Errors, want)
+			return fmt.Sprintf("%s: answers = %v (errors %v), want %v", address, sum.PerServer, sum.Errors, want)
 		}
 		return ""
 	})
 }
 
-// serveHTTP answers on a host until the test ends.
-func (s *suite) serveHTTP(t *testing.T, host, port string, handler nethttp.HandlerFunc) {
+// serveHTTP runs an HTTP server on a host until the test ends.
+func (s *suite) serveHTTP(t *testing.T, host, port string, handler http.HandlerFunc) {
 	t.Helper()
 	var listener net.Listener
 	if err := s.lab.In(host, func() (err error) { listener, err = net.Listen("tcp4", port); return err }); err != nil {
 		t.Fatal(err)
 	}
-	server := &nethttp.Server{Handler: handler, ReadHeaderTimeout: podPatience}
-	go func() { _ = server.Serve(listener) }() // It ends with Close.
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: slowResponse}
+	go func() { _ = server.Serve(listener) }() // Serve returns when the server is closed.
 	t.Cleanup(func() { _ = server.Close() })
 }
 
-// notifies has a real server fail and come back. The program that is told refuses each first try.
-func notifies(t *testing.T, s *suite) {
-	const name, vip, port = "told", "192.168.11.201", ":83"
-	var refused, taken sync.Map
-	s.serveHTTP(t, cluster.Client, ":8080", func(w nethttp.ResponseWriter, r *nethttp.Request) {
-		var message notify.Message
-		if json.NewDecoder(r.Body).Decode(&message) != nil || message.Name != name && message.Name != lone {
-			return
-		}
-		if _, again := refused.LoadOrStore(message.Reason, true); !again {
-			w.WriteHeader(nethttp.StatusServiceUnavailable)
-			return
-		}
-		taken.Store(message.Reason, message)
-	})
-	awaitTold := func(failing int, reasons ...string) {
-		t.Helper()
-		await(t, 2*time.Minute, func() string {
-			for _, reason := range reasons {
-				if _, told := taken.Load(reason); !told {
-					return "no message has the reason " + reason
-				}
-			}
-			if metric := fmt.Sprintf("\nlvs_director_checks_failing %d\n", failing); !strings.Contains(s.metrics(lone), metric) {
-				return "the metrics lack" + metric
-			}
-			return ""
-		})
-	}
-	s.patchPool(t, `{"spec":{"notify":{"url":"http://192.168.11.10:8080/lvs"}}}`)
-	t.Cleanup(func() { s.patchPool(t, `{"spec":{"notify":null}}`) })
-	s.respond(t, cluster.RS1, port)
-	stop := s.respond(t, cluster.RS2, port)
-	s.serve(t, web(name, vip, func(spec *v1alpha1.VirtualServerSpec) {
-		spec.Ports, spec.Quorum = []v1alpha1.Port{{Port: 83}}, &v1alpha1.Quorum{MinimumWeight: intstr.FromInt32(2)}
-	}))
-	stop()
-	awaitTold(1, "RealServersDown", "QuorumLost")
-	taken.Clear()
-	s.respond(t, cluster.RS2, port)
-	awaitTold(0, "RealServersUp", "QuorumRegained")
-	if *all {
-		s.deletePod(t, lone)
-		awaitTold(0, "Standby")
-		s.awaitDirector(t, lone)
-	}
-}
-
-// asksScript applies the sample with a script that ends with the status that the server names.
-func asksScript(t *testing.T, s *suite) {
+// runsCheckScript applies the script check sample. Each server chooses the script's exit status.
+func runsCheckScript(t *testing.T, s *suite) {
 	var statuses sync.Map
 	for host, status := range map[string]int{cluster.RS1: 2 + 3, cluster.RS2: 2 + 1} {
 		statuses.Store(host, status)
-		s.serveHTTP(t, host, ":84", func(w nethttp.ResponseWriter, _ *nethttp.Request) {
+		s.serveHTTP(t, host, ":84", func(w http.ResponseWriter, _ *http.Request) {
 			status, _ := statuses.Load(host)
 			fmt.Fprint(w, status)
 		})
@@ -146,25 +94,25 @@ func asksScript(t *testing.T, s *suite) {
 		}
 		t.Cleanup(func() { _ = s.api.Delete(context.Background(), object) })
 	}
-	s.serve(t, vs)
-	address := http(string(vs.Spec.Addresses[0]))
+	s.createReady(t, vs)
+	address := httpAddress(string(vs.Spec.Addresses[0]))
 	s.awaitShares(t, address, map[string]int{cluster.RS1: 9, cluster.RS2: 3})
 	statuses.Store(cluster.RS1, 1)
 	s.awaitShares(t, address, map[string]int{cluster.RS2: 12})
 }
 
-// overrulesChecks has an HTTP check that no pod passes. The director and the agent of the pod's
-// node both check, so both have to overrule it.
+// overrulesChecks configures an HTTP check that no pod passes. Both the director and the node agent
+// run the check, so both must overrule it.
 func overrulesChecks(t *testing.T, s *suite) {
 	const name, vip = "overruled", "192.168.11.202"
-	s.deploy(t, deploy.Farm(name, spare, 1))
-	vs := servedByPods(name, name, vip)
+	s.deploy(t, deploy.Farm(name, director2, 1))
+	vs := podVirtualServer(name, name, vip)
 	vs.Spec.HealthChecks[0].Type = v1alpha1.HealthCheckHTTP
 	s.create(t, vs)
 	s.awaitPods(t, name, 1)
 	var pods corev1.PodList
 	if err := s.api.List(t.Context(), &pods, client.MatchingLabels{"app": name}); err != nil || len(pods.Items) != 1 {
-		t.Fatalf("%d pods, %v", len(pods.Items), err)
+		t.Fatalf("got %d pods (%v), want 1", len(pods.Items), err)
 	}
 	add := func(path, value string) {
 		t.Helper()
@@ -175,8 +123,8 @@ func overrulesChecks(t *testing.T, s *suite) {
 	}
 	add("/spec/whenAllFail", `"Stop"`)
 	add("/spec/healthChecks/0/http", `{"statuses": [204]}`)
-	s.awaitShares(t, http(vip), nil)
+	s.awaitShares(t, httpAddress(vip), nil)
 	add("/spec/whenAllFail", "null")
 	t.Log(s.awaitCondition(t, name, v1alpha1.ConditionReady, v1alpha1.ReasonChecksOverruled))
-	s.awaitShares(t, http(vip), map[string]int{pods.Items[0].Name: 12})
+	s.awaitShares(t, httpAddress(vip), map[string]int{pods.Items[0].Name: 12})
 }

@@ -16,12 +16,12 @@ import (
 )
 
 // nodeAddresses are the nodes' addresses on the clients' network.
-var nodeAddresses = map[string]string{lone: "192.168.11.21", spare: "192.168.11.22", other: "192.168.11.31"}
+var nodeAddresses = map[string]string{director1: "192.168.11.21", director2: "192.168.11.22", worker: "192.168.11.31"}
 
 // controlInterval is the time between two control requests to one node port.
 const controlInterval = 500 * time.Millisecond
 
-// podLimits bound what a VIP may lose while node ports answer. They are not zero because the
+// podLimits bounds what a VIP may lose while node ports answer. The limits are not zero because the
 // control only samples: it can miss a short stall of a single pod.
 var podLimits = load.Limits{Late: load.Timeout, Share: 0.01, Gap: 3 * time.Second}
 
@@ -47,7 +47,7 @@ func (s *suite) awaitNodePorts(t *testing.T, service *corev1.Service, nodes ...s
 	var addresses []string
 	for _, node := range nodes {
 		address := fmt.Sprintf("%s:%d", nodeAddresses[node], service.Spec.Ports[0].NodePort)
-		s.answersAt(t, address)
+		s.awaitAnswer(t, address)
 		addresses = append(addresses, address)
 	}
 	return addresses
@@ -83,7 +83,7 @@ func (s *suite) record(t *testing.T, addresses []string, interval, timeout time.
 // test if the given results of VIPs are worse than the node ports' by more than the limits.
 func (s *suite) startControl(t *testing.T, nodePorts []string, interval time.Duration) (compare func(what string, limits load.Limits, vips [][]load.Result)) {
 	t.Helper()
-	stop := s.record(t, nodePorts, interval, podPatience)
+	stop := s.record(t, nodePorts, interval, slowResponse)
 	return func(what string, limits load.Limits, vips [][]load.Result) {
 		t.Helper()
 		control := load.Control{Interval: interval}
@@ -100,14 +100,14 @@ func (s *suite) startControl(t *testing.T, nodePorts []string, interval time.Dur
 	}
 }
 
-// wantAsGoodAsNodePorts runs something while a client opens rate connections a second to an
-// address. No request may fail, and requests may be late only while the node ports are too.
-func (s *suite) wantAsGoodAsNodePorts(t *testing.T, address string, rate int, nodePorts []string, happens func()) {
+// wantAsGoodAsNodePorts runs an event while a client opens rate connections a second to an address.
+// No request may fail, and requests may be late only while the node ports are too.
+func (s *suite) wantAsGoodAsNodePorts(t *testing.T, address string, rate int, nodePorts []string, event func()) {
 	t.Helper()
 	compare := s.startControl(t, nodePorts, controlInterval)
-	stop := s.record(t, []string{address}, time.Second/time.Duration(rate), podPatience)
+	stop := s.record(t, []string{address}, time.Second/time.Duration(rate), slowResponse)
 	pause(t, 2*time.Second)
-	happens()
+	event()
 	pause(t, 3*time.Second)
 	results := stop()
 	if sum := load.Summarize(results[0]); sum.Failed > 0 {

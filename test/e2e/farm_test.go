@@ -23,8 +23,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-// podFarm is a farm of one pod on the worker.
-func podFarm(name string) *appsv1.Deployment { return deploy.Farm(name, other, 1) }
+// workerDeployment returns a Deployment of one responder pod on the worker.
+func workerDeployment(name string) *appsv1.Deployment { return deploy.Farm(name, worker, 1) }
 
 // deploy creates a Deployment, and deletes it at the end of the test.
 func (s *suite) deploy(t *testing.T, d *appsv1.Deployment) {
@@ -35,9 +35,9 @@ func (s *suite) deploy(t *testing.T, d *appsv1.Deployment) {
 	t.Cleanup(func() { _ = s.api.Delete(context.Background(), d) })
 }
 
-// servedByPods is a VirtualServer of the pods of a Deployment.
-func servedByPods(name, app string, vips ...string) *v1alpha1.VirtualServer {
-	vs := web(name, vips[0], func(spec *v1alpha1.VirtualServerSpec) {
+// podVirtualServer returns a VirtualServer that selects the pods of a Deployment.
+func podVirtualServer(name, app string, vips ...string) *v1alpha1.VirtualServer {
+	vs := newVirtualServer(name, vips[0], func(spec *v1alpha1.VirtualServerSpec) {
 		spec.RealServers = nil
 		spec.PodSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}
 		spec.Scheduler = v1alpha1.SchedulerRoundRobin
@@ -50,12 +50,11 @@ func servedByPods(name, app string, vips ...string) *v1alpha1.VirtualServer {
 	return vs
 }
 
-// awaitPods waits until so many pods get the connections of a VirtualServer, and
-// no others are left.
+// awaitPods waits until a VirtualServer has exactly want real servers, all ready.
 func (s *suite) awaitPods(t *testing.T, name string, want int32) {
 	t.Helper()
 	await(t, 15*time.Minute, func() string {
-		vs := s.get(t, name)
+		vs := s.virtualServer(t, name)
 		counts := vs.Status.RealServerCounts
 		if counts != nil && counts.Ready == want && counts.Total == want {
 			return ""
@@ -64,12 +63,12 @@ func (s *suite) awaitPods(t *testing.T, name string, want int32) {
 	})
 }
 
-// ask asks a VIP so often, and wants that none of it fails and so many servers share the
-// answers evenly: if not at once, since a check may fail once on a busy node, then soon.
-func (s *suite) ask(t *testing.T, vip string, number, servers int) {
+// wantEvenShares sends requests to an address. None may fail, and the given number of servers must
+// share them evenly. An uneven round is repeated, because a check can fail once on a busy node.
+func (s *suite) wantEvenShares(t *testing.T, vip string, number, servers int) {
 	t.Helper()
 	await(t, time.Minute, func() string {
-		sum := (&load.Asker{Address: vip, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}).Ask(t.Context(), number)
+		sum := (&load.Asker{Address: vip, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), number)
 		if sum.Failed > 0 {
 			t.Fatalf("%d requests to %s: %+v, want none to fail", number, vip, sum)
 		}
@@ -84,29 +83,28 @@ func (s *suite) ask(t *testing.T, vip string, number, servers int) {
 	})
 }
 
-// load runs something while a client opens podRate connections a second to a VIP, and
-// a little longer, and returns what the client saw.
-func (s *suite) load(t *testing.T, vip string, happens func()) load.Summary {
+// underLoad runs an event while a client opens podRate connections a second to a VIP.
+func (s *suite) underLoad(t *testing.T, vip string, event func()) load.Summary {
 	t.Helper()
-	return s.loadAt(t, vip, podRate, happens)
+	return s.underLoadAt(t, vip, podRate, event)
 }
 
-// loadAt is load with so many connections a second.
-func (s *suite) loadAt(t *testing.T, vip string, rate int, happens func()) load.Summary {
+// underLoadAt is underLoad with another rate.
+func (s *suite) underLoadAt(t *testing.T, vip string, rate int, event func()) load.Summary {
 	t.Helper()
-	stop := s.trafficOf(t, cluster.Client, load.Options{Address: vip + ":80", Network: "tcp", Rate: rate, Timeout: podPatience})
+	stop := s.startTraffic(t, load.Options{Address: vip + ":80", Network: "tcp", Rate: rate, Timeout: slowResponse})
 	pause(t, 2*time.Second)
-	happens()
+	event()
 	pause(t, 3*time.Second)
 	sum := stop()
 	t.Logf("%d requests, %d failed, outage %s, %v %v", sum.Requests, sum.Failed, sum.Outage, sum.PerServer, sum.Errors)
 	if sum.Requests == 0 {
-		t.Error("nothing was asked, so nothing is shown")
+		t.Error("no request was sent")
 	}
 	return sum
 }
 
-// gateOf is the gate's condition of a pod.
+// gateOf returns the condition of the operator's readiness gate, or nil.
 func gateOf(pod *corev1.Pod) *corev1.PodCondition {
 	for i := range pod.Status.Conditions {
 		if pod.Status.Conditions[i].Type == v1alpha1.PodConditionRealServerReady {
@@ -116,8 +114,8 @@ func gateOf(pod *corev1.Pod) *corev1.PodCondition {
 	return nil
 }
 
-// onePod waits until the one pod of a Deployment is Ready.
-func (s *suite) onePod(t *testing.T, app string) *corev1.Pod {
+// awaitOnlyPod waits until a Deployment has exactly one pod and that pod is Ready.
+func (s *suite) awaitOnlyPod(t *testing.T, app string) *corev1.Pod {
 	t.Helper()
 	var pod *corev1.Pod
 	await(t, 5*time.Minute, func() string {
@@ -142,11 +140,11 @@ func (s *suite) onePod(t *testing.T, app string) *corev1.Pod {
 // inPod runs a command in the network namespace of a pod, from its node.
 func (s *suite) inPod(t *testing.T, pod *corev1.Pod, command string) string {
 	t.Helper()
-	return s.run(t, pod.Spec.NodeName, "sh", "-c", "nsenter -t "+s.processOf(t, pod)+" -n sh -c '"+command+"'")
+	return s.run(t, pod.Spec.NodeName, "sh", "-c", "nsenter -t "+s.responderPID(t, pod)+" -n sh -c '"+command+"'")
 }
 
-// processOf is the process id of a responder's pod on its node.
-func (s *suite) processOf(t *testing.T, pod *corev1.Pod) string {
+// responderPID returns the process ID of a responder pod on its node.
+func (s *suite) responderPID(t *testing.T, pod *corev1.Pod) string {
 	t.Helper()
 	const find = `for p in $(pidof responder); do nsenter -t $p -n ip -o -4 address show | grep -q " %s/" && echo $p; done; true`
 	process := strings.TrimSpace(s.run(t, pod.Spec.NodeName, "sh", "-c", fmt.Sprintf(find, pod.Status.PodIP)))
@@ -163,7 +161,7 @@ func (s *suite) patchPod(t *testing.T, pod *corev1.Pod, patch string) {
 	}
 }
 
-// farmPods are those that stay.
+// farmPods returns the pods of the shared Deployment that are not terminating.
 func (s *suite) farmPods(t *testing.T) []corev1.Pod {
 	t.Helper()
 	var list corev1.PodList
@@ -173,18 +171,17 @@ func (s *suite) farmPods(t *testing.T) []corev1.Pod {
 	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return !pod.DeletionTimestamp.IsZero() })
 }
 
-// scale sets how many pods there are.
+// scale sets a Deployment's replicas. Cleanups may call it.
 func (s *suite) scale(t *testing.T, name string, to int32) {
 	t.Helper()
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
-	// Cleanups call it too, for which the test's own context has ended.
 	if err := s.api.Patch(context.Background(), d, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, to))); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// explainPods prints what helps to understand a failure with pods.
-func (s *suite) explainPods(t *testing.T) {
+// dumpPods logs the RealServerNodes, pods and VirtualServers, and the output of the worker's agent.
+func (s *suite) dumpPods(t *testing.T) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
@@ -211,6 +208,6 @@ func (s *suite) explainPods(t *testing.T) {
 			t.Logf("VirtualServer %s: %s, %+v", vs.Name, meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionReady).Reason, vs.Status.RealServers)
 		}
 	}
-	out, err := s.lab.Output(ctx, other, "sh", "-c", "tail -n 40 $(ls -t /var/log/pods/*/realserver/*.log | head -1); ip -br address; uptime")
-	t.Logf("%s: %s (%v)", other, out, err)
+	out, err := s.lab.Output(ctx, worker, "sh", "-c", "tail -n 40 $(ls -t /var/log/pods/*/realserver/*.log | head -1); ip -br address; uptime")
+	t.Logf("%s: %s (%v)", worker, out, err)
 }

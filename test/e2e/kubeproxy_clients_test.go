@@ -18,12 +18,13 @@ import (
 // noAnswer stands for a request that was refused or timed out.
 const noAnswer = "(no answer)"
 
-// serviceClient is a place from which Services are requested.
+// serviceClient is a host, node or pod that sends requests to Services.
 type serviceClient struct {
 	name string
-	// host is where its commands run, and enter the words that move one into its pod.
+	// host runs the client's commands. For a pod, enter is the prefix that enters its network
+	// namespace.
 	host, enter string
-	// outside means that it is not part of the cluster, and so has no cluster IPs.
+	// outside is true for a host outside the cluster, which cannot reach cluster IPs.
 	outside bool
 }
 
@@ -31,7 +32,7 @@ func outsideClient(host string) serviceClient {
 	return serviceClient{name: host, host: host, outside: true}
 }
 
-// nodeClients returns a process of a node and its client pod.
+// nodeClients returns two clients on a node: one in the host network and one in a pod.
 func (s *suite) nodeClients(t *testing.T, node string) []serviceClient {
 	t.Helper()
 	pid := s.run(t, node, "sh", "-c", "for p in $(pidof responder); do grep -q name=client- /proc/$p/cmdline && echo $p; done; true")
@@ -74,7 +75,7 @@ func (s *suite) proxyAddress(from serviceClient, service *corev1.Service, node s
 		return fmt.Sprintf("%s:%d", service.Spec.ClusterIP, port.Port)
 	}
 	if service.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal {
-		node = spare
+		node = director2
 	}
 	nodes := s.lab.Config().Nodes()
 	at := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.Name == node })

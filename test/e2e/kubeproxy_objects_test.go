@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-// The pods and Services of the comparison with kube-proxy.
+// This file defines the pods and Services of TestKubeProxy.
 
 const (
 	// cniPort is where pods of the network plugin listen, and hostPort where pods in the host
@@ -28,9 +28,10 @@ const (
 	readinessGate = "example.com/open"
 )
 
-var clusterNodes = []string{lone, spare, other}
+var clusterNodes = []string{director1, director2, worker}
 
-// gatedPod answers with its name on a port, also while it terminates. It has the label kind.
+// gatedPod returns a pod that answers with its name on a port, even while it terminates. Its label
+// "kind" has the given value.
 func gatedPod(kind, name, node string, port int32) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"kind": kind}},
@@ -61,14 +62,14 @@ func comparedPods() []*corev1.Pod {
 	return pods
 }
 
-// compared is a Service whose first port is compared with kube-proxy.
-type compared struct {
+// comparedService is a Service whose first port is compared with kube-proxy.
+type comparedService struct {
 	*corev1.Service
 
 	// kinds are the kinds of pods that it selects.
 	kinds []string
-	// always is who answers whatever the state of the pods, for a Service without a selector.
-	always string
+	// fixedAnswer is the only server of a Service without a selector. Pod states do not affect it.
+	fixedAnswer string
 }
 
 func loadBalancer(name string, port int32, target intstr.IntOrString, selector map[string]string, changes ...func(*corev1.Service)) *corev1.Service {
@@ -85,16 +86,16 @@ func loadBalancer(name string, port int32, target intstr.IntOrString, selector m
 	return service
 }
 
-func comparedServices() []compared {
-	of := func(kind, name string, port, target int32, changes ...func(*corev1.Service)) compared {
-		return compared{Service: loadBalancer(name, port, intstr.FromInt32(target), map[string]string{"kind": kind}, changes...), kinds: []string{kind}}
+func comparedServices() []comparedService {
+	of := func(kind, name string, port, target int32, changes ...func(*corev1.Service)) comparedService {
+		return comparedService{Service: loadBalancer(name, port, intstr.FromInt32(target), map[string]string{"kind": kind}, changes...), kinds: []string{kind}}
 	}
 	shared := func(s *corev1.Service) { s.Annotations = map[string]string{v1alpha1.AnnotationShare: "both"} }
 	local := func(s *corev1.Service) { s.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal }
 	udp := func(s *corev1.Service) {
 		s.Spec.Ports = append(s.Spec.Ports, corev1.ServicePort{Name: "udp", Protocol: corev1.ProtocolUDP, Port: 80, TargetPort: intstr.FromInt32(cniPort)})
 	}
-	return []compared{
+	return []comparedService{
 		of("cni", "cni-mapped", 80, cniPort, shared, udp),
 		of("cni", "cni-same-port", cniPort, cniPort),
 		of("cni", "cni-local", 80, cniPort, local),
@@ -102,8 +103,8 @@ func comparedServices() []compared {
 		of("host", "host-same-port", hostPort, hostPort),
 		of("host", "host-local", 80, hostPort, local),
 		{Service: loadBalancer("named-port", 80, intstr.FromString("web"), map[string]string{"named": "web"}), kinds: []string{"cni", "host"}},
-		{Service: loadBalancer("manual-host", 8000, intstr.FromInt32(80), nil), always: cluster.RS1},
-		{Service: loadBalancer("manual-pod", 80, intstr.FromInt32(cniPort), nil), always: "client-" + spare},
+		{Service: loadBalancer("manual-host", 8000, intstr.FromInt32(80), nil), fixedAnswer: cluster.RS1},
+		{Service: loadBalancer("manual-pod", 80, intstr.FromInt32(cniPort), nil), fixedAnswer: "client-" + director2},
 	}
 }
 
@@ -124,7 +125,7 @@ func (s *suite) mustCreate(t *testing.T, object client.Object) {
 	}
 }
 
-// startPods creates pods and waits until their programs run.
+// startPods creates pods and waits until their containers are ready.
 func (s *suite) startPods(t *testing.T, pods ...*corev1.Pod) {
 	t.Helper()
 	for _, pod := range pods {
@@ -150,7 +151,7 @@ func (s *suite) awaitPodCondition(t *testing.T, pod *corev1.Pod, kind corev1.Pod
 	})
 }
 
-// setReady sets the readiness gate of pods, and waits until their kubelets have followed.
+// setReady sets the readiness gate of pods, and waits until their Ready condition matches.
 func (s *suite) setReady(t *testing.T, status corev1.ConditionStatus, names ...string) {
 	t.Helper()
 	patch := client.RawPatch(types.StrategicMergePatchType, fmt.Appendf(nil, `{"status":{"conditions":[{"type":%q,"status":%q}]}}`, readinessGate, status))
@@ -176,7 +177,7 @@ func (s *suite) terminate(t *testing.T, names ...string) {
 	}
 }
 
-// podNames returns the names of the pods of some kinds on some nodes.
+// podNames returns the names of the pods of the given kinds on the given nodes.
 func podNames(kinds []string, nodes ...string) []string {
 	var names []string
 	for _, kind := range kinds {

@@ -23,7 +23,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-var comparedNetwork = flag.String("compared-pods", string(cluster.PodsRouted), "how the worker's pods are connected in TestKubeProxy: routed or bridge")
+var comparedNetwork = flag.String("compared-pods", string(cluster.PodsRouted), "pod network of the worker in TestKubeProxy: routed or bridge")
 
 const serviceRange = "range=192.168.11.230-192.168.11.250"
 
@@ -34,10 +34,10 @@ func TestKubeProxy(t *testing.T) {
 	nodes := cluster.Defaults(*labName)
 	nodes.Pods, nodes.OneNetwork = []cluster.PodNetwork{cluster.PodNetwork(*comparedNetwork)}, true
 	s := newSuite(t, nodes, serviceRange)
-	s.setSpare(t, new("true"))
+	s.labelDirector2(t, new("true"))
 	s.awaitPair(t)
 	if *from != "" {
-		s.each(t, []scenario{{"an upgrade moves a Service in the host network to DNAT", upgradesHostNetworkService, quick}}, s.explainNodes)
+		s.runScenarios(t, []scenario{{"an upgrade moves a Service in the host network to DNAT", upgradesHostNetworkService, quick}}, s.dumpNodes)
 		return
 	}
 	c := newComparison(t, s)
@@ -54,11 +54,11 @@ func TestKubeProxy(t *testing.T) {
 	}
 	for _, step := range steps {
 		if !t.Run(step.name, step.run) {
-			s.explainPods(t)
+			s.dumpPods(t)
 		}
 	}
 	if t.Failed() {
-		s.explainNodes(t)
+		s.dumpNodes(t)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestKubeProxy(t *testing.T) {
 type comparison struct {
 	*suite
 
-	services []compared
+	services []comparedService
 	clients  []serviceClient
 }
 
@@ -77,7 +77,7 @@ func newComparison(t *testing.T, s *suite) *comparison {
 	pods := comparedPods()
 	s.startPods(t, pods...)
 	s.setReady(t, corev1.ConditionTrue, podNames(bothKinds, clusterNodes...)...)
-	manual := pods[slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Name == "client-"+spare })]
+	manual := pods[slices.IndexFunc(pods, func(pod *corev1.Pod) bool { return pod.Name == "client-"+director2 })]
 	s.mustCreate(t, manualSlice("manual-host", rs1, 80, nil))
 	s.mustCreate(t, manualSlice("manual-pod", manual.Status.PodIP, cniPort, &corev1.ObjectReference{Kind: "Pod", Name: manual.Name}))
 	for _, service := range c.services {
@@ -92,11 +92,11 @@ func newComparison(t *testing.T, s *suite) *comparison {
 	return c
 }
 
-// expected returns who may answer for a Service while the pods of these nodes get new connections.
-func (c compared) expected(nodes []string) []string {
+// expected returns the valid answers for a Service while the pods on nodes accept new connections.
+func (c comparedService) expected(nodes []string) []string {
 	switch {
-	case c.always != "":
-		return []string{c.always}
+	case c.fixedAnswer != "":
+		return []string{c.fixedAnswer}
 	case len(nodes) == 0:
 		return []string{noAnswer}
 	default:
@@ -107,19 +107,19 @@ func (c compared) expected(nodes []string) []string {
 // differences requests every Service from one client, through kube-proxy and through the VIP.
 func (c *comparison) differences(t *testing.T, from serviceClient, nodes []string) []string {
 	type target struct {
-		service compared
+		service comparedService
 		vip     bool
 	}
 	var urls []string
 	var targets []target
 	for _, service := range c.services {
-		// Two rounds of the scheduler show every pod to a client outside.
+		// Two rounds of the scheduler let an external client reach every pod.
 		want, rounds := service.expected(nodes), min(2, len(nodes)+1)
 		for range rounds * len(want) {
 			urls, targets = append(urls, vipOf(service.Service)), append(targets, target{service, true})
 		}
 		// With externalTrafficPolicy Local only the nodes of these pods serve the node port.
-		for _, node := range append(slices.Clone(nodes), spare)[:max(1, len(nodes))] {
+		for _, node := range append(slices.Clone(nodes), director2)[:max(1, len(nodes))] {
 			urls, targets = append(urls, c.proxyAddress(from, service.Service, node)), append(targets, target{service, false})
 		}
 	}
@@ -137,7 +137,7 @@ func (c *comparison) differences(t *testing.T, from serviceClient, nodes []strin
 		}
 		want := service.expected(nodes)
 		unexpected := func(answer string) bool { return !slices.Contains(want, answer) }
-		incomplete := from.outside && service.always == "" && len(got[true]) < len(want)
+		incomplete := from.outside && service.fixedAnswer == "" && len(got[true]) < len(want)
 		if slices.ContainsFunc(got[true], unexpected) || slices.ContainsFunc(got[false], unexpected) || incomplete {
 			found = append(found, fmt.Sprintf("%s, Service %s: the VIP gives %v, kube-proxy %v, want %v", from.name, service.Name, got[true], got[false], want))
 		}
@@ -145,8 +145,8 @@ func (c *comparison) differences(t *testing.T, from serviceClient, nodes []strin
 	return found
 }
 
-// compare waits until every client gets the pods of these nodes, and no others. Clients take turns,
-// so that none of them uses up another's share of the scheduler's rounds.
+// compare waits until every client reaches exactly the pods on nodes. Clients take turns, so that
+// none consumes another's share of the scheduler's rounds.
 func (c *comparison) compare(t *testing.T, nodes ...string) {
 	t.Helper()
 	deadline := time.Now().Add(2 * time.Minute)
@@ -172,16 +172,17 @@ func (c *comparison) compareDatagrams(t *testing.T, nodes []string) {
 	service := c.services[0].DeepCopy()
 	service.Spec.Ports = service.Spec.Ports[1:]
 	want := c.services[0].expected(nodes)
-	for _, address := range []string{vipOf(service), c.proxyAddress(c.clients[0], service, other)} {
+	for _, address := range []string{vipOf(service), c.proxyAddress(c.clients[0], service, worker)} {
 		sum := (&load.Asker{Address: address, Network: "udp", Dial: c.lab.Dial(cluster.Client), Timeout: 5 * time.Second}).Ask(t.Context(), 6)
 		got := slices.Sorted(maps.Keys(sum.PerServer))
 		if sum.Failed > 0 || slices.ContainsFunc(got, func(pod string) bool { return !slices.Contains(want, pod) }) {
-			t.Errorf("datagrams to %s are answered by %v and %d by nobody, want %v", address, got, sum.Failed, want)
+			t.Errorf("datagrams to %s: answers from %v and %d lost, want %v", address, got, sum.Failed, want)
 		}
 	}
 }
 
-// wantCondition waits until every Service with pods reports whether it is answered.
+// wantCondition waits until the readiness condition of every Service with a selector has the
+// status.
 func (c *comparison) wantCondition(t *testing.T, status metav1.ConditionStatus) {
 	t.Helper()
 	for _, service := range c.services {
@@ -189,7 +190,7 @@ func (c *comparison) wantCondition(t *testing.T, status metav1.ConditionStatus) 
 			if err := c.api.Get(t.Context(), client.ObjectKeyFromObject(service), service.Service); err != nil {
 				return err.Error()
 			}
-			if service.always != "" || meta.IsStatusConditionPresentAndEqual(service.Status.Conditions, v1alpha1.ConditionServiceReady, status) {
+			if service.fixedAnswer != "" || meta.IsStatusConditionPresentAndEqual(service.Status.Conditions, v1alpha1.ConditionServiceReady, status) {
 				return ""
 			}
 			return fmt.Sprintf("Service %s has the conditions %+v, want %s=%s", service.Name, service.Status.Conditions, v1alpha1.ConditionServiceReady, status)
@@ -203,7 +204,7 @@ func (c *comparison) hold(t *testing.T) (check func(when string)) {
 	t.Helper()
 	open := map[string]*load.Held{}
 	for _, service := range c.services {
-		for way, address := range map[string]string{"the VIP": vipOf(service.Service), "kube-proxy": c.proxyAddress(c.clients[0], service.Service, other)} {
+		for way, address := range map[string]string{"the VIP": vipOf(service.Service), "kube-proxy": c.proxyAddress(c.clients[0], service.Service, worker)} {
 			conns, err := load.Hold(t.Context(), load.Options{Address: address, Dial: c.lab.Dial(cluster.Client)}, len(service.expected(clusterNodes)))
 			if err != nil {
 				t.Errorf("Service %s through %s: %v", service.Name, way, err)
@@ -219,7 +220,7 @@ func (c *comparison) hold(t *testing.T) (check func(when string)) {
 		for name, conns := range open {
 			checks.Go(func() {
 				before := slices.Clone(conns.Servers)
-				if lost := conns.Ask(podPatience); len(lost) > 0 || !slices.Equal(before, conns.Servers) {
+				if lost := conns.Ask(slowResponse); len(lost) > 0 || !slices.Equal(before, conns.Servers) {
 					t.Errorf("%s, %s: open connections to %q now reach %q: %v", name, when, before, conns.Servers, lost)
 				}
 			})
@@ -231,11 +232,11 @@ func (c *comparison) hold(t *testing.T) (check func(when string)) {
 func (c *comparison) readyPods(t *testing.T) {
 	c.compare(t, clusterNodes...)
 	if vipOf(c.services[0].Service) != strings.Replace(vipOf(c.services[3].Service), ":81", ":80", 1) {
-		t.Errorf("Services with one share key have %s and %s", vipOf(c.services[0].Service), vipOf(c.services[3].Service))
+		t.Errorf("Services with the same share key have %s and %s, want one IP address", vipOf(c.services[0].Service), vipOf(c.services[3].Service))
 	}
 	// The documented difference: pods see the client's address under both traffic policies.
 	for _, service := range c.services {
-		if service.always != "" {
+		if service.fixedAnswer != "" {
 			continue
 		}
 		seen, err := c.request(t.Context(), c.clients[0], slices.Repeat([]string{vipOf(service.Service) + "/client"}, len(service.expected(clusterNodes))))
@@ -249,11 +250,11 @@ func (c *comparison) readyPods(t *testing.T) {
 func (c *comparison) unreadyPods(t *testing.T) {
 	check := c.hold(t)
 	defer c.setReady(t, corev1.ConditionTrue, podNames(bothKinds, clusterNodes...)...)
-	c.setReady(t, corev1.ConditionFalse, podNames(bothKinds, lone, other)...)
-	c.compare(t, spare)
+	c.setReady(t, corev1.ConditionFalse, podNames(bothKinds, director1, worker)...)
+	c.compare(t, director2)
 	c.wantRulesListable(t)
 	check("while two nodes' pods are not ready")
-	c.setReady(t, corev1.ConditionFalse, podNames(bothKinds, spare)...)
+	c.setReady(t, corev1.ConditionFalse, podNames(bothKinds, director2)...)
 	c.compare(t)
 	check("while no pod is ready")
 	c.wantCondition(t, metav1.ConditionFalse)
@@ -262,12 +263,12 @@ func (c *comparison) unreadyPods(t *testing.T) {
 func (c *comparison) terminatingPods(t *testing.T) {
 	c.compare(t, clusterNodes...)
 	check := c.hold(t)
-	c.terminate(t, podNames(bothKinds, spare, other)...)
+	c.terminate(t, podNames(bothKinds, director2, worker)...)
 	drained := time.Now().Add(40 * time.Second) // longer than the default drain.timeout
-	c.compare(t, lone)
+	c.compare(t, director1)
 	pause(t, time.Until(drained))
 	check("while two nodes' pods terminate")
-	c.terminate(t, podNames(bothKinds, lone)...)
+	c.terminate(t, podNames(bothKinds, director1)...)
 	c.compare(t, clusterNodes...)
 	check("while all pods terminate")
 }
@@ -275,7 +276,7 @@ func (c *comparison) terminatingPods(t *testing.T) {
 // sessionAffinity scales a Service from one pod to three on the same node.
 func (c *comparison) sessionAffinity(t *testing.T) {
 	names := []string{"sticky-1", "sticky-2", "sticky-3"}
-	c.startPods(t, gatedPod("sticky", names[0], other, cniPort), gatedPod("sticky", names[1], other, cniPort), gatedPod("sticky", names[2], other, cniPort))
+	c.startPods(t, gatedPod("sticky", names[0], worker, cniPort), gatedPod("sticky", names[1], worker, cniPort), gatedPod("sticky", names[2], worker, cniPort))
 	c.setReady(t, corev1.ConditionTrue, names[0])
 	service := loadBalancer("sticky", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "sticky"})
 	service.Spec.SessionAffinity = corev1.ServiceAffinityClientIP
@@ -283,7 +284,7 @@ func (c *comparison) sessionAffinity(t *testing.T) {
 	c.mustCreate(t, service)
 	server := "sticky-" + strings.ReplaceAll(c.awaitAddress(t, service), ".", "-")
 	answers := func(from serviceClient) string {
-		vip, proxy := vipOf(service), c.proxyAddress(from, service, other)
+		vip, proxy := vipOf(service), c.proxyAddress(from, service, worker)
 		got, err := c.request(t.Context(), from, []string{vip, vip, proxy, proxy})
 		if err != nil || !slices.Equal(got, slices.Repeat(names[:1], len(got))) {
 			return fmt.Sprintf("%s gets %v (%v), twice from the VIP and twice from kube-proxy, want %s", from.name, got, err, names[0])
@@ -302,14 +303,15 @@ func (c *comparison) sessionAffinity(t *testing.T) {
 	}
 }
 
-// manyPorts has the ports of a passive FTP server. In text order port 80 comes last.
+// manyPorts uses the port range of a passive FTP server. Port 80 sorts last as a string.
 func (c *comparison) manyPorts(t *testing.T) {
 	service := loadBalancer("ftp", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "client"})
 	service.Spec.AllocateLoadBalancerNodePorts, service.Spec.PublishNotReadyAddresses = new(false), true
 	for port := int32(50000); port <= 50101; port++ {
 		service.Spec.Ports = append(service.Spec.Ports, corev1.ServicePort{Name: fmt.Sprintf("data-%d", port), Port: port, TargetPort: intstr.FromInt32(cniPort)})
 	}
-	// kube-proxy in iptables mode takes long for this on an emulated node, and has nothing to compare.
+	// kube-proxy's iptables mode is too slow for this many ports on an emulated node, and is not
+	// compared.
 	service.Labels = map[string]string{"service.kubernetes.io/service-proxy-name": "none"}
 	c.mustCreate(t, service)
 	defer func() {
@@ -350,7 +352,7 @@ func (c *comparison) unservedPort(t *testing.T) {
 // would break firewalld and kube-proxy's nftables mode on the node.
 func (c *comparison) wantRulesListable(t *testing.T) {
 	t.Helper()
-	for _, node := range []string{lone, other} {
+	for _, node := range []string{director1, worker} {
 		if _, err := c.lab.Output(t.Context(), node, "sh", "-c", "nft list ruleset inet > /tmp/rules && nft --json list ruleset inet > /dev/null"); err != nil {
 			t.Error(err)
 		}

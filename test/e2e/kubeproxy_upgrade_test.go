@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
-	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
@@ -34,7 +33,7 @@ func upgradesHostNetworkService(t *testing.T, s *suite) {
 	name := "ingress-" + strings.ReplaceAll(s.awaitAddress(t, service), ".", "-")
 	awaitMethod := func(want string) {
 		await(t, 3*time.Minute, func() string {
-			if status := s.get(t, name).Status; status.Display == nil || status.Display.Methods != want || status.Display.RealServers != "3/3" {
+			if status := s.virtualServer(t, name).Status; status.Display == nil || status.Display.Methods != want || status.Display.RealServers != "3/3" {
 				return fmt.Sprintf("the VirtualServer shows %+v, want 3/3 pods by %s", status.Display, want)
 			}
 			return ""
@@ -45,8 +44,8 @@ func upgradesHostNetworkService(t *testing.T, s *suite) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop := s.trafficOf(t, cluster.Client, load.Options{Address: vipOf(service), Network: "tcp", Rate: 5, Timeout: podPatience})
-	s.applyDefinitions(t, next.Root)
+	stop := s.startTraffic(t, load.Options{Address: vipOf(service), Network: "tcp", Rate: 5, Timeout: slowResponse})
+	s.applyCRDs(t, next.Root)
 	if err := next.Install(t.Context(), serviceRange); err != nil {
 		t.Fatal(err)
 	}

@@ -22,9 +22,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-// movesFromMetalLB has MetalLB serve 20 Services, and follows docs/metallb.md while clients connect to all.
-// Each keeps its address. Loss is bounded against the same pods' node ports.
-func movesFromMetalLB(t *testing.T, s *suite) {
+// migratesFromMetalLB lets MetalLB announce 20 Services, and follows the migration guide while
+// clients connect to all of them. Each must keep its address. Loss is compared with the node ports
+// of the same pods.
+func migratesFromMetalLB(t *testing.T, s *suite) {
 	const services, addresses = 20, "192.168.11.230-192.168.11.249"
 	s.awaitPair(t)
 	metallb, err := deploy.NewMetalLB(t.Context(), s.lab, t.TempDir(), os.Stdout)
@@ -46,7 +47,7 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 	var all []*corev1.Service
 	for i := range services {
 		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("moves-%d", i)}, Spec: corev1.ServiceSpec{
-			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": routedName(spare)},
+			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": routedName(director2)},
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(80)}},
 		}}
 		if err := s.api.Create(t.Context(), service); err != nil {
@@ -61,24 +62,24 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 				return err.Error()
 			}
 			if len(service.Status.LoadBalancer.Ingress) == 0 {
-				return "MetalLB gives " + service.Name + " no address"
+				return "MetalLB has not assigned an address to " + service.Name
 			}
 			return ""
 		})
 		before[service.Name] = service.Status.LoadBalancer.Ingress[0].IP
-		s.answers(t, before[service.Name])
+		s.awaitVIP(t, before[service.Name])
 	}
 	vips := slices.Sorted(maps.Values(before))
 	// MetalLB announces from any node, so each of them is part of the control.
-	nodePorts := s.nodePorts(t, routedName(spare), lone, spare, other)
-	check := s.watchMove(t, "while the operator is installed", vips, nodePorts, installEvery)
+	nodePorts := s.nodePorts(t, routedName(director2), director1, director2, worker)
+	check := s.watchMigration(t, "while the operator is installed", vips, nodePorts, installInterval)
 	if err := s.deployment.Install(t.Context(), "range="+addresses); err != nil {
 		t.Fatal(err)
 	}
 	s.awaitClaims(t, vips)
 	check()
 
-	check = s.watchMove(t, "while MetalLB is deleted", vips, nodePorts, moveEvery)
+	check = s.watchMigration(t, "while MetalLB is deleted", vips, nodePorts, migrationInterval)
 	for _, args := range [][]string{
 		{"--namespace", "metallb-system", "scale", "deployment", "controller", "--replicas", "0"},
 		{"delete", "-f", metallb.Manifest},
@@ -89,20 +90,20 @@ func movesFromMetalLB(t *testing.T, s *suite) {
 	}
 	for _, service := range all {
 		if now := s.awaitAddress(t, service); now != before[service.Name] {
-			t.Errorf("%s had %s and has %s", service.Name, before[service.Name], now)
+			t.Errorf("the address of %s changed from %s to %s", service.Name, before[service.Name], now)
 		}
 	}
 	for _, vip := range before {
-		s.answers(t, vip)
+		s.awaitVIP(t, vip)
 	}
 	check()
 }
 
-// How often each VIP is asked. An emulated node has little time beside two load balancers: with a request a
-// second for each it starts no pod.
-const installEvery, moveEvery = 4 * time.Second, time.Second
+// The intervals between requests to each VIP. An emulated node that runs two load balancers cannot
+// start pods at one request per second and VIP.
+const installInterval, migrationInterval = 4 * time.Second, time.Second
 
-// awaitClaims waits until the manager has taken the addresses, as kubectl get addressclaims shows.
+// awaitClaims waits until the manager has created an AddressClaim for each address.
 func (s *suite) awaitClaims(t *testing.T, vips []string) {
 	t.Helper()
 	for _, vip := range vips {
@@ -115,14 +116,14 @@ func (s *suite) awaitClaims(t *testing.T, vips []string) {
 	}
 }
 
-// watchMove sends requests to each VIP at the given interval, and to the node ports as a control. The returned
-// function stops them, prints each VIP's gap, and fails the test if the VIPs lost too much while the node
-// ports answered.
-func (s *suite) watchMove(t *testing.T, when string, vips, nodePorts []string, interval time.Duration) (check func()) {
+// watchMigration sends requests to each VIP at the given interval, and to the node ports as a
+// control. The returned function stops them, logs each VIP's gap, and fails the test if the VIPs
+// lost too much while the node ports answered.
+func (s *suite) watchMigration(t *testing.T, when string, vips, nodePorts []string, interval time.Duration) (check func()) {
 	t.Helper()
 	var addresses []string
 	for _, vip := range vips {
-		addresses = append(addresses, http(vip))
+		addresses = append(addresses, httpAddress(vip))
 	}
 	timeout := interval * 9 / 10
 	compare := s.startControl(t, nodePorts, time.Second)
@@ -139,18 +140,18 @@ func (s *suite) watchMove(t *testing.T, when string, vips, nodePorts []string, i
 	}
 }
 
-// answers waits until a VIP answers on port 80.
-func (s *suite) answers(t *testing.T, vip string) {
+// awaitVIP waits until a VIP answers on port 80.
+func (s *suite) awaitVIP(t *testing.T, vip string) {
 	t.Helper()
-	s.answersAt(t, http(vip))
+	s.awaitAnswer(t, httpAddress(vip))
 }
 
-// answersAt waits until an address with a port answers.
-func (s *suite) answersAt(t *testing.T, address string) {
+// awaitAnswer waits until a host:port address answers.
+func (s *suite) awaitAnswer(t *testing.T, address string) {
 	t.Helper()
 	await(t, 2*time.Minute, func() string {
-		asker := &load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}
-		if sum := asker.Ask(t.Context(), 1); sum.Failed > 0 {
+		requester := &load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
+		if sum := requester.Ask(t.Context(), 1); sum.Failed > 0 {
 			return fmt.Sprintf("%s does not answer: %v", address, sum.Errors)
 		}
 		return ""

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	nethttp "net/http"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,12 +27,12 @@ import (
 
 const (
 	databaseVIP = "192.168.11.200"
-	// nobody runs the databases: PostgreSQL refuses root.
+	// nobody is the UID that runs the databases. PostgreSQL refuses to run as root.
 	nobody = 65534
 )
 
-// patroniConfig is for one node: %[1]s is its name, %[2]s its address, %[3]s its folder and %[4]s
-// that of PostgreSQL's programs.
+// patroniConfig is the configuration of one member: %[1]s is its name, %[2]s its address, %[3]s its
+// directory and %[4]s the directory of PostgreSQL's binaries.
 const patroniConfig = `scope: test
 name: %[1]s
 restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}
@@ -54,14 +54,14 @@ postgresql:
   parameters: {unix_socket_directories: "%[3]s", fsync: "off", shared_buffers: 16MB}
 `
 
-// databases are two nodes of Patroni, on the plain real servers.
+// databases is a Patroni cluster with one member on each external real server.
 type databases struct {
 	lab         *cluster.Lab
 	dir, psql   string
 	environment []string
 }
 
-// unpack puts a Debian package where the user nobody can read it, which the cache is not.
+// unpack copies a Debian package out of the cache, which the user nobody cannot read.
 func (d *databases) unpack(t *testing.T, tools *toolchain.Toolchain, name string) {
 	t.Helper()
 	tree, err := machine.UnpackTree(t.Context(), tools.Cache, name, os.Stdout)
@@ -73,7 +73,7 @@ func (d *databases) unpack(t *testing.T, tools *toolchain.Toolchain, name string
 	}
 }
 
-// file returns where a file of a package is: what this machine has installed was not unpacked.
+// file returns the location of a package's file. Packages installed on this host are not unpacked.
 func (d *databases) file(path string) string {
 	if _, err := os.Stat(d.dir + path); err == nil {
 		return d.dir + path
@@ -90,7 +90,7 @@ func startDatabases(t *testing.T, lab *cluster.Lab) *databases {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The name of the test's own folder is too long for a socket's.
+	// The path of t.TempDir is too long for a Unix socket.
 	dir, err := os.MkdirTemp("", "lvs-patroni-")
 	if err != nil {
 		t.Fatal(err)
@@ -132,15 +132,15 @@ func (d *databases) run(t *testing.T, host string, user uint32, command ...strin
 	}
 	t.Cleanup(func() {
 		_ = run.Process.Signal(syscall.SIGTERM)
-		_ = run.Wait() // How it ends is the test's doing.
+		_ = run.Wait() // The test stops the process, so its exit status is irrelevant.
 		_ = log.Close()
 		if text, err := os.ReadFile(log.Name()); err == nil && t.Failed() {
-			t.Logf("%s on %s wrote:\n%s", command[0], host, text[max(0, len(text)-3000):])
+			t.Logf("output of %s on %s:\n%s", command[0], host, text[max(0, len(text)-3000):])
 		}
 	})
 }
 
-// query has the client send SQL to the VIP, and returns the answer.
+// query sends SQL from the client to the VIP and returns the result.
 func (d *databases) query(ctx context.Context, sql string) (string, error) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
@@ -149,7 +149,7 @@ func (d *databases) query(ctx context.Context, sql string) (string, error) {
 	return strings.TrimSpace(out), err
 }
 
-// awaitTrue waits until the database behind the VIP answers a question with true.
+// awaitTrue waits until a query returns true.
 func (d *databases) awaitTrue(t *testing.T, sql string) {
 	t.Helper()
 	await(t, 2*time.Minute, func() string {
@@ -160,15 +160,16 @@ func (d *databases) awaitTrue(t *testing.T, sql string) {
 	})
 }
 
-// writes is what a client saw that inserted one row after the other.
+// writes summarizes a client's sequential inserts.
 type writes struct {
 	tried    int
 	accepted []string
-	// gap is the longest time between two that were accepted.
+	// gap is the longest time between two accepted inserts.
 	gap time.Duration
 }
 
-// write inserts rows until the function that it returns is called. Each row says which host took it.
+// write inserts rows until the returned function is called. Each row records the host that stored
+// it.
 func (d *databases) write(t *testing.T) (stop func() writes) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var seen writes
@@ -185,13 +186,13 @@ func (d *databases) write(t *testing.T) (stop func() writes) {
 	return func() writes { cancel(); running.Wait(); return seen }
 }
 
-// followsPrimary moves Patroni's primary under writes. Writes find the new one by the health check of
-// the docs, and none that was accepted is lost.
+// followsPrimary switches Patroni's primary during writes. The documented health check must direct
+// writes to the new primary, and no accepted write may be lost.
 func followsPrimary(t *testing.T, s *suite) {
 	d := startDatabases(t, s.lab)
-	s.loopback(t, cluster.RS1, databaseVIP)
-	s.loopback(t, cluster.RS2, databaseVIP)
-	s.create(t, web("database", databaseVIP, func(spec *v1alpha1.VirtualServerSpec) {
+	s.addLoopbackVIP(t, cluster.RS1, databaseVIP)
+	s.addLoopbackVIP(t, cluster.RS2, databaseVIP)
+	s.create(t, newVirtualServer("database", databaseVIP, func(spec *v1alpha1.VirtualServerSpec) {
 		spec.Ports = []v1alpha1.Port{{Port: 5432}}
 		check := &spec.HealthChecks[0]
 		check.Type, check.Port, check.HTTP, check.FailureThreshold = v1alpha1.HealthCheckHTTP, 8008, &v1alpha1.HTTPCheck{Path: "/primary"}, 1
@@ -203,26 +204,26 @@ func followsPrimary(t *testing.T, s *suite) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	patroni := &nethttp.Client{Timeout: time.Minute, Transport: &nethttp.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
-	await(t, time.Minute, func() string { // Patroni learns of its replica a moment after the database.
+	patroni := &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
+	await(t, time.Minute, func() string { // Patroni sees its replica a moment after PostgreSQL does.
 		body := fmt.Sprintf(`{"leader": %q}`, filepath.Base(filepath.Dir(folder)))
 		answer, err := patroni.Post("http://"+rs1+":8008/switchover", "application/json", strings.NewReader(body))
 		if err != nil {
 			return err.Error()
 		}
-		if _ = answer.Body.Close(); answer.StatusCode != nethttp.StatusOK {
-			return "Patroni answers " + answer.Status
+		if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
+			return "Patroni returned " + answer.Status
 		}
 		return ""
 	})
 	d.awaitTrue(t, "select count(*) = 2 from (select host from t group by host having count(*) >= 20) as hosts")
 	seen := stop()
-	t.Logf("of %d writes %d were accepted; none was for %s", seen.tried, len(seen.accepted), seen.gap.Round(time.Millisecond))
+	t.Logf("%d writes tried, %d accepted, longest gap %s", seen.tried, len(seen.accepted), seen.gap.Round(time.Millisecond))
 	d.awaitTrue(t, fmt.Sprintf("select count(*) = %d from t where n in (%s)", len(seen.accepted), strings.Join(seen.accepted, ",")))
 	d.awaitTrue(t, "select count(*) = 1 from pg_stat_replication where state = 'streaming'")
 	for range 6 {
 		if out, err := d.query(t.Context(), "select pg_is_in_recovery()"); out != "f" {
-			t.Errorf("a client asked whether it has the replica: %q, %v", out, err)
+			t.Errorf("pg_is_in_recovery() = %q (%v), want f: the client reached the replica", out, err)
 		}
 	}
 }

@@ -24,10 +24,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/test/readme"
 )
 
-// followsREADME replaces the suite's release with the README's, and uses it as the README says.
-// It cannot run beside other scenarios.
+// followsREADME replaces the suite's release with the README's, and applies the README's example.
+// It cannot run in parallel with other scenarios.
 func followsREADME(t *testing.T, s *suite) {
-	s.awaitWorker(t)
+	s.awaitNode(t, worker)
 	install := slices.Concat(readme.Command(t, "helm install"), s.labValues(t))
 	if err := s.deployment.Uninstall(t.Context()); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func followsREADME(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 
-	pods := deploy.Farm("readme", lone, 1)
+	pods := deploy.Farm("readme", director1, 1)
 	pods.Spec.Template.Spec.ReadinessGates = nil
 	s.deploy(t, pods)
 	service := &corev1.Service{
@@ -54,7 +54,7 @@ func followsREADME(t *testing.T, s *suite) {
 	}
 	t.Cleanup(func() {
 		_ = s.api.Delete(context.Background(), service)
-		// The claim would keep the address from later scenarios for a day.
+		// The AddressClaim would reserve the address for a day.
 		for _, ingress := range service.Status.LoadBalancer.Ingress {
 			_ = s.api.Delete(context.Background(), &v1alpha1.AddressClaim{ObjectMeta: metav1.ObjectMeta{Name: ingress.IP}})
 		}
@@ -64,18 +64,18 @@ func followsREADME(t *testing.T, s *suite) {
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(readme.Example(t).Object, &example); err != nil {
 		t.Fatal(err)
 	}
-	s.serve(t, &example)
+	s.createReady(t, &example)
 	vip := string(example.Spec.Addresses[0])
-	s.answers(t, vip)
-	asker := &load.Asker{Address: http(vip), Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}
-	if sum := asker.Ask(t.Context(), 9); sum.PerServer[cluster.RS1] != 3 || sum.PerServer[cluster.RS2] != 6 {
+	s.awaitVIP(t, vip)
+	requester := &load.Asker{Address: httpAddress(vip), Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
+	if sum := requester.Ask(t.Context(), 9); sum.PerServer[cluster.RS1] != 3 || sum.PerServer[cluster.RS2] != 6 {
 		t.Errorf("9 requests to the example: %v, %v; want 3 answers from rs1 and 6 from rs2", sum.PerServer, sum.Errors)
 	}
-	s.answers(t, s.awaitAddress(t, service))
+	s.awaitVIP(t, s.awaitAddress(t, service))
 }
 
-// labValues are the Helm arguments for what the README leaves to the user's cluster: the image,
-// and the API server's address. They are read from the installed release.
+// labValues returns the Helm arguments that depend on the user's cluster: the image and the API
+// server's address. It reads them from the installed release.
 func (s *suite) labValues(t *testing.T) []string {
 	t.Helper()
 	var set appsv1.DaemonSet
@@ -93,8 +93,8 @@ func (s *suite) labValues(t *testing.T) []string {
 	return []string{"--set", values}
 }
 
-// deleteManagerLease removes what a manager leaves behind when an upgrade turns it off. The suite's
-// release has no manager, and its uninstallation expects no such Lease.
+// deleteManagerLease removes the Lease that remains when an upgrade disables the manager. The
+// suite's release has no manager, so the uninstall scenario expects no such Lease.
 func (s *suite) deleteManagerLease(t *testing.T) {
 	t.Helper()
 	ctx := context.Background()

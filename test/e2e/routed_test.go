@@ -7,7 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	nethttp "net/http"
+	"net/http"
 	"runtime"
 	"slices"
 	"strings"
@@ -27,70 +27,70 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-// routedVIP is served by routed pods on port 80, and on a port that they do not listen on.
-const routedVIP, changedPort = "192.168.11.226", 8000
+// routedVIP forwards port 80 to routed pods, and maps mappedPort to their port 80.
+const routedVIP, mappedPort = "192.168.11.226", 8000
 
-// routedFarms are the Deployments of the pods, with their nodes and how many pods each has.
-// The worker's pods are routed only where it was made so.
-func routedFarms() map[string]int32 {
+// routedReplicas returns the number of routed pods on each node. The worker has some only with
+// -pods routed.
+func routedReplicas() map[string]int32 {
 	if cluster.PodNetwork(*podNetwork) == cluster.PodsRouted {
-		return map[string]int32{lone: 1, spare: 2, other: 1}
+		return map[string]int32{director1: 1, director2: 2, worker: 1}
 	}
-	return map[string]int32{lone: 2, spare: 2}
+	return map[string]int32{director1: 2, director2: 2}
 }
 
 func routedName(node string) string { return "routed-" + node }
 
-// routedPods has pods of networks of their nodes' own behind a VIP. Two of the nodes are
-// directors. Nobody says how they are to be reached.
+// routedPods covers pods in per-node subnets. Two of the nodes are directors, and the VirtualServer
+// does not set a forwarding method. The Makefile selects scenarios by the word "Service".
 func routedPods(t *testing.T, s *suite) {
-	s.setSpare(t, new("true"))
-	t.Cleanup(func() { s.setSpare(t, nil) })
+	s.labelDirector2(t, new("true"))
+	t.Cleanup(func() { s.labelDirector2(t, nil) })
 	s.awaitPair(t)
 	total, names := int32(0), []string(nil)
-	for node, count := range routedFarms() {
+	for node, count := range routedReplicas() {
 		s.deploy(t, deploy.Farm(routedName(node), node, count))
 		total, names = total+count, append(names, routedName(node))
 	}
-	vs := servedByPods("through-nodes", "", routedVIP)
+	vs := podVirtualServer("through-nodes", "", routedVIP)
 	vs.Spec.PodSelector = &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
 		{Key: "app", Operator: metav1.LabelSelectorOpIn, Values: names},
 	}}
 	vs.Spec.Scheduler = v1alpha1.SchedulerWeightedRoundRobin
 	vs.Spec.Ports = append(vs.Spec.Ports,
-		v1alpha1.Port{Name: "changed", Port: changedPort, Protocol: v1alpha1.ProtocolTCP, TargetPort: intstr.FromInt32(80)},
+		v1alpha1.Port{Name: "changed", Port: mappedPort, Protocol: v1alpha1.ProtocolTCP, TargetPort: intstr.FromInt32(80)},
 		v1alpha1.Port{Name: "udp", Port: 80, Protocol: v1alpha1.ProtocolUDP})
 	s.create(t, vs)
 	s.awaitPods(t, vs.Name, total)
-	s.each(t, []scenario{
-		{"each pod has its share and sees the client's address", sharesEvenly, quick},
-		{"whoever asks is answered, whichever director is active", answersEverybody, quick},
-		{"open connections outlive a handover and back", survivesHandover, quick},
-		{"a Service gets an address and keeps it", givesServiceAddress, long},
-		{"Services move from MetalLB and keep their addresses", movesFromMetalLB, long},
+	s.runScenarios(t, []scenario{
+		{"each pod gets its share and sees the client's address", sharesEvenly, quick},
+		{"every client is answered with either director active", answersAllClients, quick},
+		{"open connections survive two handovers", survivesHandover, quick},
+		{"a Service gets an address and keeps it", allocatesServiceAddress, long},
+		{"Services migrate from MetalLB and keep their addresses", migratesFromMetalLB, long},
 		{"a Service is left to kube-proxy in ipvs mode", leavesToIPVSProxy, long},
 		{"a rolling restart of routed pods loses nothing", rollsRoutedPods, long},
-		{"host firewalls and policies let pass what they allow", passesFirewalls, long},
-		{"a node behind a router serves too", servesBehindRouter, long},
-		{"a node that agents leave is as it was found", agentsLeave, long},
-		{"Flannel connects the pods", besideFlannel, long},
-		{"kube-proxy restarts and cleans up in each of its modes", besideEachProxy, long},
+		{"host firewalls and network policies are respected", passesFirewalls, long},
+		{"a node behind a router receives connections", forwardsBehindRouter, long},
+		{"a node is restored when its agent is removed", removesAgent, long},
+		{"Flannel connects the pods", worksWithFlannel, long},
+		{"kube-proxy restarts and cleans up in each of its modes", survivesEachProxyMode, long},
 		{"a director's power cut loses only connections to its own pods", cutsRoutedDirector, long},
-		{"a node that dies takes its pods out at once", cutsRoutedPower, long},
-	}, s.explainPods, s.explainNodes)
+		{"the pods of a dead node are removed at once", cutsRoutedPower, long},
+	}, s.dumpPods, s.dumpNodes)
 }
 
-// sharesEvenly opens connections one after the other.
+// sharesEvenly opens connections sequentially and expects each pod to get the same share.
 func sharesEvenly(t *testing.T, s *suite) {
 	const connections = 400
 	pods := 0
-	for _, count := range routedFarms() {
+	for _, count := range routedReplicas() {
 		pods += int(count)
 	}
-	for _, address := range []string{routedVIP + ":80", fmt.Sprintf("%s:%d", routedVIP, changedPort)} {
+	for _, address := range []string{routedVIP + ":80", fmt.Sprintf("%s:%d", routedVIP, mappedPort)} {
 		// A node may learn of its last pod a moment after the directors.
 		await(t, 5*time.Minute, func() string {
-			sum := (&load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}).Ask(t.Context(), connections)
+			sum := (&load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), connections)
 			t.Logf("%s: %d requests, %d failed, %v", address, sum.Requests, sum.Failed, sum.PerServer)
 			if sum.Failed > 0 {
 				t.Fatalf("%s: %d of %d requests failed: %v", address, sum.Failed, sum.Requests, sum.Errors)
@@ -101,24 +101,24 @@ func sharesEvenly(t *testing.T, s *suite) {
 				uneven = uneven || answers < share-5 || answers > share+5
 			}
 			if uneven {
-				return fmt.Sprintf("%s: %v answered, want %d pods with even shares, give or take 5", address, sum.PerServer, pods)
+				return fmt.Sprintf("%s: answers = %v, want even shares (within 5) of %d pods", address, sum.PerServer, pods)
 			}
 			return ""
 		})
 	}
 	want := strings.TrimSpace(s.run(t, cluster.Client, "sh", "-c", "ip -o -4 address show dev eth0 | awk '{print $4}' | cut -d/ -f1 | head -1"))
 	for range 2 * pods {
-		if got := s.seenBy(t, routedVIP); got != want {
+		if got := s.observedClient(t, routedVIP); got != want {
 			t.Errorf("a pod sees the client %s, want %s", got, want)
 		}
 	}
 }
 
-// seenBy returns the client's address as whoever answers sees it.
-func (s *suite) seenBy(t *testing.T, vip string) string {
+// observedClient returns the client's address as a real server sees it.
+func (s *suite) observedClient(t *testing.T, vip string) string {
 	t.Helper()
-	web := nethttp.Client{Timeout: podPatience, Transport: &nethttp.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
-	request, err := nethttp.NewRequestWithContext(t.Context(), nethttp.MethodGet, "http://"+vip+"/client", nil)
+	web := http.Client{Timeout: slowResponse, Transport: &http.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+vip+"/client", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,111 +134,103 @@ func (s *suite) seenBy(t *testing.T, vip string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// answersEverybody asks from both sides of the router, from processes of each node and from its
-// pods, which are the real servers themselves, while each of the directors is active.
-func answersEverybody(t *testing.T, s *suite) {
+// answersAllClients sends requests from both sides of the router, from each node and from the real
+// server pods themselves, once with each director active.
+func answersAllClients(t *testing.T, s *suite) {
 	for range 2 {
 		active := s.holder(t)
 		for _, host := range []string{cluster.Client, cluster.Far} {
-			sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: podPatience}).Ask(t.Context(), 8)
+			sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}).Ask(t.Context(), 8)
 			if sum.Failed > 0 || sum.Requests == 0 {
-				t.Errorf("%d of %d requests of %s failed while %s is active: %v", sum.Failed, sum.Requests, host, active, sum.Errors)
+				t.Errorf("%d of %d requests from %s failed while %s was active: %v", sum.Failed, sum.Requests, host, active, sum.Errors)
 			}
 		}
-		s.asksFromNodes(t, "while "+active+" is active")
+		s.requestFromNodes(t, "while "+active+" is active")
 		s.handOver(t, active)
 	}
 }
 
-// asksFromNodes asks from processes of each node, and from its pods.
-func (s *suite) asksFromNodes(t *testing.T, when string) {
+// requestFromNodes sends requests from each node's host network and from its pods.
+func (s *suite) requestFromNodes(t *testing.T, when string) {
 	t.Helper()
 	const get = `printf "GET / HTTP/1.0\r\n\r\n" | %s nc -w 10 ` + routedVIP + ` 80`
-	for node := range routedFarms() {
-		askers := map[string]string{"a process": ""}
+	for node := range routedReplicas() {
+		clients := map[string]string{"a process": ""}
 		for i, process := range strings.Fields(s.run(t, node, "pidof", "responder")) {
-			askers[fmt.Sprintf("pod %d", i+1)] = "nsenter -t " + process + " -n"
+			clients[fmt.Sprintf("pod %d", i+1)] = "nsenter -t " + process + " -n"
 		}
-		for asker, enter := range askers {
+		for requester, enter := range clients {
 			for range 3 {
 				if got := s.run(t, node, "sh", "-c", fmt.Sprintf(get, enter)); !strings.Contains(got, "\nrouted-") {
-					t.Errorf("%s of %s got %q %s, want a pod's name", asker, node, got, when)
+					t.Errorf("%s on %s got %q %s, want a pod's name", requester, node, got, when)
 				}
 			}
 		}
 	}
 }
 
-// handOver has the other director take over.
-func (s *suite) handOver(t *testing.T, active string) {
-	t.Helper()
-	s.deletePod(t, active)
-	s.awaitHolder(t, peerOf(active))
-	s.awaitPair(t)
-}
-
 func survivesHandover(t *testing.T, s *suite) {
-	next := nextPort()
+	next := sourcePorts()
 	old := s.holdRouted(t, next)
 	for range 2 {
-		young := s.holdRouted(t, next)
+		recent := s.holdRouted(t, next)
 		s.handOver(t, s.holder(t))
-		for what, open := range map[string]*load.Held{"old": old, "young": young} {
-			if lost := open.Ask(podPatience); len(lost) > 0 {
-				t.Errorf("%d of %d %s connections are lost: %v", len(lost), held, what, lost[0])
+		for what, open := range map[string]*load.Held{"old": old, "young": recent} {
+			if lost := open.Ask(slowResponse); len(lost) > 0 {
+				t.Errorf("%d of %d %s connections were lost: %v", len(lost), openConnections, what, lost[0])
 			}
 		}
 	}
 }
 
-var rollRate = flag.Int("roll-rate", usualRollRate(), "connections a second during the rolling restart of routed pods")
+var rollRate = flag.Int("roll-rate", defaultRollRate(), "connections a second during the rolling restart of routed pods")
 
-// usualRollRate is 50 where each of the three nodes has a processor. On two processors that
-// load can take all of both: kubelets then start no pod, and directors stand still for seconds.
-func usualRollRate() int {
+// defaultRollRate returns 50 if each of the three nodes has a CPU. That load can saturate two CPUs:
+// kubelets then start no pods, and directors stall for seconds.
+func defaultRollRate() int {
 	if runtime.NumCPU() < 3 {
 		return podRate
 	}
 	return 50
 }
 
-// rollsRoutedPods replaces all pods while clients connect, and one sends datagrams from one port.
+// rollsRoutedPods replaces all pods under TCP load, while a UDP client keeps its source port.
 func rollsRoutedPods(t *testing.T, s *suite) {
 	const pods = 6
-	for node := range routedFarms() {
-		s.scale(t, routedName(node), pods/int32(len(routedFarms())))
+	for node := range routedReplicas() {
+		s.scale(t, routedName(node), pods/int32(len(routedReplicas())))
 	}
 	s.awaitPods(t, "through-nodes", pods)
 	defer s.restoreRouted(t)
-	steady := s.steadyClient(t)
-	before := steady()
-	t.Logf("%d connections a second; -roll-rate sets that", *rollRate)
+	udpRequest := s.udpClient(t)
+	before := udpRequest()
+	t.Logf("%d connections a second (set by -roll-rate)", *rollRate)
 	var nodePorts []string
-	for node := range routedFarms() {
+	for node := range routedReplicas() {
 		nodePorts = append(nodePorts, s.nodePorts(t, routedName(node), node)...)
 	}
-	s.wantAsGoodAsNodePorts(t, http(routedVIP), *rollRate, nodePorts, func() {
-		for node := range routedFarms() {
+	s.wantAsGoodAsNodePorts(t, httpAddress(routedVIP), *rollRate, nodePorts, func() {
+		for node := range routedReplicas() {
 			s.restart(t, routedName(node))
 		}
 	})
-	after := steady()
+	after := udpRequest()
 	t.Logf("%s answered a UDP client before, and %s afterwards", before, after)
 	if after == before {
-		t.Errorf("%s answers, which is gone", after)
+		t.Errorf("the deleted pod %s still answers", after)
 	}
 }
 
-// restoreRouted waits until each node has its usual pods, and all of them serve.
+// restoreRouted waits until each node has its routedReplicas and all of them are ready.
 func (s *suite) restoreRouted(t *testing.T) {
 	t.Helper()
 	total := int32(0)
-	for node, count := range routedFarms() {
+	for node, count := range routedReplicas() {
 		s.scale(t, routedName(node), count)
 		total += count
 	}
-	// A pod that is about to end would take connections of the next scenario with it.
-	for node, count := range routedFarms() {
+	// A terminating pod would break connections of the next scenario.
+	for node, count := range routedReplicas() {
 		await(t, 5*time.Minute, func() string {
 			var pods corev1.PodList
 			if err := s.api.List(t.Context(), &pods, client.MatchingLabels{"app": routedName(node)}); err != nil {
@@ -247,16 +239,16 @@ func (s *suite) restoreRouted(t *testing.T) {
 			if len(pods.Items) != int(count) {
 				return fmt.Sprintf("%s has %d pods, want %d", node, len(pods.Items), count)
 			}
-			return s.unready(t.Context(), node)
+			return s.notReadyReason(t.Context(), node)
 		})
 	}
 	s.awaitPods(t, "through-nodes", total)
 }
 
-// holdRouted opens connections to routed pods, until the test ends.
+// holdRouted opens connections to routed pods and keeps them open until the test ends.
 func (s *suite) holdRouted(t *testing.T, ports func() int) *load.Held {
 	t.Helper()
-	open, err := load.Hold(t.Context(), load.Options{Address: routedVIP + ":80", Dial: s.lab.DialFrom(cluster.Client, ports)}, held)
+	open, err := load.Hold(t.Context(), load.Options{Address: routedVIP + ":80", Dial: s.lab.DialFrom(cluster.Client, ports)}, openConnections)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -264,13 +256,13 @@ func (s *suite) holdRouted(t *testing.T, ports func() int) *load.Held {
 	return open
 }
 
-// cutsRoutedDirector cuts the power of the active director, whose node has pods too.
+// cutsRoutedDirector powers off the active director, whose node also has pods.
 func cutsRoutedDirector(t *testing.T, s *suite) {
 	s.restoreRouted(t)
-	active := s.atRest(t, s.holder(t))
+	active := s.awaitStableHolder(t)
 	s.awaitDirectorCondition(t, peerOf(active), v1alpha1.ConditionConnectionsSynced, v1alpha1.ReasonSynced)
-	open := s.holdRouted(t, nextPort())
-	pause(t, 4*time.Second) // The kernel tells the standby of connections within 2 s.
+	open := s.holdRouted(t, sourcePorts())
+	pause(t, 4*time.Second) // The kernel synchronizes connections to the standby within 2 s.
 	want := slices.Clone(open.Servers)
 	for i, pod := range want {
 		if strings.HasPrefix(pod, routedName(active)) {
@@ -282,8 +274,8 @@ func cutsRoutedDirector(t *testing.T, s *suite) {
 	}
 	s.awaitHolder(t, peerOf(active))
 	lost := open.Ask(10 * time.Second)
-	t.Logf("%d of %d connections are lost", len(lost), held)
-	if !slices.Equal(open.Servers, want) || len(lost) == 0 || len(lost) == held {
+	t.Logf("%d of %d connections were lost", len(lost), openConnections)
+	if !slices.Equal(open.Servers, want) || len(lost) == 0 || len(lost) == openConnections {
 		t.Errorf("without %s the connections lead to %q, want %q: %v", active, open.Servers, want, lost)
 	}
 	if err := s.lab.Start(t.Context(), active); err != nil {
@@ -293,18 +285,19 @@ func cutsRoutedDirector(t *testing.T, s *suite) {
 	s.restoreRouted(t)
 }
 
-// steadyClient returns who answers a datagram; all come from one port.
-func (s *suite) steadyClient(t *testing.T) (ask func() string) {
+// udpClient returns a function that sends a datagram, always from the same port, and returns the
+// name of the server that answered.
+func (s *suite) udpClient(t *testing.T) (request func() string) {
 	t.Helper()
 	conn, err := s.lab.Dial(cluster.Client)(t.Context(), "udp", routedVIP+":80")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	return func() (who string) {
+	return func() (server string) {
 		t.Helper()
 		await(t, time.Minute, func() string {
-			if err := conn.SetDeadline(time.Now().Add(podPatience)); err != nil {
+			if err := conn.SetDeadline(time.Now().Add(slowResponse)); err != nil {
 				t.Fatal(err)
 			}
 			answer := make([]byte, 1500)
@@ -312,25 +305,26 @@ func (s *suite) steadyClient(t *testing.T) (ask func() string) {
 			if err == nil {
 				var n int
 				n, err = conn.Read(answer)
-				who = strings.TrimSpace(string(answer[:n]))
+				server = strings.TrimSpace(string(answer[:n]))
 			}
 			if err != nil {
-				return fmt.Sprintf("a datagram gets no answer: %v", err)
+				return fmt.Sprintf("no answer to a datagram: %v", err)
 			}
 			return ""
 		})
-		return who
+		return server
 	}
 }
 
-// cutsRoutedPower cuts the power of a node with pods that nobody checks, while the API server is away.
+// cutsRoutedPower powers off a node whose pods have no health check, while the API server is
+// stopped.
 func cutsRoutedPower(t *testing.T, s *suite) {
-	victim := other
-	if _, has := routedFarms()[victim]; !has {
-		t.Log("the worker's pods are not routed here: make e2e-all PART=routed has such")
+	victim := worker
+	if _, has := routedReplicas()[victim]; !has {
+		t.Log("this scenario needs routed pods on the worker: run make e2e-all PART=routed")
 		return
 	}
-	vs := s.get(t, "through-nodes")
+	vs := s.virtualServer(t, "through-nodes")
 	vs.Spec.HealthChecks = nil
 	if err := s.api.Update(t.Context(), vs); err != nil {
 		t.Fatal(err)
@@ -339,9 +333,10 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 	if err := s.lab.StopAPI(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// A client repeats its SYN after 1 s. With more time, further ones would hide the node's death.
+	// A client retransmits its SYN after 1 s. A longer timeout would let more retransmissions hide
+	// the failure.
 	const oneRepeat = 1900 * time.Millisecond
-	stop := s.trafficOf(t, cluster.Client, load.Options{Address: routedVIP + ":80", Network: "tcp", Rate: podRate, Timeout: oneRepeat})
+	stop := s.startTraffic(t, load.Options{Address: routedVIP + ":80", Network: "tcp", Rate: podRate, Timeout: oneRepeat})
 	pause(t, 5*time.Second)
 	if err := s.lab.Kill(t.Context(), victim); err != nil {
 		t.Fatal(err)
@@ -349,19 +344,26 @@ func cutsRoutedPower(t *testing.T, s *suite) {
 	pause(t, 15*time.Second)
 	sum := stop()
 	t.Logf("%d requests, %d failed, for %s in all, %v %v", sum.Requests, sum.Failed, sum.Failing, sum.PerServer, sum.Errors)
-	// The second that the repeated SYN hides is allowed for machines that are emulated.
+	// The second that the retransmission hides is an allowance for emulated CPUs.
 	if sum.Failing > 2*time.Second || sum.Requests == 0 {
 		t.Errorf("requests failed for %s after a node died, want 2s at most", sum.Failing)
 	}
 	if err := s.lab.StartAPI(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	await(t, 2*time.Minute, func() string { return s.listError(t) })
-	s.wakeWorker(t)
+	await(t, 2*time.Minute, func() string {
+		if err := s.api.List(t.Context(), &v1alpha1.DirectorList{}); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	if err := s.lab.Start(t.Context(), victim); err != nil {
+		t.Fatal(err)
+	}
 	s.awaitNode(t, victim)
 }
 
-// restart restarts the pods of a Deployment one after the other.
+// restart performs a rolling restart of a Deployment and waits for it to finish.
 func (s *suite) restart(t *testing.T, name string) {
 	t.Helper()
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
@@ -381,10 +383,10 @@ func (s *suite) restart(t *testing.T, name string) {
 	})
 }
 
-// explainNodes prints how nodes hand connections on.
-func (s *suite) explainNodes(t *testing.T) {
+// dumpNodes logs each node's forwarding rules, routes and agent output.
+func (s *suite) dumpNodes(t *testing.T) {
 	t.Helper()
-	for _, node := range []string{lone, spare, other} {
+	for _, node := range []string{director1, director2, worker} {
 		ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 		out, err := s.lab.Output(ctx, node, "sh", "-c", "ipvsadm -Ln; nft list table inet lvs-operator-pods; ip route; tail -n 20 $(ls -t /var/log/pods/*/realserver/*.log | head -1)")
 		stop()

@@ -7,7 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	nethttp "net/http"
+	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -24,13 +24,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-// passesFirewalls gives all nodes a host firewall that lets in port 80, of one kind after the
-// other. Open connections live on while it comes and goes.
+// passesFirewalls gives all nodes each kind of host firewall in turn, with port 80 open. Open
+// connections must survive.
 func passesFirewalls(t *testing.T, s *suite) {
 	for _, kind := range []cluster.Firewall{cluster.Firewalld, cluster.UFW, cluster.Calico} {
 		t.Run(string(kind), func(t *testing.T) {
-			open := s.holdRouted(t, nextPort())
-			for node := range routedFarms() {
+			open := s.holdRouted(t, sourcePorts())
+			for node := range routedReplicas() {
 				t.Cleanup(func() {
 					if err := s.lab.Firewall(context.Background(), node, cluster.NoFirewall); err != nil {
 						t.Error(err)
@@ -40,15 +40,15 @@ func passesFirewalls(t *testing.T, s *suite) {
 					t.Fatal(err)
 				}
 			}
-			sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}).Ask(t.Context(), 40)
-			if sum.Failed > 0 || len(sum.PerServer) < len(routedFarms()) {
+			sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), 40)
+			if sum.Failed > 0 || len(sum.PerServer) < len(routedReplicas()) {
 				t.Errorf("%d of %d requests failed, answers %v: %v", sum.Failed, sum.Requests, sum.PerServer, sum.Errors)
 			}
 			for _, when := range []string{"with the firewall", "after a handover"} {
-				if lost := open.Ask(podPatience); len(lost) > 0 {
-					t.Errorf("%s %d of %d open connections are lost: %v", when, len(lost), held, lost[0])
+				if lost := open.Ask(slowResponse); len(lost) > 0 {
+					t.Errorf("%s: %d of %d open connections were lost: %v", when, len(lost), openConnections, lost[0])
 				}
-				s.asksFromNodes(t, when)
+				s.requestFromNodes(t, when)
 				if when != "after a handover" {
 					s.handOver(t, s.holder(t))
 				}
@@ -57,108 +57,108 @@ func passesFirewalls(t *testing.T, s *suite) {
 			if kind != cluster.Calico {
 				return
 			}
-			// The pods' policy knows this client by its own address.
+			// The network policy matches this client's own source address.
 			refused := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Far), Timeout: time.Second}).Ask(t.Context(), 3)
 			if refused.Failed < refused.Requests || refused.Requests == 0 {
-				t.Errorf("%d of %d requests fail that a policy does not allow", refused.Failed, refused.Requests)
+				t.Errorf("%d of %d requests that the policy denies failed, want all", refused.Failed, refused.Requests)
 			}
 		})
 	}
 }
 
-// servesBehindRouter moves the worker to another network.
-func servesBehindRouter(t *testing.T, s *suite) {
-	pods, has := routedFarms()[other]
+// forwardsBehindRouter moves the worker to another L2 network.
+func forwardsBehindRouter(t *testing.T, s *suite) {
+	pods, has := routedReplicas()[worker]
 	if !has {
-		t.Log("the worker's pods are not routed here: make e2e-all PART=routed has such")
+		t.Log("this scenario needs routed pods on the worker: run make e2e-all PART=routed")
 		return
 	}
-	if err := s.lab.Move(t.Context(), other, true); err != nil {
+	if err := s.lab.Move(t.Context(), worker, true); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := s.lab.Move(context.Background(), other, false); err != nil {
+		if err := s.lab.Move(context.Background(), worker, false); err != nil {
 			t.Error(err)
 		}
 	})
 	sharesEvenly(t, s)
-	s.asksFromNodes(t, "while the worker is behind a router")
-	// Now all pods are there.
-	for _, node := range []string{lone, spare} {
+	s.requestFromNodes(t, "while the worker is behind a router")
+	// Leave only the pods behind the router.
+	for _, node := range []string{director1, director2} {
 		s.scale(t, routedName(node), 0)
 	}
 	t.Cleanup(func() {
-		for _, node := range []string{lone, spare} {
-			s.scale(t, routedName(node), routedFarms()[node])
+		for _, node := range []string{director1, director2} {
+			s.scale(t, routedName(node), routedReplicas()[node])
 		}
 	})
 	s.awaitPods(t, "through-nodes", pods)
 	for _, host := range []string{cluster.Client, cluster.Far} {
-		sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: podPatience}).Ask(t.Context(), 20)
+		sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}).Ask(t.Context(), 20)
 		if sum.Failed > 0 || sum.Requests == 0 {
-			t.Errorf("%d of %d requests of %s failed: %v", sum.Failed, sum.Requests, host, sum.Errors)
+			t.Errorf("%d of %d requests from %s failed: %v", sum.Failed, sum.Requests, host, sum.Errors)
 		}
 	}
-	if got := s.seenBy(t, routedVIP); got != "192.168.11.10" {
+	if got := s.observedClient(t, routedVIP); got != "192.168.11.10" {
 		t.Errorf("a pod sees the client %s", got)
 	}
 	began := time.Now()
 	if err := s.exchangePages(t); err != nil {
-		t.Errorf("1 MB there and back: %v", err)
+		t.Errorf("sending and receiving 1 MiB: %v", err)
 	}
-	t.Logf("1 MB there and back took %s", time.Since(began).Round(time.Millisecond))
-	// 28 bytes of a frame are headers.
+	t.Logf("sending and receiving 1 MiB took %s", time.Since(began).Round(time.Millisecond))
+	// This datagram fills the MTU: the IP and UDP headers take 28 bytes.
 	conn, err := s.lab.Dial(cluster.Client)(t.Context(), "udp", routedVIP+":80")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	if err := conn.SetDeadline(time.Now().Add(podPatience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(slowResponse)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := conn.Write(make([]byte, 1500-28)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := conn.Read(make([]byte, 100)); err != nil {
-		t.Errorf("a datagram that fills a frame gets no answer: %v", err)
+		t.Errorf("no answer to an MTU-sized datagram: %v", err)
 	}
 }
 
-// agentsLeave takes the worker out of the agents' DaemonSet.
-func agentsLeave(t *testing.T, s *suite) {
+// removesAgent excludes the worker from the agents' DaemonSet.
+func removesAgent(t *testing.T, s *suite) {
 	const table = "inet lvs-operator-pods"
-	if tables := s.run(t, other, "nft", "list", "tables"); !strings.Contains(tables, table) {
+	if tables := s.run(t, worker, "nft", "list", "tables"); !strings.Contains(tables, table) {
 		t.Fatalf("the worker has no table %s: %s", table, tables)
 	}
 	change := func(selector string) {
 		t.Helper()
 		set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: deploy.Namespace, Name: "lvs-operator-realserver"}}
 		patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"template":{"spec":{"nodeSelector":{"lvs-operator.io/director":`+selector+`}}}}}`))
-		// The test's own context has ended when this is undone.
+		// A cleanup calls this after the test's context has been canceled.
 		if err := s.api.Patch(context.Background(), set, patch); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// Those of other nodes may have been away for the scenario before.
+	// The previous scenario may have scaled down the pods on other nodes.
 	s.restoreRouted(t)
 	t.Cleanup(func() { change("null") })
 	change(`"true"`)
 	await(t, 3*time.Minute, func() string {
-		if tables := s.run(t, other, "nft", "list", "tables"); strings.Contains(tables, "lvs-operator") {
+		if tables := s.run(t, worker, "nft", "list", "tables"); strings.Contains(tables, "lvs-operator") {
 			return "the worker still has\n" + tables
 		}
 		return ""
 	})
-	sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}).Ask(t.Context(), 20)
+	sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), 20)
 	if sum.Failed > 0 || sum.Requests == 0 {
 		t.Errorf("%d of %d requests failed without the worker: %v", sum.Failed, sum.Requests, sum.Errors)
 	}
 }
 
-// besideFlannel has Flannel connect the pods of nodes, by each of its ways.
-func besideFlannel(t *testing.T, s *suite) {
-	if _, has := routedFarms()[other]; !has {
-		t.Log("the worker's pods are not routed here: make e2e-all PART=routed has such")
+// worksWithFlannel connects the pods with each Flannel backend in turn.
+func worksWithFlannel(t *testing.T, s *suite) {
+	if _, has := routedReplicas()[worker]; !has {
+		t.Log("this scenario needs routed pods on the worker: run make e2e-all PART=routed")
 		return
 	}
 	program := filepath.Join(t.TempDir(), "flannel")
@@ -181,17 +181,17 @@ func besideFlannel(t *testing.T, s *suite) {
 				t.Fatal(err)
 			}
 			sharesEvenly(t, s)
-			s.asksFromNodes(t, "with "+string(backend))
+			s.requestFromNodes(t, "with "+string(backend))
 		})
 	}
 }
 
-// exchangePages sends 1 MB to a pod and gets as much.
+// exchangePages sends 1 MiB to a pod and expects a response of the same size.
 func (s *suite) exchangePages(t *testing.T) error {
 	t.Helper()
 	const size = 1 << 20
-	web := nethttp.Client{Timeout: time.Minute, Transport: &nethttp.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
-	request, err := nethttp.NewRequestWithContext(t.Context(), nethttp.MethodPost, "http://"+routedVIP+"/page", bytes.NewReader(make([]byte, size)))
+	web := http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+routedVIP+"/page", bytes.NewReader(make([]byte, size)))
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (s *suite) exchangePages(t *testing.T) error {
 	defer func() { _ = response.Body.Close() }()
 	got, err := io.Copy(io.Discard, response.Body)
 	if err == nil && got != size {
-		err = fmt.Errorf("%d bytes came back", got)
+		err = fmt.Errorf("the response has %d bytes", got)
 	}
 	return err
 }

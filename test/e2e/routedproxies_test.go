@@ -11,9 +11,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-// besideEachProxy has kube-proxy start again and clean up while clients connect to routed pods. It
-// does so on the active director's node, which has pods too.
-func besideEachProxy(t *testing.T, s *suite) {
+// survivesEachProxyMode restarts kube-proxy and runs its cleanup while clients connect to routed
+// pods. It uses the active director's node, which also has pods.
+func survivesEachProxyMode(t *testing.T, s *suite) {
 	s.restoreRouted(t)
 	node := s.holder(t)
 	restart := func(t *testing.T, mode string) {
@@ -30,29 +30,31 @@ func besideEachProxy(t *testing.T, s *suite) {
 	}
 	for _, mode := range []string{cluster.ProxyIPTables, cluster.ProxyNFTables} {
 		t.Run(mode, func(t *testing.T) {
-			s.wantRoutedUnharmed(t, func() { cleanUp(t); restart(t, mode) })
-			s.asksFromNodes(t, "in mode "+mode)
+			s.wantRoutedNoLoss(t, func() { cleanUp(t); restart(t, mode) })
+			s.requestFromNodes(t, "in mode "+mode)
 		})
 	}
 	t.Run(cluster.ProxyIPVS, func(t *testing.T) {
-		s.wantRoutedUnharmed(t, func() { cleanUp(t) }) // of the mode before
+		s.wantRoutedNoLoss(t, func() { cleanUp(t) }) // Remove the rules of the previous mode.
 		restart(t, cluster.ProxyIPVS)
 		s.awaitMarks(t, true)
-		s.wantRoutedUnharmed(t, func() { restart(t, cluster.ProxyIPVS) })
-		s.asksFromNodes(t, "in mode ipvs")
-		// This mode has the kernel end the connections of all services that are deleted.
-		open := s.holdRouted(t, nextPort())
+		s.wantRoutedNoLoss(t, func() { restart(t, cluster.ProxyIPVS) })
+		s.requestFromNodes(t, "in mode ipvs")
+		// This mode sets a sysctl that makes the kernel expire the connections of any deleted
+		// service.
+		open := s.holdRouted(t, sourcePorts())
 		s.wantRoutedAnswers(t, func() { cleanUp(t) })
-		t.Logf("%d of %d open connections are lost", len(open.Ask(10*time.Second)), held)
+		t.Logf("%d of %d open connections were lost", len(open.Ask(10*time.Second)), openConnections)
 	})
 	restart(t, cluster.ProxyIPTables)
 	s.awaitMarks(t, false)
 }
 
-// awaitMarks waits until both directors know the service of routed pods by a mark alone, or by its address alone.
+// awaitMarks waits until both directors key the IPVS service only by firewall mark, or, if marked
+// is false, only by address.
 func (s *suite) awaitMarks(t *testing.T, marked bool) {
 	t.Helper()
-	for _, node := range []string{lone, spare} {
+	for _, node := range []string{director1, director2} {
 		await(t, 3*time.Minute, func() string {
 			table := s.run(t, node, "ipvsadm", "-Ln")
 			if strings.Contains(table, "FWM ") != marked || strings.Contains(table, routedVIP+":80") == marked {
@@ -63,20 +65,20 @@ func (s *suite) awaitMarks(t *testing.T, marked bool) {
 	}
 }
 
-// wantRoutedAnswers wants that no new connection to routed pods fails while something happens.
-func (s *suite) wantRoutedAnswers(t *testing.T, happens func()) {
+// wantRoutedAnswers runs an event and fails the test if a new connection to routed pods fails.
+func (s *suite) wantRoutedAnswers(t *testing.T, event func()) {
 	t.Helper()
-	if sum := s.loadAt(t, routedVIP, 10, happens); sum.Failed > 0 {
+	if sum := s.underLoadAt(t, routedVIP, 10, event); sum.Failed > 0 {
 		t.Errorf("%d of %d requests failed, want none: %v", sum.Failed, sum.Requests, sum.Errors)
 	}
 }
 
-// wantRoutedUnharmed wants that open connections live too.
-func (s *suite) wantRoutedUnharmed(t *testing.T, happens func()) {
+// wantRoutedNoLoss is wantRoutedAnswers, and also expects open connections to survive.
+func (s *suite) wantRoutedNoLoss(t *testing.T, event func()) {
 	t.Helper()
-	open := s.holdRouted(t, nextPort())
-	s.wantRoutedAnswers(t, happens)
-	if lost := open.Ask(podPatience); len(lost) > 0 {
-		t.Errorf("%d of %d open connections are lost: %v", len(lost), held, lost[0])
+	open := s.holdRouted(t, sourcePorts())
+	s.wantRoutedAnswers(t, event)
+	if lost := open.Ask(slowResponse); len(lost) > 0 {
+		t.Errorf("%d of %d open connections were lost: %v", len(lost), openConnections, lost[0])
 	}
 }

@@ -24,25 +24,28 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-// askHTTP asks for a page, as a command of a node's shell that lacks address and port.
-const askHTTP = `printf "GET / HTTP/1.0\r\n\r\n" | nc -w 10 `
+// netcatGet is a shell command that sends an HTTP request. The caller appends the address and the
+// port.
+const netcatGet = `printf "GET / HTTP/1.0\r\n\r\n" | nc -w 10 `
 
-// withHost is a range that begins with the address of a host, as one does that overlaps a DHCP server's.
-const withHost = "{" + rs2 + ",192.168.11.230-231}"
+// rangeWithHost starts with the address of an existing host, like a range that overlaps a DHCP
+// pool.
+const rangeWithHost = "{" + rs2 + ",192.168.11.230-231}"
 
-// givesServiceAddress installs a range for Services where no node is a director's, and wants that one gets an
-// address of it by itself, keeps it when the range changes, and gets it again when it is deleted and made anew.
-func givesServiceAddress(t *testing.T, s *suite) {
-	for _, node := range []string{lone, spare} {
-		s.setDirector(t, node, nil)
+// allocatesServiceAddress configures a range on a cluster without director nodes. A Service must
+// get an address automatically, keep it when the range changes, and get it back when it is
+// recreated.
+func allocatesServiceAddress(t *testing.T, s *suite) {
+	for _, node := range []string{director1, director2} {
+		s.setDirectorLabel(t, node, nil)
 	}
 	t.Cleanup(func() {
-		s.setDirector(t, other, nil)
-		for _, node := range []string{lone, spare} {
-			s.setDirector(t, node, new("true"))
+		s.setDirectorLabel(t, worker, nil)
+		for _, node := range []string{director1, director2} {
+			s.setDirectorLabel(t, node, new("true"))
 		}
 	})
-	if err := s.deployment.Install(t.Context(), "range="+withHost, "services.directors=1"); err != nil {
+	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -50,16 +53,16 @@ func givesServiceAddress(t *testing.T, s *suite) {
 			t.Error(err)
 		}
 	})
-	made := func() *corev1.Service {
+	newService := func() *corev1.Service {
 		return &corev1.Service{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "shop"},
 			Spec: corev1.ServiceSpec{
-				Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": routedName(spare)},
+				Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"app": routedName(director2)},
 				Ports: []corev1.ServicePort{{Name: "http", Port: 8080, TargetPort: intstr.FromInt32(80)}},
 			},
 		}
 	}
-	service := made()
+	service := newService()
 	begin := time.Now()
 	if err := s.api.Create(t.Context(), service); err != nil {
 		t.Fatal(err)
@@ -68,11 +71,11 @@ func givesServiceAddress(t *testing.T, s *suite) {
 	vip := s.awaitAddress(t, service)
 	t.Logf("the Service has %s after %s", vip, time.Since(begin).Round(100*time.Millisecond))
 	if vip != "192.168.11.230" {
-		t.Errorf("the Service has %s, want the first of the range that no host has", vip)
+		t.Errorf("the Service has %s, want the first unused address of the range", vip)
 	}
-	s.asksService(t, vip, routedName(spare))
-	s.isForSomeClients(t, service, vip)
-	s.keepsPodsAddresses(t, service, vip)
+	s.wantServiceAnswers(t, vip, routedName(director2))
+	s.restrictsSourceRanges(t, service, vip)
+	s.preservesPodSourceIP(t, service, vip)
 	s.leavesToProxy(t)
 	s.installsChart(t)
 	if err := s.deployment.Helm(t.Context(), "test", deploy.Release, "--namespace", deploy.Namespace, "--logs"); err != nil {
@@ -82,53 +85,54 @@ func givesServiceAddress(t *testing.T, s *suite) {
 	if err := s.deployment.Install(t.Context(), "range=192.168.11.231", "services.directors=1"); err != nil {
 		t.Fatal(err)
 	}
-	s.asksService(t, vip, routedName(spare))
-	if err := s.deployment.Install(t.Context(), "range="+withHost, "services.directors=1"); err != nil {
+	s.wantServiceAnswers(t, vip, routedName(director2))
+	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1"); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.api.Delete(t.Context(), service); err != nil {
 		t.Fatal(err)
 	}
-	service = made()
+	service = newService()
 	if err := s.api.Create(t.Context(), service); err != nil {
 		t.Fatal(err)
 	}
 	if again := s.awaitAddress(t, service); again != vip {
-		t.Errorf("the Service that was made anew has %s, want %s again", again, vip)
+		t.Errorf("the recreated Service has %s, want %s again", again, vip)
 	}
-	s.asksService(t, vip, routedName(spare))
+	s.wantServiceAnswers(t, vip, routedName(director2))
 }
 
-// keepsPodsAddresses gives a Service the policy Local, and wants that its pods see the addresses of pods of every
-// node. Clients outside are served as before, also by a director without such a pod.
-func (s *suite) keepsPodsAddresses(t *testing.T, service *corev1.Service, vip string) {
+// preservesPodSourceIP sets externalTrafficPolicy Local, and expects the Service's pods to see the
+// addresses of client pods on every node. External clients must still be answered, even through a
+// director without such a pod.
+func (s *suite) preservesPodSourceIP(t *testing.T, service *corev1.Service, vip string) {
 	t.Helper()
 	before := service.DeepCopy()
 	service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 	if err := s.api.Patch(t.Context(), service, client.MergeFrom(before)); err != nil {
 		t.Fatal(err)
 	}
-	ask := `printf "GET /client HTTP/1.0\r\n\r\n" | nsenter -t $(pidof responder | cut -d" " -f1) -n nc -w 10 ` + vip + " 8080"
-	for node := range routedFarms() {
+	request := `printf "GET /client HTTP/1.0\r\n\r\n" | nsenter -t $(pidof responder | cut -d" " -f1) -n nc -w 10 ` + vip + " 8080"
+	for node := range routedReplicas() {
 		await(t, 2*time.Minute, func() string {
-			if seen, err := s.lab.Output(t.Context(), node, "sh", "-c", ask); !strings.Contains(seen, "\n10.244.") {
-				return fmt.Sprintf("a pod of %s is seen as %q (%v), want its own address", node, seen, err)
+			if seen, err := s.lab.Output(t.Context(), node, "sh", "-c", request); !strings.Contains(seen, "\n10.244.") {
+				return fmt.Sprintf("a pod on %s is seen as %q (%v), want its own address", node, seen, err)
 			}
 			return ""
 		})
 	}
-	s.asksService(t, vip, routedName(spare))
+	s.wantServiceAnswers(t, vip, routedName(director2))
 }
 
-// leavesToIPVSProxy is leavesToProxy with kube-proxy's ipvs mode on the directors' nodes. There kube-proxy and
-// the director write the same IPVS service.
+// leavesToIPVSProxy is leavesToProxy with kube-proxy in ipvs mode on the director nodes, where
+// kube-proxy and the director write the same IPVS service.
 func leavesToIPVSProxy(t *testing.T, s *suite) {
 	s.awaitPair(t)
 	if err := s.deployment.Install(t.Context(), "range=192.168.11.230-231"); err != nil {
 		t.Fatal(err)
 	}
 	restart := func(mode string) error {
-		return errors.Join(s.lab.RestartProxy(context.Background(), lone, mode), s.lab.RestartProxy(context.Background(), spare, mode))
+		return errors.Join(s.lab.RestartProxy(context.Background(), director1, mode), s.lab.RestartProxy(context.Background(), director2, mode))
 	}
 	t.Cleanup(func() {
 		if err := errors.Join(restart(cluster.ProxyIPTables), s.deployment.Install(context.Background())); err != nil {
@@ -140,7 +144,7 @@ func leavesToIPVSProxy(t *testing.T, s *suite) {
 	}
 	s.awaitMarks(t, true)
 	s.leavesToProxy(t, func(service *corev1.Service, vip string) {
-		// Each of the two repairs IPVS every 30 s.
+		// Both resync IPVS every 30 s.
 		nodePorts := s.awaitNodePorts(t, service, s.holder(t))
 		s.wantAsGoodAsNodePorts(t, vip+":8080", 5, nodePorts, func() { pause(t, 30*time.Second) })
 		if table := s.run(t, s.holder(t), "ipvsadm", "-Ln", "-t", vip+":8080"); !strings.Contains(table, "Masq") {
@@ -149,8 +153,9 @@ func leavesToIPVSProxy(t *testing.T, s *suite) {
 	})
 }
 
-// leavesToProxy has a Service with an endpoint that is no pod and has no VIP, and wants that all get there:
-// directors announce it, and kube-proxy on their node does the rest.
+// leavesToProxy creates a Service whose endpoint is an external host without the VIP. Directors
+// only announce the address, and kube-proxy on their node forwards it. Every client must be
+// answered.
 func (s *suite) leavesToProxy(t *testing.T, more ...func(service *corev1.Service, vip string)) {
 	t.Helper()
 	service := &corev1.Service{
@@ -169,22 +174,22 @@ func (s *suite) leavesToProxy(t *testing.T, more ...func(service *corev1.Service
 		defer func() { _ = s.api.Delete(context.Background(), object) }()
 	}
 	vip := s.awaitAddress(t, service)
-	for _, node := range []string{lone, spare, other} {
-		await(t, time.Minute, func() string { // Each kube-proxy hears of the address by itself.
-			if said, err := s.lab.Output(t.Context(), node, "sh", "-c", askHTTP+vip+" 8080"); err != nil {
-				return fmt.Sprintf("%s gets no answer of %s: %v, %q", node, vip, err, said)
+	for _, node := range []string{director1, director2, worker} {
+		await(t, time.Minute, func() string { // Each kube-proxy learns of the address separately.
+			if output, err := s.lab.Output(t.Context(), node, "sh", "-c", netcatGet+vip+" 8080"); err != nil {
+				return fmt.Sprintf("%s got no answer from %s: %v, %q", node, vip, err, output)
 			}
 			return ""
 		})
 	}
-	s.asksService(t, vip, cluster.RS1)
+	s.wantServiceAnswers(t, vip, cluster.RS1)
 	for _, check := range more {
 		check(service, vip)
 	}
 }
 
-// installsChart installs the chart that helm create writes, as most charts are: helm waits until its Service has
-// an address, and clients outside the cluster get an answer there.
+// installsChart installs the chart that helm create generates, on which most charts are based. Helm
+// waits for the Service's address, and external clients must be answered there.
 func (s *suite) installsChart(t *testing.T) {
 	t.Helper()
 	folder := t.TempDir()
@@ -210,18 +215,19 @@ func (s *suite) installsChart(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	s.answers(t, service.Status.LoadBalancer.Ingress[0].IP)
-	t.Logf("the chart's Service answers %s after helm has waited for it", time.Since(began).Round(time.Millisecond))
+	s.awaitVIP(t, service.Status.LoadBalancer.Ingress[0].IP)
+	t.Logf("the chart's Service answered %s after helm returned", time.Since(began).Round(time.Millisecond))
 	for _, host := range []string{cluster.Client, cluster.Far} {
-		asker := &load.Asker{Address: service.Status.LoadBalancer.Ingress[0].IP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: podPatience}
-		if sum := asker.Ask(t.Context(), 5); sum.PerServer[deploy.NginxAnswer] != 5 {
-			t.Errorf("%s asked the chart's Service 5 times: %v, %v", host, sum.PerServer, sum.Errors)
+		requester := &load.Asker{Address: service.Status.LoadBalancer.Ingress[0].IP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}
+		if sum := requester.Ask(t.Context(), 5); sum.PerServer[deploy.NginxAnswer] != 5 {
+			t.Errorf("5 requests from %s to the chart's Service: %v, %v", host, sum.PerServer, sum.Errors)
 		}
 	}
 }
 
-// isForSomeClients has a Service be for the directors' network alone, and then for everybody again.
-func (s *suite) isForSomeClients(t *testing.T, service *corev1.Service, vip string) {
+// restrictsSourceRanges limits a Service to clients on the directors' network, and then lifts the
+// limit.
+func (s *suite) restrictsSourceRanges(t *testing.T, service *corev1.Service, vip string) {
 	t.Helper()
 	for _, ranges := range [][]string{{"192.168.11.0/24"}, nil} {
 		before := service.DeepCopy()
@@ -232,18 +238,18 @@ func (s *suite) isForSomeClients(t *testing.T, service *corev1.Service, vip stri
 		await(t, time.Minute, func() string {
 			far := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Far), Timeout: 5 * time.Second}
 			if answered := far.Ask(t.Context(), 1).Failed == 0; answered != (ranges == nil) {
-				return fmt.Sprintf("with the ranges %v a client behind the router is answered: %t", ranges, answered)
+				return fmt.Sprintf("with source ranges %v, the client behind the router is answered: %t", ranges, answered)
 			}
 			return ""
 		})
-		near := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: podPatience}
+		near := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
 		if sum := near.Ask(t.Context(), 5); sum.Failed > 0 {
-			t.Errorf("with the ranges %v the client on the network is refused: %v", ranges, sum.Errors)
+			t.Errorf("with source ranges %v, the local client is refused: %v", ranges, sum.Errors)
 		}
 	}
 }
 
-// awaitAddress returns the address of a Service when it has one.
+// awaitAddress waits until a Service has an address, and returns it.
 func (s *suite) awaitAddress(t *testing.T, service *corev1.Service) string {
 	t.Helper()
 	await(t, 3*time.Minute, func() string {
@@ -258,20 +264,21 @@ func (s *suite) awaitAddress(t *testing.T, service *corev1.Service) string {
 	return service.Status.LoadBalancer.Ingress[0].IP
 }
 
-// asksService asks from both sides of the router, and from each node, and wants that one server answers.
-func (s *suite) asksService(t *testing.T, vip, server string) {
+// wantServiceAnswers sends requests from both sides of the router and from each node. The nodes
+// must reach the given server.
+func (s *suite) wantServiceAnswers(t *testing.T, vip, server string) {
 	t.Helper()
-	// A Service shows its address once that is announced, with or without pods.
-	s.answersAt(t, vip+":8080")
+	// A Service gets its address once that is announced, even if it has no pods yet.
+	s.awaitAnswer(t, vip+":8080")
 	for _, host := range []string{cluster.Client, cluster.Far} {
-		asker := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(host), Timeout: podPatience}
-		if sum := asker.Ask(t.Context(), 20); sum.Failed > 0 || sum.Requests == 0 {
-			t.Errorf("%d of %d requests of %s to %s failed: %v", sum.Failed, sum.Requests, host, vip, sum.Errors)
+		requester := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}
+		if sum := requester.Ask(t.Context(), 20); sum.Failed > 0 || sum.Requests == 0 {
+			t.Errorf("%d of %d requests from %s to %s failed: %v", sum.Failed, sum.Requests, host, vip, sum.Errors)
 		}
 	}
-	for _, node := range []string{lone, spare, other} {
-		if got := s.run(t, node, "sh", "-c", askHTTP+vip+" 8080"); !strings.Contains(got, server) {
-			t.Errorf("%s got %q of %s, want %s", node, got, vip, server)
+	for _, node := range []string{director1, director2, worker} {
+		if got := s.run(t, node, "sh", "-c", netcatGet+vip+" 8080"); !strings.Contains(got, server) {
+			t.Errorf("%s got %q from %s, want %s", node, got, vip, server)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"os/signal"
@@ -28,110 +29,68 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/api"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/load"
-	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 const (
-	// lone is the director that serves, spare the node that joins later, other a
-	// node that never is a director.
-	lone, spare, other = "director1", "director2", "worker1"
-	rs1, rs2           = "192.168.11.135", "192.168.11.138"
+	// director1 is always in the pool. Scenarios add and remove director2.
+	director1, director2, worker = "director1", "director2", "worker1"
+	rs1, rs2                     = "192.168.11.135", "192.168.11.138"
 )
 
-// suite is the lab and what is installed in it.
+// suite is a running lab with the chart installed.
 type suite struct {
 	lab        *cluster.Lab
 	deployment *deploy.Deployment
 	api        client.WithWatch
-	// found is how the nodes were before anything was installed.
-	found map[string]string
+	// initialState is the nodeState of each node before the chart was installed.
+	initialState map[string]string
 }
 
 var (
-	labName = flag.String("lab", "e2e", "the name of the lab: parts can run at the same time, each with its own")
-	keep    = flag.Bool("keep", false, "use the lab if it is up, and leave it up at the end")
-	rounds  = flag.Int("rounds", 1, "how often to run all scenarios")
-	product = flag.String("product", "", "the source tree whose product is tested, if it is another one; a relative path begins at the top of this tree")
-	from    = flag.String("from", "", "the source tree of an earlier version that is installed first, and updated under load")
-	all     = flag.Bool("all", false, "run the scenarios too that are left to make e2e-all, for the time that they take")
-	// Directors' pods are routed. Where pods are on a bridge each packet passes the
-	// node's iptables, which an emulated node has little time for.
-	podNetwork = flag.String("pods", string(cluster.PodsMacvlan), "how the worker's pods are connected: macvlan, bridge or routed")
+	labName = flag.String("lab", "e2e", "name of the lab; concurrent runs need different names")
+	keep    = flag.Bool("keep", false, "reuse the lab if it is running, and leave it running")
+	rounds  = flag.Int("rounds", 1, "number of times to run the scenarios")
+	product = flag.String("product", "", "test the product of this source tree instead; a relative path starts at the repository root")
+	from    = flag.String("from", "", "source tree of an earlier version to install first and upgrade under load")
+	all     = flag.Bool("all", false, "also run the long scenarios, as make e2e-all does")
+	// Pods on director nodes are always routed. The worker's default is macvlan because bridged
+	// packets traverse the node's iptables rules, which is slow on an emulated CPU.
+	podNetwork = flag.String("pods", string(cluster.PodsMacvlan), "pod network of the worker: macvlan, bridge or routed")
 )
 
-// TestE2E runs all scenarios on one lab.
+// TestE2E runs the scenario groups in order on one lab. The Makefile selects groups by name.
 func TestE2E(t *testing.T) {
 	nodes := cluster.Defaults(*labName)
 	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*podNetwork)}
 	s := newSuite(t, nodes)
 	if *from != "" {
-		s.each(t, []scenario{{"an update from an earlier version loses nothing", updates, quick}})
+		s.runScenarios(t, []scenario{{"update", updates, quick}})
 	}
 	for range *rounds {
-		s.round(t)
-	}
-	s.each(t, []scenario{{"the README's installation serves its example", followsREADME, quick}})
-	if !t.Run("an uninstallation leaves every node as it was found", func(t *testing.T) { uninstalls(t, s) }) {
-		s.explain(t)
-	}
-}
-
-// round runs the scenarios that disturb nobody at the same time, each on a VIP of
-// its own; those that disturb the director follow, one after the other.
-func (s *suite) round(t *testing.T) {
-	t.Run("undisturbed", func(t *testing.T) {
-		s.parallel(t, map[string]func(*testing.T, *suite){
-			"forwards 1 to 2 and loses nothing":                         forwardsOneToTwo,
-			"the DaemonSet's pods run and columns say what is":          shows,
-			"answers processes and pods of the director's own node":     answersOwnNode,
-			"leaves Services to kube-proxy":                             leavesServicesAlone,
-			"names the older VirtualServer in a conflict":               namesConflict,
-			"refuses addresses that are not to be had":                  refusesAddresses,
-			"says that a scheduler is missing, and serves the others":   saysSchedulerMissing,
-			"puts back what somebody deletes, and leaves others' alone": repairsDrift,
-			"lets nobody reach the node's ports through a VIP":          guardsHostPorts,
-			"drains a server that leaves":                               drains,
-			"takes a server out that fails and puts it back":            checksHealth,
-			"a server without the VIP on lo gets no connections":        missesVIP,
-			"a server whose page says that it stops loses nothing":      goesByPage,
-			"keeps a VIP on the real server while realserver runs":      keepsRealServer,
+		s.runScenarios(t, []scenario{
+			{"serving", serving, quick},
+			{"health-checks", healthChecks, quick},
+			// This group unloads IPVS on director2, so it precedes all that add that node to the pool.
+			{"membership", membership, quick},
+			{"pods", pods, quick},
+			{"routed-pods", routedPods, quick},
+			{"pair", pair, quick},
 		})
-	})
-	s.each(t, []scenario{
-		{"health checks", healthChecks, quick},
-		{"kill -9 of the director loses nothing", survivesKill, quick},
-		{"the director's pod gone for 90 s loses nothing, and what was deleted meanwhile goes", survivesPodGone, long},
-		{"API server stopped and the director killed: nothing is lost", survivesWithoutAPI, quick},
-		{"a second director says that it has no IPVS, and then is warm and silent", warmAndSilent, quick},
-		{"a node that leaves the pool is as it was found", leavesClean, quick},
-		{"pods", pods, quick},
-		{"routed pods", routedPods, quick},
-		{"what other clusters have", otherClusters, quick},
-	})
-	// Only directors act from here on, and the worker would take processors from them,
-	// whose nodes are emulated and have to keep time.
-	if err := s.lab.Kill(t.Context(), other); err != nil {
-		t.Fatal(err)
 	}
-	s.each(t, []scenario{
-		{"several groups", groups, quick},
-		{"two directors", pair, quick},
-	})
-	s.wakeWorker(t)
+	s.runScenarios(t, []scenario{{"readme", followsREADME, quick}, {"uninstall", uninstalls, quick}})
 }
 
 type scenario struct {
 	name string
 	run  func(*testing.T, *suite)
-	// long says that it is left to make e2e-all.
+	// long scenarios run only with -all.
 	long bool
 }
 
 const quick, long = false, true
 
-// each runs scenarios one after the other. After one that failed it prints what helps to
-// understand that, by explain and by what else is given.
-func (s *suite) each(t *testing.T, scenarios []scenario, more ...func(*testing.T)) {
+// runScenarios runs scenarios in order. After a failure it calls dumpState and the given functions.
+func (s *suite) runScenarios(t *testing.T, scenarios []scenario, more ...func(*testing.T)) {
 	for _, scenario := range scenarios {
 		if scenario.long && !*all {
 			continue
@@ -139,56 +98,28 @@ func (s *suite) each(t *testing.T, scenarios []scenario, more ...func(*testing.T
 		if t.Run(scenario.name, func(t *testing.T) { scenario.run(t, s) }) {
 			continue
 		}
-		s.explain(t)
-		for _, explain := range more {
-			explain(t)
+		s.dumpState(t)
+		for _, dump := range more {
+			dump(t)
 		}
 	}
 }
 
-// wakeWorker boots the worker if it is off.
-func (s *suite) wakeWorker(t *testing.T) {
-	t.Helper()
-	if err := s.lab.Start(t.Context(), other); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// awaitWorker waits until the worker is Ready, which may be booting. An emulated machine can stay in the
-// middle of that: then its power is cut once, and the test's log has what it had written.
-func (s *suite) awaitWorker(t *testing.T) {
-	t.Helper()
-	err := waiting.Until(t.Context(), 3*time.Minute, other+" to be Ready", func() (bool, error) {
-		why := s.unready(t.Context(), other)
-		return why == "", nil
-	})
-	if err == nil {
-		return
-	}
-	t.Log(err)
-	s.logConsole(t)
-	if err := s.lab.Kill(t.Context(), other); err != nil {
-		t.Fatal(err)
-	}
-	s.wakeWorker(t)
-	s.awaitNode(t, other)
-}
-
-// logConsole prints the end of what the worker wrote while it booted.
+// logConsole logs the end of the worker's console output.
 func (s *suite) logConsole(t *testing.T) {
 	t.Helper()
-	console, err := os.ReadFile(filepath.Join(filepath.Dir(s.lab.Kubeconfig()), "logs", other+".console"))
-	t.Logf("the end of the console of %s:\n%s (%v)", other, console[max(0, len(console)-3000):], err)
+	console, err := os.ReadFile(filepath.Join(filepath.Dir(s.lab.Kubeconfig()), "logs", worker+".console"))
+	t.Logf("end of the console of %s:\n%s (%v)", worker, console[max(0, len(console)-3000):], err)
 }
 
-// awaitNode waits until a node is Ready, and so has done what it does after a boot.
+// awaitNode waits until a node is Ready.
 func (s *suite) awaitNode(t *testing.T, name string) {
 	t.Helper()
-	await(t, 5*time.Minute, func() string { return s.unready(t.Context(), name) })
+	await(t, 5*time.Minute, func() string { return s.notReadyReason(t.Context(), name) })
 }
 
-// unready says why a node is not Ready; empty if it is.
-func (s *suite) unready(ctx context.Context, name string) string {
+// notReadyReason returns why a node is not Ready, or "" if it is.
+func (s *suite) notReadyReason(ctx context.Context, name string) string {
 	var node corev1.Node
 	if err := s.api.Get(ctx, types.NamespacedName{Name: name}, &node); err != nil {
 		return err.Error()
@@ -201,12 +132,12 @@ func (s *suite) unready(ctx context.Context, name string) string {
 	return name + " is not Ready"
 }
 
-// newSuite brings a lab up and installs the chart with these values.
+// newSuite starts a lab and installs the chart with the given Helm values.
 func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	ctx := t.Context()
-	watchEnd(t)
-	// A run that was killed leaves its lab in the middle of a scenario.
-	if err := takeDown(); err != nil {
+	tearDownOnAbort(t)
+	// A killed run leaves its lab in an unknown state.
+	if err := tearDown(); err != nil {
 		t.Fatal(err)
 	}
 	lab, err := cluster.Up(ctx, nodes, os.Stdout)
@@ -214,7 +145,7 @@ func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := takeDown(); err != nil {
+		if err := tearDown(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -222,52 +153,52 @@ func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	if s.api, err = api.Connect(lab.Kubeconfig()); err != nil {
 		t.Fatal(err)
 	}
-	s.setSpare(t, nil)
+	s.labelDirector2(t, nil)
 	if s.deployment, err = deploy.NewOf(ctx, cmp.Or(*from, *product), lab, os.Stdout); err != nil {
 		t.Fatal(err)
 	}
-	s.found = s.nodeStates(t)
+	s.initialState = s.nodeStates(t)
 	if err := s.deployment.Install(ctx, values...); err != nil {
-		s.explain(t)
+		s.dumpState(t)
 		t.Fatal(err)
 	}
 	return s
 }
 
-// watchEnd takes the lab down too if the run is interrupted or takes too long:
-// no cleanup of a test is run then.
-func watchEnd(t *testing.T) {
+// tearDownOnAbort stops the lab if the run is interrupted or about to time out. The testing package
+// runs no cleanups in those cases.
+func tearDownOnAbort(t *testing.T) {
 	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	tooLong := make(<-chan time.Time)
 	if deadline, limited := t.Deadline(); limited {
 		tooLong = time.After(time.Until(deadline) - time.Minute)
 	}
 	finished := make(chan struct{})
-	// Stop ends the context too, so it comes last.
+	// stop cancels the context, so finished must be closed first.
 	t.Cleanup(func() { close(finished); stop() })
 	go func() {
-		why := "interrupted"
+		reason := "interrupted"
 		select {
 		case <-finished:
 			return
 		case <-interrupted.Done():
 		case <-tooLong:
-			why = "the run takes longer than -timeout allows"
+			reason = "the run is about to exceed -timeout"
 		}
 		select {
-		case <-finished: // the cleanup came first, and does it
+		case <-finished: // The test's own cleanup stops the lab.
 			return
 		default:
 		}
-		fmt.Fprintln(os.Stderr, "e2e:", why)
-		if err := takeDown(); err != nil {
+		fmt.Fprintln(os.Stderr, "e2e:", reason)
+		if err := tearDown(); err != nil {
 			fmt.Fprintln(os.Stderr, "e2e:", err)
 		}
 		os.Exit(1)
 	}()
 }
 
-func takeDown() error {
+func tearDown() error {
 	if *keep {
 		return nil
 	}
@@ -283,50 +214,57 @@ func (s *suite) parallel(t *testing.T, scenarios map[string]func(*testing.T, *su
 	}
 }
 
-// setSpare makes the spare node a director's or, with nil, not.
-func (s *suite) setSpare(t *testing.T, value *string) {
+// labelDirector2 sets the director label of director2. A nil value removes it.
+func (s *suite) labelDirector2(t *testing.T, value *string) {
 	t.Helper()
-	s.setDirector(t, spare, value)
+	s.setDirectorLabel(t, director2, value)
 }
 
-// setDirector makes a node a director's or, with nil, not, whoever chose it before.
-func (s *suite) setDirector(t *testing.T, node string, value *string) {
+// setDirectorLabel sets a node's director label, or removes it if value is nil. It also removes the
+// annotation that marks a node as chosen by the manager. Cleanups may call it.
+func (s *suite) setDirectorLabel(t *testing.T, node string, value *string) {
 	t.Helper()
 	label := "null"
 	if value != nil {
 		label = strconv.Quote(*value)
 	}
 	patch := fmt.Sprintf(`{"metadata":{"labels":{%q:%s},"annotations":{%q:null}}}`, cluster.DirectorLabel, label, v1alpha1.AnnotationChosenDirector)
-	// Cleanups call it, for which the test's own context has ended.
 	s.patchNode(t, node, patch)
 }
 
-// await polls until done returns nothing; what it returns last is why not yet. It
-// does so once a second: a program that a node starts takes its one, emulated CPU
-// from the director that is looked at.
-func await(t *testing.T, within time.Duration, done func() string) {
+// patchNode applies a JSON merge patch to a Node. Cleanups may call it.
+func (s *suite) patchNode(t *testing.T, node, patch string) {
 	t.Helper()
-	deadline := time.NewTimer(within)
+	object := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	if err := s.api.Patch(context.Background(), object, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
+		t.Error(err)
+	}
+}
+
+// await polls until check returns "", and fails the test with its last result on timeout. It polls
+// only once a second, because each command on a node takes emulated CPU time from the director.
+func await(t *testing.T, timeout time.Duration, check func() string) {
+	t.Helper()
+	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
-		why := done()
-		if why == "" {
+		reason := check()
+		if reason == "" {
 			return
 		}
 		select {
 		case <-deadline.C:
-			t.Fatalf("after %s: %s", within, why)
+			t.Fatalf("after %s: %s", timeout, reason)
 		case <-t.Context().Done():
-			t.Fatalf("interrupted: %s", why)
+			t.Fatalf("interrupted: %s", reason)
 		case <-ticker.C:
 		}
 	}
 }
 
-// pause lets traffic flow for a while: what a test asserts is that nothing
-// happens in it.
+// pause waits for d, and fails the test if it is interrupted.
 func pause(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)
@@ -338,12 +276,12 @@ func pause(t *testing.T, d time.Duration) {
 	}
 }
 
-// serve creates a VirtualServer and gives its VIP to both real servers. Both
-// are taken away at the end of the test.
-func (s *suite) serve(t *testing.T, vs *v1alpha1.VirtualServer) {
+// createReady adds a VirtualServer's VIP to both real servers, creates the VirtualServer and waits
+// until it is Ready.
+func (s *suite) createReady(t *testing.T, vs *v1alpha1.VirtualServer) {
 	t.Helper()
 	for _, host := range []string{cluster.RS1, cluster.RS2} {
-		s.loopback(t, host, string(vs.Spec.Addresses[0]))
+		s.addLoopbackVIP(t, host, string(vs.Spec.Addresses[0]))
 	}
 	s.create(t, vs)
 	s.awaitReady(t, vs.Name)
@@ -362,9 +300,9 @@ func (s *suite) create(t *testing.T, vs *v1alpha1.VirtualServer) {
 	})
 }
 
-// loopback puts a VIP on a real server as its administrator would do by hand,
-// beside those that other tests put there.
-func (s *suite) loopback(t *testing.T, host, vip string) {
+// addLoopbackVIP configures a real server for direct routing as an administrator would. It keeps
+// the VIPs of other scenarios.
+func (s *suite) addLoopbackVIP(t *testing.T, host, vip string) {
 	t.Helper()
 	for _, sysctl := range []string{"lo/arp_ignore=1", "all/arp_ignore=1", "lo/arp_announce=2", "all/arp_announce=2"} {
 		name, value, _ := strings.Cut(sysctl, "=")
@@ -377,7 +315,7 @@ func (s *suite) loopback(t *testing.T, host, vip string) {
 func (s *suite) awaitReady(t *testing.T, name string) {
 	t.Helper()
 	await(t, 3*time.Minute, func() string {
-		vs := s.get(t, name)
+		vs := s.virtualServer(t, name)
 		if meta.IsStatusConditionTrue(vs.Status.Conditions, v1alpha1.ConditionReady) &&
 			vs.Status.RealServerCounts.Ready == vs.Status.RealServerCounts.Total {
 			return ""
@@ -386,7 +324,7 @@ func (s *suite) awaitReady(t *testing.T, name string) {
 	})
 }
 
-func (s *suite) get(t *testing.T, name string) *v1alpha1.VirtualServer {
+func (s *suite) virtualServer(t *testing.T, name string) *v1alpha1.VirtualServer {
 	t.Helper()
 	var vs v1alpha1.VirtualServer
 	if err := s.api.Get(t.Context(), types.NamespacedName{Namespace: "default", Name: name}, &vs); err != nil {
@@ -395,13 +333,12 @@ func (s *suite) get(t *testing.T, name string) *v1alpha1.VirtualServer {
 	return &vs
 }
 
-// awaitCondition waits for a condition of a VirtualServer and returns its
-// message.
+// awaitCondition waits until a VirtualServer's condition has the reason, and returns its message.
 func (s *suite) awaitCondition(t *testing.T, name, kind, reason string) string {
 	t.Helper()
 	message := ""
 	await(t, 3*time.Minute, func() string {
-		condition := meta.FindStatusCondition(s.get(t, name).Status.Conditions, kind)
+		condition := meta.FindStatusCondition(s.virtualServer(t, name).Status.Conditions, kind)
 		if condition != nil && condition.Reason == reason {
 			message = condition.Message
 			return ""
@@ -411,7 +348,7 @@ func (s *suite) awaitCondition(t *testing.T, name, kind, reason string) string {
 	return message
 }
 
-// run runs a command on a node or host and returns what it wrote.
+// run runs a command on a node or host and returns its output.
 func (s *suite) run(t *testing.T, where string, args ...string) string {
 	t.Helper()
 	out, err := s.lab.Output(t.Context(), where, args...)
@@ -421,19 +358,13 @@ func (s *suite) run(t *testing.T, where string, args ...string) string {
 	return out
 }
 
-// traffic sends requests from a host until the test, or the returned function,
-// ends it.
-func (s *suite) traffic(t *testing.T, host, network, vip string, rate int) (stop func() load.Summary) {
-	t.Helper()
-	return s.trafficOf(t, host, load.Options{Address: vip + ":80", Network: network, Rate: rate})
-}
-
-// trafficOf is traffic with options of one's own.
-func (s *suite) trafficOf(t *testing.T, host string, options load.Options) (stop func() load.Summary) {
+// startTraffic sends requests from the client until the returned function is called or the test
+// ends.
+func (s *suite) startTraffic(t *testing.T, options load.Options) (stop func() load.Summary) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	begin := time.Now()
-	options.Dial = s.lab.Dial(host)
+	options.Dial = s.lab.Dial(cluster.Client)
 	recorder, wait := load.Start(ctx, options)
 	stopped := false
 	stop = func() load.Summary {
@@ -448,12 +379,12 @@ func (s *suite) trafficOf(t *testing.T, host string, options load.Options) (stop
 	return stop
 }
 
-// explain prints what helps to understand a failure.
-func (s *suite) explain(t *testing.T) {
+// dumpState logs the output and the kernel state of both directors, and the worker's console.
+func (s *suite) dumpState(t *testing.T) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
-	for _, node := range []string{lone, spare} {
+	for _, node := range []string{director1, director2} {
 		for _, command := range []string{
 			"tail -n 60 $(ls -t /var/log/pods/*/director/*.log | head -1)",
 			"ipvsadm -Ln; ip -br address; nft list table inet lvs-operator",
@@ -465,8 +396,9 @@ func (s *suite) explain(t *testing.T) {
 	s.logConsole(t)
 }
 
-// web is the classic VirtualServer on a VIP, with a faster check.
-func web(name, vip string, changes ...func(*v1alpha1.VirtualServerSpec)) *v1alpha1.VirtualServer {
+// newVirtualServer returns a VirtualServer for rs1 and rs2 with weights 1 and 2 and a fast TCP
+// check.
+func newVirtualServer(name, vip string, changes ...func(*v1alpha1.VirtualServerSpec)) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
 		Spec: v1alpha1.VirtualServerSpec{
@@ -492,6 +424,5 @@ func web(name, vip string, changes ...func(*v1alpha1.VirtualServerSpec)) *v1alph
 
 func duration(d time.Duration) metav1.Duration { return metav1.Duration{Duration: d} }
 
-func withUDP(spec *v1alpha1.VirtualServerSpec) {
-	spec.Ports = append(spec.Ports, v1alpha1.Port{Name: "udp", Port: 80, Protocol: v1alpha1.ProtocolUDP})
-}
+// httpAddress returns the address of a VIP's port 80.
+func httpAddress(vip string) string { return net.JoinHostPort(vip, "80") }

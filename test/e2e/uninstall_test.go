@@ -19,42 +19,42 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 )
 
-// uninstalls takes the chart away while two directors serve, and a pod is a real
-// server. A DirectorPool that the chart did not make stays, and a later
-// installation serves it.
+// uninstalls removes the chart while two directors run and a pod is a real server. Every node must
+// be restored. A DirectorPool that the chart did not create stays, and a later installation works
+// again.
 func uninstalls(t *testing.T, s *suite) {
-	if strings.Contains(s.found[lone], "dummy-lvs") {
-		t.Fatal("the lab stayed up from a run before, so nobody knows how its nodes were found: take it down first (go run ./hack/lab --name e2e down)")
+	if strings.Contains(s.initialState[director1], "dummy-lvs") {
+		t.Fatal("the lab is left over from an earlier run, so the initial state of its nodes is unknown; run go run ./hack/lab --name e2e down first")
 	}
 	const name = "uninstall"
-	s.awaitWorker(t)
-	s.setSpare(t, new("true"))
-	t.Cleanup(func() { s.setSpare(t, nil) })
+	s.awaitNode(t, worker)
+	s.labelDirector2(t, new("true"))
+	t.Cleanup(func() { s.labelDirector2(t, nil) })
 	kept := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	kept.Spec.NodeSelector.MatchLabels = map[string]string{"none": "such"}
 	if err := s.api.Create(t.Context(), kept); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.api.Delete(context.Background(), kept) })
-	s.deploy(t, podFarm(name))
-	pod := s.onePod(t, name)
-	asFound := s.inPod(t, pod, "ip -o address show dev lo")
-	s.create(t, servedByPods(name, name, podVIP))
+	s.deploy(t, workerDeployment(name))
+	pod := s.awaitOnlyPod(t, name)
+	initial := s.inPod(t, pod, "ip -o address show dev lo")
+	s.create(t, podVirtualServer(name, name, podVIP))
 	s.awaitPods(t, name, 1)
-	s.awaitDirector(t, spare)
+	s.awaitDirector(t, director2)
 
-	s.logAgent(t, other)
+	s.logAgent(t, worker)
 	if err := s.deployment.Uninstall(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%s: helm has ended", time.Now().Format(time.TimeOnly))
+	t.Logf("%s: helm returned", time.Now().Format(time.TimeOnly))
 	for node, now := range s.nodeStates(t) {
-		if was := s.found[node]; now != was {
-			t.Errorf("%s is\n%s\nand was\n%s", node, now, was)
+		if was := s.initialState[node]; now != was {
+			t.Errorf("%s was not restored:\n%s\nwant\n%s", node, now, was)
 		}
 	}
-	if now := s.inPod(t, pod, "ip -o address show dev lo"); now != asFound {
-		t.Errorf("the pod's lo is\n%s\nand was\n%s", now, asFound)
+	if now := s.inPod(t, pod, "ip -o address show dev lo"); now != initial {
+		t.Errorf("the pod's lo was not restored:\n%s\nwant\n%s", now, initial)
 	}
 	var directors v1alpha1.DirectorList
 	if err := s.api.List(t.Context(), &directors); err != nil || len(directors.Items) != 0 {
@@ -65,7 +65,7 @@ func uninstalls(t *testing.T, s *suite) {
 		t.Errorf("%d Leases are left (%v)", len(leases.Items), err)
 	}
 	if err := s.api.Get(t.Context(), types.NamespacedName{Name: name}, kept); err != nil || kept.Annotations[v1alpha1.AnnotationRemoval] == "" {
-		t.Errorf("the pool has annotations %v (%v), want it marked", kept.Annotations, err)
+		t.Errorf("the pool has annotations %v (%v), want the removal annotation", kept.Annotations, err)
 	}
 
 	if err := s.deployment.Install(t.Context()); err != nil {
@@ -74,22 +74,22 @@ func uninstalls(t *testing.T, s *suite) {
 	var set appsv1.DaemonSet
 	key := types.NamespacedName{Namespace: deploy.Namespace, Name: deploy.DaemonSet}
 	if err := s.api.Get(t.Context(), key, &set); err != nil || string(set.UID) == kept.Annotations[v1alpha1.AnnotationRemoval] {
-		t.Errorf("the mark %v is the new DaemonSet's too (%v)", kept.Annotations, err)
+		t.Errorf("the removal annotation in %v matches the new DaemonSet (%v)", kept.Annotations, err)
 	}
 	s.awaitPods(t, name, 1)
 	await(t, time.Minute, func() string {
-		if s.announces(lone) || s.announces(spare) {
+		if s.announces(director1) || s.announces(director2) {
 			return ""
 		}
 		return "no director of the new installation announces"
 	})
 }
 
-// nodeStates is nodeState of every node. Interfaces of pods come and go.
+// nodeStates returns the nodeState of every node, without Calico's pod interfaces.
 func (s *suite) nodeStates(t *testing.T) map[string]string {
 	t.Helper()
 	states := map[string]string{}
-	for _, node := range []string{lone, spare, other} {
+	for _, node := range []string{director1, director2, worker} {
 		var lines []string
 		for line := range strings.Lines(s.nodeState(t, node)) {
 			if !strings.HasPrefix(line, "cali") {
@@ -101,16 +101,16 @@ func (s *suite) nodeStates(t *testing.T) map[string]string {
 	return states
 }
 
-// logAgent logs what the agent of a node reports from now on, and after a failure the end of
-// its own log. A link keeps that log, which the kubelet deletes with the pod.
+// logAgent logs each status update of a node's agent, and after a failure the end of its output. A
+// hard link preserves the log file, which the kubelet deletes with the pod.
 func (s *suite) logAgent(t *testing.T, node string) {
 	t.Helper()
 	const kept = "/var/log/uninstalled-agent.log"
 	s.run(t, node, "sh", "-c", "ln -f $(ls -t /var/log/pods/*/realserver/*.log | head -1) "+kept)
 	t.Cleanup(func() {
 		if t.Failed() {
-			said, err := s.lab.Output(context.Background(), node, "tail", "-n", "20", kept)
-			t.Logf("the end of the agent's log:\n%s (%v)", said, err)
+			output, err := s.lab.Output(context.Background(), node, "tail", "-n", "20", kept)
+			t.Logf("end of the agent's log:\n%s (%v)", output, err)
 		}
 	})
 	changes, err := s.api.Watch(t.Context(), &v1alpha1.RealServerNodeList{}, client.MatchingFields{"metadata.name": node})
@@ -123,8 +123,8 @@ func (s *suite) logAgent(t *testing.T, node string) {
 		defer close(ended)
 		for change := range changes.ResultChan() {
 			if now, is := change.Object.(*v1alpha1.RealServerNode); is {
-				said, _ := json.Marshal([]any{now.Status.Counts, now.Status.Pods, now.Status.Conditions})
-				t.Logf("%s: the agent of %s says %s", time.Now().Format(time.TimeOnly), node, said)
+				output, _ := json.Marshal([]any{now.Status.Counts, now.Status.Pods, now.Status.Conditions})
+				t.Logf("%s: status of the agent on %s: %s", time.Now().Format(time.TimeOnly), node, output)
 			}
 		}
 	}()

@@ -14,21 +14,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 )
 
-// updates replaces an earlier version by this source tree's, as docs/install.md says, while
-// clients connect. Directors of both versions serve one pool meanwhile. VirtualServers were
-// made by the earlier version's API.
+// updates upgrades from an earlier version under load, as the manual describes. Directors of both
+// versions share the pool meanwhile. The VirtualServers are created under the earlier CRDs.
 func updates(t *testing.T, s *suite) {
-	s.setSpare(t, new("true"))
-	t.Cleanup(func() { s.setSpare(t, nil) })
-	s.awaitDirector(t, spare)
-	s.servePair(t)
+	s.labelDirector2(t, new("true"))
+	t.Cleanup(func() { s.labelDirector2(t, nil) })
+	s.awaitDirector(t, director2)
+	s.createPairServers(t)
 	s.awaitPair(t)
 	next, err := deploy.New(t.Context(), s.lab, os.Stdout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.wantNoLossWithin(t, podPatience, func() {
-		s.applyDefinitions(t, next.Root)
+	s.wantNoLossWithin(t, slowResponse, func() {
+		s.applyCRDs(t, next.Root)
 		if err := next.Install(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -40,12 +39,13 @@ func updates(t *testing.T, s *suite) {
 	}
 }
 
-// applyDefinitions is kubectl apply --server-side --force-conflicts of the chart's folder crds.
-func (s *suite) applyDefinitions(t *testing.T, root string) {
+// applyCRDs does what kubectl apply --server-side --force-conflicts does with the chart's crds
+// directory.
+func (s *suite) applyCRDs(t *testing.T, root string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, "charts", "lvs-operator", "crds", "*.yaml"))
 	if err != nil || len(files) == 0 {
-		t.Fatalf("there are %d definitions: %v", len(files), err)
+		t.Fatalf("found %d CRDs: %v", len(files), err)
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
