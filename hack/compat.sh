@@ -44,7 +44,7 @@ for program in "${control_plane[@]}" helm3 helm4; do
 done
 bin=$(cd "$bin" && pwd)
 
-# A newer program would pass without showing anything.
+# A newer version would pass without testing the minimum.
 oldest=$(sed -n 's/^kubeVersion: ">=\([0-9]*\.[0-9]*\).*/\1/p' charts/lvs-operator/Chart.yaml)
 [[ $("$bin/kube-apiserver" --version) == *" v$oldest."* ]] || fail "$bin/kube-apiserver is not version $oldest, the chart's minimum."
 for major in 3 4; do

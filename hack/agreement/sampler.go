@@ -18,26 +18,25 @@ import (
 )
 
 const (
-	// period is the time from one sample to the next, patience what one may take.
-	period   = time.Second
-	patience = 2 * time.Second
+	sampleInterval = time.Second
+	sampleTimeout  = 2 * time.Second
 )
 
-// Options say what to look at.
+// Options selects the objects to sample.
 type Options struct {
-	// Reader asks the API server.
+	// Reader reads from the API server.
 	Reader client.Reader
-	// Pool is the DirectorPool, and Lease its group's.
+	// Pool names the DirectorPool, and Lease the Lease of its only group.
 	Pool  string
 	Lease types.NamespacedName
-	// VirtualServer is one of the pool's.
+	// VirtualServer names one of the pool's VirtualServers.
 	VirtualServer types.NamespacedName
-	// Grace is how long after a change of role they may differ; 0 is Grace.
+	// Grace is the time for which the views may differ after a role change. It defaults to Grace.
 	Grace time.Duration
 }
 
-// Start takes a sample every second, until ctx ends or report is called, which
-// judges them.
+// Start takes a sample every second until ctx is canceled or report is called. The report function
+// evaluates the samples.
 func Start(ctx context.Context, options Options) (report func() Report) {
 	ctx, stop := context.WithCancel(ctx)
 	var samples []Sample
@@ -45,7 +44,7 @@ func Start(ctx context.Context, options Options) (report func() Report) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		ticker := time.NewTicker(period)
+		ticker := time.NewTicker(sampleInterval)
 		defer ticker.Stop()
 		for {
 			sample, err := options.sample(ctx)
@@ -67,7 +66,7 @@ func Start(ctx context.Context, options Options) (report func() Report) {
 	return func() Report {
 		stop()
 		<-ended
-		report := Judge(samples, cmp.Or(options.Grace, Grace))
+		report := Evaluate(samples, cmp.Or(options.Grace, Grace))
 		report.Missed = missed
 		return report
 	}
@@ -75,7 +74,7 @@ func Start(ctx context.Context, options Options) (report func() Report) {
 
 // sample reads the Lease last.
 func (o Options) sample(ctx context.Context) (Sample, error) {
-	ctx, done := context.WithTimeout(ctx, patience)
+	ctx, done := context.WithTimeout(ctx, sampleTimeout)
 	defer done()
 	sample := Sample{Began: time.Now()}
 	var directors v1alpha1.DirectorList
@@ -91,16 +90,16 @@ func (o Options) sample(ctx context.Context) (Sample, error) {
 		return Sample{}, fmt.Errorf("reading Lease %s: %w", o.Lease, err)
 	}
 	sample.Ended = time.Now()
-	sample.Active, sample.Shown = activeOf(o.Pool, directors.Items), shownBy(&vs)
+	sample.Active, sample.Listed = activeDirectors(o.Pool, directors.Items), listedDirectors(&vs)
 	if lease.Spec.HolderIdentity != nil {
 		sample.Holder = *lease.Spec.HolderIdentity
 	}
 	return sample, nil
 }
 
-// activeOf lists, in order, the directors of a pool whose column ACTIVE counts:
-// those that are alive.
-func activeOf(pool string, directors []v1alpha1.Director) []string {
+// activeDirectors returns the sorted names of a pool's Directors that are alive and report being
+// active.
+func activeDirectors(pool string, directors []v1alpha1.Director) []string {
 	var active []string
 	for _, director := range directors {
 		if director.Spec.DirectorPoolName == pool && director.Status.Display != nil && strings.HasPrefix(director.Status.Display.Active, "1/") &&
@@ -112,9 +111,9 @@ func activeOf(pool string, directors []v1alpha1.Director) []string {
 	return active
 }
 
-// shownBy lists, in order, the directors that a VirtualServer names, in its
-// column and for each address.
-func shownBy(vs *v1alpha1.VirtualServer) []string {
+// listedDirectors returns the sorted directors that a VirtualServer names, in its column or for any
+// address.
+func listedDirectors(vs *v1alpha1.VirtualServer) []string {
 	names := map[string]struct{}{}
 	if vs.Status.Display != nil {
 		for name := range strings.SplitSeq(vs.Status.Display.Directors, ",") {

@@ -28,7 +28,7 @@ func director(name, pool, active string, alive metav1.ConditionStatus) *v1alpha1
 	}
 }
 
-func TestASampleIsWhatKubectlShows(t *testing.T) {
+func TestSample(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
@@ -59,14 +59,14 @@ func TestASampleIsWhatKubectlShows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Sample{Holder: "a", Shown: []string{"a", "b"}, Active: []string{"a"}}
+	want := Sample{Holder: "a", Listed: []string{"a", "b"}, Active: []string{"a"}}
 	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Sample{}, "Began", "Ended")); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 
 	options.Lease.Name = "missing"
 	if _, err := options.sample(t.Context()); err == nil {
-		t.Error("a sample without a Lease")
+		t.Error("sample() succeeded without a Lease")
 	}
 	if report := Start(t.Context(), options)(); report.Samples != 0 || report.Err() == nil {
 		t.Errorf("report = %+v, err = %v", report, report.Err())

@@ -17,9 +17,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// Agnhost loads the image that Kubernetes' own tests run into the nodes, under the name that they ask for.
-// It has that program, and Debian's builds of the commands that the specs of load balancers type.
-func (d *Deployment) Agnhost(ctx context.Context, folder, program, reference string) error {
+// Agnhost loads an image for Kubernetes' e2e tests into the nodes, under the reference that they
+// expect. It contains the agnhost program and Debian's builds of the commands that the load
+// balancer specs run.
+func (d *Deployment) Agnhost(ctx context.Context, dir, program, reference string) error {
 	tag, err := name.NewTag(reference)
 	if err != nil {
 		return fmt.Errorf("naming the image of agnhost: %w", err)
@@ -32,7 +33,7 @@ func (d *Deployment) Agnhost(ctx context.Context, folder, program, reference str
 	if err != nil {
 		return err
 	}
-	files["/etc/wgetrc"] = []byte("tries = 1\n") // As the wget of the published image, which is busybox's.
+	files["/etc/wgetrc"] = []byte("tries = 1\n") // The published image has BusyBox's wget, which does not retry.
 	for _, of := range []command{
 		{"sh", "dash", "/bin/dash"}, {"curl", "curl", "/usr/bin/curl"}, {"wget", "wget", "/usr/bin/wget"}, {"nc", "netcat-openbsd", "/bin/nc.openbsd"},
 	} {
@@ -47,26 +48,26 @@ func (d *Deployment) Agnhost(ctx context.Context, folder, program, reference str
 	if err == nil {
 		image, err = forEmulation(image)
 	}
-	archive := filepath.Join(folder, "agnhost.tar")
+	archive := filepath.Join(dir, "agnhost.tar")
 	if err == nil {
 		err = tarball.WriteToFile(archive, tag, image)
 	}
 	if err != nil {
-		return fmt.Errorf("making the image of agnhost: %w", err)
+		return fmt.Errorf("building the agnhost image: %w", err)
 	}
 	return d.Lab.Load(ctx, archive)
 }
 
-// command is a file of a Debian package, by the name that it gets in an image's /bin.
+// command is a file of a Debian package, and its name in an image's /bin.
 type command struct{ name, pkg, file string }
 
 // addCommand adds a command to the files of an image, with its libraries and their loader.
 func (d *Deployment) addCommand(ctx context.Context, files map[string][]byte, of command) error {
-	kept, err := cache.Default()
+	cacheDir, err := cache.Default()
 	if err != nil {
 		return err
 	}
-	bundle, err := machine.UnpackProgram(ctx, kept, of.pkg, of.file, d.Progress)
+	bundle, err := machine.UnpackProgram(ctx, cacheDir, of.pkg, of.file, d.Progress)
 	if err != nil {
 		return err
 	}

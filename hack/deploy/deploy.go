@@ -1,5 +1,6 @@
-// Package deploy installs the operator into a lab as a user would into a
-// cluster: the image, the chart, and realserver on the hosts outside.
+// Package deploy installs the operator into a lab as a user would: it builds and loads the image,
+// installs the chart, and runs realserver on external hosts. Start with New. The package also
+// provides the workloads that tests use, such as nginx and MetalLB.
 package deploy
 
 import (
@@ -38,7 +39,7 @@ const (
 	repository = "lvs-operator.local/lvs-operator"
 )
 
-// DirectorPods tells the directors' pods from the others of the namespace.
+// DirectorPods selects the directors' pods.
 func DirectorPods() client.MatchingLabels {
 	return client.MatchingLabels{"app.kubernetes.io/component": "director"}
 }
@@ -46,14 +47,14 @@ func DirectorPods() client.MatchingLabels {
 // Deployment is the operator in a lab.
 type Deployment struct {
 	Lab *cluster.Lab
-	// Root is the top of the source tree of the product.
+	// Root is the root of the product's source tree.
 	Root     string
 	Progress io.Writer
 
 	realserver string
 	helm       string
-	// tag is the image's: another image has another, so that the pods of a lab
-	// that stayed up are replaced.
+	// tag is derived from the image's digest, so that a new image replaces the pods of a running
+	// lab.
 	tag string
 }
 
@@ -63,9 +64,8 @@ func New(ctx context.Context, lab *cluster.Lab, progress io.Writer) (*Deployment
 	return NewOf(ctx, "", lab, progress)
 }
 
-// NewOf is New for the product of another checkout: its programs, its chart and its
-// CustomResourceDefinitions. A relative path begins at the top of this source tree, and
-// an empty one is this source tree.
+// NewOf is New for the programs, chart and CRDs of another source tree. A relative path starts at
+// the root of this tree, and an empty path selects this tree.
 func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Writer) (*Deployment, error) {
 	root, err := rootOf(product)
 	if err != nil {
@@ -85,7 +85,7 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	}
 	out := filepath.Join(root, "out")
 	if err := os.MkdirAll(filepath.Join(out, "bin"), 0o755); err != nil {
-		return nil, fmt.Errorf("making the output folder: %w", err)
+		return nil, fmt.Errorf("creating the output directory: %w", err)
 	}
 	d.realserver = filepath.Join(out, "bin", "realserver")
 	if err := replace(d.realserver, programs["/realserver"]); err != nil {
@@ -108,7 +108,8 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	return d, lab.Load(ctx, archive)
 }
 
-// packagesIn are the packages of the image's programs that a source tree has: an earlier version may lack some.
+// packagesIn returns the image's packages that exist in a source tree. An earlier version may lack
+// some.
 func packagesIn(root string) []string {
 	return slices.DeleteFunc(assemble.Packages(), func(of string) bool {
 		_, err := os.Stat(filepath.Join(root, of))
@@ -116,9 +117,8 @@ func packagesIn(root string) []string {
 	})
 }
 
-// forEmulation has the programs of an image send themselves fewer signals and collect
-// garbage less often. Both are what an emulated processor is slowest at, and a
-// director's node has one.
+// forEmulation disables Go's preemption signals and reduces garbage collection in an image. Both
+// are very slow on the emulated CPU of a director's node.
 func forEmulation(image v1.Image) (v1.Image, error) {
 	file, err := image.ConfigFile()
 	if err != nil {
@@ -132,8 +132,7 @@ func forEmulation(image v1.Image) (v1.Image, error) {
 	return image, nil
 }
 
-// writeImage writes the image's archive and returns its tag, which is made of
-// its digest.
+// writeImage writes an image archive and returns its tag, which is a prefix of its digest.
 func writeImage(archive, repository string, image v1.Image) (string, error) {
 	digest, err := image.Digest()
 	if err != nil {
@@ -150,7 +149,7 @@ func writeImage(archive, repository string, image v1.Image) (string, error) {
 	return tag, nil
 }
 
-// replace writes a program anew: one that runs is not written over.
+// replace removes a program before writing it, because a running executable cannot be overwritten.
 func replace(path string, content []byte) error {
 	if len(content) == 0 {
 		return fmt.Errorf("the program for %s was not built", path)
@@ -164,7 +163,7 @@ func replace(path string, content []byte) error {
 	return nil
 }
 
-// rootOf returns the top of a product's source tree.
+// rootOf returns the root of a product's source tree.
 func rootOf(product string) (string, error) {
 	root, err := findRoot()
 	if err != nil || product == "" {
@@ -173,14 +172,14 @@ func rootOf(product string) (string, error) {
 	if !filepath.IsAbs(product) {
 		product = filepath.Join(root, product)
 	}
-	if !holdsProduct(product) {
-		return "", fmt.Errorf("finding the product: %s holds no charts/lvs-operator", product)
+	if !isProductRoot(product) {
+		return "", fmt.Errorf("%s does not contain charts/lvs-operator", product)
 	}
 	return product, nil
 }
 
-// holdsProduct says whether a folder is the top of a source tree of the operator.
-func holdsProduct(dir string) bool {
+// isProductRoot reports whether dir is the root of the operator's source tree.
+func isProductRoot(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "charts", "lvs-operator", "Chart.yaml"))
 	return err == nil
 }
@@ -191,16 +190,16 @@ func findRoot() (string, error) {
 		return "", fmt.Errorf("finding the source tree: %w", err)
 	}
 	for ; ; dir = filepath.Dir(dir) {
-		if holdsProduct(dir) {
+		if isProductRoot(dir) {
 			return dir, nil
 		}
 		if dir == filepath.Dir(dir) {
-			return "", errors.New("finding the source tree: no parent of the working directory holds charts/lvs-operator")
+			return "", errors.New("no parent of the working directory contains charts/lvs-operator")
 		}
 	}
 }
 
-// values are what the lab sets of the chart's values, for helm's --set.
+// values returns the chart values that the lab needs, in the format of helm --set.
 func (d *Deployment) values() []string {
 	return []string{
 		"image.repository=" + repository,
@@ -216,7 +215,7 @@ func (d *Deployment) Install(ctx context.Context, values ...string) error {
 	args := []string{
 		"upgrade", "--install", Release, filepath.Join(d.Root, "charts", "lvs-operator"),
 		"--namespace", Namespace, "--create-namespace", "--wait", "--timeout", "5m",
-		// In a lab that stayed up a test may have changed what the chart made.
+		// A test may have modified the chart's objects in a lab that was kept running.
 		"--force-conflicts",
 	}
 	for _, value := range append(d.values(), values...) {
@@ -225,47 +224,41 @@ func (d *Deployment) Install(ctx context.Context, values ...string) error {
 	return d.Helm(ctx, args...)
 }
 
-// Uninstall takes the chart away. Its Job waits until every node is as it was
-// found.
+// Uninstall removes the release. The chart's Job waits until every node is restored.
 func (d *Deployment) Uninstall(ctx context.Context) error {
 	return d.Helm(ctx, "uninstall", Release, "--namespace", Namespace, "--wait", "--timeout", "6m")
 }
 
 // Helm runs helm against the lab.
 func (d *Deployment) Helm(ctx context.Context, args ...string) error {
-	return administer(ctx, d.Lab, "", d.helm, args...)
+	return runAsAdmin(ctx, d.Lab, "", d.helm, args...)
 }
 
-// administer runs a program against the lab as its administrator, who types the input.
-func administer(ctx context.Context, in *cluster.Lab, input, program string, args ...string) error {
+// runAsAdmin runs a program with the lab's admin kubeconfig and the given standard input.
+func runAsAdmin(ctx context.Context, in *cluster.Lab, input, program string, args ...string) error {
 	command := exec.CommandContext(ctx, program, args...)
 	command.Env = append(os.Environ(), "KUBECONFIG="+in.Kubeconfig())
 	command.Stdin = strings.NewReader(input)
-	var said bytes.Buffer
-	command.Stdout, command.Stderr = &said, &said
+	var output bytes.Buffer
+	command.Stdout, command.Stderr = &output, &output
 	if err := command.Run(); err != nil {
-		return fmt.Errorf("running %s %s: %w\n%s", filepath.Base(program), strings.Join(args, " "), err, said.String())
+		return fmt.Errorf("running %s %s: %w\n%s", filepath.Base(program), strings.Join(args, " "), err, output.String())
 	}
 	return nil
 }
 
-// RealServer runs realserver on a host outside the cluster and returns what it
-// wrote.
+// RealServer runs the realserver command on an external host and returns its output.
 func (d *Deployment) RealServer(ctx context.Context, host string, args ...string) (string, error) {
-	var out, problems bytes.Buffer
-	code, err := d.Lab.Exec(ctx, host, d.RealServerCommand(host, args...), wire.Streams{Stdout: &out, Stderr: &problems})
+	var out, stderr bytes.Buffer
+	// Hosts share one file system, so each needs its own state directory.
+	state := filepath.Join("/run/lvs-operator-lab", d.Lab.Config().Name, "realserver-"+host)
+	command := append([]string{d.realserver, args[0], "--state-dir", state}, args[1:]...)
+	code, err := d.Lab.Exec(ctx, host, command, wire.Streams{Stdout: &out, Stderr: &stderr})
 	if err != nil {
 		return out.String(), fmt.Errorf("running realserver on %s: %w", host, err)
 	}
 	if code != 0 {
-		return out.String(), fmt.Errorf("realserver on %s ended with %d: %s", host, code, problems.String())
+		return out.String(), fmt.Errorf("realserver on %s exited with status %d: %s", host, code, stderr.String())
 	}
 	return out.String(), nil
-}
-
-// RealServerCommand is how realserver is run on a host. Hosts share this
-// machine's files, so each has a state directory of its own.
-func (d *Deployment) RealServerCommand(host string, args ...string) []string {
-	state := filepath.Join("/run/lvs-operator-lab", d.Lab.Config().Name, "realserver-"+host)
-	return append([]string{d.realserver, args[0], "--state-dir", state}, args[1:]...)
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-// Farm is a Deployment of the lab's responder on one node, with the readiness gate
-// of real servers and a rollout that lets no pod go before another serves. Its
-// pods have the label app, with its name.
+// Farm returns a Deployment of responder pods on one node, labeled app=name. The pods have the
+// operator's readiness gate, and a rollout deletes a pod only after its replacement is ready.
 func Farm(name, node string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
@@ -40,13 +39,11 @@ func Farm(name, node string, replicas int32) *appsv1.Deployment {
 func responder() corev1.Container {
 	return corev1.Container{
 		Name: "responder", Image: cluster.ResponderImage, ImagePullPolicy: corev1.PullIfNotPresent,
-		// Until every director knows that the pod leaves.
+		// Keep answering until every director has seen the deletion.
 		Args: []string{"--grace=5s"},
-		// Without a request the kernel lets a pod stand still for as long as others keep
-		// the node busy, which is many seconds while pods are started.
+		// Without a CPU request a pod stalls for many seconds while its node starts other pods.
 		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m")}},
-		// Often until it is there, and seldom then: each takes the node some of its
-		// processors' time.
+		// Probes cost emulated CPU time, so they are frequent only during startup.
 		StartupProbe:   probe(1, 60),
 		ReadinessProbe: probe(10, 3),
 	}

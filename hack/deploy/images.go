@@ -14,10 +14,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// NginxAnswer is what the image of nginx answers with.
+// NginxAnswer is the response body of the nginx image.
 const NginxAnswer = "Debian's nginx"
 
-// nginxConfig needs nothing but a folder for temporary files.
+// nginxConfig needs only a writable /tmp.
 const nginxConfig = `daemon off;
 user root;
 error_log /dev/stderr;
@@ -38,14 +38,13 @@ http {
 }
 `
 
-// Nginx loads an image of Debian's nginx into the nodes, for charts that want one, and returns the
-// image's repository and tag.
-func (d *Deployment) Nginx(ctx context.Context, folder string) (of, tag string, err error) {
-	kept, err := cache.Default()
+// Nginx loads an image of Debian's nginx into the nodes, and returns its repository and tag.
+func (d *Deployment) Nginx(ctx context.Context, dir string) (of, tag string, err error) {
+	cacheDir, err := cache.Default()
 	if err != nil {
 		return "", "", err
 	}
-	bundle, err := machine.UnpackProgram(ctx, kept, "nginx", "/usr/sbin/nginx", d.Progress)
+	bundle, err := machine.UnpackProgram(ctx, cacheDir, "nginx", "/usr/sbin/nginx", d.Progress)
 	if err != nil {
 		return "", "", err
 	}
@@ -62,20 +61,20 @@ func (d *Deployment) Nginx(ctx context.Context, folder string) (of, tag string, 
 			return "", "", fmt.Errorf("reading nginx's files: %w", err)
 		}
 	}
-	return d.loadImage(ctx, folder, "nginx", files, append(bundle.Command("/nginx"), "-c", "/etc/nginx.conf"))
+	return d.loadImage(ctx, dir, "nginx", files, append(bundle.Command("/nginx"), "-c", "/etc/nginx.conf"))
 }
 
-// Busybox does the same for Debian's busybox, which guests boot with. Its shell knows all other commands.
-func (d *Deployment) Busybox(ctx context.Context, folder string) (of, tag string, err error) {
+// Busybox is like Nginx for Debian's BusyBox. Its shell has all other commands built in.
+func (d *Deployment) Busybox(ctx context.Context, dir string) (of, tag string, err error) {
 	program, err := os.ReadFile("/bin/busybox")
 	if err != nil {
 		return "", "", fmt.Errorf("reading busybox: %w", err)
 	}
-	return d.loadImage(ctx, folder, "busybox", map[string][]byte{"/bin/sh": program, "/bin/httpd": program}, []string{"/bin/sh"})
+	return d.loadImage(ctx, dir, "busybox", map[string][]byte{"/bin/sh": program, "/bin/httpd": program}, []string{"/bin/sh"})
 }
 
-// loadImage makes an image of files in a folder, and loads it into the nodes.
-func (d *Deployment) loadImage(ctx context.Context, folder, name string, files map[string][]byte, command []string) (of, tag string, err error) {
+// loadImage builds an image from files, writes it to dir and loads it into the nodes.
+func (d *Deployment) loadImage(ctx context.Context, dir, name string, files map[string][]byte, command []string) (of, tag string, err error) {
 	image, err := assemble.Image(files, runtime.GOARCH)
 	if err != nil {
 		return "", "", err
@@ -87,10 +86,10 @@ func (d *Deployment) loadImage(ctx context.Context, folder, name string, files m
 	started := *config.Config.DeepCopy()
 	started.Entrypoint, started.Env = command, []string{"PATH=/bin"}
 	if image, err = mutate.Config(image, started); err != nil {
-		return "", "", fmt.Errorf("setting what the image starts: %w", err)
+		return "", "", fmt.Errorf("setting the image's entrypoint: %w", err)
 	}
 	repository := "lvs-operator.local/" + name
-	archive := filepath.Join(folder, name+".tar")
+	archive := filepath.Join(dir, name+".tar")
 	if tag, err = writeImage(archive, repository, image); err != nil {
 		return "", "", err
 	}

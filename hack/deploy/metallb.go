@@ -15,44 +15,45 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 )
 
-// metallbModule pins MetalLB's version; its manifests are in the module.
+// metallbModule is the Go module that contains MetalLB's manifests.
 const metallbModule = "go.universe.tf/metallb"
 
-// MetalLB is a MetalLB in a lab, installed by its own manifest for layer 2.
+// MetalLB is an installation of MetalLB in layer 2 mode, from its upstream manifest.
 type MetalLB struct {
 	lab     *cluster.Lab
 	kubectl string
-	// Manifest is what is applied.
+	// Manifest is the path of the manifest to apply.
 	Manifest string
 }
 
-// NewMetalLB builds MetalLB and loads it into the nodes. Folder is for what is applied.
-func NewMetalLB(ctx context.Context, lab *cluster.Lab, folder string, progress io.Writer) (*MetalLB, error) {
+// NewMetalLB builds MetalLB and loads it into the nodes. It writes the manifest and the images to
+// dir.
+func NewMetalLB(ctx context.Context, lab *cluster.Lab, dir string, progress io.Writer) (*MetalLB, error) {
 	tools, err := toolchain.New(progress)
 	if err != nil {
 		return nil, err
 	}
-	m := &MetalLB{lab: lab, Manifest: filepath.Join(folder, "metallb.yaml")}
+	m := &MetalLB{lab: lab, Manifest: filepath.Join(dir, "metallb.yaml")}
 	if m.kubectl, err = tools.Ensure(ctx, "kubectl"); err != nil {
 		return nil, err
 	}
-	// go list names no folder for a module that is not downloaded yet.
+	// go list reports no directory for a module that has not been downloaded.
 	download := exec.CommandContext(ctx, "go", "mod", "download", "-json", metallbModule)
 	download.Dir = filepath.Join(tools.Root, "hack", "tools", "metallb")
-	said, err := download.Output()
+	output, err := download.Output()
 	if err != nil {
-		return nil, fmt.Errorf("looking for MetalLB's module: %w", err)
+		return nil, fmt.Errorf("downloading MetalLB's module: %w", err)
 	}
 	var module struct{ Dir, Version string }
-	if err := json.Unmarshal(said, &module); err != nil {
-		return nil, fmt.Errorf("looking for MetalLB's module: %w", err)
+	if err := json.Unmarshal(output, &module); err != nil {
+		return nil, fmt.Errorf("parsing the output of go mod download: %w", err)
 	}
 	for _, name := range []string{"controller", "speaker"} {
 		program, err := tools.Ensure(ctx, "metallb-"+name)
 		if err != nil {
 			return nil, err
 		}
-		if err := loadProgram(ctx, lab, "quay.io/metallb/"+name+":"+module.Version, program, folder); err != nil {
+		if err := loadProgram(ctx, lab, "quay.io/metallb/"+name+":"+module.Version, program, dir); err != nil {
 			return nil, err
 		}
 	}
@@ -60,7 +61,7 @@ func NewMetalLB(ctx context.Context, lab *cluster.Lab, folder string, progress i
 	if err != nil {
 		return nil, fmt.Errorf("reading MetalLB's manifest: %w", err)
 	}
-	// The lab's API server is not on the pods' network, and does not reach its webhooks.
+	// The lab's API server is not on the pod network and cannot reach MetalLB's webhooks.
 	patched := strings.ReplaceAll(string(text), "failurePolicy: Fail", "failurePolicy: Ignore\n  timeoutSeconds: 1")
 	if err := os.WriteFile(m.Manifest, []byte(patched), 0o644); err != nil {
 		return nil, fmt.Errorf("writing MetalLB's manifest: %w", err)
@@ -86,20 +87,20 @@ func (m *MetalLB) Install(ctx context.Context, addresses string) error {
 
 // Kubectl runs kubectl against the lab as its administrator.
 func (m *MetalLB) Kubectl(ctx context.Context, input string, args ...string) error {
-	return administer(ctx, m.lab, input, m.kubectl, args...)
+	return runAsAdmin(ctx, m.lab, input, m.kubectl, args...)
 }
 
-// loadProgram loads an image of one large program into the nodes. It works in a folder.
-func loadProgram(ctx context.Context, lab *cluster.Lab, reference, program, folder string) error {
+// loadProgram loads an image of one large program into the nodes. It writes temporary files to dir.
+func loadProgram(ctx context.Context, lab *cluster.Lab, reference, program, dir string) error {
 	content, err := os.ReadFile(program)
 	if err != nil {
-		return fmt.Errorf("making image %s: %w", reference, err)
+		return fmt.Errorf("building image %s: %w", reference, err)
 	}
 	placeholders, err := lab.Placeholders(ctx, map[string][]byte{program: content})
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(folder, filepath.Base(program))
+	file := filepath.Join(dir, filepath.Base(program))
 	if err := replace(file, placeholders[program]); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func main() {
 	}
 }
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	out, tag string
 	source   assemble.Source
@@ -41,11 +41,11 @@ func parse(arguments []string) (options, error) {
 	var parsed options
 	var packages string
 	flags := flag.NewFlagSet("image", flag.ContinueOnError)
-	flags.StringVar(&parsed.out, "o", "out/image.tar", "the file to write")
-	flags.StringVar(&parsed.tag, "tag", "lvs-operator.local/lvs-operator:dev", "the image's name")
-	flags.StringVar(&parsed.source.Dir, "C", ".", "the top of the Go module to build from")
-	flags.StringVar(&packages, "packages", strings.Join(assemble.Packages(), ","), "the programs to build, separated by commas")
-	flags.StringVar(&parsed.source.Architecture, "arch", runtime.GOARCH, "the processor architecture to build for")
+	flags.StringVar(&parsed.out, "o", "out/image.tar", "output file")
+	flags.StringVar(&parsed.tag, "tag", "lvs-operator.local/lvs-operator:dev", "image reference")
+	flags.StringVar(&parsed.source.Dir, "C", ".", "root of the Go module to build")
+	flags.StringVar(&packages, "packages", strings.Join(assemble.Packages(), ","), "comma-separated main packages to build")
+	flags.StringVar(&parsed.source.Architecture, "arch", runtime.GOARCH, "target architecture (GOARCH)")
 	if err := flags.Parse(arguments); err != nil {
 		return parsed, err
 	}
@@ -63,7 +63,7 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 	}
 	tag, err := name.NewTag(options.tag)
 	if err != nil {
-		return fmt.Errorf("reading the tag: %w", err)
+		return fmt.Errorf("parsing the tag: %w", err)
 	}
 	programs, err := assemble.Programs(ctx, options.source)
 	if err != nil {
@@ -74,7 +74,7 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(options.out), 0o755); err != nil {
-		return fmt.Errorf("making the folder: %w", err)
+		return fmt.Errorf("creating the output directory: %w", err)
 	}
 	if err := tarball.WriteToFile(options.out, tag, image); err != nil {
 		return fmt.Errorf("writing %s: %w", options.out, err)

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// TestFileCanBeLoaded builds an image as a user does, and reads the file by
-// the image's name, as container runtimes do.
+// TestFileCanBeLoaded runs the command, and reads the archive by image reference as container
+// runtimes do.
 func TestFileCanBeLoaded(t *testing.T) {
 	module, out := t.TempDir(), filepath.Join(t.TempDir(), "new", "image.tar")
 	for file, text := range map[string]string{
@@ -28,9 +28,9 @@ func TestFileCanBeLoaded(t *testing.T) {
 		}
 	}
 
-	var said bytes.Buffer
+	var output bytes.Buffer
 	arguments := []string{"-C", module, "-packages", "./standin", "-o", out, "-arch", "arm64", "-tag", "example.local/standin:1"}
-	if err := run(t.Context(), arguments, &said); err != nil {
+	if err := run(t.Context(), arguments, &output); err != nil {
 		t.Fatal(err)
 	}
 	tag, err := name.NewTag("example.local/standin:1")
@@ -48,20 +48,20 @@ func TestFileCanBeLoaded(t *testing.T) {
 	if diff := cmp.Diff([]string{"linux", "arm64"}, []string{config.OS, config.Architecture}); diff != "" {
 		t.Errorf("platform differs (-want +got):\n%s", diff)
 	}
-	if !strings.Contains(said.String(), out) || !strings.Contains(said.String(), "sha256:") {
-		t.Errorf("it said %q, want the file and the digest", said.String())
+	if !strings.Contains(output.String(), out) || !strings.Contains(output.String(), "sha256:") {
+		t.Errorf("output = %q, want the file and the digest", output.String())
 	}
 }
 
-func TestMistakesAreNamed(t *testing.T) {
+func TestInvalidArguments(t *testing.T) {
 	cases := map[string]struct {
 		arguments []string
 		want      string
 	}{
-		"a flag that does not exist": {[]string{"-x"}, "-x"},
-		"an argument":                {[]string{"image.tar"}, "image.tar"},
-		"a tag that is none":         {[]string{"-tag", "A B"}, "tag"},
-		"a program that is not there": {
+		"unknown flag":        {[]string{"-x"}, "-x"},
+		"positional argument": {[]string{"image.tar"}, "image.tar"},
+		"invalid tag":         {[]string{"-tag", "A B"}, "tag"},
+		"missing package": {
 			[]string{"-C", t.TempDir(), "-packages", "./cmd/none", "-o", filepath.Join(t.TempDir(), "x.tar")}, "cmd/none",
 		},
 	}

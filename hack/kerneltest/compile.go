@@ -15,32 +15,32 @@ import (
 	"strings"
 )
 
-// buildTag marks tests that need a kernel with IPVS: only here are they built.
+// buildTag marks tests that need a kernel with IPVS.
 const buildTag = "kernel"
 
 // testBinary is a package's compiled tests.
 type testBinary struct {
 	importPath string
-	// dir is the package's folder, file its compiled tests.
+	// dir is the package's directory, and file the test executable.
 	dir, file string
 	args      []string
 	// ownGuest is set if the tests change the kernel itself.
 	ownGuest bool
 }
 
-// ownGuestSuffix ends the names of test files that change the kernel itself, for example by unloading
-// modules. Their package runs in a guest of its own, and never on the host.
+// ownGuestSuffix marks test files that change the kernel itself, for example by unloading modules.
+// Their package runs in a separate guest, and never on the host.
 const ownGuestSuffix = "_guest_test.go"
 
-// listed is what is used of go list's answer.
-type listed struct {
+// listedPackage is a subset of the output of go list -json.
+type listedPackage struct {
 	ImportPath   string
 	Dir          string
 	TestGoFiles  []string
 	XTestGoFiles []string
 }
 
-// compile makes a static test binary of each package that has tests.
+// compile builds a static test binary for each package that has tests.
 func compile(ctx context.Context, opts options, scratch string) ([]testBinary, error) {
 	packages, err := list(ctx, opts.packages)
 	if err != nil {
@@ -85,20 +85,20 @@ func testArgs(opts options) []string {
 	return args
 }
 
-func list(ctx context.Context, patterns []string) ([]listed, error) {
+func list(ctx context.Context, patterns []string) ([]listedPackage, error) {
 	var out bytes.Buffer
 	if err := goTool(ctx, "CGO_ENABLED=0", &out, append([]string{"list", "-tags", buildTag, "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles", "--"}, patterns...)...); err != nil {
 		return nil, fmt.Errorf("listing packages: %w", err)
 	}
-	var packages []listed
+	var packages []listedPackage
 	for decoder := json.NewDecoder(&out); ; {
-		var pkg listed
+		var pkg listedPackage
 		err := decoder.Decode(&pkg)
 		if errors.Is(err, io.EOF) {
 			return packages, nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("reading go list's answer: %w", err)
+			return nil, fmt.Errorf("parsing the output of go list: %w", err)
 		}
 		packages = append(packages, pkg)
 	}

@@ -1,6 +1,5 @@
-// Command kerneltest runs the tests of packages that need a kernel with IPVS
-// and root: in a guest with Debian's kernel, or, where this machine's own
-// kernel has IPVS and we are root, right here.
+// Command kerneltest runs tests that need root and a kernel with IPVS. It boots a guest with
+// Debian's kernel, unless it runs as root on a host whose kernel has IPVS.
 //
 //	go run ./hack/kerneltest [-run REGEXP] [-v] PACKAGE...
 package main
@@ -20,7 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// errTests says that tests failed; the report tells which.
+// errTests means that tests failed. The printed report names them.
 var errTests = errors.New("tests failed")
 
 type options struct {
@@ -62,16 +61,16 @@ func parse(args []string, usage io.Writer) (options, error) {
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&opts.run, "run", "", "run only the tests that match this `regexp`")
 	flags.StringVar(&opts.bench, "bench", "", "run the benchmarks that match this `regexp`, and no tests")
-	flags.BoolVar(&opts.verbose, "v", false, "show the output of tests that pass, and at once")
-	flags.BoolVar(&opts.race, "race", false, "look for data races (links with cgo, statically)")
-	flags.IntVar(&opts.count, "count", 1, "run each test this `often`")
-	flags.StringVar(&opts.where, "in", "auto", "where to run: guest, host, or auto, which takes host if its kernel has IPVS and we are root")
+	flags.BoolVar(&opts.verbose, "v", false, "stream the output of all tests, including those that pass")
+	flags.BoolVar(&opts.race, "race", false, "enable the race detector (links statically with cgo)")
+	flags.IntVar(&opts.count, "count", 1, "run each test `n` times")
+	flags.StringVar(&opts.where, "in", "auto", "where to run: guest, host or auto (host if it has IPVS and the user is root)")
 	kernel := flags.String("kernel", string(machine.Stable),
-		"the guest's kernel: stable is that of this machine's Debian release, new is Debian's newest")
-	accelerator := flags.String("accelerator", string(guest.Auto), "how the guest runs: kvm, tcg, or auto, which tries")
+		"guest kernel: stable (this host's Debian release) or new (Debian's newest)")
+	accelerator := flags.String("accelerator", string(guest.Auto), "QEMU accelerator: kvm, tcg or auto (KVM if a trial boot succeeds)")
 	flags.IntVar(&opts.memoryMiB, "memory", 1024, "the guest's memory in `MiB`")
-	flags.IntVar(&opts.cpus, "cpus", 0, "how many CPUs the guest has; 0 for what is fastest")
-	flags.DurationVar(&opts.timeout, "timeout", 10*time.Minute, "end the guest after this time")
+	flags.IntVar(&opts.cpus, "cpus", 0, "number of guest CPUs; 0 chooses the fastest for the accelerator")
+	flags.DurationVar(&opts.timeout, "timeout", 10*time.Minute, "stop the guest after this time")
 	err := flags.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(usage, "usage: kerneltest [flags] PACKAGE...")
@@ -93,7 +92,7 @@ func parse(args []string, usage io.Writer) (options, error) {
 		return opts, fmt.Errorf("-kernel: %w", err)
 	}
 	if opts.kernel != machine.Stable && opts.where == "host" {
-		return opts, fmt.Errorf("-kernel %s needs a guest, and -in host asks for none", opts.kernel)
+		return opts, fmt.Errorf("-kernel %s needs a guest and cannot be used with -in host", opts.kernel)
 	}
 	opts.accelerator, err = guest.ParseAccelerator(*accelerator)
 	return opts, err
@@ -102,7 +101,7 @@ func parse(args []string, usage io.Writer) (options, error) {
 func run(ctx context.Context, opts options, out io.Writer) error {
 	scratch, err := os.MkdirTemp("", "lvs-kerneltest-")
 	if err != nil {
-		return fmt.Errorf("making a scratch folder: %w", err)
+		return fmt.Errorf("creating a temporary directory: %w", err)
 	}
 	defer os.RemoveAll(scratch)
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout)
@@ -115,8 +114,8 @@ func run(ctx context.Context, opts options, out io.Writer) error {
 	var failures error
 	for _, batch := range batches(binaries) {
 		if !binaries[batch[0]].ownGuest && opts.kernel == machine.Stable && useHost(opts.where) {
-			fmt.Fprintln(out, "kerneltest: this machine's kernel has IPVS: running in network namespaces of this machine")
-			err = runHere(ctx, batch, results)
+			fmt.Fprintln(out, "kerneltest: this host's kernel has IPVS; running in network namespaces without a guest")
+			err = runOnHost(ctx, batch, results)
 		} else {
 			err = runInGuest(ctx, opts, batch, scratch, results)
 		}

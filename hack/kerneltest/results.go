@@ -9,12 +9,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/kerneltest/plan"
 )
 
-// results judges the runner's events and prints them the way go test does.
+// results evaluates the runner's events and prints them in the format of go test.
 type results struct {
 	binaries []testBinary
 	verbose  bool
-	// filtered is set if the user asked for some tests only: then a package
-	// without a match is no fault, as long as another has one.
+	// filtered is set if the user selected tests by name. A package without a match then passes, as
+	// long as another package has one.
 	filtered bool
 	out      io.Writer
 	states   []state
@@ -35,8 +35,7 @@ func newResults(binaries []testBinary, opts options, out io.Writer) *results {
 	}
 }
 
-// take handles one event.
-func (r *results) take(event plan.Event) {
+func (r *results) handle(event plan.Event) {
 	if event.Binary < 0 || event.Binary >= len(r.states) {
 		return
 	}
@@ -51,7 +50,7 @@ func (r *results) take(event plan.Event) {
 		return
 	}
 	s.done, s.exit = true, event.Exit
-	if verdict := s.verdict(r.filtered); verdict != "" {
+	if verdict := s.failure(r.filtered); verdict != "" {
 		_, _ = r.out.Write(s.output.Bytes())
 		fmt.Fprintf(r.out, "FAIL\t%s\t%.3fs\t%s\n", r.binaries[event.Binary].importPath, event.Seconds, verdict)
 	} else {
@@ -61,8 +60,8 @@ func (r *results) take(event plan.Event) {
 	s.output.Reset()
 }
 
-// verdict is why the binary failed, or nothing.
-func (s *state) verdict(filtered bool) string {
+// failure returns why the binary failed, or "".
+func (s *state) failure(filtered bool) string {
 	switch {
 	case s.exit != 0:
 		return fmt.Sprintf("exit status %d, %d passed, %d failed", s.exit, s.passed, s.failed)
@@ -74,8 +73,7 @@ func (s *state) verdict(filtered bool) string {
 	return ""
 }
 
-// count looks for the lines that -test.v ends each top-level test with, and for those of
-// benchmarks.
+// count counts the result lines of top-level tests and benchmarks in -test.v output.
 func (s *state) count(output []byte) {
 	s.partial = append(s.partial, output...)
 	for {
@@ -95,7 +93,7 @@ func (s *state) count(output []byte) {
 	}
 }
 
-// close prints what is left, sums up and returns errTests unless all is well.
+// close prints the remaining output and a summary. It returns errTests if any binary failed.
 func (r *results) close() error {
 	var passed, failed, skipped int
 	var bad []string
@@ -107,7 +105,7 @@ func (r *results) close() error {
 			_, _ = r.out.Write(s.output.Bytes())
 			fmt.Fprintf(r.out, "FAIL\t%s\tdid not finish\n", name)
 			bad = append(bad, name)
-		} else if s.verdict(r.filtered) != "" {
+		} else if s.failure(r.filtered) != "" {
 			bad = append(bad, name)
 		}
 	}

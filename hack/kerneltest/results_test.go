@@ -10,7 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/kerneltest/plan"
 )
 
-func TestVerdicts(t *testing.T) {
+func TestResults(t *testing.T) {
 	pass := plan.Event{Output: []byte("=== RUN   TestA\n--- PASS: TestA (0.00s)\nPASS\n")}
 	done := plan.Event{Done: true}
 	cases := map[string]struct {
@@ -19,8 +19,8 @@ func TestVerdicts(t *testing.T) {
 		wantOK   bool
 		want     string
 	}{
-		"a pass":               {events: []plan.Event{pass, done}, wantOK: true, want: "1 passed, 0 failed, 0 skipped"},
-		"a subtest is no test": {events: []plan.Event{{Output: []byte("    --- PASS: TestA/b (0.00s)\n")}, done}, want: "ran no test"},
+		"a pass":                   {events: []plan.Event{pass, done}, wantOK: true, want: "1 passed, 0 failed, 0 skipped"},
+		"subtests are not counted": {events: []plan.Event{{Output: []byte("    --- PASS: TestA/b (0.00s)\n")}, done}, want: "ran no test"},
 		"a failure": {
 			events: []plan.Event{{Output: []byte("--- FAIL: TestA (0.00s)\nFAIL\n")}, {Done: true, Exit: 1}},
 			want:   "0 passed, 1 failed, 0 skipped",
@@ -34,7 +34,7 @@ func TestVerdicts(t *testing.T) {
 			events: []plan.Event{{Output: []byte("--- PA")}, {Output: []byte("SS: TestA (0.00s)\n")}, done},
 			wantOK: true, want: "1 passed",
 		},
-		"an event of no binary": {events: []plan.Event{{Binary: 7}, pass, done}, wantOK: true, want: "1 passed"},
+		"an unknown binary index": {events: []plan.Event{{Binary: 7}, pass, done}, wantOK: true, want: "1 passed"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestVerdicts(t *testing.T) {
 			}
 			results := newResults([]testBinary{{importPath: "example.org/a"}}, opts, &out)
 			for _, event := range tc.events {
-				results.take(event)
+				results.handle(event)
 			}
 			err := results.close()
 			if (err == nil) != tc.wantOK || (err != nil && !errors.Is(err, errTests)) {

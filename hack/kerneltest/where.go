@@ -21,18 +21,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// marker tells tests where they run. A test that skips itself where there is
-// no IPVS must fail instead if it is set.
-const marker = "LVS_KERNELTEST"
+// markerEnv is "host" or "guest" in tests. If it is set, a test must fail instead of skipping when
+// IPVS is missing.
+const markerEnv = "LVS_KERNELTEST"
 
-// reportBackend is the first of a command's ExtraFiles. It is not qemu's
-// stdio, which hangs up for good once stdin is at its end.
+// reportBackend is the first of QEMU's ExtraFiles. QEMU's stdio backend is unsuitable, because it
+// disconnects permanently when stdin reaches EOF.
 const reportBackend = "file,path=/dev/fd/3"
 
 // consoleTail is how much of the guest's console an error shows.
 const consoleTail = 3000
 
-// useHost says whether the tests can run without a guest.
+// useHost reports whether to run the tests without a guest.
 func useHost(where string) bool {
 	if where != "auto" {
 		return where == "host"
@@ -41,12 +41,12 @@ func useHost(where string) bool {
 	return err == nil && os.Geteuid() == 0
 }
 
-func runHere(ctx context.Context, batch []int, results *results) error {
+func runOnHost(ctx context.Context, batch []int, results *results) error {
 	for _, i := range batch {
 		binary := results.binaries[i]
 		var out bytes.Buffer
 		cmd := exec.CommandContext(ctx, binary.file, binary.args...)
-		cmd.Dir, cmd.Env = binary.dir, append(os.Environ(), marker+"=host")
+		cmd.Dir, cmd.Env = binary.dir, append(os.Environ(), markerEnv+"=host")
 		cmd.Stdout, cmd.Stderr = &out, &out
 		cmd.WaitDelay = time.Second
 		started := time.Now()
@@ -55,7 +55,7 @@ func runHere(ctx context.Context, batch []int, results *results) error {
 		if err != nil {
 			event.Exit = 1
 		}
-		results.take(event)
+		results.handle(event)
 	}
 	return ctx.Err()
 }
@@ -84,8 +84,7 @@ func runInGuest(ctx context.Context, opts options, batch []int, scratch string, 
 	defer reports.Close()
 	cmd.ExtraFiles = []*os.File{written}
 	err = cmd.Start()
-	// Only qemu's copy may stay open, or the end of the guest would not be
-	// the end of the reports.
+	// Only QEMU's copy may stay open, so that the reader gets EOF when the guest exits.
 	if err := errors.Join(err, written.Close()); err != nil {
 		return fmt.Errorf("booting the guest: %w", err)
 	}
@@ -95,10 +94,10 @@ func runInGuest(ctx context.Context, opts options, batch []int, scratch string, 
 		return nil
 	}
 	return fmt.Errorf("the guest did not finish: %w; the end of its console:\n%s%s",
-		errors.Join(ctx.Err(), readErr, waitErr, errors.New("it ended early")), tail(config.Console), messages.String())
+		errors.Join(ctx.Err(), readErr, waitErr, errors.New("it exited early")), tail(config.Console), messages.String())
 }
 
-// readEvents passes on the events of a guest, which numbers the binaries of its batch from 0.
+// readEvents forwards a guest's events. The guest numbers the binaries of its batch from 0.
 func readEvents(r io.Reader, batch []int, results *results) error {
 	for decoder := json.NewDecoder(r); ; {
 		var event plan.Event
@@ -111,7 +110,7 @@ func readEvents(r io.Reader, batch []int, results *results) error {
 		}
 		if event.Binary >= 0 && event.Binary < len(batch) {
 			event.Binary = batch[event.Binary]
-			results.take(event)
+			results.handle(event)
 		}
 	}
 }
@@ -143,7 +142,7 @@ func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scra
 	}
 	runner := filepath.Join(scratch, "runner")
 	if err := goTool(ctx, "CGO_ENABLED=0", io.Discard, "build", "-o", runner, runnerPackage); err != nil {
-		return guest.Config{}, fmt.Errorf("building the guest's first program: %w", err)
+		return guest.Config{}, fmt.Errorf("building the guest's init process: %w", err)
 	}
 	initrd := filepath.Join(scratch, "initrd")
 	if err := writeInitrd(initrd, runner, kernel, binaries); err != nil {
@@ -174,11 +173,11 @@ func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBina
 	archive.Bytes([]byte("127.0.0.1 localhost\n::1 localhost\n"), "/etc/hosts", 0o644)
 	archive.Dir("/root")
 	archive.Dir("/var/run")
-	var todo plan.Plan
+	var testPlan plan.Plan
 	for i, binary := range binaries {
-		todo.Binaries = append(todo.Binaries, addBinary(archive, i, binary))
+		testPlan.Binaries = append(testPlan.Binaries, addBinary(archive, i, binary))
 	}
-	content, err := json.Marshal(todo)
+	content, err := json.Marshal(testPlan)
 	if err != nil {
 		return errors.Join(fmt.Errorf("writing the plan: %w", err), out.Close())
 	}
@@ -186,8 +185,7 @@ func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBina
 	return errors.Join(archive.Close(), out.Close())
 }
 
-// addBinary lays a package out as in the source tree, so that a test finds
-// its testdata where go test would show it.
+// addBinary adds a test binary and its testdata, in the layout that go test would provide.
 func addBinary(archive *guest.Archive, index int, binary testBinary) plan.Binary {
 	dir := path.Join("/src", binary.importPath)
 	file := "/tests/" + strconv.Itoa(index) + ".test"
@@ -198,7 +196,7 @@ func addBinary(archive *guest.Archive, index int, binary testBinary) plan.Binary
 		archive.Tree(testdata, path.Join(dir, "testdata"), nil)
 	}
 	env := []string{
-		"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "PWD=" + dir, "TMPDIR=/tmp", marker + "=guest",
+		"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "PWD=" + dir, "TMPDIR=/tmp", markerEnv + "=guest",
 	}
 	for _, setting := range os.Environ() {
 		if strings.HasPrefix(setting, "RAPID_") {

@@ -20,15 +20,15 @@ func upCommand(name *string) *cobra.Command {
 	var config cluster.Config
 	var pods []string
 	cmd := &cobra.Command{
-		Use: "up", Short: "Make the lab and wait until its nodes are Ready", Args: usage(cobra.NoArgs),
-		Long: "Make the lab and wait until its nodes are Ready. The first time on a machine\n" +
-			"Kubernetes is built from source, which takes about 15 minutes and 5 GB of disk.\n\n" +
-			"Workers' pods are connected in one of these ways:\n" +
-			"  routed   in a network of the node (CNI ptp): 10.244.31.0/24 for worker1, ...\n" +
-			"  bridge   on the segment: the node's card is a port of a bridge (CNI bridge)\n" +
-			"  macvlan  on the segment: macvlan interfaces on the node's card (CNI macvlan)\n" +
-			"Those on the segment have an address of both families, .140 to .149 for worker1,\n" +
-			".150 to .159 for worker2, ..., for six workers; directors' pods are routed.",
+		Use: "up", Short: "Create the lab and wait until its nodes are Ready", Args: usage(cobra.NoArgs),
+		Long: "Create the lab and wait until its nodes are Ready. The first run on a host builds\n" +
+			"Kubernetes from source, which takes about 15 minutes and 5 GB of disk.\n\n" +
+			"Each worker has one of these pod networks:\n" +
+			"  routed   a subnet per node (CNI ptp): 10.244.31.0/24 for worker1, ...\n" +
+			"  bridge   on the LAN, through a bridge with the node's interface (CNI bridge)\n" +
+			"  macvlan  on the LAN, through macvlan interfaces (CNI macvlan)\n" +
+			"Pods on the LAN are dual-stack: .140 to .149 for worker1, .150 to .159 for worker2,\n" +
+			"and so on for up to six workers. Pods on director nodes are always routed.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config.Name = *name
 			for _, network := range pods {
@@ -48,17 +48,17 @@ func upCommand(name *string) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().IntVar(&config.Directors, "directors", 2, "how many nodes are labelled as directors")
-	cmd.Flags().IntVar(&config.Workers, "workers", 1, "how many other nodes")
-	cmd.Flags().StringSliceVar(&pods, "pods", nil, "how pods of worker1, worker2, ... are connected, as in `routed,bridge` (default all routed)")
+	cmd.Flags().IntVar(&config.Directors, "directors", 2, "number of director nodes")
+	cmd.Flags().IntVar(&config.Workers, "workers", 1, "number of worker nodes")
+	cmd.Flags().StringSliceVar(&pods, "pods", nil, "pod networks of worker1, worker2, ..., as in `routed,bridge` (default all routed)")
 	cmd.Flags().IntVar(&config.MemoryMiB, "memory", 1536, "each node's memory in `MiB`")
-	cmd.Flags().StringVar(&config.Accelerator, "accelerator", string(guest.Auto), "how the nodes run: kvm, tcg, or auto, which tries")
+	cmd.Flags().StringVar(&config.Accelerator, "accelerator", string(guest.Auto), "QEMU accelerator: kvm, tcg or auto (KVM if a trial boot succeeds)")
 	return cmd
 }
 
 func downCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "down", Short: "Remove the lab, also one that is half there", Args: usage(cobra.NoArgs),
+		Use: "down", Short: "Remove the lab, even if it is incomplete", Args: usage(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cluster.Down(cmd.Context(), *name) },
 	}
 }
@@ -115,8 +115,8 @@ func execCommand(name *string) *cobra.Command {
 	var stdin bool
 	cmd := &cobra.Command{
 		Use: "exec NODE|HOST -- COMMAND...", Short: "Run a command on a node or host", Args: usage(cobra.MinimumNArgs(2)),
-		Long: "Run a command on a node or host and exit with its code. Nodes are reached by a\n" +
-			"serial line, whatever is cut; the command ends when this program does.",
+		Long: "Run a command on a node or host and exit with its status. Nodes are reached over a\n" +
+			"serial port, so partitions have no effect. Interrupting lab kills the command.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			lab, err := cluster.Open(*name)
 			if err != nil {
@@ -151,7 +151,7 @@ func killCommand(name *string) *cobra.Command {
 
 func startCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "start NODE|HOST", Short: "Boot a node that was killed, or start a host's program", Args: usage(cobra.ExactArgs(1)),
+		Use: "start NODE|HOST", Short: "Boot a node that is off, or start a host's responder", Args: usage(cobra.ExactArgs(1)),
 		RunE: withLab(name, func(cmd *cobra.Command, lab *cluster.Lab, args []string) error {
 			return lab.Start(cmd.Context(), args[0])
 		}),
@@ -160,7 +160,7 @@ func startCommand(name *string) *cobra.Command {
 
 func stopCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "stop HOST", Short: "Stop the program of rs1 or rs2", Args: usage(cobra.ExactArgs(1)),
+		Use: "stop HOST", Short: "Stop the responder on rs1 or rs2", Args: usage(cobra.ExactArgs(1)),
 		RunE: withLab(name, func(cmd *cobra.Command, lab *cluster.Lab, args []string) error {
 			return lab.Stop(cmd.Context(), args[0])
 		}),
@@ -169,14 +169,14 @@ func stopCommand(name *string) *cobra.Command {
 
 func cutCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "cut NODE api|peers|gossip|segment|link|all", Short: "Break a node's connections", Args: usage(cobra.ExactArgs(2)),
-		Long: "Break a node's connections, outside the node:\n" +
-			"  api      with the API server\n" +
-			"  peers    with the other nodes, on both networks\n" +
-			"  gossip   with the other directors, as far as their gossip goes\n" +
-			"  segment  with the segment that has the client and the real servers\n" +
-			"  link     the same, by pulling the cable: the node sees it at once\n" +
-			"  all      all of them",
+		Use: "cut NODE api|peers|gossip|lan|link|all", Short: "Partition a node", Args: usage(cobra.ExactArgs(2)),
+		Long: "Partition a node. The host drops the node's traffic with:\n" +
+			"  api     the API server\n" +
+			"  peers   the other nodes, on both networks\n" +
+			"  gossip  the other directors' gossip port\n" +
+			"  lan     the LAN of the client and the real servers\n" +
+			"  link    the LAN, by unplugging the cable, which the node detects at once\n" +
+			"  all     both networks",
 		RunE: withLab(name, func(cmd *cobra.Command, lab *cluster.Lab, args []string) error {
 			return lab.Cut(cmd.Context(), args[0], cluster.Cut(args[1]))
 		}),
@@ -185,7 +185,7 @@ func cutCommand(name *string) *cobra.Command {
 
 func healCommand(name *string) *cobra.Command {
 	return &cobra.Command{
-		Use: "heal NODE", Short: "Mend all of a node's connections", Args: usage(cobra.ExactArgs(1)),
+		Use: "heal NODE", Short: "Remove all partitions of a node", Args: usage(cobra.ExactArgs(1)),
 		RunE: withLab(name, func(cmd *cobra.Command, lab *cluster.Lab, args []string) error {
 			return lab.Heal(cmd.Context(), args[0])
 		}),
@@ -204,16 +204,16 @@ func loadCommand(name *string) *cobra.Command {
 func toolsCommand() *cobra.Command {
 	var assets bool
 	cmd := &cobra.Command{
-		Use: "tools NAME...", Short: "Build tools if they aren't there, and print their paths",
-		Long: "Build tools, at the versions that hack/tools pins, if they aren't there, and print\ntheir paths. There are:\n  " +
+		Use: "tools NAME...", Short: "Build missing tools and print their paths",
+		Long: "Build missing tools at the versions pinned in hack/tools, and print their paths.\nAvailable tools:\n  " +
 			strings.Join(toolchain.Names(), " "),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if assets == (len(args) > 0) {
-				return usageError{fmt.Errorf("name tools, or use --assets alone")}
+				return usageError{fmt.Errorf("specify either tool names or --assets")}
 			}
 			for _, tool := range args {
 				if !slices.Contains(toolchain.Names(), tool) {
-					return usageError{fmt.Errorf("no tool %q: see lab tools --help", tool)}
+					return usageError{fmt.Errorf("unknown tool %q; see lab tools --help", tool)}
 				}
 			}
 			tools, err := toolchain.New(os.Stderr)
@@ -237,7 +237,7 @@ func toolsCommand() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&assets, "assets", false, "print the folder for KUBEBUILDER_ASSETS")
+	cmd.Flags().BoolVar(&assets, "assets", false, "print the directory for KUBEBUILDER_ASSETS")
 	return cmd
 }
 

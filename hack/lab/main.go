@@ -1,6 +1,6 @@
-// Command lab runs a Kubernetes cluster on this machine whose nodes have IPVS,
-// with hosts outside the cluster, to try, show and test the project in. It
-// needs root, and gets everything else itself.
+// Command lab runs a local Kubernetes cluster whose nodes have IPVS, together with external hosts,
+// for development, demos and tests. It needs root, and downloads or builds its other prerequisites.
+// The work is done in hack/lab/cluster.
 package main
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// usageError is a mistake in how the program was called.
+// usageError is an error in the command line.
 type usageError struct{ error }
 
 // exitError carries the exit code of a command that was run.
@@ -26,7 +26,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := newCommand().ExecuteContext(ctx)
 	stop()
-	// A command's own exit is not ours to comment on.
+	// The command has already written its own error output.
 	if _, isExit := errors.AsType[exitError](err); err != nil && !isExit {
 		fmt.Fprintln(os.Stderr, "lab:", err)
 	}
@@ -49,12 +49,12 @@ func exitCode(err error) int {
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "lab",
-		Short: "A Kubernetes cluster with IPVS on this machine",
-		Long: `A Kubernetes cluster on this machine: nodes are virtual machines with a kernel
-that has IPVS, on a segment with hosts outside the cluster:
+		Short: "Run a local Kubernetes cluster with IPVS",
+		Long: `Run a local Kubernetes cluster. Its nodes are virtual machines whose kernel has
+IPVS, on a LAN with hosts outside the cluster:
 
   director1.. 192.168.11.21..   worker1.. 192.168.11.31..   (management 10.99.0.x)
-  pods of workers on the segment, if up is told so: from 192.168.11.140
+  pods on the LAN (see up --pods) from 192.168.11.140
   client 192.168.11.10   rs1 192.168.11.135   rs2 192.168.11.138
   router 192.168.11.1 and 192.168.12.1   far 192.168.12.10, behind the router`,
 		SilenceErrors: true, SilenceUsage: true,
@@ -62,7 +62,7 @@ that has IPVS, on a segment with hosts outside the cluster:
 		Args:              usage(cobra.NoArgs),
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	name := root.PersistentFlags().String("name", "lvs", "the lab's `name`: several can be up on one machine")
+	name := root.PersistentFlags().String("name", "lvs", "`name` of the lab; several labs can run on one host")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(
 		upCommand(name), downCommand(name), statusCommand(name), kubeconfigCommand(name), execCommand(name),
@@ -72,7 +72,7 @@ that has IPVS, on a segment with hosts outside the cluster:
 	return root
 }
 
-// usage makes a wrong number of arguments a usageError.
+// usage wraps the errors of an argument validator in usageError.
 func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {

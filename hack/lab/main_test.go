@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// call runs the program with the arguments as main does, without its output.
+// call runs the command with the given arguments and discards its output.
 func call(args ...string) error {
 	root := newCommand()
 	root.SetArgs(args)
@@ -16,7 +16,7 @@ func call(args ...string) error {
 	return root.Execute()
 }
 
-func TestMistakesInTheCall(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, args := range [][]string{
 		{"up", "--wrong"},
 		{"up", "--directors", "many"},
@@ -63,11 +63,11 @@ func TestExitCodes(t *testing.T) {
 		err  error
 		want int
 	}{
-		"success":            {nil, 0},
-		"a fault":            {errors.New("x"), 1},
-		"a wrong call":       {usageError{errors.New("x")}, 2},
-		"a command's own":    {exitError(7), 7},
-		"no lab of the name": {func() error { err := call("--name", "no-such-lab", "status"); return err }(), 1},
+		"success":                {nil, 0},
+		"failure":                {errors.New("x"), 1},
+		"usage error":            {usageError{errors.New("x")}, 2},
+		"exit status of exec":    {exitError(7), 7},
+		"the lab does not exist": {func() error { err := call("--name", "no-such-lab", "status"); return err }(), 1},
 	}
 	for name, tc := range cases {
 		if code := exitCode(tc.err); code != tc.want {

@@ -14,7 +14,7 @@ type Control struct {
 	Interval time.Duration
 }
 
-// Limits bound the loss that a Control does not explain.
+// Limits bounds the loss that a Control does not explain.
 type Limits struct {
 	// Late is how long a request may wait while the control is healthy before it counts as lost.
 	Late time.Duration
@@ -55,7 +55,7 @@ func Compare(control Control, limits Limits, addresses ...[]Result) (Comparison,
 	allowed := int(math.Ceil(limits.Share * float64(c.Requests)))
 	switch {
 	case len(control.Results) == 0 || c.Conclusive == 0 || 4*c.Conclusive < c.Requests:
-		return c, fmt.Errorf("the run shows nothing: the control, with %d requests, was healthy during %d of %d requests",
+		return c, fmt.Errorf("the run is inconclusive: the control, with %d requests, was healthy during %d of %d requests",
 			len(control.Results), c.Conclusive, c.Requests)
 	case c.Lost > allowed:
 		return c, fmt.Errorf("%d of %d requests were lost or late while the control was healthy, want at most %d", c.Lost, c.Requests, allowed)

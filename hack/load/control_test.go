@@ -64,10 +64,10 @@ func TestCompare(t *testing.T) {
 		"the control stalls at another time":   {vip: vip(failing(10, 15)), control: control(stalled(50, 90)), lost: 50, err: "did not answer"},
 		"the control explains only the start":  {vip: vip(stalled(10, 20)), control: control(stalled(10, 12)), lost: 92, err: "did not answer"},
 		"one request in 50 needs a second SYN": {vip: vip(retransmits), control: control(), lost: 200, err: "want at most 100"},
-		"the control never works":              {vip: vip(), control: control(failing(0, 1000)), err: "shows nothing"},
-		"the control mostly fails":             {vip: vip(), control: control(failing(0, 800)), err: "shows nothing"},
-		"no control":                           {vip: vip(), err: "shows nothing"},
-		"no requests":                          {control: control(), err: "shows nothing"},
+		"the control never works":              {vip: vip(), control: control(failing(0, 1000)), err: "inconclusive"},
+		"the control mostly fails":             {vip: vip(), control: control(failing(0, 800)), err: "inconclusive"},
+		"no control":                           {vip: vip(), err: "inconclusive"},
+		"no requests":                          {control: control(), err: "inconclusive"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := Compare(Control{tc.control, controlInterval}, Limits{Late: Timeout, Share: 0.01, Gap: 3 * time.Second}, tc.vip)

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// Held are connections that stay open: HTTP/1.1, one request after the other on
-// each.
+// Held is a set of open HTTP/1.1 connections.
 type Held struct {
 	address string
 	conns   []net.Conn
 	readers []*bufio.Reader
-	// Servers says for each connection who answered last; empty after a request that failed.
+	// Servers holds the server that last answered on each connection, or "" if the last request
+	// failed.
 	Servers []string
 
 	mu       sync.Mutex
@@ -28,7 +28,7 @@ type Held struct {
 	lost     []error
 }
 
-// Hold opens so many connections, and asks once on each.
+// Hold opens number connections and sends one request on each.
 func Hold(ctx context.Context, options Options, number int) (*Held, error) {
 	h := &Held{address: options.Address, Servers: make([]string, number)}
 	for range number {
@@ -39,24 +39,24 @@ func Hold(ctx context.Context, options Options, number int) (*Held, error) {
 		h.conns = append(h.conns, conn)
 		h.readers = append(h.readers, bufio.NewReader(conn))
 	}
-	if failures := h.Ask(patience); len(failures) > 0 {
+	if failures := h.Ask(firstResponseTimeout); len(failures) > 0 {
 		return nil, errors.Join(append(failures, h.Close())...)
 	}
 	return h, nil
 }
 
-// patience is how long the first answers may take.
-const patience = 30 * time.Second
+// firstResponseTimeout is the timeout of the requests that Hold sends.
+const firstResponseTimeout = 30 * time.Second
 
-// Ask asks once on every connection, all at the same time, and returns why each
-// one that did not answer within the limit did not.
-func (h *Held) Ask(limit time.Duration) []error {
+// Probe sends one request on every connection concurrently. It returns an error for each connection
+// that did not answer within the timeout.
+func (h *Held) Ask(timeout time.Duration) []error {
 	failed := make([]error, len(h.conns))
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	for i := range h.conns {
-		asking.Go(func() { failed[i] = h.ask(i, limit) })
+		requests.Go(func() { failed[i] = h.request(i, timeout) })
 	}
-	asking.Wait()
+	requests.Wait()
 	var failures []error
 	for _, err := range failed {
 		if err != nil {
@@ -66,9 +66,9 @@ func (h *Held) Ask(limit time.Duration) []error {
 	return failures
 }
 
-func (h *Held) ask(i int, limit time.Duration) error {
+func (h *Held) request(i int, timeout time.Duration) error {
 	h.Servers[i] = ""
-	if err := h.conns[i].SetDeadline(time.Now().Add(limit)); err != nil {
+	if err := h.conns[i].SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	if _, err := fmt.Fprintf(h.conns[i], "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", h.address); err != nil {
@@ -83,36 +83,35 @@ func (h *Held) ask(i int, limit time.Duration) error {
 	return errors.Join(err, response.Body.Close())
 }
 
-// Talk asks on every connection again and again, so often, until ctx ends, and
-// once more after that. They take turns, spread evenly. One that fails, or does not
-// answer within the limit, is asked no more. The function that it returns waits for
-// the last answers and tells why each lost connection was lost. Nothing else may
-// ask meanwhile.
-func (h *Held) Talk(ctx context.Context, every, limit time.Duration) (lost func() []error) {
+// StartProbing sends a request on every connection at the given interval until ctx is canceled, and
+// once more after that. A connection that fails or times out is not used again. The returned
+// function waits for the last responses, and returns an error for each lost connection. The caller
+// must not use Probe until then.
+func (h *Held) Talk(ctx context.Context, interval, timeout time.Duration) (lost func() []error) {
 	failed := make([]error, len(h.conns))
-	var talking sync.WaitGroup
+	var probing sync.WaitGroup
 	for i := range h.conns {
-		talking.Go(func() { failed[i] = h.talk(ctx, i, every, limit) })
+		probing.Go(func() { failed[i] = h.probeLoop(ctx, i, interval, timeout) })
 	}
 	return func() []error {
-		talking.Wait()
+		probing.Wait()
 		return slices.DeleteFunc(failed, func(err error) bool { return err == nil })
 	}
 }
 
-func (h *Held) talk(ctx context.Context, i int, every, limit time.Duration) error {
-	// All at once and in the order in which they were opened, they would be given the
-	// same servers again by a director that schedules them as if they were new.
-	turn := time.NewTimer(every * time.Duration(i) / time.Duration(len(h.conns)))
+func (h *Held) probeLoop(ctx context.Context, i int, interval, timeout time.Duration) error {
+	// Stagger the connections. Probed together in their original order, they would reach the same
+	// servers even through a director that schedules them as new.
+	turn := time.NewTimer(interval * time.Duration(i) / time.Duration(len(h.conns)))
 	defer turn.Stop()
 	select {
 	case <-ctx.Done():
 	case <-turn.C:
 	}
-	ticker := time.NewTicker(every)
+	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		if err := h.note(h.ask(i, limit)); err != nil {
+		if err := h.record(h.request(i, timeout)); err != nil {
 			return err
 		}
 		select {
@@ -120,11 +119,11 @@ func (h *Held) talk(ctx context.Context, i int, every, limit time.Duration) erro
 		case <-ticker.C:
 		}
 	}
-	return h.note(h.ask(i, limit))
+	return h.record(h.request(i, timeout))
 }
 
-// note keeps what became of a request of Talk, and returns it.
-func (h *Held) note(err error) error {
+// record counts the result of a request of StartProbing, and returns it.
+func (h *Held) record(err error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
@@ -135,8 +134,8 @@ func (h *Held) note(err error) error {
 	return err
 }
 
-// SoFar tells how many answers Talk has had, and why each connection that it has
-// lost was lost, in the order of the losses. It may be called while Talk goes on.
+// Progress returns the number of responses since StartProbing, and the errors of the lost
+// connections in the order of loss. It is safe to call while probing continues.
 func (h *Held) SoFar() (answered int, lost []error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

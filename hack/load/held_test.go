@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-func TestHeldConnectionsTellWhichOfThemAreLost(t *testing.T) {
+func TestHeldReportsLostConnections(t *testing.T) {
 	var mu sync.Mutex
 	var accepted []net.Conn
-	var asked atomic.Int32
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
+	var received atomic.Int32
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { received.Add(1) }))
 	server.Config.ConnState = func(conn net.Conn, state http.ConnState) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -32,19 +32,19 @@ func TestHeldConnectionsTellWhichOfThemAreLost(t *testing.T) {
 	}
 	defer held.Close()
 	if failures := held.Ask(time.Minute); len(failures) != 0 {
-		t.Fatalf("all are open, and %v", failures)
+		t.Fatalf("all connections are open, but got errors: %v", failures)
 	}
 	mu.Lock()
 	_ = accepted[1].Close()
 	mu.Unlock()
 	if failures := held.Ask(time.Minute); len(failures) != 1 {
-		t.Errorf("one of three is lost, and %d say so: %v", len(failures), failures)
+		t.Errorf("one connection is closed, but got %d errors: %v", len(failures), failures)
 	}
-	talking, stop := context.WithCancel(t.Context())
-	lost := held.Talk(talking, time.Millisecond, time.Minute)
+	probing, stop := context.WithCancel(t.Context())
+	lost := held.Talk(probing, time.Millisecond, time.Minute)
 	await(t, func() bool {
 		answered, failures := held.SoFar()
-		return asked.Load() > 20 && answered > 10 && len(failures) == 1
+		return received.Load() > 20 && answered > 10 && len(failures) == 1
 	})
 	mu.Lock()
 	_ = accepted[2].Close()
@@ -55,9 +55,9 @@ func TestHeldConnectionsTellWhichOfThemAreLost(t *testing.T) {
 	})
 	stop()
 	if failures := lost(); len(failures) != 2 {
-		t.Errorf("two of three are lost, and %d say so: %v", len(failures), failures)
+		t.Errorf("two connections are closed, but got %d errors: %v", len(failures), failures)
 	}
 	if len(accepted) != 3 {
-		t.Errorf("%d connections were opened, want 3: they are not held", len(accepted))
+		t.Errorf("%d connections were opened, want 3", len(accepted))
 	}
 }

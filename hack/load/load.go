@@ -1,5 +1,6 @@
-// Package load is a client of the lab: it opens new connections at a steady
-// rate and keeps what became of each, so that an outage can be told exactly.
+// Package load generates test traffic. Start opens new connections at a steady rate and records
+// each result, and Summarize derives losses and outages from them. Hold keeps connections open, and
+// Compare evaluates results against a control.
 package load
 
 import (
@@ -18,32 +19,32 @@ import (
 // Dial connects from the client's network namespace.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Options say what to ask, how often and how.
+// Options configures the requests.
 type Options struct {
 	// Address to connect to, with port.
 	Address string
-	// Network is tcp (one HTTP GET a connection) or udp (one datagram a socket).
+	// Network is tcp (one HTTP GET per connection) or udp (one datagram per socket).
 	Network string
-	// Rate is how many requests are begun a second.
+	// Rate is the number of requests started per second.
 	Rate int
-	// Every, unless it is 0, is the time between two requests instead.
+	// Interval is the time between two requests. If it is not zero, it overrides Rate.
 	Every time.Duration
-	// Timeout is when a request has failed; 0 is Timeout.
+	// Timeout is the request timeout. It defaults to Timeout.
 	Timeout time.Duration
 	Dial    Dial
 }
 
-// Timeout is when a request has failed: a SYN that was lost is sent again after
-// one second, so what takes longer than this lost a packet.
+// Timeout is the default request timeout. TCP retransmits a SYN after one second, so a single lost
+// packet fails the request.
 const Timeout = 900 * time.Millisecond
 
-// Result is what became of one request: a new connection and one answer.
+// Result is the outcome of one request on a new connection.
 type Result struct {
 	Start time.Time
 	Took  time.Duration
 	// Server is the name that answered.
 	Server string
-	// Err is why there was no complete answer in time.
+	// Err is set if no complete response arrived in time.
 	Err error
 }
 
@@ -55,8 +56,8 @@ type Recorder struct {
 	results []Result
 }
 
-// Start begins to send requests, until ctx ends. Wait returns when the last of
-// them has its result.
+// Start sends requests until ctx is canceled. The wait function returns when all of them have
+// completed.
 func Start(ctx context.Context, options Options) (r *Recorder, wait func()) {
 	r = &Recorder{options: options}
 	var running sync.WaitGroup
@@ -81,9 +82,9 @@ func (r *Recorder) request(ctx context.Context) {
 	defer done()
 	result := Result{Start: start}
 	if r.options.Network == "udp" {
-		result.Server, result.Err = askUDP(ctx, r.options)
+		result.Server, result.Err = requestUDP(ctx, r.options)
 	} else {
-		result.Server, result.Err = askHTTP(ctx, r.options)
+		result.Server, result.Err = requestHTTP(ctx, r.options)
 	}
 	result.Took = time.Since(start)
 	r.mu.Lock()
@@ -91,7 +92,7 @@ func (r *Recorder) request(ctx context.Context) {
 	r.results = append(r.results, result)
 }
 
-func askHTTP(ctx context.Context, options Options) (string, error) {
+func requestHTTP(ctx context.Context, options Options) (string, error) {
 	transport := &http.Transport{DialContext: options.Dial, DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+options.Address+"/", nil)
@@ -107,12 +108,12 @@ func askHTTP(ctx context.Context, options Options) (string, error) {
 		return "", err
 	}
 	if response.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("answered %s", response.Status)
+		return "", fmt.Errorf("response status %s", response.Status)
 	}
 	return strings.TrimSpace(string(body)), nil
 }
 
-func askUDP(ctx context.Context, options Options) (string, error) {
+func requestUDP(ctx context.Context, options Options) (string, error) {
 	conn, err := options.Dial(ctx, "udp", options.Address)
 	if err != nil {
 		return "", err
@@ -131,8 +132,7 @@ func askUDP(ctx context.Context, options Options) (string, error) {
 	return strings.TrimSpace(string(answer[:n])), err
 }
 
-// Results returns what is known so far of the requests begun in [from, to),
-// in the order of their starts.
+// Results returns the completed requests that started in [from, to), sorted by start time.
 func (r *Recorder) Results(from, to time.Time) []Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,8 +145,8 @@ func (r *Recorder) Results(from, to time.Time) []Result {
 	return sorted(results)
 }
 
-// Asker sends requests one after the other, so that nothing but the scheduler
-// decides who answers.
+// SerialClient sends one request at a time, so that only the scheduler determines which server
+// answers.
 type Asker struct {
 	// Address, Network, Timeout and Dial are as in Options.
 	Address, Network string
@@ -154,7 +154,7 @@ type Asker struct {
 	Dial             Dial
 }
 
-// Ask sends so many requests and tells what became of them.
+// Send sends the given number of requests and summarizes them.
 func (a *Asker) Ask(ctx context.Context, requests int) Summary {
 	r := &Recorder{options: Options{Address: a.Address, Network: a.Network, Timeout: a.Timeout, Dial: a.Dial}}
 	begin := time.Now()

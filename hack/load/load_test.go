@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestRecorderTellsAnswersFromFailures(t *testing.T) {
+func TestRecorderSeparatesAnswersFromFailures(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("rs1\n")) }))
 	address := strings.TrimPrefix(server.URL, "http://")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -26,12 +26,12 @@ func TestRecorderTellsAnswersFromFailures(t *testing.T) {
 		t.Errorf("answers of rs1 = %d, want at least 10 of %d", s.PerServer["rs1"], s.Requests)
 	}
 	if s := Summarize(recorder.Results(closed, time.Now())); s.PerServer["rs1"] > 1 || s.Outage == 0 {
-		t.Errorf("after the end: %+v, want failures alone", s)
+		t.Errorf("after the server closed: %+v, want only failures", s)
 	}
 }
 
-// await polls until the condition holds: what is waited for comes from other
-// goroutines' real connections.
+// await polls until the condition holds. The tests use real connections, so a fake clock cannot
+// replace it.
 func await(t *testing.T, condition func() bool) {
 	t.Helper()
 	ticker := time.NewTicker(5 * time.Millisecond)
@@ -41,7 +41,7 @@ func await(t *testing.T, condition func() bool) {
 		select {
 		case <-ticker.C:
 		case <-deadline:
-			t.Fatal("gave up waiting")
+			t.Fatal("timed out waiting for the condition")
 		}
 	}
 }

@@ -8,22 +8,20 @@ import (
 	"time"
 )
 
-// Summary is what a stretch of requests shows.
+// Summary aggregates a series of requests.
 type Summary struct {
 	Requests, Failed int
 	// Reset counts the failed requests whose connection was reset.
 	Reset int
 	// PerServer counts the answers of each real server.
 	PerServer map[string]int
-	// Outage is the longest time from the start of a failed request to the
-	// start of the next that succeeded (or of the last, if none did); 0 if none
-	// failed.
+	// Outage is the longest time from the start of a failed request to the start of the next
+	// successful one, or of the last request if none followed.
 	Outage time.Duration
-	// Failing is the time from the start of the first failed request to the start
-	// of the first that succeeded after the last failed one (or of the last, if
-	// none did): all the while some failed, though not all of them may have.
+	// Failing is like Outage, but spans from the first failure to the end of the last outage. Some
+	// requests in that time may have succeeded.
 	Failing time.Duration
-	// Errors are the distinct reasons of failures, at most five of them.
+	// Errors holds up to five distinct error messages.
 	Errors []string
 }
 
@@ -63,7 +61,7 @@ func Summarize(results []Result) Summary {
 	return s
 }
 
-// sorted returns the results in the order of their starts.
+// sorted returns the results sorted by start time.
 func sorted(results []Result) []Result {
 	return slices.SortedStableFunc(slices.Values(results), func(a, b Result) int { return a.Start.Compare(b.Start) })
 }

@@ -18,7 +18,7 @@ func TestSummarize(t *testing.T) {
 		results []Result
 		want    Summary
 	}{
-		"nothing": {want: Summary{PerServer: map[string]int{}}},
+		"no results": {want: Summary{PerServer: map[string]int{}}},
 		"answers are counted by server": {
 			results: []Result{at(0, "rs1", nil), at(20, "rs2", nil), at(40, "rs2", nil)},
 			want:    Summary{Requests: 3, PerServer: map[string]int{"rs1": 1, "rs2": 2}},
@@ -30,7 +30,7 @@ func TestSummarize(t *testing.T) {
 				Outage: 200 * time.Millisecond, Failing: 200 * time.Millisecond, Errors: []string{"refused"},
 			},
 		},
-		"the longest outage counts, and from the first to the last failure it fails": {
+		"Outage is the longest gap, and Failing spans all gaps": {
 			results: []Result{at(0, "", refused), at(20, "rs1", nil), at(40, "", refused), at(90, "rs1", nil)},
 			want: Summary{
 				Requests: 4, Failed: 2, PerServer: map[string]int{"rs1": 2},

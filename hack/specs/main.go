@@ -1,4 +1,5 @@
-// Command specs runs Kubernetes' own specs of load balancers, unchanged, against this project in a lab.
+// Command specs runs Kubernetes' own load balancer e2e specs, unmodified, against the operator in a
+// lab. Start with runInLab.
 package main
 
 import (
@@ -18,8 +19,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-const usage = `specs runs test/e2e/network/loadbalancer.go of Kubernetes on a cluster of two nodes. It fails if a spec
-fails or skips itself, but for the one that asks for a finalizer.
+const usage = `specs runs Kubernetes' test/e2e/network/loadbalancer.go on a two-node cluster. It fails if any spec
+fails or is skipped, except for the spec that expects a finalizer.
 
 Usage:
   specs [flags]
@@ -41,17 +42,17 @@ func main() {
 	os.Exit(code)
 }
 
-// run returns the exit status: 0, 1 for a failure, 2 for a misuse.
+// run returns the exit status: 0 on success, 1 on failure, 2 on a usage error.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	var o options
 	flags := pflag.NewFlagSet("specs", pflag.ContinueOnError)
 	flags.SortFlags = false
 	flags.Usage = func() {}
-	flags.StringSliceVar(&o.only, "only", nil, "run the specs alone whose names have one of these `texts`")
-	flags.IntVar(&o.parallel, "parallel", 3, "how many specs run at once")
+	flags.StringSliceVar(&o.only, "only", nil, "run only the specs whose names contain one of these `texts`")
+	flags.IntVar(&o.parallel, "parallel", 3, "number of specs to run concurrently")
 	flags.StringVar(&o.name, "name", "specs", "name of the lab")
-	flags.StringVar(&o.logs, "logs", "out/specs", "folder for the log and the report of each spec")
-	flags.StringVar(&o.docs, "docs", "", "page that gets the list of a whole run; none without")
+	flags.StringVar(&o.logs, "logs", "out/specs", "directory for each spec's log and report")
+	flags.StringVar(&o.docs, "docs", "", "Markdown page to update with the results of a complete run")
 	err := flags.Parse(args)
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
@@ -73,7 +74,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// runInLab takes the lab down at the end, however it ends.
+// runInLab runs the selected specs. It removes the lab at the end, even after a failure.
 func runInLab(ctx context.Context, o options, out io.Writer) (err error) {
 	s, err := newSuite(ctx, o.logs, out)
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// source is the file of Kubernetes that has the specs.
+// source is the file in the Kubernetes repository that defines the specs.
 const source = "test/e2e/network/loadbalancer.go"
 
-// spec is what Ginkgo's JSON report says of one (its types.SpecReport).
+// spec is a subset of Ginkgo's types.SpecReport.
 type spec struct {
 	ContainerHierarchyTexts []string
 	LeafNodeText            string
@@ -28,27 +28,28 @@ type spec struct {
 
 func (s spec) line() int { return s.LeafNodeLocation.LineNumber }
 
-// name is the spec's without its labels, and without the word that all have.
+// name returns the spec's name without labels and without the common prefix.
 func (s spec) name() string {
 	words := strings.Fields(strings.Join(s.ContainerHierarchyTexts, " ") + " " + s.LeafNodeText)
 	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word[0] == '[' || word == "LoadBalancers" }), " ")
 }
 
-// wantsFinalizer says that this is the spec which fails on purpose.
-func (s spec) wantsFinalizer() bool { return strings.Contains(s.LeafNodeText, "cleanup finalizer") }
+// needsFinalizer reports whether this is the spec that is expected to fail.
+func (s spec) needsFinalizer() bool { return strings.Contains(s.LeafNodeText, "cleanup finalizer") }
 
-// rolls says that the spec updates pods under load.
-func (s spec) rolls() bool { return strings.Contains(s.LeafNodeText, "rolling update") }
+// isRollingUpdate reports whether the spec updates pods under load.
+func (s spec) isRollingUpdate() bool { return strings.Contains(s.LeafNodeText, "rolling update") }
 
-// asExpected is false of a spec that skips itself, and of the finalizer's if it fails for another reason.
+// asExpected reports whether the spec passed or, for the finalizer spec, failed only because of the
+// missing finalizer.
 func (s spec) asExpected() bool {
-	if s.wantsFinalizer() {
+	if s.needsFinalizer() {
 		return s.State == "failed" && strings.Contains(s.Failure.Message, "hasFinalizer=true")
 	}
 	return s.State == "passed"
 }
 
-// readReport returns the specs of load balancers in a report, in the order of their source.
+// readReport returns the load balancer specs of a report, in source order.
 func readReport(file string) ([]spec, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {

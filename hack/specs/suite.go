@@ -22,7 +22,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// suite is e2e.test, and the lab that it tests.
+// suite is the e2e.test program and the lab under test.
 type suite struct {
 	program, agnhost, kubectl string
 	logs                      string
@@ -45,12 +45,12 @@ func newSuite(ctx context.Context, logs string, out io.Writer) (*suite, error) {
 		}
 	}
 	if err := os.MkdirAll(logs, 0o755); err != nil {
-		return nil, fmt.Errorf("making the folder for logs: %w", err)
+		return nil, fmt.Errorf("creating the log directory: %w", err)
 	}
 	return s, nil
 }
 
-// list asks e2e.test which specs there are.
+// list returns the specs that e2e.test contains.
 func (s *suite) list(ctx context.Context) ([]spec, error) {
 	report := filepath.Join(s.logs, "list.json")
 	if _, err := machine.Run(ctx, "", s.program, "--ginkgo.dry-run", "--ginkgo.focus-file="+source, "--ginkgo.json-report="+report); err != nil {
@@ -59,7 +59,7 @@ func (s *suite) list(ctx context.Context) ([]spec, error) {
 	return readReport(report)
 }
 
-// image asks e2e.test for the name of agnhost's image. It knows older versions too.
+// image returns the newest agnhost image that e2e.test lists.
 func (s *suite) image(ctx context.Context) (string, error) {
 	listed, err := machine.Run(ctx, "", s.program, "--list-images")
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *suite) image(ctx context.Context) (string, error) {
 	return slices.Max(images), nil
 }
 
-// prepare makes a new lab, and installs the chart with a range.
+// prepare starts a new lab and installs the chart with an address range.
 func (s *suite) prepare(ctx context.Context, name string) error {
 	image, err := s.image(ctx)
 	if err != nil {
@@ -81,7 +81,7 @@ func (s *suite) prepare(ctx context.Context, name string) error {
 	if err := cluster.Down(ctx, name); err != nil {
 		return err
 	}
-	// Each further node adds five minutes to the rolling updates.
+	// Each additional node adds five minutes to the rolling updates.
 	config := cluster.Defaults(name)
 	config.Workers, config.MemoryMiB, config.DNS = 0, 2560, true
 	if s.lab, err = cluster.Up(ctx, config, s.out); err != nil {
@@ -98,14 +98,15 @@ func (s *suite) prepare(ctx context.Context, name string) error {
 	if err := deployment.Install(ctx, "range=192.168.11.230-192.168.11.249"); err != nil {
 		return err
 	}
-	if err := serveNames(ctx, s.lab); err != nil {
+	if err := serveDNS(ctx, s.lab); err != nil {
 		return err
 	}
 	return errors.Join(s.limitClient(ctx), s.connectClient(ctx))
 }
 
-// limitClient delays the client's SYNs to 10 a second. Two specs ask again as soon as they are answered, which
-// would leave emulated nodes no processor to start pods. Requests that fail take their turn like all others.
+// limitClient shapes the client's SYNs to 10 a second. Two specs send requests back to back, which
+// would leave emulated nodes no CPU time to start pods. The limit applies equally to requests that
+// fail.
 func (s *suite) limitClient(ctx context.Context) error {
 	for _, command := range []string{
 		"tc qdisc add dev eth0 root handle 1: htb",
@@ -119,7 +120,8 @@ func (s *suite) limitClient(ctx context.Context) error {
 	return nil
 }
 
-// connectClient lets e2e.test run on the lab's client. One spec wants a client outside the /16 of the nodes.
+// connectClient lets e2e.test run on the lab's client. One spec needs a client outside the nodes'
+// /16.
 func (s *suite) connectClient(ctx context.Context) error {
 	server, err := s.lab.ConnectClient(ctx)
 	if err != nil {
@@ -139,8 +141,9 @@ func (s *suite) connectClient(ctx context.Context) error {
 	return nil
 }
 
-// runAll replaces each spec by its result. The finalizer's only waits, beside all others. The rolling updates
-// have the nodes to themselves: their pods are Ready before they listen, and on a busy node long before.
+// runAll replaces each spec with its result. The finalizer spec only waits, so it runs alongside
+// all others. The rolling updates run before the rest: their pods become Ready before they listen,
+// and a busy node widens that gap.
 func (s *suite) runAll(ctx context.Context, specs []spec, parallel int) error {
 	fmt.Fprintf(s.out, "running %d specs, %d at once; their logs are in %s\n", len(specs), parallel, s.logs)
 	listed := slices.Clone(specs)
@@ -157,23 +160,23 @@ func (s *suite) runAll(ctx context.Context, specs []spec, parallel int) error {
 		}
 		return &group
 	}
-	waiting := begin(spec.wantsFinalizer)
-	err := begin(spec.rolls).Wait()
-	others := begin(func(of spec) bool { return !of.wantsFinalizer() && !of.rolls() })
+	waiting := begin(spec.needsFinalizer)
+	err := begin(spec.isRollingUpdate).Wait()
+	others := begin(func(of spec) bool { return !of.needsFinalizer() && !of.isRollingUpdate() })
 	return errors.Join(err, others.Wait(), waiting.Wait())
 }
 
-// file is one of a spec's own, named by its line.
-func (s *suite) file(of spec, ending string) string {
-	return filepath.Join(s.logs, strconv.Itoa(of.line())+ending)
+// file returns the path of a spec's output file, which is named after its line number.
+func (s *suite) file(of spec, extension string) string {
+	return filepath.Join(s.logs, strconv.Itoa(of.line())+extension)
 }
 
-// run runs one spec in a process of its own. That it fails is no error.
+// run runs one spec in a separate process. A failed spec is not an error.
 func (s *suite) run(ctx context.Context, of spec) (spec, error) {
 	report := s.file(of, ".json")
 	log, err := os.Create(s.file(of, ".log"))
 	if err = errors.Join(err, os.RemoveAll(report)); err != nil {
-		return of, fmt.Errorf("making the files of a spec: %w", err)
+		return of, fmt.Errorf("creating the output files of a spec: %w", err)
 	}
 	_, err = s.lab.Exec(ctx, cluster.Client, []string{
 		s.program, "--provider=skeleton", "--kubeconfig=" + s.kubeconfig, "--kubectl-path=" + s.kubectl,

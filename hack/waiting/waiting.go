@@ -1,4 +1,4 @@
-// Package waiting waits for what happens in a lab, and lets time pass.
+// Package waiting provides cancelable polling (Until) and sleeping (For) for tests and tools.
 package waiting
 
 import (
@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// lookEvery is how often what is awaited is looked at.
-const lookEvery = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
-// Until waits until done says so. What names what is waited for, if that takes longer than the limit.
-func Until(ctx context.Context, limit time.Duration, what string, done func() (bool, error)) error {
-	ctx, stop := context.WithTimeout(ctx, limit)
+// Until polls until done returns true and no error. On timeout it returns an error that includes
+// what, a description of the awaited event, and the last error of done.
+func Until(ctx context.Context, timeout time.Duration, what string, done func() (bool, error)) error {
+	ctx, stop := context.WithTimeout(ctx, timeout)
 	defer stop()
-	ticker := time.NewTicker(lookEvery)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
 		ok, err := done()
@@ -30,7 +30,7 @@ func Until(ctx context.Context, limit time.Duration, what string, done func() (b
 	}
 }
 
-// For lets a while pass.
+// For sleeps for d, or until ctx is canceled.
 func For(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

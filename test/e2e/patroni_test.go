@@ -200,13 +200,13 @@ func followsPrimary(t *testing.T, s *suite) {
 	d.awaitTrue(t, "create table if not exists t (n int, host text); select count(*) = 1 from pg_stat_replication where state = 'streaming'")
 	stop := d.write(t)
 	d.awaitTrue(t, "select count(*) >= 20 from t")
-	folder, err := d.query(t.Context(), "select distinct host from t")
+	dir, err := d.query(t.Context(), "select distinct host from t")
 	if err != nil {
 		t.Fatal(err)
 	}
 	patroni := &http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: s.lab.Dial(cluster.Client), DisableKeepAlives: true}}
 	await(t, time.Minute, func() string { // Patroni sees its replica a moment after PostgreSQL does.
-		body := fmt.Sprintf(`{"leader": %q}`, filepath.Base(filepath.Dir(folder)))
+		body := fmt.Sprintf(`{"leader": %q}`, filepath.Base(filepath.Dir(dir)))
 		answer, err := patroni.Post("http://"+rs1+":8008/switchover", "application/json", strings.NewReader(body))
 		if err != nil {
 			return err.Error()

@@ -192,12 +192,12 @@ func (s *suite) leavesToProxy(t *testing.T, more ...func(service *corev1.Service
 // waits for the Service's address, and external clients must be answered there.
 func (s *suite) installsChart(t *testing.T) {
 	t.Helper()
-	folder := t.TempDir()
-	repository, tag, err := s.deployment.Nginx(t.Context(), folder)
+	dir := t.TempDir()
+	repository, tag, err := s.deployment.Nginx(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	chart := filepath.Join(folder, "store")
+	chart := filepath.Join(dir, "store")
 	if err := s.deployment.Helm(t.Context(), "create", chart); err != nil {
 		t.Fatal(err)
 	}

@@ -15,16 +15,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-// master is the director that is preferred, backup the other one, in VRRP's
-// words.
+// master is the preferred director and backup the other one, as VRRP names them.
 const master, backup = "director1", "director2"
 
-// The steps that are about directors.
-const directorStop, directorFailure, comeback = "directorStop", "directorFailure", "return"
+// Names of the director steps.
+const directorStop, directorFailure, directorReturn = "directorStop", "directorFailure", "return"
 
-// preferFirst are the chart's values that give the master its priority, and have it
-// come back soon.
-func preferFirst() []string {
+// masterValues returns the chart values that give the master a higher priority and a short
+// preemption delay.
+func masterValues() []string {
 	const entry = "pool.election.priorities[0]."
 	return []string{
 		entry + "priority=100",
@@ -33,26 +32,25 @@ func preferFirst() []string {
 	}
 }
 
-// lease is the pool's.
+// lease is the Lease of the pool's only group.
 var lease = types.NamespacedName{Namespace: deploy.Namespace, Name: "default-0"}
 
-// watchAgreement samples what kubectl shows of who serves, until the returned
-// function is called.
+// watchAgreement samples the Lease and the statuses until the returned function is called.
 func (s *stage) watchAgreement(ctx context.Context) (report func() agreement.Report) {
-	return agreement.Start(ctx, agreement.Options{Reader: s.api, Pool: "default", Lease: lease, VirtualServer: s.served})
+	return agreement.Start(ctx, agreement.Options{Reader: s.api, Pool: "default", Lease: lease, VirtualServer: s.virtualServer})
 }
 
-// awaitHolder waits until the Lease is a director's.
+// awaitHolder waits until a node holds the Lease.
 func (s *stage) awaitHolder(ctx context.Context, node string) error {
-	return await(ctx, "the Lease to be "+node+"'s", func() (bool, error) {
+	return await(ctx, node+" to hold the Lease", func() (bool, error) {
 		var now coordinationv1.Lease
 		err := s.api.Get(ctx, lease, &now)
 		return err == nil && now.Spec.HolderIdentity != nil && *now.Spec.HolderIdentity == node, err
 	})
 }
 
-// stopDirector deletes the pod of the active director, which hands over. Its
-// successor on the same node takes the VIP back.
+// stopDirector deletes the active director's pod. It hands over, and the replacement pod takes the
+// VIP back.
 func (s *stage) stopDirector(ctx context.Context) (step, error) {
 	from := time.Now()
 	var pods corev1.PodList
@@ -67,36 +65,36 @@ func (s *stage) stopDirector(ctx context.Context) (step, error) {
 			return step{}, fmt.Errorf("deleting the active director's pod: %w", err)
 		}
 	}
-	return s.moved(ctx, directorStop, from, backup, master)
+	return s.awaitHolders(ctx, directorStop, from, backup, master)
 }
 
-// failDirector cuts the power of the active director's node.
+// failDirector powers off the active director's node.
 func (s *stage) failDirector(ctx context.Context) (step, error) {
 	from := time.Now()
 	if err := s.deployment.Lab.Kill(ctx, master); err != nil {
 		return step{}, err
 	}
-	return s.moved(ctx, directorFailure, from, backup)
+	return s.awaitHolders(ctx, directorFailure, from, backup)
 }
 
-// returnDirector boots the node again. Its director has the higher priority.
+// returnDirector boots the node again. Its director preempts the backup.
 func (s *stage) returnDirector(ctx context.Context) (step, error) {
 	from := time.Now()
 	if err := s.deployment.Lab.Start(ctx, master); err != nil {
 		return step{}, err
 	}
-	return s.moved(ctx, comeback, from, master)
+	return s.awaitHolders(ctx, directorReturn, from, master)
 }
 
-// moved waits until the Lease has been each director's in turn, and tells what
-// the client saw since from.
-func (s *stage) moved(ctx context.Context, name string, from time.Time, nodes ...string) (step, error) {
+// awaitHolders waits until each node has held the Lease in turn, and summarizes the requests since
+// from.
+func (s *stage) awaitHolders(ctx context.Context, name string, from time.Time, nodes ...string) (step, error) {
 	for _, node := range nodes {
 		if err := s.awaitHolder(ctx, node); err != nil {
 			return step{}, err
 		}
 	}
-	if err := waiting.For(ctx, settled); err != nil {
+	if err := waiting.For(ctx, settleTime); err != nil {
 		return step{}, err
 	}
 	return s.summary(ctx, name, from)

@@ -1,6 +1,6 @@
-// Command cluster runs the classic LVS set-up, and pods as real servers, on a real
-// cluster in the lab with the chart installed. It shows what a client sees when real
-// servers, pods and directors fail and come back.
+// Command cluster demonstrates the operator on a Kubernetes cluster in the lab, with external hosts
+// and with pods as real servers. It shows what a client sees when real servers, pods and directors
+// fail and recover. The steps are listed in stage.go.
 package main
 
 import (
@@ -28,7 +28,7 @@ func main() {
 	os.Exit(code)
 }
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	keep      bool
 	name      string
@@ -39,10 +39,10 @@ type options struct {
 func run(ctx context.Context, args []string) int {
 	var o options
 	flags := pflag.NewFlagSet("demo-cluster", pflag.ContinueOnError)
-	flags.BoolVar(&o.keep, "keep", false, "leave the lab up at the end, to look around")
+	flags.BoolVar(&o.keep, "keep", false, "leave the lab running at the end")
 	flags.StringVar(&o.name, "name", "lvs", "name of the lab")
-	flags.StringVar(&o.out, "out", "out/demo-cluster.json", "file for the measured numbers")
-	flags.StringVar(&o.agreement, "agreement", "out/demo-cluster-agreement.json", "file for whether what kubectl shows agreed")
+	flags.StringVar(&o.out, "out", "out/demo-cluster.json", "output file for the measurements")
+	flags.StringVar(&o.agreement, "agreement", "out/demo-cluster-agreement.json", "output file for the comparison of the Lease with the statuses")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return 0
@@ -50,18 +50,18 @@ func run(ctx context.Context, args []string) int {
 		fmt.Fprintln(os.Stderr, "demo-cluster:", err)
 		return 2
 	}
-	if err := show(ctx, o, os.Stdout); err != nil {
+	if err := runDemo(ctx, o, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "demo-cluster:", err)
 		return 1
 	}
 	return 0
 }
 
-// show runs the whole demo. The lab goes down at the end, however it ends,
-// unless it is to be kept.
-func show(ctx context.Context, o options, out io.Writer) (err error) {
+// runDemo runs all steps. Unless --keep is set, it removes the lab at the end, even after a
+// failure.
+func runDemo(ctx context.Context, o options, out io.Writer) (err error) {
 	config := cluster.Defaults(o.name)
-	// As most clusters have it.
+	// Most clusters have routed pods.
 	config.Directors, config.Workers, config.Pods = 2, 1, []cluster.PodNetwork{cluster.PodsRouted}
 	lab, err := cluster.Up(ctx, config, out)
 	if err != nil {
@@ -71,7 +71,7 @@ func show(ctx context.Context, o options, out io.Writer) (err error) {
 		if o.keep {
 			return
 		}
-		fmt.Fprintln(out, "\nTaking the lab down (KEEP=1 keeps it).")
+		fmt.Fprintln(out, "\nRemoving the lab (KEEP=1 keeps it).")
 		err = errors.Join(err, cluster.Down(context.WithoutCancel(ctx), o.name))
 	}()
 	d, err := deploy.New(ctx, lab, out)
@@ -82,32 +82,32 @@ func show(ctx context.Context, o options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	agreed := s.watchAgreement(ctx)
-	steps, err := s.play(ctx)
-	shown := agreed()
+	stopSampling := s.watchAgreement(ctx)
+	steps, err := s.runSteps(ctx)
+	report := stopSampling()
 	if len(steps) > 0 {
-		err = errors.Join(err, write(o.out, steps), write(o.agreement, shown))
+		err = errors.Join(err, writeJSON(o.out, steps), writeJSON(o.agreement, report))
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s.\n", shown)
-	s.lookAround(lab.Kubeconfig())
-	fmt.Fprintf(out, "\nThe numbers are in %s and %s.\n", o.out, o.agreement)
-	if err := shown.Err(); err != nil {
-		return fmt.Errorf("what kubectl shows did not agree throughout: %w", err)
+	fmt.Fprintf(out, "\n%s.\n", report)
+	s.printHints(lab.Kubeconfig())
+	fmt.Fprintf(out, "\nThe measurements are in %s and %s.\n", o.out, o.agreement)
+	if err := report.Err(); err != nil {
+		return fmt.Errorf("the Lease and the statuses disagreed: %w", err)
 	}
 	return nil
 }
 
-// write stores what was measured.
-func write(path string, measured any) error {
+// writeJSON writes measurements to a file.
+func writeJSON(path string, measured any) error {
 	text, err := json.MarshalIndent(measured, "", "  ")
 	if err != nil {
-		return fmt.Errorf("encoding the numbers: %w", err)
+		return fmt.Errorf("encoding the measurements: %w", err)
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return fmt.Errorf("making the folder of %s: %w", path, err)
+		return fmt.Errorf("creating the directory of %s: %w", path, err)
 	}
 	if err := os.WriteFile(path, append(text, '\n'), 0o644); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
@@ -115,7 +115,6 @@ func write(path string, measured any) error {
 	return nil
 }
 
-// milliseconds is a duration as the numbers have it.
 func milliseconds(d time.Duration) *int64 {
 	ms := d.Milliseconds()
 	return &ms

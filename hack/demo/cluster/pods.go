@@ -17,24 +17,24 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-// The second VIP, and the Deployment behind it.
+// The second VIP and its Deployment.
 const (
 	farmVIP      = "192.168.11.201"
 	farm         = "farm"
 	farmReplicas = 3
 	farmNode     = "worker1"
-	// farmRate is how many connections a second the pods' client opens, and
-	// farmPatience when one has failed. Where nodes are emulated, each connection to
-	// a pod costs its node's processor some 20 ms, and starting one takes it whole.
-	farmRate     = 10
-	farmPatience = 10 * time.Second
+	// farmRate is the number of new connections per second to the pods, and farmTimeout their
+	// timeout. On an emulated node each connection costs about 20 ms of CPU time, and starting a
+	// pod takes the whole CPU.
+	farmRate    = 10
+	farmTimeout = 10 * time.Second
 )
 
-// The steps that are about pods.
-const podsServe, podsRestart = "pods", "podsRestart"
+// Names of the pod steps.
+const podsForwarding, podsRestart = "pods", "podsRestart"
 
-// deployFarm makes a Deployment with the readiness gate of real servers, and the
-// VirtualServer that selects its pods, and waits until all of them serve.
+// deployFarm creates the Deployment and its VirtualServer, and waits until all pods are ready real
+// servers.
 func (s *stage) deployFarm(ctx context.Context) error {
 	for _, object := range []client.Object{farmDeployment(), farmServer()} {
 		if err := s.api.Create(ctx, object); client.IgnoreAlreadyExists(err) != nil {
@@ -42,7 +42,7 @@ func (s *stage) deployFarm(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
-	err := await(ctx, "all pods to get connections", func() (bool, error) {
+	err := await(ctx, "all pods to receive connections", func() (bool, error) {
 		var now v1alpha1.VirtualServer
 		err := s.api.Get(ctx, client.ObjectKeyFromObject(farmServer()), &now)
 		return err == nil && now.Status.RealServerCounts != nil && now.Status.RealServerCounts.Ready == farmReplicas, err
@@ -69,12 +69,12 @@ func farmServer() *v1alpha1.VirtualServer {
 	}
 }
 
-// servePods watches a client of the pods while all is well.
-func (s *stage) servePods(ctx context.Context) (step, error) {
-	return s.underFarmLoad(ctx, podsServe, func() error { return waiting.For(ctx, forwardingTime) })
+// forwardToPods measures requests to the pods while nothing fails.
+func (s *stage) forwardToPods(ctx context.Context) (step, error) {
+	return s.underFarmLoad(ctx, podsForwarding, func() error { return waiting.For(ctx, forwardingTime) })
 }
 
-// restartPods replaces every pod, one after the other.
+// restartPods performs a rolling restart of the Deployment.
 func (s *stage) restartPods(ctx context.Context) (step, error) {
 	return s.underFarmLoad(ctx, podsRestart, func() error {
 		d := farmDeployment()
@@ -91,14 +91,13 @@ func (s *stage) restartPods(ctx context.Context) (step, error) {
 	})
 }
 
-// underFarmLoad does something while a client opens connections to the second
-// VIP, and tells what the client saw.
+// underFarmLoad runs do while a client opens connections to the second VIP, and summarizes them.
 func (s *stage) underFarmLoad(ctx context.Context, name string, do func() error) (step, error) {
 	loading, end := context.WithCancel(ctx)
 	defer end()
 	from := time.Now()
 	recorder, wait := load.Start(loading, load.Options{
-		Address: farmVIP + ":80", Network: "tcp", Rate: farmRate, Timeout: farmPatience, Dial: s.deployment.Lab.Dial(cluster.Client),
+		Address: farmVIP + ":80", Network: "tcp", Rate: farmRate, Timeout: farmTimeout, Dial: s.deployment.Lab.Dial(cluster.Client),
 	})
 	defer wait()
 	defer end()

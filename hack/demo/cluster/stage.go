@@ -24,20 +24,20 @@ import (
 
 const (
 	vip = "192.168.11.200"
-	// rate is how many connections the client opens a second.
+	// rate is the number of new connections per second.
 	rate = 50
-	// forwardingTime is how long the client is watched while all is well;
-	// settled is how long before and after a change.
+	// forwardingTime is the length of a step in which nothing fails, and settleTime how long the
+	// measurement continues after a change.
 	forwardingTime = 9 * time.Second
-	settled        = 2 * time.Second
-	// patience bounds the wait for anything that is to happen.
-	patience = 4 * time.Minute
+	settleTime     = 2 * time.Second
+	// awaitTimeout bounds every wait for an event.
+	awaitTimeout = 4 * time.Minute
 )
 
-// servers are the real servers' hosts and addresses.
+// servers maps the external real servers to their addresses.
 var servers = map[string]string{cluster.RS1: "192.168.11.135", cluster.RS2: "192.168.11.138"}
 
-// step is a line of the measured numbers.
+// step is the measurement of one step.
 type step struct {
 	Step            string         `json:"step"`
 	Requests        int            `json:"requests"`
@@ -48,18 +48,17 @@ type step struct {
 	PutBackAfterMs  *int64         `json:"putBackAfterMs,omitempty"`
 }
 
-// stage is the classic set-up, ready to be played.
+// stage is the installed demo.
 type stage struct {
 	deployment *deploy.Deployment
 	api        client.Client
 	out        io.Writer
 	recorder   *load.Recorder
-	// served is the VirtualServer.
-	served types.NamespacedName
+	// virtualServer names the VirtualServer of the external real servers.
+	virtualServer types.NamespacedName
 }
 
-// newStage installs the operator and the classic set-up and waits until it
-// serves.
+// newStage installs the operator and both VirtualServers, and waits until they are ready.
 func newStage(ctx context.Context, d *deploy.Deployment, out io.Writer) (*stage, error) {
 	s := &stage{deployment: d, out: out}
 	var err error
@@ -71,9 +70,9 @@ func newStage(ctx context.Context, d *deploy.Deployment, out io.Writer) (*stage,
 			return nil, err
 		}
 	}
-	fmt.Fprintf(out, "Each web server has %s on lo:0 and keeps silent about it (realserver run).\n", vip)
+	fmt.Fprintf(out, "Each web server has %s on lo:0 and does not answer ARP for it (realserver run).\n", vip)
 	began := time.Now()
-	if err := d.Install(ctx, preferFirst()...); err != nil {
+	if err := d.Install(ctx, masterValues()...); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(out, "helm install: both directors are ready after %s.\n", time.Since(began).Round(time.Second))
@@ -97,7 +96,7 @@ func (s *stage) apply(ctx context.Context) error {
 		return fmt.Errorf("reading the sample: %w", err)
 	}
 	vs.Namespace = "default"
-	s.served = client.ObjectKeyFromObject(&vs)
+	s.virtualServer = client.ObjectKeyFromObject(&vs)
 	if err := s.api.Create(ctx, &vs); client.IgnoreAlreadyExists(err) != nil {
 		return fmt.Errorf("applying the sample: %w", err)
 	}
@@ -115,20 +114,20 @@ func (s *stage) apply(ctx context.Context) error {
 	}
 	fmt.Fprintf(s.out, "config/samples/classic.yaml: both servers in service after %s.\n", time.Since(began).Round(100*time.Millisecond))
 	for _, check := range vs.Spec.HealthChecks {
-		fmt.Fprintf(s.out, "%s\n\n", noticing(check))
+		fmt.Fprintf(s.out, "%s\n\n", describeDetection(check))
 	}
 	return nil
 }
 
-// noticing says when a server whose port refuses is to be taken out: it depends on
-// when in the interval it fails.
-func noticing(check v1alpha1.HealthCheck) string {
+// describeDetection states how long a check needs to remove a server that refuses connections. The
+// time depends on when in the interval the server fails.
+func describeDetection(check v1alpha1.HealthCheck) string {
 	shortest := time.Duration(check.FailureThreshold-1) * check.RetryInterval.Duration
-	return fmt.Sprintf("By its check a web server that stops is to be taken out after %s to %s.", shortest, shortest+check.Interval.Duration)
+	return fmt.Sprintf("The health check removes a stopped web server after %s to %s.", shortest, shortest+check.Interval.Duration)
 }
 
-// play goes through the steps while a client opens connections.
-func (s *stage) play(ctx context.Context) ([]step, error) {
+// runSteps runs all steps while a client opens connections.
+func (s *stage) runSteps(ctx context.Context) ([]step, error) {
 	loading, end := context.WithCancel(ctx)
 	recorder, wait := load.Start(loading, load.Options{
 		Address: vip + ":80", Network: "tcp", Rate: rate, Dial: s.deployment.Lab.Dial(cluster.Client),
@@ -140,7 +139,7 @@ func (s *stage) play(ctx context.Context) ([]step, error) {
 	fmt.Fprintf(s.out, "%-16s %9s %7s %6s %6s %10s  %s\n", "STEP", "REQUESTS", "FAILED", "RS1", "RS2", "OUTAGE", "")
 	var steps []step
 	for _, play := range []func(context.Context) (step, error){
-		s.forwarding, s.failure, s.recovery, s.servePods, s.restartPods, s.stopDirector, s.failDirector, s.returnDirector,
+		s.forwarding, s.failure, s.recovery, s.forwardToPods, s.restartPods, s.stopDirector, s.failDirector, s.returnDirector,
 	} {
 		done, err := play(ctx)
 		if err != nil {
@@ -156,25 +155,25 @@ func (s *stage) play(ctx context.Context) ([]step, error) {
 func remark(s step) string {
 	switch {
 	case s.TakenOutAfterMs != nil:
-		return fmt.Sprintf("rs1 was stopped, and taken out after %.1f s", float64(*s.TakenOutAfterMs)/1000)
+		return fmt.Sprintf("rs1 was stopped, and removed after %.1f s", float64(*s.TakenOutAfterMs)/1000)
 	case s.PutBackAfterMs != nil:
-		return fmt.Sprintf("rs1 was started, and put back after %.1f s", float64(*s.PutBackAfterMs)/1000)
-	case s.Step == podsServe:
+		return fmt.Sprintf("rs1 was started, and added again after %.1f s", float64(*s.PutBackAfterMs)/1000)
+	case s.Step == podsForwarding:
 		return fmt.Sprintf("the second VIP: %d pods answer", len(s.PerServer))
 	case s.Step == podsRestart:
 		return fmt.Sprintf("the Deployment was restarted: %d pods answered", len(s.PerServer))
 	case s.Step == directorStop:
-		return "the pod of the active director was deleted, and took the VIP back when it was there again"
+		return "the active director's pod was deleted, and its replacement took the VIP back"
 	case s.Step == directorFailure:
-		return "the power of its node was cut"
-	case s.Step == comeback:
+		return "the active director's node lost power"
+	case s.Step == directorReturn:
 		return "the node booted, and took the VIP back"
 	default:
-		return "wrr with weights 1 and 2; answers go straight to the client"
+		return "wrr with weights 1 and 2; responses go directly to the client"
 	}
 }
 
-// forwarding watches the client while all is well.
+// forwarding measures requests while nothing fails.
 func (s *stage) forwarding(ctx context.Context) (step, error) {
 	from := time.Now()
 	if err := waiting.For(ctx, forwardingTime); err != nil {
@@ -183,7 +182,7 @@ func (s *stage) forwarding(ctx context.Context) (step, error) {
 	return s.summary(ctx, "forwarding", from)
 }
 
-// failure stops a web server and waits until the director has taken it out.
+// failure stops a web server and waits until the director has removed it.
 func (s *stage) failure(ctx context.Context) (step, error) {
 	from := time.Now()
 	if err := s.deployment.Lab.Stop(ctx, cluster.RS1); err != nil {
@@ -194,7 +193,7 @@ func (s *stage) failure(ctx context.Context) (step, error) {
 		return step{}, err
 	}
 	after := time.Since(stopped)
-	if err := waiting.For(ctx, settled); err != nil {
+	if err := waiting.For(ctx, settleTime); err != nil {
 		return step{}, err
 	}
 	done, err := s.summary(ctx, "failure", from)
@@ -202,7 +201,7 @@ func (s *stage) failure(ctx context.Context) (step, error) {
 	return done, err
 }
 
-// recovery starts it again and waits until it is back.
+// recovery starts the web server again and waits until the director has added it.
 func (s *stage) recovery(ctx context.Context) (step, error) {
 	from := time.Now()
 	if err := s.deployment.Lab.Start(ctx, cluster.RS1); err != nil {
@@ -213,7 +212,7 @@ func (s *stage) recovery(ctx context.Context) (step, error) {
 		return step{}, err
 	}
 	after := time.Since(started)
-	if err := waiting.For(ctx, settled); err != nil {
+	if err := waiting.For(ctx, settleTime); err != nil {
 		return step{}, err
 	}
 	done, err := s.summary(ctx, "recovery", from)
@@ -221,8 +220,7 @@ func (s *stage) recovery(ctx context.Context) (step, error) {
 	return done, err
 }
 
-// summary tells what the client saw since from, when all of its requests have
-// their results.
+// summary waits for outstanding requests, and summarizes those since from.
 func (s *stage) summary(ctx context.Context, name string, from time.Time) (step, error) {
 	to := time.Now()
 	if err := waiting.For(ctx, load.Timeout+100*time.Millisecond); err != nil {
@@ -238,10 +236,9 @@ func stepOf(name string, sum load.Summary) step {
 	}
 }
 
-// awaitDestination waits until the director's kernel has, or no longer has, a
-// real server. It asks the kernel, not the operator.
+// awaitDestination waits until the director's IPVS table has a real server, or no longer has it.
 func (s *stage) awaitDestination(ctx context.Context, addr string, present bool) error {
-	return await(ctx, fmt.Sprintf("%s in the director's kernel to be %t", addr, present), func() (bool, error) {
+	return await(ctx, fmt.Sprintf("the presence of %s in the director's IPVS table to be %t", addr, present), func() (bool, error) {
 		table, err := s.deployment.Lab.Output(ctx, "director1", "cat", "/proc/net/ip_vs")
 		if err != nil {
 			return false, err
@@ -250,7 +247,7 @@ func (s *stage) awaitDestination(ctx context.Context, addr string, present bool)
 	})
 }
 
-// hexAddr is an IPv4 address and port 80 as /proc/net/ip_vs has them.
+// hexAddr formats an IPv4 address and port 80 as in /proc/net/ip_vs.
 func hexAddr(addr string) string {
 	var a, b, c, d int
 	if _, err := fmt.Sscanf(addr, "%d.%d.%d.%d", &a, &b, &c, &d); err != nil {
@@ -259,9 +256,9 @@ func hexAddr(addr string) string {
 	return fmt.Sprintf("%02X%02X%02X%02X:0050", a, b, c, d)
 }
 
-// lookAround tells how to see what is there.
-func (s *stage) lookAround(kubeconfig string) {
-	fmt.Fprintf(s.out, "\nTo look around (with KEEP=1):\n"+
+// printHints prints commands for exploring the lab.
+func (s *stage) printHints(kubeconfig string) {
+	fmt.Fprintf(s.out, "\nTo explore the lab (with KEEP=1):\n"+
 		"  export KUBECONFIG=%s\n"+
 		"  kubectl get vs,directors\n"+
 		"  go run ./hack/lab exec client -- curl -s http://%s/\n"+
@@ -269,7 +266,6 @@ func (s *stage) lookAround(kubeconfig string) {
 		"  go run ./hack/lab down\n", kubeconfig, vip)
 }
 
-// await waits for what takes a few minutes at most.
 func await(ctx context.Context, what string, done func() (bool, error)) error {
-	return waiting.Until(ctx, patience, what, done)
+	return waiting.Until(ctx, awaitTimeout, what, done)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 )
 
-// standIns writes a module with tiny programs at the places of the real ones.
-func standIns(t *testing.T) Source {
+// fakeSource writes a module with tiny programs in place of the real ones.
+func fakeSource(t *testing.T) Source {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name, text string) {
@@ -51,10 +51,10 @@ func build(t *testing.T, source Source) v1.Image {
 	return image
 }
 
-// TestImageIsTheDockerfiles compares the image with the final stage of the
-// Dockerfile: files, user and entrypoint.
-func TestImageIsTheDockerfiles(t *testing.T) {
-	image := build(t, standIns(t))
+// TestImageMatchesDockerfile compares the image's files, user and entrypoint with the Dockerfile's
+// final stage.
+func TestImageMatchesDockerfile(t *testing.T) {
+	image := build(t, fakeSource(t))
 	config, err := image.ConfigFile()
 	if err != nil {
 		t.Fatal(err)
@@ -86,11 +86,11 @@ func TestDockerfileBuildsTheSameWay(t *testing.T) {
 
 // TestImageIsReproducible builds twice and compares digests.
 func TestImageIsReproducible(t *testing.T) {
-	first, err := build(t, standIns(t)).Digest()
+	first, err := build(t, fakeSource(t)).Digest()
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := build(t, standIns(t)).Digest()
+	second, err := build(t, fakeSource(t)).Digest()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,10 +99,9 @@ func TestImageIsReproducible(t *testing.T) {
 	}
 }
 
-// TestProgramsAreStatic looks for what would need a loader or libraries, which
-// the image does not have.
+// TestProgramsAreStatic checks that no program needs a dynamic loader, which the image lacks.
 func TestProgramsAreStatic(t *testing.T) {
-	image := build(t, standIns(t))
+	image := build(t, fakeSource(t))
 	programs := unpack(t, image)
 	if len(programs) != len(Packages()) {
 		t.Errorf("got the files %q", slices.Sorted(maps.Keys(programs)))
@@ -114,22 +113,21 @@ func TestProgramsAreStatic(t *testing.T) {
 		}
 		for _, segment := range file.Progs {
 			if segment.Type == elf.PT_INTERP {
-				t.Errorf("%s asks for a loader", name)
+				t.Errorf("%s needs a dynamic loader", name)
 			}
 		}
 	}
 }
 
-// TestBuildErrorsHaveTheCompilersWords shows that a failing build says why.
-func TestBuildErrorsHaveTheCompilersWords(t *testing.T) {
-	source := standIns(t)
+func TestBuildErrorIncludesCompilerOutput(t *testing.T) {
+	source := fakeSource(t)
 	source.Packages = []string{"./cmd/none"}
 	if _, err := Programs(t.Context(), source); err == nil || !strings.Contains(err.Error(), "cmd/none") {
-		t.Errorf("got %v, want go's complaint about cmd/none", err)
+		t.Errorf("got %v, want the go command's error about cmd/none", err)
 	}
 }
 
-// unpack reads all files of an image, and looks at their modes.
+// unpack reads all files of an image and checks their metadata.
 func unpack(t *testing.T, image v1.Image) map[string]string {
 	t.Helper()
 	files := map[string]string{}

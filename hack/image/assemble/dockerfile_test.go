@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// stage is one stage of a Dockerfile: its instructions in their order.
+// stage is one stage of a Dockerfile.
 type stage struct {
 	from         string
 	instructions []instruction
@@ -37,8 +37,8 @@ func stages(t *testing.T) []stage {
 	return found
 }
 
-// instructions splits a Dockerfile into its instructions, comments left out
-// and continued lines joined.
+// instructions splits a Dockerfile into instructions. It drops comments and joins continuation
+// lines.
 func instructions(text string) []instruction {
 	var found []instruction
 	continued := ""
@@ -58,9 +58,9 @@ func instructions(text string) []instruction {
 	return found
 }
 
-// final is what the last stage makes of an image.
+// final describes the image that the last stage produces.
 type final struct {
-	Files      map[string]string // by path in the image: where it comes from
+	Files      map[string]string // source paths by path in the image
 	User       string
 	Entrypoint []string
 }
@@ -72,7 +72,7 @@ func finalStage(t *testing.T) final {
 	if last.from != "scratch" {
 		t.Errorf("the final stage is FROM %s, want scratch", last.from)
 	}
-	made := final{Files: map[string]string{}}
+	result := final{Files: map[string]string{}}
 	for _, instruction := range last.instructions {
 		switch instruction.keyword {
 		case "COPY":
@@ -80,16 +80,16 @@ func finalStage(t *testing.T) final {
 			if len(words) != 3 || words[0] != "--from=build" {
 				t.Fatalf("COPY %s: want --from=build SOURCE TARGET", instruction.rest)
 			}
-			made.Files[words[2]] = words[1]
+			result.Files[words[2]] = words[1]
 		case "USER":
-			made.User = instruction.rest
+			result.User = instruction.rest
 		case "ENTRYPOINT":
-			if err := json.Unmarshal([]byte(instruction.rest), &made.Entrypoint); err != nil {
+			if err := json.Unmarshal([]byte(instruction.rest), &result.Entrypoint); err != nil {
 				t.Fatalf("ENTRYPOINT %s: %v", instruction.rest, err)
 			}
 		default:
-			t.Errorf("the final stage has %s, which hack/image knows nothing of", instruction.keyword)
+			t.Errorf("the final stage has %s, which hack/image does not implement", instruction.keyword)
 		}
 	}
-	return made
+	return result
 }

@@ -17,12 +17,11 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// epoch is the time of every file and of the image itself: the same programs
-// make the same image, down to its digest.
+// epoch is the timestamp of the image and its files. A fixed time makes the digest reproducible.
 func epoch() time.Time { return time.Unix(0, 0).UTC() }
 
-// Image makes an image of one layer that holds the programs, given by their
-// paths, and nothing else. It starts /director as root.
+// Image returns a single-layer image that contains only the programs, keyed by path. Its entrypoint
+// is /director, run as root.
 func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
 	content, err := archive(programs)
 	if err != nil {
@@ -30,11 +29,10 @@ func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
 	}
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(content)), nil
-		// A registry compresses what it is given; the lab's emulated nodes take
-		// minutes to decompress it.
+		// Emulated nodes take minutes to decompress a layer.
 	}, tarball.WithCompressionLevel(gzip.NoCompression))
 	if err != nil {
-		return nil, fmt.Errorf("making the layer: %w", err)
+		return nil, fmt.Errorf("creating the layer: %w", err)
 	}
 	image, err := mutate.Append(empty.Image, mutate.Addendum{
 		Layer:   layer,
@@ -50,8 +48,7 @@ func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
 	return image, nil
 }
 
-// configure sets what a runtime is told of the image. What it says of the
-// layers stays.
+// configure sets the image's runtime configuration and keeps its layer metadata.
 func configure(image v1.Image, architecture string) (v1.Image, error) {
 	config, err := image.ConfigFile()
 	if err != nil {
@@ -65,7 +62,7 @@ func configure(image v1.Image, architecture string) (v1.Image, error) {
 	return mutate.ConfigFile(image, config)
 }
 
-// archive packs programs, in the order of their names.
+// archive returns a tar archive of the programs, sorted by name.
 func archive(programs map[string][]byte) ([]byte, error) {
 	var packed bytes.Buffer
 	writer := tar.NewWriter(&packed)

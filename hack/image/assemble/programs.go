@@ -1,5 +1,5 @@
-// Package assemble makes the container image of the operator from Go source,
-// without Docker: what the Dockerfile says in another language.
+// Package assemble builds the operator's container image without Docker. Programs compiles the
+// source and Image packs the result. Tests keep both equivalent to the Dockerfile.
 package assemble
 
 import (
@@ -12,33 +12,32 @@ import (
 	"path/filepath"
 )
 
-// Packages are the programs of the image, as paths in the module.
+// Packages returns the main packages of the image, relative to the module root.
 func Packages() []string {
 	return []string{"./cmd/director", "./cmd/realserver", "./cmd/manager"}
 }
 
-// Source says what is built.
+// Source describes the programs to build.
 type Source struct {
-	// Dir is the top of a Go module.
+	// Dir is the root of a Go module.
 	Dir string
-	// Packages of the module, each a program that becomes /NAME in the image.
+	// Packages lists main packages. Each becomes /NAME in the image.
 	Packages []string
 	// Architecture is a GOARCH.
 	Architecture string
 }
 
-// arguments are go's for a static program that does not depend on where it
-// was built.
+// arguments returns the go command's arguments for a reproducible build.
 func arguments(out, pkg string) []string {
 	return []string{"build", "-trimpath", "-ldflags", "-s -w", "-o", out, pkg}
 }
 
-// Programs builds the source and returns the programs' content by their paths
-// in the image. The go command's words are part of the error.
+// Programs builds the source and returns the executables by their paths in the image. An error
+// includes the go command's output.
 func Programs(ctx context.Context, source Source) (map[string][]byte, error) {
 	temporary, err := os.MkdirTemp("", "image")
 	if err != nil {
-		return nil, fmt.Errorf("making a folder for the programs: %w", err)
+		return nil, fmt.Errorf("creating a temporary directory: %w", err)
 	}
 	defer os.RemoveAll(temporary)
 
@@ -49,8 +48,8 @@ func Programs(ctx context.Context, source Source) (map[string][]byte, error) {
 		command := exec.CommandContext(ctx, "go", arguments(out, pkg)...)
 		command.Dir = source.Dir
 		command.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+source.Architecture)
-		if said, err := command.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("building %s: %w: %s", pkg, err, bytes.TrimSpace(said))
+		if output, err := command.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("building %s: %w: %s", pkg, err, bytes.TrimSpace(output))
 		}
 		content, err := os.ReadFile(out)
 		if err != nil {

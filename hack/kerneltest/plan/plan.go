@@ -1,16 +1,16 @@
-// Package plan is what kerneltest and the runner in its guest tell each other.
+// Package plan defines the messages between kerneltest and the runner in its guest. The runner
+// reads a Plan and reports Events.
 package plan
 
-// Names that both sides know.
+// Locations in the guest.
 const (
 	// File is where the runner finds the Plan in its initramfs.
 	File = "/plan.json"
-	// Port is the virtio-serial port to which the runner writes Events, one
-	// JSON object a line.
+	// Port is the virtio-serial port to which the runner writes Events, one JSON object per line.
 	Port = "tests"
 )
 
-// Plan is what the runner has to run, one binary after the other.
+// Plan lists the binaries to run, in order.
 type Plan struct {
 	Binaries []Binary `json:"binaries"`
 }
@@ -24,7 +24,7 @@ type Binary struct {
 	Env     []string `json:"env"`
 }
 
-// Event is a piece of output of a binary, or, if Done, its end.
+// Event is a chunk of a binary's output or, if Done is set, its exit.
 type Event struct {
 	Binary  int     `json:"binary"`
 	Output  []byte  `json:"output,omitempty"`

@@ -1,6 +1,5 @@
-// Command runner is the first and only program of the guest that kernel tests
-// run in: it prepares the machine, runs each test binary of its plan, reports,
-// and powers off.
+// Command runner is the init process of the guest in which kernel tests run. It prepares the guest,
+// runs each test binary of the plan, reports the results and powers off.
 package main
 
 import (
@@ -17,11 +16,11 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest/pid1"
 )
 
-// portLimit is many times what the port needs to come up under emulation.
-const portLimit = 30 * time.Second
+// portTimeout is far longer than the port needs to appear under emulation.
+const portTimeout = 30 * time.Second
 
 func main() {
-	// The console shows it, and the missing result fails the run.
+	// The error appears on the console, and the missing result fails the run.
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "runner:", err)
 	}
@@ -38,11 +37,11 @@ func run() error {
 	if err != nil {
 		return fmt.Errorf("reading the plan: %w", err)
 	}
-	var todo plan.Plan
-	if err := json.Unmarshal(content, &todo); err != nil {
+	var testPlan plan.Plan
+	if err := json.Unmarshal(content, &testPlan); err != nil {
 		return fmt.Errorf("reading the plan: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), portLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), portTimeout)
 	defer cancel()
 	port, err := pid1.OpenPort(ctx, plan.Port)
 	if err != nil {
@@ -50,7 +49,7 @@ func run() error {
 	}
 	defer port.Close()
 	events := &reporter{encoder: json.NewEncoder(port)}
-	for i, binary := range todo.Binaries {
+	for i, binary := range testPlan.Binaries {
 		if err := runBinary(i, binary, events); err != nil {
 			return err
 		}
@@ -66,7 +65,7 @@ func prepare() error {
 		return err
 	}
 	if err := os.MkdirAll("/run/netns", 0o755); err != nil {
-		return fmt.Errorf("making room for network namespaces: %w", err)
+		return fmt.Errorf("creating /run/netns: %w", err)
 	}
 	if out, err := exec.Command("/bin/busybox", "--install", "-s", "/bin").CombinedOutput(); err != nil {
 		return fmt.Errorf("installing busybox: %w: %s", err, out)
@@ -79,7 +78,7 @@ func runBinary(index int, binary plan.Binary, events *reporter) error {
 	cmd.Dir, cmd.Env = binary.Dir, binary.Env
 	out := &output{binary: index, events: events}
 	cmd.Stdout, cmd.Stderr = out, out
-	// A process that a test left behind must not keep the pipe open for ever.
+	// A process leaked by a test must not keep the pipe open forever.
 	cmd.WaitDelay = time.Second
 	started := time.Now()
 	err := cmd.Run()

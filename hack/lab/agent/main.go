@@ -1,6 +1,5 @@
-// Command agent is the first program of a lab node. It puts the root file
-// system together, starts the node's services, and runs commands for callers
-// outside over virtio-serial lines.
+// Command agent is the init process of a guest. It assembles the root file system, starts the
+// node's services, and runs commands that the host sends over virtio-serial ports. Start with boot.
 package main
 
 import (
@@ -14,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest/pid1"
 )
 
-// workerArg makes this program the worker instead of process 1.
+// workerArg selects the worker role instead of PID 1.
 const workerArg = "work"
 
 func main() {
@@ -31,9 +30,8 @@ func main() {
 	os.Exit(1)
 }
 
-// boot is process 1. It leaves the work to a child, because process 1 has to
-// collect the exit of every orphan (containerd's shims are), and would take
-// those of its own commands away from os/exec.
+// boot runs as PID 1. It delegates to a child process, because PID 1 must reap all orphans, such as
+// containerd's shims, and would steal exit statuses from os/exec.
 func boot() error {
 	if err := pid1.MountKernel("/"); err != nil {
 		return err
@@ -56,10 +54,10 @@ func boot() error {
 	for {
 		pid, err := unix.Wait4(-1, nil, 0, nil)
 		if err != nil && !errors.Is(err, unix.EINTR) {
-			return fmt.Errorf("collecting orphans: %w", err)
+			return fmt.Errorf("reaping orphans: %w", err)
 		}
 		if pid == worker.Process.Pid {
-			return errors.New("the worker ended")
+			return errors.New("the worker exited")
 		}
 	}
 }

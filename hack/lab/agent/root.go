@@ -13,14 +13,13 @@ import (
 
 const (
 	newRoot = "/new"
-	// diskLimit is many times what the kernel needs to find a disk.
-	diskLimit = 30 * time.Second
-	diskPoll  = 10 * time.Millisecond
+	// diskTimeout is far longer than the kernel needs to find a disk.
+	diskTimeout = 30 * time.Second
+	diskPoll    = 10 * time.Millisecond
 )
 
-// buildRoot lays a tmpfs over the read-only disk that all nodes share. /var
-// and /run are file systems of their own: containerd's snapshots can't live on
-// an overlay.
+// buildRoot overlays a tmpfs on the read-only disk that all nodes share. /var and /run are separate
+// file systems, because containerd's snapshots cannot be stored on an overlay.
 func buildRoot() error {
 	for _, dir := range []string{"/lower", "/upper", newRoot} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -42,14 +41,14 @@ func buildRoot() error {
 		return fmt.Errorf("mounting the root: %w", err)
 	}
 	if err := os.CopyFS(newRoot, os.DirFS(node.Overlay)); err != nil {
-		return fmt.Errorf("laying the node's own files over the root: %w", err)
+		return fmt.Errorf("copying the node's files into the root: %w", err)
 	}
 	boot, err := os.ReadFile(node.BootFile)
 	if err != nil {
-		return fmt.Errorf("keeping the boot file: %w", err)
+		return fmt.Errorf("copying the boot file: %w", err)
 	}
 	if err := os.WriteFile(newRoot+node.BootFile, boot, 0o600); err != nil {
-		return fmt.Errorf("keeping the boot file: %w", err)
+		return fmt.Errorf("copying the boot file: %w", err)
 	}
 	if err := pid1.MountKernel(newRoot); err != nil {
 		return err
@@ -58,7 +57,7 @@ func buildRoot() error {
 		return fmt.Errorf("mounting /var: %w", err)
 	}
 	if err := os.MkdirAll(newRoot+node.ImagesDir, 0o755); err != nil {
-		return fmt.Errorf("making room for images: %w", err)
+		return fmt.Errorf("creating the image directory: %w", err)
 	}
 	return mountDisk("/dev/pmem1", newRoot+node.ImagesDir)
 }
@@ -66,7 +65,7 @@ func buildRoot() error {
 func mountDisk(device, at string) error {
 	tick := time.NewTicker(diskPoll)
 	defer tick.Stop()
-	deadline := time.After(diskLimit)
+	deadline := time.After(diskTimeout)
 	for {
 		if _, err := os.Stat(device); err == nil {
 			break
@@ -74,7 +73,7 @@ func mountDisk(device, at string) error {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return fmt.Errorf("no disk %s after %s", device, diskLimit)
+			return fmt.Errorf("no disk %s after %s", device, diskTimeout)
 		}
 	}
 	if err := unix.Mount(device, at, "ext4", unix.MS_RDONLY, "dax=always"); err != nil {
@@ -83,8 +82,8 @@ func mountDisk(device, at string) error {
 	return nil
 }
 
-// enterRoot makes newRoot the root. An initramfs can't be left with
-// pivot_root, so the new root is moved over the old one.
+// enterRoot switches to newRoot. pivot_root does not work on an initramfs, so the new root is moved
+// over the old one.
 func enterRoot() error {
 	if err := os.Chdir(newRoot); err != nil {
 		return fmt.Errorf("entering the root: %w", err)
@@ -98,7 +97,7 @@ func enterRoot() error {
 	if err := os.Chdir("/"); err != nil {
 		return fmt.Errorf("entering the root: %w", err)
 	}
-	// The kubelet wants mounts to be seen in containers.
+	// The kubelet needs mounts to propagate into containers.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SHARED, ""); err != nil {
 		return fmt.Errorf("sharing mounts: %w", err)
 	}

@@ -21,24 +21,24 @@ import (
 
 const (
 	readyPoll = 200 * time.Millisecond
-	// restartPause keeps a service that can't start from using up the CPU.
-	restartPause = time.Second
+	// restartDelay keeps a crashing service from using all CPU time.
+	restartDelay = time.Second
 )
 
-// work does what the boot file says and then takes commands for ever.
+// work executes the boot file and then serves commands forever.
 func work() error {
 	content, err := os.ReadFile(node.BootFile)
 	if err != nil {
 		return fmt.Errorf("reading the boot file: %w", err)
 	}
-	var todo node.Boot
-	if err := json.Unmarshal(content, &todo); err != nil {
+	var config node.Boot
+	if err := json.Unmarshal(content, &config); err != nil {
 		return fmt.Errorf("reading the boot file: %w", err)
 	}
-	if err := unix.Sethostname([]byte(todo.Hostname)); err != nil {
-		return fmt.Errorf("naming the node: %w", err)
+	if err := unix.Sethostname([]byte(config.Hostname)); err != nil {
+		return fmt.Errorf("setting the hostname: %w", err)
 	}
-	for key, value := range todo.Env {
+	for key, value := range config.Env {
 		if err := os.Setenv(key, value); err != nil {
 			return fmt.Errorf("setting %s: %w", key, err)
 		}
@@ -50,11 +50,11 @@ func work() error {
 		return err
 	}
 	failed := make(chan error)
-	go func() { failed <- takeCommands() }()
-	for _, command := range todo.Setup {
+	go func() { failed <- serveCommands() }()
+	for _, command := range config.Setup {
 		runOnce(command)
 	}
-	for _, service := range todo.Services {
+	for _, service := range config.Services {
 		start(service)
 	}
 	console("all services are started")
@@ -67,11 +67,11 @@ func layOutVar() error {
 		"/var/lib/cni", "/var/tmp", "/run/netns", "/run/lock",
 	} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("laying out /var: %w", err)
+			return fmt.Errorf("creating directories in /var: %w", err)
 		}
 	}
 	if err := os.Symlink("/run", "/var/run"); err != nil {
-		return fmt.Errorf("laying out /var: %w", err)
+		return fmt.Errorf("linking /var/run: %w", err)
 	}
 	return nil
 }
@@ -82,10 +82,10 @@ func runOnce(command []string) {
 	}
 }
 
-// start brings a service up and keeps it up; it returns once it is ready.
+// start starts and supervises a service. It returns when the service is ready.
 func start(service node.Service) {
 	started := time.Now()
-	go keep(service)
+	go supervise(service)
 	if service.Ready != "" {
 		awaitSocket(service.Ready)
 	}
@@ -107,20 +107,19 @@ func awaitSocket(path string) {
 	}
 }
 
-func keep(service node.Service) {
+func supervise(service node.Service) {
 	for {
-		for held(service.Name) {
-			<-time.After(restartPause)
+		for isSuspended(service.Name) {
+			<-time.After(restartDelay)
 		}
 		err := runService(service)
-		console("%s ended: %v", service.Name, err)
-		// A pause, not a wait: what made it fail may take its time to pass.
-		<-time.After(restartPause)
+		console("%s exited: %v", service.Name, err)
+		<-time.After(restartDelay)
 	}
 }
 
-// held says that a test wants the service to stay ended.
-func held(name string) bool {
+// isSuspended reports whether a test has suspended restarts of the service.
+func isSuspended(name string) bool {
 	_, err := os.Stat(node.HoldFile(name))
 	return err == nil
 }
@@ -131,25 +130,24 @@ func runService(service node.Service) error {
 		return fmt.Errorf("opening the log: %w", err)
 	}
 	cmd := exec.Command(service.Args[0], service.Args[1:]...)
-	// Signals and page faults are what an emulated processor is slowest at: fewer
-	// of Go's preemptions and collections make services several times faster.
+	// Signals and page faults are very slow under emulation. Less preemption and garbage collection
+	// make services several times faster.
 	cmd.Env = append(os.Environ(), "GODEBUG=asyncpreemptoff=1", "GOGC=400")
 	cmd.Stdout, cmd.Stderr = log, log
 	return errors.Join(startNice(cmd, service.Nice), cmd.Wait(), log.Close())
 }
 
-// startNice starts a command, which inherits its niceness from the thread that
-// does it.
+// startNice starts a command with a nice value, which it inherits from the calling thread.
 func startNice(cmd *exec.Cmd, nice int) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := unix.Setpriority(unix.PRIO_PROCESS, 0, nice); err != nil {
-		return fmt.Errorf("setting the niceness: %w", err)
+		return fmt.Errorf("setting the nice value: %w", err)
 	}
 	return errors.Join(cmd.Start(), unix.Setpriority(unix.PRIO_PROCESS, 0, 0))
 }
 
-// console writes to the guest's serial line, which the lab keeps as a file.
+// console writes to the guest's serial console, which the lab saves to a file.
 func console(format string, args ...any) {
 	uptime, err := os.ReadFile("/proc/uptime")
 	if err != nil {

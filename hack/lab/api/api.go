@@ -1,4 +1,4 @@
-// Package api connects with the API server of a lab.
+// Package api creates clients for the API server of a lab or rig.
 package api
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// Connect returns a client that is the administrator of a kubeconfig, and as fast as the API server.
+// Connect returns a client for a kubeconfig, without client-side rate limiting.
 func Connect(kubeconfig string) (client.WithWatch, error) {
 	log.SetLogger(logr.Discard())
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
@@ -25,11 +25,11 @@ func Connect(kubeconfig string) (client.WithWatch, error) {
 	config.QPS = -1
 	scheme := runtime.NewScheme()
 	if err := errors.Join(v1alpha1.AddToScheme(scheme), clientgoscheme.AddToScheme(scheme)); err != nil {
-		return nil, fmt.Errorf("setting up the API's types: %w", err)
+		return nil, fmt.Errorf("building the scheme: %w", err)
 	}
 	connected, err := client.NewWithWatch(config, client.Options{Scheme: scheme})
 	if err != nil {
-		return nil, fmt.Errorf("making a client: %w", err)
+		return nil, fmt.Errorf("creating a client: %w", err)
 	}
 	return connected, nil
 }

@@ -1,6 +1,5 @@
-// Package cache keeps what the lab builds or unpacks, outside the source
-// tree, so that it is made once for each version and shared by every checkout
-// on the machine.
+// Package cache stores built and unpacked artifacts outside the source tree, so that each version
+// is created once and shared by all checkouts on the host. Start with Dir.Fill.
 package cache
 
 import (
@@ -17,29 +16,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockPoll is how often a taken lock is tried again: flock can't be waited
-// for together with a context.
-const lockPoll = 200 * time.Millisecond
+// lockPollInterval is how often a busy lock is retried. A blocking flock cannot be canceled.
+const lockPollInterval = 200 * time.Millisecond
 
 // Dir is the root of a cache.
 type Dir string
 
-// Default is the cache of the user that runs the program.
+// Default returns the current user's cache.
 func Default() (Dir, error) {
 	user, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("finding the cache folder: %w", err)
+		return "", fmt.Errorf("finding the cache directory: %w", err)
 	}
 	return Dir(filepath.Join(user, "lvs-operator")), nil
 }
 
-// Path is where the entry with this name is or would be; names may have
-// slashes.
+// Path returns the location of an entry, whether or not it exists. Names may contain slashes.
 func (d Dir) Path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
 
-// Fill returns the folder of the named entry and calls create to make it if it
-// isn't there yet. The entry appears whole or not at all, also when the
-// program is killed, and only one process makes it at a time.
+// Fill returns the directory of an entry, and calls create to populate it if it does not exist. The
+// entry appears atomically, even if the process is killed. Only one process creates it at a time.
 func (d Dir) Fill(ctx context.Context, name string, create func(dir string) error) (string, error) {
 	final := d.Path(name)
 	if _, err := os.Stat(final); err == nil {
@@ -55,22 +51,22 @@ func (d Dir) Fill(ctx context.Context, name string, create func(dir string) erro
 	}
 	draft := final + ".draft"
 	if err := os.RemoveAll(draft); err != nil {
-		return "", fmt.Errorf("clearing an unfinished %s: %w", name, err)
+		return "", fmt.Errorf("removing an incomplete %s: %w", name, err)
 	}
 	if err := os.MkdirAll(draft, 0o755); err != nil {
-		return "", fmt.Errorf("making room for %s: %w", name, err)
+		return "", fmt.Errorf("creating the directory for %s: %w", name, err)
 	}
 	if err := create(draft); err != nil {
 		return "", errors.Join(err, os.RemoveAll(draft))
 	}
 	if err := os.Rename(draft, final); err != nil {
-		return "", fmt.Errorf("keeping %s: %w", name, err)
+		return "", fmt.Errorf("storing %s: %w", name, err)
 	}
 	return final, nil
 }
 
-// Lock waits until this process is the only one to hold the named lock. A
-// process that dies lets go of it.
+// Lock acquires a named lock that excludes other processes. The lock is released if the process
+// dies.
 func (d Dir) Lock(ctx context.Context, name string) (release func(), err error) {
 	path := d.Path(name) + ".lock"
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -80,7 +76,7 @@ func (d Dir) Lock(ctx context.Context, name string) (release func(), err error) 
 	if err != nil {
 		return nil, fmt.Errorf("locking %s: %w", name, err)
 	}
-	tick := time.NewTicker(lockPoll)
+	tick := time.NewTicker(lockPollInterval)
 	defer tick.Stop()
 	for {
 		err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB)
@@ -92,13 +88,13 @@ func (d Dir) Lock(ctx context.Context, name string) (release func(), err error) 
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("waiting for another process that works on %s: %w", name, ctx.Err()), file.Close())
+			return nil, errors.Join(fmt.Errorf("waiting for another process to release %s: %w", name, ctx.Err()), file.Close())
 		case <-tick.C:
 		}
 	}
 }
 
-// Key is a short name for the given parts: equal parts, equal key.
+// Key returns a short hash of the parts.
 func Key(parts ...string) string {
 	sum := sha256.New()
 	for _, part := range parts {
@@ -107,7 +103,7 @@ func Key(parts ...string) string {
 	return hex.EncodeToString(sum.Sum(nil))[:12]
 }
 
-// FilesKey is the Key of the contents of files, in the order given.
+// FilesKey returns a short hash of the base names and contents of files, in the order given.
 func FilesKey(paths ...string) (string, error) {
 	sum := sha256.New()
 	for _, path := range paths {
@@ -121,12 +117,12 @@ func FilesKey(paths ...string) (string, error) {
 func hashFile(sum io.Writer, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("reading what a cache key is made of: %w", err)
+		return fmt.Errorf("computing a cache key: %w", err)
 	}
 	defer file.Close()
 	fmt.Fprintf(sum, "%s:", filepath.Base(path))
 	if _, err := io.Copy(sum, file); err != nil {
-		return fmt.Errorf("reading what a cache key is made of: %w", err)
+		return fmt.Errorf("computing a cache key: %w", err)
 	}
 	return nil
 }

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-func TestFillMakesAnEntryOnce(t *testing.T) {
+func TestFillCreatesAnEntryOnce(t *testing.T) {
 	dir := Dir(t.TempDir())
-	var made atomic.Int32
+	var created atomic.Int32
 	create := func(draft string) error {
-		made.Add(1)
+		created.Add(1)
 		return os.WriteFile(filepath.Join(draft, "file"), []byte("x"), 0o644)
 	}
 	var group sync.WaitGroup
@@ -31,12 +31,12 @@ func TestFillMakesAnEntryOnce(t *testing.T) {
 		})
 	}
 	group.Wait()
-	if made.Load() != 1 {
-		t.Errorf("made %d times, want once", made.Load())
+	if created.Load() != 1 {
+		t.Errorf("created %d times, want once", created.Load())
 	}
 }
 
-func TestFillLeavesNothingHalfMade(t *testing.T) {
+func TestFillDiscardsPartialEntries(t *testing.T) {
 	dir := Dir(t.TempDir())
 	broken := errors.New("broken")
 	_, err := dir.Fill(t.Context(), "name", func(draft string) error {
@@ -50,7 +50,7 @@ func TestFillLeavesNothingHalfMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(entry, "half")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the first try's file: %v, want none", err)
+		t.Errorf("stat of the failed attempt's file: %v, want ErrNotExist", err)
 	}
 }
 
@@ -63,7 +63,7 @@ func TestLockWaitsForItsHolder(t *testing.T) {
 	limited, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if _, err := dir.Lock(limited, "name"); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("second Lock() = %v, want that it waits", err)
+		t.Errorf("second Lock() = %v, want a timeout", err)
 	}
 	release()
 	release, err = dir.Lock(t.Context(), "name")
@@ -75,9 +75,9 @@ func TestLockWaitsForItsHolder(t *testing.T) {
 
 func TestKey(t *testing.T) {
 	if Key("ab", "c") == Key("a", "bc") {
-		t.Error("parts run together")
+		t.Error("the key ignores the boundaries between parts")
 	}
 	if first, second := Key("a", "b"), Key("a", "b"); first != second {
-		t.Error("the same parts have two keys")
+		t.Error("the same parts have different keys")
 	}
 }

@@ -13,12 +13,12 @@ import (
 
 const (
 	apiPoll = 300 * time.Millisecond
-	// readyLimit is many times what a cluster needs on two slow cores.
-	readyLimit = 8 * time.Minute
+	// readyTimeout is far longer than a cluster needs on two slow cores.
+	readyTimeout = 8 * time.Minute
 )
 
-// apiClient asks the API server the two things that the lab wants to know,
-// from within Control's namespace and without a client library.
+// apiClient is a minimal HTTP client for the readiness checks of Up. It connects from Control's
+// namespace.
 type apiClient struct {
 	http  *http.Client
 	token string
@@ -53,13 +53,13 @@ func (c *apiClient) get(ctx context.Context, path string) ([]byte, error) {
 		return nil, err
 	}
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answered %s", path, response.Status)
+		return nil, fmt.Errorf("%s returned %s", path, response.Status)
 	}
 	return body, nil
 }
 
-// readyNodes counts the nodes that are Ready and take pods: the taint of a new
-// node goes a little later.
+// readyNodes counts the nodes that are Ready and untainted. A new node's taint is removed slightly
+// later.
 func (c *apiClient) readyNodes(ctx context.Context) (int, error) {
 	body, err := c.get(ctx, "/api/v1/nodes")
 	if err != nil {
@@ -87,10 +87,10 @@ func (c *apiClient) readyNodes(ctx context.Context) (int, error) {
 	return ready, nil
 }
 
-// await polls until done says so, or a program of the lab has ended. Errors are
-// expected while things start; the last one is told if the time is up.
+// await polls until done returns true, or a process of the lab exits. Errors are expected during
+// startup, so only the last one is reported on timeout.
 func (l *Lab) await(ctx context.Context, what string, done func(context.Context) (bool, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, readyLimit)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	tick := time.NewTicker(apiPoll)
 	defer tick.Stop()
@@ -103,8 +103,8 @@ func (l *Lab) await(ctx context.Context, what string, done func(context.Context)
 		if err != nil && ctx.Err() == nil {
 			last = err
 		}
-		if ended, listErr := l.ended(); listErr != nil || len(ended) > 0 {
-			err := fmt.Errorf("these ended: %s", strings.Join(ended, " "))
+		if ended, listErr := l.exitedPrograms(); listErr != nil || len(ended) > 0 {
+			err := fmt.Errorf("processes exited: %s", strings.Join(ended, " "))
 			return fmt.Errorf("waiting for %s: %w", what, errors.Join(err, listErr, last))
 		}
 		select {

@@ -8,15 +8,14 @@ import (
 // apiServer is the name of the API server's process.
 const apiServer = "kube-apiserver"
 
-// StopAPI ends the API server, for everybody. What it stores stays.
+// StopAPI kills the API server. etcd keeps its data.
 func (l *Lab) StopAPI(ctx context.Context) error {
-	return l.alone(ctx, func() error { return l.end(ctx, apiServer) })
+	return l.withLock(ctx, func() error { return l.stopProgram(ctx, apiServer) })
 }
 
-// StartAPI starts the API server again; it takes requests some seconds later.
-// One that runs is left alone.
+// StartAPI starts the API server unless it is running. It accepts requests a few seconds later.
 func (l *Lab) StartAPI(ctx context.Context) error {
-	return l.alone(ctx, func() error {
+	return l.withLock(ctx, func() error {
 		if _, running := l.recorded(apiServer); running {
 			return nil
 		}
@@ -29,6 +28,6 @@ func (l *Lab) StartAPI(ctx context.Context) error {
 				return l.launch(p)
 			}
 		}
-		return fmt.Errorf("%s is no program of the control plane", apiServer)
+		return fmt.Errorf("%s is not part of the control plane", apiServer)
 	})
 }

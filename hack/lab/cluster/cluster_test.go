@@ -23,20 +23,20 @@ func TestValidate(t *testing.T) {
 		"no node":             {change: func(c *Config) { c.Directors, c.Workers = 0, 0 }},
 		"too many directors":  {change: func(c *Config) { c.Directors = 10 }},
 		"too many workers":    {change: func(c *Config) { c.Workers = 70 }},
-		"fewer than none":     {change: func(c *Config) { c.Workers = -1 }},
+		"negative workers":    {change: func(c *Config) { c.Workers = -1 }},
 		"no name":             {change: func(c *Config) { c.Name = "" }},
 		"a name with a slash": {change: func(c *Config) { c.Name = "a/b" }},
 		"too little memory":   {change: func(c *Config) { c.MemoryMiB = 256 }},
-		"pods on the segment": {change: func(c *Config) { c.Workers, c.Pods = 2, []PodNetwork{PodsMacvlan, PodsBridge} }, wantOK: true},
+		"pods on the LAN":     {change: func(c *Config) { c.Workers, c.Pods = 2, []PodNetwork{PodsMacvlan, PodsBridge} }, wantOK: true},
 		"fewer pod networks than workers": {
 			change: func(c *Config) { c.Workers, c.Pods = 69, []PodNetwork{PodsRouted} }, wantOK: true,
 		},
 		"more pod networks than workers": {change: func(c *Config) { c.Pods = []PodNetwork{PodsRouted, PodsBridge} }},
-		"no such pod network":            {change: func(c *Config) { c.Pods = []PodNetwork{"ipvlan"} }},
+		"unknown pod network":            {change: func(c *Config) { c.Pods = []PodNetwork{"ipvlan"} }},
 		"routed pods of a late worker": {
 			change: func(c *Config) { c.Workers, c.Pods = 7, slices.Repeat([]PodNetwork{PodsRouted}, 7) }, wantOK: true,
 		},
-		"pods on the segment of too many workers": {
+		"too many workers with pods on the LAN": {
 			change: func(c *Config) { c.Workers, c.Pods = 7, slices.Repeat([]PodNetwork{PodsBridge}, 7) },
 		},
 	}
@@ -69,7 +69,7 @@ func TestABareNodeRunsNothingAndHasTheAdminsKubeconfig(t *testing.T) {
 func TestAddressPlan(t *testing.T) {
 	config := defaults()
 	config.Directors, config.Workers = maxDirectors, maxWorkers
-	config.Pods = slices.Repeat([]PodNetwork{PodsBridge, PodsMacvlan}, maxSegmentPodWorkers/2)
+	config.Pods = slices.Repeat([]PodNetwork{PodsBridge, PodsMacvlan}, maxLANPodWorkers/2)
 	taken := map[netip.Addr]string{netip.MustParseAddr(controlAddress): Control}
 	takeAddress := func(owner string, address netip.Addr) {
 		if other, used := taken[address]; used {
@@ -82,10 +82,6 @@ func TestAddressPlan(t *testing.T) {
 		take(n.Name, n.Segment)
 		take(n.Name, n.Segment6)
 		take(n.Name, n.Management)
-		if n.Second.IsValid() {
-			take(n.Name, n.Second)
-			take(n.Name, n.Second6)
-		}
 		if n.Pods == PodsRouted {
 			take(n.Name, n.PodCIDR)
 		} else {
@@ -95,7 +91,7 @@ func TestAddressPlan(t *testing.T) {
 				}
 			}
 		}
-		for _, tap := range []string{n.segmentTap(), n.managementTap()} {
+		for _, tap := range []string{n.lanTap(), n.managementTap()} {
 			if len(tap) > 15 {
 				t.Errorf("interface name %s is too long for the kernel", tap)
 			}
@@ -107,10 +103,10 @@ func TestAddressPlan(t *testing.T) {
 			take(host.Name, host.Segment6)
 		}
 	}
-	// VIPs start at 200, and people are to see which family is whose.
-	last := config.Nodes()[maxDirectors+maxSegmentPodWorkers-1]
+	// VIPs start at .200, and IPv6 addresses use the same digits as IPv4 addresses.
+	last := config.Nodes()[maxDirectors+maxLANPodWorkers-1]
 	if last.PodRange.String() != "192.168.11.190-192.168.11.199" || last.PodRange6.String() != "fd00:11::190-fd00:11::199" {
-		t.Errorf("last worker with pods on the segment %+v, want pods from .190 to .199", last)
+		t.Errorf("the last worker with pods on the LAN is %+v, want pods from .190 to .199", last)
 	}
 	first := config.Nodes()[0]
 	if first.Name != "director1" || first.Segment.String() != "192.168.11.21/24" || first.Segment6.String() != "fd00:11::21/64" {
@@ -141,7 +137,7 @@ func TestFilterRules(t *testing.T) {
 				`oifname { "s-director2", "m-director2" } meta l4proto { tcp, udp } th dport 7956 drop`,
 			},
 		},
-		"a link that is down needs no rule": {cuts: map[string][]Cut{"worker1": {CutAll, CutSegment}}},
+		"a link that is down needs no rule": {cuts: map[string][]Cut{"worker1": {CutAll, CutLAN}}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -160,7 +156,7 @@ func TestFilterRules(t *testing.T) {
 
 func TestLinkCommands(t *testing.T) {
 	nodes := defaults().Nodes()[:2]
-	have := linkCommands(nodes, map[string][]Cut{"director1": {CutSegment}, "director2": {CutAll}})
+	have := linkCommands(nodes, map[string][]Cut{"director1": {CutLAN}, "director2": {CutAll}})
 	want := []string{
 		"link set s-director1 down", "link set m-director1 up",
 		"link set s-director2 down", "link set m-director2 down",
@@ -170,7 +166,7 @@ func TestLinkCommands(t *testing.T) {
 	}
 }
 
-func TestEndAllForgetsWhatHasEnded(t *testing.T) {
+func TestStopAllRemovesRecords(t *testing.T) {
 	lab := &Lab{config: defaults(), dir: t.TempDir()}
 	p := startSleeper(t)
 	for name, record := range map[string]process{"sleeper": p, "gone": {PID: 1 << 22, Started: 1}} {
@@ -182,10 +178,10 @@ func TestEndAllForgetsWhatHasEnded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if ended, err := lab.ended(); err != nil || !slices.Equal(ended, []string{"gone"}) {
-		t.Errorf("ended() = %q, %v, want the one that is gone", ended, err)
+	if ended, err := lab.exitedPrograms(); err != nil || !slices.Equal(ended, []string{"gone"}) {
+		t.Errorf("exitedPrograms() = %q, %v, want only the exited process", ended, err)
 	}
-	if err := lab.endAll(t.Context()); err != nil {
+	if err := lab.stopAll(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(lab.path("processes")); err != nil || len(left) > 0 || p.running() {
@@ -199,7 +195,7 @@ func TestOpenWithoutALab(t *testing.T) {
 	}
 }
 
-func TestUnknownNamesAreToldWhatThereIs(t *testing.T) {
+func TestUnknownNameErrorListsValidNames(t *testing.T) {
 	lab := &Lab{config: defaults(), dir: t.TempDir()}
 	ctx := context.Background()
 	for name, err := range map[string]error{
@@ -211,11 +207,11 @@ func TestUnknownNamesAreToldWhatThereIs(t *testing.T) {
 		"in":    lab.In("director9", func() error { return nil }),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "director2") {
-			t.Errorf("%s: %v, want the names that there are", name, err)
+			t.Errorf("%s: %v, want a list of valid names", name, err)
 		}
 	}
-	if err := lab.Cut(ctx, "director1", "everything"); err == nil || !strings.Contains(err.Error(), "segment") {
-		t.Errorf("Cut(everything) = %v, want the cuts that there are", err)
+	if err := lab.Cut(ctx, "director1", "everything"); err == nil || !strings.Contains(err.Error(), "gossip") {
+		t.Errorf("Cut(everything) = %v, want a list of valid cuts", err)
 	}
 }
 

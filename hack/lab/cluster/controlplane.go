@@ -16,7 +16,7 @@ const (
 	proxyUser     = "system:kube-proxy"
 )
 
-// user is one of those that the API server knows by a token.
+// user is an entry of the API server's token file.
 type user struct{ name, group string }
 
 func nodeUser(node string) string { return "system:node:" + node }
@@ -31,8 +31,8 @@ func (l *Lab) users() []user {
 	return users
 }
 
-// startAPI starts the API server and what it needs, and does not wait until it
-// is ready. kube is the folder of Kubernetes' programs.
+// startAPI starts etcd, the API server and the forwarder without waiting for them. kube is the
+// directory of the Kubernetes binaries.
 func (l *Lab) startAPI(ctx context.Context, kube string) (*credentials, error) {
 	creds := &credentials{tokens: map[string]string{}}
 	for _, user := range l.users() {
@@ -51,8 +51,8 @@ func (l *Lab) startAPI(ctx context.Context, kube string) (*credentials, error) {
 	return creds, l.startForwarder(ctx, creds)
 }
 
-// startControllers starts what uses the API server. They end if they come up
-// before it has made the roles that it starts with, so it has to be ready.
+// startControllers starts the controller manager and the scheduler. The API server must be ready,
+// because they exit if its default roles do not exist yet.
 func (l *Lab) startControllers(kube string, creds *credentials) error {
 	for _, user := range []string{managerUser, schedulerUser} {
 		if err := writeFile(l.path("pki", user+".kubeconfig"), creds.kubeconfig(user)); err != nil {
@@ -67,7 +67,7 @@ func (l *Lab) startControllers(kube string, creds *credentials) error {
 	return nil
 }
 
-// credentials are what nodes and people use the API server with.
+// credentials holds the CA certificate and each user's token.
 type credentials struct {
 	ca     []byte
 	tokens map[string]string
@@ -77,8 +77,8 @@ func (c *credentials) kubeconfig(user string) []byte {
 	return kubeconfig("https://"+net.JoinHostPort(controlAddress, apiPort), c.tokens[user], c.ca)
 }
 
-// startForwarder opens the API server's port on the machine's loopback and
-// writes the kubeconfig that says which it is.
+// startForwarder exposes the API server on the host's loopback interface, and writes a kubeconfig
+// for that port.
 func (l *Lab) startForwarder(ctx context.Context, creds *credentials) error {
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
@@ -140,8 +140,8 @@ func (l *Lab) controllerPrograms(kube string) []program {
 			filepath.Join(kube, "kube-controller-manager"), "--use-service-account-credentials=true",
 			"--service-account-private-key-file=" + l.path("pki", "service-accounts.key"),
 			"--root-ca-file=" + l.path("pki", "ca.crt"),
-			// A power cut is seen after this time, instead of 50 s. A node tells every 10 s
-			// that it is there, and an emulated one may miss that once.
+			// Detect a dead node after 30 s instead of 50 s. An emulated node may miss a heartbeat,
+			// so the period cannot be much shorter.
 			"--node-monitor-grace-period=30s", "--node-monitor-period=2s",
 		}, client(managerUser)...)},
 		{name: "kube-scheduler", host: Control, args: append(

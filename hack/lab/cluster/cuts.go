@@ -12,39 +12,37 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// Cut is a kind of broken connection.
+// Cut is a kind of network partition.
 type Cut string
 
-// The cuts. They are made on the machine, outside the node: nothing on the
-// node tells that they are there, and nothing on it can undo them.
+// Kinds of partitions. The host applies them, so a node can neither see the rules nor remove them.
 const (
-	// CutAPI drops what goes between the node and the API server.
+	// CutAPI drops traffic between the node and the API server.
 	CutAPI Cut = "api"
-	// CutPeers drops what goes between the node and the other nodes, on both
-	// networks; hosts and the API server stay reachable.
+	// CutPeers drops traffic between the node and the other nodes on both networks. External hosts
+	// and the API server stay reachable.
 	CutPeers Cut = "peers"
-	// CutGossip drops what directors tell each other (GossipPort) and nothing else,
-	// as a firewall would that nobody thought of.
+	// CutGossip drops only GossipPort, like a firewall without a rule for it.
 	CutGossip Cut = "gossip"
-	// CutSegment takes the node off the segment.
-	CutSegment Cut = "segment"
-	// CutLink plugs the cable to the segment out of the node's card, which the node
-	// sees at once. A node that boots has its cable in.
+	// CutLAN disconnects the node from the LAN but keeps its carrier up.
+	CutLAN Cut = "lan"
+	// CutLink unplugs the node's LAN cable, so the node loses its carrier at once. A reboot
+	// restores it.
 	CutLink Cut = "link"
-	// CutAll takes the node off both networks.
+	// CutAll disconnects the node from both networks.
 	CutAll Cut = "all"
 )
 
 // GossipPort is the port that CutGossip drops, TCP and UDP.
 const GossipPort = "7956"
 
-// Cuts lists all kinds.
-func Cuts() []Cut { return []Cut{CutAPI, CutPeers, CutGossip, CutSegment, CutLink, CutAll} }
+// Cuts returns all kinds of partitions.
+func Cuts() []Cut { return []Cut{CutAPI, CutPeers, CutGossip, CutLAN, CutLink, CutAll} }
 
-// Cut breaks a connection of a node, besides what is broken already.
+// Cut adds a partition to those that a node already has.
 func (l *Lab) Cut(ctx context.Context, name string, cut Cut) error {
 	if !slices.Contains(Cuts(), cut) {
-		return fmt.Errorf("%q is no cut: use api, peers, gossip, segment, link or all", cut)
+		return fmt.Errorf("unknown cut %q: use api, peers, gossip, lan, link or all", cut)
 	}
 	return l.changeCuts(ctx, name, func(cuts []Cut) []Cut {
 		if slices.Contains(cuts, cut) {
@@ -54,16 +52,16 @@ func (l *Lab) Cut(ctx context.Context, name string, cut Cut) error {
 	})
 }
 
-// Heal mends all connections of a node.
+// Heal removes all partitions of a node.
 func (l *Lab) Heal(ctx context.Context, name string) error {
 	return l.changeCuts(ctx, name, func([]Cut) []Cut { return nil })
 }
 
 func (l *Lab) changeCuts(ctx context.Context, name string, change func([]Cut) []Cut) error {
 	if _, found := l.config.findNode(name); !found {
-		return l.unknown(name, "a node")
+		return l.unknownNameError(name, "a node")
 	}
-	return l.alone(ctx, func() error {
+	return l.withLock(ctx, func() error {
 		s, err := readState(l.config.Name)
 		if err != nil {
 			return err
@@ -72,7 +70,7 @@ func (l *Lab) changeCuts(ctx context.Context, name string, change func([]Cut) []
 			s.Cuts = map[string][]Cut{}
 		}
 		s.Cuts[name] = change(s.Cuts[name])
-		// Written first: if applying fails, Heal still knows what to mend.
+		// Save the state first, so that Heal works even if applying it fails.
 		if err := l.writeState(s); err != nil {
 			return err
 		}
@@ -80,13 +78,13 @@ func (l *Lab) changeCuts(ctx context.Context, name string, change func([]Cut) []
 	})
 }
 
-// applyCuts makes the networks as cut as they are to be, whatever they were.
+// applyCuts reconciles the links and filter rules with the given partitions.
 func (l *Lab) applyCuts(ctx context.Context, cuts map[string][]Cut) error {
 	nodes := l.config.Nodes()
 	if err := l.ip(ctx, Control, linkCommands(nodes, cuts)); err != nil {
 		return err
 	}
-	if err := l.plug(ctx, nodes, cuts); err != nil {
+	if err := l.setCarriers(ctx, nodes, cuts); err != nil {
 		return err
 	}
 	path, err := machine.Program("nft")
@@ -97,23 +95,23 @@ func (l *Lab) applyCuts(ctx context.Context, cuts map[string][]Cut) error {
 	cmd := exec.CommandContext(ctx, path, "-f", "-")
 	cmd.Stdin, cmd.Stderr = strings.NewReader(filterRules(nodes, cuts)), &stderr
 	if err := l.In(Control, cmd.Start); err != nil {
-		return fmt.Errorf("cutting connections: %w", err)
+		return fmt.Errorf("applying the partition rules: %w", err)
 	}
 	if err := cmd.Wait(); err != nil {
-		return fmt.Errorf("cutting connections: %w: %s", err, strings.TrimSpace(stderr.String()))
+		return fmt.Errorf("applying the partition rules: %w: %s", err, strings.TrimSpace(stderr.String()))
 	}
 	return nil
 }
 
-// plug puts the cables of the segment in or out. A node that is off has none.
-func (l *Lab) plug(ctx context.Context, nodes []Node, cuts map[string][]Cut) error {
+// setCarriers sets the carrier of each running node's LAN interface.
+func (l *Lab) setCarriers(ctx context.Context, nodes []Node, cuts map[string][]Cut) error {
 	for _, n := range nodes {
 		if _, running := l.recorded(nodeProcess(n.Name)); !running {
 			continue
 		}
-		// The segment's card is the first.
+		// The LAN interface is the first NIC.
 		if err := guest.SetLink(ctx, l.controlSocket(n.Name), 0, !slices.Contains(cuts[n.Name], CutLink)); err != nil {
-			return fmt.Errorf("cutting %s off: %w", n.Name, err)
+			return fmt.Errorf("setting the carrier of %s: %w", n.Name, err)
 		}
 	}
 	return nil
@@ -124,7 +122,7 @@ func linkCommands(nodes []Node, cuts map[string][]Cut) []string {
 	for _, n := range nodes {
 		all := slices.Contains(cuts[n.Name], CutAll)
 		commands = append(commands,
-			"link set "+n.segmentTap()+" "+upOrDown(!all && !slices.Contains(cuts[n.Name], CutSegment)),
+			"link set "+n.lanTap()+" "+upOrDown(!all && !slices.Contains(cuts[n.Name], CutLAN)),
 			"link set "+n.managementTap()+" "+upOrDown(!all))
 	}
 	return commands
@@ -137,13 +135,13 @@ func upOrDown(up bool) string {
 	return "down"
 }
 
-// filterRules is a script for nft that replaces the table with the rules for
-// the cuts. ARP for the API server's address still passes: the node is to see
-// silence, as from a broken router, and not an unreachable neighbour.
+// filterRules returns an nft script that replaces the table of partition rules. ARP for the API
+// server's address still passes, so that the node sees timeouts, as behind a broken router, and not
+// an unreachable neighbor.
 func filterRules(nodes []Node, cuts map[string][]Cut) string {
 	var between, inward, outward []string
 	for _, n := range nodes {
-		own := quoted(n.segmentTap(), n.managementTap())
+		own := quoted(n.lanTap(), n.managementTap())
 		if slices.Contains(cuts[n.Name], CutAPI) {
 			tap := quoted(n.managementTap())
 			inward = append(inward, "iifname { "+tap+" } ether type { ip, ip6 } drop")
@@ -156,7 +154,7 @@ func filterRules(nodes []Node, cuts map[string][]Cut) string {
 		var others []string
 		for _, other := range nodes {
 			if other.Name != n.Name {
-				others = append(others, other.segmentTap(), other.managementTap())
+				others = append(others, other.lanTap(), other.managementTap())
 			}
 		}
 		if slices.Contains(cuts[n.Name], CutPeers) && len(others) > 0 {

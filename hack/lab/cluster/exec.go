@@ -15,10 +15,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// Exec runs a command on a node, through a serial line and so whatever is cut,
-// or in the namespace of a host, and returns its exit code. The code is -1
-// with an error if the command could not be run. If ctx ends, so does the
-// command. It waits for a node that is booting, and fails for one that is off.
+// Exec runs a command on a node or in a host's namespace, and returns its exit code, or -1 and an
+// error if it could not be run. Nodes are reached over a serial port, so partitions have no effect.
+// Exec waits for a node that is booting, and fails for one that is off. Canceling ctx kills the
+// command.
 func (l *Lab) Exec(ctx context.Context, name string, args []string, streams wire.Streams) (int, error) {
 	if len(args) == 0 {
 		return -1, errors.New("no command to run")
@@ -27,7 +27,7 @@ func (l *Lab) Exec(ctx context.Context, name string, args []string, streams wire
 		return l.execHost(ctx, name, args, streams)
 	}
 	if _, found := l.config.findNode(name); !found {
-		return -1, l.unknown(name, "a node or a host")
+		return -1, l.unknownNameError(name, "a node or a host")
 	}
 	code, err := l.agent(name).Exec(ctx, args, streams)
 	if err != nil {
@@ -36,8 +36,8 @@ func (l *Lab) Exec(ctx context.Context, name string, args []string, streams wire
 	return code, nil
 }
 
-// Output runs a command like Exec and returns what it wrote to stdout. A
-// command that fails is an error with what it wrote to stderr.
+// Output is like Exec but returns the standard output. A nonzero exit code is an error that
+// includes the standard error.
 func (l *Lab) Output(ctx context.Context, name string, args ...string) (string, error) {
 	var stdout, stderr bytes.Buffer
 	code, err := l.Exec(ctx, name, args, wire.Streams{Stdout: &stdout, Stderr: &stderr})
@@ -55,21 +55,20 @@ func (l *Lab) Output(ctx context.Context, name string, args ...string) (string, 
 // Goroutines that fn starts run outside: use Dial with an HTTP client.
 func (l *Lab) In(host string, fn func() error) error {
 	if _, found := findHost(host); !found && host != Control {
-		return l.unknown(host, "a host")
+		return l.unknownNameError(host, "a host")
 	}
 	return inNamespace(namespace(l.config.Name, host), fn)
 }
 
-// Dial returns a function that connects from a host, for an http.Transport or
-// as it is. It takes numeric addresses.
+// Dial returns a function that connects from a host. Addresses must be numeric.
 func (l *Lab) Dial(host string) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		return dialIn(ctx, namespace(l.config.Name, host), network, address, 0)
 	}
 }
 
-// DialFrom is Dial for TCP from given ports: each connection takes the next one,
-// which has to be outside of what Dial's come from (see clientPorts).
+// DialFrom is like Dial for TCP, but takes each source port from next. The ports must be outside
+// clientPorts.
 func (l *Lab) DialFrom(host string, next func() int) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		return dialIn(ctx, namespace(l.config.Name, host), network, address, next())

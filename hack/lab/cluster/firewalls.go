@@ -13,39 +13,21 @@ import (
 // Firewall is a host firewall that a node can have.
 type Firewall string
 
-// The firewalls. FirewallClosed knows nothing of VIPs; the others let in port 80 and what
-// directors tell each other, by rules like those that these programs write.
+// Host firewalls. Each imitates the rules of the real program, and allows port 80 and the traffic
+// between directors.
 const (
-	NoFirewall     Firewall = "none"
-	FirewallClosed Firewall = "closed"
-	Firewalld      Firewall = "firewalld"
-	UFW            Firewall = "ufw"
-	// Calico has a host endpoint for the segment and a policy for each pod, which lets in all
-	// but what Far sends.
+	NoFirewall Firewall = "none"
+	Firewalld  Firewall = "firewalld"
+	UFW        Firewall = "ufw"
+	// Calico has a host endpoint for the LAN, and a pod policy that denies only Far.
 	Calico Firewall = "calico"
 )
 
-// FirewallChain is the chain of FirewallClosed that drops, in nft's words.
-const FirewallChain = "chain input of table inet host-firewall"
-
-// firewallRules are what nft -f or iptables-restore -n reads. ICMP and ICMPv6 are numbers: a
-// node has no /etc/protocols.
+// firewallRules holds each firewall's rules and the command that loads them. ICMP and ICMPv6 are
+// given by number, so that the rules do not depend on /etc/protocols.
 var firewallRules = map[Firewall]struct{ program, rules string }{
-	FirewallClosed: {"nft -f -", `
-table inet host-firewall {
-	chain input {
-		type filter hook input priority filter; policy drop
-		ct state established,related accept
-		ct state invalid drop
-		iifname { lo, ` + managementCard + ` } accept
-		meta l4proto { 1, 58 } accept
-		tcp dport { 22, ` + GossipPort + `, 10250 } accept
-		udp dport { ` + GossipPort + `, 8848 } accept
-	}
-}
-`},
-	// As firewalld 1.3 has it with the zone public on the segment, and trusted for the
-	// management network and pods.
+	// The rules of firewalld 1.3, with the LAN in the public zone, and the management network and
+	// pods in the trusted zone.
 	Firewalld: {"nft -f -", `
 table inet host-firewall {
 	chain filter_PREROUTING {
@@ -77,7 +59,7 @@ table inet host-firewall {
 		oifname lo accept
 	}
 	chain filter_ZONES {
-		iifname { ` + managementCard + `, "veth*" } accept
+		iifname { ` + managementNIC + `, "veth*" } accept
 		meta l4proto { 1, 58 } accept
 		tcp dport 22 accept
 		tcp dport { 80, 8000, ` + GossipPort + ` } accept
@@ -85,7 +67,7 @@ table inet host-firewall {
 	}
 }
 `},
-	// As ufw 0.36 has it after: ufw allow 80, and a rule of the network plugin for its pods.
+	// The rules of ufw 0.36 after "ufw allow 80", plus a network plugin's rules for its pods.
 	UFW: {"iptables-restore -w -n", `*filter
 :INPUT DROP [0:0]
 :FORWARD DROP [0:0]
@@ -105,7 +87,7 @@ table inet host-firewall {
 -A ufw-not-local -m addrtype --dst-type MULTICAST -j RETURN
 -A ufw-not-local -m addrtype --dst-type BROADCAST -j RETURN
 -A ufw-not-local -j DROP
--A ufw-user-input -i ` + managementCard + ` -j ACCEPT
+-A ufw-user-input -i ` + managementNIC + ` -j ACCEPT
 -A ufw-user-input -p tcp -m multiport --dports 22,80,8000,` + GossipPort + ` -j ACCEPT
 -A ufw-user-input -p udp -m multiport --dports 80,` + GossipPort + `,8848 -j ACCEPT
 -A ufw-before-forward -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
@@ -113,8 +95,9 @@ table inet host-firewall {
 -A ufw-before-forward -d ` + clusterCIDR + ` -j ACCEPT
 COMMIT
 `},
-	// As Calico 3.28 has it; docs/lab.md says which parts. Calico's pods have interfaces cali...,
-	// those of the lab veth..., and so has a pair of the operator's, which Calico passes by.
+	// A subset of the rules of Calico 3.28; see docs/dev/lab.md. Calico matches pod interfaces by
+	// cali+. The lab's are veth+, which also matches the operator's veth pair, so that pair is
+	// exempted.
 	Calico: {"iptables-restore -w -n", `*filter
 :cali-INPUT - [0:0]
 :cali-FORWARD - [0:0]
@@ -180,8 +163,8 @@ COMMIT
 `},
 }
 
-// liftFirewall takes away whichever of them there is.
-const liftFirewall = `
+// removeFirewall is a script that removes any of the firewalls.
+const removeFirewall = `
 nft 'table inet host-firewall; delete table inet host-firewall'
 iptables -w -P INPUT ACCEPT
 iptables -w -P FORWARD ACCEPT
@@ -194,28 +177,28 @@ for table in filter mangle raw; do
 done
 true`
 
-// Firewall gives a node this host firewall, and takes away the one that it had.
+// Firewall replaces a node's host firewall.
 func (l *Lab) Firewall(ctx context.Context, name string, kind Firewall) error {
 	if _, found := l.config.findNode(name); !found {
-		return l.unknown(name, "a node")
+		return l.unknownNameError(name, "a node")
 	}
-	to, known := firewallRules[kind]
-	if !known && kind != NoFirewall {
-		return fmt.Errorf("%q is no firewall here: use %s or one of %v", kind, NoFirewall, slices.Sorted(maps.Keys(firewallRules)))
+	to, found := firewallRules[kind]
+	if !found && kind != NoFirewall {
+		return fmt.Errorf("unknown firewall %q: use %s or one of %v", kind, NoFirewall, slices.Sorted(maps.Keys(firewallRules)))
 	}
-	if _, err := l.Output(ctx, name, "sh", "-c", liftFirewall); err != nil {
-		return fmt.Errorf("taking the firewall of %s away: %w", name, err)
+	if _, err := l.Output(ctx, name, "sh", "-c", removeFirewall); err != nil {
+		return fmt.Errorf("removing the firewall of %s: %w", name, err)
 	}
 	if kind == NoFirewall {
 		return nil
 	}
-	var said tailBuffer
-	code, err := l.Exec(ctx, name, strings.Fields(to.program), wire.Streams{Stdin: strings.NewReader(to.rules), Stdout: &said, Stderr: &said})
+	var output tailBuffer
+	code, err := l.Exec(ctx, name, strings.Fields(to.program), wire.Streams{Stdin: strings.NewReader(to.rules), Stdout: &output, Stderr: &output})
 	if err != nil {
 		return fmt.Errorf("changing the firewall of %s: %w", name, err)
 	}
 	if code != 0 {
-		return fmt.Errorf("changing the firewall of %s: %s", name, said.String())
+		return fmt.Errorf("changing the firewall of %s: %s", name, output.String())
 	}
 	return nil
 }

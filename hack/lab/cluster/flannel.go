@@ -13,26 +13,26 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// FlannelBackend is a way in which Flannel connects the pods of nodes.
+// FlannelBackend is the name of a Flannel backend.
 type FlannelBackend string
 
-// The back ends, by Flannel's names.
+// Supported backends.
 const (
 	FlannelVXLAN  FlannelBackend = "vxlan"
 	FlannelHostGW FlannelBackend = "host-gw"
 )
 
-// flannelPatience is how long Flannel may take on all nodes.
-const flannelPatience = 3 * time.Minute
+// flannelTimeout bounds the start of Flannel on all nodes.
+const flannelTimeout = 3 * time.Minute
 
 var serverLine = regexp.MustCompile(`server: .*`)
 
-// Flannel has the program of hack/lab/flannel connect the routed pods of all nodes, in place of
-// the lab's own routes and rules. Each Node has to have its PodCIDR in spec.podCIDR.
+// Flannel runs program, a build of hack/lab/flannel, on all nodes. It replaces the lab's own routes
+// and rules for routed pods. Each Node object must have its PodCIDR in spec.podCIDR.
 func (l *Lab) Flannel(ctx context.Context, program string, backend FlannelBackend) error {
-	ctx, done := context.WithTimeout(ctx, flannelPatience)
+	ctx, done := context.WithTimeout(ctx, flannelTimeout)
 	defer done()
-	// A node's own rights do not reach as far as Flannel's.
+	// A node's own credentials lack permissions that Flannel needs.
 	admin, err := os.ReadFile(l.Kubeconfig())
 	if err != nil {
 		return fmt.Errorf("reading the administrator's kubeconfig: %w", err)
@@ -52,7 +52,7 @@ func (l *Lab) Flannel(ctx context.Context, program string, backend FlannelBacken
 	return nil
 }
 
-// startFlannel has it run on a node, in place of the lab's routes and rules.
+// startFlannel removes the lab's pod routes and rules from a node, and starts Flannel there.
 func (l *Lab) startFlannel(ctx context.Context, n Node, program string, admin []byte, backend FlannelBackend) error {
 	file, err := os.Open(program)
 	if err != nil {
@@ -67,15 +67,15 @@ func (l *Lab) startFlannel(ctx context.Context, n Node, program string, admin []
 			return err
 		}
 	}
-	script := l.ownPodRoutes(n, "delete") + strings.ReplaceAll(strings.Join(masquerade(), "\n"), " -A ", " -D ") + fmt.Sprintf(`
+	script := l.podRouteCommands(n, "delete") + strings.ReplaceAll(strings.Join(masquerade(), "\n"), " -A ", " -D ") + fmt.Sprintf(`
 		echo '{"Network": "%s", "Backend": {"Type": "%s"}}' > /run/flannel.json
 		NODE_NAME=%s setsid /run/flannel --kubeconfig=/run/flannel.kubeconfig --net-conf=/run/flannel.json --iface=%s > /run/flannel.log 2>&1 &`,
-		clusterCIDR, backend, n.Name, managementCard)
+		clusterCIDR, backend, n.Name, managementNIC)
 	_, err = l.Output(ctx, n.Name, "sh", "-c", script)
 	return err
 }
 
-// hasPodRoutes says whether a node has routes to the routed pods of all others.
+// hasPodRoutes reports whether a node has routes to the routed pods of all other nodes.
 func (l *Lab) hasPodRoutes(ctx context.Context, n Node) (bool, error) {
 	routes, err := l.Output(ctx, n.Name, "ip", "route")
 	for _, other := range l.config.Nodes() {
@@ -86,7 +86,7 @@ func (l *Lab) hasPodRoutes(ctx context.Context, n Node) (bool, error) {
 	return err == nil, err
 }
 
-// StopFlannel gives the lab its own routes and rules back.
+// StopFlannel stops Flannel and restores the lab's own routes and rules.
 func (l *Lab) StopFlannel(ctx context.Context) error {
 	for _, n := range l.config.Nodes() {
 		script := `kill $(pidof flannel); while pidof flannel > /dev/null; do sleep 1; done
@@ -97,7 +97,7 @@ func (l *Lab) StopFlannel(ctx context.Context) error {
 			for chain in nat:FLANNEL-POSTRTG filter:FLANNEL-FWD; do
 				iptables -w -t ${chain%:*} -F ${chain#*:} 2> /dev/null && iptables -w -t ${chain%:*} -X ${chain#*:}
 			done
-			` + l.ownPodRoutes(n, "replace") + strings.Join(masquerade(), "\n")
+			` + l.podRouteCommands(n, "replace") + strings.Join(masquerade(), "\n")
 		if _, err := l.Output(ctx, n.Name, "sh", "-c", script); err != nil {
 			return fmt.Errorf("stopping flannel on %s: %w", n.Name, err)
 		}
@@ -105,8 +105,8 @@ func (l *Lab) StopFlannel(ctx context.Context) error {
 	return nil
 }
 
-// ownPodRoutes are commands that change the lab's routes to the pods of other nodes.
-func (l *Lab) ownPodRoutes(n Node, change string) string {
+// podRouteCommands returns ip route commands for the lab's routes to the pods of other nodes.
+func (l *Lab) podRouteCommands(n Node, change string) string {
 	var commands strings.Builder
 	for _, other := range l.config.Nodes() {
 		if other.Name != n.Name && other.Pods == PodsRouted {

@@ -14,17 +14,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// A guest needs some 10 s until its agent answers. These are the limits of its first
-// try and of its last.
-const firstBootLimit, bootLimit = 90 * time.Second, 3 * time.Minute
+// Timeouts of the first and the second attempt to boot a guest. Its agent normally answers after 10
+// s.
+const firstBootTimeout, bootTimeout = 90 * time.Second, 3 * time.Minute
 
-// guestFiles are what the lab was made from. They are recorded, so that a node
-// that comes back is the same even if the checkout has changed.
+// guestFiles records the artifacts that a lab was created from, so that a rebooted node is the same
+// even if the checkout has changed.
 type guestFiles struct {
 	Kernel      machine.Kernel    `json:"kernel"`
 	Root        string            `json:"root"`
 	Accelerator guest.Accelerator `json:"accelerator"`
-	// Kube is the folder of the control plane's programs.
+	// Kube is the directory of the control plane's binaries.
 	Kube string `json:"kube"`
 }
 
@@ -35,7 +35,7 @@ func (l *Lab) readGuestFiles() (guestFiles, error) {
 		err = json.Unmarshal(content, &files)
 	}
 	if err != nil {
-		return guestFiles{}, fmt.Errorf("looking up what the lab was made from: %w", err)
+		return guestFiles{}, fmt.Errorf("reading the lab's guest configuration: %w", err)
 	}
 	return files, nil
 }
@@ -44,10 +44,10 @@ func nodeProcess(name string) string { return "node-" + name }
 
 func (l *Lab) nodePath(name, file string) string { return l.path("nodes", name, file) }
 
-// controlSocket is where qemu takes orders about a node's cables.
+// controlSocket returns the path of a node's QMP socket.
 func (l *Lab) controlSocket(name string) string { return l.nodePath(name, "qmp.sock") }
 
-// writeInitrd puts what is a node's own into its initramfs.
+// writeInitrd writes a node's initramfs, which contains its individual configuration.
 func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) error {
 	if err := os.MkdirAll(l.path("nodes", n.Name), 0o755); err != nil {
 		return fmt.Errorf("preparing %s: %w", n.Name, err)
@@ -62,10 +62,10 @@ func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) err
 	return nil
 }
 
-// behindDirectors is the niceness of workers' guests. Directors and the API server have
-// to keep time, and pods that start would take it from them. With 5 a worker on two
-// busy cores gets less than its pods need for their answers, and its kubelet nothing.
-const behindDirectors = 2
+// workerNice is the nice value of the workers' QEMU processes. Directors and the API server have
+// deadlines, which starting pods would make them miss. At 5, a worker on two busy cores cannot
+// answer requests and its kubelet starves.
+const workerNice = 2
 
 // bootNode starts a node's guest and does not wait for it.
 func (l *Lab) bootNode(n Node, files guestFiles) error {
@@ -86,20 +86,19 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 		MemoryMiB: l.config.MemoryMiB, Console: l.path("logs", n.Name+".console"),
 		Disks: disks, Control: l.controlSocket(n.Name),
 		NICs: []guest.NIC{
-			{Tap: n.segmentTap(), MAC: n.SegmentMAC()},
+			{Tap: n.lanTap(), MAC: n.SegmentMAC()},
 			{Tap: n.managementTap(), MAC: n.managementMAC()},
 		},
 	}
-	// Benchmarks run on bare nodes, and need their timers exact.
+	// Benchmarks run on bare nodes and need precise timers.
 	if files.Accelerator != guest.KVM && !l.config.Bare {
 		config.Parameters = guest.CoarseTimers
 	}
 	nice := 0
 	if !n.Director {
-		// Pods are started, probed and asked there, which is more than one emulated
-		// processor does beside the node's own programs.
+		// One emulated CPU is not enough for the pods and the node's own services.
 		config.CPUs = 2
-		nice = behindDirectors
+		nice = workerNice
 	}
 	config.Ports = l.agent(n.Name).Ports()
 	return l.launch(program{
@@ -107,28 +106,28 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 	})
 }
 
-// awaitNode waits until a node's agent answers, or its guest ends. On a busy machine an
-// emulated timer may stop while the kernel boots, so a node that stays silent is booted once more.
+// awaitNode waits until a node's agent answers or its guest exits. On a busy host an emulated timer
+// can stop during boot, so an unresponsive node is rebooted once.
 func (l *Lab) awaitNode(ctx context.Context, n Node) error {
-	err := l.awaitAgent(ctx, n.Name, firstBootLimit)
+	err := l.awaitAgent(ctx, n.Name, firstBootTimeout)
 	if _, running := l.recorded(nodeProcess(n.Name)); err == nil || !running || ctx.Err() != nil {
 		return err
 	}
 	files, err := l.readGuestFiles()
 	if err == nil {
-		err = l.end(ctx, nodeProcess(n.Name))
+		err = l.stopProgram(ctx, nodeProcess(n.Name))
 	}
 	if err == nil {
 		err = l.bootNode(n, files)
 	}
 	if err != nil {
-		return fmt.Errorf("booting %s once more: %w", n.Name, err)
+		return fmt.Errorf("rebooting %s: %w", n.Name, err)
 	}
-	return l.awaitAgent(ctx, n.Name, bootLimit)
+	return l.awaitAgent(ctx, n.Name, bootTimeout)
 }
 
-func (l *Lab) awaitAgent(ctx context.Context, name string, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func (l *Lab) awaitAgent(ctx context.Context, name string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	code, err := l.Exec(ctx, name, []string{"true"}, wire.Streams{})
 	if err != nil || code != 0 {
@@ -137,29 +136,28 @@ func (l *Lab) awaitAgent(ctx context.Context, name string, limit time.Duration) 
 	return nil
 }
 
-// Kill cuts a node's power: nothing in it gets to do anything. A node that is
-// off stays off.
+// Kill cuts a node's power without a shutdown. It does nothing if the node is off.
 func (l *Lab) Kill(ctx context.Context, name string) error {
 	if _, found := l.config.findNode(name); !found {
-		return l.unknown(name, "a node")
+		return l.unknownNameError(name, "a node")
 	}
-	return l.alone(ctx, func() error { return l.end(ctx, nodeProcess(name)) })
+	return l.withLock(ctx, func() error { return l.stopProgram(ctx, nodeProcess(name)) })
 }
 
-// Start boots a node that was killed, as new, and waits for its agent; or it
-// starts a real server's responder. One that runs already is left alone.
+// Start boots a node with a fresh file system and waits for its agent, or starts a host's
+// responder. It does nothing if either is already running.
 func (l *Lab) Start(ctx context.Context, name string) error {
 	if host, found := findHost(name); found {
 		if !host.Responder {
-			return fmt.Errorf("%s has no program to start: %s and %s have", name, RS1, RS2)
+			return fmt.Errorf("%s has no responder to start; only %s and %s have one", name, RS1, RS2)
 		}
-		return l.alone(ctx, func() error { return l.startResponder(host) })
+		return l.withLock(ctx, func() error { return l.startResponder(host) })
 	}
 	n, found := l.config.findNode(name)
 	if !found {
-		return l.unknown(name, "a node or a host")
+		return l.unknownNameError(name, "a node or a host")
 	}
-	return l.alone(ctx, func() error {
+	return l.withLock(ctx, func() error {
 		if _, running := l.recorded(nodeProcess(name)); running {
 			return nil
 		}
@@ -177,13 +175,12 @@ func (l *Lab) Start(ctx context.Context, name string) error {
 	})
 }
 
-// Stop ends a real server's responder; its machine stays up and refuses
-// connections.
+// Stop kills a host's responder. The host stays up and refuses connections.
 func (l *Lab) Stop(ctx context.Context, name string) error {
 	if host, found := findHost(name); !found || !host.Responder {
-		return fmt.Errorf("%s has no program to stop: %s and %s have", name, RS1, RS2)
+		return fmt.Errorf("%s has no responder to stop; only %s and %s have one", name, RS1, RS2)
 	}
-	return l.alone(ctx, func() error { return l.end(ctx, responderProcess(name)) })
+	return l.withLock(ctx, func() error { return l.stopProgram(ctx, responderProcess(name)) })
 }
 
 func responderProcess(host string) string { return "responder-" + host }
@@ -198,8 +195,8 @@ func (l *Lab) startResponder(host Host) error {
 	})
 }
 
-// alone runs an operation that changes the lab while no other one does.
-func (l *Lab) alone(ctx context.Context, operation func() error) error {
+// withLock runs an operation while holding the lab's lock.
+func (l *Lab) withLock(ctx context.Context, operation func() error) error {
 	release, err := locks().Lock(ctx, l.config.Name)
 	if err != nil {
 		return err
@@ -211,19 +208,19 @@ func (l *Lab) alone(ctx context.Context, operation func() error) error {
 	return operation()
 }
 
-func (l *Lab) unknown(name, what string) error {
-	return fmt.Errorf("%q is not %s: there are %s", name, what, l.config.memberNames())
+func (l *Lab) unknownNameError(name, what string) error {
+	return fmt.Errorf("%q is not %s; the lab has %s", name, what, l.config.memberNames())
 }
 
-// pick returns the nodes with these names; all if there are none.
-func (l *Lab) pick(names []string) ([]Node, error) {
+// selectNodes returns the named nodes, or all nodes if names is empty.
+func (l *Lab) selectNodes(names []string) ([]Node, error) {
 	all := l.config.Nodes()
 	if len(names) == 0 {
 		return all, nil
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(n Node) bool { return n.Name == name }) {
-			return nil, l.unknown(strings.TrimSpace(name), "a node")
+			return nil, l.unknownNameError(strings.TrimSpace(name), "a node")
 		}
 	}
 	return slices.DeleteFunc(all, func(n Node) bool { return !slices.Contains(names, n.Name) }), nil

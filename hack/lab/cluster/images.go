@@ -14,14 +14,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// imagesDisk is the file system with the images that nodes import when they
-// boot: a power cut loses what they had.
+// imagesDisk returns the path of the disk from which nodes import images at every boot. A node's
+// own storage does not survive a power cut.
 func (l *Lab) imagesDisk() string { return l.path("images.ext4") }
 
-// writeImages makes the images that every lab has.
+// writeImages builds the images that every lab has.
 func (l *Lab) writeImages() error {
 	if err := os.MkdirAll(l.path("images"), 0o755); err != nil {
-		return fmt.Errorf("making images: %w", err)
+		return fmt.Errorf("creating the image directory: %w", err)
 	}
 	for reference, name := range map[string]string{pauseImage: "pause", ResponderImage: "responder"} {
 		static := image.Static{Reference: reference, Program: l.path("bin", name)}
@@ -32,16 +32,16 @@ func (l *Lab) writeImages() error {
 	return nil
 }
 
-// packImages makes the images' disk anew if an image came since. A running
-// node may have the old one open, so it is replaced and not written over.
+// packImages rebuilds the image disk if an image was added. It replaces the file instead of
+// overwriting it, because a running node may have it open.
 func (l *Lab) packImages(ctx context.Context) error {
 	packed, err := os.Stat(l.imagesDisk())
 	if err == nil {
-		folder, err := os.Stat(l.path("images"))
+		dir, err := os.Stat(l.path("images"))
 		if err != nil {
-			return fmt.Errorf("looking at the images: %w", err)
+			return fmt.Errorf("checking for new images: %w", err)
 		}
-		if folder.ModTime().Before(packed.ModTime()) {
+		if dir.ModTime().Before(packed.ModTime()) {
 			return nil
 		}
 	}
@@ -58,16 +58,15 @@ func (l *Lab) packImages(ctx context.Context) error {
 	return nil
 }
 
-// Load imports an image, a tar as docker save or an OCI layout's tool writes
-// it, into nodes: all that run, if none is named. A node that is started later
-// has it too, so a name given for a file is kept and the next file of that
-// name takes its place.
+// Load imports an image archive (docker save or OCI layout) into the named nodes, or into all
+// running nodes. It also keeps the archive for nodes that boot later, replacing any earlier one
+// with the same file name.
 func (l *Lab) Load(ctx context.Context, tarFile string, nodes ...string) error {
-	picked, err := l.pick(nodes)
+	picked, err := l.selectNodes(nodes)
 	if err != nil {
 		return err
 	}
-	if err := l.alone(ctx, func() error { return l.keepImage(tarFile) }); err != nil {
+	if err := l.withLock(ctx, func() error { return l.storeImage(tarFile) }); err != nil {
 		return err
 	}
 	results := make([]error, len(picked))
@@ -85,24 +84,24 @@ func (l *Lab) Load(ctx context.Context, tarFile string, nodes ...string) error {
 	return errors.Join(results...)
 }
 
-func (l *Lab) keepImage(tarFile string) error {
+func (l *Lab) storeImage(tarFile string) error {
 	in, err := os.Open(tarFile)
 	if err != nil {
 		return fmt.Errorf("loading an image: %w", err)
 	}
 	defer in.Close()
 	kept := l.path("images", filepath.Base(tarFile))
-	// Removed first, so that the folder's time changes.
+	// Removing the file first updates the directory's modification time.
 	if err := os.Remove(kept); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("keeping %s: %w", tarFile, err)
+		return fmt.Errorf("storing %s: %w", tarFile, err)
 	}
 	out, err := os.Create(kept)
 	if err != nil {
-		return fmt.Errorf("keeping %s: %w", tarFile, err)
+		return fmt.Errorf("storing %s: %w", tarFile, err)
 	}
 	_, err = io.Copy(out, in)
 	if err := errors.Join(err, out.Close()); err != nil {
-		return fmt.Errorf("keeping %s: %w", tarFile, err)
+		return fmt.Errorf("storing %s: %w", tarFile, err)
 	}
 	return nil
 }
@@ -125,8 +124,7 @@ func (l *Lab) importImage(ctx context.Context, tarFile, name string) error {
 	return nil
 }
 
-// tailBuffer keeps the end of what is written: the reason why a command
-// failed.
+// tailBuffer keeps the end of a command's output, for error messages.
 type tailBuffer struct {
 	mu   sync.Mutex
 	tail []byte

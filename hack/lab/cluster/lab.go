@@ -1,11 +1,10 @@
-// Package cluster runs a Kubernetes cluster with a network of its own on one
-// machine: nodes are virtual machines whose kernel has IPVS, the control plane
-// and hosts outside the cluster are in network namespaces. Pods are routed, or
-// on the nodes' segment by a bridge or macvlan. docs/lab.md has the addresses.
+// Package cluster runs a lab: a Kubernetes cluster with its own networks on one host. Nodes are
+// virtual machines whose kernel has IPVS. The control plane and the external hosts are network
+// namespaces. Pods are routed, or attached to the nodes' LAN by a bridge or macvlan. Start with Up;
+// topology.go and docs/dev/lab.md have the addresses.
 //
-// A lab is known by its name. What this package starts is found again by what
-// it records, and by the namespaces' names: also after a crash Down leaves
-// nothing behind.
+// A lab is identified by its name. Its processes are recorded on disk and its namespaces carry its
+// name, so Down removes everything even after a crash.
 package cluster
 
 import (
@@ -28,11 +27,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 )
 
-// takeDownLimit bounds the clean-up after an Up that failed or was
-// interrupted.
-const takeDownLimit = time.Minute
+// cleanupTimeout bounds the cleanup after a failed or interrupted Up.
+const cleanupTimeout = time.Minute
 
-// Lab is one that is up, or coming up. Its methods may be called concurrently.
+// Lab is a running or starting lab. Its methods may be called concurrently.
 type Lab struct {
 	config Config
 	dir    string
@@ -50,22 +48,20 @@ func Open(name string) (*Lab, error) {
 	return &Lab{config: s.Config, dir: stateDir(name)}, nil
 }
 
-// Config is what the lab is made of.
+// Config returns the lab's configuration.
 func (l *Lab) Config() Config { return l.config }
 
-// Kubeconfig is the path of a kubeconfig with all rights, which works on this
-// machine.
+// Kubeconfig returns the path of an admin kubeconfig that works on this host.
 func (l *Lab) Kubeconfig() string { return l.path("kubeconfig") }
 
-// Up makes a lab and returns once all nodes are Ready, bare ones once they have
-// booted. It tells on progress what it does and how long that took. If a lab of that
-// name runs already, it says so and returns that one. If it fails, or ctx ends,
-// nothing is left.
+// Up creates a lab and returns when all nodes are Ready or, if they are bare, have booted. It
+// writes the duration of each phase to progress. If a lab of that name is running, Up returns it.
+// On failure or cancellation it removes everything that it created.
 func Up(ctx context.Context, config Config, progress io.Writer) (*Lab, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
-	if err := checkMachine(); err != nil {
+	if err := checkHost(); err != nil {
 		return nil, err
 	}
 	release, err := locks().Lock(ctx, config.Name)
@@ -74,39 +70,38 @@ func Up(ctx context.Context, config Config, progress io.Writer) (*Lab, error) {
 	}
 	defer release()
 	if lab, err := Open(config.Name); err == nil && !lab.died() {
-		fmt.Fprintf(progress, "lab %s is up already, with %d directors and %d workers\n",
+		fmt.Fprintf(progress, "lab %s is already running, with %d directors and %d workers\n",
 			config.Name, lab.config.Directors, lab.config.Workers)
 		return lab, nil
 	}
-	// What a crashed Up or a lab that died may have left.
+	// Remove the remains of a crashed Up or a dead lab.
 	if err := takeDown(ctx, config.Name); err != nil {
 		return nil, err
 	}
 	lab := &Lab{config: config, dir: stateDir(config.Name)}
 	if err := lab.up(ctx, progress); err != nil {
-		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeDownLimit)
+		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
-		lab.keepLogs(progress)
-		return nil, errors.Join(fmt.Errorf("bringing lab %s up: %w", config.Name, err), takeDown(clean, config.Name))
+		lab.saveLogs(progress)
+		return nil, errors.Join(fmt.Errorf("starting lab %s: %w", config.Name, err), takeDown(clean, config.Name))
 	}
 	return lab, nil
 }
 
-// died says whether the lab's processes were ended from outside, as at the end of a CI job.
-// It goes by etcd: a node that is off can be started again.
+// died reports whether the lab's processes were killed externally, as at the end of a CI job. It
+// checks only etcd, because a node that is off can be started again.
 func (l *Lab) died() bool {
-	ended, err := l.ended()
+	ended, err := l.exitedPrograms()
 	return err != nil || slices.Contains(ended, "etcd")
 }
 
-// Down ends everything of the lab with this name and removes it. A lab that
-// isn't there, or is half there, is no error.
+// Down stops and removes the named lab. A missing or incomplete lab is not an error.
 func Down(ctx context.Context, name string) error {
-	if !names.MatchString(name) {
-		return fmt.Errorf("%q is no name for a lab", name)
+	if !validName.MatchString(name) {
+		return fmt.Errorf("invalid lab name %q", name)
 	}
 	if os.Geteuid() != 0 {
-		return errors.New("taking a lab down: not root")
+		return errors.New("removing a lab requires root")
 	}
 	release, err := locks().Lock(ctx, name)
 	if err != nil {
@@ -116,29 +111,29 @@ func Down(ctx context.Context, name string) error {
 	return takeDown(ctx, name)
 }
 
-// takeDown needs the lab's lock.
+// takeDown requires the lab's lock.
 func takeDown(ctx context.Context, name string) error {
 	lab := &Lab{config: Config{Name: name}, dir: stateDir(name)}
-	failed := lab.endAll(ctx)
+	failed := lab.stopAll(ctx)
 	for _, namespace := range namespaces(name) {
 		failed = errors.Join(failed, deleteNamespace(ctx, namespace))
 	}
 	if failed != nil {
-		// The records stay for the next try.
-		return fmt.Errorf("taking lab %s down: %w", name, failed)
+		// Keep the records for the next attempt.
+		return fmt.Errorf("removing lab %s: %w", name, failed)
 	}
 	if err := os.RemoveAll(lab.dir); err != nil {
-		return fmt.Errorf("taking lab %s down: %w", name, err)
+		return fmt.Errorf("removing lab %s: %w", name, err)
 	}
 	return nil
 }
 
-func checkMachine() error {
+func checkHost() error {
 	if os.Geteuid() != 0 {
-		return errors.New("a lab needs root: it makes network namespaces")
+		return errors.New("a lab requires root to create network namespaces")
 	}
 	if unix.Access("/dev/net/tun", unix.R_OK|unix.W_OK) != nil {
-		return errors.New("a lab needs /dev/net/tun: the kernel's tun module is missing or the container may not use it")
+		return errors.New("a lab requires /dev/net/tun: load the tun module, or give the container access to the device")
 	}
 	return nil
 }
@@ -157,7 +152,7 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 
 	for _, dir := range []string{"logs", "processes", "bin"} {
 		if err := os.MkdirAll(l.path(dir), 0o755); err != nil {
-			return fmt.Errorf("making the lab's folder: %w", err)
+			return fmt.Errorf("creating the lab's directory: %w", err)
 		}
 	}
 	if err := l.writeState(state{Config: l.config}); err != nil {
@@ -166,7 +161,7 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 	if err := l.writePrograms(ctx, tools); err != nil {
 		return err
 	}
-	phases.done("own programs and images")
+	phases.done("lab programs and images")
 
 	if err := l.buildNetwork(ctx); err != nil {
 		return err
@@ -175,10 +170,10 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := l.startMachines(files, creds); err != nil {
+	if err := l.startMembers(files, creds); err != nil {
 		return err
 	}
-	phases.done("networks and starting everything")
+	phases.done("networks and processes")
 
 	api, err := l.newAPIClient(creds)
 	if err != nil {
@@ -205,7 +200,7 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 	return nil
 }
 
-// prepare gets what is the same for every lab.
+// prepare builds or fetches the artifacts that all labs share.
 func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFiles, error) {
 	needs := append(guest.Packages(),
 		machine.Need{File: "ip", Package: "iproute2"}, machine.Need{File: "nft", Package: "nftables"})
@@ -231,7 +226,7 @@ func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFil
 	return guestFiles{Kernel: kernel, Root: root, Accelerator: accelerator, Kube: kube}, err
 }
 
-// writePrograms builds the lab's own programs and the images of them.
+// writePrograms builds the lab's own programs and their images.
 func (l *Lab) writePrograms(ctx context.Context, tools *toolchain.Toolchain) error {
 	for _, name := range []string{"agent", "forwarder", "pause", "responder"} {
 		if err := tools.Own(ctx, "./hack/lab/"+name, l.path("bin", name)); err != nil {
@@ -244,11 +239,11 @@ func (l *Lab) writePrograms(ctx context.Context, tools *toolchain.Toolchain) err
 	return l.packImages(ctx)
 }
 
-// startMachines boots the nodes and starts the real servers.
-func (l *Lab) startMachines(files guestFiles, creds *credentials) error {
+// startMembers boots the nodes and starts the real servers.
+func (l *Lab) startMembers(files guestFiles, creds *credentials) error {
 	content, err := json.Marshal(files)
 	if err != nil {
-		return fmt.Errorf("recording what nodes boot from: %w", err)
+		return fmt.Errorf("recording the guest configuration: %w", err)
 	}
 	if err := writeFile(l.path("guest.json"), content); err != nil {
 		return err
@@ -305,18 +300,18 @@ func (l *Lab) awaitNodes(ctx context.Context, api *apiClient, phases *phases) er
 	return nil
 }
 
-// keepLogs saves the logs of an Up that failed from the clean-up.
-func (l *Lab) keepLogs(progress io.Writer) {
+// saveLogs moves the logs of a failed Up out of the directory that is about to be removed.
+func (l *Lab) saveLogs(progress io.Writer) {
 	dir := filepath.Join(os.TempDir(), "lvs-lab-"+l.config.Name+"-logs")
 	if os.RemoveAll(dir) != nil || os.Rename(l.path("logs"), dir) != nil {
 		if os.CopyFS(dir, os.DirFS(l.path("logs"))) != nil {
-			return // there are none
+			return // There are no logs.
 		}
 	}
 	fmt.Fprintf(progress, "the logs are in %s\n", dir)
 }
 
-// phases tells how long each step took.
+// phases prints the duration of each phase of Up.
 type phases struct {
 	out         io.Writer
 	begin, last time.Time

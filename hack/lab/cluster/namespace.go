@@ -18,9 +18,9 @@ import (
 // namespaceDir is where ip netns keeps named network namespaces.
 const namespaceDir = "/run/netns"
 
-// inNamespace calls fn on a thread of the named network namespace. The thread
-// is not used again, so that no other goroutine can end up in the namespace.
-// Goroutines that fn starts run outside.
+// inNamespace calls fn on a thread in the named network namespace. The thread is discarded
+// afterward, so that no other goroutine runs in the namespace. Goroutines that fn starts run
+// outside it.
 func inNamespace(name string, fn func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -42,8 +42,7 @@ func enterAndCall(name string, fn func() error) error {
 	return fn()
 }
 
-// dialIn connects from within a namespace, from a port if it is not 0. The address
-// has to be numeric.
+// dialIn connects from a namespace to a numeric address. A nonzero port is used as the source port.
 func dialIn(ctx context.Context, name, network, address string, port int) (net.Conn, error) {
 	var conn net.Conn
 	err := inNamespace(name, func() (err error) {
@@ -57,18 +56,17 @@ func dialIn(ctx context.Context, name, network, address string, port int) (net.C
 	return conn, err
 }
 
-// namespaceExists says whether there is a namespace with this name.
 func namespaceExists(name string) bool {
 	_, err := os.Lstat(filepath.Join(namespaceDir, name))
 	return err == nil
 }
 
-// residents lists the processes in a namespace, except this one. A name that
-// is not a namespace, or that is the machine's own, has none.
-func residents(name string) ([]int, error) {
+// namespacePIDs lists the processes in a namespace, except this one. It returns none for the host's
+// own namespace, or for a file that is not a namespace.
+func namespacePIDs(name string) ([]int, error) {
 	want, err := os.Stat(filepath.Join(namespaceDir, name))
 	if err != nil {
-		return nil, fmt.Errorf("looking at namespace %s: %w", name, err)
+		return nil, fmt.Errorf("inspecting namespace %s: %w", name, err)
 	}
 	for _, own := range []string{"/proc/self/ns/net", "/proc/1/ns/net"} {
 		if info, err := os.Stat(own); err == nil && os.SameFile(info, want) {
@@ -83,7 +81,7 @@ func residents(name string) ([]int, error) {
 	for _, link := range links {
 		info, err := os.Stat(link)
 		if err != nil || !os.SameFile(info, want) {
-			continue // ended meanwhile, or elsewhere
+			continue // The process has exited or is in another namespace.
 		}
 		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(link))))
 		if err == nil && pid != os.Getpid() {
@@ -93,18 +91,18 @@ func residents(name string) ([]int, error) {
 	return found, nil
 }
 
-// deleteNamespace ends what runs in a namespace and removes it, with all
-// links in it. A namespace that isn't there is no error.
+// deleteNamespace kills the processes in a namespace, and deletes it with all its links. A missing
+// namespace is not an error.
 func deleteNamespace(ctx context.Context, name string) error {
 	if !namespaceExists(name) {
 		return nil
 	}
-	pids, err := residents(name)
+	pids, err := namespacePIDs(name)
 	if err != nil {
 		return err
 	}
 	for _, pid := range pids {
-		// Of two looks at one id only the same start is the same process.
+		// The start time guards against PID reuse.
 		process, err := identify(pid)
 		if err == nil {
 			err = process.kill(ctx)

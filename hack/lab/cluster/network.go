@@ -12,28 +12,28 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// clientPorts are the ports that connections come from unless they ask for others.
-// Linux takes about every eighth, so that so many of them are used up, at 50
-// connections a second, in the two minutes for which IPVS remembers a closed one:
-// with fewer, a director that gets a VIP back would have old entries for new
-// connections.
+// clientPorts is the ephemeral port range of the hosts. Linux uses about every eighth port, so at
+// 50 connections a second the range lasts for the two minutes that IPVS remembers a closed
+// connection. With a smaller range, a director that regains a VIP would match new connections to
+// stale entries.
 const clientPorts = "12000 65535"
 
-// The bridges: what nodes and hosts are on, what only nodes are on, and what is behind the router.
+// Bridge names. Nodes and external hosts share the LAN, only nodes and Control are on the
+// management network, and the remote network is behind the router.
 const (
-	segmentNetwork    = "segment"
+	lanNetwork        = "br-lan"
 	managementNetwork = "management"
 	remoteNetwork     = "remote"
 )
 
-// buildNetwork makes the namespaces, the bridges, and what hangs on them.
+// buildNetwork creates the namespaces, bridges and links.
 func (l *Lab) buildNetwork(ctx context.Context) error {
 	for _, name := range namespaces(l.config.Name) {
 		if _, err := machine.Run(ctx, "", "ip", "netns", "add", name); err != nil {
-			return fmt.Errorf("making namespace %s: %w", name, err)
+			return fmt.Errorf("creating namespace %s: %w", name, err)
 		}
-		// Duplicate address detection would make each address unusable for
-		// a second, and nothing here can have the same.
+		// Duplicate address detection would delay each address by a second, and the address plan
+		// has no duplicates.
 		if err := sysctl(name, "net/ipv6/conf/default/accept_dad", "0"); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (l *Lab) buildNetwork(ctx context.Context) error {
 	return nil
 }
 
-// ConnectClient puts Client on the management network too, and returns the URL that the API server has there.
+// ConnectClient attaches Client to the management network, and returns the API server's URL there.
 func (l *Lab) ConnectClient(ctx context.Context) (string, error) {
 	err := l.ip(ctx, Control, []string{
 		"link add m-client type veth peer name eth1 netns " + namespace(l.config.Name, Client),
@@ -69,8 +69,7 @@ func (l *Lab) ConnectClient(ctx context.Context) (string, error) {
 	return "https://" + controlAddress + ":" + apiPort, l.ip(ctx, Client, []string{"link set eth1 up", "address add 10.99.0.10/24 dev eth1"})
 }
 
-// ip runs commands of ip in a host's namespace, all or up to the first that
-// fails.
+// ip runs ip commands in a host's namespace, and stops at the first failure.
 func (l *Lab) ip(ctx context.Context, host string, commands []string) error {
 	name := namespace(l.config.Name, host)
 	path, err := machine.Program("ip")
@@ -86,8 +85,7 @@ func (l *Lab) ip(ctx context.Context, host string, commands []string) error {
 	return nil
 }
 
-// sysctl sets one in a namespace. A kernel without it, such as one without
-// IPv6, is no error.
+// sysctl sets a sysctl in a namespace. A missing key, as in a kernel without IPv6, is not an error.
 func sysctl(name, key, value string) error {
 	return inNamespace(name, func() error {
 		err := os.WriteFile("/proc/sys/"+key, []byte(value), 0o644)
@@ -100,9 +98,9 @@ func sysctl(name, key, value string) error {
 
 func (l *Lab) controlLinks() []string {
 	commands := []string{"link set lo up"}
-	for _, bridge := range []string{segmentNetwork, managementNetwork, remoteNetwork} {
+	for _, bridge := range []string{lanNetwork, managementNetwork, remoteNetwork} {
 		commands = append(commands,
-			// Without snooping the bridge floods multicast, as a cheap switch.
+			// Without snooping the bridge floods multicast, like an unmanaged switch.
 			"link add "+bridge+" type bridge forward_delay 0 mcast_snooping 0",
 			"link set "+bridge+" up")
 	}
@@ -118,12 +116,12 @@ func (l *Lab) controlLinks() []string {
 		}
 		commands = append(commands,
 			"link add v-"+host.Name+" type veth peer name eth0 netns "+namespace(l.config.Name, host.Name),
-			"link set v-"+host.Name+" master "+segmentNetwork+" up")
+			"link set v-"+host.Name+" master "+lanNetwork+" up")
 	}
 	for _, node := range l.config.Nodes() {
 		commands = append(commands,
-			"tuntap add dev "+node.segmentTap()+" mode tap",
-			"link set "+node.segmentTap()+" master "+segmentNetwork+" up",
+			"tuntap add dev "+node.lanTap()+" mode tap",
+			"link set "+node.lanTap()+" master "+lanNetwork+" up",
 			"tuntap add dev "+node.managementTap()+" mode tap",
 			"link set "+node.managementTap()+" master "+managementNetwork+" up")
 		if l.config.OneNetwork { // The API server connects to kubelets at their InternalIP.
@@ -136,7 +134,7 @@ func (l *Lab) controlLinks() []string {
 	return commands
 }
 
-// hostLinks expects Control's links to be there.
+// hostLinks returns the ip commands for a host. Those of controlLinks must have run first.
 func hostLinks(host Host) []string {
 	commands := []string{"link set lo up", "link set eth0 up"}
 	switch host.Name {

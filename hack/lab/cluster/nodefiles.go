@@ -8,39 +8,36 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/rootfs"
 )
 
-// pauseImage holds pods' namespaces; ResponderImage is a real server as a pod.
+// Images that every node has.
 const (
 	pauseImage = "lvs-lab.local/pause:1"
-	// ResponderImage is on every node; it answers HTTP and datagrams on port 80
-	// with the pod's name, see hack/lab/responder.
+	// ResponderImage answers HTTP and UDP on port 80 with the pod's name. See hack/lab/responder.
 	ResponderImage = "lvs-lab.local/responder:1"
 )
 
-// containerdSocket is containerd's default, which ctr and the agents of the
-// project use too.
+// containerdSocket is containerd's default socket, which ctr and the node agent also use.
 const containerdSocket = "/run/containerd/containerd.sock"
 
-// behindPods is the niceness of a node's own programs. Pods have a share of the
-// processor as a group, whatever their own niceness: without this those that answer
-// stand still for seconds while another one is started, or iptables' rules are written.
-// With 19 a pod takes more than a minute to start beside some that are busy.
-const behindPods = 10
+// workerServiceNice is the nice value of a worker's system services. Pods get CPU time as a cgroup,
+// whatever their own nice value. At 0, pods stall for seconds while another pod starts or iptables
+// rules are written. At 19, a pod takes over a minute to start beside busy ones.
+const workerServiceNice = 10
 
-// behindItsDirector is that of a node whose one pod that matters is a director: it must
-// not stand still when the API server is back and everybody asks it at once.
-const behindItsDirector = 19
+// directorServiceNice is the same for a director node. The director must not stall when the API
+// server returns and all its clients reconnect at once.
+const directorServiceNice = 19
 
-// AdminKubeconfig is where a bare node has a kubeconfig with all rights.
+// AdminKubeconfig is the path of the admin kubeconfig on a bare node.
 const AdminKubeconfig = "/etc/kubernetes/admin.kubeconfig"
 
-// boot is what the agent of a node does.
+// boot returns the boot configuration for a node's agent.
 func (l *Lab) boot(n Node) node.Boot {
 	if l.config.Bare {
 		return node.Boot{Hostname: n.Name, Setup: l.setup(n)}
 	}
-	nice := behindPods
+	nice := workerServiceNice
 	if n.Director {
-		nice = behindItsDirector
+		nice = directorServiceNice
 	}
 	return node.Boot{
 		Hostname: n.Name,
@@ -74,30 +71,25 @@ func (l *Lab) kubeletArgs(n Node) []string {
 
 func (l *Lab) setup(n Node) [][]string {
 	commands := []string{
-		// kube-proxy sets its limits at once, and ends if it can't.
+		// kube-proxy sets the conntrack limits at startup, and exits if it cannot.
 		"modprobe nf_conntrack",
 		"sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.default.accept_dad=0 net.ipv6.conf.all.accept_dad=0",
 	}
-	if n.Pods.onSegment() {
-		commands = append(commands, segmentPodSettings()...)
+	if n.Pods.onLAN() {
+		commands = append(commands, lanPodSettings()...)
 	}
 	if !l.config.Bare {
 		commands = append(commands, masquerade()...)
 	}
-	commands = append(commands, n.segmentLinks()...)
+	commands = append(commands, n.lanLinkCommands()...)
 	commands = append(commands,
-		"ip address add "+n.Segment.String()+" dev "+n.segmentLink(),
-		"ip address add "+n.Segment6.String()+" dev "+n.segmentLink()+" nodad",
-		"ip address add "+n.Management.String()+" dev "+managementCard,
-		"ip link set "+managementCard+" up",
+		"ip address add "+n.Segment.String()+" dev "+n.lanLink(),
+		"ip address add "+n.Segment6.String()+" dev "+n.lanLink()+" nodad",
+		"ip address add "+n.Management.String()+" dev "+managementNIC,
+		"ip link set "+managementNIC+" up",
 		"ip route add default via "+controlAddress,
 		"ip route add "+farNetwork+" via "+routerAddress,
 		"ip route add "+farNetwork6+" via "+routerAddress6)
-	if n.Second.IsValid() {
-		commands = append(commands,
-			"ip address add "+n.Second.String()+" dev "+n.segmentLink(),
-			"ip address add "+n.Second6.String()+" dev "+n.segmentLink()+" nodad")
-	}
 	for _, other := range l.config.Nodes() {
 		if other.Name != n.Name && other.Pods == PodsRouted {
 			commands = append(commands, fmt.Sprintf("ip route add %s via %s", other.PodCIDR, l.config.InternalIP(other)))
@@ -110,7 +102,7 @@ func (l *Lab) setup(n Node) [][]string {
 	return setup
 }
 
-// overlay is the node's own files.
+// overlay returns the node's individual files by path.
 func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 	if l.config.Bare {
 		return map[string][]byte{
@@ -144,9 +136,8 @@ func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 	}, nil
 }
 
-// containerdConfig has statistics of containers collected seldom: nobody asks for
-// them, and once a second, as is the default, they cost an emulated processor a
-// tenth of its time.
+// containerdConfig rarely collects container statistics. Nothing reads them, and the default of
+// once a second costs a tenth of an emulated CPU.
 const containerdConfig = `version = 3
 [plugins."io.containerd.cri.v1.images"]
   snapshotter = "overlayfs"
@@ -167,8 +158,7 @@ const containerdConfig = `version = 3
   conf_dir = "/etc/cni/net.d"
 `
 
-// kubeletConfig has a short period for the node's Lease, to match the controller
-// manager's short patience.
+// kubeletConfig has a short node Lease, to match the controller manager's short grace period.
 const kubeletConfig = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: cgroupfs
@@ -182,12 +172,12 @@ authentication:
 authorization: {mode: Webhook}
 makeIPTablesUtilChains: false
 resolvConf: ""
-# With nothing to evict for, the kubelet does not collect the statistics of all pods every 10 s.
+# Without eviction thresholds, the kubelet does not collect pod statistics every 10 s.
 evictionHard: {}
 localStorageCapacityIsolation: false
 imageGCHighThresholdPercent: 100
 volumeStatsAggPeriod: -1s
-# The Lease alone says that the node lives. With nodeStatusUpdateFrequency the kubelet
-# would write its Node that often, and each program that watches Nodes would read it.
+# The Lease is the only heartbeat. A short nodeStatusUpdateFrequency would also update the
+# Node object, which wakes every program that watches Nodes.
 nodeLeaseDurationSeconds: 12
 `

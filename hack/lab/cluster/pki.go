@@ -18,10 +18,10 @@ import (
 	"time"
 )
 
-// certificateLife is longer than any lab.
-const certificateLife = 30 * 24 * time.Hour
+// certificateLifetime exceeds the lifetime of any lab.
+const certificateLifetime = 30 * 24 * time.Hour
 
-// authority signs the lab's certificates; it lives as long as Up runs.
+// authority is the lab's certificate authority. Its key exists only during Up.
 type authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -31,18 +31,18 @@ type authority struct {
 func newAuthority() (*authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("making the lab's authority: %w", err)
+		return nil, fmt.Errorf("creating the lab's CA: %w", err)
 	}
 	template := certificateTemplate(pkix.Name{CommonName: "lvs-lab"})
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("making the lab's authority: %w", err)
+		return nil, fmt.Errorf("creating the lab's CA: %w", err)
 	}
 	certificate, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("making the lab's authority: %w", err)
+		return nil, fmt.Errorf("creating the lab's CA: %w", err)
 	}
 	return &authority{certificate: certificate, key: key, pem: encodePEM("CERTIFICATE", der)}, nil
 }
@@ -52,8 +52,8 @@ func certificateTemplate(subject pkix.Name) *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: big.NewInt(now.UnixNano()),
 		Subject:      subject,
-		NotBefore:    now.Add(-time.Hour), // guests' clocks may be behind
-		NotAfter:     now.Add(certificateLife),
+		NotBefore:    now.Add(-time.Hour), // The guests' clocks may be behind.
+		NotAfter:     now.Add(certificateLifetime),
 	}
 }
 
@@ -61,7 +61,7 @@ func certificateTemplate(subject pkix.Name) *x509.Certificate {
 func (a *authority) issue(file string, subject pkix.Name, usage x509.ExtKeyUsage, dnsNames []string, addresses []netip.Addr) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return fmt.Errorf("making a certificate for %s: %w", subject.CommonName, err)
+		return fmt.Errorf("creating a certificate for %s: %w", subject.CommonName, err)
 	}
 	template := certificateTemplate(subject)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
@@ -72,7 +72,7 @@ func (a *authority) issue(file string, subject pkix.Name, usage x509.ExtKeyUsage
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, key.Public(), a.key)
 	if err != nil {
-		return fmt.Errorf("making a certificate for %s: %w", subject.CommonName, err)
+		return fmt.Errorf("creating a certificate for %s: %w", subject.CommonName, err)
 	}
 	return errors.Join(writeFile(file+".crt", encodePEM("CERTIFICATE", der)), writeKey(file+".key", key))
 }
@@ -89,7 +89,7 @@ func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-// kubeconfig is one for the given server and token.
+// kubeconfig returns a kubeconfig for a server and token.
 func kubeconfig(server, token string, ca []byte) []byte {
 	return fmt.Appendf(nil, `apiVersion: v1
 kind: Config
@@ -111,10 +111,10 @@ current-context: lab
 `, server, base64.StdEncoding.EncodeToString(ca), token)
 }
 
-// writePKI makes everything that the control plane reads from its folder.
+// writePKI writes the control plane's certificates, keys and token file.
 func (l *Lab) writePKI(tokens map[string]string) (*authority, error) {
 	if err := os.MkdirAll(l.path("pki"), 0o700); err != nil {
-		return nil, fmt.Errorf("making the lab's keys: %w", err)
+		return nil, fmt.Errorf("creating the lab's keys: %w", err)
 	}
 	ca, err := newAuthority()
 	if err != nil {
@@ -122,7 +122,7 @@ func (l *Lab) writePKI(tokens map[string]string) (*authority, error) {
 	}
 	signer, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("making the lab's keys: %w", err)
+		return nil, fmt.Errorf("creating the lab's keys: %w", err)
 	}
 	var list []byte
 	for _, user := range l.users() {
@@ -140,11 +140,11 @@ func (l *Lab) writePKI(tokens map[string]string) (*authority, error) {
 	)
 }
 
-// clientTLS trusts the lab's authority and nobody else.
+// clientTLS returns a configuration that trusts only the lab's CA.
 func clientTLS(ca []byte) (*tls.Config, error) {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(ca) {
-		return nil, errors.New("the lab's authority is not a certificate")
+		return nil, errors.New("the lab's CA certificate is invalid")
 	}
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}, nil
 }

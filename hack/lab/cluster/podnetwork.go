@@ -10,130 +10,123 @@ import (
 // PodNetwork is how a node's pods are connected.
 type PodNetwork string
 
-// The pod networks. Those of bridge and macvlan put pods on the segment, with
-// an address of both families each: directors and clients reach them without a
-// router between.
+// Pod networks. With bridge and macvlan, each pod has an IPv4 and an IPv6 address on the LAN, so
+// directors and clients reach it without a router.
 const (
-	// PodsRouted gives the node a network of its own for its pods, and routes
-	// to it.
+	// PodsRouted gives the node a pod subnet to which the other nodes route.
 	PodsRouted PodNetwork = "routed"
-	// PodsBridge makes the node's card on the segment a port of a bridge, and
-	// pods the other ports. The node's own address is the bridge's.
+	// PodsBridge attaches the node's LAN interface and its pods to a bridge, which has the node's
+	// address.
 	PodsBridge PodNetwork = "bridge"
-	// PodsMacvlan gives each pod a macvlan interface on the node's card.
+	// PodsMacvlan gives each pod a macvlan interface on the node's LAN interface.
 	PodsMacvlan PodNetwork = "macvlan"
 )
 
-// PodNetworks lists all kinds.
+// PodNetworks returns all pod networks.
 func PodNetworks() []PodNetwork { return []PodNetwork{PodsRouted, PodsBridge, PodsMacvlan} }
 
-// onSegment says that pods have addresses of the segment.
-func (p PodNetwork) onSegment() bool { return p == PodsBridge || p == PodsMacvlan }
+// onLAN reports whether pods have addresses on the LAN.
+func (p PodNetwork) onLAN() bool { return p == PodsBridge || p == PodsMacvlan }
 
-// The segment has room for the pods of so many workers, the first ones, each
-// with a block of ten addresses.
+// Only the first workers can have pods on the LAN. Each gets a block of ten addresses.
 const (
-	maxSegmentPodWorkers = 6
-	firstPodNumber       = 140
-	podsPerWorker        = 10
+	maxLANPodWorkers = 6
+	firstPodNumber   = 140
+	podsPerWorker    = 10
 )
 
-// AddressRange is from the first address to the last, both included.
+// AddressRange is an inclusive range of addresses.
 type AddressRange struct{ First, Last netip.Addr }
 
 func (r AddressRange) String() string { return r.First.String() + "-" + r.Last.String() }
 
-// podRanges are the addresses on the segment for pods of a worker, counted
-// from 0.
+// podRanges returns the LAN addresses for the pods of a worker, counted from 0.
 func podRanges(worker int) (v4, v6 AddressRange) {
 	first := firstPodNumber + worker*podsPerWorker
 	last := first + podsPerWorker - 1
-	return AddressRange{segment(first).Addr(), segment(last).Addr()},
-		AddressRange{segment6(first).Addr(), segment6(last).Addr()}
+	return AddressRange{lanPrefix(first).Addr(), lanPrefix(last).Addr()},
+		AddressRange{lanPrefix6(first).Addr(), lanPrefix6(last).Addr()}
 }
 
 func (c Config) validatePods() error {
 	if len(c.Pods) > c.Workers {
-		return fmt.Errorf("pod networks for %d workers, of %d", len(c.Pods), c.Workers)
+		return fmt.Errorf("%d pod networks for only %d workers", len(c.Pods), c.Workers)
 	}
 	for i, pods := range c.Pods {
 		switch {
 		case !slices.Contains(PodNetworks(), pods):
-			return fmt.Errorf("%q is no pod network: use routed, bridge or macvlan", pods)
-		case pods.onSegment() && i >= maxSegmentPodWorkers:
-			return fmt.Errorf("pods on the segment for worker %d: there is room for those of the first %d", i+1, maxSegmentPodWorkers)
+			return fmt.Errorf("unknown pod network %q: use routed, bridge or macvlan", pods)
+		case pods.onLAN() && i >= maxLANPodWorkers:
+			return fmt.Errorf("worker %d cannot have pods on the LAN: only the first %d workers have addresses for them", i+1, maxLANPodWorkers)
 		}
 	}
 	return nil
 }
 
-// Names on a node: its cards, and what has its address on the segment where
-// the card can't.
+// Interface names on a node. The bridge or the shim holds the LAN address if pods are on the LAN.
 const (
-	segmentCard    = "eth0"
-	managementCard = "eth1"
-	segmentBridge  = "br0"
-	segmentShim    = "shim0"
+	lanNIC        = "eth0"
+	managementNIC = "eth1"
+	lanBridge     = "br0"
+	lanShim       = "shim0"
 )
 
-// segmentLink is the interface with the node's address on the segment.
-func (n Node) segmentLink() string {
+// lanLink returns the interface that has the node's LAN address.
+func (n Node) lanLink() string {
 	switch n.Pods {
 	case PodsBridge:
-		return segmentBridge
+		return lanBridge
 	case PodsMacvlan:
-		return segmentShim
+		return lanShim
 	case PodsRouted:
 	}
-	return segmentCard
+	return lanNIC
 }
 
-// shimMAC differs from the card's: a macvlan interface can't have that one.
+// shimMAC must differ from the MAC address of the macvlan's parent.
 func (n Node) shimMAC() string { return fmt.Sprintf("52:54:00:22:00:%02x", n.Number) }
 
-// segmentLinks are the commands that make segmentLink, up and without an
-// address.
-func (n Node) segmentLinks() []string {
-	commands := []string{"ip link set " + segmentCard + " up"}
+// lanLinkCommands returns the commands that create lanLink and bring it up, without an address.
+func (n Node) lanLinkCommands() []string {
+	commands := []string{"ip link set " + lanNIC + " up"}
 	switch n.Pods {
 	case PodsBridge:
 		commands = append(commands,
-			// Bridged frames pass iptables and conntrack, as on most people's
-			// nodes: Kubernetes asked for it for years.
+			// Bridged frames traverse iptables and conntrack, as on most nodes. Kubernetes required
+			// that for years.
 			"modprobe br_netfilter",
 			"sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1",
-			// With an address of its own the bridge doesn't change to a pod's.
-			"ip link add "+segmentBridge+" address "+n.SegmentMAC()+" type bridge forward_delay 0 mcast_snooping 0",
-			"ip link set "+segmentCard+" master "+segmentBridge,
-			"ip link set "+segmentBridge+" up")
+			// A fixed MAC address keeps the bridge from adopting a pod's.
+			"ip link add "+lanBridge+" address "+n.SegmentMAC()+" type bridge forward_delay 0 mcast_snooping 0",
+			"ip link set "+lanNIC+" master "+lanBridge,
+			"ip link set "+lanBridge+" up")
 	case PodsMacvlan:
 		commands = append(commands,
-			// Macvlan interfaces reach each other and what is outside, and not
-			// the card that they are on. So the node has one too, or its kubelet
-			// could not probe its pods.
-			"ip link add "+segmentShim+" link "+segmentCard+" address "+n.shimMAC()+" type macvlan mode bridge",
-			"ip link set "+segmentShim+" up")
+			// Macvlan interfaces cannot reach their parent interface. The node needs one too, or
+			// its kubelet could not probe its pods.
+			"ip link add "+lanShim+" link "+lanNIC+" address "+n.shimMAC()+" type macvlan mode bridge",
+			"ip link set "+lanShim+" up")
 	case PodsRouted:
 	}
 	return commands
 }
 
-// segmentPodSettings are commands for the node of pods on the segment.
-func segmentPodSettings() []string {
+// lanPodSettings returns the setup commands for a node with pods on the LAN.
+func lanPodSettings() []string {
 	return []string{
-		// The plugin for macvlan leaves duplicate address detection on, which
-		// takes a second; new namespaces are to have this node's default.
+		// The macvlan plugin leaves duplicate address detection on, which takes a second. Make new
+		// namespaces inherit the node's setting.
 		"sysctl -qw net.core.devconf_inherit_init_net=1",
-		// A pod whose packet to a service goes on to a pod on the segment is
-		// not to be told to send there directly: nothing would translate then.
+		// A redirect would tell a pod to send Service traffic directly to another pod on the LAN,
+		// which bypasses NAT.
 		"sysctl -qw net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.default.send_redirects=0",
-		// The management network has no way back to the pods.
-		"iptables -w -t nat -A POSTROUTING -s " + segment(0).Masked().String() + " -o " + managementCard + " -j MASQUERADE",
+		// The management network has no route back to the pods.
+		"iptables -w -t nat -A POSTROUTING -s " + lanPrefix(0).Masked().String() + " -o " + managementNIC + " -j MASQUERADE",
 	}
 }
 
-// masquerade are commands for what every network plugin does (these rules are
-// Flannel's): what routed pods send out of the cluster comes from their node's address.
+// masquerade returns commands that masquerade routed pods' traffic that leaves the cluster. Most
+// network plugins do that; these rules follow Flannel's.
 func masquerade() []string {
 	return []string{
 		"iptables -w -t nat -A POSTROUTING -s " + clusterCIDR + " -d " + clusterCIDR + " -j RETURN",
@@ -141,7 +134,7 @@ func masquerade() []string {
 	}
 }
 
-// cniNetwork is a configuration list of CNI.
+// cniNetwork is a CNI network configuration list.
 type cniNetwork struct {
 	Version string      `json:"cniVersion"`
 	Name    string      `json:"name"`
@@ -176,7 +169,7 @@ type cniRoute struct {
 	Gateway     string `json:"gw,omitempty"`
 }
 
-// cniConfig is the node's network for pods, one of nodes.
+// cniConfig returns the CNI configuration of n, which is one of nodes.
 func cniConfig(n Node, nodes []Node) ([]byte, error) {
 	ipam := &cniIPAM{Type: "host-local", DataDir: "/var/lib/cni/networks"}
 	plugin := cniPlugin{IPAM: ipam}
@@ -186,16 +179,16 @@ func cniConfig(n Node, nodes []Node) ([]byte, error) {
 		ipam.Ranges = [][]cniRange{{{Subnet: n.PodCIDR.String()}}}
 		ipam.Routes = []cniRoute{{Destination: "0.0.0.0/0"}}
 	case PodsBridge:
-		plugin.Type, plugin.Bridge = "bridge", segmentBridge
+		plugin.Type, plugin.Bridge = "bridge", lanBridge
 	case PodsMacvlan:
-		plugin.Type, plugin.Master, plugin.Mode = "macvlan", segmentCard, "bridge"
+		plugin.Type, plugin.Master, plugin.Mode = "macvlan", lanNIC, "bridge"
 	}
-	if n.Pods.onSegment() {
+	if n.Pods.onLAN() {
 		ipam.Ranges = [][]cniRange{
-			{segmentRange(n.Segment, n.PodRange, routerAddress)},
-			{segmentRange(n.Segment6, n.PodRange6, routerAddress6)},
+			{lanRange(n.Segment, n.PodRange, routerAddress)},
+			{lanRange(n.Segment6, n.PodRange6, routerAddress6)},
 		}
-		ipam.Routes = segmentPodRoutes(n, nodes)
+		ipam.Routes = lanPodRoutes(n, nodes)
 	}
 	network := cniNetwork{
 		Version: "1.0.0", Name: "lab",
@@ -204,15 +197,15 @@ func cniConfig(n Node, nodes []Node) ([]byte, error) {
 	return json.MarshalIndent(network, "", "  ")
 }
 
-func segmentRange(of netip.Prefix, pods AddressRange, gateway string) cniRange {
+func lanRange(of netip.Prefix, pods AddressRange, gateway string) cniRange {
 	return cniRange{Subnet: of.Masked().String(), Start: pods.First.String(), End: pods.Last.String(), Gateway: gateway}
 }
 
-// segmentPodRoutes sends a pod's answers to clients straight to them on the
-// segment or by its router, as a plain real server's. What only the cluster
-// knows goes by nodes: services and the management network by its own, and
-// routed pods by theirs, so that each sees both directions.
-func segmentPodRoutes(n Node, nodes []Node) []cniRoute {
+// lanPodRoutes returns the routes of a pod on the LAN. Replies reach clients directly or through
+// the router, as an external real server's do. Services and the management network are reached
+// through the pod's node, and routed pods through their own node, so that each node sees both
+// directions.
+func lanPodRoutes(n Node, nodes []Node) []cniRoute {
 	node := n.Segment.Addr().String()
 	routes := []cniRoute{
 		{"0.0.0.0/0", routerAddress},

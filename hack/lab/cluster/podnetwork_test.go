@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// mixed has a worker of each kind.
+// mixed returns a configuration with one worker for each pod network.
 func mixed() Config {
 	config := defaults()
 	config.Directors, config.Workers, config.Pods = 1, 3, []PodNetwork{PodsBridge, PodsMacvlan}
@@ -69,7 +69,7 @@ func TestCNIConfig(t *testing.T) {
 	}
 }
 
-func TestCNIConfigSaysOnlyWhatThePluginKnows(t *testing.T) {
+func TestCNIConfigOmitsFieldsOfOtherPlugins(t *testing.T) {
 	n, _ := mixed().findNode("worker3")
 	content, err := cniConfig(n, mixed().Nodes())
 	if err != nil {
@@ -82,7 +82,7 @@ func TestCNIConfigSaysOnlyWhatThePluginKnows(t *testing.T) {
 	}
 }
 
-func TestNodeKeepsItsAddressesOnTheSegment(t *testing.T) {
+func TestNodeKeepsItsLANAddresses(t *testing.T) {
 	lab := &Lab{config: mixed(), dir: t.TempDir()}
 	links := map[string]string{"director1": "eth0", "worker1": "br0", "worker2": "shim0", "worker3": "eth0"}
 	for _, n := range lab.config.Nodes() {
@@ -95,8 +95,8 @@ func TestNodeKeepsItsAddressesOnTheSegment(t *testing.T) {
 			}
 		}
 		masquerade := "iptables -w -t nat -A POSTROUTING -s 192.168.11.0/24 -o eth1 -j MASQUERADE"
-		if slices.Contains(setup, masquerade) != n.Pods.onSegment() {
-			t.Errorf("%s: masquerading for pods in a network that others route to, or not for one that they don't:\n%s",
+		if slices.Contains(setup, masquerade) != n.Pods.onLAN() {
+			t.Errorf("%s: want masquerading exactly if pods are on the LAN:\n%s",
 				n.Name, strings.Join(setup, "\n"))
 		}
 	}

@@ -15,20 +15,19 @@ import (
 	"time"
 )
 
-const gonePoll = 10 * time.Millisecond
+const exitPollInterval = 10 * time.Millisecond
 
-// process is one that runs on the machine. Ids are used again by the kernel;
-// with the time of its start an id names one process for ever.
+// process identifies a process on the host. The kernel reuses PIDs, so the start time is part of
+// the identity.
 type process struct {
 	PID int `json:"pid"`
-	// Started is in clock ticks since the machine's boot.
+	// Started is in clock ticks since the host booted.
 	Started uint64 `json:"started"`
 }
 
-// identify looks up a running process. One that isn't there, or has ended and
-// is not yet collected, is an error for which errors.Is os.ErrNotExist holds.
-// It runs as long as one of its threads does, the first or another: until then
-// it holds what it has open, such as a node's taps.
+// identify looks up a running process. For a missing or zombie process the error matches
+// os.ErrNotExist. A process counts as running while any of its threads does, because it keeps its
+// files open until then, such as a node's tap devices.
 func identify(pid int) (process, error) {
 	content, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
 	if errors.Is(err, syscall.ESRCH) {
@@ -42,25 +41,25 @@ func identify(pid int) (process, error) {
 		return process{}, fmt.Errorf("looking up process %d: %w", pid, err)
 	}
 	if state == 'X' || state == 'Z' && !hasThreads(pid) {
-		return process{}, fmt.Errorf("looking up process %d: it has ended: %w", pid, os.ErrNotExist)
+		return process{}, fmt.Errorf("process %d has exited: %w", pid, os.ErrNotExist)
 	}
 	return process{PID: pid, Started: started}, nil
 }
 
-// hasThreads says whether a process whose first thread has ended has others.
+// hasThreads reports whether a process has threads besides its main thread.
 func hasThreads(pid int) bool {
 	threads, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task"))
 	return err == nil && len(threads) > 1
 }
 
-// parseStat reads the state and the start from /proc/PID/stat. The program's
-// name, in brackets, may have spaces and brackets of its own.
+// parseStat reads the state and the start time from /proc/PID/stat. The command name is in
+// parentheses and may itself contain spaces and parentheses.
 func parseStat(content []byte) (state byte, started uint64, err error) {
-	const startField = 19 // counted from the state, which is the first after the name
+	const startField = 19 // counted from the state, the first field after the name
 	end := bytes.LastIndexByte(content, ')')
 	fields := bytes.Fields(content[max(end, 0):])
 	if end < 0 || len(fields) < startField+2 {
-		return 0, 0, errors.New("/proc has another format")
+		return 0, 0, errors.New("unexpected format of /proc/PID/stat")
 	}
 	started, err = strconv.ParseUint(string(fields[startField+1]), 10, 64)
 	return fields[1][0], started, err
@@ -71,8 +70,8 @@ func (p process) running() bool {
 	return err == nil && now == p
 }
 
-// kill ends the process and, if it leads one, its group, and waits until it
-// is gone. One that is gone already is no error.
+// kill kills the process, and its group if it is the leader, and waits until it has exited. A
+// process that has already exited is not an error.
 func (p process) kill(ctx context.Context) error {
 	if !p.running() {
 		return nil
@@ -82,30 +81,29 @@ func (p process) kill(ctx context.Context) error {
 		target = -p.PID
 	}
 	if err := syscall.Kill(target, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return fmt.Errorf("ending process %d: %w", p.PID, err)
+		return fmt.Errorf("killing process %d: %w", p.PID, err)
 	}
-	tick := time.NewTicker(gonePoll)
+	tick := time.NewTicker(exitPollInterval)
 	defer tick.Stop()
 	for p.running() {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for the end of process %d: %w", p.PID, ctx.Err())
+			return fmt.Errorf("waiting for process %d to exit: %w", p.PID, ctx.Err())
 		case <-tick.C:
 		}
 	}
 	return nil
 }
 
-// program is one to start for the lab; it outlives us.
+// program describes a background process of the lab. It outlives the process that starts it.
 type program struct {
-	// name is what it is recorded under, once at a time.
+	// name identifies the process record. Only one process may have it at a time.
 	name string
-	// host is whose namespace it runs in.
+	// host selects the network namespace.
 	host  string
 	args  []string
 	files []*os.File
-	// nice is its niceness.
-	nice int
+	nice  int
 }
 
 // launch starts a program and records it. Its output goes to a log file.
@@ -117,18 +115,18 @@ func (l *Lab) launch(p program) error {
 	defer logFile.Close()
 	cmd := exec.Command(p.args[0], p.args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = logFile, logFile, p.files
-	// Its own session: an interrupt at the terminal is for us to handle.
+	// A separate session keeps terminal interrupts from reaching the program.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := inNamespace(namespace(l.config.Name, p.host), cmd.Start); err != nil {
 		return fmt.Errorf("starting %s: %w", p.name, err)
 	}
-	if err := setNiceness(cmd.Process.Pid, p.nice); err != nil {
-		return fmt.Errorf("setting the niceness of %s: %w", p.name, err)
+	if err := setNice(cmd.Process.Pid, p.nice); err != nil {
+		return fmt.Errorf("setting the nice value of %s: %w", p.name, err)
 	}
 	started, err := identify(cmd.Process.Pid)
-	go func() { _ = cmd.Wait() }() // collects it, if we live that long
+	go func() { _ = cmd.Wait() }() // Reap the child if it exits before this process.
 	if err != nil {
-		return fmt.Errorf("starting %s: it ended at once: see %s", p.name, logFile.Name())
+		return fmt.Errorf("%s exited immediately; see %s", p.name, logFile.Name())
 	}
 	content, err := json.Marshal(started)
 	if err != nil {
@@ -137,13 +135,13 @@ func (l *Lab) launch(p program) error {
 	return writeFile(l.path("processes", p.name), content)
 }
 
-// setNiceness is for all threads of the session that a process leads. One that has ended
-// is no error.
-func setNiceness(leader, nice int) error {
+// setNice sets the nice value of all threads in a leader's session. An exited process is not an
+// error.
+func setNice(leader, nice int) error {
 	err := syscall.Setpriority(syscall.PRIO_PGRP, leader, nice)
 	if err == nil {
-		// A kernel with autogroups shares the processors among sessions first, and a thread's
-		// niceness counts only within its session: sched(7). Other kernels lack the file.
+		// With autogroups the kernel divides CPU time among sessions first, and a thread's nice
+		// value counts only within its session; see sched(7). Other kernels lack this file.
 		err = os.WriteFile(filepath.Join("/proc", strconv.Itoa(leader), "autogroup"), []byte(strconv.Itoa(nice)), 0)
 	}
 	if errors.Is(err, syscall.ESRCH) || errors.Is(err, fs.ErrNotExist) {
@@ -152,8 +150,7 @@ func setNiceness(leader, nice int) error {
 	return err
 }
 
-// recorded returns the process with this name; ok is false if there is no
-// such record or the process has ended.
+// recorded returns the named process. ok is false if it has no record or has exited.
 func (l *Lab) recorded(name string) (p process, ok bool) {
 	content, err := os.ReadFile(l.path("processes", name))
 	if err != nil || json.Unmarshal(content, &p) != nil {
@@ -162,21 +159,21 @@ func (l *Lab) recorded(name string) (p process, ok bool) {
 	return p, p.running()
 }
 
-// end ends the named program and forgets it. It doesn't have to run.
-func (l *Lab) end(ctx context.Context, name string) error {
+// stopProgram kills the named program if it is running, and removes its record.
+func (l *Lab) stopProgram(ctx context.Context, name string) error {
 	if p, running := l.recorded(name); running {
 		if err := p.kill(ctx); err != nil {
-			return fmt.Errorf("ending %s: %w", name, err)
+			return fmt.Errorf("stopping %s: %w", name, err)
 		}
 	}
 	if err := os.Remove(l.path("processes", name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forgetting %s: %w", name, err)
+		return fmt.Errorf("removing the record of %s: %w", name, err)
 	}
 	return nil
 }
 
-// ended lists the recorded programs that don't run any more.
-func (l *Lab) ended() ([]string, error) {
+// exitedPrograms lists the recorded programs that are no longer running.
+func (l *Lab) exitedPrograms() ([]string, error) {
 	entries, err := os.ReadDir(l.path("processes"))
 	if err != nil {
 		return nil, fmt.Errorf("listing the lab's processes: %w", err)
@@ -193,15 +190,15 @@ func (l *Lab) ended() ([]string, error) {
 	return ended, nil
 }
 
-// endAll ends every recorded program.
-func (l *Lab) endAll(ctx context.Context) error {
+// stopAll stops every recorded program.
+func (l *Lab) stopAll(ctx context.Context) error {
 	entries, err := os.ReadDir(l.path("processes"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("listing the lab's processes: %w", err)
 	}
 	var failed error
 	for _, entry := range entries {
-		failed = errors.Join(failed, l.end(ctx, entry.Name()))
+		failed = errors.Join(failed, l.stopProgram(ctx, entry.Name()))
 	}
 	return failed
 }

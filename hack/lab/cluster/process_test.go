@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// leaderless in its environment makes the test program one that has lost its
-// first thread and lives on.
+// leaderless is an environment setting that makes the test binary exit its main thread and keep
+// running.
 const leaderless = "LVS_LAB_TEST_LEADERLESS=1"
 
-// init runs on the first thread, which a test can't get back to.
+// init runs on the main thread, which a test cannot select.
 func init() {
 	if os.Getenv("LVS_LAB_TEST_LEADERLESS") != "" {
 		_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
@@ -35,7 +35,7 @@ func TestParseStat(t *testing.T) {
 	}
 }
 
-// startSleeper starts a process that would live long, and collects its exit.
+// startSleeper starts a long-running process, and reaps it when it exits.
 func startSleeper(t *testing.T) process {
 	t.Helper()
 	return startProcess(t, exec.Command("sleep", "1000"))
@@ -62,7 +62,7 @@ func startProcess(t *testing.T, cmd *exec.Cmd) process {
 	return p
 }
 
-func TestKillEndsTheProcessThatWasRecorded(t *testing.T) {
+func TestKillStopsTheRecordedProcess(t *testing.T) {
 	p := startSleeper(t)
 	if err := p.kill(t.Context()); err != nil || p.running() {
 		t.Errorf("kill() = %v, running: %t", err, p.running())
@@ -80,8 +80,7 @@ func TestKillSparesAnotherProcessWithTheSameID(t *testing.T) {
 	}
 }
 
-// A qemu that was killed can have its taps open for a while after the end of
-// its first thread.
+// A killed QEMU can keep its tap devices open for a while after its main thread has exited.
 func TestAProcessRunsUntilItsLastThreadEnds(t *testing.T) {
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), leaderless)
@@ -95,27 +94,27 @@ func TestAProcessRunsUntilItsLastThreadEnds(t *testing.T) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the first thread does not end")
+			t.Fatal("the main thread did not exit")
 		}
 	}
 	if !p.running() {
-		t.Error("ended with the first thread")
+		t.Error("running() = false after only the main thread exited")
 	}
 	if err := p.kill(t.Context()); err != nil || p.running() {
 		t.Errorf("kill() = %v, running: %t", err, p.running())
 	}
 }
 
-func TestNicenessCountsAgainstOtherSessions(t *testing.T) {
+func TestSetNiceAppliesToAutogroup(t *testing.T) {
 	cmd := exec.Command("sleep", "1000")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	p := startProcess(t, cmd)
-	if err := setNiceness(p.PID, 19); err != nil {
+	if err := setNice(p.PID, 19); err != nil {
 		t.Fatal(err)
 	}
-	// The system call returns 20 less the niceness.
+	// The system call returns 20 minus the nice value.
 	if priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, p.PID); priority != 1 || err != nil {
-		t.Errorf("the niceness is %d (%v), want 19", 20-priority, err)
+		t.Errorf("the nice value is %d (%v), want 19", 20-priority, err)
 	}
 	group, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "autogroup"))
 	if !errors.Is(err, os.ErrNotExist) && !strings.HasSuffix(string(group), " nice 19\n") {
@@ -124,12 +123,12 @@ func TestNicenessCountsAgainstOtherSessions(t *testing.T) {
 	if err := p.kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := setNiceness(p.PID, 19); err != nil {
-		t.Errorf("setNiceness() of a process that has ended = %v, want nil", err)
+	if err := setNice(p.PID, 19); err != nil {
+		t.Errorf("setNice() of an exited process = %v, want nil", err)
 	}
 }
 
-func TestALabDiesWithItsEtcdAndNotWithANode(t *testing.T) {
+func TestDiedDependsOnlyOnEtcd(t *testing.T) {
 	lab := &Lab{dir: t.TempDir()}
 	processes := map[string]process{"worker1": startSleeper(t), "etcd": startSleeper(t)}
 	for name, p := range processes {

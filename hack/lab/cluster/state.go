@@ -11,19 +11,19 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 )
 
-// stateRoot is on a file system that is empty after the machine's boot, as the
-// labs are; and its name is short, for the sockets.
+// stateRoot is cleared at boot, when all labs are gone too. It is short because it holds Unix
+// sockets.
 const stateRoot = "/run/lvs-lab"
 
-// ErrNotUp says that there is no such lab, or that it isn't complete.
+// ErrNotUp means that the lab does not exist or is incomplete.
 var ErrNotUp = errors.New("the lab is not up")
 
-// state is what is remembered of a lab besides its processes.
+// state is the stored state of a lab, apart from its process records.
 type state struct {
 	Config Config `json:"config"`
 	// Complete is set once everything runs.
 	Complete bool `json:"complete"`
-	// Cuts are the broken connections by node.
+	// Cuts holds each node's partitions.
 	Cuts map[string][]Cut `json:"cuts,omitempty"`
 }
 
@@ -31,7 +31,7 @@ func locks() cache.Dir { return cache.Dir(stateRoot) }
 
 func stateDir(lab string) string { return filepath.Join(stateRoot, lab) }
 
-// path is a file in the lab's state folder.
+// path returns the path of a file in the lab's state directory.
 func (l *Lab) path(elements ...string) string {
 	return filepath.Join(append([]string{l.dir}, elements...)...)
 }
@@ -64,7 +64,7 @@ func (l *Lab) writeState(s state) error {
 // draftExtension marks a file that is being written.
 const draftExtension = ".draft"
 
-// writeFile replaces a file as a whole: a reader sees the old or the new one.
+// writeFile replaces a file atomically.
 func writeFile(file string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return fmt.Errorf("writing %s: %w", file, err)

@@ -8,24 +8,23 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
-// pingLimit is how long Status waits for a guest's answer.
-const pingLimit = 10 * time.Second
+// pingTimeout is how long Status waits for a guest's agent.
+const pingTimeout = 10 * time.Second
 
-// Member is a node or a host, as Status sees it.
+// Member is the status of a node or host.
 type Member struct {
 	Name string
-	// Addresses are on the segment and, for a node, on the management network.
+	// Addresses holds the LAN addresses and, for a node, the management address.
 	Addresses []string
-	// State is running, booting (no answer from the agent) or off for a node,
-	// and running or stopped for a real server's program; hosts without one
-	// are always running.
+	// State is "running", "booting" (the agent does not answer) or "off" for a node. For a host it
+	// is "stopped" if its responder is not running, and otherwise "running".
 	State string
 	Cuts  []Cut
 	// Pods is a node's pod network.
 	Pods PodNetwork
 }
 
-// Status looks at every node and host.
+// Status returns the status of every node and host.
 func (l *Lab) Status(ctx context.Context) ([]Member, error) {
 	s, err := readState(l.config.Name)
 	if err != nil {
@@ -53,7 +52,7 @@ func (l *Lab) nodeState(ctx context.Context, name string) string {
 	if _, running := l.recorded(nodeProcess(name)); !running {
 		return "off"
 	}
-	limited, cancel := context.WithTimeout(ctx, pingLimit)
+	limited, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	if code, err := l.Exec(limited, name, []string{"true"}, wire.Streams{}); err != nil || code != 0 {
 		return "booting"

@@ -1,6 +1,6 @@
-// Command flannel is the network plugin of the same name for the lab's nodes: Flannel's packages
-// with the back ends vxlan and host-gw. Its own program needs modules that are not to be had
-// everywhere. It is a Go module of its own, so that the operator's has none of its dependencies.
+// Command flannel runs Flannel's vxlan and host-gw backends on a lab node. It replaces flanneld,
+// which needs modules that are not available everywhere. It is a separate Go module, to keep
+// Flannel's dependencies out of the operator's.
 package main
 
 import (
@@ -22,14 +22,14 @@ import (
 	"github.com/flannel-io/flannel/pkg/trafficmngr/iptables"
 )
 
-// resync is how often Flannel looks at its rules, in seconds. Its own program does it every 5 s,
-// and calls iptables for each rule: an emulated node would do nothing else.
+// resync is the interval in seconds at which Flannel checks its rules. flanneld runs iptables for
+// each rule every 5 s, which would saturate an emulated node.
 const resync = 3600
 
 func main() {
-	kubeconfig := flag.String("kubeconfig", "", "file with the way to the API server; NODE_NAME names the node")
-	config := flag.String("net-conf", "", "file with the network and its back end, as kube-flannel has it")
-	link := flag.String("iface", "", "interface by which nodes reach each other")
+	kubeconfig := flag.String("kubeconfig", "", "path of the kubeconfig; NODE_NAME names the node")
+	config := flag.String("net-conf", "", "path of the network configuration, in kube-flannel's format")
+	link := flag.String("iface", "", "interface for traffic between nodes")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, *kubeconfig, *config, *link)
@@ -40,7 +40,7 @@ func main() {
 	}
 }
 
-// run does what Flannel's own program does, until ctx ends.
+// run does the work of flanneld until ctx is canceled.
 func run(ctx context.Context, kubeconfig, netConf, link string) error {
 	subnets, err := kube.NewSubnetManager(ctx, "", kubeconfig, "flannel.alpha.coreos.com", netConf, false)
 	if err != nil {
@@ -60,7 +60,7 @@ func run(ctx context.Context, kubeconfig, netConf, link string) error {
 	}
 	kind, err := backend.NewManager(ctx, subnets, outside).GetBackend(config.BackendType)
 	if err != nil {
-		return fmt.Errorf("finding the back end: %w", err)
+		return fmt.Errorf("finding the backend: %w", err)
 	}
 	var working sync.WaitGroup
 	network, err := kind.RegisterNetwork(ctx, &working, config)
@@ -73,7 +73,7 @@ func run(ctx context.Context, kubeconfig, netConf, link string) error {
 	}
 	if err := rules.SetupAndEnsureMasqRules(ctx, config.Network, ip.IP4Net{}, ip.IP4Net{}, config.IPv6Network, ip.IP6Net{}, ip.IP6Net{},
 		network.Lease(), resync, false); err != nil {
-		return fmt.Errorf("writing the rules that masquerade: %w", err)
+		return fmt.Errorf("writing the masquerade rules: %w", err)
 	}
 	rules.SetupAndEnsureForwardRules(ctx, config.Network, config.IPv6Network, resync)
 	fmt.Println("flannel is ready")

@@ -1,7 +1,6 @@
-// Command forwarder takes connections on a socket that it inherits as
-// descriptor 3 and connects each to one address. The lab opens the socket on
-// the machine's loopback and starts the forwarder in a namespace, and so the
-// API server can be reached without an address of the lab on the machine.
+// Command forwarder proxies connections from a listening socket, inherited as file descriptor 3, to
+// one address. The lab opens the socket on the host's loopback interface and starts the forwarder
+// in a namespace, so the API server is reachable without a lab address on the host.
 package main
 
 import (
@@ -12,7 +11,7 @@ import (
 	"time"
 )
 
-const dialLimit = 10 * time.Second
+const dialTimeout = 10 * time.Second
 
 func main() {
 	if len(os.Args) != 2 {
@@ -41,21 +40,21 @@ func forward(to string) error {
 
 func connect(near net.Conn, to string) {
 	defer near.Close()
-	far, err := net.DialTimeout("tcp", to, dialLimit)
+	far, err := net.DialTimeout("tcp", to, dialTimeout)
 	if err != nil {
-		return // the client sees the connection closed
+		return // The client sees a closed connection.
 	}
 	defer far.Close()
 	done := make(chan struct{}, 2)
-	pass := func(to, from net.Conn) {
+	pipe := func(to, from net.Conn) {
 		_, _ = io.Copy(to, from)
 		if half, isTCP := to.(*net.TCPConn); isTCP {
 			_ = half.CloseWrite()
 		}
 		done <- struct{}{}
 	}
-	go pass(near, far)
-	go pass(far, near)
+	go pipe(near, far)
+	go pipe(far, near)
 	<-done
 	<-done
 }

@@ -18,16 +18,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// trialLimit is many times what a kernel needs to come up with KVM.
-const trialLimit = 15 * time.Second
+// trialTimeout is far longer than a kernel needs to boot with KVM.
+const trialTimeout = 15 * time.Second
 
 // trialMark is printed by the trial guest once its /init runs.
 const trialMark = "lvs-lab: the guest is up"
 
-// ChooseAccelerator replaces Auto by what works on this machine. A /dev/kvm
-// that opens proves nothing (nested virtualization may start a machine whose
-// kernel then hangs), so the choice is by a trial boot, and its outcome is kept
-// in the cache.
+// ChooseAccelerator resolves Auto by a trial boot, and caches the result. Access to /dev/kvm is not
+// enough, because a guest kernel can hang under nested virtualization.
 func ChooseAccelerator(ctx context.Context, want Accelerator, dir cache.Dir, kernel machine.Kernel, progress io.Writer) (Accelerator, error) {
 	if want != Auto {
 		return want, nil
@@ -37,11 +35,11 @@ func ChooseAccelerator(ctx context.Context, want Accelerator, dir cache.Dir, ker
 	}
 	var host unix.Utsname
 	if err := unix.Uname(&host); err != nil {
-		return "", fmt.Errorf("asking for the running kernel: %w", err)
+		return "", fmt.Errorf("reading the host's kernel release: %w", err)
 	}
 	name := "accelerator/" + cache.Key(unix.ByteSliceToString(host.Release[:]), kernel.Release)
 	entry, err := dir.Fill(ctx, name, func(draft string) error {
-		fmt.Fprintln(progress, "trying whether KVM boots a guest")
+		fmt.Fprintln(progress, "checking whether KVM can boot a guest")
 		answer, err := tryKVM(ctx, kernel, draft)
 		if err != nil {
 			return err
@@ -72,7 +70,7 @@ func tryKVM(ctx context.Context, kernel machine.Kernel, dir string) (Accelerator
 		Kernel: kernel, Initrd: initrd, Accelerator: KVM, CPUs: 1, MemoryMiB: 256,
 		Console: filepath.Join(dir, "console"),
 	}
-	limited, cancel := context.WithTimeout(ctx, trialLimit)
+	limited, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
 	runErr := exec.CommandContext(limited, qemu, config.Arguments()...).Run()
 	if ctx.Err() != nil {
@@ -91,7 +89,7 @@ func tryKVM(ctx context.Context, kernel machine.Kernel, dir string) (Accelerator
 func writeTrial(path string) error {
 	file, err := os.Create(path)
 	if err != nil {
-		return fmt.Errorf("making a trial guest: %w", err)
+		return fmt.Errorf("creating the trial guest: %w", err)
 	}
 	archive := NewArchive(file)
 	archive.File("/bin/busybox", "/bin/busybox")

@@ -1,4 +1,5 @@
-// Package guest boots virtual machines with files of our own.
+// Package guest boots QEMU virtual machines. Config builds the command line, Archive writes the
+// initramfs, and Agent runs commands in a guest.
 package guest
 
 import (
@@ -12,9 +13,8 @@ import (
 	"strings"
 )
 
-// Archive writes an initramfs: a cpio archive in the format that the kernel
-// reads ("newc"). Folders that a file needs are made on the way. The first
-// error is kept and returned by Close, so that calls need no checks.
+// Archive writes an initramfs, which is a cpio archive in "newc" format. Parent directories are
+// added automatically. Close returns the first error of any method.
 type Archive struct {
 	w     io.Writer
 	inode uint32
@@ -34,7 +34,7 @@ func NewArchive(w io.Writer) *Archive {
 	return &Archive{w: w, dirs: map[string]bool{".": true, "/": true}}
 }
 
-// Dir adds a folder.
+// Dir adds a directory.
 func (a *Archive) Dir(name string) {
 	name = path.Clean(strings.TrimPrefix(name, "/"))
 	if a.dirs[name] {
@@ -74,8 +74,8 @@ func (a *Archive) File(from, name string) {
 	a.add(name, typeFile|uint32(info.Mode().Perm()), info.Size(), file)
 }
 
-// Tree adds what is under a folder; keep decides by the path in that folder,
-// with slashes, and nil keeps all. A folder that isn't kept is not entered.
+// Tree adds a directory recursively. If keep is not nil, it filters entries by their
+// slash-separated relative path. A rejected directory is skipped entirely.
 func (a *Archive) Tree(from, name string, keep func(path string, dir bool) bool) {
 	if a.err != nil {
 		return
@@ -116,7 +116,7 @@ func (a *Archive) treeEntry(from, name string, entry fs.DirEntry) {
 	}
 }
 
-// Close ends the archive. The kernel takes another one behind it.
+// Close writes the trailer. The kernel accepts another archive after it.
 func (a *Archive) Close() error {
 	a.inode = 0
 	a.entry("TRAILER!!!", 0, 0, bytes.NewReader(nil))
@@ -155,8 +155,8 @@ func (a *Archive) entry(name string, mode uint32, size int64, content io.Reader)
 	a.write(strings.NewReader(padding(size)), -1)
 }
 
-// write copies from r; want is the number of bytes that the header announced,
-// or -1: a file that grows or shrinks while it is read would spoil the rest.
+// write copies from r. If want is not -1, it is the size in the header: a file that changes size
+// while it is read would corrupt the rest of the archive.
 func (a *Archive) write(r io.Reader, want int64) {
 	if a.err != nil {
 		return
@@ -168,5 +168,5 @@ func (a *Archive) write(r io.Reader, want int64) {
 	a.err = err
 }
 
-// padding fills up to the next multiple of four, as the format wants.
+// padding returns the zero bytes that align size to four bytes.
 func padding(size int64) string { return "\x00\x00\x00"[:(4-size%4)%4] }

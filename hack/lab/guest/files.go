@@ -11,14 +11,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// BootModules adds kernel modules that /init loads by itself, by
-// pid1.LoadModules, before it can find a modprobe.
+// BootModules adds kernel modules that /init loads with pid1.LoadModules, before modprobe is
+// available.
 func (a *Archive) BootModules(kernel machine.Kernel, names ...string) {
 	if a.err != nil {
 		return
 	}
-	// Newer kernels have some drivers built in, and their packages do not list these. A guest that
-	// really lacks one does not boot, and says so.
+	// Newer kernels have some of these drivers built in. A guest that really lacks one fails to
+	// boot with an error.
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, err := kernel.LoadOrder(name)
 		return errors.Is(err, machine.ErrNoModule)
@@ -37,9 +37,8 @@ func (a *Archive) BootModules(kernel machine.Kernel, names ...string) {
 	a.Bytes([]byte(list.String()), pid1.BootModulesList, 0o644)
 }
 
-// KeepModule says which of a kernel's modules a guest of ours can need, as
-// Archive.Tree asks: networking, file systems for containers, virtual devices.
-// Sound, disks and graphics are three quarters of the size.
+// KeepModule is a filter for Archive.Tree that selects the modules for networking, container file
+// systems and virtual devices. The others are three quarters of the size.
 func KeepModule(file string, dir bool) bool {
 	if !strings.HasPrefix(file, "kernel") {
 		return strings.HasPrefix(file, "modules.")

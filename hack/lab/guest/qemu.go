@@ -9,11 +9,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// Accelerator says how qemu runs a guest's instructions.
+// Accelerator is a QEMU accelerator.
 type Accelerator string
 
-// The accelerators. Auto is replaced by one of the others before a guest
-// boots, see ChooseAccelerator.
+// Accelerators. ChooseAccelerator must resolve Auto before a guest boots.
 const (
 	Auto      Accelerator = "auto"
 	KVM       Accelerator = "kvm"
@@ -26,7 +25,7 @@ func ParseAccelerator(name string) (Accelerator, error) {
 	case Auto, KVM, Emulation:
 		return a, nil
 	}
-	return "", fmt.Errorf("%q is no accelerator: use %s, %s or %s", name, Auto, KVM, Emulation)
+	return "", fmt.Errorf("unknown accelerator %q: use %s, %s or %s", name, Auto, KVM, Emulation)
 }
 
 // Config describes a virtual machine.
@@ -35,41 +34,41 @@ type Config struct {
 	// Initrd is an initramfs with a program /init.
 	Initrd      string
 	Accelerator Accelerator
-	// CPUs is how many the guest has; 0 for what suits the accelerator. By
-	// emulation several are slower than one: each change of a mapping, and Go
-	// programs make many, stops all of them.
+	// CPUs is the number of CPUs, or 0 for the accelerator's default. Under emulation several are
+	// slower than one: every change of a memory mapping stops all of them, and Go programs make
+	// many.
 	CPUs      int
 	MemoryMiB int
-	// Parameters go onto the kernel's command line.
+	// Parameters is appended to the kernel command line.
 	Parameters string
-	// Console is a file that gets what the kernel and /init print.
+	// Console is the file that receives the output of the kernel and /init.
 	Console string
 	// Disks are images that the guest finds as /dev/pmem0 and so on.
 	Disks []Disk
 	NICs  []NIC
 	// Ports are virtio-serial ports; the guest finds them by name.
 	Ports []Port
-	// Control is where qemu makes a socket for SetLink; none if it is empty.
+	// Control is the path of the QMP socket for SetLink, or "" for none.
 	Control string
 }
 
-// Disk is a file that a guest has as persistent memory: what it reads are the
-// pages of the machine's own cache, which several guests share, and no request
-// has to wait for a busy machine. What a guest writes is its own and is lost.
+// Disk is a file that a guest maps as persistent memory. Reads come directly from the host's page
+// cache, which guests share, so no I/O request waits for a busy host. Writes are private and are
+// discarded.
 type Disk struct {
 	Path string
-	// Size is the file's, a multiple of DiskUnit.
+	// Size is the file's size, a multiple of DiskUnit.
 	Size int64
 }
 
-// DiskUnit is what a Disk's size has to be a multiple of.
+// DiskUnit is the required alignment of a Disk's size.
 const DiskUnit = 2 << 20
 
-// OpenDisk returns the Disk in a file.
+// OpenDisk returns the Disk for a file.
 func OpenDisk(file string) (Disk, error) {
 	info, err := os.Stat(file)
 	if err != nil {
-		return Disk{}, fmt.Errorf("looking at a guest's disk: %w", err)
+		return Disk{}, fmt.Errorf("opening a guest's disk: %w", err)
 	}
 	if info.Size()%DiskUnit != 0 {
 		return Disk{}, fmt.Errorf("%s has %d bytes, want a multiple of %d", file, info.Size(), DiskUnit)
@@ -77,22 +76,22 @@ func OpenDisk(file string) (Disk, error) {
 	return Disk{Path: file, Size: info.Size()}, nil
 }
 
-// NIC is a network card behind a tap device in qemu's network namespace.
+// NIC is a network interface backed by a tap device in QEMU's network namespace.
 type NIC struct {
 	Tap string
 	MAC string
 }
 
-// Port is a serial line between the machine and the guest.
+// Port is a virtio-serial port between the host and the guest.
 type Port struct {
 	// Name is the port's name in the guest, see pid1.OpenPort.
 	Name string
-	// Backend is qemu's character device, such as "file,path=/x" or
+	// Backend is a QEMU character device, such as "file,path=/x" or
 	// "socket,path=/run/x,server=on,wait=off".
 	Backend string
 }
 
-// Packages are what has to be installed to boot a guest.
+// Packages returns the Debian packages that are needed to boot a guest.
 func Packages() []machine.Need {
 	return []machine.Need{
 		{File: "qemu-system-x86_64", Package: "qemu-system-x86"},
@@ -100,14 +99,13 @@ func Packages() []machine.Need {
 	}
 }
 
-// emulatedCPU leaves out what a real processor is fast with and an emulated one slow.
-// With ERMS and FSRM the kernel clears and copies memory by string instructions, which
-// are emulated byte by byte: a cleared page takes five times as long, and a program
-// twice as long to start. With LA57 each look-up of an address takes a step more. With AES
-// Go hashes the keys of its maps by it, and a map takes twice as long.
+// emulatedCPU omits features that are slow to emulate. With ERMS and FSRM the kernel clears and
+// copies memory with string instructions, which QEMU emulates byte by byte: clearing a page takes
+// five times as long, and starting a program twice as long. LA57 adds a level to each page table
+// walk. With AES, Go uses it to hash map keys, which makes maps twice as slow.
 const emulatedCPU = "qemu64,+rdrand,+popcnt,+bmi1,+bmi2,+adx,model-id=QEMU TCG CPU"
 
-// Arguments is the command line for qemu-system-x86_64.
+// Arguments returns the arguments for qemu-system-x86_64.
 func (c Config) Arguments() []string {
 	args := []string{
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
@@ -146,11 +144,11 @@ func (c Config) Arguments() []string {
 	return args
 }
 
-// memory leaves room in the address space for the disks.
+// memory returns the -m argument, with address space reserved for the disks.
 func (c Config) memory() string {
 	room := int64(c.MemoryMiB)
 	for _, disk := range c.Disks {
-		room += disk.Size>>20 + 1024 // each is aligned to a gigabyte
+		room += disk.Size>>20 + 1024 // Each disk is aligned to 1 GiB.
 	}
 	return fmt.Sprintf("%d,slots=%d,maxmem=%dM", c.MemoryMiB, len(c.Disks)+1, room+1024)
 }
@@ -166,20 +164,18 @@ func (c Config) cpus() int {
 }
 
 func (c Config) kernelParameters() string {
-	// panic=-1 makes a panic a reboot, and -no-reboot makes that the end.
+	// panic=-1 reboots on a panic, and -no-reboot turns that into an exit.
 	parameters := "console=ttyS0 panic=-1 quiet"
 	if c.Accelerator != KVM {
-		// The kernel does not trust an emulated time stamp counter, and would
-		// ask an emulated device for the time; and it would guard against
-		// faults that an emulated processor does not have. On a busy machine it
-		// would also find its timer not to tick in time, and panic. Memory that is
-		// cleared when it is allocated is mostly cleared twice.
+		// By default the kernel distrusts an emulated TSC and reads a slower emulated clock, and it
+		// mitigates flaws that an emulated CPU does not have. On a busy host its timer check would
+		// panic. init_on_alloc clears most memory twice.
 		parameters += " tsc=reliable clocksource=tsc mitigations=off no_timer_check init_on_alloc=0 lsm="
 	}
 	return strings.TrimSpace(parameters + " " + c.Parameters)
 }
 
-// withID puts the id behind the kind of backend, which has to come first.
+// withID inserts the id after the backend type, which must come first.
 func withID(backend, id string) string {
 	for i, c := range backend {
 		if c == ',' {

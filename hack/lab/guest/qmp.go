@@ -10,43 +10,41 @@ import (
 	"time"
 )
 
-// qmpLimit is many times what qemu takes to answer.
-const qmpLimit = 30 * time.Second
+// qmpTimeout is far longer than QEMU needs to answer.
+const qmpTimeout = 30 * time.Second
 
-// SetLink plugs a guest's network cable in or out: card counts the NICs of its
-// Config from 0, and socket is its Config's Control. The guest's card has a
-// carrier or none from then on. A guest that does not run has no socket, which is
-// os.ErrNotExist.
+// SetLink sets the carrier of a guest's NIC. socket is Config.Control, and card is an index into
+// Config.NICs. If the guest is not running, the error matches os.ErrNotExist.
 func SetLink(ctx context.Context, socket string, card int, up bool) (err error) {
 	if _, err := os.Stat(socket); err != nil {
-		return fmt.Errorf("plugging a cable: %w", err)
+		return fmt.Errorf("setting the link state: %w", err)
 	}
-	conn, err := (&net.Dialer{Timeout: qmpLimit}).DialContext(ctx, "unix", socket)
+	conn, err := (&net.Dialer{Timeout: qmpTimeout}).DialContext(ctx, "unix", socket)
 	if err != nil {
-		return fmt.Errorf("plugging a cable: %w", err)
+		return fmt.Errorf("setting the link state: %w", err)
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
-	if err := conn.SetDeadline(time.Now().Add(qmpLimit)); err != nil {
-		return fmt.Errorf("plugging a cable: %w", err)
+	if err := conn.SetDeadline(time.Now().Add(qmpTimeout)); err != nil {
+		return fmt.Errorf("setting the link state: %w", err)
 	}
 	q := qmp{json.NewDecoder(conn), json.NewEncoder(conn)}
-	// qemu speaks first, and wants to be asked what it can before anything else.
+	// QEMU sends a greeting, and requires capability negotiation before other commands.
 	if err := q.read(&struct{}{}); err != nil {
-		return fmt.Errorf("plugging a cable: %w", err)
+		return fmt.Errorf("setting the link state: %w", err)
 	}
 	if err := q.execute("qmp_capabilities", nil); err != nil {
-		return fmt.Errorf("plugging a cable: %w", err)
+		return fmt.Errorf("setting the link state: %w", err)
 	}
 	if err := q.execute("set_link", map[string]any{"name": nicName(card), "up": up}); err != nil {
-		return fmt.Errorf("plugging a cable: %w", err)
+		return fmt.Errorf("setting the link state: %w", err)
 	}
 	return nil
 }
 
 func nicName(card int) string { return fmt.Sprintf("nic%d", card) }
 
-// qmp is a conversation in qemu's machine protocol: JSON objects one after the
-// other, answers in the order of the commands, events in between.
+// qmp is a QEMU Machine Protocol connection. Responses arrive in the order of the commands,
+// interleaved with events.
 type qmp struct {
 	in  *json.Decoder
 	out *json.Encoder

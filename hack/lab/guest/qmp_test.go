@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// fakeQemu answers commands, with an event before each answer, and returns what
-// it was told.
-func fakeQemu(t *testing.T, answer string) (socket string, told <-chan string) {
+// fakeQemu serves QMP and sends an event before each response. It returns the commands that it
+// receives.
+func fakeQemu(t *testing.T, answer string) (socket string, received <-chan string) {
 	t.Helper()
 	socket = filepath.Join(t.TempDir(), "qmp")
 	listener, err := net.Listen("unix", socket)
@@ -44,12 +44,12 @@ func fakeQemu(t *testing.T, answer string) (socket string, told <-chan string) {
 	return socket, commands
 }
 
-func TestACableIsPluggedOut(t *testing.T) {
-	socket, told := fakeQemu(t, `{"return": {}}`)
+func TestSetLink(t *testing.T) {
+	socket, received := fakeQemu(t, `{"return": {}}`)
 	if err := SetLink(t.Context(), socket, 1, false); err != nil {
 		t.Fatal(err)
 	}
-	<-told
+	<-received
 	var command struct {
 		Execute   string
 		Arguments struct {
@@ -57,20 +57,20 @@ func TestACableIsPluggedOut(t *testing.T) {
 			Up   bool
 		}
 	}
-	if err := json.Unmarshal([]byte(<-told), &command); err != nil {
+	if err := json.Unmarshal([]byte(<-received), &command); err != nil {
 		t.Fatal(err)
 	}
 	if command.Execute != "set_link" || command.Arguments.Name != "nic1" || command.Arguments.Up {
-		t.Errorf("qemu was told %+v", command)
+		t.Errorf("QEMU received %+v", command)
 	}
 }
 
-func TestWhatQemuRefusesIsAnError(t *testing.T) {
+func TestSetLinkErrors(t *testing.T) {
 	socket, _ := fakeQemu(t, `{"error": {"class": "DeviceNotFound", "desc": "Device 'nic1' not found"}}`)
 	if err := SetLink(t.Context(), socket, 1, false); err == nil || !strings.Contains(err.Error(), "not found") {
-		t.Errorf("the error is %v", err)
+		t.Errorf("SetLink() = %v, want QEMU's error", err)
 	}
 	if err := SetLink(t.Context(), filepath.Join(t.TempDir(), "none"), 1, false); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("of a guest that does not run: %v", err)
+		t.Errorf("SetLink() without a guest = %v, want ErrNotExist", err)
 	}
 }

@@ -1,5 +1,5 @@
-// Package image writes container images for the lab: one static program on an
-// empty root, as a tar that containerd imports.
+// Package image writes container images that hold a single static program, as archives that
+// containerd can import. See Static.
 package image
 
 import (
@@ -18,16 +18,16 @@ import (
 type Static struct {
 	// Reference is the image's name, such as registry.local/pause:1.
 	Reference string
-	// Program is a file of this machine; it becomes the entry point, under its
-	// own base name in the root.
+	// Program is the path of an executable on the host. It becomes the entrypoint, under its base
+	// name in the image's root.
 	Program string
 }
 
-// Write makes the tar, in the format of docker save.
+// Write writes the image in the format of docker save.
 func (s Static) Write(file string) error {
 	layer, err := s.layer()
 	if err != nil {
-		return fmt.Errorf("making image %s: %w", s.Reference, err)
+		return fmt.Errorf("building image %s: %w", s.Reference, err)
 	}
 	diff := sha256.Sum256(layer)
 	config, err := json.Marshal(map[string]any{
@@ -37,7 +37,7 @@ func (s Static) Write(file string) error {
 		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{"sha256:" + hex.EncodeToString(diff[:])}},
 	})
 	if err != nil {
-		return fmt.Errorf("making image %s: %w", s.Reference, err)
+		return fmt.Errorf("building image %s: %w", s.Reference, err)
 	}
 	sum := sha256.Sum256(config)
 	configName := hex.EncodeToString(sum[:]) + ".json"
@@ -45,11 +45,11 @@ func (s Static) Write(file string) error {
 		"Config": configName, "RepoTags": []string{s.Reference}, "Layers": []string{"layer.tar"},
 	}})
 	if err != nil {
-		return fmt.Errorf("making image %s: %w", s.Reference, err)
+		return fmt.Errorf("building image %s: %w", s.Reference, err)
 	}
 	out, err := os.Create(file)
 	if err != nil {
-		return fmt.Errorf("making image %s: %w", s.Reference, err)
+		return fmt.Errorf("building image %s: %w", s.Reference, err)
 	}
 	archive := tar.NewWriter(out)
 	err = errors.Join(
@@ -60,7 +60,7 @@ func (s Static) Write(file string) error {
 		out.Close(),
 	)
 	if err != nil {
-		return fmt.Errorf("making image %s: %w", s.Reference, err)
+		return fmt.Errorf("building image %s: %w", s.Reference, err)
 	}
 	return nil
 }

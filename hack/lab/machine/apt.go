@@ -1,5 +1,5 @@
-// Package machine gets from this machine what the lab needs of it: Debian
-// packages, a kernel to boot, programs with their libraries.
+// Package machine obtains the lab's prerequisites on a Debian host: installed packages (Install),
+// guest kernels (DebianKernel), and programs with their libraries (UnpackProgram).
 package machine
 
 import (
@@ -16,15 +16,15 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 )
 
-// Need is a file that the lab uses and the Debian package that brings it.
+// Need is a required file and the Debian package that provides it.
 type Need struct {
-	// File is a program that is looked for on PATH, or an absolute path.
+	// File is a program name to look up on PATH, or an absolute path.
 	File    string
 	Package string
 }
 
-// Install gets the packages of the needs that aren't met, with apt, and says
-// on progress what it gets. It does nothing, and needs no rights, if all are.
+// Install installs the packages of all missing files with apt, and names them on progress. If none
+// is missing, it does nothing and does not need root.
 func Install(ctx context.Context, progress io.Writer, needs ...Need) error {
 	var packages []string
 	for _, need := range needs {
@@ -36,7 +36,7 @@ func Install(ctx context.Context, progress io.Writer, needs ...Need) error {
 		return nil
 	}
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("installing %s: not root", strings.Join(packages, " "))
+		return fmt.Errorf("installing %s requires root", strings.Join(packages, " "))
 	}
 	fmt.Fprintf(progress, "installing %s\n", strings.Join(packages, " "))
 	if err := updateLists(ctx); err != nil {
@@ -58,8 +58,8 @@ func present(file string) bool {
 	return err == nil
 }
 
-// Program is the path of an installed program. The sbin folders are searched
-// too: a root shell made by su does not have them on PATH.
+// Program returns the path of an installed program. It also searches the sbin directories, which a
+// root shell started by su lacks on its PATH.
 func Program(name string) (string, error) {
 	if path, err := exec.LookPath(name); err == nil {
 		return path, nil
@@ -73,8 +73,8 @@ func Program(name string) (string, error) {
 	return "", fmt.Errorf("%s is not installed", name)
 }
 
-// Run executes a program and returns its output; an error carries what it
-// wrote to stderr.
+// Run runs a program and returns its standard output. An error includes the end of its standard
+// error.
 func Run(ctx context.Context, dir, name string, args ...string) (string, error) {
 	path, err := Program(name)
 	if err != nil {
@@ -92,12 +92,12 @@ func Run(ctx context.Context, dir, name string, args ...string) (string, error) 
 	return stdout.String(), nil
 }
 
-// updateLists fetches apt's package lists only where there are none: an
-// update takes long, and old lists still serve most packages.
+// updateLists fetches apt's package lists only if there are none. An update is slow, and stale
+// lists work for most packages.
 func updateLists(ctx context.Context) error {
 	lists, err := filepath.Glob("/var/lib/apt/lists/*_Packages*")
 	if err != nil {
-		return fmt.Errorf("looking for apt's package lists: %w", err)
+		return fmt.Errorf("finding apt's package lists: %w", err)
 	}
 	if len(lists) > 0 {
 		return nil
@@ -105,8 +105,8 @@ func updateLists(ctx context.Context) error {
 	return apt(ctx, "", "update")
 }
 
-// apt retries once after an update: a list that is older than the archive
-// names files that are gone.
+// apt runs apt-get, and retries once after an update, because stale lists can name files that no
+// longer exist.
 func apt(ctx context.Context, dir string, args ...string) error {
 	err := aptGet(ctx, dir, args...)
 	if err == nil || args[0] == "update" || ctx.Err() != nil {
@@ -118,8 +118,7 @@ func apt(ctx context.Context, dir string, args ...string) error {
 	return aptGet(ctx, dir, args...)
 }
 
-// aptGet waits until no other process of the lab uses apt-get, which fails where its lists
-// are locked.
+// aptGet runs apt-get under a lock. Concurrent runs would fail on apt's own lock.
 func aptGet(ctx context.Context, dir string, args ...string) error {
 	locks, err := cache.Default()
 	if err != nil {

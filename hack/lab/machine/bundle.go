@@ -11,23 +11,21 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 )
 
-// Bundle is a Debian program that is not installed, with all that it needs to
-// run elsewhere, in one folder.
+// Bundle is a directory with a Debian program, its libraries and their loader.
 type Bundle struct {
 	Dir string
 
 	program string
 }
 
-// Command starts the program where the folder is at the place at: by the loader
-// of the same libraries, whatever the other place has.
+// Command returns the command that runs the program when the directory is located at the given
+// path. It uses the bundle's own loader and libraries.
 func (b Bundle) Command(at string) []string {
 	return []string{filepath.Join(at, loader), "--library-path", at, filepath.Join(at, b.program)}
 }
 
-// UnpackProgram returns a program of a Debian package as a Bundle, kept in the
-// cache. Nothing is installed: a package may come with a service that starts at
-// once. If the package is installed the Bundle is made from that.
+// UnpackProgram returns a cached Bundle for a program of a Debian package. It does not install the
+// package, which might start a service. If the package is already installed, it uses those files.
 func UnpackProgram(ctx context.Context, dir cache.Dir, name, program string, progress io.Writer) (Bundle, error) {
 	root, err := dir.Fill(ctx, "program/"+name, func(draft string) error {
 		fmt.Fprintf(progress, "downloading %s\n", name)
@@ -39,8 +37,8 @@ func UnpackProgram(ctx context.Context, dir cache.Dir, name, program string, pro
 	return Bundle{Dir: root, program: filepath.Base(program)}, nil
 }
 
-// UnpackTree returns a folder with the files of a Debian package, and of those that it depends on
-// and this machine does not have, kept in the cache. Nothing is installed.
+// UnpackTree returns a cached directory with the files of a Debian package and of its dependencies
+// that this host lacks. It installs nothing.
 func UnpackTree(ctx context.Context, dir cache.Dir, name string, progress io.Writer) (string, error) {
 	root, err := dir.Fill(ctx, "tree/"+name, func(draft string) error {
 		fmt.Fprintf(progress, "downloading %s\n", name)
@@ -54,7 +52,7 @@ func UnpackTree(ctx context.Context, dir cache.Dir, name string, progress io.Wri
 
 const (
 	loader       = "ld-linux-x86-64.so.2"
-	libraryPlace = "x86_64-linux-gnu"
+	multiarchDir = "x86_64-linux-gnu"
 )
 
 func bundle(ctx context.Context, name, program, draft string) error {
@@ -68,12 +66,12 @@ func bundle(ctx context.Context, name, program, draft string) error {
 	}
 	file := filepath.Join(tree, program)
 	if !present(file) {
-		file = program // it is installed, and so nothing was downloaded
+		file = program // The package is installed, so nothing was downloaded.
 	}
-	path := filepath.Join(tree, "lib", libraryPlace) + ":" + filepath.Join(tree, "usr/lib", libraryPlace)
+	path := filepath.Join(tree, "lib", multiarchDir) + ":" + filepath.Join(tree, "usr/lib", multiarchDir)
 	listing, err := Run(ctx, "", "env", "LD_LIBRARY_PATH="+path, "ldd", file)
 	if err != nil {
-		return fmt.Errorf("looking for the libraries of %s: %w", program, err)
+		return fmt.Errorf("listing the libraries of %s: %w", program, err)
 	}
 	for _, part := range append(parseLdd(listing), file) {
 		content, err := os.ReadFile(part)
@@ -81,14 +79,13 @@ func bundle(ctx context.Context, name, program, draft string) error {
 			err = os.WriteFile(filepath.Join(draft, filepath.Base(part)), content, 0o755)
 		}
 		if err != nil {
-			return fmt.Errorf("copying what %s needs: %w", program, err)
+			return fmt.Errorf("copying the files of %s: %w", program, err)
 		}
 	}
 	return nil
 }
 
-// unpackWithDependencies puts the files of a package, and of those that it
-// depends on and this machine does not have, into dir.
+// unpackWithDependencies extracts a package into dir, with its dependencies that this host lacks.
 func unpackWithDependencies(ctx context.Context, name, dir string) error {
 	if err := updateLists(ctx); err != nil {
 		return err

@@ -14,33 +14,32 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 )
 
-// kernelPackage depends on the package that holds the newest kernel. The cloud
-// flavour has IPVS and every virtio driver and is a tenth of the full one.
+// kernelPackage is the metapackage of the newest kernel. The cloud flavor has IPVS and all virtio
+// drivers, at a tenth of the size of the full kernel.
 const kernelPackage = "linux-image-cloud-amd64"
 
-// Kernel is an unpacked Debian kernel; nothing of it is installed.
+// Kernel is a Debian kernel that is unpacked but not installed.
 type Kernel struct {
-	// Release is what uname -r says in a guest.
+	// Release is the output of uname -r in a guest.
 	Release string
 	// Image is the file to boot.
 	Image string
-	// Modules is the folder lib/modules/Release, with depmod's files.
+	// Modules is the directory lib/modules/Release, including depmod's output.
 	Modules string
 }
 
 // Choice names one of the kernels that a guest can boot.
 type Choice string
 
-// The choices.
+// Kernel choices.
 const (
-	// Stable is the kernel of the Debian release that this machine runs.
+	// Stable is the kernel of this host's Debian release.
 	Stable Choice = "stable"
-	// New is the newest that Debian has: what its next release, and other distributions
-	// soon, will have.
+	// New is Debian's newest kernel, which its next release and other distributions will soon have.
 	New Choice = "new"
 )
 
-// ParseChoice refuses what is no choice.
+// ParseChoice returns the Choice with this name.
 func ParseChoice(name string) (Choice, error) {
 	if choice := Choice(name); choice == Stable || choice == New {
 		return choice, nil
@@ -48,8 +47,8 @@ func ParseChoice(name string) (Choice, error) {
 	return "", fmt.Errorf("kernel %q: use %s or %s", name, Stable, New)
 }
 
-// DebianKernel returns the kernel that apt offers, unpacked in the cache. With
-// a kernel in the cache apt is not asked, so that a lab needs no network.
+// DebianKernel returns the Stable kernel, unpacked in the cache. A cached kernel is used without
+// consulting apt, so that a lab works offline.
 func DebianKernel(ctx context.Context, dir cache.Dir, progress io.Writer) (Kernel, error) {
 	return ChosenKernel(ctx, Stable, dir, progress)
 }
@@ -66,7 +65,7 @@ func ChosenKernel(ctx context.Context, choice Choice, dir cache.Dir, progress io
 	}
 	images, err := filepath.Glob(filepath.Join(root, "boot", "vmlinuz-*"))
 	if err != nil || len(images) == 0 {
-		return Kernel{}, fmt.Errorf("no kernel image in %s: remove that folder and try again", root)
+		return Kernel{}, fmt.Errorf("no kernel image in %s: remove that directory and try again", root)
 	}
 	release := strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
 	return Kernel{
@@ -82,7 +81,7 @@ func unpackKernel(ctx context.Context, dir string, progress io.Writer) error {
 	}
 	depends, err := Run(ctx, "", "apt-cache", "depends", "--important", kernelPackage)
 	if err != nil {
-		return fmt.Errorf("asking apt what %s is: %w", kernelPackage, err)
+		return fmt.Errorf("listing the dependencies of %s: %w", kernelPackage, err)
 	}
 	real, err := imagePackage(depends)
 	if err != nil {
@@ -92,11 +91,11 @@ func unpackKernel(ctx context.Context, dir string, progress io.Writer) error {
 	if err := UnpackPackage(ctx, real, dir); err != nil {
 		return err
 	}
-	return listModules(ctx, dir, progress)
+	return runDepmod(ctx, dir, progress)
 }
 
-// imagePackage is the package with a version in its name that kernelPackage depends on, as
-// apt-cache lists it.
+// imagePackage returns the versioned kernel package from the apt-cache depends output for
+// kernelPackage.
 func imagePackage(depends string) (string, error) {
 	for line := range strings.Lines(depends) {
 		name, found := strings.CutPrefix(strings.TrimSpace(line), "Depends: ")
@@ -107,23 +106,22 @@ func imagePackage(depends string) (string, error) {
 	return "", fmt.Errorf("apt offers no package %s", kernelPackage)
 }
 
-// listModules writes what the unpacked modules depend on.
-func listModules(ctx context.Context, dir string, progress io.Writer) error {
+// runDepmod writes the dependency files of the unpacked modules.
+func runDepmod(ctx context.Context, dir string, progress io.Writer) error {
 	if err := Install(ctx, progress, Need{"depmod", "kmod"}); err != nil {
 		return err
 	}
 	modules, err := filepath.Glob(filepath.Join(dir, "lib", "modules", "*"))
 	if err != nil || len(modules) != 1 {
-		return errors.New("the kernel package holds no modules")
+		return errors.New("the kernel package contains no modules")
 	}
 	if _, err := Run(ctx, "", "depmod", "-b", dir, filepath.Base(modules[0])); err != nil {
-		return fmt.Errorf("listing what the kernel's modules depend on: %w", err)
+		return fmt.Errorf("running depmod: %w", err)
 	}
 	return nil
 }
 
-// UnpackPackage puts the files of a Debian package into dir without
-// installing it.
+// UnpackPackage extracts a Debian package into dir without installing it.
 func UnpackPackage(ctx context.Context, name, dir string) error {
 	download, err := os.MkdirTemp("", "lvs-lab-deb-")
 	if err != nil {
@@ -143,11 +141,11 @@ func UnpackPackage(ctx context.Context, name, dir string) error {
 	return nil
 }
 
-// ErrNoModule says that a kernel has no such module. It may be built in.
+// ErrNoModule means that a kernel has no such module. The feature may be built in.
 var ErrNoModule = errors.New("there is no module")
 
-// LoadOrder returns the files of the named modules and of all that they need,
-// relative to k.Modules, each after those it depends on.
+// LoadOrder returns the files of the named modules and their dependencies, relative to k.Modules.
+// Each file follows its dependencies.
 func (k Kernel) LoadOrder(names ...string) ([]string, error) {
 	file, err := os.Open(filepath.Join(k.Modules, "modules.dep"))
 	if err != nil {
@@ -170,7 +168,7 @@ func (k Kernel) LoadOrder(names ...string) ([]string, error) {
 		if !found {
 			return nil, fmt.Errorf("kernel %s: %w %s", k.Release, ErrNoModule, name)
 		}
-		// depmod lists what is needed with the deepest dependency last.
+		// depmod lists the deepest dependency last.
 		for _, needed := range slices.Backward(append([]string{path}, dependencies[path]...)) {
 			if !slices.Contains(order, needed) {
 				order = append(order, needed)

@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Libraries returns the shared libraries, and the loader, that a program of
-// this machine runs with; none for a static one.
+// Libraries returns the shared libraries and the loader of a program on this host, or none if it is
+// static.
 func Libraries(ctx context.Context, program string) ([]string, error) {
 	listing, err := Run(ctx, "", "ldd", program)
 	if err != nil {
 		if strings.Contains(err.Error(), "not a dynamic executable") {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("looking for the libraries of %s: %w", program, err)
+		return nil, fmt.Errorf("listing the libraries of %s: %w", program, err)
 	}
 	return parseLdd(listing), nil
 }
@@ -41,7 +41,7 @@ func PackageVersions(ctx context.Context, names ...string) (string, error) {
 	args := append([]string{"-W", "-f", "${Package}=${Version} "}, names...)
 	versions, err := Run(ctx, "", "dpkg-query", args...)
 	if err != nil {
-		return "", fmt.Errorf("asking for the versions of packages: %w", err)
+		return "", fmt.Errorf("querying package versions: %w", err)
 	}
 	return strings.TrimSpace(versions), nil
 }

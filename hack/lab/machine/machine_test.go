@@ -44,14 +44,14 @@ func TestLastLines(t *testing.T) {
 	}
 }
 
-func TestTheNewestKernelComesFromThisMachinesArchive(t *testing.T) {
+func TestParseAptOutput(t *testing.T) {
 	const sources = "http://mirror.example/debian-security/ Debian main\nhttp://other.example/ Other main\n" +
 		"http://mirror.example/debian/ Debian contrib\nhttp://mirror.example/debian/ Debian main\n"
 	if got, err := debianArchive(sources); err != nil || got != "http://mirror.example/debian/" {
 		t.Errorf("debianArchive() = %q, %v", got, err)
 	}
 	if got, err := debianArchive("http://other.example/ Other main\n"); err == nil {
-		t.Errorf("without Debian's archive it is %q", got)
+		t.Errorf("debianArchive() = %q without a Debian source, want an error", got)
 	}
 	got, err := imagePackage("linux-image-cloud-amd64\n  Depends: linux-base-cloud-amd64\n  Depends: linux-image-7.2.13-cloud-amd64\n")
 	if err != nil || got != "linux-image-7.2.13-cloud-amd64" {

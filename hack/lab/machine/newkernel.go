@@ -11,37 +11,37 @@ import (
 	"strings"
 )
 
-// newSuite is where Debian's newest kernels are.
+// newSuite is the Debian suite with the newest kernels.
 const newSuite = "sid"
 
-// unpackNewKernel gets the newest kernel by a list of sources and a folder of lists of
-// its own, so that the machine's apt knows nothing of it and installs nothing from there.
+// unpackNewKernel downloads the newest kernel with private apt sources and lists, so that the
+// host's apt never installs anything from that suite.
 func unpackNewKernel(ctx context.Context, dir string, progress io.Writer) error {
-	own, err := os.MkdirTemp("", "lvs-lab-apt-")
+	aptDir, err := os.MkdirTemp("", "lvs-lab-apt-")
 	if err != nil {
-		return fmt.Errorf("making room for apt's lists: %w", err)
+		return fmt.Errorf("creating a directory for apt's lists: %w", err)
 	}
-	defer os.RemoveAll(own)
-	options, err := ownSources(ctx, own)
+	defer os.RemoveAll(aptDir)
+	options, err := privateSources(ctx, aptDir)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(progress, "looking for Debian's newest kernel")
+	fmt.Fprintln(progress, "finding Debian's newest kernel")
 	if err := aptGet(ctx, "", append(options, "update")...); err != nil {
-		return fmt.Errorf("reading what %s has: %w", newSuite, err)
+		return fmt.Errorf("updating the package lists of %s: %w", newSuite, err)
 	}
 	depends, err := Run(ctx, "", "apt-cache", append(options, "depends", "--important", kernelPackage)...)
 	if err != nil {
-		return fmt.Errorf("asking apt what %s is: %w", kernelPackage, err)
+		return fmt.Errorf("listing the dependencies of %s: %w", kernelPackage, err)
 	}
 	real, err := imagePackage(depends)
 	if err != nil {
 		return err
 	}
-	// Newer packages have the image and the modules in packages of their own.
+	// Newer kernels ship the image and the modules in separate packages.
 	depends, err = Run(ctx, "", "apt-cache", append(options, "depends", "--important", real)...)
 	if err != nil {
-		return fmt.Errorf("asking apt what %s needs: %w", real, err)
+		return fmt.Errorf("listing the dependencies of %s: %w", real, err)
 	}
 	packages := []string{real}
 	for line := range strings.Lines(depends) {
@@ -51,10 +51,10 @@ func unpackNewKernel(ctx context.Context, dir string, progress io.Writer) error 
 		}
 	}
 	fmt.Fprintf(progress, "downloading the kernel %s\n", strings.Join(packages, " "))
-	if err := aptGet(ctx, own, append(append(options, "download"), packages...)...); err != nil {
+	if err := aptGet(ctx, aptDir, append(append(options, "download"), packages...)...); err != nil {
 		return fmt.Errorf("downloading %s: %w", real, err)
 	}
-	files, err := filepath.Glob(filepath.Join(own, "*.deb"))
+	files, err := filepath.Glob(filepath.Join(aptDir, "*.deb"))
 	if err != nil || len(files) == 0 {
 		return fmt.Errorf("apt downloaded no package %s", real)
 	}
@@ -66,26 +66,26 @@ func unpackNewKernel(ctx context.Context, dir string, progress io.Writer) error 
 	if err := arrange(dir); err != nil {
 		return err
 	}
-	if err := unpackModules(ctx, dir, progress); err != nil {
+	if err := decompressModules(ctx, dir, progress); err != nil {
 		return err
 	}
-	return listModules(ctx, dir, progress)
+	return runDepmod(ctx, dir, progress)
 }
 
-// ownSources makes a list of sources that has newSuite, from the archive that this
-// machine's apt uses, and returns the options by which apt goes by it alone.
-func ownSources(ctx context.Context, dir string) ([]string, error) {
-	known, err := Run(ctx, "", "apt-get", "indextargets", "--format", "$(REPO_URI) $(ORIGIN) $(COMPONENT)", "Created-By: Packages")
+// privateSources writes a source list for newSuite on the host's Debian mirror, and returns the
+// options that make apt use only that list.
+func privateSources(ctx context.Context, dir string) ([]string, error) {
+	targets, err := Run(ctx, "", "apt-get", "indextargets", "--format", "$(REPO_URI) $(ORIGIN) $(COMPONENT)", "Created-By: Packages")
 	if err != nil {
-		return nil, fmt.Errorf("asking apt for its sources: %w", err)
+		return nil, fmt.Errorf("listing apt's sources: %w", err)
 	}
-	archive, err := debianArchive(known)
+	archive, err := debianArchive(targets)
 	if err != nil {
 		return nil, err
 	}
 	sources, lists := filepath.Join(dir, "sources.list"), filepath.Join(dir, "lists")
 	if err := os.MkdirAll(filepath.Join(lists, "partial"), 0o755); err != nil {
-		return nil, fmt.Errorf("making room for apt's lists: %w", err)
+		return nil, fmt.Errorf("creating a directory for apt's lists: %w", err)
 	}
 	if err := os.WriteFile(sources, []byte("deb "+archive+" "+newSuite+" main\n"), 0o644); err != nil {
 		return nil, fmt.Errorf("writing apt's sources: %w", err)
@@ -100,8 +100,8 @@ func ownSources(ctx context.Context, dir string) ([]string, error) {
 	return options, nil
 }
 
-// debianArchive is the address of Debian's archive among the sources of apt: each line
-// has an address, whose it is and a component.
+// debianArchive returns the URI of the Debian mirror. Each line of sources has a URI, an origin and
+// a component.
 func debianArchive(sources string) (string, error) {
 	for line := range strings.Lines(sources) {
 		fields := strings.Fields(line)
@@ -109,19 +109,19 @@ func debianArchive(sources string) (string, error) {
 			return fields[0], nil
 		}
 	}
-	return "", errors.New("apt has no source of Debian's packages: apt-get update may be needed")
+	return "", errors.New("apt has no Debian source; try apt-get update")
 }
 
-// arrange puts image and modules where those of older packages are.
+// arrange moves the image and the modules to the locations that older packages use.
 func arrange(dir string) error {
 	found, err := filepath.Glob(filepath.Join(dir, "usr", "lib", "modules", "*"))
 	if err != nil || len(found) != 1 {
-		return errors.New("the kernel packages hold no modules")
+		return errors.New("the kernel packages contain no modules")
 	}
 	release := filepath.Base(found[0])
 	modules, boot := filepath.Join(dir, "lib", "modules"), filepath.Join(dir, "boot")
 	if err := errors.Join(os.MkdirAll(modules, 0o755), os.MkdirAll(boot, 0o755)); err != nil {
-		return fmt.Errorf("making room for the kernel: %w", err)
+		return fmt.Errorf("creating the kernel's directories: %w", err)
 	}
 	if err := os.Rename(found[0], filepath.Join(modules, release)); err != nil {
 		return fmt.Errorf("moving the modules: %w", err)
@@ -133,9 +133,9 @@ func arrange(dir string) error {
 	return nil
 }
 
-// unpackModules unpacks the modules that are compressed: what loads them in the guests
-// takes no others.
-func unpackModules(ctx context.Context, dir string, progress io.Writer) error {
+// decompressModules decompresses the modules, because the guests' loaders support only uncompressed
+// ones.
+func decompressModules(ctx context.Context, dir string, progress io.Writer) error {
 	var packed []string
 	err := filepath.WalkDir(filepath.Join(dir, "lib", "modules"), func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".ko.xz") {
@@ -144,7 +144,7 @@ func unpackModules(ctx context.Context, dir string, progress io.Writer) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("looking for compressed modules: %w", err)
+		return fmt.Errorf("finding compressed modules: %w", err)
 	}
 	if len(packed) == 0 {
 		return nil

@@ -1,38 +1,38 @@
-// Package node is what the lab and the agent in a node's guest agree on.
+// Package node defines the paths and the boot configuration (Boot) that the host shares with the
+// agent in a guest.
 package node
 
 import "strconv"
 
-// Where the agent finds things in its initramfs.
+// Paths in the initramfs.
 const (
-	// BootFile is the Boot, as JSON.
+	// BootFile holds the Boot as JSON.
 	BootFile = "/node.json"
-	// Overlay is a tree that is laid over the node's root.
+	// Overlay is a directory tree that is copied over the node's root.
 	Overlay = "/overlay"
 )
 
-// Where a started node has things.
+// Paths on a running node.
 const (
-	// ImagesDir holds image tars, from the second disk.
+	// ImagesDir is the mount point of the second disk, which holds image archives.
 	ImagesDir = "/lab/images"
 	// LogDir has a file for each service.
 	LogDir = "/var/log"
 )
 
-// Ports is how many commands can run on a node at a time for callers outside.
+// Ports is the number of commands that the host can run concurrently on a node.
 const Ports = 6
 
-// PortName is the name of a virtio-serial port that takes commands.
+// PortName returns the name of a virtio-serial port that accepts commands.
 func PortName(index int) string { return "exec" + strconv.Itoa(index) }
 
-// Boot is what a node does when it starts.
+// Boot is a node's boot configuration.
 type Boot struct {
 	Hostname string `json:"hostname"`
 	// Env is added to the environment of all commands and services.
 	Env map[string]string `json:"env,omitempty"`
-	// Setup runs first, each command to its end. One that fails is shown on
-	// the console and the rest runs all the same: a node that is half up can be
-	// looked at.
+	// Setup lists commands that run in order before the services. A failure is logged to the
+	// console and does not stop the boot, so that the node can be inspected.
 	Setup [][]string `json:"setup"`
 	// Services start in this order.
 	Services []Service `json:"services"`
@@ -42,15 +42,13 @@ type Boot struct {
 type Service struct {
 	Name string   `json:"name"`
 	Args []string `json:"args"`
-	// Nice is its niceness, and that of what it starts.
+	// Nice is the nice value of the service and its children.
 	Nice int `json:"nice,omitempty"`
-	// Ready is a unix socket that has to take connections before the next
-	// service starts.
+	// Ready is a Unix socket that must accept connections before the next service starts.
 	Ready string `json:"ready,omitempty"`
-	// Then runs once after that, the first time.
+	// Then lists commands that run once, when the service first becomes ready.
 	Then [][]string `json:"then,omitempty"`
 }
 
-// HoldFile is a file that keeps a service of the node from being started again
-// as long as it exists.
+// HoldFile returns the path of a file that keeps a service from being restarted while it exists.
 func HoldFile(service string) string { return "/run/hold-" + service }

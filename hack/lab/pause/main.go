@@ -1,5 +1,4 @@
-// Command pause holds a pod's namespaces open: it does nothing until it is
-// told to end.
+// Command pause holds a pod's namespaces open until it receives SIGINT or SIGTERM.
 package main
 
 import (

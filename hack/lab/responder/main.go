@@ -1,10 +1,9 @@
-// Command responder is a real server for the lab: over HTTP and to each
-// datagram it answers its own name, so that a test sees who served it.
+// Command responder is the real server of tests. It answers HTTP requests and UDP datagrams with
+// its name, so that a test can tell which server it reached.
 //
-// It listens on all addresses, those that come later too, as a VIP on lo does,
-// and answers from the one that it was asked at. As a good server it leaves in
-// two steps: a SIGTERM makes /readyz fail and for the grace period nothing
-// else, and then it takes nothing new and ends with the last request.
+// It listens on all addresses, including VIPs that are added later, and replies from the address
+// that was requested. It shuts down gracefully: after SIGTERM, /readyz fails while everything else
+// works for the grace period. Then it stops accepting connections and exits after the last request.
 package main
 
 import (
@@ -25,10 +24,10 @@ func main() {
 		hostname = "responder"
 	}
 	flags := pflag.NewFlagSet("responder", pflag.ContinueOnError)
-	name := flags.String("name", hostname, "what to answer")
-	tcp := flags.String("tcp", ":80", "where to answer HTTP; "+readyPath+" says whether new requests are welcome")
-	udp := flags.String("udp", ":80", "where to answer datagrams")
-	grace := flags.Duration("grace", 0, "how long to go on serving after a SIGTERM, not ready")
+	name := flags.String("name", hostname, "name to answer with")
+	tcp := flags.String("tcp", ":80", "HTTP listen address; "+readyPath+" reports readiness")
+	udp := flags.String("udp", ":80", "UDP listen address")
+	grace := flags.Duration("grace", 0, "how long to keep answering after SIGTERM, while not ready")
 	if err := flags.Parse(os.Args[1:]); err != nil {
 		if errors.Is(err, pflag.ErrHelp) {
 			return
@@ -44,14 +43,14 @@ func main() {
 	}
 }
 
-// run answers until leaving ends, and for the grace period after it.
-func run(leaving context.Context, name, tcp, udp string, grace time.Duration) error {
-	s, err := listen(leaving, name, tcp, udp)
+// run serves until the grace period after terminating is canceled.
+func run(terminating context.Context, name, tcp, udp string, grace time.Duration) error {
+	s, err := listen(terminating, name, tcp, udp)
 	if err != nil {
 		return err
 	}
-	over, end := context.WithCancel(context.Background())
+	stopped, end := context.WithCancel(context.Background())
 	defer end()
-	defer context.AfterFunc(leaving, func() { time.AfterFunc(grace, end) })()
-	return s.serve(leaving, over)
+	defer context.AfterFunc(terminating, func() { time.AfterFunc(grace, end) })()
+	return s.serve(terminating, stopped)
 }

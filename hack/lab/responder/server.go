@@ -15,14 +15,13 @@ const (
 	readyPath  = "/readyz"
 	clientPath = "/client"
 	pagePath   = "/page"
-	// pageSize is that of a long answer.
+	// pageSize is the size of the response at pagePath.
 	pageSize = 1 << 20
-	// lastRequests is how long requests that are under way may take in the end.
-	lastRequests = 5 * time.Second
+	// shutdownTimeout bounds the requests that are in flight at shutdown.
+	shutdownTimeout = 5 * time.Second
 )
 
-// server answers its name to whoever asks, and the client's address or a long page to who asks
-// for that.
+// server answers with its name, except at readyPath, clientPath and pagePath.
 type server struct {
 	body     []byte
 	listener net.Listener
@@ -30,7 +29,7 @@ type server struct {
 }
 
 func listen(ctx context.Context, name, tcp, udp string) (*server, error) {
-	// Keep-alives and Multipath TCP cost an emulated node time for each connection.
+	// Keep-alives and Multipath TCP cost emulated CPU time for each connection.
 	config := net.ListenConfig{KeepAlive: -1}
 	config.SetMultipathTCP(false)
 	listener, err := config.Listen(ctx, "tcp", tcp)
@@ -44,11 +43,10 @@ func listen(ctx context.Context, name, tcp, udp string) (*server, error) {
 	return &server{body: []byte(name + "\n"), listener: listener, packets: packets}, nil
 }
 
-// serve answers until over ends. Once leaving has ended it says that it isn't
-// ready, and answers all the same: new connections come until everyone who
-// sends them knows.
-func (s *server) serve(leaving, over context.Context) error {
-	web := &http.Server{ReadHeaderTimeout: time.Minute, Handler: s.handler(leaving)}
+// serve answers until stopped is canceled. Once terminating is canceled it reports that it is not
+// ready but keeps answering, because connections arrive until every director has noticed.
+func (s *server) serve(terminating, stopped context.Context) error {
+	web := &http.Server{ReadHeaderTimeout: time.Minute, Handler: s.handler(terminating)}
 	failed := make(chan error, 3)
 	go func() { failed <- web.Serve(s.listener) }()
 	go func() { failed <- s.packets.v4.answer(s.body) }()
@@ -56,18 +54,18 @@ func (s *server) serve(leaving, over context.Context) error {
 	var err error
 	select {
 	case err = <-failed:
-	case <-over.Done():
-		limited, cancel := context.WithTimeout(context.Background(), lastRequests)
+	case <-stopped.Done():
+		limited, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 		defer cancel()
 		err = web.Shutdown(limited)
 	}
 	return errors.Join(err, web.Close(), s.packets.v4.conn.Close(), s.packets.v6.conn.Close())
 }
 
-func (s *server) handler(leaving context.Context) http.Handler {
+func (s *server) handler(terminating context.Context) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc(readyPath, func(w http.ResponseWriter, _ *http.Request) {
-		if leaving.Err() != nil {
+		if terminating.Err() != nil {
 			http.Error(w, "leaving", http.StatusServiceUnavailable)
 			return
 		}

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// running is a server that a test has started, on ports of its own.
+// running is a server under test, on ephemeral ports.
 type running struct {
 	tcp, udp4, udp6 netip.AddrPort
-	leave, end      context.CancelFunc
+	terminate, end  context.CancelFunc
 	ended           <-chan error
 }
 
@@ -26,17 +26,17 @@ func start(t *testing.T) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leaving, leave := context.WithCancel(t.Context())
-	over, end := context.WithCancel(t.Context())
+	terminating, terminate := context.WithCancel(t.Context())
+	stopped, end := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- s.serve(leaving, over) }()
-	t.Cleanup(func() { leave(); end() })
+	go func() { ended <- s.serve(terminating, stopped) }()
+	t.Cleanup(func() { terminate(); end() })
 	port := func(address net.Addr) uint16 { return netip.MustParseAddrPort(address.String()).Port() }
 	return &running{
-		tcp:   netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port(s.listener.Addr())),
-		udp4:  netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port(s.packets.v4.conn.LocalAddr())),
-		udp6:  netip.AddrPortFrom(netip.IPv6Loopback(), port(s.packets.v6.conn.LocalAddr())),
-		leave: leave, end: end, ended: ended,
+		tcp:       netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port(s.listener.Addr())),
+		udp4:      netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port(s.packets.v4.conn.LocalAddr())),
+		udp6:      netip.AddrPortFrom(netip.IPv6Loopback(), port(s.packets.v6.conn.LocalAddr())),
+		terminate: terminate, end: end, ended: ended,
 	}
 }
 
@@ -54,12 +54,12 @@ func (r *running) get(t *testing.T, client *http.Client, path string) (code int,
 	return response.StatusCode, string(content)
 }
 
-// newConnections makes a client that connects for each request.
+// newConnections returns a client that opens a connection for each request.
 func newConnections() *http.Client {
 	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 }
 
-func TestAnswersDatagramsFromTheAddressThatWasAsked(t *testing.T) {
+func TestRepliesFromTheDestinationAddress(t *testing.T) {
 	server := start(t)
 	for _, address := range []netip.AddrPort{server.udp4, server.udp6} {
 		conn, err := net.ListenUDP("udp", nil)
@@ -67,13 +67,13 @@ func TestAnswersDatagramsFromTheAddressThatWasAsked(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if name, from := ask(t, conn, address); name != "me\n" || from != address {
-			t.Errorf("asked %s, answer %q from %s", address, name, from)
+		if name, from := exchange(t, conn, address); name != "me\n" || from != address {
+			t.Errorf("sent to %s, got %q from %s", address, name, from)
 		}
 	}
 }
 
-func TestADatagramThatCannotBeAnsweredEndsNothing(t *testing.T) {
+func TestSurvivesAFailedReply(t *testing.T) {
 	server := start(t)
 	conn, err := net.ListenUDP("udp4", nil)
 	if err != nil {
@@ -87,13 +87,13 @@ func TestADatagramThatCannotBeAnsweredEndsNothing(t *testing.T) {
 	if _, err := conn.WriteToUDPAddrPort([]byte("?"), broadcast); err != nil {
 		t.Fatal(err)
 	}
-	if name, from := ask(t, conn, server.udp4); name != "me\n" || from != server.udp4 {
+	if name, from := exchange(t, conn, server.udp4); name != "me\n" || from != server.udp4 {
 		t.Errorf("answer %q from %s after a broadcast, want one from %s", name, from, server.udp4)
 	}
 }
 
-// ask sends a datagram and returns the answer.
-func ask(t *testing.T, conn *net.UDPConn, address netip.AddrPort) (string, netip.AddrPort) {
+// exchange sends a datagram and returns the reply and its source.
+func exchange(t *testing.T, conn *net.UDPConn, address netip.AddrPort) (string, netip.AddrPort) {
 	t.Helper()
 	if _, err := conn.WriteToUDPAddrPort([]byte("?"), address); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func ask(t *testing.T, conn *net.UDPConn, address netip.AddrPort) (string, netip
 	return string(buffer[:n]), netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 }
 
-func TestServesWhileItLeaves(t *testing.T) {
+func TestServesWhileTerminating(t *testing.T) {
 	server := start(t)
 	open := &http.Client{Transport: &http.Transport{}}
 	for _, path := range []string{"/", "/any/other"} {
@@ -120,38 +120,38 @@ func TestServesWhileItLeaves(t *testing.T) {
 	if code, _ := server.get(t, open, readyPath); code != http.StatusOK {
 		t.Errorf("%s: %d, want it ready", readyPath, code)
 	}
-	server.leave()
+	server.terminate()
 	if code, _ := server.get(t, newConnections(), readyPath); code != http.StatusServiceUnavailable {
-		t.Errorf("%s while it leaves: %d, want 503", readyPath, code)
+		t.Errorf("%s while terminating: %d, want 503", readyPath, code)
 	}
 	for what, client := range map[string]*http.Client{"an open": open, "a new": newConnections()} {
 		if code, body := server.get(t, client, "/"); code != http.StatusOK || body != "me\n" {
-			t.Errorf("%s connection while it leaves: %d %q, want the name", what, code, body)
+			t.Errorf("%s connection while terminating: %d %q, want the name", what, code, body)
 		}
 	}
 	server.end()
 	if err := <-server.ended; err != nil {
-		t.Errorf("ended with %v", err)
+		t.Errorf("serve() = %v", err)
 	}
 	if _, err := net.Dial("tcp", server.tcp.String()); err == nil {
-		t.Error("takes connections after its end")
+		t.Error("the server accepts connections after shutdown")
 	}
 }
 
 func TestGraceStartsWithTheSignal(t *testing.T) {
-	leaving, leave := context.WithCancel(t.Context())
+	terminating, terminate := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	const grace = 200 * time.Millisecond
-	go func() { ended <- run(leaving, "me", "127.0.0.1:0", ":0", grace) }()
+	go func() { ended <- run(terminating, "me", "127.0.0.1:0", ":0", grace) }()
 	select {
 	case err := <-ended:
-		t.Fatalf("ended without a signal: %v", err)
+		t.Fatalf("run() returned without a signal: %v", err)
 	case <-time.After(2 * grace):
 	}
 	left := time.Now()
-	leave()
+	terminate()
 	if err := <-ended; err != nil || time.Since(left) < grace {
-		t.Errorf("ended with %v after %s, want %s", err, time.Since(left), grace)
+		t.Errorf("run() = %v after %s, want nil after %s", err, time.Since(left), grace)
 	}
 }
 

@@ -11,25 +11,25 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// Disk makes a file system, in the given file, that holds a copy of a tree. It
-// has little room beyond that: nodes mount it read-only.
+// Disk writes an ext4 image of a directory tree to file. It has little free space, because nodes
+// mount it read-only.
 func Disk(ctx context.Context, tree, file string) error {
 	size, err := treeSize(tree)
 	if err != nil {
-		return fmt.Errorf("making %s: %w", file, err)
+		return fmt.Errorf("creating %s: %w", file, err)
 	}
 	size += size/8 + 8<<20
 	kib := (size + guest.DiskUnit - 1) / guest.DiskUnit * guest.DiskUnit / 1024
-	// Blocks of a page, so that files can be mapped in place.
+	// Page-sized blocks let the guest map files directly (DAX).
 	_, err = machine.Run(ctx, "", "mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-O", "^has_journal", "-m", "0",
 		"-E", "root_owner=0:0", "-d", tree, file, strconv.FormatInt(kib, 10)+"k")
 	if err != nil {
-		return fmt.Errorf("making %s: %w", file, err)
+		return fmt.Errorf("creating %s: %w", file, err)
 	}
 	return nil
 }
 
-// treeSize counts whole blocks, and one for each folder and link.
+// treeSize returns the size of a tree in whole blocks, plus one block for each entry.
 func treeSize(tree string) (int64, error) {
 	const block = 4096
 	var size int64

@@ -1,6 +1,6 @@
-// Package rootfs makes the disk that all nodes of a lab start from: Kubernetes
-// and containerd from the toolchain, the kernel's modules, and the network
-// programs of Debian that kube-proxy and people need.
+// Package rootfs builds the root disk that all guests share. It holds the kernel's modules and
+// Debian's network tools and, for a Kubernetes node, the kubelet, kube-proxy and containerd. Start
+// with Image.
 package rootfs
 
 import (
@@ -21,11 +21,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 )
 
-// layout is part of the cache's key: raise it with any change to what this
-// package puts where.
+// layout is part of the cache key. Increment it whenever the contents of the disk change.
 const layout = "8"
 
-// Where the programs are on a node.
+// Program directories on a node.
 const (
 	BinDir = "/usr/local/bin"
 	CNIDir = "/opt/cni/bin"
@@ -39,7 +38,7 @@ func cniPlugins() []string {
 	return []string{"bridge", "host-local", "loopback", "macvlan", "portmap", "ptp"}
 }
 
-// debian maps packages to the programs of theirs that nodes get.
+// debian maps Debian packages to the programs that nodes get from them.
 func debian() map[string][]string {
 	return map[string][]string{
 		"iptables":  {"/usr/sbin/xtables-nft-multi"},
@@ -49,15 +48,14 @@ func debian() map[string][]string {
 		"ipset":     {"/sbin/ipset"},
 		"conntrack": {"/usr/sbin/conntrack"},
 		"tcpdump":   {"/usr/bin/tcpdump"},
-		// Busybox's wget crashes: it is static, and glibc's resolver is not.
+		// BusyBox's static wget crashes in glibc's resolver, which is loaded dynamically.
 		"curl": {"/usr/bin/curl"},
-		// Busybox's shell takes busybox's own ip and its like before any other.
+		// BusyBox's shell prefers its own applets, such as ip, to programs on PATH.
 		"dash": {"/bin/dash"},
 	}
 }
 
-// xtablesNames are the names under which the one program of iptables acts as
-// each of its commands.
+// xtablesNames lists the commands of the iptables multi-call binary.
 func xtablesNames() []string {
 	return []string{
 		"iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore",
@@ -95,10 +93,10 @@ func (b *builder) build(ctx context.Context) (string, error) {
 		return "", err
 	}
 	dir, err := tools.Cache.Fill(ctx, "rootfs/"+key, func(draft string) error {
-		fmt.Fprintln(tools.Progress, "making the nodes' disk")
+		fmt.Fprintln(tools.Progress, "building the root disk")
 		tree := filepath.Join(draft, "tree")
 		if err := b.stage(ctx, tree); err != nil {
-			return fmt.Errorf("making the nodes' disk: %w", err)
+			return fmt.Errorf("building the root disk: %w", err)
 		}
 		if err := Disk(ctx, tree, filepath.Join(draft, "root.ext4")); err != nil {
 			return err
@@ -114,9 +112,9 @@ func (b *builder) build(ctx context.Context) (string, error) {
 type builder struct {
 	tools  *toolchain.Toolchain
 	kernel machine.Kernel
-	// kube is the one program that is everything of Kubernetes.
+	// kube is the multi-call binary of the Kubernetes components.
 	kube string
-	// files maps files of this machine to their place on the disk.
+	// files maps paths on the host to paths on the disk.
 	files map[string]string
 }
 
@@ -176,8 +174,7 @@ func (b *builder) stage(ctx context.Context, tree string) error {
 	return copyTree(b.kernel.Modules, filepath.Join(tree, "usr/lib/modules", b.kernel.Release), guest.KeepModule)
 }
 
-// layOut makes the folders, with /bin and its like as links into /usr, and the
-// files that programs of the nodes look for.
+// layOut creates the directories, the merged-/usr links and the files in /etc.
 func layOut(tree string) error {
 	for _, dir := range []string{
 		"usr/bin", "usr/sbin", "usr/lib", "usr/lib64", BinDir, CNIDir,
@@ -244,8 +241,7 @@ func (b *builder) stageDebian(ctx context.Context, tree string) error {
 	return nil
 }
 
-// stageBusybox fills in every command that isn't there yet, modprobe among
-// them.
+// stageBusybox links a BusyBox applet for every command that is still missing, including modprobe.
 func stageBusybox(ctx context.Context, tree string) error {
 	if err := copyFile("/bin/busybox", filepath.Join(tree, "bin/busybox")); err != nil {
 		return err
@@ -265,7 +261,7 @@ func stageBusybox(ctx context.Context, tree string) error {
 	}
 	for applet := range strings.FieldsSeq(applets) {
 		if own[filepath.Base(applet)] {
-			continue // in another folder, it might come first on PATH
+			continue // In another directory, the applet might come first on PATH.
 		}
 		err := os.Symlink("/bin/busybox", filepath.Join(tree, applet))
 		if err != nil && !errors.Is(err, fs.ErrExist) {
@@ -296,7 +292,7 @@ func copyTree(from, to string, keep func(path string, dir bool) bool) error {
 	})
 }
 
-// copyFile follows links, keeps the mode and makes the folder.
+// copyFile follows symlinks, preserves the mode and creates the parent directory.
 func copyFile(from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err

@@ -12,11 +12,10 @@ import (
 	"time"
 )
 
-// reportEvery is how often a long build says that it goes on.
-const reportEvery = 20 * time.Second
+// progressInterval is how often a long build reports progress.
+const progressInterval = 20 * time.Second
 
-// compile runs go build -v and turns its long list of packages into a line of
-// progress now and then.
+// compile runs the go command, and condenses the package list of -v into periodic progress lines.
 func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, args []string) error {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = dir
@@ -35,7 +34,7 @@ func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, arg
 		watch.read(stderr)
 	}()
 	started := time.Now()
-	tick := time.NewTicker(reportEvery)
+	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
 	for waiting := true; waiting; {
 		select {
@@ -43,7 +42,7 @@ func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, arg
 			waiting = false
 		case <-tick.C:
 			compiled := ""
-			if count := watch.count(); count > 0 { // go test names none.
+			if count := watch.count(); count > 0 { // go test -c lists no packages.
 				compiled = fmt.Sprintf("%d packages compiled, ", count)
 			}
 			fmt.Fprintf(progress, "building %s: %s%s\n", name, compiled, time.Since(started).Round(time.Second))
@@ -53,7 +52,7 @@ func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, arg
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return fmt.Errorf("go build: %w: %s", err, strings.Join(watch.complaints, "; "))
+		return fmt.Errorf("go build: %w: %s", err, strings.Join(watch.diagnostics, "; "))
 	}
 	return nil
 }
@@ -61,16 +60,16 @@ func compile(ctx context.Context, progress io.Writer, name, dir, cgo string, arg
 type buildWatch struct {
 	mu       sync.Mutex
 	packages int
-	// complaints are the last lines that aren't a package's name; they are
-	// read only after read has returned.
-	complaints []string
+	// diagnostics holds the last lines that are not package names. It may be accessed only after
+	// read has returned.
+	diagnostics []string
 }
 
 func (w *buildWatch) read(r io.Reader) {
 	for scanner := bufio.NewScanner(r); scanner.Scan(); {
 		line := scanner.Text()
 		if strings.ContainsAny(line, " \t:") {
-			w.complaints = append(w.complaints[max(0, len(w.complaints)-4):], strings.TrimSpace(line))
+			w.diagnostics = append(w.diagnostics[max(0, len(w.diagnostics)-4):], strings.TrimSpace(line))
 			continue
 		}
 		w.mu.Lock()

@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// Own builds a program of this project, given as a path in the checkout such
-// as "./hack/lab/agent", statically into a file. It is built each time: Go's
-// own cache knows better than a key of ours whether a source has changed.
+// Own builds a package of this repository, such as "./hack/lab/agent", as a static executable. It
+// always runs go build and relies on Go's build cache.
 func (t *Toolchain) Own(ctx context.Context, pkg, file string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", file, pkg)
 	cmd.Dir = t.Root

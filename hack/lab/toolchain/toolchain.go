@@ -1,6 +1,5 @@
-// Package toolchain builds the programs that the project is developed and
-// tested with from Go modules, at the versions that the modules under
-// hack/tools pin, and keeps them in the cache.
+// Package toolchain builds development and test tools from source, at the versions pinned by the
+// modules in hack/tools, and caches them. Start with Toolchain.Ensure; tools.go lists the tools.
 package toolchain
 
 import (
@@ -21,22 +20,21 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// modulePath is how the project's own go.mod is told from a tool's.
+// modulePath distinguishes the repository's go.mod from those of the tools.
 const modulePath = "github.com/lvs-operator/lvs-operator"
 
-// Toolchain makes tools on demand. Its methods may be called concurrently, and
-// by several processes.
+// Toolchain builds tools on demand. It is safe for concurrent use, also by several processes.
 type Toolchain struct {
-	// Cache is where tools are kept.
+	// Cache stores the built tools.
 	Cache cache.Dir
 	// Root is the project's checkout.
 	Root string
-	// Progress gets a line now and then while something is built.
+	// Progress receives periodic messages during a build.
 	Progress io.Writer
 }
 
-// New returns a Toolchain with the default cache, for the checkout that the
-// working directory is in.
+// New returns a Toolchain with the default cache, for the checkout that contains the working
+// directory.
 func New(progress io.Writer) (*Toolchain, error) {
 	dir, err := cache.Default()
 	if err != nil {
@@ -52,7 +50,7 @@ func New(progress io.Writer) (*Toolchain, error) {
 func findRoot() (string, error) {
 	start, err := os.Getwd()
 	if err != nil {
-		return "", fmt.Errorf("looking for the checkout: %w", err)
+		return "", fmt.Errorf("finding the checkout: %w", err)
 	}
 	for dir := start; ; dir = filepath.Dir(dir) {
 		content, err := os.ReadFile(filepath.Join(dir, "go.mod"))
@@ -65,28 +63,27 @@ func findRoot() (string, error) {
 	}
 }
 
-// Names lists what Ensure can make.
+// Names lists the programs that Ensure can build.
 func Names() []string { return slices.Sorted(maps.Keys(programs())) }
 
-// Ensure returns the path of the named program and builds it if the cache has
-// none of the pinned version.
+// Ensure returns the path of the named program, and builds it if the pinned version is not cached.
 func (t *Toolchain) Ensure(ctx context.Context, name string) (string, error) {
 	tool, found := programs()[name]
 	if !found {
-		return "", fmt.Errorf("no tool %q: there are %s", name, strings.Join(Names(), " "))
+		return "", fmt.Errorf("unknown tool %q: use one of %s", name, strings.Join(Names(), " "))
 	}
-	dir, err := t.folder(ctx, tool)
+	dir, err := t.ensureDir(ctx, tool)
 	if err != nil {
 		return "", err
 	}
 	return filepath.Join(dir, name), nil
 }
 
-// Built says whether the cache has the pinned version of a program.
+// Built reports whether the pinned version of a program is cached.
 func (t *Toolchain) Built(ctx context.Context, name string) (bool, error) {
 	tool, found := programs()[name]
 	if !found {
-		return false, fmt.Errorf("no tool %q: there are %s", name, strings.Join(Names(), " "))
+		return false, fmt.Errorf("unknown tool %q: use one of %s", name, strings.Join(Names(), " "))
 	}
 	entry, err := t.entry(ctx, tool)
 	if err != nil {
@@ -96,9 +93,8 @@ func (t *Toolchain) Built(ctx context.Context, name string) (bool, error) {
 	return err == nil, nil
 }
 
-// Assets returns a folder with etcd, kube-apiserver and kubectl, which is what
-// controller-runtime's envtest wants. The other programs of the control plane are
-// there too once Ensure has made one of them.
+// Assets returns a directory with etcd, kube-apiserver and kubectl, as controller-runtime's envtest
+// expects. The other control plane programs appear there once Ensure has built one of them.
 func (t *Toolchain) Assets(ctx context.Context) (string, error) {
 	apiserver, err := t.Ensure(ctx, "kube-apiserver")
 	if err != nil {
@@ -107,31 +103,31 @@ func (t *Toolchain) Assets(ctx context.Context) (string, error) {
 	return filepath.Dir(apiserver), nil
 }
 
-// folder returns the folder that has a tool, made if it isn't there.
-func (t *Toolchain) folder(ctx context.Context, tool tool) (string, error) {
+// ensureDir returns a tool's cache directory, and builds the tool if it is missing.
+func (t *Toolchain) ensureDir(ctx context.Context, tool tool) (string, error) {
 	entry, err := t.entry(ctx, tool)
 	if err != nil {
 		return "", err
 	}
 	dir, err := t.Cache.Fill(ctx, entry, func(draft string) error { return t.build(ctx, tool, draft) })
 	if err != nil {
-		return "", fmt.Errorf("making %s: %w", tool.name, err)
+		return "", fmt.Errorf("building %s: %w", tool.name, err)
 	}
 	return dir, nil
 }
 
-// entry is the name that a tool has in the cache: another one with each change of
-// its module, of Go, or of how it is built.
+// entry returns the name of a tool's cache entry. It changes with the tool's module, the Go version
+// and the build flags.
 func (t *Toolchain) entry(ctx context.Context, tool tool) (string, error) {
 	source := t.source(tool)
 	ldflags, err := tool.linkerFlags(source)
 	if err != nil {
 		return "", err
 	}
-	// The module's programs, each in a folder, and what they share.
+	// Each subdirectory is a program of the module or a package that they share.
 	files, err := filepath.Glob(filepath.Join(source, "*", "*.go"))
 	if err != nil {
-		return "", fmt.Errorf("looking for the sources of %s: %w", tool.name, err)
+		return "", fmt.Errorf("listing the sources of %s: %w", tool.name, err)
 	}
 	sources, err := cache.FilesKey(append(files, filepath.Join(source, "go.mod"), filepath.Join(source, "go.sum"))...)
 	if err != nil {
@@ -139,13 +135,13 @@ func (t *Toolchain) entry(ctx context.Context, tool tool) (string, error) {
 	}
 	goVersion, err := machine.Run(ctx, source, "go", "env", "GOVERSION")
 	if err != nil {
-		return "", fmt.Errorf("asking for Go's version: %w", err)
+		return "", fmt.Errorf("reading the Go version: %w", err)
 	}
 	key := cache.Key(append([]string{sources, goVersion, tool.pkg, tool.cgo, ldflags}, tool.flags...)...)
 	return "bin/" + tool.name + "-" + key, nil
 }
 
-// source is the folder of a tool's module.
+// source returns the directory of a tool's module.
 func (t *Toolchain) source(tool tool) string {
 	return filepath.Join(t.Root, "hack", "tools", tool.module)
 }
@@ -167,8 +163,8 @@ func (t *Toolchain) build(ctx context.Context, tool tool, dir string) error {
 	if tool.tests {
 		verb = []string{"test", "-c"}
 	}
-	// What this compiles for one tool serves the others and go test too, since the
-	// flags are the same: -trimpath would have everything compiled twice.
+	// All tools and go test use the same flags, so they share Go's build cache. -trimpath would
+	// compile everything twice.
 	args := slices.Concat(verb, []string{"-buildvcs=false"}, tool.flags,
 		[]string{"-ldflags", ldflags, "-o", filepath.Join(dir, tool.name), tool.pkg})
 	if err := compile(ctx, t.Progress, tool.name, t.source(tool), tool.cgo, args); err != nil {
@@ -181,31 +177,30 @@ func (t *Toolchain) build(ctx context.Context, tool tool, dir string) error {
 	return nil
 }
 
-// link gives a tool its other names, and those of its neighbour.
+// link creates symlinks for a tool's aliases and for those of its sibling.
 func (t *Toolchain) link(ctx context.Context, tool tool, dir string) error {
 	links := map[string]string{}
 	for _, alias := range tool.aliases {
 		links[alias] = tool.name
 	}
-	if neighbour, found := programs()[tool.neighbour]; found {
-		entry, err := t.entry(ctx, neighbour)
+	if sibling, found := programs()[tool.sibling]; found {
+		entry, err := t.entry(ctx, sibling)
 		if err != nil {
 			return err
 		}
-		for _, alias := range neighbour.aliases {
+		for _, alias := range sibling.aliases {
 			links[alias] = filepath.Join("..", filepath.Base(entry), alias)
 		}
 	}
 	for name, target := range links {
 		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
-			return fmt.Errorf("naming %s: %w", name, err)
+			return fmt.Errorf("linking %s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// checkDisk fails if one of the folders, or what is to hold it, has less room
-// than a build needs.
+// checkDisk returns an error if the file system of any directory has less than needMiB free.
 func checkDisk(needMiB uint64, dirs ...string) error {
 	for _, dir := range dirs {
 		free, err := FreeMiB(dir)
@@ -213,13 +208,14 @@ func checkDisk(needMiB uint64, dirs ...string) error {
 			return err
 		}
 		if free < needMiB {
-			return fmt.Errorf("too little disk: %s has %d MiB free, %d are needed", dir, free, needMiB)
+			return fmt.Errorf("not enough disk space: %s has %d MiB free, %d are needed", dir, free, needMiB)
 		}
 	}
 	return nil
 }
 
-// FreeMiB is the room on the file system that has a folder, or is to have it.
+// FreeMiB returns the free space of the file system that contains dir, or its nearest existing
+// parent.
 func FreeMiB(dir string) (uint64, error) {
 	var stat unix.Statfs_t
 	err := unix.Statfs(dir, &stat)
@@ -228,7 +224,7 @@ func FreeMiB(dir string) (uint64, error) {
 		err = unix.Statfs(dir, &stat)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("asking for the room on %s: %w", dir, err)
+		return 0, fmt.Errorf("reading the free space of %s: %w", dir, err)
 	}
 	return stat.Bavail * uint64(stat.Bsize) >> 20, nil
 }

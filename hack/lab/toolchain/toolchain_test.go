@@ -23,10 +23,10 @@ func TestEveryToolIsPinned(t *testing.T) {
 			continue
 		}
 		if strings.HasPrefix(tool.pkg, "./") {
-			continue // a program of the module's own
+			continue // The program is part of the module itself.
 		}
 		if strings.HasPrefix(tool.pkg, "k8s.io/kubernetes/test/") && kubernetesVersion.Match(gomod) {
-			continue // Kubernetes' tests have its version. A tool line cannot name a package of tests.
+			continue // A tool directive cannot name a test package. The Kubernetes version pins it.
 		}
 		if !strings.Contains(string(gomod), tool.pkg+"\n") {
 			t.Errorf("%s: hack/tools/%s has no tool line for %s", name, tool.module, tool.pkg)
@@ -44,7 +44,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestKubernetesVersionIsTheModules(t *testing.T) {
+func TestLinkerFlagsSetKubernetesVersion(t *testing.T) {
 	dir := t.TempDir()
 	gomod := "module x\n\nrequire (\n\tk8s.io/kubernetes v1.37.0\n)\n"
 	if err := os.WriteFile(filepath.Join(dir, "go.mod"), []byte(gomod), 0o644); err != nil {
@@ -56,8 +56,8 @@ func TestKubernetesVersionIsTheModules(t *testing.T) {
 	}
 }
 
-// One folder is enough to start a control plane from, and the API server alone does
-// not have all of Kubernetes built.
+// One directory must be enough to start a control plane, but needing only the API server must not
+// build all of Kubernetes.
 func TestAssetsLeadToTheWholeControlPlane(t *testing.T) {
 	tools, err := New(io.Discard)
 	if err != nil {
@@ -83,7 +83,7 @@ func TestAssetsLeadToTheWholeControlPlane(t *testing.T) {
 	}
 	assets := place("kube-apiserver")
 	if _, err := os.Stat(filepath.Join(assets, "kube-scheduler")); err == nil {
-		t.Error("kube-scheduler is there before it was built")
+		t.Error("kube-scheduler exists before it was built")
 	}
 	place("kube-scheduler")
 	for program, want := range map[string]string{
@@ -91,7 +91,7 @@ func TestAssetsLeadToTheWholeControlPlane(t *testing.T) {
 		"kube-controller-manager": "kube-scheduler", "kube-scheduler": "kube-scheduler",
 	} {
 		if content, err := os.ReadFile(filepath.Join(assets, program)); err != nil || string(content) != want {
-			t.Errorf("%s is that of %q, %v, want that of %s", program, content, err, want)
+			t.Errorf("%s links to the build of %q (%v), want %s", program, content, err, want)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func TestCheckDisk(t *testing.T) {
 	if err := checkDisk(1, missing); err != nil {
 		t.Errorf("checkDisk(1 MiB) = %v", err)
 	}
-	if err := checkDisk(1<<40, missing); err == nil || !strings.Contains(err.Error(), "too little disk") {
-		t.Errorf("checkDisk(an exbibyte) = %v, want too little disk", err)
+	if err := checkDisk(1<<40, missing); err == nil || !strings.Contains(err.Error(), "not enough disk space") {
+		t.Errorf("checkDisk(1 EiB) = %v, want not enough disk space", err)
 	}
 }

@@ -11,28 +11,28 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 )
 
-// tool is one thing to build.
+// tool describes one build.
 type tool struct {
 	name string
-	// module is the folder under hack/tools that pins its version.
+	// module is the directory in hack/tools that pins the version.
 	module string
 	// pkg is the package to build.
 	pkg string
-	// tests says that the program is the tests of the package.
+	// tests selects the package's test binary.
 	tests bool
 	// aliases are other names for the program.
 	aliases []string
-	// neighbour is another tool of the module. This tool's folder has links to its
-	// names, which lead somewhere once it has been built.
-	neighbour string
-	cgo       string
-	flags     []string
-	needs     []machine.Need
-	// diskMiB is what a build from nothing takes at most, with Go's caches.
+	// sibling names another tool of the module. This tool's directory has symlinks for the
+	// sibling's aliases, which dangle until the sibling is built.
+	sibling string
+	cgo     string
+	flags   []string
+	needs   []machine.Need
+	// diskMiB is the peak disk use of a clean build, including Go's caches.
 	diskMiB uint64
 }
 
-// programs maps what Ensure can be asked for to the tool that brings it.
+// programs maps each program name and alias to its tool.
 func programs() map[string]tool {
 	all := map[string]tool{}
 	for _, t := range tools() {
@@ -52,12 +52,12 @@ func programs() map[string]tool {
 
 func tools() []tool {
 	list := []tool{
-		// What users come from.
+		// For the migration test and the benchmarks.
 		{name: "metallb-controller", module: "metallb", pkg: "go.universe.tf/metallb/controller"},
 		{name: "metallb-speaker", module: "metallb", pkg: "go.universe.tf/metallb/speaker"},
 		{
 			name: "kube-api", module: "kubernetes", pkg: "./api", diskMiB: 3000,
-			aliases: []string{"etcd", "kube-apiserver", "kubectl"}, neighbour: "kube",
+			aliases: []string{"etcd", "kube-apiserver", "kubectl"}, sibling: "kube",
 		},
 		{
 			name: "kube", module: "kubernetes", pkg: "./node", diskMiB: 5000,
@@ -69,7 +69,7 @@ func tools() []tool {
 			flags: []string{"-gcflags=k8s.io/kubernetes/test/...=-N -l"},
 		},
 		{
-			// Without seccomp even a pod's sandbox fails, and that is a C library.
+			// Even a pod's sandbox needs seccomp, which is a C library.
 			name: "runc", module: "containers", pkg: "github.com/opencontainers/runc",
 			cgo: "1", flags: []string{"-tags", "seccomp,netgo,osusergo"},
 			needs: []machine.Need{
@@ -95,10 +95,10 @@ func tools() []tool {
 		"dev": {
 			"sigs.k8s.io/controller-tools/cmd/controller-gen",
 			"gotest.tools/gotestsum",
-			// golangci-lint with one linter more.
+			// golangci-lint with the Kubernetes API linter added.
 			"sigs.k8s.io/kube-api-linter/cmd/golangci-lint-kube-api-linter",
 		},
-		// With Kubernetes, so that all are compiled from the same versions.
+		// These share the Kubernetes module, so that common dependencies are compiled once.
 		"kubernetes": {"helm.sh/helm/v4/cmd/helm", "k8s.io/kubernetes/test/images/agnhost"},
 	} {
 		for _, pkg := range packages {
@@ -110,8 +110,8 @@ func tools() []tool {
 
 var kubernetesVersion = regexp.MustCompile(`(?m)^\s*k8s\.io/kubernetes (v(\d+)\.(\d+)\.\S+)$`)
 
-// linkerFlags strips the program, and tells Kubernetes its version, which the
-// nodes report and clients look at.
+// linkerFlags strips the program and sets the Kubernetes version, which nodes report and clients
+// check.
 func (t tool) linkerFlags(source string) (string, error) {
 	flags := "-s -w"
 	if t.cgo == "1" {
@@ -122,11 +122,11 @@ func (t tool) linkerFlags(source string) (string, error) {
 	}
 	content, err := os.ReadFile(filepath.Join(source, "go.mod"))
 	if err != nil {
-		return "", fmt.Errorf("looking for the version of Kubernetes: %w", err)
+		return "", fmt.Errorf("reading the Kubernetes version: %w", err)
 	}
 	match := kubernetesVersion.FindStringSubmatch(string(content))
 	if match == nil {
-		return "", fmt.Errorf("%s requires no k8s.io/kubernetes", filepath.Join(source, "go.mod"))
+		return "", fmt.Errorf("%s does not require k8s.io/kubernetes", filepath.Join(source, "go.mod"))
 	}
 	for _, pkg := range []string{"k8s.io/component-base/version", "k8s.io/client-go/pkg/version"} {
 		for _, set := range []string{

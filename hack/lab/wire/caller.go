@@ -11,29 +11,29 @@ import (
 	"io"
 )
 
-// Streams are a command's standard streams; nil ones are empty or discarded.
+// Streams holds a command's standard streams. A nil input is empty, and a nil output is discarded.
 type Streams struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 }
 
-// Session is one command's use of a line.
+// Session runs one command over a connection.
 type Session struct {
-	line   io.ReadWriteCloser
+	conn   io.ReadWriteCloser
 	id     session
 	reader *bufio.Reader
 	writer *frameWriter
 }
 
-// Dial starts a session on a line and waits for the server's answer. The line
-// belongs to the session then and is closed with it, and if ctx ends first.
-func Dial(ctx context.Context, line io.ReadWriteCloser) (*Session, error) {
-	s := &Session{line: line, reader: bufio.NewReader(line), writer: &frameWriter{w: line}}
+// Dial starts a session and waits for the server's welcome. The session owns conn and closes it.
+// Dial also closes it on failure or cancellation.
+func Dial(ctx context.Context, conn io.ReadWriteCloser) (*Session, error) {
+	s := &Session{conn: conn, reader: bufio.NewReader(conn), writer: &frameWriter{w: conn}}
 	if _, err := rand.Read(s.id[:]); err != nil {
-		return nil, errors.Join(err, line.Close())
+		return nil, errors.Join(err, conn.Close())
 	}
-	// Closing is what ends a read that waits.
-	stop := context.AfterFunc(ctx, func() { _ = line.Close() })
+	// Closing the connection interrupts a blocked read.
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
 	err := s.writer.write(s.id, hello, nil)
 	if err == nil {
@@ -43,13 +43,12 @@ func Dial(ctx context.Context, line io.ReadWriteCloser) (*Session, error) {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
-		return nil, errors.Join(fmt.Errorf("calling the node's agent: %w", err), line.Close())
+		return nil, errors.Join(fmt.Errorf("connecting to the node's agent: %w", err), conn.Close())
 	}
 	return s, nil
 }
 
-// awaitWelcome skips what is left of other sessions, which may begin in the
-// middle of a frame.
+// awaitWelcome discards data left by earlier sessions, which may start in the middle of a frame.
 func (s *Session) awaitWelcome() error {
 	want := append(s.id[:], byte(welcome), 0, 0, 0, 0)
 	last := make([]byte, 0, len(want)+1)
@@ -65,16 +64,15 @@ func (s *Session) awaitWelcome() error {
 	return nil
 }
 
-// Run executes a command and returns its exit code; -1 and an error if it
-// could not be run to its end. It ends the session. If ctx ends, so does the
-// command.
+// Run runs a command and returns its exit code, or -1 and an error if it could not be run to
+// completion. It closes the session. Canceling ctx kills the command.
 func (s *Session) Run(ctx context.Context, args []string, streams Streams) (int, error) {
-	defer s.line.Close()
-	stop := context.AfterFunc(ctx, func() { _ = s.line.Close() })
+	defer s.conn.Close()
+	stop := context.AfterFunc(ctx, func() { _ = s.conn.Close() })
 	defer stop()
 	request, err := json.Marshal(Request{Args: args, Stdin: streams.Stdin != nil})
 	if err != nil {
-		return -1, fmt.Errorf("describing the command: %w", err)
+		return -1, fmt.Errorf("encoding the command: %w", err)
 	}
 	if len(request) > maxPayload {
 		return -1, fmt.Errorf("the command line is too long: %d bytes", len(request))
@@ -82,24 +80,24 @@ func (s *Session) Run(ctx context.Context, args []string, streams Streams) (int,
 	if err := s.writer.write(s.id, open, request); err != nil {
 		return -1, err
 	}
-	room := make(chan struct{}, window)
+	acks := make(chan struct{}, window)
 	done := make(chan struct{})
 	defer close(done)
 	if streams.Stdin != nil {
-		go s.sendInput(streams.Stdin, room, done)
+		go s.sendInput(streams.Stdin, acks, done)
 	}
-	code, err := s.receive(streams, room)
+	code, err := s.receive(streams, acks)
 	if err != nil && ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	return code, err
 }
 
-func (s *Session) receive(streams Streams, room chan<- struct{}) (int, error) {
+func (s *Session) receive(streams Streams, acks chan<- struct{}) (int, error) {
 	for {
 		f, err := readFrame(s.reader)
 		if err != nil {
-			return -1, fmt.Errorf("the line to the node ended: %w", err)
+			return -1, fmt.Errorf("reading from the node: %w", err)
 		}
 		if f.session != s.id {
 			continue
@@ -111,14 +109,14 @@ func (s *Session) receive(streams Streams, room chan<- struct{}) (int, error) {
 			err = deliver(streams.Stderr, f.payload)
 		case consumed:
 			select {
-			case room <- struct{}{}:
-			default: // more than was sent: a server that breaks the rules
+			case acks <- struct{}{}:
+			default: // The server acknowledged more than was sent.
 			}
 		case exited:
 			return exitOf(f.payload)
 		}
 		if err != nil {
-			return -1, fmt.Errorf("passing on output: %w", err)
+			return -1, fmt.Errorf("forwarding output: %w", err)
 		}
 	}
 }
@@ -134,7 +132,7 @@ func deliver(w io.Writer, p []byte) error {
 func exitOf(payload []byte) (int, error) {
 	var end exit
 	if err := json.Unmarshal(payload, &end); err != nil {
-		return -1, fmt.Errorf("reading how the command ended: %w", err)
+		return -1, fmt.Errorf("decoding the exit status: %w", err)
 	}
 	if end.Error != "" {
 		return -1, errors.New(end.Error)
@@ -142,15 +140,15 @@ func exitOf(payload []byte) (int, error) {
 	return end.Code, nil
 }
 
-// sendInput stops when the window is full until the command has read. An
-// error ends the line for receive too, which reports it.
-func (s *Session) sendInput(stdin io.Reader, room <-chan struct{}, done <-chan struct{}) {
+// sendInput forwards stdin, and blocks while the window is full. A write error also breaks receive,
+// which reports it.
+func (s *Session) sendInput(stdin io.Reader, acks <-chan struct{}, done <-chan struct{}) {
 	buffer := make([]byte, maxPayload)
 	for left := window; ; left-- {
 		count, err := stdin.Read(buffer)
 		if left == 0 {
 			select {
-			case <-room:
+			case <-acks:
 				left++
 			case <-done:
 				return

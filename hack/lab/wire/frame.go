@@ -1,10 +1,9 @@
-// Package wire runs commands over a byte stream without addresses, such as a
-// virtio-serial line: it works however a node's network is cut.
+// Package wire is a protocol for running commands over a byte stream, such as a virtio-serial port,
+// which works regardless of a node's network. Dial is the client side, and Serve the server side.
 //
-// The line has no beginning: what an earlier caller left unread may still be
-// in it. So each call has a random session that all its frames start with. The
-// caller says hello until the other end answers with that session, and takes
-// nothing before that answer for its own.
+// The stream has no connection boundaries, so it may still hold data that an earlier caller left
+// unread. Every frame therefore starts with a random session ID. The caller sends hello, and
+// discards everything up to the welcome with its ID.
 package wire
 
 import (
@@ -21,23 +20,23 @@ type kind byte
 
 const (
 	// From the caller.
-	hello    kind = iota + 1 // ends what ran before
+	hello    kind = iota + 1 // kills the previous command
 	open                     // Request as JSON
-	input                    // a piece of stdin
+	input                    // a chunk of stdin
 	inputEnd                 // the end of stdin
 	// From the server.
 	welcome     // answers hello
-	output      // a piece of stdout
-	errorOutput // a piece of stderr
-	consumed    // the command has taken one more piece of stdin
-	exited      // Exit as JSON; the last frame of a session
+	output      // a chunk of stdout
+	errorOutput // a chunk of stderr
+	consumed    // acknowledges one chunk of stdin
+	exited      // exit as JSON; the last frame of a session
 )
 
 const (
 	headerSize = 8 + 1 + 4
 	maxPayload = 32 << 10
-	// window is how many pieces of stdin may be under way: the server keeps as
-	// many for a command that doesn't read, and still hears the caller hang up.
+	// window is the number of stdin chunks that may be unacknowledged. The server buffers that
+	// many, so it still detects a hang-up while the command is not reading.
 	window = 8
 )
 
@@ -47,22 +46,22 @@ type frame struct {
 	payload []byte
 }
 
-// Request is what to run.
+// Request describes a command.
 type Request struct {
-	// Args are the program, looked for on PATH, and its arguments.
+	// Args holds the program, which is looked up on PATH, and its arguments.
 	Args []string `json:"args"`
-	// Stdin says that the caller will send stdin; without, it is empty.
+	// Stdin is set if the caller sends standard input. Otherwise the input is empty.
 	Stdin bool `json:"stdin,omitempty"`
 }
 
-// exit is how a command ended.
+// exit is the result of a command.
 type exit struct {
 	Code int `json:"code"`
-	// Error says why it could not be run.
+	// Error is set if the command could not be run.
 	Error string `json:"error,omitempty"`
 }
 
-// frameWriter writes whole frames, for several goroutines.
+// frameWriter writes whole frames. It is safe for concurrent use.
 type frameWriter struct {
 	mu sync.Mutex
 	w  io.Writer
@@ -77,12 +76,12 @@ func (f *frameWriter) write(s session, k kind, payload []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if _, err := f.w.Write(buffer); err != nil {
-		return fmt.Errorf("writing to the line: %w", err)
+		return fmt.Errorf("writing a frame: %w", err)
 	}
 	return nil
 }
 
-// stream is an io.Writer that sends what is written as frames of one kind.
+// stream is an io.Writer that sends its data as frames of one kind.
 type stream struct {
 	frames  *frameWriter
 	session session
@@ -91,11 +90,11 @@ type stream struct {
 
 func (s stream) Write(p []byte) (int, error) {
 	for sent := 0; sent < len(p); {
-		piece := p[sent:min(sent+maxPayload, len(p))]
-		if err := s.frames.write(s.session, s.kind, piece); err != nil {
+		chunk := p[sent:min(sent+maxPayload, len(p))]
+		if err := s.frames.write(s.session, s.kind, chunk); err != nil {
 			return sent, err
 		}
-		sent += len(piece)
+		sent += len(chunk)
 	}
 	return len(p), nil
 }
@@ -108,7 +107,7 @@ func readFrame(r *bufio.Reader) (frame, error) {
 	f := frame{session: session(header[:8]), kind: kind(header[8])}
 	size := binary.BigEndian.Uint32(header[9:])
 	if size > maxPayload {
-		return frame{}, fmt.Errorf("a frame of %d bytes: the line is out of step", size)
+		return frame{}, fmt.Errorf("frame of %d bytes: the stream is out of sync", size)
 	}
 	f.payload = make([]byte, size)
 	if _, err := io.ReadFull(r, f.payload); err != nil {

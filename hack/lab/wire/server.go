@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// Serve runs the commands that come over the line, one at a time, until the
-// caller hangs up or the line breaks; then it ends the command that runs.
-func Serve(line io.ReadWriter) error {
-	reader := bufio.NewReader(line)
-	server := &server{frames: &frameWriter{w: line}}
+// Serve runs the commands that arrive on conn, one at a time, until the caller hangs up or an error
+// occurs. It then kills the running command.
+func Serve(conn io.ReadWriter) error {
+	reader := bufio.NewReader(conn)
+	server := &server{frames: &frameWriter{w: conn}}
 	defer server.end()
 	for {
 		f, err := readFrame(reader)
@@ -36,7 +36,7 @@ type server struct {
 	frames  *frameWriter
 	session session
 	stdin   chan []byte
-	// end stops what runs; it may be called at any time, and again.
+	// cancel kills the running command. It is nil if there is none.
 	cancel context.CancelFunc
 }
 
@@ -49,7 +49,7 @@ func (s *server) end() {
 
 func (s *server) handle(f frame) error {
 	if f.kind == hello {
-		// A caller that was gone before we heard it hang up.
+		// The previous caller may have left without a detected hang-up.
 		s.end()
 		s.session = f.session
 		return s.frames.write(f.session, welcome, nil)
@@ -66,7 +66,7 @@ func (s *server) handle(f frame) error {
 		s.end()
 		ctx, cancel := context.WithCancel(context.Background())
 		s.cancel = cancel
-		s.stdin = make(chan []byte, window+1) // one for the end
+		s.stdin = make(chan []byte, window+1) // The extra slot is for EOF.
 		go run(ctx, request, s.stdin, s.frames, f.session)
 	case input:
 		s.feed(f.payload)
@@ -76,10 +76,10 @@ func (s *server) handle(f frame) error {
 	return nil
 }
 
-func (s *server) feed(piece []byte) {
+func (s *server) feed(chunk []byte) {
 	select {
-	case s.stdin <- piece:
-	default: // a caller that breaks the rules, or a command that has ended
+	case s.stdin <- chunk:
+	default: // The caller exceeded the window, or the command has exited.
 	}
 }
 
@@ -87,10 +87,10 @@ func run(ctx context.Context, request Request, stdin <-chan []byte, frames *fram
 	cmd := exec.CommandContext(ctx, request.Args[0], request.Args[1:]...)
 	cmd.Stdout = stream{frames, id, output}
 	cmd.Stderr = stream{frames, id, errorOutput}
-	// Its own group, so that what it started ends with it.
+	// A separate process group lets Cancel kill the command's children too.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	// A process left in the background keeps its stdout without keeping us.
+	// A background process that inherits stdout must not block Wait.
 	cmd.WaitDelay = time.Second
 	var pipe io.WriteCloser
 	if request.Stdin {
@@ -107,7 +107,7 @@ func run(ctx context.Context, request Request, stdin <-chan []byte, frames *fram
 	if request.Stdin {
 		go feedCommand(ctx, pipe, stdin, frames, id)
 	}
-	// The line's end is Serve's to notice.
+	// Serve detects a broken connection.
 	_ = frames.write(id, exited, marshal(exitCode(cmd, cmd.Wait())))
 }
 
@@ -117,12 +117,12 @@ func feedCommand(ctx context.Context, pipe io.WriteCloser, stdin <-chan []byte, 
 		select {
 		case <-ctx.Done():
 			return
-		case piece := <-stdin:
-			if piece == nil {
+		case chunk := <-stdin:
+			if chunk == nil {
 				return
 			}
-			// A command that closed its stdin still lets the caller go on.
-			_, err := pipe.Write(piece)
+			// Keep acknowledging input after the command has closed its stdin.
+			_, err := pipe.Write(chunk)
 			if err != nil && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, os.ErrClosed) {
 				return
 			}
@@ -133,7 +133,7 @@ func feedCommand(ctx context.Context, pipe io.WriteCloser, stdin <-chan []byte, 
 	}
 }
 
-// exitCode follows the shell: 128 and the signal's number for a signal.
+// exitCode follows the shell's convention of 128 plus the signal number.
 func exitCode(cmd *exec.Cmd, err error) exit {
 	if cmd.ProcessState == nil {
 		return exit{Error: err.Error()}
@@ -147,7 +147,7 @@ func exitCode(cmd *exec.Cmd, err error) exit {
 func marshal(v any) []byte {
 	content, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // plain structs can always be marshalled
+		panic(err) // Marshaling these structs cannot fail.
 	}
 	return content
 }

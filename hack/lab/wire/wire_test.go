@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-const testLimit = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // startServer serves one end of a pipe and returns the other.
 func startServer(t *testing.T) net.Conn {
@@ -30,11 +30,11 @@ func startServer(t *testing.T) net.Conn {
 	return here
 }
 
-func dial(t *testing.T, line net.Conn) *Session {
+func dial(t *testing.T, conn net.Conn) *Session {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	session, err := Dial(ctx, line)
+	session, err := Dial(ctx, conn)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,13 +51,13 @@ func TestRun(t *testing.T) {
 		wantCode         int
 		wantFailure      bool
 	}{
-		"streams apart":              {args: []string{"sh", "-c", "echo out; echo err >&2"}, wantOut: "out\n", wantErr: "err\n"},
+		"separate streams":           {args: []string{"sh", "-c", "echo out; echo err >&2"}, wantOut: "out\n", wantErr: "err\n"},
 		"exit code":                  {args: []string{"sh", "-c", "exit 7"}, wantCode: 7},
 		"a signal counts from 128":   {args: []string{"sh", "-c", "kill -TERM $$"}, wantCode: 143},
 		"stdin":                      {args: []string{"cat"}, stdin: "hello", wantOut: "hello"},
 		"more stdin than the window": {args: []string{"cat"}, stdin: large, wantOut: large},
-		"stdin that nobody reads":    {args: []string{"true"}, stdin: large},
-		"no stdin is an empty one":   {args: []string{"cat"}, noStdin: true},
+		"unread stdin":               {args: []string{"true"}, stdin: large},
+		"nil stdin is empty":         {args: []string{"cat"}, noStdin: true},
 		"no such program":            {args: []string{"/does/not/exist"}, wantCode: -1, wantFailure: true},
 	}
 	for name, tc := range cases {
@@ -67,7 +67,7 @@ func TestRun(t *testing.T) {
 			if tc.noStdin {
 				streams.Stdin = nil
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
 			code, err := dial(t, startServer(t)).Run(ctx, tc.args, streams)
 			if code != tc.wantCode || (err != nil) != tc.wantFailure {
@@ -80,8 +80,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// sleeper returns a command that writes its process id to a file and waits,
-// and a function that waits for that id.
+// sleeper returns a command that writes its PID to a FIFO and sleeps, and a function that reads the
+// PID.
 func sleeper(t *testing.T) (args []string, pid func() int) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "fifo")
@@ -102,21 +102,21 @@ func sleeper(t *testing.T) (args []string, pid func() int) {
 	return []string{"sh", "-c", "echo $$ > " + file + "; exec sleep 1000"}, read
 }
 
-func waitGone(t *testing.T, pid int) {
+func awaitExit(t *testing.T, pid int) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	deadline := time.After(testLimit)
+	deadline := time.After(testTimeout)
 	for !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("process %d is still there", pid)
+			t.Fatalf("process %d is still running", pid)
 		}
 	}
 }
 
-func TestHangingUpEndsTheCommand(t *testing.T) {
+func TestHangUpKillsTheCommand(t *testing.T) {
 	args, pid := sleeper(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	session := dial(t, startServer(t))
@@ -128,22 +128,22 @@ func TestHangingUpEndsTheCommand(t *testing.T) {
 	id := pid()
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("Run() = %v, want that it was cancelled", err)
+		t.Errorf("Run() = %v, want context.Canceled", err)
 	}
-	waitGone(t, id)
+	awaitExit(t, id)
 }
 
-// lateLine is a line whose server did not hear the first caller hang up: a
-// second caller finds the rest of the first one's session.
-type lateLine struct{ net.Conn }
+// unclosedConn hides the first caller's hang-up from the server, so the second caller finds that
+// session still open.
+type unclosedConn struct{ net.Conn }
 
-func (lateLine) Close() error { return nil }
+func (unclosedConn) Close() error { return nil }
 
-func TestNextCallerFindsALineInUse(t *testing.T) {
+func TestNextCallerReplacesAnOpenSession(t *testing.T) {
 	args, pid := sleeper(t)
-	line := startServer(t)
-	first := dial(t, lateLine{line})
-	// The server reads from this pipe whatever the first caller does.
+	conn := startServer(t)
+	first := dial(t, unclosedConn{conn})
+	// Send the request without Run, which would keep reading from the connection.
 	request := `{"args":["` + strings.Join(args, `","`) + `"]}`
 	if err := first.writer.write(first.id, open, []byte(request)); err != nil {
 		t.Fatal(err)
@@ -151,16 +151,16 @@ func TestNextCallerFindsALineInUse(t *testing.T) {
 	id := pid()
 
 	var stdout bytes.Buffer
-	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	code, err := dial(t, line).Run(ctx, []string{"echo", "second"}, Streams{Stdout: &stdout})
+	code, err := dial(t, conn).Run(ctx, []string{"echo", "second"}, Streams{Stdout: &stdout})
 	if code != 0 || err != nil || stdout.String() != "second\n" {
-		t.Errorf("Run() = %d, %v with %q, want the second command's output alone", code, err, stdout.String())
+		t.Errorf("Run() = %d, %v with %q, want only the second command's output", code, err, stdout.String())
 	}
-	waitGone(t, id)
+	awaitExit(t, id)
 }
 
-func TestDialSkipsWhatIsLeft(t *testing.T) {
+func TestDialSkipsStaleData(t *testing.T) {
 	here, there := net.Pipe()
 	go func() {
 		// The tail of a frame that an earlier session did not read.
@@ -168,10 +168,10 @@ func TestDialSkipsWhatIsLeft(t *testing.T) {
 		_ = Serve(there)
 	}()
 	var stdout bytes.Buffer
-	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	// The pipe has no buffer, so hello has to be read while the rest is
-	// written; a buffered line is what the kernel gives.
+	// net.Pipe is unbuffered, so writing hello would deadlock with the stale data. Real sockets are
+	// buffered.
 	session, err := Dial(ctx, newBuffered(here))
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
-// Package pid1 is what the first process of a guest has to do, whatever the
-// guest is for.
+// Package pid1 provides the steps that every guest's init process needs: mounting, loading modules,
+// opening serial ports and powering off.
 package pid1
 
 import (
@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Where the initramfs keeps the modules that are loaded at boot.
+// Locations in the initramfs of the modules that are loaded at boot.
 const (
 	BootModulesDir  = "/boot-modules"
 	BootModulesList = BootModulesDir + "/list"
@@ -22,7 +22,7 @@ const (
 
 const portPoll = 10 * time.Millisecond
 
-// MountKernel mounts the kernel's own file systems under root.
+// MountKernel mounts the kernel's virtual file systems under root.
 func MountKernel(root string) error {
 	for _, m := range []struct {
 		kind, at, data string
@@ -48,7 +48,7 @@ func MountKernel(root string) error {
 	return nil
 }
 
-// LoadModules loads what the initramfs lists in BootModulesList.
+// LoadModules loads the modules in BootModulesList.
 func LoadModules() error {
 	list, err := os.ReadFile(BootModulesList)
 	if err != nil {
@@ -74,16 +74,15 @@ func loadModule(name string) error {
 	return nil
 }
 
-// OpenPort opens the virtio-serial port with this name. The kernel finds the
-// ports a little after the driver is there, so it waits for the name to come
-// up. Reads return io.EOF while nobody is at the other end.
+// OpenPort opens the named virtio-serial port. It waits for the port, which appears shortly after
+// the driver is loaded. Reads return io.EOF while the host side is disconnected.
 func OpenPort(ctx context.Context, name string) (*os.File, error) {
 	tick := time.NewTicker(portPoll)
 	defer tick.Stop()
 	for {
 		if device := findPort(name); device != "" {
-			// A blocking descriptor: on one that Go polls, a read would fail
-			// where it has to wait for the other end.
+			// Use a blocking descriptor. With Go's poller, a read would fail where it should wait
+			// for the other end.
 			fd, err := unix.Open(device, unix.O_RDWR|unix.O_CLOEXEC, 0)
 			if err == nil {
 				return os.NewFile(uintptr(fd), device), nil
@@ -94,7 +93,7 @@ func OpenPort(ctx context.Context, name string) (*os.File, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("looking for port %s: %w", name, ctx.Err())
+			return nil, fmt.Errorf("waiting for port %s: %w", name, ctx.Err())
 		case <-tick.C:
 		}
 	}
@@ -135,7 +134,7 @@ func LinkUp(name string) error {
 	return nil
 }
 
-// PowerOff ends the guest. It returns only if that can't be done.
+// PowerOff powers the guest off. It returns only on failure.
 func PowerOff() error {
 	unix.Sync()
 	if err := unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF); err != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-// serveNames stands in for the cluster's DNS until ctx ends: two specs ask for a Service by its name.
-func serveNames(ctx context.Context, lab *cluster.Lab) error {
+// serveDNS replaces the cluster's DNS server until ctx is canceled. Two specs resolve a Service by
+// name.
+func serveDNS(ctx context.Context, lab *cluster.Lab) error {
 	services, err := api.Connect(lab.Kubeconfig())
 	if err != nil {
 		return err
@@ -29,24 +30,24 @@ func serveNames(ctx context.Context, lab *cluster.Lab) error {
 	}
 	context.AfterFunc(ctx, func() { _ = socket.Close() })
 	go func() {
-		// It ends with its socket. A pod that gets no answer asks again.
+		// The server stops when the socket is closed. Pods retry unanswered queries.
 		_ = dns.ActivateAndServe(nil, socket, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-			_ = w.WriteMsg(answer(ctx, services, query))
+			_ = w.WriteMsg(resolve(ctx, services, query))
 		}))
 	}()
 	return nil
 }
 
-// answer knows the names SERVICE.NAMESPACE.svc.cluster.local.
-func answer(ctx context.Context, services client.Reader, query *dns.Msg) *dns.Msg {
-	reply, asked := new(dns.Msg).SetReply(query), query.Question[0]
+// resolve answers queries for SERVICE.NAMESPACE.svc.cluster.local.
+func resolve(ctx context.Context, services client.Reader, query *dns.Msg) *dns.Msg {
+	reply, question := new(dns.Msg).SetReply(query), query.Question[0]
 	reply.Authoritative = true
-	name, namespace, _ := strings.Cut(strings.TrimSuffix(asked.Name, ".svc.cluster.local."), ".")
+	name, namespace, _ := strings.Cut(strings.TrimSuffix(question.Name, ".svc.cluster.local."), ".")
 	var service corev1.Service
 	if err := services.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &service); err != nil {
 		reply.Rcode = dns.RcodeNameError
-	} else if asked.Qtype == dns.TypeA {
-		reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: asked.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(service.Spec.ClusterIP)}}
+	} else if question.Qtype == dns.TypeA {
+		reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: question.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(service.Spec.ClusterIP)}}
 	}
 	return reply
 }
