@@ -1,154 +1,98 @@
-// Command scale measures directors with many virtual servers: how long they take from
-// nothing to a full table, for one change and for a takeover, and what they cost. Each
-// figure stands beside that of a peer in the same run: ipvsadm, keepalived, or the bare
-// system calls, frames and requests.
+// Command scale measures directors with many virtual servers: startup, a single change, a restart,
+// status updates, a takeover and resource usage. Each figure has a baseline from the same run:
+// ipvsadm, keepalived, or a loop that sends the same frames or requests. Start reading at measure.go.
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"slices"
-	"strings"
-	"syscall"
 
-	"github.com/spf13/pflag"
-
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 )
 
-const usage = `scale measures directors with many virtual servers. A run that was interrupted goes
-on where it was when it is started again.
+const usage = `scale measures directors with many virtual servers. An interrupted run resumes when it is started again.
 
 Usage:
   scale [flags]
 
-One quick measurement, which is shown and not kept:
+To take one measurement without saving it:
   scale --quick --n 500 --figure from-nothing
-
-Flags:
 `
 
-// options are the command line.
 type options struct {
 	counts    []int
 	figures   []figure
 	systems   []system
 	rounds    int
-	quick     bool
 	checks    bool
 	fresh     bool
-	keep      bool
 	source    string
 	profile   string
-	name      string
 	memoryMiB int
 	out       string
 	logs      string
 	docs      string
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(code)
+func command() harness.Command[options] {
+	return harness.Command[options]{Name: "scale", Parse: parse, Measure: measureAll}
 }
 
-// run returns the exit status: 0, 1 for a failure, 2 for a misuse.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	o, err := parse(args, stdout)
-	switch {
-	case errors.Is(err, pflag.ErrHelp):
-		return 0
-	case err != nil:
-		fmt.Fprintln(stderr, "scale:", err)
-		return 2
-	}
-	if err := measureAll(ctx, o, stdout); err != nil {
-		fmt.Fprintln(stderr, "scale:", err)
-		return 1
-	}
-	return 0
-}
+func main() { command().Main() }
 
 func parse(args []string, help io.Writer) (options, error) {
 	var o options
-	flags := pflag.NewFlagSet("scale", pflag.ContinueOnError)
-	flags.SortFlags = false
-	flags.Usage = func() {}
-	names := flags.StringSlice("figure", texts(figures()), "figures to measure")
-	others := flags.StringSlice("system", texts(systems()), "systems to measure; ours always is")
+	flags := harness.NewFlags(usage, help)
+	figureNames := flags.StringSlice("figure", harness.Names(figures()), "figures to measure")
+	systemNames := flags.StringSlice("system", harness.Names(systems()), "systems to measure; ours (lvs-operator) is always included")
 	flags.IntSliceVar(&o.counts, "n", []int{10, 500, 2000, 10000}, "numbers of virtual servers")
-	flags.IntVar(&o.rounds, "rounds", 3, "rounds of each number; numbers above 2000 have one")
-	flags.BoolVar(&o.quick, "quick", false, "one round that is shown and not kept; a guest that is up is used")
-	flags.BoolVar(&o.checks, "checks", false, "measure 5,000 health checks a minute beside keepalived's, and nothing else")
-	flags.StringVar(&o.source, "source", "", "checkout whose director is measured (default: the one that this runs in)")
-	flags.StringVar(&o.profile, "profile", "", "folder for CPU and heap profiles of the director; none without")
-	flags.BoolVar(&o.fresh, "fresh", false, "forget what earlier runs have measured")
-	flags.BoolVar(&o.keep, "keep", false, "leave the guest up at the end; the next run uses it")
-	flags.StringVar(&o.name, "name", "scale", "name of the lab")
+	flags.IntVar(&o.rounds, "rounds", 3, "rounds per number of virtual servers; numbers above 2000 run once")
+	quick := flags.Bool("quick", false, "run one round and do not save its results")
+	flags.BoolVar(&o.checks, "checks", false, "only compare the cost of 5,000 health checks per minute with keepalived")
+	flags.StringVar(&o.source, "source", "", "checkout whose director is measured (default: the current one)")
+	flags.StringVar(&o.profile, "profile", "", "profile the director and write its CPU and heap profiles to this directory")
+	flags.BoolVar(&o.fresh, "fresh", false, "discard the results of earlier runs")
 	flags.IntVar(&o.memoryMiB, "memory", 4096, "the guest's memory in `MiB`")
 	flags.StringVar(&o.out, "out", "out/bench/scale.json", "file for the results")
-	flags.StringVar(&o.logs, "logs", "out/bench/scale-logs", "folder for what the programs wrote")
-	flags.StringVar(&o.docs, "docs", "", "page that gets the table; none without")
-	if err := flags.Parse(args); err != nil {
-		if errors.Is(err, pflag.ErrHelp) {
-			fmt.Fprint(help, usage, flags.FlagUsages())
-		}
+	flags.StringVar(&o.logs, "logs", "out/bench/scale-logs", "directory for the logs of each round")
+	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the table into")
+	err := flags.Parse(args)
+	if err != nil {
 		return o, err
 	}
-	if flags.NArg() > 0 {
-		return o, fmt.Errorf("unknown argument %q; see --help", flags.Arg(0))
+	if *quick {
+		o.rounds, o.out = 1, ""
 	}
-	if o.quick {
-		o.rounds = 1
-	}
-	var err error
-	if o.figures, err = pick("figure", *names, figures()); err != nil {
+	if o.figures, err = harness.Select("figure", *figureNames, figures()); err != nil {
 		return o, err
 	}
-	if o.systems, err = pick("system", *others, systems()); err != nil {
+	if o.systems, err = harness.Select("system", *systemNames, systems()); err != nil {
 		return o, err
 	}
 	return o, o.validate()
 }
 
-// wants says whether a system beside ours is to be measured.
-func (o options) wants(s system) bool { return slices.Contains(o.systems, s) }
-
 func (o options) validate() error {
 	if o.rounds < 1 {
-		return fmt.Errorf("--rounds %d: use 1 or more", o.rounds)
+		return fmt.Errorf("--rounds %d: must be at least 1", o.rounds)
 	}
 	if len(o.counts) == 0 {
-		return errors.New("--n names no number")
+		return errors.New("--n must not be empty")
 	}
 	for _, count := range o.counts {
-		if count < 1 || count > plan.Most {
-			return fmt.Errorf("--n %d: use 1 to %d", count, plan.Most)
+		if count < 1 || count > plan.MaxVirtualServers {
+			return fmt.Errorf("--n %d: must be between 1 and %d", count, plan.MaxVirtualServers)
 		}
 	}
 	return nil
 }
 
-func texts[T ~string](list []T) []string {
-	all := make([]string, len(list))
-	for i, item := range list {
-		all[i] = string(item)
-	}
-	return all
-}
+func (o options) hasSystem(s system) bool { return slices.Contains(o.systems, s) }
 
-// pick returns what the names name, in the order of all.
-func pick[T ~string](flag string, names []string, all []T) ([]T, error) {
-	for _, name := range names {
-		if !slices.Contains(all, T(name)) {
-			return nil, fmt.Errorf("--%s %q: there are %s", flag, name, strings.Join(texts(all), ", "))
-		}
-	}
-	return slices.DeleteFunc(all, func(item T) bool { return !slices.Contains(names, string(item)) }), nil
+// hasFigure reports whether any of the figures is selected.
+func (o options) hasFigure(figures ...figure) bool {
+	return slices.ContainsFunc(figures, func(f figure) bool { return slices.Contains(o.figures, f) })
 }

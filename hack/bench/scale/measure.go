@@ -5,102 +5,91 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
-	"time"
+	"strconv"
 
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
-	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 )
 
-const (
-	// cleanLimit bounds what is done at the end of an interrupted run.
-	cleanLimit = 2 * time.Minute
-	// onceAbove is the number of virtual servers above which there is one round.
-	onceAbove = 2000
-)
+// maxRepeated is the largest number of virtual servers that is measured in more than one round.
+const maxRepeated = 2000
 
-// measureAll measures what is left to measure, and shows all that is known.
+// measureAll runs the remaining rounds and reports all results, even if it is interrupted.
 func measureAll(ctx context.Context, o options, out io.Writer) error {
 	if o.checks {
-		return inGuest(ctx, o, out, func(g *guest) error { return measureChecks(ctx, g, o.docs, out) })
-	}
-	if o.quick {
-		o.out = ""
+		return withRig(ctx, o, out, func(rig *harness.Rig) error { return measureChecks(ctx, rig, o.docs, out) })
 	}
 	results, err := openResults(o.out, o.fresh)
 	if err != nil {
 		return err
 	}
-	rounds := left(o, results)
-	fmt.Fprintf(out, "%d rounds are left to measure.\n", len(rounds))
+	rounds := remaining(o, results)
+	fmt.Fprintf(out, "%d rounds remain.\n", len(rounds))
 	if len(rounds) > 0 {
-		err = inGuest(ctx, o, out, func(g *guest) error { return measureRounds(ctx, g, o, rounds, results, out) })
+		err = withRig(ctx, o, out, func(rig *harness.Rig) error { return measureRounds(ctx, rig, o, rounds, results, out) })
 	}
 	if len(results.rows) == 0 {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s", section(results.rows))
+	fmt.Fprintf(out, "\n%s", report(results.rows))
 	if o.docs != "" {
-		err = errors.Join(err, pageSection().Write(o.docs, section(results.rows)))
+		err = errors.Join(err, harness.BenchmarkSection("scale", "bench-scale").Write(o.docs, report(results.rows)))
 	}
 	return err
 }
 
-// round is one number of virtual servers, measured once.
+// round is one measurement with count virtual servers.
 type round struct{ number, count int }
 
-// left lists the rounds that lack a figure, in the order in which they are measured:
-// every number has one round before any has two. Those that are measured once come last,
-// since their objects take minutes to delete.
-func left(o options, results *results) []round {
-	var rounds, once []round
+// remaining returns the incomplete rounds in the order in which they run. Every count runs once before
+// any repeats. Counts above maxRepeated come last, because deleting their objects takes minutes.
+func remaining(o options, results *results) []round {
+	var rounds, large []round
 	for number := 1; number <= o.rounds; number++ {
 		for _, count := range o.counts {
 			switch {
-			case !lacks(o, results, count, number):
-			case count <= onceAbove:
+			case complete(o, results, count, number):
+			case count <= maxRepeated:
 				rounds = append(rounds, round{number, count})
 			case number == 1:
-				once = append(once, round{number, count})
+				large = append(large, round{number, count})
 			}
 		}
 	}
-	return append(rounds, once...)
+	return append(rounds, large...)
 }
 
-// lacks says whether a value is missing of a round.
-func lacks(o options, results *results, count, number int) bool {
+// complete reports whether a round has all selected figures and their baselines.
+func complete(o options, results *results, count, number int) bool {
 	for _, f := range o.figures {
-		if !results.has(count, number, lastOf(f), ours) {
-			return true
+		if !results.has(count, number, lastRecorded(f), ours) {
+			return false
 		}
-		for _, peer := range peersOf(f, count) {
-			if o.wants(peer) && !results.has(count, number, f, peer) {
-				return true
+		for _, baseline := range baselinesOf(f, count) {
+			if o.hasSystem(baseline) && !results.has(count, number, f, baseline) {
+				return false
 			}
 		}
 	}
-	return false
+	return true
 }
 
-// peersOf are the systems that a figure is measured of beside ours.
-func peersOf(f figure, count int) []system {
-	peers := map[figure][]system{
+func baselinesOf(f figure, count int) []system {
+	baselines := map[figure][]system{
 		fromNothing: {ipvsadm, keepalived}, memory: {keepalived}, statuses: {bare}, takeover: {bare, keepalived},
 	}[f]
-	if count > keepalivedMost {
-		peers = slices.DeleteFunc(peers, func(s system) bool { return s == keepalived })
-	}
-	return peers
+	return slices.DeleteFunc(baselines, func(s system) bool { return s == keepalived && count > maxKeepalived })
 }
 
-// lastOf is the figure that is known last of those that are measured together.
-func lastOf(f figure) figure {
+// lastRecorded returns the last of the figures that are measured together with f.
+func lastRecorded(f figure) figure {
 	switch f {
-	case rest:
-		return restAsked
+	case idle:
+		return idleRequests
 	case restart:
-		return restartEdit
+		return restartWrites
 	case memory:
 		return memoryPeak
 	default:
@@ -108,39 +97,42 @@ func lastOf(f figure) figure {
 	}
 }
 
-// inGuest measures in a guest, which goes down at the end, however it ends, unless
-// it is to be kept.
-func inGuest(ctx context.Context, o options, out io.Writer, measure func(*guest) error) (err error) {
-	lab, err := cluster.Up(ctx, stage.Config(o.name, o.memoryMiB), out)
-	if err != nil {
-		return err
+func withRig(ctx context.Context, o options, out io.Writer, measure func(*harness.Rig) error) error {
+	config := harness.Config{
+		Source: o.source, Tools: []string{"./hack/bench/scale/runner"}, Keepalived: o.hasSystem(keepalived) || o.checks, MemoryMiB: o.memoryMiB,
+		Directors: plan.Directors(), VIPs: plan.VIPRange, RealServers: plan.ServerRange,
 	}
-	defer func() {
-		if o.keep {
-			return
+	if o.profile != "" {
+		dir, err := os.MkdirTemp("", "lvs-scale-")
+		if err != nil {
+			return err
 		}
-		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanLimit)
-		defer cancel()
-		err = errors.Join(err, cluster.Down(clean, o.name))
-	}()
-	g, err := newGuest(ctx, lab, o, out)
-	if err != nil {
-		return err
+		defer os.RemoveAll(dir)
+		if config.Director, err = buildProfiledDirector(ctx, o.source, dir); err != nil {
+			return err
+		}
 	}
-	return measure(g)
+	return harness.WithRig(ctx, config, out, measure)
 }
 
-func measureRounds(ctx context.Context, g *guest, o options, rounds []round, results *results, out io.Writer) error {
-	var failed error
-	for _, one := range rounds {
-		m := &measurement{guest: g, options: o, round: one, results: results, out: out}
+func measureRounds(ctx context.Context, rig *harness.Rig, o options, rounds []round, results *results, out io.Writer) error {
+	var errs error
+	for _, r := range rounds {
+		m := &measurement{round: r, rig: rig, options: o, results: results, out: out}
 		err := m.measure(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("interrupted at %d virtual servers, round %d: %w", one.count, one.number, ctx.Err())
+			return fmt.Errorf("interrupted at %d virtual servers, round %d: %w", r.count, r.number, ctx.Err())
 		}
 		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("measuring %d virtual servers, round %d: %w", one.count, one.number, err))
+			errs = errors.Join(errs, fmt.Errorf("measuring %d virtual servers, round %d: %w", r.count, r.number, err))
 		}
 	}
-	return failed
+	return errs
+}
+
+// runStep runs a step of the runner with count virtual servers, and returns its result.
+func runStep[T any](ctx context.Context, rig *harness.Rig, step string, count int) (T, error) {
+	var result T
+	err := rig.Step(ctx, &result, step, strconv.Itoa(count))
+	return result, err
 }

@@ -11,51 +11,29 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
-	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-const (
-	// writers is how many requests are under way at once: more make an API server on
-	// two cores no faster.
-	writers = 16
-	// listening is the pool's delay of preemption, and so how long a director listens to
-	// the other's connections before it is as good as that one.
-	listening = 2 * time.Second
-)
+// concurrentWrites is enough to saturate an API server on two cores.
+const concurrentWrites = 16
 
-// pool has the API's defaults, but for the delay of preemption. Nobody preempts.
-func pool() *v1alpha1.DirectorPool {
-	return &v1alpha1.DirectorPool{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
-		Spec: v1alpha1.DirectorPoolSpec{
-			NodeSelector: metav1.LabelSelector{MatchLabels: map[string]string{cluster.DirectorLabel: "true"}},
-			Interface:    &v1alpha1.Interface{Name: "eth0"},
-			Election:     v1alpha1.Election{Preemption: v1alpha1.Preemption{Delay: &metav1.Duration{Duration: listening}}},
-			Allow: []v1alpha1.AllowRule{{
-				Addresses: []v1alpha1.AddressRange{plan.VIPs}, RealServers: []v1alpha1.AddressRange{plan.Servers},
-			}},
-		},
-	}
-}
-
-// checks returns the one health check of all virtual servers.
-func checks(kind v1alpha1.HealthCheckType, every time.Duration) []v1alpha1.HealthCheck {
+func healthCheck(kind v1alpha1.HealthCheckType, interval time.Duration) []v1alpha1.HealthCheck {
 	return []v1alpha1.HealthCheck{{
-		Type: kind, Interval: metav1.Duration{Duration: every}, Timeout: metav1.Duration{Duration: 5 * time.Second},
+		Type: kind, Interval: metav1.Duration{Duration: interval}, Timeout: metav1.Duration{Duration: 5 * time.Second},
 		FailureThreshold: 2, RetryInterval: metav1.Duration{Duration: time.Second}, SuccessThreshold: 1,
 	}}
 }
 
-func virtualServer(number int, by []v1alpha1.HealthCheck) *v1alpha1.VirtualServer {
+func virtualServer(number int, checks []v1alpha1.HealthCheck) *v1alpha1.VirtualServer {
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: plan.Name(number)},
 		Spec: v1alpha1.VirtualServerSpec{
 			Addresses:    []v1alpha1.IPAddress{v1alpha1.IPAddress(plan.VIP(number).String())},
 			Ports:        []v1alpha1.Port{{Name: "http", Port: plan.Port, Protocol: v1alpha1.ProtocolTCP}},
 			Scheduler:    v1alpha1.SchedulerWeightedRoundRobin,
-			HealthChecks: slices.Clone(by),
+			HealthChecks: slices.Clone(checks),
 		},
 	}
 	for _, server := range plan.ServersOf(number) {
@@ -66,32 +44,50 @@ func virtualServer(number int, by []v1alpha1.HealthCheck) *v1alpha1.VirtualServe
 	return vs
 }
 
-// setCount makes the API server have the first count virtual servers, and no others.
-func setCount(ctx context.Context, api *stage.API, count int, by []v1alpha1.HealthCheck) error {
-	list := &metav1.PartialObjectMetadataList{}
-	list.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("VirtualServerList"))
-	err := stage.Await(ctx, "listing virtual servers", func(ctx context.Context) error { return api.List(ctx, list) })
-	if err != nil {
+// resetHosts replaces all hosts, which stops the directors, and deletes their Leases and Directors.
+func resetHosts(ctx context.Context, rig *harness.Rig) error {
+	if err := rig.Step(ctx, nil, "up"); err != nil {
 		return err
 	}
-	wanted := map[string]int{}
-	for i := range count {
-		wanted[plan.Name(i)] = i
+	return rig.API.DeleteDirectorState(ctx)
+}
+
+// prepare replaces all hosts and virtual servers.
+func prepare(ctx context.Context, rig *harness.Rig, count int, checks []v1alpha1.HealthCheck) error {
+	if err := resetHosts(ctx, rig); err != nil {
+		return err
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(writers)
-	for _, item := range list.Items {
-		if _, stays := wanted[item.Name]; stays {
-			delete(wanted, item.Name)
-			continue
-		}
-		group.Go(func() error { return client.IgnoreNotFound(api.Delete(ctx, &item)) })
+	old := &metav1.PartialObjectMetadataList{}
+	old.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("VirtualServerList"))
+	if err := retry(ctx, func(ctx context.Context) error { return rig.API.List(ctx, old) }); err != nil {
+		return fmt.Errorf("listing virtual servers: %w", err)
 	}
-	for _, number := range wanted {
-		group.Go(func() error { return api.Ensure(ctx, virtualServer(number, by)) })
+	err := writeEach(ctx, len(old.Items), func(ctx context.Context, i int) error {
+		return client.IgnoreNotFound(rig.API.Delete(ctx, &old.Items[i]))
+	})
+	if err != nil {
+		return fmt.Errorf("deleting virtual servers: %w", err)
 	}
-	if err := group.Wait(); err != nil {
-		return fmt.Errorf("making %d virtual servers: %w", count, err)
+	err = writeEach(ctx, count, func(ctx context.Context, i int) error {
+		return client.IgnoreAlreadyExists(rig.API.Create(ctx, virtualServer(i, checks)))
+	})
+	if err != nil {
+		return fmt.Errorf("creating virtual servers: %w", err)
 	}
 	return nil
+}
+
+// writeEach calls write concurrently for each number below count.
+func writeEach(ctx context.Context, count int, write func(context.Context, int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentWrites)
+	for i := range count {
+		group.Go(func() error { return retry(ctx, func(ctx context.Context) error { return write(ctx, i) }) })
+	}
+	return group.Wait()
+}
+
+// retry repeats a request, which can fail while the API server is overloaded.
+func retry(ctx context.Context, request func(context.Context) error) error {
+	return programs.Poll(ctx, 200*time.Millisecond, 2*time.Minute, request)
 }

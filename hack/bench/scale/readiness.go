@@ -12,38 +12,34 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
-	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 const (
-	// statusLimit is many times what the slowest statuses take.
-	statusLimit = 20 * time.Minute
-	// calm is longer than between two statuses that directors write one after the other.
-	calm = 3 * time.Second
-	// pairPoll is the time between two looks at the Directors.
-	pairPoll = 500 * time.Millisecond
+	statusTimeout = 20 * time.Minute
+	// quietPeriod is longer than the gap between consecutive status writes of a director.
+	quietPeriod = 3 * time.Second
 )
 
-// isReady says that a status shows a virtual server with all of its real servers.
+// isReady reports whether a virtual server is Ready and all its real servers are up.
 func isReady(vs *v1alpha1.VirtualServer) bool {
 	return meta.IsStatusConditionTrue(vs.Status.Conditions, v1alpha1.ConditionReady) &&
-		vs.Status.Display != nil && vs.Status.Display.RealServers == fmt.Sprintf("%d/%d", plan.Each, plan.Each)
+		vs.Status.Display != nil && vs.Status.Display.RealServers == fmt.Sprintf("%d/%d", plan.ServersPerVIP, plan.ServersPerVIP)
 }
 
-// isDown says that a status shows a virtual server that nobody answers for.
+// isDown reports whether a virtual server is not Ready and all its real servers are down.
 func isDown(vs *v1alpha1.VirtualServer) bool {
 	return meta.IsStatusConditionFalse(vs.Status.Conditions, v1alpha1.ConditionReady) &&
-		vs.Status.Display != nil && vs.Status.Display.RealServers == fmt.Sprintf("0/%d", plan.Each)
+		vs.Status.Display != nil && vs.Status.Display.RealServers == fmt.Sprintf("0/%d", plan.ServersPerVIP)
 }
 
-// awaitStatuses returns when so many virtual servers are as they should be.
-func awaitStatuses(ctx context.Context, api *stage.API, count int, right func(*v1alpha1.VirtualServer) bool) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+// awaitStatuses waits until count virtual servers match, and returns that time.
+func awaitStatuses(ctx context.Context, api client.WithWatch, count int, match func(*v1alpha1.VirtualServer) bool) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	for {
-		at, err := watchStatuses(ctx, api, count, right)
+		at, err := watchStatuses(ctx, api, count, match)
 		if err == nil || ctx.Err() != nil {
 			return at, err
 		}
@@ -52,24 +48,24 @@ func awaitStatuses(ctx context.Context, api *stage.API, count int, right func(*v
 
 var errWatchEnded = errors.New("the watch ended")
 
-// watchStatuses does the same, as long as one watch lasts.
-func watchStatuses(ctx context.Context, api *stage.API, count int, right func(*v1alpha1.VirtualServer) bool) (time.Time, error) {
+// watchStatuses is awaitStatuses for the duration of one watch.
+func watchStatuses(ctx context.Context, api client.WithWatch, count int, match func(*v1alpha1.VirtualServer) bool) (time.Time, error) {
 	var list v1alpha1.VirtualServerList
 	if err := api.List(ctx, &list); err != nil {
 		return time.Time{}, fmt.Errorf("listing virtual servers: %w", err)
 	}
-	good := map[string]struct{}{}
-	note := func(vs *v1alpha1.VirtualServer) {
-		if right(vs) {
-			good[vs.Name] = struct{}{}
+	matching := map[string]struct{}{}
+	observe := func(vs *v1alpha1.VirtualServer) {
+		if match(vs) {
+			matching[vs.Name] = struct{}{}
 		} else {
-			delete(good, vs.Name)
+			delete(matching, vs.Name)
 		}
 	}
 	for i := range list.Items {
-		note(&list.Items[i])
+		observe(&list.Items[i])
 	}
-	if len(good) >= count {
+	if len(matching) >= count {
 		return time.Now(), nil
 	}
 	changes, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: list.ResourceVersion}})
@@ -80,88 +76,82 @@ func watchStatuses(ctx context.Context, api *stage.API, count int, right func(*v
 	for {
 		select {
 		case <-ctx.Done():
-			return time.Time{}, fmt.Errorf("%d of %d statuses are right: %w", len(good), count, ctx.Err())
+			return time.Time{}, fmt.Errorf("%d of %d statuses are as expected: %w", len(matching), count, ctx.Err())
 		case change, open := <-changes.ResultChan():
 			if !open || change.Type == watch.Error {
 				return time.Time{}, errWatchEnded
 			}
 			if vs, ok := change.Object.(*v1alpha1.VirtualServer); ok {
-				note(vs)
+				observe(vs)
 			}
-			if len(good) >= count {
+			if len(matching) >= count {
 				return time.Now(), nil
 			}
 		}
 	}
 }
 
-// awaitCalm waits until no virtual server has changed for a while: what directors still have
-// to write takes processor time.
-func awaitCalm(ctx context.Context, api *stage.API) error {
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+// awaitQuiet waits until no virtual server has changed for quietPeriod. Pending status writes would
+// take CPU time from the next measurement.
+func awaitQuiet(ctx context.Context, api client.WithWatch) error {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	for {
-		err := watchUntilCalm(ctx, api)
+		err := watchUntilQuiet(ctx, api)
 		if !errors.Is(err, errWatchEnded) {
 			return err
 		}
 	}
 }
 
-// watchUntilCalm does the same, as long as one watch lasts.
-func watchUntilCalm(ctx context.Context, api *stage.API) error {
-	var one v1alpha1.VirtualServerList
-	if err := api.List(ctx, &one, client.Limit(1)); err != nil {
+// watchUntilQuiet is awaitQuiet for the duration of one watch.
+func watchUntilQuiet(ctx context.Context, api client.WithWatch) error {
+	var list v1alpha1.VirtualServerList
+	if err := api.List(ctx, &list, client.Limit(1)); err != nil {
 		return fmt.Errorf("listing virtual servers: %w", err)
 	}
-	changes, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: one.ResourceVersion}})
+	changes, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: list.ResourceVersion}})
 	if err != nil {
 		return fmt.Errorf("watching virtual servers: %w", err)
 	}
 	defer changes.Stop()
-	still := time.NewTimer(calm)
-	defer still.Stop()
+	quiet := time.NewTimer(quietPeriod)
+	defer quiet.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("virtual servers go on changing: %w", ctx.Err())
-		case <-still.C:
+			return fmt.Errorf("virtual servers keep changing: %w", ctx.Err())
+		case <-quiet.C:
 			return nil
 		case change, open := <-changes.ResultChan():
 			if !open || change.Type == watch.Error {
 				return errWatchEnded
 			}
-			still.Reset(calm)
+			quiet.Reset(quietPeriod)
 		}
 	}
 }
 
-// awaitPair waits until there are two directors either of which could serve, and the
-// kernel of neither answers for want of another one. It returns their hosts.
-func awaitPair(ctx context.Context, api *stage.API) (active, standby string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, statusLimit)
-	defer cancel()
-	for {
+// awaitPair waits until both directors are candidates with synchronized connections, and neither lets
+// its kernel answer for the VIPs, as a lone director does. It returns their hosts.
+func awaitPair(ctx context.Context, api client.WithWatch) (active, standby string, err error) {
+	err = programs.Poll(ctx, 500*time.Millisecond, statusTimeout, func(ctx context.Context) (err error) {
 		var directors v1alpha1.DirectorList
 		if err = api.List(ctx, &directors); err == nil {
 			active, standby, err = rolesOf(directors.Items)
 		}
-		if err == nil {
-			return active, standby, nil
-		}
-		if ended := waiting.For(ctx, pairPoll); ended != nil {
-			return "", "", fmt.Errorf("waiting for a pair of directors: %w: %w", ended, err)
-		}
-	}
+		return err
+	})
+	return active, standby, err
 }
 
-// rolesOf returns the hosts of a pair, or what is missing.
+// rolesOf returns the hosts of a pair of directors, or an error if they are not ready.
 func rolesOf(directors []v1alpha1.Director) (active, standby string, err error) {
 	for _, director := range directors {
 		conditions := director.Status.Conditions
 		switch {
 		case meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionKernelAnswers):
-			return "", "", fmt.Errorf("the kernel of %s answers", director.Name)
+			return "", "", fmt.Errorf("the kernel of %s answers for the VIPs", director.Name)
 		case !meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionCandidate),
 			!meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced):
 		case len(director.Status.Groups) > 0:
@@ -171,7 +161,7 @@ func rolesOf(directors []v1alpha1.Director) (active, standby string, err error) 
 		}
 	}
 	if active == "" || standby == "" {
-		return "", "", fmt.Errorf("of the candidates %q is active and %q stands by", active, standby)
+		return "", "", fmt.Errorf("no pair of candidates: active %q, standby %q", active, standby)
 	}
 	return active, standby, nil
 }

@@ -6,74 +6,66 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 )
 
-// pageSection is where a page has the table.
-func pageSection() stage.Section {
-	return stage.Section{Begin: "<!-- scale: written by make bench-scale -->", End: "<!-- scale: end -->"}
-}
-
-// line is a line of the table.
+// line is a row of the table.
 type line struct {
 	name   string
 	figure figure
-	// minus is a figure that is taken off.
+	// minus is an optional figure to subtract.
 	minus figure
-	// peer is what the value is divided by: another system's with as many virtual servers,
-	// or ours with so many.
-	peer     system
-	baseline int
-	// goal is the largest ratio that is good, 0 for none.
+	// The value is divided by that of baselineSystem at the same count, or by that of lvs-operator with
+	// baselineCount virtual servers.
+	baselineSystem system
+	baselineCount  int
+	// goal is the largest acceptable ratio, or 0 if there is no goal.
 	goal float64
 }
 
 func lines() []line {
 	return []line{
-		{name: "from nothing", figure: fromNothing, peer: ipvsadm, goal: 2},
-		{name: "one change", figure: oneChange, baseline: 10, goal: 2},
+		{name: "from nothing", figure: fromNothing, baselineSystem: ipvsadm, goal: 2},
+		{name: "one change", figure: oneChange, baselineCount: 10, goal: 2},
 		{name: "restart, requests lost", figure: restart},
-		{name: "restart, entries written", figure: restartEdit},
-		{name: "statuses", figure: statuses, peer: bare, goal: 2},
+		{name: "restart, entries written", figure: restartWrites},
+		{name: "statuses", figure: statuses, baselineSystem: bare, goal: 2},
 		{name: "memory", figure: memory},
-		{name: "memory, most", figure: memoryPeak},
-		{name: "processor", figure: restCPU, baseline: 500},
-		{name: "requests", figure: restAsked, baseline: 500},
-		{name: "takeover, first", figure: takeover1st, baseline: 10},
-		{name: "takeover, all", figure: takeover, minus: takeover1st, peer: bare, goal: 2},
+		{name: "memory, peak", figure: memoryPeak},
+		{name: "CPU", figure: idleCPU, baselineCount: 500},
+		{name: "requests", figure: idleRequests, baselineCount: 500},
+		{name: "takeover, first", figure: takeoverFirst, baselineCount: 10},
+		{name: "takeover, all", figure: takeover, minus: takeoverFirst, baselineSystem: bare, goal: 2},
 	}
 }
 
-// units are short for a table.
+// units returns the abbreviated unit of a figure.
 func units(f figure) string {
 	switch f {
-	case restart, restartEdit:
+	case restart, restartWrites:
 		return ""
 	case memory, memoryPeak:
 		return " MB"
-	case restCPU:
+	case idleCPU:
 		return " %"
-	case restAsked:
+	case idleRequests:
 		return "/min"
 	default:
 		return " s"
 	}
 }
 
-// section is the table with where, when and of what it was measured.
-func section(rows []row) string {
-	var machines, commits, days []string
+// report returns the table with its origin.
+func report(rows []row) string {
+	var origins []harness.Origin
 	var counts []int
 	for _, r := range rows {
-		day, _, _ := strings.Cut(r.At, "T")
-		machines, commits, days = include(machines, r.Machine), include(commits, r.Commit), include(days, day)
-		counts = include(counts, r.VirtualServers)
+		origins, counts = append(origins, r.Origin), harness.AppendNew(counts, r.VirtualServers)
 	}
-	slices.Sort(days)
 	slices.Sort(counts)
 	var b strings.Builder
-	fmt.Fprintf(&b, "Measured on %s, of commit %s, on: %s. Values are medians; × is the ratio to what a figure is compared with.\n\n",
-		strings.Join(days, ", "), strings.Join(commits, ", "), strings.Join(machines, "; "))
+	origin, _ := harness.Summarize(origins...)
+	b.WriteString(origin + " Values are medians; × is the ratio to the baseline.\n\n")
 	b.WriteString("| figure | goal |")
 	for _, count := range counts {
 		fmt.Fprintf(&b, " %d |", count)
@@ -93,39 +85,39 @@ func section(rows []row) string {
 	for _, l := range []line{
 		{name: "keepalived: from nothing", figure: fromNothing},
 		{name: "keepalived: memory", figure: memory},
-		{name: "keepalived: takeover, first", figure: takeover1st},
-		{name: "keepalived: takeover, all", figure: takeover, minus: takeover1st},
+		{name: "keepalived: takeover, first", figure: takeoverFirst},
+		{name: "keepalived: takeover, all", figure: takeover, minus: takeoverFirst},
 	} {
 		fmt.Fprintf(&b, "| %s | |", l.name)
 		for _, count := range counts {
-			fmt.Fprintf(&b, " %s |", show(l.value(rows, keepalived, count), units(l.figure)))
+			fmt.Fprintf(&b, " %s |", format(l.value(rows, keepalived, count), units(l.figure)))
 		}
 		b.WriteString("\n")
 	}
 	return b.String()
 }
 
-// cell is a value with its ratio.
+// cell formats a value and its ratio to the baseline.
 func (l line) cell(rows []row, count int) string {
 	value := l.value(rows, ours, count)
-	text := show(value, units(l.figure))
-	var other float64
+	text := format(value, units(l.figure))
+	var baseline float64
 	switch {
-	case l.peer != "":
-		// What bare frames take is one value: there is no first one to take off.
-		other = line{figure: l.figure}.value(rows, l.peer, count)
-	case l.baseline > 0 && l.baseline < count:
-		other = l.value(rows, ours, l.baseline)
+	case l.baselineSystem != "":
+		// The baseline of bare frames already starts at the first frame, so nothing is subtracted.
+		baseline = line{figure: l.figure}.value(rows, l.baselineSystem, count)
+	case l.baselineCount > 0 && l.baselineCount < count:
+		baseline = l.value(rows, ours, l.baselineCount)
 	default:
 		return text
 	}
-	if math.IsNaN(value) || math.IsNaN(other) || other <= 0 {
+	if math.IsNaN(value) || math.IsNaN(baseline) || baseline <= 0 {
 		return text
 	}
-	return fmt.Sprintf("%s (%.1f×)", text, value/other)
+	return fmt.Sprintf("%s (%.1f×)", text, value/baseline)
 }
 
-func show(value float64, unit string) string {
+func format(value float64, unit string) string {
 	if math.IsNaN(value) {
 		return ""
 	}
@@ -135,38 +127,27 @@ func show(value float64, unit string) string {
 	return fmt.Sprintf("%.3g%s", value, unit)
 }
 
-// value is the median of the rounds; not a number if there are none.
+// value returns the median of all rounds, or NaN if there are none.
 func (l line) value(rows []row, system system, count int) float64 {
-	median := func(f figure) float64 {
+	medianOfRounds := func(f figure) float64 {
 		var values []float64
 		for _, r := range rows {
 			if r.Figure == f && r.System == system && r.VirtualServers == count {
 				values = append(values, r.Value)
 			}
 		}
-		return medianOf(values)
+		return median(values)
 	}
 	if l.minus == "" {
-		return median(l.figure)
+		return medianOfRounds(l.figure)
 	}
-	return median(l.figure) - median(l.minus)
+	return medianOfRounds(l.figure) - medianOfRounds(l.minus)
 }
 
-// medianOf of an even number of values is the mean of the two in the middle; of none it
-// is not a number.
-func medianOf(values []float64) float64 {
+// median returns NaN if there are no values.
+func median(values []float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
 	}
-	sorted := slices.Sorted(slices.Values(values))
-	n := len(sorted)
-	return (sorted[(n-1)/2] + sorted[n/2]) / 2
-}
-
-// include adds what is not there yet.
-func include[T comparable](list []T, item T) []T {
-	if slices.Contains(list, item) {
-		return list
-	}
-	return append(list, item)
+	return harness.Median(values)
 }

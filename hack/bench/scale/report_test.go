@@ -3,21 +3,24 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 )
 
-func TestTableHasRatiosToThePeersOfTheSameRun(t *testing.T) {
+func TestReportShowsRatiosToBaselines(t *testing.T) {
+	origin := harness.Origin{At: "2026-01-02T03:04:05Z", Commit: "abc", Machine: "a machine"}
 	value := func(count, round int, f figure, s system, value float64) row {
-		return row{VirtualServers: count, Round: round, Figure: f, System: s, Value: value, At: "2026-01-02T03:04:05Z", Commit: "abc", Machine: "a machine"}
+		return row{VirtualServers: count, Round: round, Figure: f, System: s, Value: value, Origin: origin}
 	}
-	table := section([]row{
+	table := report([]row{
 		value(10, 1, fromNothing, ipvsadm, 2), value(10, 1, fromNothing, ours, 3),
 		value(10, 2, fromNothing, ours, 5), value(10, 3, fromNothing, ours, 100),
 		value(10, 1, oneChange, ours, 0.1), value(500, 1, oneChange, ours, 0.25),
-		value(500, 1, takeover, bare, 2), value(500, 1, takeover1st, ours, 0.5), value(500, 1, takeover, ours, 3.5),
+		value(500, 1, takeover, bare, 2), value(500, 1, takeoverFirst, ours, 0.5), value(500, 1, takeover, ours, 3.5),
 		value(500, 1, restart, ours, 0), value(500, 1, memory, keepalived, 1234.5),
 	})
 	for _, want := range []string{
-		"Measured on 2026-01-02, of commit abc, on: a machine.",
+		"Measured on 2026-01-02 at commit abc. Hardware: a machine.",
 		"| figure | goal | 10 | 500 |\n",
 		"| from nothing | 2× | 5 s (2.5×) |  |\n",
 		"| one change | 2× | 0.1 s | 0.25 s (2.5×) |\n",
@@ -31,13 +34,13 @@ func TestTableHasRatiosToThePeersOfTheSameRun(t *testing.T) {
 	}
 }
 
-func TestMedianOf(t *testing.T) {
+func TestMedian(t *testing.T) {
 	for _, test := range []struct {
 		values []float64
 		want   float64
 	}{{[]float64{3, 1, 2}, 2}, {[]float64{4, 1, 2, 3}, 2.5}, {[]float64{7}, 7}} {
-		if got := medianOf(test.values); got != test.want {
-			t.Errorf("medianOf(%v) = %v, want %v", test.values, got, test.want)
+		if got := median(test.values); got != test.want {
+			t.Errorf("median(%v) = %v, want %v", test.values, got, test.want)
 		}
 	}
 }

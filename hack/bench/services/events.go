@@ -17,41 +17,41 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-// event is something that happens to the cluster while a client connects.
+// event is a disruption of the cluster under client load.
 type event struct {
 	name string
-	// prepare, if there is one, comes before connections are opened, and undo afterwards.
+	// prepare runs before the connections are opened, and undo after the measurement. Both are optional.
 	prepare, undo func(context.Context) error
-	happens       func(context.Context) error
-	// settled is how long after it clients go on.
-	settled time.Duration
+	inject        func(context.Context) error
+	// settleTime is how long the load continues after the event.
+	settleTime time.Duration
 }
 
-// events lists them in order. The nodes are found when each one begins.
-func (b *bench) events(of balancer) []event {
+// events returns the events in order. Each one selects its node when it starts.
+func (b *bench) events(lb balancer) []event {
 	var announcer, worker string
 	find := func(ctx context.Context) (err error) {
 		announcer, err = b.announcer(ctx)
 		return err
 	}
 	return []event{
-		{name: "graceful stop", prepare: find, settled: 10 * time.Second, happens: func(ctx context.Context) error {
-			return b.deletePod(ctx, of, announcer)
+		{name: "graceful stop", prepare: find, settleTime: 10 * time.Second, inject: func(ctx context.Context) error {
+			return b.deletePod(ctx, lb, announcer)
 		}},
-		{name: "rolling restart", settled: 10 * time.Second, happens: func(ctx context.Context) error { return b.restart(ctx, of) }},
+		{name: "rolling restart", settleTime: 10 * time.Second, inject: func(ctx context.Context) error { return b.restart(ctx, lb) }},
 		{
-			name: "power cut of the announcing node", settled: 15 * time.Second,
-			// No pod is lost with it, so that all that fails does so for the address.
+			name: "power cut of the announcing node", settleTime: 15 * time.Second,
+			// Remove the pods of the node first, so that all failures come from moving the address.
 			prepare: func(ctx context.Context) error {
 				return errors.Join(find(ctx), b.scale(ctx, announcer, 0))
 			},
-			happens: func(ctx context.Context) error { return b.lab.Kill(ctx, announcer) },
+			inject: func(ctx context.Context) error { return b.lab.Kill(ctx, announcer) },
 			undo: func(ctx context.Context) error {
-				return errors.Join(b.start(ctx, of, announcer), b.scale(ctx, announcer, farms[announcer]))
+				return errors.Join(b.start(ctx, lb, announcer), b.scale(ctx, announcer, podsPerNode[announcer]))
 			},
 		},
 		{
-			name: "power cut of a node with pods", settled: 60 * time.Second,
+			name: "power cut of a node with pods", settleTime: 60 * time.Second,
 			prepare: func(ctx context.Context) error {
 				err := find(ctx)
 				if worker = "director1"; announcer == worker {
@@ -59,56 +59,56 @@ func (b *bench) events(of balancer) []event {
 				}
 				return err
 			},
-			happens: func(ctx context.Context) error { return b.lab.Kill(ctx, worker) },
-			undo:    func(ctx context.Context) error { return b.start(ctx, of, worker) },
+			inject: func(ctx context.Context) error { return b.lab.Kill(ctx, worker) },
+			undo:   func(ctx context.Context) error { return b.start(ctx, lb, worker) },
 		},
 	}
 }
 
-// cause has an event happen under load, and returns what the client saw.
-func (b *bench) cause(ctx context.Context, e event) (row, error) {
+// runEvent injects an event under load and returns what the client observed.
+func (b *bench) runEvent(ctx context.Context, e event) (row, error) {
 	if e.prepare != nil {
 		if err := e.prepare(ctx); err != nil {
 			return row{}, err
 		}
 	}
-	open, err := load.Hold(ctx, b.options(), held)
+	open, err := load.Hold(ctx, b.options(), openConnections)
 	if err != nil {
 		return row{}, err
 	}
 	defer func() { _ = open.Close() }()
-	loaded, end := context.WithCancel(ctx)
-	defer end()
-	recorder, wait := load.Start(loaded, b.options())
+	loading, stop := context.WithCancel(ctx)
+	defer stop()
+	recorder, wait := load.Start(loading, b.options())
 	if err := waiting.For(ctx, connectionAge); err != nil {
 		return row{}, err
 	}
 	from := time.Now()
-	if err := errors.Join(e.happens(ctx), waiting.For(ctx, e.settled)); err != nil {
+	if err := errors.Join(e.inject(ctx), waiting.For(ctx, e.settleTime)); err != nil {
 		return row{}, err
 	}
 	to := time.Now()
 	lost := open.Ask(10 * time.Second)
-	end()
+	stop()
 	wait()
 	sum := load.Summarize(recorder.Results(from, to))
-	seen := row{
+	observed := row{
 		Event: e.name, Requests: sum.Requests, Failed: sum.Failed, OutageMs: sum.Outage.Milliseconds(), FailingMs: sum.Failing.Milliseconds(),
-		Held: held, Lived: held - len(lost),
+		Held: openConnections, Survived: openConnections - len(lost),
 	}
 	if e.undo != nil {
-		return seen, e.undo(ctx)
+		return observed, e.undo(ctx)
 	}
-	return seen, nil
+	return observed, nil
 }
 
-// announcer is the node that clients send to for the address.
+// announcer returns the node whose MAC address the client uses for the VIP.
 func (b *bench) announcer(ctx context.Context) (node string, err error) {
-	err = waiting.Until(ctx, patience, "a node to announce the address", func() (bool, error) {
-		b.ask(ctx, 1)
-		known, err := b.lab.Output(ctx, cluster.Client, "ip", "neigh", "show", b.vip)
+	err = waiting.Until(ctx, startTimeout, "a node to announce the address", func() (bool, error) {
+		b.sendRequests(ctx, 1)
+		neighbor, err := b.lab.Output(ctx, cluster.Client, "ip", "neigh", "show", b.vip)
 		for _, n := range b.lab.Config().Nodes() {
-			if strings.Contains(known, n.SegmentMAC()) {
+			if strings.Contains(neighbor, n.SegmentMAC()) {
 				node = n.Name
 			}
 		}
@@ -117,48 +117,48 @@ func (b *bench) announcer(ctx context.Context) (node string, err error) {
 	return node, err
 }
 
-func (b *bench) deletePod(ctx context.Context, of balancer, node string) error {
+func (b *bench) deletePod(ctx context.Context, lb balancer, node string) error {
 	var set appsv1.DaemonSet
-	if err := b.api.Get(ctx, of.announcer, &set); err != nil {
-		return fmt.Errorf("reading DaemonSet %s: %w", of.announcer, err)
+	if err := b.api.Get(ctx, lb.announcer, &set); err != nil {
+		return fmt.Errorf("reading DaemonSet %s: %w", lb.announcer, err)
 	}
 	var pods corev1.PodList
 	if err := b.api.List(ctx, &pods, client.InNamespace(set.Namespace), client.MatchingLabels(set.Spec.Selector.MatchLabels)); err != nil {
-		return fmt.Errorf("listing the pods of %s: %w", of.announcer, err)
+		return fmt.Errorf("listing the pods of %s: %w", lb.announcer, err)
 	}
 	for i := range pods.Items {
 		if pods.Items[i].Spec.NodeName == node {
 			if err := b.api.Delete(ctx, &pods.Items[i]); err != nil {
 				return fmt.Errorf("deleting pod %s: %w", pods.Items[i].Name, err)
 			}
-			return b.awaitAnnouncers(ctx, of)
+			return b.awaitAnnouncers(ctx, lb)
 		}
 	}
-	return fmt.Errorf("%s has no pod on %s", of.announcer, node)
+	return fmt.Errorf("%s has no pod on %s", lb.announcer, node)
 }
 
-// restart does as kubectl rollout restart.
-func (b *bench) restart(ctx context.Context, of balancer) error {
+// restart is the equivalent of "kubectl rollout restart".
+func (b *bench) restart(ctx context.Context, lb balancer) error {
 	set := &appsv1.DaemonSet{}
-	set.Namespace, set.Name = of.announcer.Namespace, of.announcer.Name
+	set.Namespace, set.Name = lb.announcer.Namespace, lb.announcer.Name
 	patch := fmt.Sprintf(`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`, time.Now().Format(time.RFC3339))
 	if err := b.api.Patch(ctx, set, client.RawPatch(types.StrategicMergePatchType, []byte(patch))); err != nil {
-		return fmt.Errorf("restarting DaemonSet %s: %w", of.announcer, err)
+		return fmt.Errorf("restarting DaemonSet %s: %w", lb.announcer, err)
 	}
-	return b.awaitAnnouncers(ctx, of)
+	return b.awaitAnnouncers(ctx, lb)
 }
 
-// awaitAnnouncers waits until all pods that announce are there, as they are to be.
-func (b *bench) awaitAnnouncers(ctx context.Context, of balancer) error {
-	return waiting.Until(ctx, patience, "the pods of "+of.announcer.String(), func() (bool, error) {
+// awaitAnnouncers waits until all pods of the announcing DaemonSet are updated and ready.
+func (b *bench) awaitAnnouncers(ctx context.Context, lb balancer) error {
+	return waiting.Until(ctx, startTimeout, "the pods of "+lb.announcer.String(), func() (bool, error) {
 		var set appsv1.DaemonSet
-		err := b.api.Get(ctx, of.announcer, &set)
+		err := b.api.Get(ctx, lb.announcer, &set)
 		s := set.Status
 		return s.ObservedGeneration == set.Generation && s.UpdatedNumberScheduled == s.DesiredNumberScheduled && s.NumberReady == s.DesiredNumberScheduled, err
 	})
 }
 
-// scale changes how many pods a node has, and waits until the Service has as many.
+// scale sets the number of pods on a node and waits until they are ready.
 func (b *bench) scale(ctx context.Context, node string, replicas int32) error {
 	farm := &appsv1.Deployment{}
 	farm.Namespace, farm.Name = "default", "web-"+node
@@ -166,7 +166,7 @@ func (b *bench) scale(ctx context.Context, node string, replicas int32) error {
 		return fmt.Errorf("scaling the pods of %s: %w", node, err)
 	}
 	all := replicas
-	for other, count := range farms {
+	for other, count := range podsPerNode {
 		if other != node {
 			all += count
 		}
@@ -174,9 +174,9 @@ func (b *bench) scale(ctx context.Context, node string, replicas int32) error {
 	return b.awaitPods(ctx, int(all))
 }
 
-// awaitPods waits until so many pods are ready, and there is no other.
+// awaitPods waits until exactly number pods exist and all are ready.
 func (b *bench) awaitPods(ctx context.Context, number int) error {
-	return waiting.Until(ctx, patience, fmt.Sprintf("%d pods", number), func() (bool, error) {
+	return waiting.Until(ctx, startTimeout, fmt.Sprintf("%d pods", number), func() (bool, error) {
 		var pods corev1.PodList
 		if err := b.api.List(ctx, &pods, client.InNamespace("default"), client.MatchingLabels{"tier": "web"}); err != nil {
 			return false, err
@@ -193,12 +193,12 @@ func (b *bench) awaitPods(ctx context.Context, number int) error {
 	})
 }
 
-// start boots a node again, and waits until it is as before.
-func (b *bench) start(ctx context.Context, of balancer, node string) error {
+// start boots a node and waits until it and the announcing pods are ready.
+func (b *bench) start(ctx context.Context, lb balancer, node string) error {
 	if err := b.lab.Start(ctx, node); err != nil {
 		return err
 	}
-	err := waiting.Until(ctx, patience, node+" to be Ready", func() (bool, error) {
+	err := waiting.Until(ctx, startTimeout, node+" to be Ready", func() (bool, error) {
 		var object corev1.Node
 		err := b.api.Get(ctx, types.NamespacedName{Name: node}, &object)
 		for _, condition := range object.Status.Conditions {
@@ -208,5 +208,5 @@ func (b *bench) start(ctx context.Context, of balancer, node string) error {
 		}
 		return false, err
 	})
-	return errors.Join(err, b.awaitAnnouncers(ctx, of))
+	return errors.Join(err, b.awaitAnnouncers(ctx, lb))
 }

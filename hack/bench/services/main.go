@@ -1,5 +1,6 @@
-// Command services measures what clients of a Service of type LoadBalancer see when nodes, pods and load
-// balancers fail: with MetalLB and with this project, one after the other on one cluster of the lab.
+// Command services measures what clients of a LoadBalancer Service observe when nodes, pods and load
+// balancers fail. It runs MetalLB and then lvs-operator on one cluster. MetalLB needs kubelets, so
+// this benchmark uses the lab instead of the rig. Start reading at measure.go.
 package main
 
 import (
@@ -8,25 +9,19 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
-	"github.com/spf13/pflag"
-
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/api"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-const usage = `services compares MetalLB in layer 2 mode with this project, on a cluster of three nodes. It takes about
-20 minutes, and more where Kubernetes has to be built first.
+const usage = `services compares lvs-operator with MetalLB in layer 2 mode, on a cluster of three nodes. It takes about
+20 minutes, or longer if Kubernetes has to be built first.
 
 Usage:
   services [flags]
-
-Flags:
 `
 
 type options struct {
@@ -36,48 +31,26 @@ type options struct {
 	out, docs string
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	stop()
-	os.Exit(code)
-}
+func main() { harness.Command[options]{Name: "services", Parse: parse, Measure: compare}.Main() }
 
-// run returns the exit status: 0, 1 for a failure, 2 for a misuse.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+func parse(args []string, help io.Writer) (options, error) {
 	var o options
-	flags := pflag.NewFlagSet("services", pflag.ContinueOnError)
-	flags.SortFlags = false
-	flags.Usage = func() {}
-	flags.StringVar(&o.only, "only", "", "measure this one alone, metallb or ours, and keep what the file has of the other")
-	flags.BoolVar(&o.keep, "keep", false, "leave the cluster up at the end; the next run uses it")
+	flags := harness.NewFlags(usage, help)
+	flags.StringVar(&o.only, "only", "", "measure only metallb or ours, and keep the other's earlier results")
+	flags.BoolVar(&o.keep, "keep", false, "keep the cluster running for the next run")
 	flags.StringVar(&o.name, "name", "services", "name of the lab")
 	flags.StringVar(&o.out, "out", "out/bench/services.json", "file for the results")
-	flags.StringVar(&o.docs, "docs", "", "page that gets the table; none without")
+	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the table into")
 	err := flags.Parse(args)
-	switch {
-	case errors.Is(err, pflag.ErrHelp):
-		fmt.Fprint(stdout, usage, flags.FlagUsages())
-		return 0
-	case err == nil && flags.NArg() > 0:
-		err = fmt.Errorf("unknown argument %q; see --help", flags.Arg(0))
-	case err == nil && o.only != "" && o.only != metalLB && o.only != ours:
-		err = fmt.Errorf("--only %q: there are %s and %s", o.only, metalLB, ours)
+	if err == nil && o.only != "" {
+		_, err = harness.Select("only", []string{o.only}, []string{metalLB, ours})
 	}
-	if err != nil {
-		fmt.Fprintln(stderr, "services:", err)
-		return 2
-	}
-	if err := compare(ctx, o, stdout); err != nil {
-		fmt.Fprintln(stderr, "services:", err)
-		return 1
-	}
-	return 0
+	return o, err
 }
 
 func compare(ctx context.Context, o options, out io.Writer) (err error) {
-	all, err := readResults(o.out)
-	if err != nil {
+	all := results{}
+	if err := harness.ReadResults(o.out, &all); err != nil {
 		return err
 	}
 	config := cluster.Defaults(o.name)
@@ -91,30 +64,30 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 			err = errors.Join(err, cluster.Down(context.WithoutCancel(ctx), o.name))
 		}
 	}()
-	folder, err := os.MkdirTemp("", "lvs-bench-services-")
+	dir, err := os.MkdirTemp("", "lvs-bench-services-")
 	if err != nil {
-		return fmt.Errorf("making a folder: %w", err)
+		return fmt.Errorf("creating a temporary directory: %w", err)
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	b := &bench{lab: lab, out: out}
 	if b.api, err = api.Connect(lab.Kubeconfig()); err != nil {
 		return err
 	}
-	peers, commit, err := b.peers(ctx, folder)
+	balancers, commit, err := b.balancers(ctx, dir)
 	if err != nil {
 		return err
 	}
-	for _, peer := range peers {
-		if o.only != "" && o.only != peer.name {
+	for _, lb := range balancers {
+		if o.only != "" && o.only != lb.name {
 			continue
 		}
-		result, err := b.measure(ctx, peer)
+		result, err := b.measure(ctx, lb)
 		if err != nil {
-			return fmt.Errorf("measuring %s: %w", peer.name, err)
+			return fmt.Errorf("measuring %s: %w", lb.name, err)
 		}
 		result.Commit, result.At = commit, time.Now().Format(time.DateOnly)
-		all[peer.name] = result
-		if err := all.write(o.out); err != nil {
+		all[lb.name] = result
+		if err := harness.WriteResults(o.out, all); err != nil {
 			return err
 		}
 	}
@@ -122,12 +95,13 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 	if o.docs == "" {
 		return nil
 	}
-	return section.Write(o.docs, all.table())
+	return harness.BenchmarkSection("services", "bench-takeover").Write(o.docs, all.table())
 }
 
-// peers builds the load balancers in the order in which they are measured, and names the commit of ours.
-func (b *bench) peers(ctx context.Context, folder string) (all []balancer, commit string, err error) {
-	metallb, err := deploy.NewMetalLB(ctx, b.lab, folder, b.out)
+// balancers builds both load balancers, and returns them in the order of measurement with the commit
+// of lvs-operator.
+func (b *bench) balancers(ctx context.Context, dir string) (all []balancer, commit string, err error) {
+	metallb, err := deploy.NewMetalLB(ctx, b.lab, dir, b.out)
 	if err != nil {
 		return nil, "", err
 	}
@@ -135,6 +109,6 @@ func (b *bench) peers(ctx context.Context, folder string) (all []balancer, commi
 	if err != nil {
 		return nil, "", err
 	}
-	commit, err = stage.Commit(ctx, operator.Root)
-	return []balancer{peerOf(metallb), operatorOf(operator, b.api)}, commit, err
+	commit, err = harness.Commit(ctx, operator.Root)
+	return []balancer{metalLBBalancer(metallb), operatorBalancer(operator, b.api)}, commit, err
 }

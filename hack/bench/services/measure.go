@@ -23,80 +23,80 @@ import (
 )
 
 const (
-	// rate is how many connections the client opens a second, held how many stay open.
-	rate, held = 20, 20
-	// patience is what starting a node or a load balancer takes at most.
-	patience = 5 * time.Minute
-	// connectionAge is how old the connections are that are held when something happens.
+	// rate is the number of new connections per second. openConnections stay open across each event.
+	rate, openConnections = 20, 20
+	// startTimeout limits the start of a node or a load balancer.
+	startTimeout = 5 * time.Minute
+	// connectionAge is the age of the open connections at an event.
 	connectionAge = 5 * time.Second
-	// shares is how many connections are opened to see how they are shared among pods.
-	shares = 200
-	// firsts is how many Services are made to see how soon one answers.
-	firsts = 3
+	// shareRequests is the number of connections that show the distribution among pods.
+	shareRequests = 200
+	// serviceCount is the number of Services whose first response is timed.
+	serviceCount = 3
 )
 
-// farms are how many pods each node has.
-var farms = map[string]int32{"director1": 1, "director2": 1, "worker1": 2}
+var podsPerNode = map[string]int32{"director1": 1, "director2": 1, "worker1": 2}
 
-// bench is the cluster, with one load balancer at a time.
+// bench is the cluster, which runs one load balancer at a time.
 type bench struct {
 	lab *cluster.Lab
 	api client.Client
 	out io.Writer
-	// vip is the address of the Service that is asked.
+	// vip is the address of the current Service.
 	vip string
 }
 
-// measure installs a load balancer, measures it, and takes it away.
-func (b *bench) measure(ctx context.Context, of balancer) (result, error) {
+// measure installs a load balancer, measures it and uninstalls it.
+func (b *bench) measure(ctx context.Context, lb balancer) (result, error) {
 	var r result
-	fmt.Fprintf(b.out, "\n%s: installing\n", of.name)
-	if err := errors.Join(b.deployPods(ctx), of.install(ctx)); err != nil {
+	fmt.Fprintf(b.out, "\n%s: installing\n", lb.name)
+	if err := errors.Join(b.deployPods(ctx), lb.install(ctx)); err != nil {
 		return r, err
 	}
 	var err error
-	if r.FirstAnswerMs, err = b.firstAnswers(ctx); err != nil {
+	if r.FirstAnswerMs, err = b.timeFirstResponse(ctx); err != nil {
 		return r, err
 	}
-	// By then it has all of its pods.
-	if err := errors.Join(of.settle(ctx), waiting.For(ctx, connectionAge)); err != nil {
+	// Give the load balancer time to add all pods.
+	if err := errors.Join(lb.settle(ctx), waiting.For(ctx, connectionAge)); err != nil {
 		return r, err
 	}
-	r.PodShares = shareOf(b.ask(ctx, shares))
-	if r.ClientSeen, err = b.clientSeen(ctx); err != nil {
+	r.PodShares = formatShares(b.sendRequests(ctx, shareRequests))
+	if r.ClientSeen, err = b.sourceAddress(ctx); err != nil {
 		return r, err
 	}
-	for _, event := range b.events(of) {
-		if err := errors.Join(of.settle(ctx), waiting.For(ctx, connectionAge)); err != nil {
+	for _, event := range b.events(lb) {
+		if err := errors.Join(lb.settle(ctx), waiting.For(ctx, connectionAge)); err != nil {
 			return r, err
 		}
-		row, err := b.cause(ctx, event)
+		row, err := b.runEvent(ctx, event)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", event.name, err)
 		}
 		r.Events = append(r.Events, row)
-		fmt.Fprintf(b.out, "%s: %+v\n", of.name, row)
+		fmt.Fprintf(b.out, "%s: %+v\n", lb.name, row)
 	}
-	return r, errors.Join(b.deleteServices(ctx), of.uninstall(ctx))
+	return r, errors.Join(b.deleteServices(ctx), lb.uninstall(ctx))
 }
 
-// deployPods starts the pods, and waits for them.
+// deployPods starts the pods and waits until they are ready.
 func (b *bench) deployPods(ctx context.Context) error {
-	for node, replicas := range farms {
+	for node, replicas := range podsPerNode {
 		farm := deploy.Farm("web-"+node, node, replicas)
 		farm.Spec.Template.Labels["tier"] = "web"
-		farm.Spec.Template.Spec.ReadinessGates = nil // They are for directors alone.
+		farm.Spec.Template.Spec.ReadinessGates = nil // Only lvs-operator would set them.
 		if err := b.api.Create(ctx, farm); client.IgnoreAlreadyExists(err) != nil {
-			return fmt.Errorf("making the pods of %s: %w", node, err)
+			return fmt.Errorf("creating the pods of %s: %w", node, err)
 		}
 	}
 	return b.awaitPods(ctx, 4)
 }
 
-// firstAnswers makes Services, and returns how long the median one takes until it answers. The last one stays.
-func (b *bench) firstAnswers(ctx context.Context) (int64, error) {
-	var took []int64
-	for number := range firsts {
+// timeFirstResponse creates Services and returns the median time until one responds, in milliseconds.
+// It keeps the last Service.
+func (b *bench) timeFirstResponse(ctx context.Context) (int64, error) {
+	var durations []int64
+	for number := range serviceCount {
 		if err := b.deleteServices(ctx); err != nil {
 			return 0, err
 		}
@@ -106,32 +106,32 @@ func (b *bench) firstAnswers(ctx context.Context) (int64, error) {
 			Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(80)}},
 		}}
 		if err := b.api.Create(ctx, service); err != nil {
-			return 0, fmt.Errorf("making a Service: %w", err)
+			return 0, fmt.Errorf("creating a Service: %w", err)
 		}
-		err := waiting.Until(ctx, patience, "the Service to answer", func() (bool, error) {
+		err := waiting.Until(ctx, startTimeout, "the Service to answer", func() (bool, error) {
 			err := b.api.Get(ctx, client.ObjectKeyFromObject(service), service)
 			if err != nil || len(service.Status.LoadBalancer.Ingress) == 0 {
 				return false, err
 			}
 			b.vip = service.Status.LoadBalancer.Ingress[0].IP
-			return b.ask(ctx, 1).Failed == 0, nil
+			return b.sendRequests(ctx, 1).Failed == 0, nil
 		})
 		if err != nil {
 			return 0, err
 		}
-		took = append(took, time.Since(began).Milliseconds())
+		durations = append(durations, time.Since(began).Milliseconds())
 	}
-	slices.Sort(took)
-	return took[len(took)/2], nil
+	slices.Sort(durations)
+	return durations[len(durations)/2], nil
 }
 
 func (b *bench) deleteServices(ctx context.Context) error {
-	for number := range firsts {
+	for number := range serviceCount {
 		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("web-%d", number)}}
 		if err := b.api.Delete(ctx, service); client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("deleting a Service: %w", err)
 		}
-		err := waiting.Until(ctx, patience, "a Service to go", func() (bool, error) {
+		err := waiting.Until(ctx, startTimeout, "a Service to be deleted", func() (bool, error) {
 			err := b.api.Get(ctx, client.ObjectKeyFromObject(service), service)
 			return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
 		})
@@ -146,40 +146,40 @@ func (b *bench) options() load.Options {
 	return load.Options{Address: b.vip + ":80", Network: "tcp", Rate: rate, Dial: b.lab.Dial(cluster.Client)}
 }
 
-func (b *bench) ask(ctx context.Context, requests int) load.Summary {
+func (b *bench) sendRequests(ctx context.Context, requests int) load.Summary {
 	return (&load.Asker{Address: b.vip + ":80", Network: "tcp", Dial: b.lab.Dial(cluster.Client), Timeout: 10 * time.Second}).Ask(ctx, requests)
 }
 
-// shareOf says how many connections the pods had that had fewest and most.
-func shareOf(sum load.Summary) string {
-	least, most := shares, 0
+// formatShares returns the range of the number of connections per pod.
+func formatShares(sum load.Summary) string {
+	low, high := shareRequests, 0
 	for _, count := range sum.PerServer {
-		least, most = min(least, count), max(most, count)
+		low, high = min(low, count), max(high, count)
 	}
-	return fmt.Sprintf("%d to %d of %d", least, most, shares)
+	return fmt.Sprintf("%d to %d of %d", low, high, shareRequests)
 }
 
-// clientSeen says whose address a pod sees.
-func (b *bench) clientSeen(ctx context.Context) (string, error) {
+// sourceAddress reports whether pods see the address of the client or of a node.
+func (b *bench) sourceAddress(ctx context.Context) (string, error) {
 	web := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: b.lab.Dial(cluster.Client), DisableKeepAlives: true}}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+b.vip+"/client", nil)
 	if err != nil {
-		return "", fmt.Errorf("asking a pod for its client: %w", err)
+		return "", fmt.Errorf("requesting the client address from a pod: %w", err)
 	}
 	response, err := web.Do(request)
 	if err != nil {
-		return "", fmt.Errorf("asking a pod for its client: %w", err)
+		return "", fmt.Errorf("requesting the client address from a pod: %w", err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(response.Body, 100))
 	if err != nil {
-		return "", fmt.Errorf("asking a pod for its client: %w", err)
+		return "", fmt.Errorf("requesting the client address from a pod: %w", err)
 	}
-	own, err := b.lab.Output(ctx, cluster.Client, "ip", "-4", "-o", "address", "show", "dev", "eth0")
+	clientAddresses, err := b.lab.Output(ctx, cluster.Client, "ip", "-4", "-o", "address", "show", "dev", "eth0")
 	if err != nil {
 		return "", err
 	}
-	if strings.Contains(own, " "+strings.TrimSpace(string(text))+"/") {
+	if strings.Contains(clientAddresses, " "+strings.TrimSpace(string(text))+"/") {
 		return "the client's", nil
 	}
 	return "a node's", nil

@@ -1,35 +1,28 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"strings"
-
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
 )
 
-var section = stage.Section{Begin: "<!-- services: written by make bench-takeover -->", End: "<!-- services: end -->"}
-
-// row is what the client saw of an event.
+// row is what the client observed during an event.
 type row struct {
 	Event    string `json:"event"`
 	Requests int    `json:"requests"`
 	Failed   int    `json:"failed"`
-	// OutageMs is the longest time without an answer, FailingMs how long some failed.
+	// OutageMs is the longest time without a response. FailingMs is the time from the first failure to the
+	// recovery.
 	OutageMs  int64 `json:"outageMs"`
 	FailingMs int64 `json:"failingMs"`
-	// Lived says how many of the Held open connections did.
-	Held  int `json:"held"`
-	Lived int `json:"lived"`
+	// Held connections were open before the event, and Survived still worked after it.
+	Held     int `json:"held"`
+	Survived int `json:"lived"`
 }
 
-// result is what was measured of one load balancer.
+// result holds the measurements of one load balancer.
 type result struct {
 	Commit string `json:"commit"`
-	// At is the day on which it was measured.
+	// At is the date of the measurement.
 	At            string `json:"at"`
 	FirstAnswerMs int64  `json:"firstAnswerMs"`
 	PodShares     string `json:"podShares"`
@@ -39,56 +32,32 @@ type result struct {
 
 type results map[string]result
 
-// readResults reads those of earlier runs; a file that is not there has none.
-func readResults(file string) (results, error) {
-	all := results{}
-	content, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return all, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(content, &all)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading earlier results from %s: %w", file, err)
-	}
-	return all, nil
-}
-
-func (r results) write(file string) error {
-	content, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return fmt.Errorf("writing results: %w", err)
-	}
-	return stage.WriteFile(file, append(content, '\n'))
-}
-
 // table returns the results as Markdown.
 func (r results) table() string {
 	var text strings.Builder
-	line := func(what string, of func(result) string) {
-		fmt.Fprintf(&text, "| %s |", what)
+	line := func(label string, cell func(result) string) {
+		fmt.Fprintf(&text, "| %s |", label)
 		for _, name := range []string{metalLB, ours} {
 			value := "not measured"
 			if found, measured := r[name]; measured {
-				value = of(found)
+				value = cell(found)
 			}
 			fmt.Fprintf(&text, " %s |", value)
 		}
 		text.WriteString("\n")
 	}
-	fmt.Fprintf(&text, "Measured on %s, lvs-operator of commit %s on %s.\n\n| | MetalLB | lvs-operator |\n|---|---|---|\n",
+	fmt.Fprintf(&text, "MetalLB was measured on %s, and lvs-operator at commit %s on %s.\n\n| | MetalLB | lvs-operator |\n|---|---|---|\n",
 		r[metalLB].At, r[ours].Commit, r[ours].At)
-	line("first answer of a new Service", func(of result) string { return fmt.Sprintf("%.1f s", float64(of.FirstAnswerMs)/1000) })
-	line("address that a pod sees", func(of result) string { return of.ClientSeen })
-	line("connections that a pod gets, of 4 pods", func(of result) string { return of.PodShares })
+	line("first response of a new Service", func(res result) string { return fmt.Sprintf("%.1f s", float64(res.FirstAnswerMs)/1000) })
+	line("source address seen by pods", func(res result) string { return res.ClientSeen })
+	line("connections per pod (4 pods)", func(res result) string { return res.PodShares })
 	for i, event := range r[ours].Events {
-		line(event.Event, func(of result) string {
-			if i >= len(of.Events) {
+		line(event.Event, func(res result) string {
+			if i >= len(res.Events) {
 				return ""
 			}
-			e := of.Events[i]
-			return fmt.Sprintf("%d of %d failed, within %.1f s; %d of %d open connections lived", e.Failed, e.Requests, float64(e.FailingMs)/1000, e.Lived, e.Held)
+			e := res.Events[i]
+			return fmt.Sprintf("%d of %d failed, within %.1f s; %d of %d open connections survived", e.Failed, e.Requests, float64(e.FailingMs)/1000, e.Survived, e.Held)
 		})
 	}
 	return text.String()

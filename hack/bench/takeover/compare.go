@@ -5,115 +5,115 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/bench/takeover/plan"
 )
 
-const (
-	// roundLimit is many times what a round takes besides its event.
-	roundLimit = 8 * time.Minute
-	// cleanLimit bounds what is done at the end of an interrupted run.
-	cleanLimit = 2 * time.Minute
-	// memoryMiB is the guest's.
-	memoryMiB = 1536
-)
+// roundTimeout limits a round, not counting its event.
+const roundTimeout = 8 * time.Minute
 
-// compare plays what is left to play and writes the results, those of an interrupted
-// run too. A round that could not be measured is a row too, and an error in the end.
+// compare runs the remaining rounds and reports all results, even if it is interrupted. A round that
+// cannot be measured gets a row with its error, and makes compare fail at the end.
 func compare(ctx context.Context, o options, out io.Writer) error {
 	results, err := openResults(o.out, o.fresh)
 	if err != nil {
 		return err
 	}
-	var left []round
 	all := schedule(o)
-	for _, one := range all {
-		if !results.has(one, o.again) {
-			left = append(left, one)
-		}
-	}
-	fmt.Fprintf(out, "%d rounds, %d of them left to play.\n", len(all), len(left))
-	if len(left) > 0 {
-		err = playAll(ctx, o, left, results, out)
+	remaining := slices.DeleteFunc(slices.Clone(all), func(r round) bool { return results.has(r, o.again) })
+	fmt.Fprintf(out, "%d of %d rounds remain.\n", len(remaining), len(all))
+	if len(remaining) > 0 {
+		err = runRounds(ctx, o, remaining, results, out)
 	}
 	if len(results.rows) == 0 {
 		return err
 	}
-	fmt.Fprintf(out, "\n%s", section(results.rows))
+	fmt.Fprintf(out, "\n%s\nThe results are in %s.\n", report(results.rows), o.out)
 	if o.docs != "" {
-		err = errors.Join(err, writeSection(o.docs, section(results.rows)))
+		err = errors.Join(err, harness.BenchmarkSection("takeover", "bench-takeover").Write(o.docs, report(results.rows)))
 	}
-	fmt.Fprintf(out, "\nThe numbers are in %s.\n", o.out)
-	return errors.Join(err, failures(results.rows))
+	if failed := count(results.rows, func(r row) bool { return r.Error != "" }); failed > 0 {
+		err = errors.Join(err, fmt.Errorf("%d rounds could not be measured; --again repeats them", failed))
+	}
+	return err
 }
 
-// failures says how many rounds could not be measured.
-func failures(rows []row) error {
-	failed := 0
-	for _, r := range rows {
-		if r.Error != "" {
-			failed++
+func runRounds(ctx context.Context, o options, rounds []round, results *results, out io.Writer) error {
+	start, durations := time.Now(), estimates{}
+	config := harness.Config{
+		Source: o.source, Tools: []string{"./hack/bench/takeover/runner", "./hack/lab/responder"}, Keepalived: true, MemoryMiB: 1536,
+		Directors: plan.Directors(), VIPs: plan.VIP, RealServers: "192.168.11.0/24",
+	}
+	return harness.WithRig(ctx, config, out, func(rig *harness.Rig) error {
+		for i, current := range rounds {
+			began := time.Now()
+			if o.limit > 0 && began.Sub(start)+durations.of(current) > o.limit {
+				fmt.Fprintf(out, "The time limit is reached; %d rounds remain for another run.\n", len(rounds)-i)
+				return nil
+			}
+			timing := &stopwatch{last: began}
+			result := runRound(ctx, rig, current, o.logs, timing)
+			if ctx.Err() != nil {
+				return fmt.Errorf("interrupted in %s: %w", current, ctx.Err())
+			}
+			if err := results.add(result); err != nil {
+				return err
+			}
+			durations.record(current, time.Since(began))
+			fmt.Fprintf(out, "%3d/%d  %-44s %s  (%s)\n", i+1, len(rounds), current, outcome(result), timing)
 		}
-	}
-	if failed > 0 {
-		return fmt.Errorf("%d rounds could not be measured; --again plays them again", failed)
-	}
-	return nil
+		return nil
+	})
 }
 
-// playAll plays rounds in a guest, which goes down at the end, however it ends,
-// unless it is to be kept.
-func playAll(ctx context.Context, o options, rounds []round, results *results, out io.Writer) (err error) {
-	begin, costs := time.Now(), budget{}
-	config := cluster.Defaults(o.name)
-	config.Directors, config.Workers, config.Bare, config.MemoryMiB = 0, 1, true, memoryMiB
-	lab, err := cluster.Up(ctx, config, out)
+// runRound measures a round, saves its logs and removes its hosts. Errors are recorded in the row.
+func runRound(ctx context.Context, rig *harness.Rig, r round, logDir string, timing *stopwatch) row {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout+r.Event.MaxDuration())
+	defer cancel()
+	result := row{round: r, Origin: rig.Origin()}
+	var err error
+	result.Result, err = measure(ctx, rig, r, timing)
+	if ctx.Err() == nil {
+		log := filepath.Join(logDir, fmt.Sprintf("%s-%s-%d.log", r.name("-"), r.Event, r.Round))
+		err = errors.Join(err, rig.SaveLogs(ctx, log), rig.Step(ctx, nil, "down"))
+		timing.lap("down")
+	}
 	if err != nil {
-		return err
+		result.Error = err.Error()
 	}
-	defer func() {
-		if o.keep {
-			return
+	return result
+}
+
+func measure(ctx context.Context, rig *harness.Rig, r round, timing *stopwatch) (plan.Result, error) {
+	var result plan.Result
+	if r.System == plan.Ours {
+		if err := resetObjects(ctx, rig.API, r.Variant); err != nil {
+			return result, err
 		}
-		clean, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanLimit)
-		defer cancel()
-		err = errors.Join(err, cluster.Down(clean, o.name))
-	}()
-	s, err := newStage(ctx, lab, o.source, o.logs, out)
-	if err != nil {
-		return err
 	}
-	for i, one := range rounds {
-		began := time.Now()
-		if o.limit > 0 && began.Sub(begin)+costs.of(one) > o.limit {
-			fmt.Fprintf(out, "The time is up; %d rounds are left for another run.\n", len(rounds)-i)
-			return nil
-		}
-		r := row{round: one, At: began.Format(time.RFC3339), Commit: s.commit, Machine: s.machine}
-		limited, cancel := context.WithTimeout(ctx, roundLimit+one.Event.After())
-		var spent laps
-		r.Seen, spent, err = s.play(limited, one)
-		cancel()
-		if ctx.Err() != nil {
-			return fmt.Errorf("interrupted in %s: %w", one, ctx.Err())
-		}
-		if err != nil {
-			r.Error = err.Error()
-		}
-		if err := results.add(r); err != nil {
-			return err
-		}
-		costs.note(one, time.Since(began))
-		fmt.Fprintf(out, "%3d/%d  %-44s %s  (%s)\n", i+1, len(rounds), one, outcome(r), spent)
+	if err := rig.Step(ctx, nil, "up", string(r.System)); err != nil {
+		return result, err
 	}
-	return nil
+	timing.lap("up")
+	if r.System == plan.Ours {
+		if err := awaitPair(ctx, rig.API); err != nil {
+			return result, err
+		}
+		timing.lap("pair")
+	}
+	err := rig.Step(ctx, &result, "measure", string(r.injected()))
+	timing.lap("measure")
+	return result, err
 }
 
 func outcome(r row) string {
 	if r.Error != "" {
 		return "NOT MEASURED: " + r.Error
 	}
-	return fmt.Sprintf("outage %5d ms, %3d of %d failed, %2d of %d open connections lived",
+	return fmt.Sprintf("outage %5d ms, %3d of %d failed, %2d of %d open connections survived",
 		r.OutageMs, r.Failed, r.Requests, r.Survived, r.OpenConnections)
 }

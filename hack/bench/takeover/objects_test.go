@@ -8,7 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-func TestAVariantIsASchedulerWithItsFlags(t *testing.T) {
+func TestVariantSelectsSchedulerAndFlags(t *testing.T) {
 	for variant, want := range map[string]v1alpha1.VirtualServerSpec{
 		"wrr":     {Scheduler: v1alpha1.SchedulerWeightedRoundRobin},
 		"mh":      {Scheduler: v1alpha1.SchedulerMaglevHashing},

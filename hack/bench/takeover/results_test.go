@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/bench/takeover/plan"
 )
 
@@ -15,15 +16,15 @@ func classicCrash(number int) round {
 	return round{System: plan.KeepalivedClassic, Event: plan.NodeCrash, Round: number}
 }
 
-func TestAnInterruptedRunGoesOnWhereItWas(t *testing.T) {
+func TestInterruptedRunResumes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "deep", "takeover.json")
 	first, err := openResults(file, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := []row{
-		{round: classicCrash(1), Seen: plan.Seen{Requests: 600, Failed: 100, OutageMs: 3000, OpenConnections: 20}, Commit: "a"},
-		{round: classicCrash(2), Error: "no answer", Commit: "a"},
+		{round: classicCrash(1), Result: plan.Result{Requests: 600, Failed: 100, OutageMs: 3000, OpenConnections: 20}, Origin: harness.Origin{Commit: "a"}},
+		{round: classicCrash(2), Error: "no answer", Origin: harness.Origin{Commit: "a"}},
 	}
 	for _, r := range want {
 		if err := first.add(r); err != nil {
@@ -36,7 +37,7 @@ func TestAnInterruptedRunGoesOnWhereItWas(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, second.rows, cmp.AllowUnexported(row{})); diff != "" {
-		t.Errorf("what was stored (-want +got):\n%s", diff)
+		t.Errorf("stored rows (-want +got):\n%s", diff)
 	}
 	ours := round{System: plan.Ours, Variant: "mh", Event: plan.NodeCrash, Round: 1}
 	for _, tc := range []struct {
@@ -55,20 +56,20 @@ func TestAnInterruptedRunGoesOnWhereItWas(t *testing.T) {
 		}
 	}
 
-	// A round that is played again has one row, the later one.
-	if err := second.add(row{round: classicCrash(2), Commit: "b"}); err != nil {
+	// A repeated round replaces its earlier row.
+	if err := second.add(row{round: classicCrash(2), Origin: harness.Origin{Commit: "b"}}); err != nil {
 		t.Fatal(err)
 	}
 	third, err := openResults(file, false)
 	if err != nil || len(third.rows) != 2 || third.rows[1].Commit != "b" || third.rows[1].Error != "" {
-		t.Errorf("after the second try: %+v, %v", third, err)
+		t.Errorf("openResults() after a repeated round = %+v, %v, want its new row", third, err)
 	}
 	if fresh, err := openResults(file, true); err != nil || len(fresh.rows) != 0 {
-		t.Errorf("anew: %+v, %v", fresh, err)
+		t.Errorf("openResults(fresh) = %+v, %v, want no rows", fresh, err)
 	}
 }
 
-func TestASpoiltFileIsNotOverwritten(t *testing.T) {
+func TestOpenResultsRejectsCorruptFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "takeover.json")
 	if err := os.WriteFile(file, []byte("[{"), 0o600); err != nil {
 		t.Fatal(err)
@@ -78,14 +79,14 @@ func TestASpoiltFileIsNotOverwritten(t *testing.T) {
 	}
 }
 
-func TestSystemsArePlayedSideBySide(t *testing.T) {
+func TestScheduleAlternatesSystems(t *testing.T) {
 	o, err := parse([]string{"--rounds=2", "--events=backend-rst,node-crash", "--systems=ours,keepalived-tuned", "--schedulers=wrr,mh"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, one := range schedule(o) {
-		got = append(got, one.String())
+	for _, r := range schedule(o) {
+		got = append(got, r.String())
 	}
 	want := []string{
 		"keepalived-tuned, node-crash, round 1", "ours wrr, node-crash, round 1", "ours mh, node-crash, round 1",

@@ -1,5 +1,5 @@
-// Package plan is what the scale benchmark and its runner in the guest agree on: the
-// hosts, the table of virtual servers, and what the runner answers.
+// Package plan defines what the scale benchmark shares with its runner in the guest: the hosts, the
+// virtual servers, and the results of the runner's steps.
 package plan
 
 import (
@@ -7,64 +7,58 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage/hosts"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
 const (
-	// Hosts is how many real servers there are in all.
-	Hosts = 250
-	// Each is how many of them every virtual server has.
-	Each = 10
-	// Most is the largest number of virtual servers that the addresses are enough for.
-	Most = 16000
-	// Port is that of all virtual servers.
+	// Servers is the total number of real servers.
+	Servers = 250
+	// ServersPerVIP is the number of real servers of each virtual server.
+	ServersPerVIP = 10
+	// MaxVirtualServers is limited by the size of VIPRange.
+	MaxVirtualServers = 16000
+	// Port is the port of all virtual servers.
 	Port = 80
+	// DefaultCheckSeconds is the interval of health checks.
+	DefaultCheckSeconds = 10
 
-	// VIPs is the part of the segment, 10.80.0.0/16, for VIPs.
-	VIPs = "10.80.64.0/18"
-	// Servers is the part for real servers.
-	Servers = "10.80.1.0/24"
+	// VIPRange is the part of the LAN, 10.80.0.0/16, that holds the VIPs.
+	VIPRange = "10.80.64.0/18"
+	// ServerRange is the part that holds the real servers.
+	ServerRange = "10.80.1.0/24"
 )
 
-// The hosts by name. Scratch is a director's host for what is compared with directors.
+// The health check benchmark makes 5,000 checks per minute. Each real server belongs to one virtual
+// server, so a director cannot deduplicate any check.
 const (
-	Director1 = "director1"
-	Director2 = "director2"
-	Scratch   = "scratch"
-	Farm      = "farm"
-	Client    = "client"
-	Router    = "router"
+	CheckedVirtualServers = Servers / ServersPerVIP
+	FastCheckSeconds      = 3
 )
 
-// Where things are in the guest.
 const (
-	// Dir has what the machine brings.
-	Dir      = "/bench"
-	Runner   = Dir + "/runner"
-	Director = Dir + "/director"
-	// KeepalivedDir has keepalived, and KeepalivedFile the command that starts it, a word
-	// a line.
-	KeepalivedDir  = Dir + "/keepalived"
-	KeepalivedFile = Dir + "/keepalived.command"
-	// RunDir has what programs keep while they run, and LogDir what they write.
-	RunDir = "/run/bench"
-	LogDir = RunDir + "/logs"
-	// CPUProfile and HeapProfile are those of a director that was built to make them.
-	CPUProfile  = RunDir + "/cpu.pprof"
-	HeapProfile = RunDir + "/heap.pprof"
+	// Scratch is the host for the baselines that need no director.
+	Scratch = "scratch"
+	// Farm is the host that has the addresses of all real servers.
+	Farm = "farm"
 )
 
-// VIP is the address of a virtual server, counted from 0.
+// CrashStep, followed by a director's name, is the step that crashes it and times the takeover.
+const CrashStep = "crash-"
+
+// Name returns the object name of a virtual server. Virtual servers are numbered from 0.
+func Name(number int) string { return fmt.Sprintf("vs-%05d", number) }
+
+// VIP returns the address of a virtual server.
 func VIP(number int) netip.Addr { return offset("10.80.64.0", number+1) }
 
-// Server is the address of a real server, counted from 0.
-func Server(number int) netip.Addr { return offset("10.80.1.0", number%Hosts+1) }
+// Server returns the address of a real server. Numbers start at 0 and wrap around.
+func Server(number int) netip.Addr { return offset("10.80.1.0", number%Servers+1) }
 
-// ServersOf are the real servers of a virtual server. All hosts have equally many.
+// ServersOf returns the real servers of a virtual server. All real servers are used equally.
 func ServersOf(number int) []netip.Addr {
-	servers := make([]netip.Addr, Each)
+	servers := make([]netip.Addr, ServersPerVIP)
 	for i := range servers {
-		servers[i] = Server(number*Each + i)
+		servers[i] = Server(number*ServersPerVIP + i)
 	}
 	return servers
 }
@@ -76,27 +70,35 @@ func offset(from string, by int) netip.Addr {
 	return netip.AddrFrom4(base)
 }
 
-// Machines are the hosts of the benchmark.
-func Machines() []hosts.Host {
-	farm := hosts.Host{Name: Farm, MAC: "52:54:00:bb:01:00"}
-	for i := range Hosts {
-		farm.Segment = append(farm.Segment, Server(i).String()+"/16")
-	}
-	// All VIPs are the real servers' own. They are on no interface, so ARP has no answer
-	// for them where arp_ignore is 1.
-	farm.Setup = []string{"route add local " + VIPs + " dev lo"}
-	return []hosts.Host{
-		{Name: Director1, MAC: "52:54:00:bb:00:15", Segment: []string{"10.80.0.21/16"}, Management: "10.244.31.21/24"},
-		{Name: Director2, MAC: "52:54:00:bb:00:16", Segment: []string{"10.80.0.22/16"}, Management: "10.244.31.22/24"},
-		{Name: Scratch, MAC: "52:54:00:bb:00:17", Segment: []string{"10.80.0.23/16"}},
-		farm,
-		{Name: Client, MAC: "52:54:00:bb:00:0a", Segment: []string{"10.80.0.10/16"}},
-		{Name: Router, MAC: "52:54:00:bb:00:01", Segment: []string{"10.80.0.1/16"}},
-	}
+// host returns a host with the address 10.80.0.N. The rig's standard LAN is too small for the VIPs.
+func host(name string, n int) network.Host {
+	return network.Host{Name: name, MAC: fmt.Sprintf("52:54:00:bb:00:%02x", n), Addresses: []string{fmt.Sprintf("10.80.0.%d/16", n)}}
 }
 
-// Table is what ipvsadm -R reads: the table that directors make for so many virtual
-// servers.
+// Directors returns the two directors.
+func Directors() []network.Host {
+	directors := []network.Host{host(network.Director1, 21), host(network.Director2, 22)}
+	for i := range directors {
+		directors[i].Management = network.Director(i + 1).Management
+	}
+	return directors
+}
+
+// Hosts returns all hosts.
+func Hosts() []network.Host {
+	farm := network.Host{
+		Name: Farm, MAC: "52:54:00:bb:01:00",
+		// The VIPs are local but on no interface, so with arp_ignore=1 the farm does not answer ARP for them.
+		Setup:   []string{"route add local " + VIPRange + " dev lo"},
+		Sysctls: []string{"net.ipv4.conf.all.arp_ignore=1", "net.ipv4.conf.all.arp_announce=2"},
+	}
+	for i := range Servers {
+		farm.Addresses = append(farm.Addresses, Server(i).String()+"/16")
+	}
+	return append(Directors(), host(Scratch, 23), farm, host(network.Client, 10), host(network.Router, 1))
+}
+
+// Table returns input for "ipvsadm -R" that creates the same table as a director.
 func Table(count int) string {
 	var b strings.Builder
 	for i := range count {
@@ -109,59 +111,33 @@ func Table(count int) string {
 	return b.String()
 }
 
-// CutOf begins the name of the runner's step that ends a director's host and times the
-// takeover. The host's name follows.
-const CutOf = "cut-"
-
-// Took is how long something took.
-type Took struct {
-	Seconds float64 `json:"seconds"`
+// IdleUsage is the resource usage of an idle director.
+type IdleUsage struct {
+	// CPUShare is a fraction of one CPU.
+	CPUShare          float64
+	RequestsPerMinute float64
 }
 
-// Name is that of a virtual server's object.
-func Name(number int) string { return fmt.Sprintf("vs-%05d", number) }
+// Memory is the current and the peak resident memory, in MiB.
+type Memory struct{ Resident, Peak float64 }
 
-// Cost is what a director takes that has nothing to do.
-type Cost struct {
-	// CPUShare is how much of one processor it uses.
-	CPUShare          float64 `json:"cpuShare"`
-	RequestsPerMinute float64 `json:"requestsPerMinute"`
-}
-
-// Memory is what a process has now, and had at most, in MiB.
-type Memory struct {
-	Resident float64 `json:"resident"`
-	Peak     float64 `json:"peak"`
-}
-
-// Restart is what a restart of a director did.
+// Restart is the effect of restarting a director.
 type Restart struct {
-	// Requests were begun by clients meanwhile, and Failed those without an answer.
-	Requests int `json:"requests"`
-	Failed   int `json:"failed"`
-	// Writes are changes of IPVS entries.
-	Writes int `json:"writes"`
-	// Errors are reasons of failures.
-	Errors []string `json:"errors,omitempty"`
+	// Requests counts the client's requests during the restart.
+	Requests, Failed int
+	// Errors are the distinct errors of failed requests.
+	Errors []string
+	// Writes counts changes of IPVS entries.
+	Writes int
 }
 
-// Announced is when the first and the last VIP was announced, counted from the event.
-type Announced struct {
-	First float64 `json:"first"`
-	Last  float64 `json:"last"`
-}
+// Announcements holds the seconds from an event until the first and the last VIP was announced.
+type Announcements struct{ First, Last float64 }
 
-// The benchmark of health checks has each host in one virtual server, so that no two checks
-// are equal, and asks 5,000 times a minute.
-const (
-	Checked      = Hosts / Each
-	CheckSeconds = 3
-)
-
-// Checking is what health checks take in a minute.
-type Checking struct {
-	// CPUSeconds is the processor time of all processes of the director's host.
-	CPUSeconds float64 `json:"cpuSeconds"`
-	// Checks are the connections that real servers accepted.
-	Checks float64 `json:"checks"`
+// CheckUsage is the cost of one minute of health checks.
+type CheckUsage struct {
+	// CPUSeconds covers all processes on the director's host.
+	CPUSeconds float64
+	// Checks counts the connections that the real servers accepted.
+	Checks float64
 }

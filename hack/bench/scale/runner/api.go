@@ -14,35 +14,36 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-// requestLimit is many times what the API server takes for a request.
-const requestLimit = time.Minute
+const requestTimeout = time.Minute
 
-// The kinds of patch that are sent.
+// Content types of patches.
 const (
 	jsonPatch  = "application/json-patch+json"
 	applyPatch = "application/apply-patch+yaml"
 )
 
-// api sends bare requests: a client library would be most of what is measured.
-type api struct {
+// apiClient sends plain HTTP requests. With a client library, the library would dominate the
+// measurement.
+type apiClient struct {
 	http          *http.Client
 	server, token string
 }
 
-// newAPI connects as the lab's administrator, with so many connections at most.
-func newAPI(connections int) (*api, error) {
-	content, err := os.ReadFile(cluster.AdminKubeconfig)
+// newAPIClient returns an administrator's client that keeps the given number of connections open.
+func newAPIClient(connections int) (*apiClient, error) {
+	content, err := os.ReadFile(network.Kubeconfig("admin"))
 	if err != nil {
 		return nil, fmt.Errorf("reading the kubeconfig: %w", err)
 	}
 	var config struct {
 		Clusters []struct {
 			Cluster struct {
-				Server string `json:"server"`
-				CA     []byte `json:"certificate-authority-data"`
+				Server     string `json:"server"`
+				ServerName string `json:"tls-server-name"`
+				CA         []byte `json:"certificate-authority-data"`
 			} `json:"cluster"`
 		} `json:"clusters"`
 		Users []struct {
@@ -55,27 +56,26 @@ func newAPI(connections int) (*api, error) {
 		return nil, fmt.Errorf("reading the kubeconfig: %w", err)
 	}
 	if len(config.Clusters) != 1 || len(config.Users) != 1 {
-		return nil, errors.New("the kubeconfig has not one cluster and one user")
+		return nil, errors.New("the kubeconfig must have one cluster and one user")
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(config.Clusters[0].Cluster.CA) {
 		return nil, errors.New("the kubeconfig has no certificate")
 	}
-	return &api{
-		http: &http.Client{Timeout: requestLimit, Transport: &http.Transport{
-			TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, MaxIdleConnsPerHost: connections,
+	return &apiClient{
+		http: &http.Client{Timeout: requestTimeout, Transport: &http.Transport{
+			TLSClientConfig:     &tls.Config{RootCAs: roots, ServerName: config.Clusters[0].Cluster.ServerName, MinVersion: tls.VersionTLS12},
+			MaxIdleConnsPerHost: connections,
 		}},
 		server: config.Clusters[0].Cluster.Server, token: config.Users[0].User.Token,
 	}, nil
 }
 
-// virtualServerPath is where the API server has a virtual server.
 func virtualServerPath(name string) string {
 	return "/apis/lvs-operator.io/v1alpha1/namespaces/default/virtualservers/" + name
 }
 
-// patch changes an object and waits for the answer.
-func (a *api) patch(ctx context.Context, path, kind string, body []byte) error {
+func (a *apiClient) patch(ctx context.Context, path, kind string, body []byte) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPatch, a.server+path, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -87,9 +87,9 @@ func (a *api) patch(ctx context.Context, path, kind string, body []byte) error {
 		return fmt.Errorf("patching %s: %w", path, err)
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
+	text, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", response.Status, answer)
+		err = fmt.Errorf("%s: %s", response.Status, text)
 	}
 	if err != nil {
 		return fmt.Errorf("patching %s: %w", path, err)

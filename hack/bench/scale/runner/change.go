@@ -9,80 +9,79 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage/hosts"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 const (
-	// changes is how often a server is changed.
-	changes = 10
-	// changeLimit is many times what a change takes.
-	changeLimit = 2 * time.Minute
-	// changePoll is short beside a change.
-	changePoll = time.Millisecond
-	// between is how long nothing happens after a change.
-	between = 500 * time.Millisecond
-	// statusWriters is how many status writes are under way at once.
+	// changes is the number of weight changes that oneChange times.
+	changes       = 10
+	changeTimeout = 2 * time.Minute
+	// changePollInterval is the resolution of the measurement.
+	changePollInterval = time.Millisecond
+	// changePause is the idle time after each change.
+	changePause = 500 * time.Millisecond
+	// statusWriters is the number of concurrent status writes.
 	statusWriters = 16
 )
 
-// oneChange changes the weight of one server of a virtual server, and times it from the
-// request to the API server until the kernel has it: once for some of them, and back.
+// oneChange changes the weight of one real server in a few virtual servers, and then reverts it. It
+// times each change from the API request until the kernel has the new weight.
 func oneChange(ctx context.Context, count int) (any, error) {
-	server, err := newAPI(1)
+	server, err := newAPIClient(1)
 	if err != nil {
 		return nil, err
 	}
-	handle, err := ipvs.New(hosts.Path(plan.Director1))
+	handle, err := openTable(network.Director1)
 	if err != nil {
-		return nil, fmt.Errorf("asking for the table of %s: %w", plan.Director1, err)
+		return nil, err
 	}
 	defer handle.Close()
-	var all []plan.Took
+	var seconds []float64
 	for _, weight := range []int{2, 1} {
 		for i := range changes / 2 {
 			number := i * count / (changes / 2)
-			took, err := change(ctx, server, handle, number, weight)
+			duration, err := change(ctx, server, handle, number, weight)
 			if err != nil {
 				return nil, err
 			}
-			all = append(all, took)
-			if err := waiting.For(ctx, between); err != nil {
+			seconds = append(seconds, duration)
+			if err := waiting.For(ctx, changePause); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return all, nil
+	return seconds, nil
 }
 
-func change(ctx context.Context, server *api, handle *ipvs.Handle, number, weight int) (plan.Took, error) {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+func change(ctx context.Context, server *apiClient, handle *ipvs.Handle, number, weight int) (float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	body := fmt.Appendf(nil, `[{"op": "replace", "path": "/spec/realServers/0/weight", "value": %d}]`, weight)
 	began := time.Now()
 	if err := server.patch(ctx, virtualServerPath(plan.Name(number)), jsonPatch, body); err != nil {
-		return plan.Took{}, err
+		return 0, err
 	}
 	for {
 		destinations, err := destinationsOf(handle, number)
 		if err != nil {
-			return plan.Took{}, err
+			return 0, err
 		}
 		for _, destination := range destinations {
 			if destination.Weight == weight && destination.Address.String() == plan.ServersOf(number)[0].String() {
-				return plan.Took{Seconds: time.Since(began).Seconds()}, nil
+				return time.Since(began).Seconds(), nil
 			}
 		}
-		if err := waiting.For(ctx, changePoll); err != nil {
-			return plan.Took{}, fmt.Errorf("waiting for weight %d of a server of %s: %w", weight, plan.Name(number), err)
+		if err := waiting.For(ctx, changePollInterval); err != nil {
+			return 0, fmt.Errorf("waiting for weight %d of a server of %s: %w", weight, plan.Name(number), err)
 		}
 	}
 }
 
-// bareStatuses writes one status of each virtual server, as fast as the API server takes
-// them, by the same kind of request as directors send.
+// bareStatuses writes the status of each virtual server once, as fast as possible. It uses server-side
+// apply, as directors do.
 func bareStatuses(ctx context.Context, count int) (any, error) {
-	server, err := newAPI(statusWriters)
+	server, err := newAPIClient(statusWriters)
 	if err != nil {
 		return nil, err
 	}
@@ -103,5 +102,5 @@ func bareStatuses(ctx context.Context, count int) (any, error) {
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	return plan.Took{Seconds: time.Since(began).Seconds()}, nil
+	return time.Since(began).Seconds(), nil
 }

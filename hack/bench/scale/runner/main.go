@@ -1,5 +1,5 @@
-// Command runner is the part of the scale benchmark that runs in its guest. The
-// machine calls it for each step.
+// Command runner is the part of the scale benchmark that runs in the rig's guest. The benchmark calls
+// it once per step. The function steps lists them.
 package main
 
 import (
@@ -8,74 +8,53 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"strconv"
-	"syscall"
 
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage/hosts"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-const usage = `usage: runner up           make the network and start the real servers
-       runner down         end and remove everything
-       runner fail         end the real servers' program: they refuse connections
-       runner STEP COUNT   do a step with COUNT virtual servers and write what it found`
+const usage = `usage: runner up          create new hosts and start the real servers
+       runner fail        stop the real servers, so that their host refuses connections
+       runner STEP COUNT  run a step with COUNT virtual servers and print its result as JSON`
 
-// steps are those that answer, by name.
-func steps() map[string]func(context.Context, int) (any, error) {
-	return map[string]func(context.Context, int) (any, error){
-		// For the machine, in the order in which it asks for them.
-		"ipvsadm": rawTable, "frames": frames, "from-nothing": fromNothing, "memory": memory, "cost": cost,
-		"one-change": oneChange, "restart": restart, "recover": recoverFarm,
-		"small-director": smallDirector, "second": second,
-		plan.CutOf + plan.Director1: takeover(plan.Director1), plan.CutOf + plan.Director2: takeover(plan.Director2),
-		"keepalived": keepalivedFromNothing, "keepalived-second": keepalivedSecond, "keepalived-memory": keepalivedMemory, "bare-statuses": bareStatuses,
-		"keepalived-TCP": keepalivedChecking(tcpCheck), "keepalived-HTTP": keepalivedChecking(httpCheck), "checking": checking,
-		// For other steps, on other hosts.
-		"clients": beClients, "announce": announce,
-		listenAfter + plan.Director1: listen(plan.Director1), listenAfter + plan.Director2: listen(plan.Director2),
+// step measures something with count virtual servers. Durations are returned in seconds.
+type step func(ctx context.Context, count int) (any, error)
+
+func steps() map[string]step {
+	return map[string]step{
+		"ipvsadm": restoreTable, "frames": bareFrames, "bare-statuses": bareStatuses,
+		"from-nothing": firstDirector, "second": secondDirector, "small-director": smallDirector,
+		"memory": directorMemory, "idle": idleUsage, "one-change": oneChange, "restart": restart, "recover": recoverFarm,
+		plan.CrashStep + network.Director1: takeover(network.Director1),
+		plan.CrashStep + network.Director2: takeover(network.Director2),
+		"keepalived":                       startKeepalived(network.Director1, tcpCheck, plan.DefaultCheckSeconds),
+		"keepalived-second":                startKeepalived(network.Director2, tcpCheck, plan.DefaultCheckSeconds),
+		"keepalived-TCP":                   startKeepalived(network.Director1, tcpCheck, plan.FastCheckSeconds),
+		"keepalived-HTTP":                  startKeepalived(network.Director1, httpCheck, plan.FastCheckSeconds),
+		"keepalived-memory":                keepalivedMemory,
+		"check-usage":                      checkUsage,
 	}
 }
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:])
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "runner:", err)
-		os.Exit(1)
-	}
-}
+func main() { programs.Main(run) }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) == 1 {
-		switch args[0] {
-		case "up":
-			return up(ctx)
-		case "down":
-			return hosts.Remove(ctx, plan.Machines())
-		case "fail":
-			return failFarm(ctx)
-		case "serve":
-			return serve(ctx)
-		case "narrow":
-			return narrow(ctx)
-		}
+	commands := map[string]func(context.Context) error{"up": up, "fail": failFarm, "farm": runFarm, "proxy": runProxy}
+	if len(args) == 1 && commands[args[0]] != nil {
+		return commands[args[0]](ctx)
 	}
-	if len(args) != 2 {
+	if len(args) != 2 || steps()[args[0]] == nil {
 		return errors.New(usage)
 	}
 	count, err := strconv.Atoi(args[1])
-	if err != nil || count < 1 || count > plan.Most {
-		return fmt.Errorf("%q is no number of virtual servers from 1 to %d", args[1], plan.Most)
+	if err != nil || count < 1 || count > plan.MaxVirtualServers {
+		return fmt.Errorf("count %q: must be between 1 and %d", args[1], plan.MaxVirtualServers)
 	}
-	step, found := steps()[args[0]]
-	if !found {
-		return errors.New(usage)
-	}
-	answer, err := step(ctx, count)
+	result, err := steps()[args[0]](ctx, count)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(os.Stdout).Encode(answer)
+	return json.NewEncoder(os.Stdout).Encode(result)
 }

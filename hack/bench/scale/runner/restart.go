@@ -2,96 +2,83 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strconv"
-	"syscall"
+	"net"
+	"net/netip"
+	"sync/atomic"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage/hosts"
+	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 const (
-	// vipsMetric is how many VIPs a director has programmed since it started.
-	vipsMetric = "lvs_director_vips"
-	// settle is how long a director is watched after it has looked at all VIPs: until
-	// each health check has run again.
-	settle = 12 * time.Second
-	// metricPoll is not short: a program has to be started each time.
-	metricPoll = time.Second
-	// endPoll is how often it is looked whether a process has ended.
-	endPoll = 10 * time.Millisecond
+	// clientRate is the number of new connections per second. A rate of 50 would take most of the
+	// emulated CPU time from the director.
+	clientRate = 10
+	// clientVIPs is the number of VIPs that the client connects to in turn.
+	clientVIPs = 100
+	// settleTime extends the measurement until each health check has run again.
+	settleTime = 12 * time.Second
 )
 
-// restart restarts a director over its full table, as a new pod does, while clients open
-// connections.
+// restart restarts a director that has a full table, as replacing its pod does, under client load.
 func restart(ctx context.Context, count int) (any, error) {
-	var seen plan.Restart
-	pid, err := processOf(plan.Director1, plan.Director)
+	pid, err := findProcess(network.Director1, programs.Director)
 	if err != nil {
 		return nil, err
 	}
-	clients, err := startClient(ctx, "clients", count)
+	loading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	summarize, err := startLoad(loading, count)
 	if err != nil {
 		return nil, err
 	}
-	defer clients.end()
-	writes, err := countWrites()
+	writesSince, err := countWrites()
 	if err != nil {
 		return nil, err
 	}
-	if err := end(ctx, pid); err != nil {
+	if err := terminate(ctx, pid); err != nil {
 		return nil, err
 	}
-	if _, err := startDirector(plan.Director1); err != nil {
+	if _, err := network.Start(network.Director1, network.Director1, programs.DirectorCommand(network.Director1)...); err != nil {
 		return nil, err
 	}
-	if err := awaitVIPs(ctx, plan.Director1, count); err != nil {
+	if err := awaitVIPs(ctx, network.Director1, count); err != nil {
 		return nil, err
 	}
-	if err := waiting.For(ctx, settle); err != nil {
+	if err := waiting.For(ctx, settleTime); err != nil {
 		return nil, err
 	}
-	if err := clients.result(&seen); err != nil {
-		return nil, err
-	}
-	seen.Writes, err = writes()
-	return seen, err
+	cancel()
+	sum := summarize()
+	writes, err := writesSince()
+	return plan.Restart{Requests: sum.Requests, Failed: sum.Failed, Errors: sum.Errors, Writes: writes}, err
 }
 
-// end asks a process to end and waits until it has.
-func end(ctx context.Context, pid int) error {
-	ctx, cancel := context.WithTimeout(ctx, changeLimit)
-	defer cancel()
-	if err := hosts.Kill([]int{pid}, syscall.SIGTERM); err != nil {
-		return err
+// startLoad opens connections until ctx is canceled. The returned function waits for the last one.
+func startLoad(ctx context.Context, count int) (summarize func() load.Summary, err error) {
+	var turn atomic.Int64
+	vips := min(clientVIPs, count)
+	options := load.Options{
+		Address: plan.VIP(0).String(), Network: "tcp", Rate: clientRate,
+		Dial: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
+			vip := plan.VIP(int(turn.Add(1)) % vips * (count / vips))
+			return network.Dial(network.Client)(ctx, protocol, netip.AddrPortFrom(vip, plan.Port).String())
+		},
 	}
-	for {
-		if _, err := os.Stat(filepath.Join("/proc", strconv.Itoa(pid), "exe")); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		if err := waiting.For(ctx, endPoll); err != nil {
-			return fmt.Errorf("waiting for the end of process %d: %w", pid, err)
-		}
+	// One request per VIP fills the client's neighbor table.
+	warmup := load.Asker{Address: options.Address, Network: options.Network, Dial: options.Dial, Timeout: changeTimeout}
+	if sum := warmup.Ask(ctx, vips); sum.Failed > 0 {
+		return nil, fmt.Errorf("%d of %d VIPs do not answer: %v", sum.Failed, sum.Requests, sum.Errors)
 	}
-}
-
-// awaitVIPs waits until a director has looked at so many VIPs and may announce them.
-func awaitVIPs(ctx context.Context, host string, count int) error {
-	ctx, cancel := context.WithTimeout(ctx, tableLimit)
-	defer cancel()
-	for {
-		have, err := metric(ctx, host, vipsMetric)
-		if err == nil && int(have) >= count {
-			return nil
-		}
-		if pauseErr := waiting.For(ctx, metricPoll); pauseErr != nil {
-			return fmt.Errorf("waiting until %s has %d VIPs, it has %.0f: %w", host, count, have, errors.Join(pauseErr, err))
-		}
-	}
+	began := time.Now()
+	recorder, wait := load.Start(ctx, options)
+	return func() load.Summary {
+		wait()
+		return load.Summarize(recorder.Results(began, time.Now()))
+	}, nil
 }

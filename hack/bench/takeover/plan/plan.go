@@ -1,82 +1,76 @@
-// Package plan is what the takeover benchmark and its runner in the guest tell
-// each other: what is compared, what happens to it, and what a client saw.
+// Package plan defines what the takeover benchmark shares with its runner in the guest: the
+// systems, events, load and result (plan.go), and the hosts (hosts.go).
 package plan
 
 import "time"
 
-// System is one of those that are compared.
+// System is a load balancer under test.
 type System string
 
-// The systems. KeepalivedClassic has the configuration of the classic set-up:
-// VRRP version 2 with an advertisement a second. KeepalivedTuned has VRRP version
-// 3 and ten a second, and is the same otherwise.
+// The systems. KeepalivedClassic uses VRRP version 2 with one advertisement per second.
+// KeepalivedTuned uses version 3 with ten per second, and is otherwise the same.
 const (
 	Ours              System = "ours"
 	KeepalivedClassic System = "keepalived-classic"
 	KeepalivedTuned   System = "keepalived-tuned"
 )
 
-// Systems lists them all, in the order in which a round has them.
+// Systems returns all systems in the order in which they are measured.
 func Systems() []System { return []System{KeepalivedClassic, KeepalivedTuned, Ours} }
 
-// Event is what happens in a round.
+// Event is the failure that a round injects.
 type Event string
 
-// The events. All but the last two are the active director's.
+// The events.
 const (
-	// GracefulStop is a SIGTERM to its process.
+	// GracefulStop sends SIGTERM to the active director.
 	GracefulStop Event = "graceful-stop"
-	// ProcessKill is a SIGKILL to all of its processes; its kernel goes on.
+	// ProcessKill sends SIGKILL to all processes of the active director. Its kernel keeps running.
 	ProcessKill Event = "process-kill"
-	// NodeCrash is the end of its machine: from one moment to the next nothing
-	// comes from it, and no link of another one goes down.
+	// NodeCrash silences the active director's node. No other host loses its carrier.
 	NodeCrash Event = "node-crash"
-	// LinkDown is the loss of the carrier on the segment's interface.
+	// LinkDown removes the carrier from the active director's LAN interface.
 	LinkDown Event = "link-down"
-	// APIAwayCrash is NodeCrash after APIAway without the API server, for all.
-	// keepalived does not use it.
-	APIAwayCrash Event = "api-away-crash"
-	// BackendRST is the end of a real server's process: it refuses connections.
+	// APIOutageCrash is NodeCrash after both directors have lost the API server for APIOutage.
+	APIOutageCrash Event = "api-away-crash"
+	// BackendRST kills a real server's process, so its host refuses connections.
 	BackendRST Event = "backend-rst"
-	// BackendBlackhole is the end of a real server's machine: it is silent.
+	// BackendBlackhole silences a real server's host.
 	BackendBlackhole Event = "backend-blackhole"
-	// SteadyLoad is nothing at all, for long: whatever moves then moves for no
-	// reason. It is ours alone, once, and only where it is asked for.
+	// SteadyLoad injects nothing, so any takeover is spurious. It runs only on request, once, for Ours.
 	SteadyLoad Event = "steady-load"
 )
 
-// Events lists those that are compared.
+// Events returns the default events.
 func Events() []Event {
-	return []Event{GracefulStop, ProcessKill, NodeCrash, LinkDown, APIAwayCrash, BackendRST, BackendBlackhole}
+	return []Event{GracefulStop, ProcessKill, NodeCrash, LinkDown, APIOutageCrash, BackendRST, BackendBlackhole}
 }
 
-// Backend says that the event is a real server's.
+// Backend reports whether the event affects a real server.
 func (e Event) Backend() bool { return e == BackendRST || e == BackendBlackhole }
 
 const (
-	// Rate is how many connections the client opens a second.
+	// Rate is the number of new connections per second.
 	Rate = 50
-	// Open is how many connections are open when the event comes.
-	Open = 20
-	// Age is how long they have been open then, at least: longer than the kernel gathers
-	// connections before it tells another director of them, which is 3 s.
-	Age = 4 * time.Second
-	// Before is since when before the event requests count.
-	Before = 2 * time.Second
-	// Quiet is how long everything has to be answered for an event to be over, once
-	// it has shown.
-	Quiet = 2 * time.Second
-	// APIAway is how long the API server has been away at an APIAwayCrash.
-	APIAway = 10 * time.Second
-	// LastAsk is how long the open connections may take for the last answer.
-	LastAsk = 10 * time.Second
+	// OpenConnections is the number of connections that stay open across the event.
+	OpenConnections = 20
+	// ConnectionAge is their minimum age at the event. It exceeds the 3 s for which the kernel
+	// batches connections before it synchronizes them.
+	ConnectionAge = 4 * time.Second
+	// OpenTimeout is the timeout of a request on an open connection.
+	OpenTimeout = 10 * time.Second
+	// LeadTime is how long before the event requests start to count.
+	LeadTime = 2 * time.Second
+	// RecoveryWindow is how long all requests must succeed before the event counts as over.
+	RecoveryWindow = 2 * time.Second
+	// APIOutage is how long the API server is unreachable before the crash of APIOutageCrash.
+	APIOutage = 10 * time.Second
 )
 
-// After is until when after the event requests count if it is not over before (see
-// Quiet). It is longer than the slowest of the systems needs with the check's
-// settings, which are those of the classic set-up (6 s between tries of up to 10 s,
-// two of them 3 s apart).
-func (e Event) After() time.Duration {
+// MaxDuration is how long after the event requests count if the client does not recover. It is
+// longer than the slowest system needs with the classic health check: a 6 s interval, a 10 s
+// timeout, and two attempts 3 s apart.
+func (e Event) MaxDuration() time.Duration {
 	switch e {
 	case BackendRST:
 		return 15 * time.Second
@@ -89,39 +83,35 @@ func (e Event) After() time.Duration {
 	}
 }
 
-// Seen is what a client saw of an event.
-type Seen struct {
-	// Requests are new connections, each with one request.
+// Result is what the client observed during an event.
+type Result struct {
+	// Requests counts new connections, each with one request.
 	Requests int `json:"requests"`
 	Failed   int `json:"failed"`
-	// CountedMs is how long requests counted.
+	// CountedMs is the length of the period in which requests were counted.
 	CountedMs int64 `json:"countedMs"`
-	// OutageMs is the longest time from the start of a failed request to the
-	// start of the next one that succeeded, or of the last; 0 if none failed.
+	// OutageMs is the longest time from the start of a failed request to the start of the next
+	// successful one, or of the last request. It is 0 if none failed.
 	OutageMs int64 `json:"outageMs"`
-	// FailingMs is the time from the start of the first failed request to the
-	// start of the first that succeeded after the last failed one. It differs from
-	// OutageMs where some fail and some do not.
+	// FailingMs is the time from the start of the first failed request to the start of the first
+	// success after the last failure. It exceeds OutageMs if only some requests fail.
 	FailingMs int64 `json:"failingMs"`
-	// OpenConnections are those that were open before, Survived those that still
-	// answered at the end.
+	// OpenConnections were open before the event, and Survived still worked at the end.
 	OpenConnections int `json:"openConnections"`
 	Survived        int `json:"survived"`
-	// Moves is how often the client was sent to another director from the event on.
+	// Moves counts how often the VIP moved to another director after the event.
 	Moves int `json:"moves"`
-	// MovedBefore is how often it was before that, for no reason, since its
-	// connections were open: then the director that the event came to may not be
-	// the one that they went by.
+	// MovedBefore counts spurious moves before the event. If there are any, the open connections
+	// may not have used the director that failed.
 	MovedBefore int `json:"movedBefore,omitempty"`
-	// Errors are the distinct reasons of failures, at most five.
+	// Errors are up to five distinct errors of failed requests.
 	Errors []string `json:"errors,omitempty"`
-	// Active is the director that was active, empty if that could not be told.
+	// Active is the director that was active before the event, or empty if unknown.
 	Active string `json:"active,omitempty"`
 }
 
-// Starved says that the client made less than nine tenths of the requests that it
-// was to make: it had no time for them.
-func (s Seen) Starved() bool {
+// Starved reports whether the client lacked the CPU time to send 90% of its requests.
+func (r Result) Starved() bool {
 	const milliseconds = 1000
-	return int64(s.Requests)*milliseconds*10 < s.CountedMs*Rate*9
+	return int64(r.Requests)*milliseconds*10 < r.CountedMs*Rate*9
 }

@@ -14,23 +14,21 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
-// What the client says once its connections are open, and when the event is over.
+// The lines that the client prints when its connections are open, and when it has recovered.
 const (
-	clientReady   = "ready\n"
-	clientSettled = "settled\n"
+	clientReady     = "ready"
+	clientRecovered = "recovered"
 )
 
-// askEvery is how often each of the open connections asks for something.
-const askEvery = time.Second
+// requestInterval is the time between requests on each open connection.
+const requestInterval = time.Second
 
-// beClient holds connections open and opens new ones at a steady rate. A line on
-// stdin says that the event comes; then the client says when it is over, if it
-// ever is. The end of stdin says that enough was seen: then the client writes what
-// that was.
-func beClient(ctx context.Context, event plan.Event, stdin io.Reader, stdout io.Writer) error {
+// runClient keeps connections open and opens new ones at a steady rate. A line on stdin marks the time
+// of the event. When stdin is closed, runClient stops the load and prints a plan.Result.
+func runClient(ctx context.Context, event plan.Event, stdin io.Reader, stdout io.Writer) error {
 	var dialer net.Dialer
 	options := load.Options{Address: plan.VIP + ":80", Network: "tcp", Rate: plan.Rate, Dial: dialer.DialContext}
-	held, err := load.Hold(ctx, options, plan.Open)
+	held, err := load.Hold(ctx, options, plan.OpenConnections)
 	if err != nil {
 		return err
 	}
@@ -38,10 +36,10 @@ func beClient(ctx context.Context, event plan.Event, stdin io.Reader, stdout io.
 	loading, stop := context.WithCancel(ctx)
 	defer stop()
 	recorder, wait := load.Start(loading, options)
-	var moved mover
-	go moved.watch(loading)
-	lost := held.Talk(loading, askEvery, plan.LastAsk)
-	if _, err := io.WriteString(stdout, clientReady); err != nil {
+	var moves moveTracker
+	go moves.watch(loading)
+	lost := held.Talk(loading, requestInterval, plan.OpenTimeout)
+	if _, err := fmt.Fprintln(stdout, clientReady); err != nil {
 		return err
 	}
 	lines := bufio.NewReader(stdin)
@@ -49,38 +47,27 @@ func beClient(ctx context.Context, event plan.Event, stdin io.Reader, stdout io.
 		return fmt.Errorf("waiting for the event: %w", err)
 	}
 	at := time.Now()
-	settling := make(chan error, 1)
+	recovering := make(chan error, 1)
 	go func() {
-		awaitSettled(loading, event, at, recorder, &moved)
-		_, err := io.WriteString(stdout, clientSettled)
-		settling <- err
+		awaitRecovery(loading, event, at, recorder, &moves)
+		_, err := fmt.Fprintln(stdout, clientRecovered)
+		recovering <- err
 	}()
 	if _, err := lines.ReadString('\n'); !errors.Is(err, io.EOF) {
-		return fmt.Errorf("waiting for the end: %w", err)
+		return fmt.Errorf("waiting for the end of the input: %w", err)
 	}
 	end := time.Now()
 	stop()
 	wait()
-	if err := <-settling; err != nil {
-		return fmt.Errorf("telling that it is over: %w", err)
+	if err := <-recovering; err != nil {
+		return fmt.Errorf("reporting the recovery: %w", err)
 	}
-	sum := load.Summarize(recorder.Results(at.Add(-plan.Before), end))
-	before, after := moved.split(at)
-	return json.NewEncoder(stdout).Encode(plan.Seen{
-		Requests: sum.Requests, Failed: sum.Failed, CountedMs: (plan.Before + end.Sub(at)).Milliseconds(),
+	sum := load.Summarize(recorder.Results(at.Add(-plan.LeadTime), end))
+	before, after := moves.split(at)
+	return json.NewEncoder(stdout).Encode(plan.Result{
+		Requests: sum.Requests, Failed: sum.Failed, CountedMs: (plan.LeadTime + end.Sub(at)).Milliseconds(),
 		OutageMs: sum.Outage.Milliseconds(), FailingMs: sum.Failing.Milliseconds(),
-		OpenConnections: plan.Open, Survived: plan.Open - len(lost()),
+		OpenConnections: plan.OpenConnections, Survived: plan.OpenConnections - len(lost()),
 		Moves: after, MovedBefore: before, Errors: sum.Errors,
 	})
-}
-
-// askOnce says whether the VIP is served: by both real servers, as far as the
-// scheduler gives both to one client.
-func askOnce(ctx context.Context) error {
-	var dialer net.Dialer
-	asker := load.Asker{Address: plan.VIP + ":80", Network: "tcp", Dial: dialer.DialContext}
-	if sum := asker.Ask(ctx, 6); sum.Failed > 0 {
-		return fmt.Errorf("the VIP is not served: %d of %d requests failed: %v", sum.Failed, sum.Requests, sum.Errors)
-	}
-	return nil
 }

@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/takeover/plan"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-// keepalivedConf is a director's keepalived.conf: that of the classic set-up, or
-// with VRRP version 3 and an advertisement every 0.1 s.
-func keepalivedConf(system plan.System, host plan.Host) string {
+// keepalivedConf returns a director's keepalived.conf.
+func keepalivedConf(system plan.System, host string) string {
 	state, priority := "BACKUP", 99
-	if host.Name == plan.Director1 {
+	if host == network.Director1 {
 		state, priority = "MASTER", 100
 	}
 	version, instance := "2", "    advert_int 1\n    authentication {\n        auth_type PASS\n        auth_pass 1111\n    }\n"
@@ -39,11 +39,7 @@ virtual_server %s 80 {
     lb_kind DR
     protocol TCP
 `, version, state, priority, instance, plan.VIP, plan.VIP)
-	for _, server := range plan.Hosts() {
-		if server.Weight == 0 {
-			continue
-		}
-		address, _, _ := strings.Cut(server.Segment, "/")
+	for _, server := range plan.RealServers() {
 		fmt.Fprintf(&b, `    real_server %s 80 {
         weight %d
         TCP_CHECK {
@@ -52,7 +48,7 @@ virtual_server %s 80 {
             delay_before_retry 3
         }
     }
-`, address, server.Weight)
+`, server.IP(), server.Weight)
 	}
 	b.WriteString("}\n")
 	return b.String()

@@ -1,54 +1,39 @@
-// Command runner plays the rounds of the takeover benchmark in its guest. The
-// machine calls it three times a round: up, measure and down.
+// Command runner is the part of the takeover benchmark that runs in the rig's guest. Each round calls
+// it three times: up (systems.go), measure (measure.go) and down.
 package main
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/takeover/plan"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-const usage = `usage: runner up SYSTEM      build the network and start the system; returns when it serves
-       runner measure EVENT  cause the event under load; writes what a client saw
-       runner down           end and remove everything
-       runner client EVENT   be the client: started by measure
-       runner ask            ask a few times by the VIP: started by up
-       runner hears          say whether this host's director hears the other: started by up`
+const usage = `usage: runner up SYSTEM      create the hosts, start the system and wait until it is ready
+       runner measure EVENT  inject the event under load and print the result
+       runner down           remove the hosts
+       runner client EVENT   generate the load; started by measure`
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Args[1:])
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "runner:", err)
-		os.Exit(1)
-	}
-}
+func main() { programs.Main(run) }
 
 func run(ctx context.Context, args []string) error {
 	switch {
 	case len(args) == 2 && args[0] == "up":
 		return up(ctx, plan.System(args[1]))
 	case len(args) == 2 && args[0] == "measure":
-		seen, err := measure(ctx, plan.Event(args[1]))
+		result, err := measure(ctx, plan.Event(args[1]))
 		if err != nil {
 			return err
 		}
-		return json.NewEncoder(os.Stdout).Encode(seen)
+		return json.NewEncoder(os.Stdout).Encode(result)
 	case len(args) == 1 && args[0] == "down":
-		return down(ctx)
+		return network.Reset(ctx)
 	case len(args) == 2 && args[0] == "client":
-		return beClient(ctx, plan.Event(args[1]), os.Stdin, os.Stdout)
-	case len(args) == 1 && args[0] == "ask":
-		return askOnce(ctx)
-	case len(args) == 1 && args[0] == "hears":
-		return hearsPeer(ctx)
+		return runClient(ctx, plan.Event(args[1]), os.Stdin, os.Stdout)
 	}
 	return errors.New(usage)
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,179 +11,156 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/takeover/plan"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-// failing is the real server of the backend events.
-const failing = plan.RS1
+// failingServer is the real server that backend events affect.
+const failingServer = network.RS1
 
-// measure causes an event while a client loads the VIP, and returns what it saw.
-func measure(ctx context.Context, event plan.Event) (plan.Seen, error) {
-	c, err := startClient(ctx, event)
+// measure injects an event while the client sends requests to the VIP.
+func measure(ctx context.Context, event plan.Event) (plan.Result, error) {
+	client, err := startClient(ctx, event)
 	if err != nil {
-		return plan.Seen{}, err
+		return plan.Result{}, err
 	}
-	defer c.end()
-	before := plan.Age
-	if event == plan.APIAwayCrash {
-		before = max(plan.Age, plan.APIAway)
-		if err := cutAPI(ctx); err != nil {
-			return plan.Seen{}, err
-		}
+	defer client.kill()
+	if err := awaitEventTime(ctx, event); err != nil {
+		return plan.Result{}, err
 	}
-	if err := waiting.For(ctx, before); err != nil {
-		return plan.Seen{}, err
-	}
-	was, err := active(ctx)
+	active, err := activeDirector()
 	if err != nil {
-		return plan.Seen{}, err
+		return plan.Result{}, err
 	}
-	strike, err := prepare(ctx, event, was)
+	inject, err := prepare(ctx, event, active)
 	if err != nil {
-		return plan.Seen{}, err
+		return plan.Result{}, err
 	}
-	if err := c.mark(); err != nil {
-		return plan.Seen{}, err
+	if _, err := io.WriteString(client.stdin, "now\n"); err != nil {
+		return plan.Result{}, fmt.Errorf("notifying the client: %w", err)
 	}
-	if err := strike(); err != nil {
-		return plan.Seen{}, fmt.Errorf("causing %s: %w", event, err)
+	if err := inject(); err != nil {
+		return plan.Result{}, fmt.Errorf("injecting %s: %w", event, err)
 	}
-	if err := c.settle(ctx, event.After()); err != nil {
-		return plan.Seen{}, err
+	if err := client.awaitRecovery(ctx, event.MaxDuration()); err != nil {
+		return plan.Result{}, err
 	}
-	seen, err := c.result()
-	seen.Active = was
-	return seen, err
+	result, err := client.result()
+	result.Active = active
+	return result, err
 }
 
-// prepare does what takes time and returns the event itself.
-func prepare(ctx context.Context, event plan.Event, director string) (strike func() error, err error) {
+// awaitEventTime lets the open connections age. For APIOutageCrash it also starts the outage.
+func awaitEventTime(ctx context.Context, event plan.Event) error {
+	if event != plan.APIOutageCrash {
+		return waiting.For(ctx, plan.ConnectionAge)
+	}
+	for _, host := range plan.Directors() {
+		if err := network.Cut(ctx, host.Name, network.API); err != nil {
+			return err
+		}
+	}
+	return waiting.For(ctx, max(plan.ConnectionAge, plan.APIOutage))
+}
+
+// prepare does the slow part of an event in advance, and returns a function that injects it.
+func prepare(ctx context.Context, event plan.Event, director string) (inject func() error, err error) {
+	kill := func(host string) (func() error, error) {
+		pids, err := network.Processes(host)
+		return func() error { return network.Signal(pids, syscall.SIGKILL) }, err
+	}
 	switch event {
 	case plan.GracefulStop:
 		pid, err := mainProcess(director)
-		return func() error { return kill([]int{pid}, syscall.SIGTERM) }, err
+		return func() error { return network.Signal([]int{pid}, syscall.SIGTERM) }, err
 	case plan.ProcessKill:
-		pids, err := residents(director)
-		return func() error { return kill(pids, syscall.SIGKILL) }, err
-	case plan.NodeCrash, plan.APIAwayCrash:
-		pids, err := residents(director)
-		return func() error {
-			// First its network: the kernel would still close the connections of
-			// processes that end.
-			return errors.Join(
-				batch(ctx, "bridge", []string{
-					"link set dev " + segmentPort(director) + " state 0",
-					"link set dev " + managementPort(director) + " state 0",
-				}),
-				kill(pids, syscall.SIGKILL))
-		}, err
+		return kill(director)
+	case plan.NodeCrash, plan.APIOutageCrash:
+		return programs.PrepareCrash(ctx, director)
 	case plan.LinkDown:
-		return func() error { return batch(ctx, "ip", []string{"link set " + segmentPort(director) + " down"}) }, nil
+		return func() error { return network.Cut(ctx, director, network.Cable) }, nil
 	case plan.BackendRST:
-		pids, err := residents(failing)
-		return func() error { return kill(pids, syscall.SIGKILL) }, err
+		return kill(failingServer)
+	case plan.BackendBlackhole:
+		return func() error { return network.Cut(ctx, failingServer, network.LAN) }, nil
 	case plan.SteadyLoad:
 		return func() error { return nil }, nil
-	case plan.BackendBlackhole:
-		return func() error {
-			return batch(ctx, "bridge", []string{"link set dev " + segmentPort(failing) + " state 0"})
-		}, nil
 	}
-	return nil, fmt.Errorf("%q is no event: there are %v and %s", event, plan.Events(), plan.SteadyLoad)
+	return nil, fmt.Errorf("unknown event %q", event)
 }
 
-// client is the process in the client's namespace.
-type client struct {
+// clientProcess runs runClient on the client's host. With network.Dial instead, each pending
+// connection would need a thread, and creating those during an outage would distort the result.
+type clientProcess struct {
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	// lines are what it says, up to the end of it.
+	// lines is closed at the end of the client's output.
 	lines <-chan string
 }
 
-// startClient returns once the client's connections are open.
-func startClient(ctx context.Context, event plan.Event) (*client, error) {
-	own, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("looking for this program: %w", err)
-	}
-	c := &client{cmd: exec.CommandContext(ctx, "ip", "netns", "exec", plan.Client, own, "client", string(event))}
+// startClient returns when the client's connections are open.
+func startClient(ctx context.Context, event plan.Event) (*clientProcess, error) {
+	c := &clientProcess{cmd: exec.CommandContext(ctx, programs.Runner, "client", string(event))}
 	c.cmd.Stderr = os.Stderr
-	if c.stdin, err = c.cmd.StdinPipe(); err != nil {
-		return nil, fmt.Errorf("starting the client: %w", err)
-	}
 	stdout, err := c.cmd.StdoutPipe()
+	if err == nil {
+		c.stdin, err = c.cmd.StdinPipe()
+	}
+	if err == nil {
+		err = network.Do(network.Client, c.cmd.Start)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("starting the client: %w", err)
 	}
-	if err := c.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("starting the client: %w", err)
-	}
-	c.lines = linesOf(stdout)
+	lines := make(chan string, 3) // The client prints three lines.
+	go func() {
+		defer close(lines)
+		for scanner := bufio.NewScanner(stdout); scanner.Scan(); {
+			lines <- scanner.Text()
+		}
+	}()
+	c.lines = lines
 	if line := <-c.lines; line != clientReady {
-		c.end()
-		return nil, fmt.Errorf("starting the client: it said %q", line)
+		c.kill()
+		return nil, fmt.Errorf("starting the client: unexpected output %q", line)
 	}
 	return c, nil
 }
 
-// linesOf reads lines until there are no more. More than a client says fit in.
-func linesOf(from io.Reader) <-chan string {
-	const most = 8
-	lines := make(chan string, most)
-	go func() {
-		defer close(lines)
-		for reader := bufio.NewReader(from); ; {
-			line, err := reader.ReadString('\n')
-			if err != nil {
-				return
-			}
-			lines <- line
-		}
-	}()
-	return lines
-}
-
-// settle returns once the event is over for the client, or after a while.
-func (c *client) settle(ctx context.Context, limit time.Duration) error {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
+// awaitRecovery waits until the client has recovered. A timeout is not an error.
+func (c *clientProcess) awaitRecovery(ctx context.Context, timeout time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-timer.C:
+	case <-time.After(timeout):
 		return nil
 	case line := <-c.lines:
-		if line != clientSettled {
-			return fmt.Errorf("waiting for the client: it said %q", line)
+		if line != clientRecovered {
+			return fmt.Errorf("waiting for the client: unexpected output %q", line)
 		}
 		return nil
 	}
 }
 
-// mark tells the client that the event comes now.
-func (c *client) mark() error {
-	_, err := io.WriteString(c.stdin, "now\n")
-	return err
-}
-
-// result ends the load and returns what it saw.
-func (c *client) result() (plan.Seen, error) {
-	var seen plan.Seen
+// result stops the load and returns the client's result.
+func (c *clientProcess) result() (plan.Result, error) {
+	var result plan.Result
 	if err := c.stdin.Close(); err != nil {
-		return seen, fmt.Errorf("asking the client: %w", err)
+		return result, fmt.Errorf("stopping the client: %w", err)
 	}
 	line := <-c.lines
-	if line == clientSettled {
+	if line == clientRecovered {
 		line = <-c.lines
 	}
-	if err := json.Unmarshal([]byte(line), &seen); err != nil {
-		return seen, fmt.Errorf("asking the client, which said %q: %w", line, err)
+	if err := json.Unmarshal([]byte(line), &result); err != nil {
+		return result, fmt.Errorf("decoding the client's result %q: %w", line, err)
 	}
-	return seen, nil
+	return result, nil
 }
 
-func (c *client) end() {
+func (c *clientProcess) kill() {
 	_ = c.cmd.Process.Kill()
 	_ = c.cmd.Wait()
 }

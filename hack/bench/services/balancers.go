@@ -13,26 +13,26 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-// The load balancers, by the names that results have.
+// The keys of the load balancers in the result file.
 const (
 	metalLB = "metallb"
 	ours    = "ours"
 )
 
-// addresses are those that Services get.
+// addresses is the range from which Services get their addresses.
 const addresses = "192.168.11.230-192.168.11.239"
 
-// balancer is one that gives Services addresses and announces them.
+// balancer is a load balancer under test.
 type balancer struct {
 	name string
-	// announcer is the DaemonSet whose pods announce.
+	// announcer is the DaemonSet whose pods announce addresses.
 	announcer          types.NamespacedName
 	install, uninstall func(context.Context) error
-	// settle waits until it is ready for what happens next.
+	// settle waits until the load balancer is ready for the next event.
 	settle func(context.Context) error
 }
 
-func peerOf(m *deploy.MetalLB) balancer {
+func metalLBBalancer(m *deploy.MetalLB) balancer {
 	return balancer{
 		name: metalLB, announcer: types.NamespacedName{Namespace: "metallb-system", Name: "speaker"},
 		install:   func(ctx context.Context) error { return m.Install(ctx, addresses) },
@@ -41,13 +41,13 @@ func peerOf(m *deploy.MetalLB) balancer {
 	}
 }
 
-func operatorOf(d *deploy.Deployment, api client.Client) balancer {
+func operatorBalancer(d *deploy.Deployment, api client.Client) balancer {
 	return balancer{
 		name: ours, announcer: types.NamespacedName{Namespace: deploy.Namespace, Name: deploy.DaemonSet},
 		install:   func(ctx context.Context) error { return d.Install(ctx, "range="+addresses) },
 		uninstall: d.Uninstall,
 		settle: func(ctx context.Context) error {
-			return waiting.Until(ctx, 3*time.Minute, "directors to know each other's connections", func() (bool, error) {
+			return waiting.Until(ctx, 3*time.Minute, "directors to synchronize connections", func() (bool, error) {
 				var all v1alpha1.DirectorList
 				if err := api.List(ctx, &all); err != nil {
 					return false, err

@@ -1,4 +1,4 @@
-package stage
+package harness
 
 import (
 	"errors"
@@ -8,12 +8,16 @@ import (
 	"strings"
 )
 
-// Section is the place in a page that a benchmark writes: what stands between its
-// marks, which are lines of their own.
+// Section is a generated part of a Markdown page. Begin and End are the lines that enclose it.
 type Section struct{ Begin, End string }
 
-// Write replaces the section in a page. A page without the marks gets them at its
-// end, and one that does not exist is made.
+// BenchmarkSection returns the section of a benchmark that the given make target runs.
+func BenchmarkSection(name, target string) Section {
+	return Section{Begin: "<!-- " + name + ": written by make " + target + " -->", End: "<!-- " + name + ": end -->"}
+}
+
+// Write replaces the section in a page. It appends the section if the page has none, and creates the
+// page if necessary.
 func (s Section) Write(file, text string) error {
 	content, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -36,7 +40,7 @@ func (s Section) replace(page, text string) (string, error) {
 	}
 	_, after, found := strings.Cut(rest, s.End)
 	if !found {
-		return "", fmt.Errorf("%q has no end", s.Begin)
+		return "", fmt.Errorf("the end marker %q is missing", s.End)
 	}
 	return before + s.Begin + "\n" + text + s.End + after, nil
 }

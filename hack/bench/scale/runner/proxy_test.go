@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-func TestTheProxyNarrowsVirtualServersAndNothingElse(t *testing.T) {
-	behind := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+func TestProxyFiltersOnlyVirtualServers(t *testing.T) {
+	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.Header.Get("Authorization"), " ", r.URL.RawQuery)
 	}))
-	defer behind.Close()
-	proxy, err := narrowing(&api{http: behind.Client(), server: behind.URL, token: "t"})
+	defer upstream.Close()
+	proxy, err := filteringProxy(&apiClient{http: upstream.Client(), server: upstream.URL, token: "t"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestTheProxyNarrowsVirtualServersAndNothingElse(t *testing.T) {
 		got := httptest.NewRecorder()
 		proxy.ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
 		if got.Body.String() != want {
-			t.Errorf("%s arrives with %q, want %q", path, got.Body, want)
+			t.Errorf("GET %s: upstream received %q, want %q", path, got.Body, want)
 		}
 	}
 }

@@ -1,0 +1,81 @@
+// Package programs is what the benchmarks' runners share inside the rig's guest: the command lines
+// of the director and of keepalived, and access to a director's metrics. It imports no Kubernetes
+// client, because a runner starts for each step and initializing one is slow under emulation.
+package programs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
+)
+
+const (
+	// Runner is the path of the benchmark's runner.
+	Runner = network.BinDir + "/runner"
+	// Director is the path of the director.
+	Director = network.BinDir + "/director"
+	// KeepalivedEnv is the environment variable that holds the command to start keepalived.
+	KeepalivedEnv = "BENCH_KEEPALIVED"
+)
+
+// Main is the main function of a runner. SIGINT and SIGTERM cancel the context.
+func Main(run func(ctx context.Context, args []string) error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "runner:", err)
+		os.Exit(1)
+	}
+}
+
+// DirectorCommand returns the command line of a host's director. The director is an administrator,
+// like the clients that it is compared with, so API Priority and Fairness delays neither.
+func DirectorCommand(host string) []string {
+	return network.DirectorCommand(host, "--kubeconfig", network.Kubeconfig("admin"))
+}
+
+// KeepalivedCommand writes a host's keepalived.conf and returns the command line that uses it.
+func KeepalivedCommand(host, config string, flags ...string) ([]string, error) {
+	command := strings.Fields(os.Getenv(KeepalivedEnv))
+	if len(command) == 0 {
+		return nil, errors.New("keepalived is not in the guest")
+	}
+	file := func(name string) string { return filepath.Join(network.StateDir(host), name) }
+	return slices.Concat(command, flags, []string{
+		"--dont-fork", "--no-syslog", "--log-console", "--use-file", file("keepalived.conf"),
+		"--pid", file("keepalived.pid"), "--vrrp_pid", file("vrrp.pid"), "--checkers_pid", file("checkers.pid"),
+	}), os.WriteFile(file("keepalived.conf"), []byte(config), 0o600)
+}
+
+// PrepareCrash returns a function that crashes a node: the node falls silent, and no link goes down.
+// Finding its processes is slow, so that happens in advance, outside the measurement.
+func PrepareCrash(ctx context.Context, host string) (crash func() error, err error) {
+	pids, err := network.Processes(host)
+	return func() error {
+		// Disconnect first, or the kernel would close the connections of the killed processes.
+		return errors.Join(network.Cut(ctx, host, network.All), network.Signal(pids, syscall.SIGKILL))
+	}, err
+}
+
+// Poll calls check until it returns nil. On timeout it returns the last error.
+func Poll(ctx context.Context, interval, timeout time.Duration, check func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for err := check(ctx); err != nil; err = check(ctx) {
+		if waitErr := waiting.For(ctx, interval); waitErr != nil {
+			return fmt.Errorf("%w: %w", waitErr, err)
+		}
+	}
+	return nil
+}

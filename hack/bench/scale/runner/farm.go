@@ -1,0 +1,35 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
+)
+
+const headerTimeout = 10 * time.Second
+
+// runFarm acts as all real servers. It answers HTTP on every address of its host until ctx is
+// canceled.
+func runFarm(ctx context.Context) error {
+	respond := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, plan.Farm) }
+	return listenAndServe(ctx, fmt.Sprintf(":%d", plan.Port), http.HandlerFunc(respond))
+}
+
+func listenAndServe(ctx context.Context, address string, handler http.Handler) error {
+	server := &http.Server{
+		Addr: address, ReadHeaderTimeout: headerTimeout, Handler: handler,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+	}
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
+	defer stop()
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serving on %s: %w", server.Addr, err)
+	}
+	return nil
+}
