@@ -1,3 +1,3 @@
-// Package architecture holds the tests of who may depend on whom, where linters
-// do not look: behind the packages that are imported.
+// Package architecture tests the structure of the module: transitive dependencies, which the linter
+// does not follow, and the size of types, packages and files.
 package architecture
