@@ -33,7 +33,7 @@ func (m member) Join(pool v1alpha1.DirectorPool) {
 	if pool.Spec.Notify != nil {
 		url = pool.Spec.Notify.URL
 	}
-	m.c.notifications.To(url)
+	m.c.notifications.SetURL(url)
 	m.c.director.Join(poolOf(pool))
 }
 
@@ -64,8 +64,8 @@ func (p forwarder) Remove(key netstate.Key) {
 	p.c.changed.Add(key)
 }
 
-// Served implements virtualserver.Programmer.
-func (p forwarder) Served() []netstate.Key { return p.c.director.Plans.Keys() }
+// Keys implements virtualserver.Programmer.
+func (p forwarder) Keys() []netstate.Key { return p.c.director.Plans.Keys() }
 
 // Synced implements virtualserver.Programmer.
 func (p forwarder) Synced(pool string) { p.c.director.Synced(pool) }
@@ -79,17 +79,17 @@ func (p forwarder) Term(group int32) (epoch int64, since time.Time) {
 	return role.Term, role.TermSince
 }
 
-// Holdings implements directorcontroller.Serving.
-func (p forwarder) Holdings() []directorcontroller.Holding {
-	var holdings []directorcontroller.Holding
+// Holders implements directorcontroller.Serving.
+func (p forwarder) Holders() []directorcontroller.LeaseHolder {
+	var holdings []directorcontroller.LeaseHolder
 	for _, role := range p.c.director.Roles() {
-		holdings = append(holdings, directorcontroller.Holding{Node: role.Holder, Epoch: role.Epoch, Since: role.HeldSince})
+		holdings = append(holdings, directorcontroller.LeaseHolder{Node: role.Holder, Epoch: role.Epoch, Since: role.HeldSince})
 	}
 	return holdings
 }
 
-// Died implements directorcontroller.Serving.
-func (p forwarder) Died(node string) time.Time { return p.c.director.Died(node) }
+// DeadSince implements directorcontroller.Serving.
+func (p forwarder) DeadSince(node string) time.Time { return p.c.director.Died(node) }
 
 // Group implements virtualserver.Observed.
 func (p forwarder) Group(vip netip.Addr) int32 { return int32(p.c.director.Group(vip)) }

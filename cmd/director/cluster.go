@@ -147,12 +147,12 @@ func (c *cluster) setup(mgr manager.Manager) error {
 	})); err != nil {
 		return fmt.Errorf("adding the director's event source: %w", err)
 	}
-	workloads, err := virtualserver.NewWorkloads(mgr)
+	workloads, err := virtualserver.NewShared(mgr)
 	if err != nil {
 		return err
 	}
 	planner := &virtualserver.Planner{
-		Live: c.live, Director: forwarder{c}, Workloads: workloads, SiteChanged: sites,
+		Live: c.live, Director: forwarder{c}, Shared: workloads, SiteChanged: sites,
 	}
 	recorder := notifyingRecorder{mgr.GetEventRecorder("lvs-director"), c}
 	setups := []interface{ SetupWithManager(manager.Manager) error }{
@@ -174,7 +174,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		planner,
 		&virtualserver.Reporter{
 			Client: mgr.GetClient(), Director: forwarder{c}, Busy: c.director.Plans.Worker.Busy, Changed: servers,
-			Workloads: workloads, Events: recorder, Now: time.Now,
+			Shared: workloads, Events: recorder, Now: time.Now,
 		},
 	}
 	for _, s := range setups {

@@ -52,7 +52,7 @@ type host struct {
 
 func newHost(t *testing.T) host {
 	return host{
-		t: t, ns: netlab.NewSegment(t).Host("192.168.11.135/24"),
+		t: t, ns: netlab.NewNetwork(t).Host("192.168.11.135/24"),
 		dir: filepath.Join(t.TempDir(), "realserver"),
 	}
 }

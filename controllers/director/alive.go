@@ -31,20 +31,20 @@ const supersededGrace = 1500 * time.Millisecond
 const silentPeriod = time.Minute
 
 // ElectionState is the local director's view of its pool's elections.
-type Serving interface {
+type ElectionState interface {
 	// PoolName returns its pool, or "".
 	PoolName() string
 	// Term returns the epoch in which it holds the group's Lease, and since when. The epoch is 0 if
 	// it is not the confirmed holder.
 	Term(group int32) (epoch int64, since time.Time)
 	// Holders returns the holder of each group's Lease, indexed by group.
-	Holdings() []Holding
+	Holders() []LeaseHolder
 	// DeadSince returns when gossip declared the node's director dead, or zero if it is not.
-	Died(node string) time.Time
+	DeadSince(node string) time.Time
 }
 
 // LeaseHolder is the last observed holder of a group's Lease.
-type Holding struct {
+type LeaseHolder struct {
 	// Node is empty for a vacant Lease.
 	Node  string
 	Epoch int64
@@ -57,7 +57,7 @@ type Holding struct {
 type Alive struct {
 	Client   client.Client
 	Node     string
-	Director Serving
+	Director ElectionState
 	// Changed delivers an event whenever the ElectionState changes.
 	Changed <-chan event.TypedGenericEvent[netstate.Key]
 	Now     func() time.Time
@@ -90,7 +90,7 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	if epoch != a.epoch || a.written == nil {
 		a.written, a.epoch = map[string]metav1.Condition{}, epoch
 	}
-	holders := a.Director.Holdings()
+	holders := a.Director.Holders()
 	cluster, err := listCluster(ctx, a.Client)
 	if err != nil {
 		return reconcile.Result{}, err
@@ -104,7 +104,7 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 		reason, message := "", ""
 		if director.Name != a.Node {
 			superseded, left := superseded(director, holders, a.Now())
-			silent, remaining := silent(director.Name, a.Director.Died(director.Name), holders, a.Now())
+			silent, remaining := silent(director.Name, a.Director.DeadSince(director.Name), holders, a.Now())
 			result.RequeueAfter = sooner(result.RequeueAfter, sooner(left, remaining))
 			reason, message = cluster.notAlive(director.Name, superseded, silent)
 		}
@@ -118,7 +118,7 @@ func (a *Alive) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 // superseded reports whether a Director still lists a group that another node has held for
 // supersededGrace. Otherwise it returns the remaining grace, if any. A director in a handover may
 // list its successor's epoch.
-func superseded(director *v1alpha1.Director, holders []Holding, now time.Time) (ok bool, left time.Duration) {
+func superseded(director *v1alpha1.Director, holders []LeaseHolder, now time.Time) (ok bool, left time.Duration) {
 	for _, claim := range director.Status.Groups {
 		if int(claim.Group) >= len(holders) {
 			continue
@@ -138,9 +138,9 @@ func superseded(director *v1alpha1.Director, holders []Holding, now time.Time) (
 
 // silent reports whether a death in gossip marks a director Silent, and for how much longer. It
 // never does for a Lease's holder, which either still renews or is about to be replaced.
-func silent(node string, died time.Time, holders []Holding, now time.Time) (ok bool, remaining time.Duration) {
+func silent(node string, died time.Time, holders []LeaseHolder, now time.Time) (ok bool, remaining time.Duration) {
 	remaining = silentPeriod - now.Sub(died)
-	holds := slices.ContainsFunc(holders, func(h Holding) bool { return h.Node == node })
+	holds := slices.ContainsFunc(holders, func(h LeaseHolder) bool { return h.Node == node })
 	if died.IsZero() || holds || remaining <= 0 {
 		return false, 0
 	}

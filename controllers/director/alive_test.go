@@ -31,11 +31,11 @@ func (s fakeElection) Term(group int32) (int64, time.Time) {
 	return int64(s), noon
 }
 
-func (s fakeElection) Holdings() []Holding {
-	return []Holding{{"lb-1", int64(s), noon}, {"lb-2", 5, noon}, {"lb-3", 5, noon}}
+func (s fakeElection) Holders() []LeaseHolder {
+	return []LeaseHolder{{"lb-1", int64(s), noon}, {"lb-2", 5, noon}, {"lb-3", 5, noon}}
 }
 
-func (fakeElection) Died(string) time.Time { return time.Time{} }
+func (fakeElection) DeadSince(string) time.Time { return time.Time{} }
 
 // electionWithDeath is a fakeElection in which lb-2 died at noon. If holds is set, lb-2 still holds
 // its Lease.
@@ -44,14 +44,14 @@ type electionWithDeath struct {
 	holds bool
 }
 
-func (b electionWithDeath) Holdings() []Holding {
+func (b electionWithDeath) Holders() []LeaseHolder {
 	if b.holds {
-		return b.fakeElection.Holdings()
+		return b.fakeElection.Holders()
 	}
-	return []Holding{{"lb-1", int64(b.fakeElection), noon}}
+	return []LeaseHolder{{"lb-1", int64(b.fakeElection), noon}}
 }
 
-func (electionWithDeath) Died(node string) time.Time {
+func (electionWithDeath) DeadSince(node string) time.Time {
 	if node != "lb-2" {
 		return time.Time{}
 	}

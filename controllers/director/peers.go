@@ -32,7 +32,7 @@ const (
 )
 
 // PeerReceiver is the local director.
-type Befriended interface {
+type PeerReceiver interface {
 	// PoolName returns the current pool, or "".
 	PoolName() string
 	// SetPeers sets the local node's rank and all peers, sorted by node.
@@ -44,7 +44,7 @@ type Befriended interface {
 type Peers struct {
 	Reader   client.Reader
 	Node     string
-	Director Befriended
+	Director PeerReceiver
 }
 
 // SetupWithManager starts the controller with the manager.

@@ -33,7 +33,7 @@ const (
 )
 
 // StatusSource is the local director.
-type Reported interface {
+type StatusSource interface {
 	// PoolName, Decided and Marked are as in Member.
 	PoolName() string
 	Decided() bool
@@ -49,7 +49,7 @@ type Reporter struct {
 	// Live bypasses the cache.
 	Live     client.Reader
 	Node     string
-	Director Reported
+	Director StatusSource
 	// Changed delivers an event whenever the Outcome changes.
 	Changed <-chan event.TypedGenericEvent[netstate.Key]
 	Events  events.EventRecorder

@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // Controller keeps Count nodes labeled.
@@ -144,7 +144,7 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 	ch.directorGone = func(node string) bool {
 		return !slices.ContainsFunc(directors.Items, func(d v1alpha1.Director) bool { return d.Spec.NodeName == node })
 	}
-	var addresses plan.Ranges
+	var addresses iprange.Ranges
 	anywhere := false
 	for i := range pools.Items {
 		if pools.Items[i].Annotations[v1alpha1.AnnotationRemoval] != "" {
@@ -153,7 +153,7 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 		ch.count = c.Count
 		anywhere = anywhere || pools.Items[i].Spec.Interface != nil
 		for _, rule := range pools.Items[i].Spec.Allow {
-			addresses = append(addresses, plan.ParseRanges(rule.Addresses)...)
+			addresses = append(addresses, iprange.ParseAll(rule.Addresses)...)
 		}
 	}
 	ch.canAnnounce = func(node string) bool {
@@ -163,8 +163,8 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 }
 
 // overlapsAny reports whether a network contains an address of one of the ranges.
-func overlapsAny(network netip.Prefix, ranges plan.Ranges) bool {
-	return slices.ContainsFunc(ranges, func(r plan.Range) bool {
+func overlapsAny(network netip.Prefix, ranges iprange.Ranges) bool {
+	return slices.ContainsFunc(ranges, func(r iprange.Range) bool {
 		_, holds := r.Within(network)
 		return holds
 	})

@@ -71,7 +71,7 @@ func (m *conntrackMonitor) record(forwarded, answered uint64, now time.Time) {
 }
 
 func (m *conntrackMonitor) status(now time.Time) conditions.Tracking {
-	status := conditions.Tracking{Entries: m.entries, Most: m.capacity}
+	status := conditions.Tracking{Entries: m.entries, Limit: m.capacity}
 	if m.unanswered > maxUnanswered && now.Sub(m.unansweredSince) >= replyTimeout {
 		status.Unanswered = m.unanswered
 	}

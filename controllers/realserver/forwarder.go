@@ -119,9 +119,9 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 
 func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 	observed := plan.AgentView{
-		Health: func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
-		Answer: func(probe health.Probe) health.Answer { return f.Health.Report(probe).Answer },
-		Given:  f.applied.Given, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies,
+		Health:         func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
+		Answer:         func(probe health.Probe) health.Feedback { return f.Health.Report(probe).Feedback },
+		InServiceSince: f.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies,
 	}
 	for _, prefix := range in.addresses {
 		observed.Addresses = append(observed.Addresses, prefix.Addr())
@@ -197,20 +197,20 @@ func dropWithoutTunnel(next *nodeplan.Plan, hop netstate.LastHop, servers []v1al
 func (f *Forwarder) outcome() conditions.NodeOutcome {
 	outcome := conditions.NodeOutcome{Capabilities: f.capabilities, Tracking: f.conntrack.status(f.Now())}
 	for name := range f.applied.VirtualServers {
-		outcome.HandsOn = append(outcome.HandsOn, name.String())
+		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}
 	for name := range f.linger.servers {
-		outcome.HandsOn = append(outcome.HandsOn, name.String())
+		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}
 	for uid := range f.applied.Pods {
-		outcome.HandsOnTo = append(outcome.HandsOnTo, string(uid))
+		outcome.ForwardedPods = append(outcome.ForwardedPods, string(uid))
 	}
-	slices.Sort(outcome.HandsOn)
-	slices.Sort(outcome.HandsOnTo)
-	outcome.HandsOn = slices.Compact(outcome.HandsOn)
-	if f.cilium.problem != "" && len(outcome.HandsOn) > 0 {
+	slices.Sort(outcome.ForwardedVirtualServers)
+	slices.Sort(outcome.ForwardedPods)
+	outcome.ForwardedVirtualServers = slices.Compact(outcome.ForwardedVirtualServers)
+	if f.cilium.problem != "" && len(outcome.ForwardedVirtualServers) > 0 {
 		// Directors must not send to pods whose replies would be lost.
-		outcome.HandsOn, outcome.HandsOnTo, outcome.HandOnProblem = nil, nil, f.cilium.problem
+		outcome.ForwardedVirtualServers, outcome.ForwardedPods, outcome.ForwardingProblem = nil, nil, f.cilium.problem
 	}
 	return outcome
 }

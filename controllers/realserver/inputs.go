@@ -206,7 +206,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		}
 		s := plan.Snapshot{
 			Key: keys[0], VirtualServers: group.VirtualServers, Pool: group.Pool, NamespaceLabels: group.NamespaceLabels,
-			Directors: group.Directors, Segment: group.Segment, Reserved: reserved, AddressClaims: in.claims,
+			Directors: group.Directors, Networks: group.Networks, Reserved: reserved, AddressClaims: in.claims,
 			ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT),
 		}
 		s.Pods, s.Endpoints = index.candidates(s.VirtualServers, in.endpoints), in.endpoints
@@ -218,7 +218,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 // directorNetworks returns the sorted networks of the directors that may send to this node.
 func (in *inputs) directorNetworks() (networks []netip.Prefix) {
 	for _, s := range in.snapshots {
-		networks = append(networks, s.Segment...)
+		networks = append(networks, s.Networks...)
 	}
 	slices.SortFunc(networks, netip.Prefix.Compare)
 	return slices.Compact(networks)

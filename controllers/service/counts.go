@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // Counter writes the usage of the Service ranges into the status of each DirectorPool.
@@ -89,7 +89,7 @@ func countsOf(pool *v1alpha1.DirectorPool, all []v1alpha1.AddressClaim) v1alpha1
 		if !forServices(rule) {
 			continue
 		}
-		ranges, usage := plan.ParseRanges(rule.Addresses), v1alpha1.RangeStatus{Name: rule.Name}
+		ranges, usage := iprange.ParseAll(rule.Addresses), v1alpha1.RangeStatus{Name: rule.Name}
 		size := int64(0)
 		for _, r := range ranges {
 			size = min(size+r.Size(), math.MaxInt32)

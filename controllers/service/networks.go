@@ -8,7 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // networks are the networks of all nodes, sorted.
@@ -41,8 +41,8 @@ func (n networks) contains(addr netip.Addr) bool {
 // restrict limits a source to the addresses on the networks of nodes. Of a range that is entirely
 // outside, it keeps the first address, so that a problem can name it.
 func (n networks) restrict(source *ipam.Source, rule *v1alpha1.AllowRule) {
-	var within plan.Ranges
-	for _, r := range plan.ParseRanges(rule.Addresses) {
+	var within iprange.Ranges
+	for _, r := range iprange.ParseAll(rule.Addresses) {
 		found := false
 		for _, network := range n {
 			if part, ok := r.Within(network); ok {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // allocator returns an Allocator without Claims. Its sources are the Service ranges of all
@@ -86,7 +86,7 @@ func namespaceLabels(ctx context.Context, reader client.Reader) func(string) lab
 
 func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.AllowRule, namespaces func(string) labels.Labels) ipam.Source {
 	inNamespace := memoized(func(name string) bool { return selects(&rule.NamespaceSelector, namespaces(name)) })
-	ranges := plan.ParseRanges(rule.Addresses)
+	ranges := iprange.ParseAll(rule.Addresses)
 	mode := ipam.OnRequest
 	if rule.Services == v1alpha1.ServicesAutomatic {
 		mode = ipam.Automatic
@@ -102,7 +102,7 @@ func (c *Controller) source(ctx context.Context, pool string, rule *v1alpha1.All
 }
 
 // inFamily yields the addresses of a family in the order of their ranges.
-func inFamily(ranges plan.Ranges, family ipam.Family) iter.Seq[netip.Addr] {
+func inFamily(ranges iprange.Ranges, family ipam.Family) iter.Seq[netip.Addr] {
 	return func(yield func(netip.Addr) bool) {
 		for _, r := range ranges {
 			if ipam.FamilyOf(r.First()) != family {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/ipam"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // generatedFor returns the address of a VirtualServer that has the label and the name that the manager
@@ -59,7 +59,7 @@ func (u *users) lookup(ctx context.Context, addr netip.Addr) []ipam.User {
 func (u *users) allowed(vs *v1alpha1.VirtualServer, addr netip.Addr) bool {
 	i := slices.IndexFunc(u.pools, func(pool v1alpha1.DirectorPool) bool { return pool.Name == cmp.Or(vs.Spec.DirectorPoolName, "default") })
 	return i >= 0 && slices.ContainsFunc(u.pools[i].Spec.Allow, func(rule v1alpha1.AllowRule) bool {
-		return plan.ParseRanges(rule.Addresses).Contains(addr) && selects(&rule.NamespaceSelector, u.namespaces(vs.Namespace))
+		return iprange.ParseAll(rule.Addresses).Contains(addr) && selects(&rule.NamespaceSelector, u.namespaces(vs.Namespace))
 	})
 }
 

@@ -105,7 +105,7 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	directors := n.directorsOf(pool)
-	s.Directors, s.Starting, s.Segment = directors.byAddress, directors.notReady, directors.subnets
+	s.Directors, s.UnreadyDirectors, s.Networks = directors.byAddress, directors.notReady, directors.subnets
 	s.Marked = site.NeedsMarks || directors.needsMarks
 	s.Reserved, s.NodeStates, s.Nodes = n.reservedAt(site), n.nodeStates(), n.agentNodes()
 }
@@ -283,7 +283,7 @@ func (n *NodeStore) agentNodes() map[string]plan.Node {
 		for name, agent := range n.agents {
 			n.planNodes[name] = plan.Node{
 				Addresses: agent.host.addrs, Internal: n.nodes[name].internal,
-				HandsOn: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT,
+				Forwards: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT,
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func TestNodeStoreSummarizesDirectors(t *testing.T) {
 	if diff := cmp.Diff(want, s.Directors, addresses); diff != "" {
 		t.Errorf("addresses (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(map[string]string{"lb-2": "KernelError", "lb-3": "Starting"}, s.Starting); diff != "" {
+	if diff := cmp.Diff(map[string]string{"lb-2": "KernelError", "lb-3": "Starting"}, s.UnreadyDirectors); diff != "" {
 		t.Errorf("starting (-want +got):\n%s", diff)
 	}
 }

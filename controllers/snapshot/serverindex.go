@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 )
 
 // ServerIndex finds VirtualServers by the things that they refer to. It is safe for concurrent use.
@@ -129,7 +130,7 @@ func (x *ServerIndex) update(keys Keys, vs *v1alpha1.VirtualServer, exists bool)
 	name := client.ObjectKeyFromObject(vs)
 	old := x.byName[name]
 	if exists && old != nil && samePlanInput(old.vs, vs) {
-		if plan.AcceptanceOf(old.vs) != plan.AcceptanceOf(vs) {
+		if admission.AcceptanceOf(old.vs) != admission.AcceptanceOf(vs) {
 			x.addConnected(keys, x.contested(vs))
 		}
 		old.vs = vs

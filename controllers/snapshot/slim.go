@@ -44,7 +44,7 @@ func SlimPod(pod *corev1.Pod) *corev1.Pod {
 		slim.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
 	slim.Spec.NodeName, slim.Spec.HostNetwork = pod.Spec.NodeName, pod.Spec.HostNetwork
-	slim.Spec.Containers = NamedPorts(pod)
+	slim.Spec.Containers = namedPorts(pod)
 	if gate := (corev1.PodReadinessGate{ConditionType: v1alpha1.PodConditionRealServerReady}); slices.Contains(pod.Spec.ReadinessGates, gate) {
 		slim.Spec.ReadinessGates = []corev1.PodReadinessGate{gate}
 	}
@@ -61,7 +61,7 @@ func SlimPod(pod *corev1.Pod) *corev1.Pod {
 }
 
 // namedPorts returns the containers of a pod that have named ports, reduced to those ports.
-func NamedPorts(pod *corev1.Pod) []corev1.Container {
+func namedPorts(pod *corev1.Pod) []corev1.Container {
 	var containers []corev1.Container
 	for i := range pod.Spec.Containers {
 		var ports []corev1.ContainerPort

@@ -35,13 +35,13 @@ func (s *successor) Term(int32) (int64, time.Time) {
 	return s.epoch, s.since
 }
 
-func (s *successor) Holdings() []directorcontroller.Holding {
+func (s *successor) Holders() []directorcontroller.LeaseHolder {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return []directorcontroller.Holding{{Node: "lb-8", Epoch: s.epoch, Since: s.since}}
+	return []directorcontroller.LeaseHolder{{Node: "lb-8", Epoch: s.epoch, Since: s.since}}
 }
 
-func (s *successor) Died(string) time.Time { return time.Time{} }
+func (s *successor) DeadSince(string) time.Time { return time.Time{} }
 
 func (s *successor) begin(epoch int64) {
 	s.mu.Lock()
@@ -132,7 +132,7 @@ func TestSupersededDirectorIsMarkedUntilItReports(t *testing.T) {
 
 // startAlive runs the Alive controller for a director. The caller signals changes of term on the
 // returned channel.
-func startAlive(t *testing.T, stub directorcontroller.Serving) chan<- event.TypedGenericEvent[netstate.Key] {
+func startAlive(t *testing.T, stub directorcontroller.ElectionState) chan<- event.TypedGenericEvent[netstate.Key] {
 	t.Helper()
 	mgr := newManager(t)
 	terms := make(chan event.TypedGenericEvent[netstate.Key], 1)

@@ -105,7 +105,7 @@ func (o *fakeDirector) Remove(key netstate.Key) {
 	o.changed <- event.TypedGenericEvent[netstate.Key]{Object: key}
 }
 
-func (o *fakeDirector) Served() []netstate.Key {
+func (o *fakeDirector) Keys() []netstate.Key {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var all []netstate.Key
@@ -171,15 +171,15 @@ func startDirector(t *testing.T, node string) (*fakeDirector, *events.FakeRecord
 func runReporter(t testing.TB, reported Observed, planned *fakeDirector, recorder events.EventRecorder) {
 	t.Helper()
 	mgr := newManager(t)
-	shared, err := NewWorkloads(mgr)
+	shared, err := NewShared(mgr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	sites := make(chan event.TypedGenericEvent[netstate.Key], 1)
 	sites <- event.TypedGenericEvent[netstate.Key]{}
 	for _, s := range []interface{ SetupWithManager(manager.Manager) error }{
-		&Planner{Live: apiServer.Client, Director: planned, Workloads: shared, SiteChanged: sites},
-		&Reporter{Client: mgr.GetClient(), Director: reported, Changed: planned.changed, Workloads: shared, Events: recorder, Now: time.Now},
+		&Planner{Live: apiServer.Client, Director: planned, Shared: shared, SiteChanged: sites},
+		&Reporter{Client: mgr.GetClient(), Director: reported, Changed: planned.changed, Shared: shared, Events: recorder, Now: time.Now},
 	} {
 		if err := s.SetupWithManager(mgr); err != nil {
 			t.Fatal(err)
@@ -362,7 +362,7 @@ func TestStatusAcrossHandover(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() error {
-		if programmed := append(first.Served(), second.Served()...); len(programmed) > 0 {
+		if programmed := append(first.Keys(), second.Keys()...); len(programmed) > 0 {
 			return fmt.Errorf("still programmed: %v", programmed)
 		}
 		return nil

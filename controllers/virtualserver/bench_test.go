@@ -73,7 +73,7 @@ var sizes = []int{500, 2000, 10000}
 func BenchmarkEdit(b *testing.B) {
 	for _, n := range sizes {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			planner := &Planner{Director: &fakeProgrammer{site: siteOfDefault()}, Workloads: readShared(b, snapshottest.NewReader(indexes, bigCluster(n)...), 0)}
+			planner := &Planner{Director: &fakeProgrammer{site: siteOfDefault()}, Shared: readShared(b, snapshottest.NewReader(indexes, bigCluster(n)...), 0)}
 			b.ReportAllocs()
 			i := 0
 			for b.Loop() {
@@ -94,11 +94,11 @@ func BenchmarkUnchangedStatus(b *testing.B) {
 			director := &benchDirector{fakeProgrammer{site: siteOfDefault()}}
 			objects := bigCluster(n)
 			shared := readShared(b, snapshottest.NewReader(indexes, objects...), 0)
-			if _, err := (&Planner{Director: director, Workloads: shared}).Reconcile(b.Context(), allKeys); err != nil {
+			if _, err := (&Planner{Director: director, Shared: shared}).Reconcile(b.Context(), allKeys); err != nil {
 				b.Fatal(err)
 			}
 			now := time.Now()
-			r := &Reporter{Director: director, Workloads: shared, Events: events.NewFakeRecorder(16), Now: func() time.Time { return now }}
+			r := &Reporter{Director: director, Shared: shared, Events: events.NewFakeRecorder(16), Now: func() time.Time { return now }}
 			vs := objects[len(objects)-7].(*v1alpha1.VirtualServer)
 			outcome, known := r.outcome(vs)
 			if !known {

@@ -30,7 +30,7 @@ func (p *Planner) Confirm(ctx context.Context) (map[netstate.Key]struct{}, error
 	}
 	keep := map[netstate.Key]struct{}{}
 	for key, uids := range byVIP {
-		s, missing, err := p.Workloads.cluster.Snapshot(ctx, site, site.Pool, key)
+		s, missing, err := p.Shared.cluster.Snapshot(ctx, site, site.Pool, key)
 		if err != nil {
 			return nil, fmt.Errorf("reading the snapshot of %s: %w", key, err)
 		}

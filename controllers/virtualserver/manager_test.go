@@ -61,7 +61,7 @@ func (p *instantDirector) Remove(key netstate.Key) {
 	p.changed <- event.TypedGenericEvent[netstate.Key]{Object: key}
 }
 
-func (p *instantDirector) Served() []netstate.Key {
+func (p *instantDirector) Keys() []netstate.Key {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var all []netstate.Key
@@ -107,13 +107,13 @@ func (p *instantDirector) setDown(down bool) {
 	p.mu.Lock()
 	p.down = down
 	p.mu.Unlock()
-	for _, key := range p.Served() {
+	for _, key := range p.Keys() {
 		p.changed <- event.TypedGenericEvent[netstate.Key]{Object: key}
 	}
 }
 
 // startWithFakeAPI runs a Planner and a Reporter against an in-memory API with the objects.
-func startWithFakeAPI(t testing.TB, objects ...client.Object) (*instantDirector, *snapshottest.API, *Workloads) {
+func startWithFakeAPI(t testing.TB, objects ...client.Object) (*instantDirector, *snapshottest.API, *Shared) {
 	t.Helper()
 	scheme := newClient(t).Scheme()
 	api := snapshottest.NewAPI(t, scheme, []client.Object{
@@ -129,7 +129,7 @@ func startWithFakeAPI(t testing.TB, objects ...client.Object) (*instantDirector,
 	if err != nil {
 		t.Fatal(err)
 	}
-	shared, err := NewWorkloads(mgr)
+	shared, err := NewShared(mgr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,8 +137,8 @@ func startWithFakeAPI(t testing.TB, objects ...client.Object) (*instantDirector,
 	sites := make(chan event.TypedGenericEvent[netstate.Key], 1)
 	sites <- event.TypedGenericEvent[netstate.Key]{}
 	for _, s := range []interface{ SetupWithManager(manager.Manager) error }{
-		&Planner{Live: mgr.GetAPIReader(), Director: p, Workloads: shared, SiteChanged: sites},
-		&Reporter{Client: mgr.GetClient(), Director: p, Changed: p.changed, Workloads: shared, Events: &events.FakeRecorder{}, Now: time.Now},
+		&Planner{Live: mgr.GetAPIReader(), Director: p, Shared: shared, SiteChanged: sites},
+		&Reporter{Client: mgr.GetClient(), Director: p, Changed: p.changed, Shared: shared, Events: &events.FakeRecorder{}, Now: time.Now},
 	} {
 		if err := s.SetupWithManager(mgr); err != nil {
 			t.Fatal(err)
@@ -157,7 +157,7 @@ func startWithFakeAPI(t testing.TB, objects ...client.Object) (*instantDirector,
 }
 
 // countReady counts the cached VirtualServers whose Ready condition has a status.
-func countReady(t testing.TB, shared *Workloads, status metav1.ConditionStatus) (n int) {
+func countReady(t testing.TB, shared *Shared, status metav1.ConditionStatus) (n int) {
 	t.Helper()
 	for _, name := range shared.cluster.Servers.Names(nil) {
 		vs, err := shared.cluster.VirtualServer(context.Background(), name)
@@ -172,7 +172,7 @@ func countReady(t testing.TB, shared *Workloads, status metav1.ConditionStatus) 
 }
 
 // awaitReady polls until n VirtualServers have that status.
-func awaitReady(t testing.TB, shared *Workloads, n int, status metav1.ConditionStatus) {
+func awaitReady(t testing.TB, shared *Shared, n int, status metav1.ConditionStatus) {
 	t.Helper()
 	// The cost of a poll grows with n.
 	ticker := time.NewTicker(20*time.Millisecond + time.Duration(n)*100*time.Microsecond)
@@ -297,7 +297,7 @@ func BenchmarkStatuses(b *testing.B) {
 }
 
 // bareWrites returns a function that applies each VirtualServer's current status again.
-func bareWrites(b *testing.B, api *snapshottest.API, shared *Workloads) func() {
+func bareWrites(b *testing.B, api *snapshottest.API, shared *Shared) func() {
 	unlimited := api.Config()
 	unlimited.QPS = -1
 	c, err := client.New(unlimited, client.Options{Scheme: newClient(b).Scheme(), Mapper: api.Mapper()})

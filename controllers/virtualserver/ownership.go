@@ -69,14 +69,14 @@ func (p ownership) needsWrite(vs *v1alpha1.VirtualServer, desired v1alpha1.Virtu
 // responsibleFor reports whether this director's pool reports on a VirtualServer. The pool that
 // sorts first also reports on those whose pool does not exist.
 func (r *Reporter) responsibleFor(vs *v1alpha1.VirtualServer) bool {
-	own, named := r.Workloads.plans.currentSite().Pool, vs.Spec.DirectorPoolName
+	own, named := r.Shared.plans.currentSite().Pool, vs.Spec.DirectorPoolName
 	if own == "" || named == own {
 		return own != ""
 	}
-	if r.Workloads.cluster.Pool(named) != nil {
+	if r.Shared.cluster.Pool(named) != nil {
 		return false
 	}
-	pools := r.Workloads.cluster.Pools()
+	pools := r.Shared.cluster.Pools()
 	return len(pools) == 0 || own <= pools[0].Name
 }
 

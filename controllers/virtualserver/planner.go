@@ -39,7 +39,7 @@ type Programmer interface {
 	// the VIP.
 	Remove(netstate.Key)
 	// Keys returns the VIPs that the director has programmed or adopted.
-	Served() []netstate.Key
+	Keys() []netstate.Key
 	// Synced reports that every VIP of the pool has been planned since the director joined it.
 	Synced(pool string)
 }
@@ -50,7 +50,7 @@ type Planner struct {
 	Live     client.Reader
 	Director Programmer
 	// Shared must be the same value as the Reporter's.
-	Workloads *Workloads
+	Shared *Shared
 	// SiteChanged delivers an event whenever the result of Director.Site changes.
 	SiteChanged <-chan event.TypedGenericEvent[netstate.Key]
 
@@ -90,7 +90,7 @@ type keyQueue = workqueue.TypedRateLimitingInterface[netstate.Key]
 
 // SetupWithManager registers the controller.
 func (p *Planner) SetupWithManager(mgr manager.Manager) error {
-	if p.Workloads == nil {
+	if p.Shared == nil {
 		return errors.New("the planner has no shared state")
 	}
 	b := builder.TypedControllerManagedBy[netstate.Key](mgr).
@@ -101,7 +101,7 @@ func (p *Planner) SetupWithManager(mgr manager.Manager) error {
 				queue.AddAfter(siteKey, siteChangeDelay)
 			},
 		}))
-	for _, from := range snapshot.Sources(p.Workloads.cluster, mgr, p.enqueue) {
+	for _, from := range snapshot.Sources(p.Shared.cluster, mgr, p.enqueue) {
 		b = b.WatchesRawSource(from)
 	}
 	c, err := b.Build(p)
@@ -114,12 +114,12 @@ func (p *Planner) SetupWithManager(mgr manager.Manager) error {
 
 // enqueue queues the keys that a change affects.
 func (p *Planner) enqueue(affected snapshot.Affected, queue keyQueue) {
-	pool := p.Workloads.plans.currentSite().Pool
+	pool := p.Shared.plans.currentSite().Pool
 	if affected.Pool != "" {
 		if affected.Pool == pool {
 			queue.Add(allKeys)
 		}
-		p.Workloads.plans.notify(p.Workloads.cluster.Servers.Names(func(name string) bool { return name == affected.Pool }))
+		p.Shared.plans.notify(p.Shared.cluster.Servers.Names(func(name string) bool { return name == affected.Pool }))
 	}
 	// Nothing is queued until the site is known. The first site then plans all keys.
 	for _, key := range affected.Keys.In(pool) {
@@ -135,10 +135,10 @@ func (p *Planner) Reconcile(ctx context.Context, key netstate.Key) (reconcile.Re
 	case siteKey:
 		return p.planSiteChange(ctx)
 	}
-	site := p.Workloads.plans.currentSite()
+	site := p.Shared.plans.currentSite()
 	if site.Pool == "" {
 		site = p.Director.Site()
-		p.Workloads.plans.setSite(site)
+		p.Shared.plans.setSite(site)
 	}
 	if site.Pool == "" {
 		return reconcile.Result{}, nil
@@ -149,15 +149,15 @@ func (p *Planner) Reconcile(ctx context.Context, key netstate.Key) (reconcile.Re
 
 // planAll plans the VIPs of the pool's VirtualServers and those that the director has.
 func (p *Planner) planAll(ctx context.Context, site Site) (reconcile.Result, error) {
-	p.Workloads.plans.setSite(site)
+	p.Shared.plans.setSite(site)
 	p.complete, p.routes = false, map[netip.Addr]route{}
 	if site.Pool == "" {
 		return reconcile.Result{}, nil
 	}
-	cluster := p.Workloads.cluster
+	cluster := p.Shared.cluster
 	// VirtualServers of a missing pool get no plan, but they need a status.
-	p.Workloads.plans.notify(cluster.Servers.Names(func(pool string) bool { return cluster.Pool(pool) == nil }))
-	return p.planEach(ctx, site, append(cluster.Servers.VIPs(site.Pool), p.Director.Served()...))
+	p.Shared.plans.notify(cluster.Servers.Names(func(pool string) bool { return cluster.Pool(pool) == nil }))
+	return p.planEach(ctx, site, append(cluster.Servers.VIPs(site.Pool), p.Director.Keys()...))
 }
 
 // planEach plans keys in address order. All other VIPs of the pool must have a current plan.
@@ -183,21 +183,21 @@ func (p *Planner) planEach(ctx context.Context, site Site, keys []netstate.Key) 
 
 // planSiteChange plans the keys that a change of the site affects.
 func (p *Planner) planSiteChange(ctx context.Context) (reconcile.Result, error) {
-	before, site := p.Workloads.plans.currentSite(), p.Director.Site()
+	before, site := p.Shared.plans.currentSite(), p.Director.Site()
 	if !p.complete || site.Node != before.Node || site.Pool != before.Pool ||
 		site.Interface != before.Interface || site.Source != before.Source || site.NeedsMarks != before.NeedsMarks || p.directorLostPlans() {
 		return p.planAll(ctx, site)
 	}
-	p.Workloads.plans.setSite(site)
-	keys := p.Workloads.cluster.Servers.AffectedVIPs(site.Pool, changedAddresses(before.Reserved, site.Reserved))
+	p.Shared.plans.setSite(site)
+	keys := p.Shared.cluster.Servers.AffectedVIPs(site.Pool, changedAddresses(before.Reserved, site.Reserved))
 	return p.planEach(ctx, site, append(keys, p.rerouted(site)...))
 }
 
 // directorLostPlans reports whether the director lacks a planned VIP, which happens when it leaves
 // the pool and joins it again.
 func (p *Planner) directorLostPlans() bool {
-	programmed := sets.New(p.Director.Served()...)
-	return len(p.Workloads.plans.matching(func(key netstate.Key, stored *storedPlan) bool {
+	programmed := sets.New(p.Director.Keys()...)
+	return len(p.Shared.plans.matching(func(key netstate.Key, stored *storedPlan) bool {
 		return len(stored.desired.State.Services) > 0 && !programmed.Has(key)
 	})) > 0
 }
@@ -236,14 +236,14 @@ func (p *Planner) rerouted(site Site) []netstate.Key {
 	if len(changed) == 0 {
 		return nil
 	}
-	return p.Workloads.plans.matching(func(_ netstate.Key, stored *storedPlan) bool {
+	return p.Shared.plans.matching(func(_ netstate.Key, stored *storedPlan) bool {
 		return slices.ContainsFunc(stored.routed, func(addr netip.Addr) bool { return changed[addr] })
 	})
 }
 
 func (p *Planner) pruneRoutes() {
 	used := map[netip.Addr]route{}
-	p.Workloads.plans.matching(func(_ netstate.Key, stored *storedPlan) bool {
+	p.Shared.plans.matching(func(_ netstate.Key, stored *storedPlan) bool {
 		for _, addr := range stored.routed {
 			used[addr] = p.routes[addr]
 		}
@@ -267,7 +267,7 @@ const (
 // plan passes the plan of a key to the director, unless an input is missing. Without a DirectorPool
 // the VIP stays as it is, and the director's membership controller decides when to remove it.
 func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progress, error) {
-	s, missing, err := p.Workloads.cluster.Snapshot(ctx, site, site.Pool, key)
+	s, missing, err := p.Shared.cluster.Snapshot(ctx, site, site.Pool, key)
 	switch {
 	case err != nil:
 		return waiting, fmt.Errorf("reading the snapshot of %s: %w", key, err)
@@ -284,15 +284,15 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	for _, rejection := range result.rejections {
 		log.FromContext(ctx).V(1).Info("VirtualServer rejected", "virtualServer", rejection.VirtualServer, "reason", rejection.Reason)
 	}
-	before, _ := p.Workloads.plans.get(key)
+	before, _ := p.Shared.plans.get(key)
 	// Store the plan first, so that the reporter finds it when the director signals the outcome.
-	p.Workloads.plans.set(key, result)
+	p.Shared.plans.set(key, result)
 	if len(result.desired.State.Services) == 0 {
 		p.Director.Remove(key)
 	} else {
 		p.Director.Program(result.desired)
 	}
-	p.Workloads.plans.notify(namesOf(before.versions, result.versions))
+	p.Shared.plans.notify(namesOf(before.versions, result.versions))
 	return planned, nil
 }
 
@@ -326,10 +326,10 @@ func namesOf(a, b []version) []types.NamespacedName {
 // watchWorkloads starts watching the kinds that are needed for the first time, and plans all keys
 // when one has synced.
 func (p *Planner) watchWorkloads(kinds snapshot.Kinds) error {
-	for _, kind := range p.Workloads.cluster.Workloads.Request(kinds) {
+	for _, kind := range p.Shared.cluster.Workloads.Request(kinds) {
 		err := p.watch(source.TypedFunc[netstate.Key](func(ctx context.Context, queue keyQueue) error {
 			go func() {
-				err := p.Workloads.cluster.Watch(ctx, kind, func(keys snapshot.Keys) { p.enqueue(snapshot.Affected{Keys: keys}, queue) })
+				err := p.Shared.cluster.Watch(ctx, kind, func(keys snapshot.Keys) { p.enqueue(snapshot.Affected{Keys: keys}, queue) })
 				if err == nil {
 					queue.Add(allKeys)
 				} else if ctx.Err() == nil {

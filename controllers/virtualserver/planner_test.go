@@ -38,7 +38,7 @@ func (p *fakeProgrammer) Program(d plan.Desired) {
 	p.programs[d.Key] = d
 }
 func (p *fakeProgrammer) Remove(key netstate.Key) { p.removed = append(p.removed, key) }
-func (p *fakeProgrammer) Served() []netstate.Key  { return p.adopted }
+func (p *fakeProgrammer) Keys() []netstate.Key    { return p.adopted }
 func (p *fakeProgrammer) Synced(pool string)      { p.synced = append(p.synced, pool) }
 
 func (p *fakeProgrammer) programmed() []netstate.Key {
@@ -72,7 +72,7 @@ func TestPlannerPlansAllKeysAndSyncs(t *testing.T) {
 		snapshottest.Server("gateway", "192.168.11.1"), snapshottest.Server("node", "192.168.11.3"),
 	)...)
 	p := &fakeProgrammer{site: siteOfDefault(), adopted: keys("192.168.11.250")}
-	planner := &Planner{Live: c, Director: p, Workloads: readShared(t, c, 0)}
+	planner := &Planner{Live: c, Director: p, Shared: readShared(t, c, 0)}
 	if _, err := planner.Reconcile(t.Context(), allKeys); err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestPlannerDoesNothingWithoutInput(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := &fakeProgrammer{site: tc.site, adopted: keys("192.168.11.200")}
-			result, err := (&Planner{Live: tc.reader, Director: p, Workloads: readShared(t, tc.reader, all)}).Reconcile(t.Context(), allKeys)
+			result, err := (&Planner{Live: tc.reader, Director: p, Shared: readShared(t, tc.reader, all)}).Reconcile(t.Context(), allKeys)
 			if !errors.Is(err, tc.wantErr) || (result.RequeueAfter > 0) != tc.wantRequeue {
 				t.Errorf("result %+v, err %v", result, err)
 			}
@@ -136,7 +136,7 @@ func TestConfirm(t *testing.T) {
 		"unknown node":                  {cached: all, live: all, wantErr: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			planner := &Planner{Live: newClient(t, tc.live...), Director: &fakeProgrammer{site: tc.site}, Workloads: readShared(t, newClient(t, tc.cached...), 0)}
+			planner := &Planner{Live: newClient(t, tc.live...), Director: &fakeProgrammer{site: tc.site}, Shared: readShared(t, newClient(t, tc.cached...), 0)}
 			got, err := planner.Confirm(t.Context())
 			if (err != nil) != tc.wantErr {
 				t.Fatalf("err = %v", err)

@@ -35,11 +35,11 @@ func TestStatusOmitsRepliesOfNodes(t *testing.T) {
 			Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: node}}},
 		})...), 0)
 		planning := &fakeProgrammer{site: siteOfDefault()}
-		if _, err := (&Planner{Director: planning, Workloads: shared}).Reconcile(t.Context(), allKeys); err != nil {
+		if _, err := (&Planner{Director: planning, Shared: shared}).Reconcile(t.Context(), allKeys); err != nil {
 			t.Fatal(err)
 		}
 		director := &quotingDirector{activeDirector{term: 1, desired: planning.programs[netstate.Key{Addr: netip.MustParseAddr(vip)}]}}
-		outcome, _ := (&Reporter{Director: director, Workloads: shared, Now: time.Now}).outcome(vs)
+		outcome, _ := (&Reporter{Director: director, Shared: shared, Now: time.Now}).outcome(vs)
 		reason := conditions.VirtualServer(outcome).RealServers[0].Reason
 		if !strings.Contains(reason, "its body lacks") || strings.Contains(reason, "secret") != quoted {
 			t.Errorf("a check of %s is reported as: %s", routed, reason)

@@ -62,9 +62,9 @@ type Reporter struct {
 	// moved.
 	Changed <-chan event.TypedGenericEvent[netstate.Key]
 	// Shared must be the same value as the Planner's.
-	Workloads *Workloads
-	Events    events.EventRecorder
-	Now       func() time.Time
+	Shared *Shared
+	Events events.EventRecorder
+	Now    func() time.Time
 
 	// eventLimiter is nil if events are unlimited.
 	eventLimiter flowcontrol.RateLimiter
@@ -79,7 +79,7 @@ type Reporter struct {
 
 // SetupWithManager registers the controller.
 func (r *Reporter) SetupWithManager(mgr manager.Manager) error {
-	if r.Workloads == nil {
+	if r.Shared == nil {
 		return errors.New("the reporter has no shared state")
 	}
 	unlimited := rest.CopyConfig(mgr.GetConfig())
@@ -93,9 +93,9 @@ func (r *Reporter) SetupWithManager(mgr manager.Manager) error {
 	return builder.ControllerManagedBy(mgr).
 		Named("status").
 		WithOptions(controller.Options{MaxConcurrentReconciles: maxConcurrentWrites}).
-		WatchesRawSource(snapshot.VirtualServers(r.Workloads.cluster, &handler.TypedEnqueueRequestForObject[*v1alpha1.VirtualServer]{})).
+		WatchesRawSource(snapshot.VirtualServers(r.Shared.cluster, &handler.TypedEnqueueRequestForObject[*v1alpha1.VirtualServer]{})).
 		WatchesRawSource(source.TypedFunc[reconcile.Request](func(_ context.Context, queue requestQueue) error {
-			r.Workloads.plans.setListener(func(names []types.NamespacedName) { enqueue(queue, names, 0) })
+			r.Shared.plans.setListener(func(names []types.NamespacedName) { enqueue(queue, names, 0) })
 			return nil
 		})).
 		WatchesRawSource(source.TypedChannel(r.Changed, handler.TypedFuncs[netstate.Key, reconcile.Request]{
@@ -123,13 +123,13 @@ func (r *Reporter) serversOf(key netstate.Key) []types.NamespacedName {
 	if key == (netstate.Key{}) {
 		return []types.NamespacedName{allServers}
 	}
-	return r.Workloads.cluster.Servers.WithVIP(r.Workloads.plans.currentSite().Pool, key)
+	return r.Shared.cluster.Servers.WithVIP(r.Shared.plans.currentSite().Pool, key)
 }
 
 // Reconcile writes this director's part of the status of one VirtualServer, if a write is due.
 func (r *Reporter) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	if request.NamespacedName == allServers {
-		r.Workloads.plans.notify(r.Workloads.cluster.Servers.Names(nil))
+		r.Shared.plans.notify(r.Shared.cluster.Servers.Names(nil))
 		return reconcile.Result{}, nil
 	}
 	due, later, err := r.decide(ctx, request.NamespacedName)
@@ -158,7 +158,7 @@ func (r *Reporter) decide(ctx context.Context, name types.NamespacedName) (*dueS
 	r.decideMu.Lock()
 	defer r.decideMu.Unlock()
 	r.waitWhileBusy(ctx)
-	vs, err := r.Workloads.cluster.VirtualServer(ctx, name)
+	vs, err := r.Shared.cluster.VirtualServer(ctx, name)
 	if err != nil {
 		r.deleteState(name)
 		return nil, reconcile.Result{}, client.IgnoreNotFound(err)
@@ -218,17 +218,17 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 	outcome := conditions.Outcome{
 		VirtualServer: vs,
 		Addresses:     map[netip.Addr]conditions.Address{},
-		Report:        withoutNodeReplies(r.Director.Report, r.Workloads),
+		Report:        withoutNodeReplies(r.Director.Report, r.Shared),
 		Now:           r.Now(),
 	}
-	keys, pool := plan.Keys(vs), r.Workloads.cluster.Pool(vs.Spec.DirectorPoolName)
+	keys, pool := plan.Keys(vs), r.Shared.cluster.Pool(vs.Spec.DirectorPoolName)
 	if len(keys) == 0 || pool == nil {
 		// The Planner skips these.
 		outcome.Rejection = rejectionOf(vs, pool)
 		return outcome, true
 	}
 	for _, key := range keys {
-		stored, planned := r.Workloads.plans.get(key)
+		stored, planned := r.Shared.plans.get(key)
 		if !planned || !stored.covers(vs) {
 			return outcome, false
 		}

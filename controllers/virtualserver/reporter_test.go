@@ -63,7 +63,7 @@ func TestNewTermWritesDespiteStaleCache(t *testing.T) {
 	c := newClient(t, snapshottest.Cluster(vs)...)
 	shared := readShared(t, c, 0)
 	planning := &fakeProgrammer{site: siteOfDefault()}
-	if _, err := (&Planner{Director: planning, Workloads: shared}).Reconcile(t.Context(), allKeys); err != nil {
+	if _, err := (&Planner{Director: planning, Shared: shared}).Reconcile(t.Context(), allKeys); err != nil {
 		t.Fatal(err)
 	}
 	director := &activeDirector{term: 1, desired: planning.programs[netstate.Key{Addr: netip.MustParseAddr("192.168.11.200")}]}
@@ -77,7 +77,7 @@ func TestNewTermWritesDespiteStaleCache(t *testing.T) {
 				return nil
 			},
 		}),
-		Director: director, Workloads: shared, Events: events.NewFakeRecorder(16), Now: func() time.Time { return now },
+		Director: director, Shared: shared, Events: events.NewFakeRecorder(16), Now: func() time.Time { return now },
 	}
 	report := func() int {
 		t.Helper()
@@ -153,7 +153,7 @@ func TestOwnership(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			shared := readShared(t, newClient(t, snapshottest.Cluster(vs)...), 0)
 			shared.plans.setSite(siteOfDefault())
-			r := &Reporter{Director: &activeDirector{term: 5, groups: 4, active: tc.active}, Workloads: shared}
+			r := &Reporter{Director: &activeDirector{term: 5, groups: 4, active: tc.active}, Shared: shared}
 			got := r.ownershipOf(vs)
 			if diff := cmp.Diff(tc.want, got, cmp.AllowUnexported(ownership{})); diff != "" {
 				t.Errorf("ownership (-want +got):\n%s", diff)

@@ -45,7 +45,7 @@ type writeState struct {
 // quietTime returns how much is left of the pause after a takeover of a VIP's group. For the zero
 // Key it returns the whole pause.
 func (r *Reporter) quietTime(key netstate.Key) time.Duration {
-	quiet := min(quietPerServer*time.Duration(r.Workloads.cluster.Servers.Len()), maxQuiet)
+	quiet := min(quietPerServer*time.Duration(r.Shared.cluster.Servers.Len()), maxQuiet)
 	if key == (netstate.Key{}) {
 		return quiet
 	}

@@ -20,18 +20,18 @@ type Site = snapshot.Site
 
 // Shared is the state that a director's Planner and Reporter share, so that each plan is computed
 // once.
-type Workloads struct {
+type Shared struct {
 	cluster *snapshot.Cluster
 	plans   planStore
 }
 
 // NewShared returns the shared state for the controllers of one manager.
-func NewWorkloads(mgr manager.Manager) (*Workloads, error) {
+func NewShared(mgr manager.Manager) (*Shared, error) {
 	cluster, err := snapshot.ForManager(mgr)
 	if err != nil {
 		return nil, err
 	}
-	return &Workloads{cluster: cluster}, nil
+	return &Shared{cluster: cluster}, nil
 }
 
 // planStore holds the latest plan of each VIP. It is safe for concurrent use.

@@ -54,7 +54,7 @@ func (f *countingDirector) Remove(netstate.Key) {
 	f.removed++
 }
 
-func (f *countingDirector) Served() []netstate.Key { return nil }
+func (f *countingDirector) Keys() []netstate.Key { return nil }
 
 func (f *countingDirector) Synced(string) {
 	f.mu.Lock()
@@ -106,14 +106,14 @@ func startPlanner(t *testing.T) (*countingDirector, *Planner, *requestRecorder) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	workloads, err := NewWorkloads(mgr)
+	workloads, err := NewShared(mgr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := &countingDirector{planned: map[netip.Addr]int{}}
 	sites := make(chan event.TypedGenericEvent[netstate.Key], 1)
 	sites <- event.TypedGenericEvent[netstate.Key]{}
-	planner := &Planner{Live: apiServer.Client, Director: f, Workloads: workloads, SiteChanged: sites}
+	planner := &Planner{Live: apiServer.Client, Director: f, Shared: workloads, SiteChanged: sites}
 	if err := planner.SetupWithManager(mgr); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestWorkloadsFromAPIServer(t *testing.T) {
 	static, selected, named := netip.MustParseAddr("192.168.11.230"), netip.MustParseAddr("192.168.11.231"), netip.MustParseAddr("192.168.11.232")
 	f, planner, watching := startPlanner(t)
 	seen := func(vip netip.Addr) plan.Snapshot {
-		s, missing, err := planner.Workloads.cluster.Snapshot(t.Context(), f.Site(), "farm", netstate.Key{Addr: vip})
+		s, missing, err := planner.Shared.cluster.Snapshot(t.Context(), f.Site(), "farm", netstate.Key{Addr: vip})
 		if err != nil || missing != 0 {
 			return plan.Snapshot{}
 		}

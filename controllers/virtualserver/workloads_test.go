@@ -31,13 +31,13 @@ func indexes(index func(client.Object, map[string]client.IndexerFunc)) {
 }
 
 // readShared returns the state read from c, in which the given kinds of workloads have synced.
-func readShared(t testing.TB, c client.Reader, has snapshot.Kinds) *Workloads {
+func readShared(t testing.TB, c client.Reader, has snapshot.Kinds) *Shared {
 	t.Helper()
 	cluster, err := snapshot.Read(t.Context(), c, has)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Workloads{cluster: cluster}
+	return &Shared{cluster: cluster}
 }
 
 // A key whose workloads have not synced is neither planned nor removed. Other keys are planned.
@@ -60,7 +60,7 @@ func TestPlannerWaitsForWorkloads(t *testing.T) {
 			p := &fakeProgrammer{site: siteOfDefault(), adopted: keys("192.168.11.200", "192.168.11.201")}
 			watched := 0
 			planner := &Planner{
-				Live: c, Director: p, Workloads: readShared(t, c, tc.has),
+				Live: c, Director: p, Shared: readShared(t, c, tc.has),
 				watch: func(source.TypedSource[netstate.Key]) error { watched++; return nil },
 			}
 			for range 2 { // The second run must start no further watches.
@@ -74,7 +74,7 @@ func TestPlannerWaitsForWorkloads(t *testing.T) {
 			if len(p.removed) > 0 {
 				t.Errorf("removed %v", p.removed)
 			}
-			if unrequested := planner.Workloads.cluster.Workloads.Request(all); len(unrequested) > 0 || watched != tc.wantWatched || len(p.synced) != 2*tc.wantSyncedCall {
+			if unrequested := planner.Shared.cluster.Workloads.Request(all); len(unrequested) > 0 || watched != tc.wantWatched || len(p.synced) != 2*tc.wantSyncedCall {
 				t.Errorf("not requested %b, watches %d, synced %v", unrequested, watched, p.synced)
 			}
 			// Confirm also keeps the keys that cannot be planned yet.
@@ -95,7 +95,7 @@ func TestNothingIsRemovedBeforeWorkloadsSync(t *testing.T) {
 	for has, want := range map[snapshot.Kinds][]netstate.Key{0: keys("192.168.11.1"), all: nil} {
 		p := &fakeProgrammer{site: siteOfDefault()}
 		planner := &Planner{
-			Live: c, Director: p, Workloads: readShared(t, c, has),
+			Live: c, Director: p, Shared: readShared(t, c, has),
 			watch: func(source.TypedSource[netstate.Key]) error { return nil },
 		}
 		if _, err := planner.Reconcile(t.Context(), keys("192.168.11.1")[0]); err != nil {
@@ -116,11 +116,11 @@ func TestUnneededWorkloadsAreNotWatched(t *testing.T) {
 	other.Spec.DirectorPoolName = "another"
 	c := newClient(t, snapshottest.Cluster(snapshottest.Server("static", "192.168.11.200"), other)...)
 	p := &fakeProgrammer{site: siteOfDefault()}
-	planner := &Planner{Live: c, Director: p, Workloads: readShared(t, c, 0)}
+	planner := &Planner{Live: c, Director: p, Shared: readShared(t, c, 0)}
 	if _, err := planner.Reconcile(t.Context(), allKeys); err != nil {
 		t.Fatal(err)
 	}
-	if unrequested := planner.Workloads.cluster.Workloads.Request(all); len(unrequested) != 3 || len(p.synced) != 1 {
+	if unrequested := planner.Shared.cluster.Workloads.Request(all); len(unrequested) != 3 || len(p.synced) != 1 {
 		t.Errorf("not requested %b, synced %v", unrequested, p.synced)
 	}
 }

@@ -94,7 +94,7 @@ func KeyOf(d plan.Desired) Key {
 			t := check.Probe.Target
 			key.Checks = append(key.Checks, Check{
 				Destination: destination, Name: check.Name, InitiallyUp: check.InitiallyUp, Weighs: check.Weighs,
-				Target:   Target{Type: string(t.Type), Addr: t.Addr, Port: t.Port, Question: t.Question.String(), Server: t.Server},
+				Target:   Target{Type: string(t.Type), Addr: t.Addr, Port: t.Port, Question: t.Params.String(), Server: t.Server},
 				Schedule: Schedule(check.Probe.Schedule),
 			})
 		}
@@ -143,7 +143,7 @@ func (k Key) Plan() plan.Desired {
 		d.Checks[check.Destination] = append(d.Checks[check.Destination], plan.Check{
 			Name: check.Name, InitiallyUp: check.InitiallyUp, Weighs: check.Weighs,
 			Probe: health.Probe{
-				Target:   health.Target{Type: health.Type(t.Type), Addr: t.Addr, Port: t.Port, Question: health.QuestionOf(t.Question), Server: t.Server},
+				Target:   health.Target{Type: health.Type(t.Type), Addr: t.Addr, Port: t.Port, Params: health.ParamsOf(t.Question), Server: t.Server},
 				Schedule: health.Schedule(check.Schedule),
 			},
 		})

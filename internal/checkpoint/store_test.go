@@ -34,7 +34,7 @@ func examplePlan() plan.Desired {
 			Name: "default", InitiallyUp: true, Weighs: true,
 			Probe: health.Probe{
 				Target: health.Target{
-					Type: health.HTTP, Addr: netip.MustParseAddr("10.0.0.8"), Port: 8080, Question: health.QuestionOf(`{"http":{"path":"/a"}}`),
+					Type: health.HTTP, Addr: netip.MustParseAddr("10.0.0.8"), Port: 8080, Params: health.ParamsOf(`{"http":{"path":"/a"}}`),
 					Server: netip.AddrPortFrom(destination.Addr, 80),
 				},
 				Schedule: health.Schedule(key.Checks[0].Schedule),

@@ -15,7 +15,7 @@ func TestOneNamespaceCannotFillTheNodesList(t *testing.T) {
 	for i := range maxForwarded {
 		names = append(names, fmt.Sprintf("aaa/web-%04d", i))
 	}
-	got := RealServerNode(NodeOutcome{RealServerNode: &v1alpha1.RealServerNode{}, HandsOn: append(names, "shop/web")}).VirtualServers
+	got := RealServerNode(NodeOutcome{RealServerNode: &v1alpha1.RealServerNode{}, ForwardedVirtualServers: append(names, "shop/web")}).VirtualServers
 	if len(got) != maxForwarded || !slices.IsSorted(got) || !slices.Contains(got, "shop/web") {
 		t.Errorf("the node lists %d VirtualServers, the last of which is %s", len(got), got[len(got)-1])
 	}
@@ -23,7 +23,7 @@ func TestOneNamespaceCannotFillTheNodesList(t *testing.T) {
 
 func TestFullConntrackTableDoesNotHideLostReplies(t *testing.T) {
 	status := RealServerNode(NodeOutcome{
-		RealServerNode: &v1alpha1.RealServerNode{}, HandsOn: []string{"shop/web"}, Tracking: Tracking{Unanswered: 20, Entries: 900, Most: 1000},
+		RealServerNode: &v1alpha1.RealServerNode{}, ForwardedVirtualServers: []string{"shop/web"}, Tracking: Tracking{Unanswered: 20, Entries: 900, Limit: 1000},
 	})
 	if got := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionConnectionsTracked); got.Reason != v1alpha1.ReasonAnswersLost {
 		t.Errorf("got %+v", got)

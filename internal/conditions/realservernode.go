@@ -49,11 +49,11 @@ type NodeOutcome struct {
 	Addresses []netip.Prefix
 	// ForwardedVirtualServers are those whose connections the node forwards to its pods, as sorted
 	// NAMESPACE/NAME.
-	HandsOn []string
+	ForwardedVirtualServers []string
 	// ForwardedPods are the sorted UIDs of those pods.
-	HandsOnTo []string
+	ForwardedPods []string
 	// ForwardingProblem is why the node cannot forward to its pods, or empty.
-	HandOnProblem string
+	ForwardingProblem string
 	// Capabilities are those that the agent has enabled.
 	Capabilities []v1alpha1.Capability
 	Tracking     Tracking
@@ -66,11 +66,11 @@ type Tracking struct {
 	// exceeds the agent's threshold.
 	Unanswered uint64
 	// Entries and Limit are the current and maximum size of the table; 0 if unknown.
-	Entries, Most int
+	Entries, Limit int
 }
 
 // full reports whether the table is at least 80% full.
-func (t Tracking) full() bool { return t.Most > 0 && 5*t.Entries >= 4*t.Most }
+func (t Tracking) full() bool { return t.Limit > 0 && 5*t.Entries >= 4*t.Limit }
 
 // PodReport is the agent's observation of one pod.
 type PodReport struct {
@@ -101,9 +101,9 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	slices.SortFunc(shown, func(a, b PodReport) int { return cmp.Compare(a.UID, b.UID) })
 
 	status := v1alpha1.RealServerNodeStatus{Counts: &v1alpha1.RealServerNodeCounts{}, Addresses: in.RealServerNode.Status.Addresses}
-	status.VirtualServers = truncateFairly(in.HandsOn, maxForwarded)
-	status.HandedOnPods = in.HandsOnTo[:min(len(in.HandsOnTo), maxForwardedPods)]
-	status.HandOnProblem, status.Capabilities = in.HandOnProblem, in.Capabilities
+	status.VirtualServers = truncateFairly(in.ForwardedVirtualServers, maxForwarded)
+	status.HandedOnPods = in.ForwardedPods[:min(len(in.ForwardedPods), maxForwardedPods)]
+	status.HandOnProblem, status.Capabilities = in.ForwardingProblem, in.Capabilities
 	if in.Namespaces > 0 {
 		status.Counts.NetworkNamespaces = new(int32(min(in.Namespaces, math.MaxInt32)))
 	}
@@ -130,7 +130,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	}
 	set := &conditionSet{previous: in.RealServerNode.Status.Conditions, generation: in.RealServerNode.Generation, now: in.Now}
 	set.prepared(in, reason, lacking, len(reports), status.Counts)
-	if len(in.HandsOn) > 0 {
+	if len(in.ForwardedVirtualServers) > 0 {
 		set.tracked(in.Tracking)
 	}
 	status.Conditions = set.conditions
@@ -146,7 +146,7 @@ func (s *conditionSet) tracked(how Tracking) {
 			"replies from the node's pods are not reaching clients, and the conntrack table is nearly full; raise net.netfilter.nf_conntrack_max")
 	case how.full():
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonTrackingTableFull, fmt.Sprintf(
-			"the conntrack table (%d entries) is at least 80%% full; raise net.netfilter.nf_conntrack_max", how.Most))
+			"the conntrack table (%d entries) is at least 80%% full; raise net.netfilter.nf_conntrack_max", how.Limit))
 	case how.Unanswered > 0:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonAnswersLost,
 			"replies from the node's pods are not leaving the node with the VIP as source; check whether the network plugin routes them another way, or a NetworkPolicy or firewall drops them")

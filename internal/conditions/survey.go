@@ -99,9 +99,9 @@ func expandPods(in Outcome, address Address) Address {
 		return !unready && status == health.Up
 	}
 	if in.Report != nil {
-		address.Desired = address.Desired.WithReportedWeights(func(probe health.Probe) health.Answer { return in.Report(probe).Answer })
+		address.Desired = address.Desired.WithReportedWeights(func(probe health.Probe) health.Feedback { return in.Report(probe).Feedback })
 	}
-	desired, have := address.Desired.Single(netstate.Observation{State: address.State}, up)
+	desired, have := address.Desired.ExpandPods(netstate.Observation{State: address.State}, up)
 	for key, pod := range desired.Delivered {
 		if pod.Leaving {
 			delete(desired.State.Destinations, key) // It stays only for its open connections.
@@ -125,7 +125,7 @@ func (s *survey) addDraining(address Address, now time.Time) {
 	for key, since := range address.Draining {
 		t := s.services[key.Service]
 		destination, present := address.State.Destinations[key]
-		if !present || t == nil || key.Addr == t.sorry || netstate.StandsForNode(key, destination) {
+		if !present || t == nil || key.Addr == t.sorry || netstate.IsNodeDestination(key, destination) {
 			continue
 		}
 		if p := s.at(s.serverOf(key)); p.draining.IsZero() || since.Before(p.draining) {
@@ -339,7 +339,7 @@ func checkName(check plan.Check) string {
 	if target.Type == health.VIP {
 		return fmt.Sprintf("check %q of %s by direct routing", check.Name, netip.AddrPortFrom(target.Addr, target.Port))
 	}
-	if target.Type.AsksHost() {
+	if target.Type.Portless() {
 		return fmt.Sprintf("%s check %q", target.Type, check.Name)
 	}
 	return fmt.Sprintf("%s check %q of port %d", target.Type, check.Name, target.Port)

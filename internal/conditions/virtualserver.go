@@ -267,7 +267,7 @@ func methodsOf(in Outcome) []string {
 	used := map[string]struct{}{}
 	for _, address := range in.Addresses {
 		for key, destination := range address.Desired.State.Destinations {
-			if netstate.StandsForNode(key, destination) {
+			if netstate.IsNodeDestination(key, destination) {
 				used[string(v1alpha1.ForwardingMethodNode)] = struct{}{}
 			} else {
 				used[destination.Method.String()] = struct{}{}

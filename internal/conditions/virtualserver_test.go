@@ -379,9 +379,9 @@ func TestPodsBehindANodeAreListedIndividually(t *testing.T) {
 		Key: netstate.Key{Addr: vip}, VirtualServers: []v1alpha1.VirtualServer{*vs},
 		Pool:            &v1alpha1.DirectorPool{Spec: v1alpha1.DirectorPoolSpec{Allow: []v1alpha1.AllowRule{{Addresses: []v1alpha1.AddressRange{"0.0.0.0/0"}}}}},
 		NamespaceLabels: map[string]map[string]string{"shop": {}},
-		Segment:         []netip.Prefix{netip.MustParsePrefix("192.168.11.0/24")},
+		Networks:        []netip.Prefix{netip.MustParsePrefix("192.168.11.0/24")},
 		Nodes: map[string]plan.Node{"node-1": {
-			Addresses: []netip.Addr{netip.MustParseAddr("192.168.11.31")}, HandsOn: map[types.NamespacedName]struct{}{name: {}}, Pods: map[types.UID]struct{}{"a": {}, "b": {}, "c": {}, "d": {}},
+			Addresses: []netip.Addr{netip.MustParseAddr("192.168.11.31")}, Forwards: map[types.NamespacedName]struct{}{name: {}}, Pods: map[types.UID]struct{}{"a": {}, "b": {}, "c": {}, "d": {}},
 		}},
 	}
 	for i, pod := range []string{"a", "b", "c", "d"} {

@@ -254,11 +254,11 @@ func (d *Director) vipChanged(key netstate.Key) {
 	d.cfg.Changed(key)
 }
 
-func (d *Director) peerHealth(desired plan.Desired) programmer.PeerVerdicts {
+func (d *Director) peerHealth(desired plan.Desired) programmer.PeerStatuses {
 	if s := d.current(); s != nil {
 		return s.health.For(desired)
 	}
-	return programmer.PeerVerdicts{}
+	return programmer.PeerStatuses{}
 }
 
 func (d *Director) reevaluate() {

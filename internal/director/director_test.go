@@ -136,7 +136,7 @@ func TestAPIServerOutageDropsNothing(t *testing.T) {
 			t.Error("the API server counts as reachable")
 		}
 		// Drift is still repaired.
-		p.node.fake.Meddle(func(s netstate.State) { clear(s.Services); clear(s.Destinations) })
+		p.node.fake.Mutate(func(s netstate.State) { clear(s.Services); clear(s.Destinations) })
 		advance(programmer.AuditInterval)
 		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
 	})

@@ -341,7 +341,7 @@ func (n *fakeNode) setIPVS(loaded bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.ipvs = loaded
-	n.fake.SetIPVS(map[bool]kerneltest.Presence{false: kerneltest.Missing, true: kerneltest.There}[loaded])
+	n.fake.SetIPVS(map[bool]kerneltest.Presence{false: kerneltest.Absent, true: kerneltest.Present}[loaded])
 }
 
 // process is a running director.

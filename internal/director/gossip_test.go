@@ -58,7 +58,7 @@ func (w *fakeGossip) Run(ctx context.Context) error {
 	return nil
 }
 
-func (w *fakeGossip) Tell(state gossip.State) {
+func (w *fakeGossip) PublishState(state gossip.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.state = state

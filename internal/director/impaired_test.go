@@ -29,7 +29,7 @@ func TestDirectorHandsOverWhenKernelRejectsVIP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLeases{}
 		first, second := pair(t, l)
-		first.node.fake.SetScheduler("wrr", kerneltest.Missing)
+		first.node.fake.SetScheduler("wrr", kerneltest.Absent)
 		first.plan(vip1, vip2)
 		second.plan(vip1, vip2)
 		advance(2 * time.Second)
@@ -46,7 +46,7 @@ func TestDirectorHandsOverWhenKernelRejectsVIP(t *testing.T) {
 
 		// After the fix, the director recovers but does not take the group back.
 		second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true, Candidate: true, Impaired: true}})
-		first.node.fake.SetScheduler("wrr", kerneltest.There)
+		first.node.fake.SetScheduler("wrr", kerneltest.Present)
 		advance(11 * time.Second)
 		second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true, Candidate: true}})
 		advance(time.Minute)
@@ -85,7 +85,7 @@ func TestEquallyImpairedDirectorsMoveNothing(t *testing.T) {
 		l := &fakeLeases{}
 		first, second := pair(t, l)
 		for _, p := range []*process{first, second} {
-			p.node.fake.SetScheduler("wrr", kerneltest.Missing)
+			p.node.fake.SetScheduler("wrr", kerneltest.Absent)
 			p.plan(vip1, vip2)
 		}
 		advance(5 * time.Second)
@@ -97,7 +97,7 @@ func TestEquallyImpairedDirectorsMoveNothing(t *testing.T) {
 		}
 		// The peer recovers first, which triggers an immediate retry here.
 		for _, p := range []*process{first, second} {
-			p.node.fake.SetScheduler("wrr", kerneltest.There)
+			p.node.fake.SetScheduler("wrr", kerneltest.Present)
 		}
 		first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true}})
 		advance(time.Second)

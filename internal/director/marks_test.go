@@ -137,7 +137,7 @@ func TestCandidacyWaitsForPeerGuards(t *testing.T) {
 		knownTo(p, lb2())
 		other := gossip.MAC{2, 0, 0, 0, 0, 77}
 		member := func(directors []gossip.MAC) gossip.Member {
-			return gossip.Member{Node: "lb-2", Alive: true, HeardAt: time.Now(), State: gossip.State{MAC: lb2().MAC, Directors: directors}}
+			return gossip.Member{Node: "lb-2", Alive: true, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC, Directors: directors}}
 		}
 		relayed, dead := member([]gossip.MAC{other}), member([]gossip.MAC{other})
 		relayed.Relayed = true
@@ -191,8 +191,8 @@ func TestGuardLearnsMACFromGossip(t *testing.T) {
 		wantMarked(t, "before the MAC address is known", n, false)
 		w.set(func(w *fakeGossip) {
 			w.view = gossip.View{Members: []gossip.Member{
-				{Node: "lb-2", Alive: true, HeardAt: time.Now(), State: gossip.State{MAC: lb2().MAC}},
-				{Node: "lb-3", Alive: true, HeardAt: time.Now(), State: gossip.State{MAC: "no MAC"}},
+				{Node: "lb-2", Alive: true, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC}},
+				{Node: "lb-3", Alive: true, LastSeen: time.Now(), State: gossip.State{MAC: "no MAC"}},
 			}}
 		})
 		advance(5 * time.Second)

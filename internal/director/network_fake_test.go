@@ -24,10 +24,10 @@ type fakeProber struct {
 	clock func() time.Duration
 }
 
-func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error) {
-	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: p.clock()}
+func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error) {
+	found := neighbor.Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: p.clock()}
 	if !loop.Sleep(ctx, 100*time.Millisecond) {
-		return neighbor.Probed{}, ctx.Err()
+		return neighbor.Result{}, ctx.Err()
 	}
 	found.Ended = p.clock()
 	p.mu.Lock()
@@ -158,5 +158,5 @@ func (n *fakeNode) arrive(packets, taken uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.counts.Arrived += packets
-	n.counts.Taken += taken
+	n.counts.Accepted += taken
 }

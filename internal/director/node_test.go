@@ -44,7 +44,7 @@ func TestRecreatedInterfaceIsPreparedImmediately(t *testing.T) {
 		}
 
 		p.node.linkUpdates <- netdev.Link{}
-		p.node.fake.Meddle(func(s netstate.State) { delete(s.Addresses, netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}) })
+		p.node.fake.Mutate(func(s netstate.State) { delete(s.Addresses, netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}) })
 		publish(func(l *netdev.Link) { l.Index++ })
 		if prepared() != 1 {
 			t.Errorf("prepared %d times for another interface, want once", prepared())

@@ -27,7 +27,7 @@ func rejoin(t *testing.T) *rejoined {
 	t.Helper()
 	r := &rejoined{gossip: &fakeGossip{}, leases: &fakeLeases{}}
 	claims := []gossip.Claim{{Epoch: 4, Confirmed: true}}
-	r.lb2 = gossip.Member{Node: "lb-2", Alive: true, Said: claims, State: gossip.State{Candidate: true, APIReachable: true, Claims: claims}}
+	r.lb2 = gossip.Member{Node: "lb-2", Alive: true, DirectClaims: claims, State: gossip.State{Candidate: true, APIReachable: true, Claims: claims}}
 	n := newNode(11)
 	n.setOwners(gateway, stranger)
 	r.process = startGossiping(t, n, r.gossip, r.leases, t.TempDir())
@@ -54,7 +54,7 @@ func (r *rejoined) expectWaiting(t *testing.T, gossiping bool) {
 	for range 12 {
 		renew(r.leases)
 		if gossiping {
-			r.publish(func(m *gossip.Member) { m.HeardAt = r.current().env.Clock.Now() })
+			r.publish(func(m *gossip.Member) { m.LastSeen = r.current().env.Clock.Now() })
 		}
 		advance(time.Second)
 	}
@@ -101,7 +101,7 @@ func TestRejoinedDirectorReplacesDeadPeer(t *testing.T) {
 				// The peer's process returns. It must see a candidate, or it would leave its kernel
 				// answering.
 				r.publish(func(m *gossip.Member) {
-					m.Alive, m.Dead, m.HeardAt, m.Said, m.State = true, false, r.current().env.Clock.Now(), nil, gossip.State{}
+					m.Alive, m.Dead, m.LastSeen, m.DirectClaims, m.State = true, false, r.current().env.Clock.Now(), nil, gossip.State{}
 				})
 				advance(time.Second)
 				r.gossip.mu.Lock()
@@ -135,7 +135,7 @@ func TestDirectorWaitsForGossipingPeer(t *testing.T) {
 		r := rejoin(t)
 		r.expectWaiting(t, true)
 		for range 10 {
-			r.publish(func(m *gossip.Member) { m.HeardAt = r.current().env.Clock.Now() })
+			r.publish(func(m *gossip.Member) { m.LastSeen = r.current().env.Clock.Now() })
 			advance(time.Second)
 		}
 		if got := r.Status().Waiting; got.For != WaitingForPeer || r.leads(0) {
@@ -154,7 +154,7 @@ func TestDirectorDoesNotWaitForPeerWithoutAPIServer(t *testing.T) {
 		r := rejoin(t)
 		r.expectWaiting(t, true)
 		for range 10 {
-			r.publish(func(m *gossip.Member) { m.HeardAt, m.State.APIReachable = r.current().env.Clock.Now(), false })
+			r.publish(func(m *gossip.Member) { m.LastSeen, m.State.APIReachable = r.current().env.Clock.Now(), false })
 			advance(time.Second)
 		}
 		if got := r.Status().Waiting; got != (Waiting{}) || r.leases.holder() != "lb-1" {

@@ -155,7 +155,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		view, set := s.env.View(), s.peerSet()
 		s.gossip.Configure(state.PreferredSource(s.env.WithoutVIPs(view.Primary().Addresses)), view.Pool.Gossip, set)
 		s.vips.Update(view)
-		s.metrics.members.Set(float64(set.Gossip.Living()))
+		s.metrics.members.Set(float64(set.Gossip.AliveCount()))
 		if now := deadNodes(set.Gossip); changed || !slices.Equal(now, dead) {
 			dead = now
 			s.cfg.Changed(netstate.Key{})
@@ -198,9 +198,9 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 		case <-evaluated:
 		}
 		if answers := l2.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
-			worker.Answer(answers)
+			worker.SetAnswers(answers)
 		}
-		worker.DirectorsKnown(directors.Sync(ctx))
+		worker.SetDirectorsKnown(directors.Sync(ctx))
 		if s.cfg.Gossip != nil {
 			s.health.Sync()
 		}

@@ -36,7 +36,7 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				advance(time.Second)
 				s := p.current()
 				claims := []gossip.Claim{{Epoch: 4, Confirmed: true}}
-				member := gossip.Member{Node: "lb-2", Alive: true, Said: claims, State: gossip.State{
+				member := gossip.Member{Node: "lb-2", Alive: true, DirectClaims: claims, State: gossip.State{
 					Candidate: true, APIReachable: true, Claims: claims,
 				}}
 				publish := func() {
@@ -45,7 +45,7 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				}
 				for range 12 {
 					renew(l)
-					member.HeardAt = s.env.Clock.Now()
+					member.LastSeen = s.env.Clock.Now()
 					publish()
 					advance(time.Second)
 				}

@@ -78,6 +78,6 @@ func (v *View) outclaimed() bool {
 // epoch than this director.
 func (v *View) successorSeenSince(t time.Time) bool {
 	return v.PeerAnnouncedAt.After(t) || v.PeerReports.any(func(r PeerReport) bool {
-		return r.claims() && r.Claim.Epoch > v.Own.ClaimedEpoch && r.HeardAt.After(t)
+		return r.claims() && r.Claim.Epoch > v.Own.ClaimedEpoch && r.LastSeen.After(t)
 	})
 }

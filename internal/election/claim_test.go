@@ -82,16 +82,16 @@ func TestDecisionInvariantsWithGossip(t *testing.T) {
 		pastTime := pastTimes(v.Now)
 		for _, node := range []string{"b", "c"} {
 			w := PeerReport{Peer: Peer{Node: node, Candidate: rapid.Bool().Draw(t, "candidate")}, APIReachable: rapid.Bool().Draw(t, "reachable")}
-			if w.HeardAt = pastTime.Draw(t, "last seen"); !w.HeardAt.IsZero() {
+			if w.LastSeen = pastTime.Draw(t, "last seen"); !w.LastSeen.IsZero() {
 				w.DeadAt = pastTime.Draw(t, "dead")
 				w.Claim = Claim{rapid.Int64Range(0, 9).Draw(t, "claim"), rapid.Bool().Draw(t, "confirmed"), rapid.Bool().Draw(t, "yielding")}
 			}
 			v.PeerReports = append(v.PeerReports, w)
 		}
 		if begun := pastTime.Draw(t, "probe start"); !begun.IsZero() {
-			v.Network.Probe = SegmentProbe{
-				Node: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "probed node"), Begun: begun, Ended: begun.Add(60 * time.Millisecond),
-				Machine: rapid.Bool().Draw(t, "node replied"), VIP: rapid.Bool().Draw(t, "vip"), Asked: 1, Answered: rapid.IntRange(0, 1).Draw(t, "hosts replied"),
+			v.Network.Probe = NetworkProbe{
+				Node: rapid.SampledFrom([]string{"a", "b", "c"}).Draw(t, "probed node"), Start: begun, End: begun.Add(60 * time.Millisecond),
+				NodeReplied: rapid.Bool().Draw(t, "node replied"), VIPReplied: rapid.Bool().Draw(t, "vip"), HostsProbed: 1, HostsReplied: rapid.IntRange(0, 1).Draw(t, "hosts replied"),
 			}
 			v.Network.Silence = Silence{Node: v.Network.Probe.Node, NodeSince: pastTime.Draw(t, "since"), VIPSince: pastTime.Draw(t, "vip since"), IsolatedSince: pastTime.Draw(t, "isolated")}
 		}
@@ -118,7 +118,7 @@ func TestDecisionInvariantsWithGossip(t *testing.T) {
 			t.Fatalf("begins a provisional claim of epoch %d", c.Epoch)
 		case d.Confirmed && better:
 			t.Fatal("confirmed although a peer holds a later epoch")
-		case d.Write == Acquire && d.Reason == HolderDead && (v.Network.Probe.Machine || v.Network.Probe.VIP || v.Network.Probe.Answered == 0):
+		case d.Write == Acquire && d.Reason == HolderDead && (v.Network.Probe.NodeReplied || v.Network.Probe.VIPReplied || v.Network.Probe.HostsReplied == 0):
 			t.Fatal("takes over early although the probe does not confirm the failure")
 		case d.Write != None && (v.Lease.Stale || !v.Lease.Known):
 			t.Fatalf("would %s without having read", d.Write)
@@ -148,7 +148,7 @@ func TestRestartedProcessWaitsForGossip(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			v := View{
-				Now: at(tc.now), LeaseDuration: duration, Self: Self{Node: "a", Instance: "a2", Standing: Standing{Candidate: true}},
+				Now: at(tc.now), LeaseDuration: duration, Self: Self{Node: "a", Instance: "a2", Candidacy: Candidacy{Candidate: true}},
 				Contact: Contact{Failed: at(5)}, Own: Own{Stalls: Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7}, PeerReports: []PeerReport{tc.report},
 			}
 			if d := Decide(v); d.Announce != tc.want {

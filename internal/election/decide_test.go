@@ -18,9 +18,9 @@ func at(milliseconds int) time.Time {
 }
 
 func TestDecide(t *testing.T) {
-	self := Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}}
+	self := Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}}
 	idle := Self{Node: "a", Instance: "a1"}
-	leaving := Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}, Terminating: true}
+	leaving := Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}, Terminating: true}
 	mine := Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0)}
 	earlier := Lease{Known: true, Exists: true, Holder: "a", Instance: "a0", Epoch: 7, ChangedAt: at(0)}
 	others := Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)}
@@ -216,7 +216,7 @@ func views() *rapid.Generator[View] {
 			Now: now, LeaseDuration: duration,
 			Self: Self{
 				Node: "a", Instance: "1",
-				Standing: Standing{Candidate: rapid.Bool().Draw(t, "candidate")}, Terminating: rapid.Bool().Draw(t, "terminating"),
+				Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate")}, Terminating: rapid.Bool().Draw(t, "terminating"),
 			},
 			Contact:         Contact{Answered: pastTime.Draw(t, "answered"), Failed: pastTime.Draw(t, "failed"), RecoveredAt: pastTime.Draw(t, "recoveredAt")},
 			PeerAnnouncedAt: pastTime.Draw(t, "peerAnnouncedAt"),

@@ -41,7 +41,7 @@ func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
 		return time.Time{}
 	}
 	at := f.network.downSince(f.now, f.lease.Holder, f.holderLostAt())
-	if !at.IsZero() && (f.network.Probe.Asked == 0 || stalled) {
+	if !at.IsZero() && (f.network.Probe.HostsProbed == 0 || stalled) {
 		return later(at, f.lease.ChangedAt.Add(f.duration/2))
 	}
 	return at

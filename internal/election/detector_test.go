@@ -10,14 +10,14 @@ import (
 func standby() View {
 	return View{
 		Now: at(700), LeaseDuration: duration,
-		Self:        Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}},
+		Self:        Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}},
 		Peers:       []Peer{{Node: "b", Candidate: true}},
 		Lease:       Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)},
 		Contact:     Contact{Answered: at(0)},
 		Own:         Own{Epoch: 7, Stalls: Stalls{StartedAt: at(-60_000)}, LeaseSeenAt: at(-60_000)},
-		PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 7, Confirmed: true}, HeardAt: at(50), DeadAt: at(500)}},
+		PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 7, Confirmed: true}, LastSeen: at(50), DeadAt: at(500)}},
 		Network: Network{
-			Probe:   SegmentProbe{Node: "b", Begun: at(600), Ended: at(660), Asked: 1, Answered: 1},
+			Probe:   NetworkProbe{Node: "b", Start: at(600), End: at(660), HostsProbed: 1, HostsReplied: 1},
 			Silence: Silence{Node: "b", NodeSince: at(660), VIPSince: at(600)},
 		},
 	}
@@ -25,7 +25,7 @@ func standby() View {
 
 // liveReport returns the report of a live candidate.
 func liveReport(node string, claim Claim) PeerReport {
-	return PeerReport{Peer: Peer{Node: node, Candidate: true}, Claim: claim, HeardAt: at(650)}
+	return PeerReport{Peer: Peer{Node: node, Candidate: true}, Claim: claim, LastSeen: at(650)}
 }
 
 func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
@@ -39,7 +39,7 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 			v.Peers = append(v.Peers, Peer{Node: "c", Candidate: true, Priority: 1})
 			v.Now = at(760)
 		}, Acquire},
-		"never seen": {func(v *View) { v.PeerReports[0].HeardAt = time.Time{} }, None},
+		"never seen": {func(v *View) { v.PeerReports[0].LastSeen = time.Time{} }, None},
 		"alive":      {func(v *View) { v.PeerReports[0].DeadAt = time.Time{} }, None},
 		"silent but not dead": {func(v *View) {
 			v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = at(200), time.Time{}
@@ -48,20 +48,20 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 		"unknown to gossip":                 {func(v *View) { v.PeerReports = nil }, None},
 		"seen only in an earlier epoch":     {func(v *View) { v.PeerReports[0].Claim.Epoch = 6 }, None},
 		"renewed after being declared dead": {func(v *View) { v.Lease.ChangedAt = at(501) }, None},
-		"its node replies":                  {func(v *View) { v.Network.Probe.Machine = true }, None},
-		"the VIP replies":                   {func(v *View) { v.Network.Probe.VIP = true }, None},
-		"no reference host replies":         {func(v *View) { v.Network.Probe.Answered = 0 }, None},
-		"no reference hosts":                {func(v *View) { v.Network.Probe.Asked, v.Network.Probe.Answered = 0, 0 }, None},
+		"its node replies":                  {func(v *View) { v.Network.Probe.NodeReplied = true }, None},
+		"the VIP replies":                   {func(v *View) { v.Network.Probe.VIPReplied = true }, None},
+		"no reference host replies":         {func(v *View) { v.Network.Probe.HostsReplied = 0 }, None},
+		"no reference hosts":                {func(v *View) { v.Network.Probe.HostsProbed, v.Network.Probe.HostsReplied = 0, 0 }, None},
 		"no reference hosts and a missed renewal": {func(v *View) {
-			v.Network.Probe.Asked, v.Network.Probe.Answered = 0, 0
-			v.Now, v.Network.Probe.Ended = at(1500), at(1400)
+			v.Network.Probe.HostsProbed, v.Network.Probe.HostsReplied = 0, 0
+			v.Now, v.Network.Probe.End = at(1500), at(1400)
 		}, Acquire},
 		"this process stalled": {func(v *View) { v.Own.Stalls.StalledAt = at(-9000) }, None},
 		"this process stalled and a renewal is missing": {func(v *View) {
-			v.Own.Stalls.StalledAt, v.Now, v.Network.Probe.Ended = at(-8000), at(1500), at(1400)
+			v.Own.Stalls.StalledAt, v.Now, v.Network.Probe.End = at(-8000), at(1500), at(1400)
 		}, Acquire},
 		"this process stalled long ago":    {func(v *View) { v.Own.Stalls.StalledAt = at(-9500) }, Acquire},
-		"probed before it died":            {func(v *View) { v.Network.Probe.Begun = at(500) }, None},
+		"probed before it died":            {func(v *View) { v.Network.Probe.Start = at(500) }, None},
 		"another node was probed":          {func(v *View) { v.Network.Probe.Node = "c" }, None},
 		"the probe is too old":             {func(v *View) { v.Now = at(1160) }, None},
 		"this director is not a candidate": {func(v *View) { v.Self.Candidate = false }, None},
@@ -69,7 +69,7 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 		"the API server does not answer":   {func(v *View) { v.Contact.Failed = at(690) }, None},
 		"a peer claims it already":         {func(v *View) { v.PeerReports = append(v.PeerReports, liveReport("c", Claim{Epoch: 8})) }, None},
 		"the Lease is stale":               {func(v *View) { v.Lease.Stale = true }, None},
-		"this director is isolated":        {func(v *View) { v.Network.Silence.IsolatedSince, v.Network.Probe.Answered = at(100), 0 }, None},
+		"this director is isolated":        {func(v *View) { v.Network.Silence.IsolatedSince, v.Network.Probe.HostsReplied = at(100), 0 }, None},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -91,41 +91,41 @@ func TestProbeTarget(t *testing.T) {
 		modify func(v *View)
 		want   string
 	}{
-		"at once":                  {func(v *View) { v.Network.Probe = SegmentProbe{} }, "b"},
+		"at once":                  {func(v *View) { v.Network.Probe = NetworkProbe{} }, "b"},
 		"not right after a probe":  {func(*View) {}, ""},
 		"again after the interval": {func(v *View) { v.Now = at(860) }, "b"},
-		"less often after a while": {func(v *View) { v.Now, v.Network.Probe.Begun, v.Network.Probe.Ended = at(2900), at(2500), at(2560) }, ""},
-		"not without gossip":       {func(v *View) { v.Network.Probe, v.PeerReports, v.Contact.Failed = SegmentProbe{}, nil, at(1) }, ""},
+		"less often after a while": {func(v *View) { v.Now, v.Network.Probe.Start, v.Network.Probe.End = at(2900), at(2500), at(2560) }, ""},
+		"not without gossip":       {func(v *View) { v.Network.Probe, v.PeerReports, v.Contact.Failed = NetworkProbe{}, nil, at(1) }, ""},
 		"if it is silent": {func(v *View) {
-			v.Network.Probe, v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = SegmentProbe{}, at(200), time.Time{}
+			v.Network.Probe, v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = NetworkProbe{}, at(200), time.Time{}
 		}, "b"},
 		"not if it renewed while silent": {func(v *View) {
-			v.Network.Probe, v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = SegmentProbe{}, at(200), time.Time{}
+			v.Network.Probe, v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = NetworkProbe{}, at(200), time.Time{}
 			v.Lease.ChangedAt = at(201)
 		}, ""},
 		"without the API server, if it is silent": {func(v *View) {
-			v.Network.Probe, v.Contact.Failed = SegmentProbe{}, at(1)
+			v.Network.Probe, v.Contact.Failed = NetworkProbe{}, at(1)
 			v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = at(200), time.Time{}
 		}, "b"},
 		"without the API server, not while it gossips": {func(v *View) {
-			v.Network.Probe, v.Contact.Failed, v.PeerReports[0].DeadAt = SegmentProbe{}, at(1), time.Time{}
+			v.Network.Probe, v.Contact.Failed, v.PeerReports[0].DeadAt = NetworkProbe{}, at(1), time.Time{}
 		}, ""},
-		"not if it is alive":         {func(v *View) { v.Network.Probe, v.PeerReports[0].DeadAt = SegmentProbe{}, time.Time{} }, ""},
-		"without the API server too": {func(v *View) { v.Network.Probe, v.Contact.Failed = SegmentProbe{}, at(1) }, "b"},
+		"not if it is alive":         {func(v *View) { v.Network.Probe, v.PeerReports[0].DeadAt = NetworkProbe{}, time.Time{} }, ""},
+		"without the API server too": {func(v *View) { v.Network.Probe, v.Contact.Failed = NetworkProbe{}, at(1) }, "b"},
 		"without the API server, if it was never seen": {
 			func(v *View) {
-				v.Network.Probe, v.Contact.Failed, v.PeerReports[0] = SegmentProbe{}, at(1), PeerReport{Peer: Peer{Node: "b"}}
+				v.Network.Probe, v.Contact.Failed, v.PeerReports[0] = NetworkProbe{}, at(1), PeerReport{Peer: Peer{Node: "b"}}
 			}, "b",
 		},
 		"without the API server, not while a peer claims": {
 			func(v *View) {
-				v.Network.Probe, v.Contact.Failed = SegmentProbe{}, at(1)
+				v.Network.Probe, v.Contact.Failed = NetworkProbe{}, at(1)
 				v.PeerReports = append(v.PeerReports, liveReport("c", Claim{Epoch: 7}))
 			}, "",
 		},
 		"without the API server or a known holder": {
 			func(v *View) {
-				v.Network.Probe, v.Contact, v.Lease, v.PeerReports[0] = SegmentProbe{}, Contact{Failed: at(1)}, Lease{}, PeerReport{}
+				v.Network.Probe, v.Contact, v.Lease, v.PeerReports[0] = NetworkProbe{}, Contact{Failed: at(1)}, Lease{}, PeerReport{}
 			}, "a",
 		},
 	}

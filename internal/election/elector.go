@@ -96,11 +96,11 @@ type Elector struct {
 // inputs is the latest state that the Elector's caller has provided.
 type inputs struct {
 	settings        Settings
-	candidacy       Standing
+	candidacy       Candidacy
 	peers           []Peer
 	peerAnnouncedAt time.Time
 	peerReports     []PeerReport
-	networkProbe    SegmentProbe
+	networkProbe    NetworkProbe
 	terminating     bool
 }
 
@@ -124,7 +124,7 @@ func New(options Options) *Elector {
 }
 
 // SetCandidacy updates this director's candidacy. An Elector does not start as a candidate.
-func (e *Elector) SetStanding(candidacy Standing) {
+func (e *Elector) SetCandidacy(candidacy Candidacy) {
 	e.mu.Lock()
 	changed := e.inputs.candidacy != candidacy
 	e.inputs.candidacy = candidacy
@@ -141,7 +141,7 @@ func (e *Elector) SetPeers(peers []Peer) { e.update(func() { e.inputs.peers = pe
 func (e *Elector) Configure(settings Settings) { e.update(func() { e.inputs.settings = settings }) }
 
 // ObserveAnnouncement reports that a peer has just announced a VIP of the group.
-func (e *Elector) Heard() {
+func (e *Elector) ObserveAnnouncement() {
 	now := e.options.Now()
 	e.update(func() { e.inputs.peerAnnouncedAt = now })
 }
@@ -154,7 +154,7 @@ func (e *Elector) SetGossip(reports []PeerReport) {
 }
 
 // SetNetworkProbe delivers the result of the probe that Decision.Probe requested.
-func (e *Elector) SetSegmentProbe(probe SegmentProbe) {
+func (e *Elector) SetNetworkProbe(probe NetworkProbe) {
 	e.update(func() { e.inputs.networkProbe = probe })
 }
 

@@ -62,7 +62,7 @@ func errorsOf(t *testing.T, leases Leases) []error {
 			reported = append(reported, err)
 		},
 	})
-	e.SetStanding(Standing{Candidate: true})
+	e.SetCandidacy(Candidacy{Candidate: true})
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(3*duration, cancel)
 	e.Run(ctx)

@@ -16,7 +16,7 @@ func TestElectorTakesOverEarly(t *testing.T) {
 		if claim != (Claim{Epoch: 1, Confirmed: true}) || standby.decision().Claim != (Claim{}) {
 			t.Fatalf("claims %+v and %+v", claim, standby.decision().Claim)
 		}
-		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: claim, HeardAt: time.Now()}
+		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: claim, LastSeen: time.Now()}
 		standby.SetGossip([]PeerReport{report})
 		active.stop()
 		time.Sleep(500 * time.Millisecond)
@@ -31,7 +31,7 @@ func TestElectorTakesOverEarly(t *testing.T) {
 		}
 		begun := time.Now()
 		time.Sleep(60 * time.Millisecond)
-		standby.SetSegmentProbe(SegmentProbe{Node: "a", Begun: begun, Ended: time.Now(), Asked: 1, Answered: 1})
+		standby.SetNetworkProbe(NetworkProbe{Node: "a", Start: begun, End: time.Now(), HostsProbed: 1, HostsReplied: 1})
 		time.Sleep(20 * time.Millisecond)
 		if got := standby.decision(); !got.Confirmed || s.holder() != "b/b1/2" || got.Claim != (Claim{Epoch: 2, Confirmed: true}) {
 			t.Fatalf("b should be active: %s, %+v", s.holder(), got)
@@ -47,7 +47,7 @@ func TestElectorClaimsProvisionally(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
-		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: active.decision().Claim, HeardAt: time.Now()}
+		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: active.decision().Claim, LastSeen: time.Now()}
 		standby.client.set(true, false)
 		active.stop()
 		report.DeadAt = time.Now().Add(time.Second)
@@ -55,7 +55,7 @@ func TestElectorClaimsProvisionally(t *testing.T) {
 		standby.SetGossip([]PeerReport{report})
 		begun := time.Now()
 		time.Sleep(60 * time.Millisecond)
-		standby.SetSegmentProbe(SegmentProbe{Node: "a", Begun: begun, Ended: time.Now(), Asked: 1, Answered: 1})
+		standby.SetNetworkProbe(NetworkProbe{Node: "a", Start: begun, End: time.Now(), HostsProbed: 1, HostsReplied: 1})
 		time.Sleep(10 * time.Millisecond)
 		if got := standby.decision(); !got.Announce || got.Reason != Provisional || got.Claim != (Claim{Epoch: 2}) {
 			t.Fatalf("b should claim epoch 2: %+v", got)

@@ -84,10 +84,10 @@ func (d *director) changes() []RoleChange {
 func candidates(t *testing.T, s *server) (active, standby *director) {
 	t.Helper()
 	active = run(t, s, "a", "a1", Restored{})
-	active.SetStanding(Standing{Candidate: true})
+	active.SetCandidacy(Candidacy{Candidate: true})
 	time.Sleep(4 * time.Second)
 	standby = run(t, s, "b", "b1", Restored{})
-	standby.SetStanding(Standing{Candidate: true})
+	standby.SetCandidacy(Candidacy{Candidate: true})
 	time.Sleep(time.Second)
 	if s.holder() != "a/a1/1" || !active.decision().Confirmed || standby.decision().Announce {
 		t.Fatalf("a should be active: %s, %+v, %+v", s.holder(), active.decision(), standby.decision())
@@ -115,7 +115,7 @@ func TestElectorTakesOverFromACrashedHolder(t *testing.T) {
 		active.stop()
 		// Offset the wake-up, so that no tick coincides with the expiry.
 		time.Sleep(30 * time.Millisecond)
-		standby.SetStanding(Standing{Candidate: true})
+		standby.SetCandidacy(Candidacy{Candidate: true})
 		time.Sleep(duration + 70*time.Millisecond)
 		if got := standby.decision(); !got.Confirmed || s.holder() != "b/b1/2" {
 			t.Fatalf("b should be active: %s, %+v", s.holder(), got)
@@ -169,7 +169,7 @@ func TestElectorAnnouncesDuringOutageUntilReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active := run(t, s, "a", "a1", Restored{})
-		active.SetStanding(Standing{Candidate: true})
+		active.SetCandidacy(Candidacy{Candidate: true})
 		time.Sleep(5 * time.Second)
 		active.client.set(true, false)
 		time.Sleep(time.Minute)
@@ -181,7 +181,7 @@ func TestElectorAnnouncesDuringOutageUntilReplaced(t *testing.T) {
 		}
 
 		other := run(t, s, "b", "b1", Restored{})
-		other.SetStanding(Standing{Candidate: true})
+		other.SetCandidacy(Candidacy{Candidate: true})
 		time.Sleep(duration + 100*time.Millisecond)
 		if !other.decision().Confirmed {
 			t.Fatalf("b should have taken the expired Lease: %+v", other.decision())
@@ -199,7 +199,7 @@ func TestElectorStartsFromTheCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		before := run(t, s, "a", "a1", Restored{})
-		before.SetStanding(Standing{Candidate: true})
+		before.SetCandidacy(Candidacy{Candidate: true})
 		time.Sleep(5 * time.Second)
 		before.stop()
 
@@ -320,7 +320,7 @@ func TestElectorReopensASilentWatch(t *testing.T) {
 		// The standby's watch stalls without ending, as on a dead connection. The standby is not a
 		// candidate, so no write reveals that, and it learns a longer duration before the holder
 		// does.
-		standby.SetStanding(Standing{Candidate: false})
+		standby.SetCandidacy(Candidacy{Candidate: false})
 		standby.Configure(Settings{LeaseDuration: time.Minute})
 		time.Sleep(duration)
 		s.mu.Lock()

@@ -16,14 +16,14 @@ func TestGraceAfterOutageDependsOnHolderClaim(t *testing.T) {
 		"announces in another epoch": {func(w *PeerReport) { w.Claim.Epoch = 6 }, 60_500},
 		"is yielding":                {func(w *PeerReport) { w.Claim.Yielding = true }, 60_500},
 		"is silent":                  {func(w *PeerReport) { w.SilentAt = at(60_000) }, 60_500},
-		"is only known by relay":     {func(w *PeerReport) { w.HeardAt = time.Time{} }, 60_500},
+		"is only known by relay":     {func(w *PeerReport) { w.LastSeen = time.Time{} }, 60_500},
 	} {
 		t.Run(name, func(t *testing.T) {
 			holder := liveReport("b", Claim{Epoch: 7})
 			tc.modify(&holder)
 			v := standby()
 			v.Contact = Contact{Answered: at(60_400), RecoveredAt: at(59_000)}
-			v.Network.Probe, v.Network.Silence, v.PeerReports = SegmentProbe{}, Silence{}, []PeerReport{holder}
+			v.Network.Probe, v.Network.Silence, v.PeerReports = NetworkProbe{}, Silence{}, []PeerReport{holder}
 			for now, want := range map[int]Write{tc.takenAt - 1: None, tc.takenAt: Acquire} {
 				v.Now = at(now)
 				if d := Decide(v); d.Write != want {
@@ -52,7 +52,7 @@ func TestColdDirectorLeavesExpiredLeaseToActiveHolder(t *testing.T) {
 			v := standby()
 			v.Self.Cold, v.Preemption.Delay = true, 30*time.Second
 			tc.modify(&v, &holder)
-			v.Network.Probe, v.Network.Silence, v.PeerReports = SegmentProbe{}, Silence{}, []PeerReport{holder}
+			v.Network.Probe, v.Network.Silence, v.PeerReports = NetworkProbe{}, Silence{}, []PeerReport{holder}
 			for now, want := range map[int]Write{tc.takenAt - 1: None, tc.takenAt: Acquire} {
 				v.Now, v.Contact.Answered = at(now), at(now)
 				if d := Decide(v); d.Write != want {

@@ -20,15 +20,15 @@ func GroupOf(vip netip.Addr, groups int) int {
 	return sum % max(groups, 1)
 }
 
-// Spread lists the holders of a pool's Leases.
-type Spread struct {
+// Distribution lists the holders of a pool's Leases.
+type Distribution struct {
 	Pool string
 	// Holders is indexed by group. An entry is empty if the Lease is vacant or has not been read.
 	Holders []string
 }
 
 // Held counts the groups that a node holds.
-func (s Spread) Held(node string) int {
+func (s Distribution) Held(node string) int {
 	held := 0
 	for _, holder := range s.Holders {
 		if holder == node {
@@ -42,7 +42,7 @@ func (s Spread) Held(node string) int {
 // minimize moves, only a director with the fewest groups requests, one group at a time, from the
 // equally ranked peer with the most. It picks the group for which its own hash is highest. No
 // director requests while a group has no holder, because that group may be moving already.
-func (s Spread) Wanted(self Peer, peers []Peer) (group int, ok bool) {
+func (s Distribution) GroupToRequest(self Peer, peers []Peer) (group int, ok bool) {
 	if slices.Contains(s.Holders, "") {
 		return 0, false
 	}

@@ -56,7 +56,7 @@ func TestConsecutiveVIPsAreInDifferentGroups(t *testing.T) {
 func TestBalancingConvergesWithMinimalMoves(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := []string{"a", "b", "c", "d", "e"}[:rapid.IntRange(1, 5).Draw(t, "directors")]
-		s := Spread{Pool: "pool"}
+		s := Distribution{Pool: "pool"}
 		for range rapid.IntRange(1, MaxGroups).Draw(t, "groups") {
 			s.Holders = append(s.Holders, rapid.SampledFrom(nodes).Draw(t, "holder"))
 		}
@@ -80,7 +80,7 @@ func TestBalancingConvergesWithMinimalMoves(t *testing.T) {
 			}
 			var open []move
 			for _, node := range nodes {
-				if group, ok := s.Wanted(Peer{Node: node, Candidate: true}, peersOf(nodes, node)); ok {
+				if group, ok := s.GroupToRequest(Peer{Node: node, Candidate: true}, peersOf(nodes, node)); ok {
 					open = append(open, move{group, node})
 				}
 			}
@@ -137,7 +137,7 @@ func TestNoGroupToRequest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tc.self.Node, tc.self.Candidate = "a", true
-			if group, ok := (Spread{"pool", tc.holders}).Wanted(tc.self, []Peer{tc.peer}); ok {
+			if group, ok := (Distribution{"pool", tc.holders}).GroupToRequest(tc.self, []Peer{tc.peer}); ok {
 				t.Errorf("requested group %d, want none", group)
 			}
 		})
@@ -145,8 +145,8 @@ func TestNoGroupToRequest(t *testing.T) {
 }
 
 func TestGroupToRequestIsBestHashOfFullestPeer(t *testing.T) {
-	s := Spread{Pool: "pool", Holders: []string{"b", "c", "c", "b", "c", "c", "b"}}
-	group, ok := s.Wanted(Peer{Node: "a", Candidate: true}, peersOf([]string{"b", "c"}, ""))
+	s := Distribution{Pool: "pool", Holders: []string{"b", "c", "c", "b", "c", "c", "b"}}
+	group, ok := s.GroupToRequest(Peer{Node: "a", Candidate: true}, peersOf([]string{"b", "c"}, ""))
 	if !ok || s.Holders[group] != "c" {
 		t.Fatalf("requested group %d, %t; want one of c's", group, ok)
 	}

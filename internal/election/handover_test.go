@@ -10,7 +10,7 @@ import (
 // Director "a" decides. Its peers are "b" and "c".
 func TestHandover(t *testing.T) {
 	self := func(change func(*Self)) Self {
-		s := Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}}
+		s := Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}}
 		if change != nil {
 			change(&s)
 		}
@@ -258,12 +258,12 @@ func TestTerminatingHolderStopsForProvisionalClaim(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := Decide(View{
 				Now: at(2000), LeaseDuration: duration,
-				Self:        Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}, Terminating: leaves},
+				Self:        Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}, Terminating: leaves},
 				Peers:       []Peer{{Node: "b", Candidate: true}},
 				Lease:       Lease{Known: true, Stale: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7},
 				Contact:     Contact{Answered: at(0), Failed: at(1900)},
 				Own:         Own{Announcing: true, Epoch: 7, ClaimedEpoch: 7, Renewal: Renewal{SentAt: at(0)}},
-				PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 8}, HeardAt: at(1950)}},
+				PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 8}, LastSeen: at(1950)}},
 			})
 			if d.Announce == leaves {
 				t.Errorf("Announce = %v with reason %s", d.Announce, d.Reason)

@@ -16,34 +16,36 @@ const (
 	isolationTimeout = 500 * time.Millisecond
 )
 
-// SegmentProbe is the result of ARP requests or neighbor solicitations for a director's node, a
+// NetworkProbe is the result of ARP requests or neighbor solicitations for a director's node, a
 // VIP of the group, and reference hosts. The prober must drain its socket before it reports a
 // missing reply. Times are by the Elector's clock.
-type SegmentProbe struct {
+type NetworkProbe struct {
 	// Node is the probed director, or this director if there was none to probe.
 	Node string
 	// Start is when the first request was sent, and End when the wait for replies ended.
-	Begun, Ended time.Time
+	Start, End time.Time
 	// NodeReplied means that the node's own address replied.
-	Machine bool
+	NodeReplied bool
 	// VIPReplied means that a peer's process replied for the VIP. The kernel of a dead director
 	// does not count.
-	VIP bool
+	VIPReplied bool
 	// HostsProbed and HostsReplied count the reference hosts: gateways, neighbors and directors
 	// other than Node that have replied in the past.
-	Asked, Answered int
+	HostsProbed, HostsReplied int
 }
 
 // isolated reports whether nothing replied, which means that this node has lost the network.
-func (p SegmentProbe) isolated() bool { return p.Asked > 0 && p.Answered == 0 && !p.Machine && !p.VIP }
+func (p NetworkProbe) isolated() bool {
+	return p.HostsProbed > 0 && p.HostsReplied == 0 && !p.NodeReplied && !p.VIPReplied
+}
 
 // nodeDown reports whether neither the node nor the VIP replied, and this node is not isolated.
-func (p SegmentProbe) nodeDown() bool { return !p.Machine && !p.VIP && !p.isolated() }
+func (p NetworkProbe) nodeDown() bool { return !p.NodeReplied && !p.VIPReplied && !p.isolated() }
 
 // Network accumulates the results of consecutive probes of the L2 network.
 type Network struct {
 	// Probe is the latest result.
-	Probe   SegmentProbe
+	Probe   NetworkProbe
 	Silence Silence
 }
 
@@ -61,45 +63,45 @@ type Silence struct {
 
 // record adds a result and reports whether it was used. It drops a probe that started before the
 // process last paused, because replies may have been missed.
-func (n *Network) record(p SegmentProbe, pausedAt time.Time) bool {
-	if !p.Begun.After(n.Probe.Begun) || !p.Begun.After(pausedAt) {
+func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
+	if !p.Start.After(n.Probe.Start) || !p.Start.After(pausedAt) {
 		return false
 	}
 	s := &n.Silence
-	if p.Begun.Sub(n.Probe.Ended) > maxProbeGap {
+	if p.Start.Sub(n.Probe.End) > maxProbeGap {
 		*s = Silence{}
 	}
 	if s.Node != p.Node {
 		s.Node, s.NodeSince = p.Node, time.Time{}
 	}
-	trackSince(&s.NodeSince, p.nodeDown(), p.Ended)
-	trackSince(&s.VIPSince, !p.VIP, p.Begun)
-	trackSince(&s.IsolatedSince, p.isolated(), p.Begun)
+	trackSince(&s.NodeSince, p.nodeDown(), p.End)
+	trackSince(&s.VIPSince, !p.VIPReplied, p.Start)
+	trackSince(&s.IsolatedSince, p.isolated(), p.Start)
 	n.Probe = p
 	return true
 }
 
 // recordGossip ends isolation if a peer's message arrived after the latest probe started.
 func (n *Network) recordGossip(receivedAt time.Time) {
-	if receivedAt.After(n.Probe.Begun) {
+	if receivedAt.After(n.Probe.Start) {
 		n.Silence.IsolatedSince = time.Time{}
 	}
 }
 
-func (n *Network) current(now time.Time) bool { return now.Before(n.Probe.Ended.Add(maxProbeGap)) }
+func (n *Network) current(now time.Time) bool { return now.Before(n.Probe.End.Add(maxProbeGap)) }
 
 // isolated reports whether nothing has replied to this director for isolationTimeout.
 func (n *Network) isolated(now time.Time) bool {
 	since := n.Silence.IsolatedSince
-	return !since.IsZero() && n.Probe.Ended.Sub(since) >= isolationTimeout && n.current(now)
+	return !since.IsZero() && n.Probe.End.Sub(since) >= isolationTimeout && n.current(now)
 }
 
 // downSince returns since when probes confirm that a node, which gossip lost at lostAt, is down.
 // It returns zero unless the latest probe is fresh and started after lostAt.
 func (n *Network) downSince(now time.Time, node string, lostAt time.Time) time.Time {
 	p, s := n.Probe, n.Silence
-	fresh := now.Before(p.Ended.Add(probeTTL))
-	if p.Node != node || !p.Begun.After(lostAt) || !p.nodeDown() || !fresh || s.Node != node || s.NodeSince.IsZero() {
+	fresh := now.Before(p.End.Add(probeTTL))
+	if p.Node != node || !p.Start.After(lostAt) || !p.nodeDown() || !fresh || s.Node != node || s.NodeSince.IsZero() {
 		return time.Time{}
 	}
 	return later(s.NodeSince, lostAt)
@@ -111,5 +113,5 @@ func (n *Network) probeDue(now time.Time, node string, since time.Time) bool {
 	if now.Sub(since) > fastProbePeriod {
 		interval = slowProbeInterval
 	}
-	return n.Probe.Node != node || !n.Probe.Begun.After(since) || !now.Before(n.Probe.Ended.Add(interval))
+	return n.Probe.Node != node || !n.Probe.Start.After(since) || !now.Before(n.Probe.End.Add(interval))
 }

@@ -9,7 +9,7 @@ import (
 
 func TestIsolatedHolderHandsOver(t *testing.T) {
 	isolated := func(v *View) {
-		v.Now, v.Network.Probe = at(1250), SegmentProbe{Node: "b", Begun: at(1140), Ended: at(1200), Asked: 1}
+		v.Now, v.Network.Probe = at(1250), NetworkProbe{Node: "b", Start: at(1140), End: at(1200), HostsProbed: 1}
 		v.Network.Silence = Silence{Node: "b", IsolatedSince: at(600)}
 	}
 	cases := map[string]struct {
@@ -37,9 +37,9 @@ func TestIsolatedHolderHandsOver(t *testing.T) {
 }
 
 func TestTrackerAccumulatesProbes(t *testing.T) {
-	none := SegmentProbe{Node: "b", Asked: 1}
-	silent := func(s SegmentProbe, ms int) SegmentProbe {
-		s.Begun, s.Ended, s.Answered = at(ms), at(ms+60), 1
+	none := NetworkProbe{Node: "b", HostsProbed: 1}
+	silent := func(s NetworkProbe, ms int) NetworkProbe {
+		s.Start, s.End, s.HostsReplied = at(ms), at(ms+60), 1
 		return s
 	}
 	cases := map[string]struct {
@@ -58,7 +58,7 @@ func TestTrackerAccumulatesProbes(t *testing.T) {
 			func(b *tracker) {
 				b.onNetworkProbe(at(160), silent(none, 100))
 				b.decide(at(180))
-				b.onNetworkProbe(at(260), silent(SegmentProbe{Node: "b", Machine: true, Asked: 1}, 200))
+				b.onNetworkProbe(at(260), silent(NetworkProbe{Node: "b", NodeReplied: true, HostsProbed: 1}, 200))
 			},
 			Silence{Node: "b", VIPSince: at(100)},
 		},
@@ -66,7 +66,7 @@ func TestTrackerAccumulatesProbes(t *testing.T) {
 			func(b *tracker) {
 				b.onNetworkProbe(at(160), silent(none, 100))
 				b.decide(at(180))
-				b.onNetworkProbe(at(260), silent(SegmentProbe{Node: "b", VIP: true, Asked: 1}, 200))
+				b.onNetworkProbe(at(260), silent(NetworkProbe{Node: "b", VIPReplied: true, HostsProbed: 1}, 200))
 			},
 			Silence{Node: "b"},
 		},
@@ -74,7 +74,7 @@ func TestTrackerAccumulatesProbes(t *testing.T) {
 			func(b *tracker) {
 				b.onNetworkProbe(at(160), silent(none, 100))
 				b.decide(at(180))
-				b.onNetworkProbe(at(260), silent(SegmentProbe{Node: "c", Asked: 1}, 200))
+				b.onNetworkProbe(at(260), silent(NetworkProbe{Node: "c", HostsProbed: 1}, 200))
 			},
 			Silence{Node: "c", NodeSince: at(260), VIPSince: at(100)},
 		},
@@ -94,14 +94,14 @@ func TestTrackerAccumulatesProbes(t *testing.T) {
 		},
 		"no reply at all is isolation": {
 			func(b *tracker) {
-				b.onNetworkProbe(at(160), SegmentProbe{Node: "b", Begun: at(100), Ended: at(160), Asked: 1})
+				b.onNetworkProbe(at(160), NetworkProbe{Node: "b", Start: at(100), End: at(160), HostsProbed: 1})
 			},
 			Silence{Node: "b", VIPSince: at(100), IsolatedSince: at(100)},
 		},
 		"a gossip message ends isolation": {
 			func(b *tracker) {
-				b.onNetworkProbe(at(160), SegmentProbe{Node: "b", Begun: at(100), Ended: at(160), Asked: 1})
-				b.onGossip(at(170), []PeerReport{{Peer: Peer{Node: "c"}, HeardAt: at(165)}})
+				b.onNetworkProbe(at(160), NetworkProbe{Node: "b", Start: at(100), End: at(160), HostsProbed: 1})
+				b.onGossip(at(170), []PeerReport{{Peer: Peer{Node: "c"}, LastSeen: at(165)}})
 			},
 			Silence{Node: "b", VIPSince: at(100)},
 		},
@@ -129,12 +129,12 @@ func TestIsolatedDirectorAcquiresLast(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := standby()
-			v.Lease, v.Network.Probe.Answered, v.Network.Silence.IsolatedSince = lease, 0, at(0)
+			v.Lease, v.Network.Probe.HostsReplied, v.Network.Silence.IsolatedSince = lease, 0, at(0)
 			if d := Decide(v); d.Write != None || !d.Isolated || d.NextAt.Before(at(3000)) {
 				t.Errorf("Decide() = %+v, want to wait for 3 s", d)
 			}
 			// It also waits for b's rank and for a named successor.
-			v.Now, v.Network.Probe.Ended = at(3400), at(3300)
+			v.Now, v.Network.Probe.End = at(3400), at(3300)
 			if d := Decide(v); d.Write != Acquire {
 				t.Errorf("Decide() = %+v, want to acquire", d)
 			}
@@ -145,7 +145,7 @@ func TestIsolatedDirectorAcquiresLast(t *testing.T) {
 func TestNetworkIsolationNeedsTimeoutAndRecentProbe(t *testing.T) {
 	var n Network
 	for start, step := 0, 220; start <= 440; start += step {
-		n.record(SegmentProbe{Node: "b", Begun: at(start), Ended: at(start + 60), Asked: 1}, time.Time{})
+		n.record(NetworkProbe{Node: "b", Start: at(start), End: at(start + 60), HostsProbed: 1}, time.Time{})
 		if got, want := n.isolated(at(start+60)), start == 440; got != want {
 			t.Errorf("isolated() after the probe at %d ms = %t, want %t", start, got, want)
 		}

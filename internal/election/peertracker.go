@@ -34,7 +34,7 @@ func (t *peerTracker) update(self string, reports []PeerReport) {
 		h := t.history[r.Node]
 		switch {
 		case r.SilentAt.IsZero() && !h.silentAt.IsZero():
-			h.silentAt, h.recoveredAt = time.Time{}, r.HeardAt
+			h.silentAt, h.recoveredAt = time.Time{}, r.LastSeen
 		case !h.recoveredAt.IsZero() && r.SilentAt.Before(h.recoveredAt.Add(flapWindow)):
 			r.SilentAt = time.Time{}
 		default:
@@ -50,16 +50,16 @@ func (t *peerTracker) update(self string, reports []PeerReport) {
 }
 
 // recordProbe applies a probe's result. If this node is isolated, the result proves nothing.
-func (t *peerTracker) recordProbe(p SegmentProbe) {
+func (t *peerTracker) recordProbe(p NetworkProbe) {
 	i := slices.IndexFunc(t.reports, func(r PeerReport) bool { return r.Node == p.Node })
 	if i < 0 {
 		return
 	}
 	r, h := &t.reports[i], t.history[p.Node]
 	switch {
-	case p.Machine, p.VIP:
+	case p.NodeReplied, p.VIPReplied:
 		h.deadAt = time.Time{}
-	case p.nodeDown() && !r.SilentAt.IsZero() && p.Begun.After(r.SilentAt):
+	case p.nodeDown() && !r.SilentAt.IsZero() && p.Start.After(r.SilentAt):
 		h.deadAt = r.SilentAt
 		trackSince(&r.DeadAt, true, r.SilentAt)
 	}

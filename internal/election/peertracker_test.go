@@ -7,7 +7,7 @@ import (
 
 // Gossip has fresher candidacy than the API server, but the group counts come from the Leases.
 func TestPeerTrackerMergeKeepsHeld(t *testing.T) {
-	peers := peerTracker{reports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true, Priority: 7}, HeardAt: at(0)}}}
+	peers := peerTracker{reports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true, Priority: 7}, LastSeen: at(0)}}}
 	if got, want := peers.merge([]Peer{{Node: "b", Held: 3}}, true)[0], (Peer{Node: "b", Candidate: true, Priority: 7, Held: 3}); got != want {
 		t.Errorf("merge() = %+v, want %+v", got, want)
 	}
@@ -15,36 +15,36 @@ func TestPeerTrackerMergeKeepsHeld(t *testing.T) {
 
 // A silent peer is dead once a probe confirms it, until it gossips or replies again.
 func TestProbeConfirmsSilentPeerDead(t *testing.T) {
-	silent := SegmentProbe{Node: "b", Begun: at(201), Ended: at(301), Asked: 1, Answered: 1}
+	silent := NetworkProbe{Node: "b", Start: at(201), End: at(301), HostsProbed: 1, HostsReplied: 1}
 	reports := func(silentAt, deadAt time.Time) []PeerReport {
-		return []PeerReport{{Peer: Peer{Node: "b"}, HeardAt: at(50), SilentAt: silentAt, DeadAt: deadAt}}
+		return []PeerReport{{Peer: Peer{Node: "b"}, LastSeen: at(50), SilentAt: silentAt, DeadAt: deadAt}}
 	}
 	cases := map[string]struct {
-		probe func(s *SegmentProbe)
+		probe func(s *NetworkProbe)
 		next  func(b *tracker)
 		want  time.Time
 	}{
-		"neither node nor VIP replies": {func(*SegmentProbe) {}, func(*tracker) {}, at(200)},
-		"its node replies":             {func(s *SegmentProbe) { s.Machine = true }, func(*tracker) {}, time.Time{}},
-		"its process replies":          {func(s *SegmentProbe) { s.VIP = true }, func(*tracker) {}, time.Time{}},
-		"no host replies":              {func(s *SegmentProbe) { s.Answered = 0 }, func(*tracker) {}, time.Time{}},
-		"confirmed, then this node is isolated": {func(*SegmentProbe) {}, func(b *tracker) {
+		"neither node nor VIP replies": {func(*NetworkProbe) {}, func(*tracker) {}, at(200)},
+		"its node replies":             {func(s *NetworkProbe) { s.NodeReplied = true }, func(*tracker) {}, time.Time{}},
+		"its process replies":          {func(s *NetworkProbe) { s.VIPReplied = true }, func(*tracker) {}, time.Time{}},
+		"no host replies":              {func(s *NetworkProbe) { s.HostsReplied = 0 }, func(*tracker) {}, time.Time{}},
+		"confirmed, then this node is isolated": {func(*NetworkProbe) {}, func(b *tracker) {
 			b.own.Stalls.DecidedAt = at(590)
-			b.onNetworkProbe(at(600), SegmentProbe{Node: "b", Begun: at(500), Ended: at(600), Asked: 1})
+			b.onNetworkProbe(at(600), NetworkProbe{Node: "b", Start: at(500), End: at(600), HostsProbed: 1})
 			b.onGossip(at(600), reports(at(200), time.Time{}))
 		}, at(200)},
-		"another node was probed":   {func(s *SegmentProbe) { s.Node = "c" }, func(*tracker) {}, time.Time{}},
-		"probed before the silence": {func(s *SegmentProbe) { s.Begun = at(200) }, func(*tracker) {}, time.Time{}},
-		"it stays silent":           {func(*SegmentProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(at(200), time.Time{})) }, at(200)},
-		"it gossips again":          {func(*SegmentProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(time.Time{}, time.Time{})) }, time.Time{}},
-		"it gossips and falls silent again": {func(*SegmentProbe) {}, func(b *tracker) {
+		"another node was probed":   {func(s *NetworkProbe) { s.Node = "c" }, func(*tracker) {}, time.Time{}},
+		"probed before the silence": {func(s *NetworkProbe) { s.Start = at(200) }, func(*tracker) {}, time.Time{}},
+		"it stays silent":           {func(*NetworkProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(at(200), time.Time{})) }, at(200)},
+		"it gossips again":          {func(*NetworkProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(time.Time{}, time.Time{})) }, time.Time{}},
+		"it gossips and falls silent again": {func(*NetworkProbe) {}, func(b *tracker) {
 			b.onGossip(at(400), reports(time.Time{}, time.Time{}))
 			b.onGossip(at(600), reports(at(600), time.Time{}))
 		}, time.Time{}},
-		"gossip declares it dead": {func(*SegmentProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(at(200), at(400))) }, at(400)},
-		"its node replies again": {func(*SegmentProbe) {}, func(b *tracker) {
+		"gossip declares it dead": {func(*NetworkProbe) {}, func(b *tracker) { b.onGossip(at(400), reports(at(200), at(400))) }, at(400)},
+		"its node replies again": {func(*NetworkProbe) {}, func(b *tracker) {
 			b.own.Stalls.DecidedAt = at(590)
-			b.onNetworkProbe(at(600), SegmentProbe{Node: "b", Begun: at(500), Ended: at(600), Machine: true, Asked: 1, Answered: 1})
+			b.onNetworkProbe(at(600), NetworkProbe{Node: "b", Start: at(500), End: at(600), NodeReplied: true, HostsProbed: 1, HostsReplied: 1})
 			b.onGossip(at(600), reports(at(200), time.Time{}))
 		}, time.Time{}},
 	}
@@ -81,7 +81,7 @@ func TestPeerTrackerIgnoresRepeatedSilence(t *testing.T) {
 		{"recovered, and silent within 2 s of the first recovery", 2289, 2289, 2100, false},
 		{"silent after that", 2600, 2590, 2400, true},
 	} {
-		w := PeerReport{Peer: Peer{Node: "b"}, HeardAt: at(step.announcedAt)}
+		w := PeerReport{Peer: Peer{Node: "b"}, LastSeen: at(step.announcedAt)}
 		if step.silentAt > 0 {
 			w.SilentAt = at(step.silentAt)
 		}

@@ -118,7 +118,7 @@ func (p handoverPolicy) requestAt(candidateSince, dampedUntil time.Time) (time.T
 			return c.Node != holder.Node && !p.ranking.unavailable(c) && p.ranking.outranksSelf(c)
 		})
 	case Balanced:
-		return at, p.self.Wants && p.grantRequest(holder) == ""
+		return at, p.self.Rebalance && p.grantRequest(holder) == ""
 	default:
 		return at, false
 	}

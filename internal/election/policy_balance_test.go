@@ -8,7 +8,7 @@ import (
 // Director "a" decides. Its peer "b" has the same rank.
 func TestBalance(t *testing.T) {
 	self := func(held int, wants bool) Self {
-		return Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true, Held: held, Wants: wants}}
+		return Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Held: held, Rebalance: wants}}
 	}
 	peer := func(held int) Peer { return Peer{Node: "b", Candidate: true, Held: held} }
 	mine := Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0), RequestedBy: "b"}
@@ -42,7 +42,7 @@ func TestBalance(t *testing.T) {
 		"no request while a valid one is pending": {self(1, true), []Peer{peer(3), c}, byC, ready, false, None},
 		"request replaces an invalid one":         {self(1, true), []Peer{peer(3), {Node: "c", Candidate: true, Held: 2}}, byC, ready, false, Request},
 		"no repeated request":                     {self(1, true), []Peer{peer(3)}, func() Lease { l := others; l.RequestedBy = "a"; return l }(), ready, false, None},
-		"higher priority requests at any count":   {Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true, Priority: 1, Held: 9}}, []Peer{peer(1)}, others, ready, false, Request},
+		"higher priority requests at any count":   {Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Priority: 1, Held: 9}}, []Peer{peer(1)}, others, ready, false, Request},
 		"lower priority never requests":           {self(0, true), []Peer{{Node: "b", Candidate: true, Priority: 1, Held: 9}}, others, ready, false, None},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -23,7 +23,7 @@ func TestExcludedHolderHandsOverOnlyToFitDirector(t *testing.T) {
 		tc.peer.Node = "b"
 		d := Decide(View{
 			Now: at(500), LeaseDuration: duration, Preemption: Preemption{Never: true},
-			Self: Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true, Excluded: true}}, Peers: []Peer{tc.peer},
+			Self: Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Excluded: true}}, Peers: []Peer{tc.peer},
 			Lease: Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7}, Own: Own{Announcing: true, Renewal: Renewal{SentAt: at(0)}},
 		})
 		if d.HandoverReason != tc.want || !d.Announce {

@@ -25,8 +25,8 @@ func TestHolderClearsObsoleteRequests(t *testing.T) {
 		"requester has a higher priority": {by: "b", peers: []Peer{{Node: "b", Candidate: true, Priority: 1}}, want: Release},
 		"requester has the same rank":     {by: "b", peers: []Peer{{Node: "b", Candidate: true}}, want: Renew, obsolete: true},
 		"requester became cold":           {by: "b", peers: []Peer{{Node: "b", Candidate: true, Cold: true, Priority: 1}}, want: Renew, obsolete: true},
-		"requester holds fewer groups":    {by: "b", self: Self{Standing: Standing{Held: 2}}, peers: []Peer{{Node: "b", Candidate: true}}, want: Release},
-		"requester holds as many groups":  {by: "b", self: Self{Standing: Standing{Held: 2}}, peers: []Peer{{Node: "b", Candidate: true, Held: 2}}, want: Renew, obsolete: true},
+		"requester holds fewer groups":    {by: "b", self: Self{Candidacy: Candidacy{Held: 2}}, peers: []Peer{{Node: "b", Candidate: true}}, want: Release},
+		"requester holds as many groups":  {by: "b", self: Self{Candidacy: Candidacy{Held: 2}}, peers: []Peer{{Node: "b", Candidate: true, Held: 2}}, want: Renew, obsolete: true},
 		"requester is now the holder":     {by: "a", want: Renew, obsolete: true},
 		"preemption was disabled": {
 			by: "b", peers: []Peer{{Node: "b", Candidate: true, Priority: 1}}, never: true, want: Renew, obsolete: true,
@@ -94,7 +94,7 @@ func TestOnlyBestAvailableCandidateRequests(t *testing.T) {
 	if _, ok := p.requestAt(at(0), time.Time{}); ok {
 		t.Error("requestAt() allows a request although a better candidate is available")
 	}
-	p.ranking.reports = PeerReports{{Peer: peers[1], HeardAt: at(0), DeadAt: at(500)}}
+	p.ranking.reports = PeerReports{{Peer: peers[1], LastSeen: at(0), DeadAt: at(500)}}
 	if got, ok := p.requestAt(at(0), at(9000)); !ok || !got.Equal(at(9000)) {
 		t.Errorf("requestAt() = %s, %t; want a request when damping ends", got, ok)
 	}

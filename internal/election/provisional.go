@@ -28,9 +28,9 @@ func (c *ProvisionalClaim) recordAnnouncement(at time.Time) {
 
 // contestLost reports whether a peer still replied for the VIP after this director's share of
 // contestTimeout. rank counts from 0.
-func (c *ProvisionalClaim) contestLost(probe SegmentProbe, rank int) bool {
+func (c *ProvisionalClaim) contestLost(probe NetworkProbe, rank int) bool {
 	timeout := max(contestStep, contestTimeout-contestStep*time.Duration(rank))
-	return !c.ContestedSince.IsZero() && probe.VIP && !probe.Begun.Before(c.ContestedSince.Add(timeout))
+	return !c.ContestedSince.IsZero() && probe.VIPReplied && !probe.Start.Before(c.ContestedSince.Add(timeout))
 }
 
 // withProvisional starts or continues a provisional claim if the Lease alone, by decision d, does

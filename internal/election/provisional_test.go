@@ -13,7 +13,7 @@ func TestProvisionalClaimLastsUntilHolderAnnounces(t *testing.T) {
 		"holder gossips no claim": {liveReport("c", Claim{}), true},
 		"holder announces":        {liveReport("c", Claim{Epoch: 8, Confirmed: true}), false},
 		"holder was never seen":   {PeerReport{Peer: Peer{Node: "c"}}, false},
-		"holder is silent":        {PeerReport{Peer: Peer{Node: "c"}, HeardAt: at(650), SilentAt: at(690)}, false},
+		"holder is silent":        {PeerReport{Peer: Peer{Node: "c"}, LastSeen: at(650), SilentAt: at(690)}, false},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -54,8 +54,8 @@ func TestRankingPutsUnavailableCandidatesLast(t *testing.T) {
 			{Node: "idle", Priority: 9},
 		},
 		reports: PeerReports{
-			{Peer: Peer{Node: "dead"}, HeardAt: at(0), DeadAt: at(500)},
-			{Peer: Peer{Node: "offline"}, HeardAt: at(0), APIUnreachable: true},
+			{Peer: Peer{Node: "dead"}, LastSeen: at(0), DeadAt: at(500)},
+			{Peer: Peer{Node: "offline"}, LastSeen: at(0), APIUnreachable: true},
 		},
 	}
 	// In a general outage, a peer without the API server is no worse than the others.

@@ -15,7 +15,7 @@ type PeerReport struct {
 	Claim Claim
 	// LastSeen is when a message last came directly from the peer. It is zero for an expected peer
 	// that has sent none, or has left. Such a peer is neither live nor dead.
-	HeardAt time.Time
+	LastSeen time.Time
 	// SilentAt is since when several consecutive messages are missing, or zero.
 	SilentAt time.Time
 	// DeadAt is since when the peer is dead, or zero. Either gossip declared it dead, or it is
@@ -25,8 +25,8 @@ type PeerReport struct {
 	APIReachable, APIUnreachable bool
 }
 
-func (r PeerReport) live() bool { return !r.HeardAt.IsZero() && r.DeadAt.IsZero() }
-func (r PeerReport) dead() bool { return !r.HeardAt.IsZero() && !r.DeadAt.IsZero() }
+func (r PeerReport) live() bool { return !r.LastSeen.IsZero() && r.DeadAt.IsZero() }
+func (r PeerReport) dead() bool { return !r.LastSeen.IsZero() && !r.DeadAt.IsZero() }
 
 // canTakeOver reports whether the peer is a live candidate that is not giving up the group.
 func (r PeerReport) canTakeOver() bool { return r.live() && r.Candidate && !r.Claim.Yielding }
@@ -42,7 +42,7 @@ func (r PeerReport) visiblyClaims() bool { return r.claims() && r.SilentAt.IsZer
 func (r PeerReport) lostSince(aliveAt time.Time) time.Time {
 	var since time.Time
 	for _, at := range []time.Time{r.SilentAt, r.DeadAt} {
-		if !r.HeardAt.IsZero() && !at.IsZero() && !aliveAt.After(at) && (since.IsZero() || at.Before(since)) {
+		if !r.LastSeen.IsZero() && !at.IsZero() && !aliveAt.After(at) && (since.IsZero() || at.Before(since)) {
 			since = at
 		}
 	}
@@ -79,7 +79,7 @@ func (rs PeerReports) candidateReachesAPI() bool {
 // startupWait returns until when a new process waits for peers that have sent nothing yet, or zero.
 func (rs PeerReports) startupWait(now, startedAt time.Time) time.Time {
 	until := startedAt.Add(startupTimeout)
-	if startedAt.IsZero() || !now.Before(until) || !rs.any(func(r PeerReport) bool { return r.HeardAt.IsZero() }) {
+	if startedAt.IsZero() || !now.Before(until) || !rs.any(func(r PeerReport) bool { return r.LastSeen.IsZero() }) {
 		return time.Time{}
 	}
 	return until

@@ -147,7 +147,7 @@ func (p *participant) receiveGossip() {
 		case r.dead.IsZero() && w.now.Sub(r.at) > r.limit:
 			r.dead = w.now
 		}
-		report := PeerReport{Peer: r.peer, HeardAt: r.at, DeadAt: r.dead, APIReachable: r.api, APIUnreachable: !r.api}
+		report := PeerReport{Peer: r.peer, LastSeen: r.at, DeadAt: r.dead, APIReachable: r.api, APIUnreachable: !r.api}
 		if at := r.at.Add(silentAfter); !w.now.Before(at) {
 			report.SilentAt = at
 		}
@@ -175,10 +175,10 @@ func (p *participant) probeNetwork(d Decision) {
 	w.after(probeTime, func() {
 		p.inProcess(start, func() {
 			p.probing = false
-			s := SegmentProbe{Node: d.Probe, Begun: begun, Ended: w.now}
+			s := NetworkProbe{Node: d.Probe, Start: begun, End: w.now}
 			if pausedAt := p.host.pausedAt; pausedAt.After(begun) && p.host.resumedAt.Sub(pausedAt) > Fence {
 				// A stalled prober misses replies, so assume the most misleading result.
-				s.Asked, s.Answered = 1, 1
+				s.HostsProbed, s.HostsReplied = 1, 1
 			} else {
 				p.fillReplies(&s)
 			}
@@ -189,12 +189,12 @@ func (p *participant) probeNetwork(d Decision) {
 }
 
 // fillReplies sets the probe's results from the state of the network.
-func (p *participant) fillReplies(s *SegmentProbe) {
+func (p *participant) fillReplies(s *NetworkProbe) {
 	w := p.w
 	if !w.network.noGateway {
-		s.Asked++
+		s.HostsProbed++
 		if !p.host.unplugged {
-			s.Answered++
+			s.HostsReplied++
 		}
 	}
 	for i, m := range w.nodes {
@@ -203,15 +203,15 @@ func (p *participant) fillReplies(s *SegmentProbe) {
 		}
 		reachable := !m.host.down && w.linked(p.node, m)
 		if m.name == s.Node {
-			s.Machine = reachable
+			s.NodeReplied = reachable
 		} else {
-			s.Asked++
+			s.HostsProbed++
 			if reachable {
-				s.Answered++
+				s.HostsReplied++
 			}
 		}
 		for _, q := range p.group.parts {
-			s.VIP = s.VIP || w.nodes[i] == q.node && reachable && q.announces()
+			s.VIPReplied = s.VIPReplied || w.nodes[i] == q.node && reachable && q.announces()
 		}
 	}
 }

@@ -281,7 +281,7 @@ func (p *participant) tick(start int) {
 func (p *participant) decide() {
 	p.tracker.setInputs(p.w.now, inputs{
 		settings: Settings{LeaseDuration: p.setting, Preemption: Preemption{Delay: preemptionDelay}},
-		candidacy: Standing{
+		candidacy: Candidacy{
 			Candidate: p.candidate && !p.unfit, Unfit: p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
 			Excluded: p.excluded,
 		},

@@ -90,7 +90,7 @@ func (t *tracker) setInputs(now time.Time, in inputs) {
 	}
 	t.contact.setLeaseDuration(now, t.duration, in.settings.LeaseDuration)
 	t.duration, t.preemption, t.peers = in.settings.LeaseDuration, in.settings.Preemption, in.peers
-	t.self.Standing, t.self.Terminating = in.candidacy, in.terminating
+	t.self.Candidacy, t.self.Terminating = in.candidacy, in.terminating
 }
 
 // onAnnouncement handles a peer's announcement of a VIP of the group.
@@ -108,19 +108,19 @@ func (t *tracker) onGossip(now time.Time, reports []PeerReport) {
 			t.own.PeerEpoch = max(t.own.PeerEpoch, r.Claim.Epoch)
 		}
 		if r.live() {
-			t.network.recordGossip(r.HeardAt)
+			t.network.recordGossip(r.LastSeen)
 		}
 	}
 }
 
-func (t *tracker) onNetworkProbe(now time.Time, p SegmentProbe) {
+func (t *tracker) onNetworkProbe(now time.Time, p NetworkProbe) {
 	t.catchUp(now)
 	if !t.network.record(p, t.own.Stalls.PausedAt) {
 		return
 	}
-	if p.VIP && t.own.Announcing {
-		t.onAnnouncement(now, p.Ended)
-	} else if p.Begun.After(t.own.Provisional.ContestedSince) {
+	if p.VIPReplied && t.own.Announcing {
+		t.onAnnouncement(now, p.End)
+	} else if p.Start.After(t.own.Provisional.ContestedSince) {
 		t.own.Provisional.ContestedSince = time.Time{}
 	}
 	t.gossip.recordProbe(p)

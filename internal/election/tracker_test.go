@@ -24,7 +24,7 @@ func version(resourceVersion, holder, instance, epoch string, renewed int) *coor
 }
 
 func newTestTracker() *tracker {
-	return &tracker{self: Self{Node: "a", Instance: "a1", Standing: Standing{Candidate: true}}, duration: duration}
+	return &tracker{self: Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}}, duration: duration}
 }
 
 func TestTracker(t *testing.T) {

@@ -36,11 +36,11 @@ type Self struct {
 	Instance string
 	// Terminating means that the director is shutting down and gives up the group.
 	Terminating bool
-	Standing
+	Candidacy
 }
 
-// Standing describes whether a director can take a group, and how it ranks.
-type Standing struct {
+// Candidacy describes whether a director can take a group, and how it ranks.
+type Candidacy struct {
 	// Candidate means that services are programmed, real servers are checked and the link is up.
 	// Only a candidate takes another node's Lease; a holder need not be one to keep its own.
 	Candidate bool
@@ -59,7 +59,7 @@ type Standing struct {
 	// Held is the number of the pool's Leases that the director holds.
 	Held int
 	// Rebalance means that Distribution.GroupToRequest chose this group.
-	Wants bool
+	Rebalance bool
 }
 
 // Peer is another live director of the pool. The fields are those of Candidacy.

@@ -150,7 +150,7 @@ func New(cfg Config) (*Gossip, error) {
 
 // PublishState sets this director's state, with Node and Instance from the Config. A change is sent
 // at once. It does not block.
-func (g *Gossip) Tell(state State) {
+func (g *Gossip) PublishState(state State) {
 	state.Node, state.Instance = g.cfg.Node, g.cfg.Instance
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -198,7 +198,7 @@ func (g *Gossip) View() View {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.now()
-	return View{Now: now, Members: g.members.list(now, g.resumedAt), Woke: g.resumedAt}
+	return View{Now: now, Members: g.members.list(now, g.resumedAt), ResumedAt: g.resumedAt}
 }
 
 // Run gossips until ctx ends. Leaving then takes up to 0.3 s, plus 1 s for a join in progress. An

@@ -20,13 +20,13 @@ func TestClaimReachesAllMembers(t *testing.T) {
 			for i := range n {
 				all = append(all, s.start(i+1, n, nil))
 			}
-			all[0].Tell(claiming(7))
+			all[0].PublishState(claiming(7))
 			for _, d := range all[1:] {
 				d.await("lb-1 claims", sees("lb-1", 7))
-				d.await("all have joined", func(v View) bool { return v.Living() == n-1 && len(v.Members) == n-1 })
+				d.await("all have joined", func(v View) bool { return v.AliveCount() == n-1 && len(v.Members) == n-1 })
 			}
-			all[0].await("all have joined", func(v View) bool { return v.Living() == n-1 })
-			all[0].Tell(State{})
+			all[0].await("all have joined", func(v View) bool { return v.AliveCount() == n-1 })
+			all[0].PublishState(State{})
 			for _, d := range all[1:] {
 				d.await("lb-1 drops its claim", sees("lb-1", 0))
 			}
@@ -44,7 +44,7 @@ func TestFailureIsDetected(t *testing.T) {
 			for i := 3; i <= n; i++ {
 				s.start(i, n, nil).await("lb-1 has joined", sees("lb-1", 0))
 			}
-			active.Tell(claiming(3))
+			active.PublishState(claiming(3))
 			standby.await("lb-1 claims", sees("lb-1", 3))
 			cutAt := time.Now()
 			for i := 1; i <= n; i++ {
@@ -53,7 +53,7 @@ func TestFailureIsDetected(t *testing.T) {
 			}
 			v := standby.await("lb-1 is silent", isSilent("lb-1"))
 			m, _ := v.Member("lb-1")
-			if took := m.SilentAt.Sub(m.HeardAt); took < 3*activeInterval || took > 4*activeInterval && v.Woke.Before(cutAt) {
+			if took := m.SilentAt.Sub(m.LastSeen); took < 3*activeInterval || took > 4*activeInterval && v.ResumedAt.Before(cutAt) {
 				t.Errorf("silent after %s: %+v", took, m)
 			}
 			v = standby.await("lb-1 is dead", isDead("lb-1"))
@@ -61,10 +61,10 @@ func TestFailureIsDetected(t *testing.T) {
 			if m.Alive || m.Left || len(m.State.Claims) != 1 || m.State.Claims[0].Epoch != 3 || m.Relayed {
 				t.Errorf("the dead member is %+v, want its last state", m)
 			}
-			if m.HeardAt.After(cutAt.Add(time.Second)) || !m.Silent {
-				t.Errorf("last seen at %s, silent: %t", m.HeardAt, m.Silent)
+			if m.LastSeen.After(cutAt.Add(time.Second)) || !m.Silent {
+				t.Errorf("last seen at %s, silent: %t", m.LastSeen, m.Silent)
 			}
-			if took := m.DeadAt.Sub(m.HeardAt); took < 200*time.Millisecond || took > 1500*time.Millisecond && v.Woke.Before(cutAt) {
+			if took := m.DeadAt.Sub(m.LastSeen); took < 200*time.Millisecond || took > 1500*time.Millisecond && v.ResumedAt.Before(cutAt) {
 				t.Errorf("declared dead %s after its last message", took)
 			}
 			active.await("lb-2 is dead", isDead("lb-2"))
@@ -83,13 +83,13 @@ func TestFailureIsDetected(t *testing.T) {
 func TestMemberThatStillSendsIsNotDead(t *testing.T) {
 	s := newNetwork(t)
 	active, standby := s.start(1, 2, nil), s.start(2, 2, nil)
-	active.Tell(claiming(3))
+	active.PublishState(claiming(3))
 	standby.await("lb-1 claims", sees("lb-1", 3))
 	active.await("lb-2 has joined", sees("lb-2", 0))
 	s.setCut(true, standby.addr, active.addr)
 	active.await("lb-2 is dead", isDead("lb-2"))
 	v := standby.View()
-	if m, _ := v.Member("lb-1"); m.Dead && v.Woke.IsZero() {
+	if m, _ := v.Member("lb-1"); m.Dead && v.ResumedAt.IsZero() {
 		t.Errorf("declared dead: %+v", m)
 	}
 	s.setCut(false, standby.addr, active.addr)
@@ -99,7 +99,7 @@ func TestMemberThatStillSendsIsNotDead(t *testing.T) {
 func TestNewMemberGetsRelayedState(t *testing.T) {
 	s := newNetwork(t)
 	active, other := s.start(1, 3, nil), s.start(2, 3, nil)
-	active.Tell(claiming(3))
+	active.PublishState(claiming(3))
 	other.await("lb-1 claims", sees("lb-1", 3))
 	// The third director gets no direct message from the first.
 	s.setCut(true, active.addr, addrOf(3))
@@ -108,7 +108,7 @@ func TestNewMemberGetsRelayedState(t *testing.T) {
 		m, _ := v.Member("lb-1")
 		return len(m.State.Claims) == 1
 	})
-	if m, _ := v.Member("lb-1"); !m.Relayed || !m.HeardAt.IsZero() {
+	if m, _ := v.Member("lb-1"); !m.Relayed || !m.LastSeen.IsZero() {
 		t.Errorf("%+v, want only relayed state", m)
 	}
 }
@@ -116,7 +116,7 @@ func TestNewMemberGetsRelayedState(t *testing.T) {
 func TestGracefulLeaveIsNotDeath(t *testing.T) {
 	s := newNetwork(t)
 	active, standby := s.start(1, 2, nil), s.start(2, 2, nil)
-	active.Tell(claiming(3))
+	active.PublishState(claiming(3))
 	standby.await("lb-1 claims", sees("lb-1", 3))
 	active.stop()
 	v := standby.await("lb-1 has left", func(v View) bool { m, _ := v.Member("lb-1"); return m.Left })
@@ -125,7 +125,7 @@ func TestGracefulLeaveIsNotDeath(t *testing.T) {
 	}
 	// A new process starts on the node, at another address.
 	again := s.start(1, 2, func(c *Config) { c.Instance, c.Bind = "lb-1-2", addrOf(9) })
-	again.Tell(claiming(4))
+	again.PublishState(claiming(4))
 	v = standby.await("lb-1 is back", sees("lb-1", 4))
 	if m, _ := v.Member("lb-1"); m.State.Instance != "lb-1-2" || m.Addr != addrOf(9) || m.Left {
 		t.Errorf("%+v, want the next process", m)
@@ -144,7 +144,7 @@ func TestForeignPacketsAreRejected(t *testing.T) {
 			two := s.start(2, 3, nil)
 			one.await("lb-2 has joined", sees("lb-2", 0))
 			foreign := s.start(3, 3, change)
-			foreign.Tell(claiming(9))
+			foreign.PublishState(claiming(9))
 			// Send repeated join attempts, and garbage.
 			conn, err := net.Dial("udp", netip.AddrPortFrom(one.addr, s.port).String())
 			if err != nil {
@@ -182,13 +182,13 @@ func TestKeyRotationKeepsMembersAlive(t *testing.T) {
 	s := newNetwork(t)
 	grace := func(c *Config) { c.keyGrace = time.Second }
 	one, two := s.start(1, 2, grace), s.start(2, 2, grace)
-	one.Tell(claiming(1))
+	one.PublishState(claiming(1))
 	two.await("lb-1 claims", sees("lb-1", 1))
 	one.await("lb-2 has joined", sees("lb-2", 0))
 	if err := one.SetKeys(keyList("b")); err != nil {
 		t.Fatal(err)
 	}
-	one.Tell(claiming(2))
+	one.PublishState(claiming(2))
 	two.await("lb-1 claims in the old key", sees("lb-1", 2))
 	if err := two.SetKeys(keyList("b")); err != nil {
 		t.Fatal(err)
@@ -197,7 +197,7 @@ func TestKeyRotationKeepsMembersAlive(t *testing.T) {
 	third := s.start(3, 3, func(c *Config) { c.Keys = keyList("b") })
 	third.await("lb-1 claims in the new key", sees("lb-1", 2))
 	third.await("lb-2 has joined", sees("lb-2", 0))
-	one.Tell(claiming(3))
+	one.PublishState(claiming(3))
 	two.await("lb-1 claims", sees("lb-1", 3))
 	for _, d := range []*director{one, two} {
 		for _, m := range d.View().Members {
@@ -278,15 +278,15 @@ func TestStallDoesNotMakeMembersSilent(t *testing.T) {
 	}
 	g.receive(buf, true)
 	now = now.Add(activeInterval + stallThreshold)
-	if v := g.View(); !v.Woke.IsZero() {
-		t.Errorf("stall detected at %s after only %s", v.Woke, activeInterval+stallThreshold)
+	if v := g.View(); !v.ResumedAt.IsZero() {
+		t.Errorf("stall detected at %s after only %s", v.ResumedAt, activeInterval+stallThreshold)
 	}
 	now = noon.Add(time.Minute)
 	g.updateMember("lb-2", func(b *memberTable, now time.Time) { b.markDown("lb-2", now) })
 	v := g.View()
 	m, _ := v.Member("lb-2")
-	if !v.Woke.Equal(now) || m.Dead || m.Silent {
-		t.Errorf("resumed at %s with the member %+v", v.Woke, m)
+	if !v.ResumedAt.Equal(now) || m.Dead || m.Silent {
+		t.Errorf("resumed at %s with the member %+v", v.ResumedAt, m)
 	}
 }
 

@@ -31,10 +31,10 @@ type Member struct {
 	State   State
 	Relayed bool
 	// DirectClaims are the claims in its last direct message, or nil if it has left.
-	Said []Claim
+	DirectClaims []Claim
 	// LastSeen is when its last direct message arrived, or zero. Relayed messages and TCP do not
 	// count, because the UDP path that carries claims may be blocked.
-	HeardAt time.Time
+	LastSeen time.Time
 	// Silent means that several consecutive messages are missing, since SilentAt. The member may
 	// only be busy or losing packets.
 	Silent   bool
@@ -55,7 +55,7 @@ type View struct {
 	// Members are sorted by node.
 	Members []Member
 	// ResumedAt is when this process last resumed from a stall, or zero. Silence counts from then.
-	Woke time.Time
+	ResumedAt time.Time
 }
 
 // Member returns the node's member, if it has been seen.
@@ -68,7 +68,7 @@ func (v View) Member(node string) (Member, bool) {
 }
 
 // AliveCount counts the members that are alive.
-func (v View) Living() int {
+func (v View) AliveCount() int {
 	alive := 0
 	for _, m := range v.Members {
 		if m.Alive {
@@ -256,11 +256,11 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 	for node, r := range t.records {
 		m := Member{
 			Node: node, Addr: r.addr.Addr(), State: r.newest.State, Relayed: r.relayed(),
-			HeardAt: r.lastSeen, Left: r.left, Said: slices.Clone(r.direct.Claims),
+			LastSeen: r.lastSeen, Left: r.left, DirectClaims: slices.Clone(r.direct.Claims),
 		}
 		m.State.Claims, m.State.Directors = slices.Clone(m.State.Claims), slices.Clone(m.State.Directors)
 		if r.left {
-			m.State.Claims, m.Said = nil, nil
+			m.State.Claims, m.DirectClaims = nil, nil
 		}
 		if at := r.silentAt(resumedAt, t.minSilence); !at.IsZero() && !r.left && !now.Before(at) {
 			m.Silent, m.SilentAt = true, at

@@ -59,14 +59,14 @@ func TestOnlyDirectMessagesCountAsSeen(t *testing.T) {
 	if result := b.applyState(stateOf(1, 1), nil, false, noon); !result.changed || result.needsJoin {
 		t.Errorf("relayed message: %+v, want only a change", result)
 	}
-	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.IsZero() || !m.Relayed || len(m.State.Claims) != 1 || len(m.Said) != 0 {
+	if m := b.list(noon, time.Time{})[0]; !m.LastSeen.IsZero() || !m.Relayed || len(m.State.Claims) != 1 || len(m.DirectClaims) != 0 {
 		t.Errorf("after a relayed message: %+v", m)
 	}
 	// The direct copy is a change, because its claims count.
 	if result := b.applyState(stateOf(1, 1), nil, true, after(time.Second)); !result.changed || !result.needsJoin {
 		t.Errorf("direct message: %+v, want a change and a join", result)
 	}
-	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) || m.Relayed || len(m.Said) != 1 {
+	if m := b.list(noon, time.Time{})[0]; !m.LastSeen.Equal(after(time.Second)) || m.Relayed || len(m.DirectClaims) != 1 {
 		t.Errorf("after a direct message: %+v", m)
 	}
 	again := stateOf(1, 2)
@@ -74,13 +74,13 @@ func TestOnlyDirectMessagesCountAsSeen(t *testing.T) {
 	if result := b.applyState(again, nil, false, after(2*time.Second)); result.changed {
 		t.Errorf("relayed copy of the same state: %+v, want no change", result)
 	}
-	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) || m.Relayed {
+	if m := b.list(noon, time.Time{})[0]; !m.LastSeen.Equal(after(time.Second)) || m.Relayed {
 		t.Errorf("after a relayed copy: %+v", m)
 	}
 	if result := b.applyState(stateOf(1, 1), nil, true, after(2*time.Second)); result.changed {
 		t.Errorf("duplicate message: %+v, want no change", result)
 	}
-	if m := b.list(noon, time.Time{})[0]; !m.HeardAt.Equal(after(time.Second)) {
+	if m := b.list(noon, time.Time{})[0]; !m.LastSeen.Equal(after(time.Second)) {
 		t.Errorf("a duplicate message advanced the last-seen time: %+v", m)
 	}
 }
@@ -94,7 +94,7 @@ func TestFasterRelaysDoNotCauseSilence(t *testing.T) {
 		m.Claims, later.Claims = nil, nil
 		b.applyState(later, nil, false, now)
 		b.applyState(m, nil, true, now)
-		if got := b.list(now, time.Time{})[0]; !got.HeardAt.Equal(now) || got.Relayed {
+		if got := b.list(now, time.Time{})[0]; !got.LastSeen.Equal(now) || got.Relayed {
 			t.Fatalf("after %d messages: %+v, want it to be seen just now", i+1, got)
 		}
 	}
@@ -189,7 +189,7 @@ func TestUnseenMemberDiesByProbesAlone(t *testing.T) {
 	b := newMemberTable("lb-1", 3*activeInterval)
 	b.markJoined("lb-2", peerAddr)
 	b.markDown("lb-2", noon)
-	if m := b.list(noon, time.Time{})[0]; !m.Dead || !m.HeardAt.IsZero() {
+	if m := b.list(noon, time.Time{})[0]; !m.Dead || !m.LastSeen.IsZero() {
 		t.Errorf("%+v, want it dead and never seen", m)
 	}
 }
@@ -233,8 +233,8 @@ func TestDeadMemberStaysWhileItIsAPeer(t *testing.T) {
 }
 
 func TestViewMember(t *testing.T) {
-	v := View{Members: []Member{{Node: "lb-2", HeardAt: noon}, {Node: "lb-3"}}}
-	if m, found := v.Member("lb-2"); !found || !m.HeardAt.Equal(noon) {
+	v := View{Members: []Member{{Node: "lb-2", LastSeen: noon}, {Node: "lb-3"}}}
+	if m, found := v.Member("lb-2"); !found || !m.LastSeen.Equal(noon) {
 		t.Errorf("lb-2 is %+v, found: %t", m, found)
 	}
 	if _, found := v.Member("lb-1"); found {

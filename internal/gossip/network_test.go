@@ -138,7 +138,7 @@ func (s *network) start(i, n int, change func(*Config)) *director {
 		}
 	}
 	d.SetPeers(peers)
-	d.Tell(State{APIReachable: true})
+	d.PublishState(State{APIReachable: true})
 	var ctx context.Context
 	ctx, d.end = context.WithCancel(context.WithoutCancel(s.t.Context()))
 	go func() {
@@ -191,7 +191,7 @@ func sees(node string, epoch int64) func(View) bool {
 		if len(m.State.Claims) > 0 {
 			claimed = m.State.Claims[0].Epoch
 		}
-		return m.Alive && !m.HeardAt.IsZero() && !m.Relayed && claimed == epoch
+		return m.Alive && !m.LastSeen.IsZero() && !m.Relayed && claimed == epoch
 	}
 }
 

@@ -35,7 +35,7 @@ func costOf(target Target) cost {
 		return cost{slots: 1}
 	case target.Type == GRPC:
 		return cost{slots: 4, spacing: time.Millisecond}
-	case target.Question.usesTLS():
+	case target.Params.usesTLS():
 		return cost{slots: 2, spacing: time.Millisecond}
 	default:
 		return cost{slots: 1, spacing: 100 * time.Microsecond}

@@ -56,7 +56,7 @@ func TestNamespaceRateIsLimited(t *testing.T) {
 		checker.slow(time.Millisecond)
 		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, Jitter: noJitter})
 		defer s.Close()
-		probes := manyProbes(Target{Type: TCP, Question: QuestionOf(`{"tls":{}}`)}, "busy", 0, 1000)
+		probes := manyProbes(Target{Type: TCP, Params: ParamsOf(`{"tls":{}}`)}, "busy", 0, 1000)
 		s.SetForNamespaces("busy", probes)
 		time.Sleep(5 * time.Second)
 		attempts := 0

@@ -14,14 +14,14 @@ type Checker interface {
 	//
 	// Users see the error as the reason why a server is down, so it must be short and omit the
 	// address and the timeout. An error that wraps ErrInconclusive does not count as a failure.
-	Check(ctx context.Context, target Target) (Answer, error)
+	Check(ctx context.Context, target Target) (Feedback, error)
 }
 
 // Feedback is the data that a healthy target returned about itself.
-type Answer struct {
+type Feedback struct {
 	// Weight is the weight that the target requests. It is valid if HasWeight is set.
-	Weight  uint32
-	Weighed bool
+	Weight    uint32
+	HasWeight bool
 }
 
 // ErrInconclusive marks an error that reveals nothing about the target's health.

@@ -11,7 +11,7 @@ import (
 
 func targetFor(t *testing.T, server string, check v1alpha1.HealthCheck) Target {
 	t.Helper()
-	kind, params, err := Read(&check)
+	kind, params, err := Parse(&check)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestOversizedPatternIsRejected(t *testing.T) {
 		"(" + strings.Repeat("x", 240) + "){1000}": "the limit is 10000",
 		"^.{1000}(up|ready){1,100}$":               "",
 	} {
-		_, _, err := Read(new(body(v1alpha1.HTTPBody{MatchesNot: text})))
+		_, _, err := Parse(new(body(v1alpha1.HTTPBody{MatchesNot: text})))
 		wantOutcome(t, err, want)
 	}
 }

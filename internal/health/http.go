@@ -62,9 +62,9 @@ func parseHTTP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context, target Target) (Answer, error) {
+	return func(ctx context.Context, target Target) (Feedback, error) {
 		if target.Addr.IsUnspecified() {
-			return Answer{}, fmt.Errorf("%w: no endpoint of the Service is ready", ErrInconclusive)
+			return Feedback{}, fmt.Errorf("%w: no endpoint of the Service is ready", ErrInconclusive)
 		}
 		server := netip.AddrPortFrom(target.Addr, target.Port)
 		request := template.Clone(ctx)
@@ -74,20 +74,20 @@ func parseHTTP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 		}
 		conn, err := dial(ctx, server, config)
 		if err != nil {
-			return Answer{}, err
+			return Feedback{}, err
 		}
 		defer func() { _ = conn.Close() }()
 		defer interruptWhenDone(ctx, conn)()
 		response, err := roundTrip(conn, request)
 		if err != nil {
-			return Answer{}, err
+			return Feedback{}, err
 		}
 		if err := checkStatus(response, expected); err != nil {
-			return Answer{}, err
+			return Feedback{}, err
 		}
 		if body != nil {
 			if err := body.check(ctx, response.Body); err != nil {
-				return Answer{}, err
+				return Feedback{}, err
 			}
 		}
 		return weightOf(response.Header, spec.Weight)
@@ -95,20 +95,20 @@ func parseHTTP(check *v1alpha1.HealthCheck) (checkFunc, error) {
 }
 
 // weightOf returns the weight that a response requests, clamped to bounds.
-func weightOf(header http.Header, bounds *v1alpha1.HTTPWeight) (Answer, error) {
+func weightOf(header http.Header, bounds *v1alpha1.HTTPWeight) (Feedback, error) {
 	if bounds == nil {
-		return Answer{}, nil
+		return Feedback{}, nil
 	}
 	text := header.Get(weightHeader)
 	if text == "" {
-		return Answer{}, nil
+		return Feedback{}, nil
 	}
 	weight, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
-		return Answer{}, fmt.Errorf("weight %s in the response is not a number", quoted(text))
+		return Feedback{}, fmt.Errorf("weight %s in the response is not a number", quoted(text))
 	}
 	minWeight, maxWeight := int64(bounds.Minimum), int64(cmp.Or(bounds.Maximum, defaultMaxWeight))
-	return Answer{Weight: uint32(min(max(weight, minWeight, 0), maxWeight)), Weighed: true}, nil
+	return Feedback{Weight: uint32(min(max(weight, minWeight, 0), maxWeight)), HasWeight: true}, nil
 }
 
 func newRequest(spec *v1alpha1.HTTPCheck, secure bool) (*http.Request, error) {

@@ -128,7 +128,7 @@ func TestHTTPSCheck(t *testing.T) {
 		})
 	}
 	t.Run("an invalid CA", func(t *testing.T) {
-		if _, _, err := Read(&v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: other}}); err == nil {
+		if _, _, err := Parse(&v1alpha1.HealthCheck{TLS: &v1alpha1.TLSCheck{CABundle: other}}); err == nil {
 			t.Error("an invalid certificate was accepted")
 		}
 	})
@@ -212,7 +212,7 @@ func TestMalformedResponsesAreBounded(t *testing.T) {
 		wantOutcome(t, checkOnce(t, half, body(v1alpha1.HTTPBody{Contains: "ok"})), "before the end of the response body")
 	})
 	t.Run("no response", func(t *testing.T) {
-		_, params, err := Read(&v1alpha1.HealthCheck{Type: "HTTP"})
+		_, params, err := Parse(&v1alpha1.HealthCheck{Type: "HTTP"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -237,19 +237,19 @@ func TestResponseCanSetWeight(t *testing.T) {
 	for name, tc := range map[string]struct {
 		path   string
 		bounds *v1alpha1.HTTPWeight
-		want   Answer
+		want   Feedback
 		fails  string
 	}{
-		"a weight":             {"/?weight=7", &v1alpha1.HTTPWeight{}, Answer{7, true}, ""},
-		"weights are disabled": {"/?weight=7", nil, Answer{}, ""},
-		"above the maximum":    {"/?weight=1000", &v1alpha1.HTTPWeight{Maximum: 100}, Answer{100, true}, ""},
-		"integer overflow":     {"/?weight=99999999999999999999", &v1alpha1.HTTPWeight{}, Answer{255, true}, ""},
-		"below the minimum":    {"/?weight=0", &v1alpha1.HTTPWeight{Minimum: 2, Maximum: 9}, Answer{2, true}, ""},
-		"negative":             {"/?weight=-3", &v1alpha1.HTTPWeight{}, Answer{0, true}, ""},
-		"not a number":         {"/?weight=high", &v1alpha1.HTTPWeight{}, Answer{}, `weight "high" in the response is not a number`},
+		"a weight":             {"/?weight=7", &v1alpha1.HTTPWeight{}, Feedback{7, true}, ""},
+		"weights are disabled": {"/?weight=7", nil, Feedback{}, ""},
+		"above the maximum":    {"/?weight=1000", &v1alpha1.HTTPWeight{Maximum: 100}, Feedback{100, true}, ""},
+		"integer overflow":     {"/?weight=99999999999999999999", &v1alpha1.HTTPWeight{}, Feedback{255, true}, ""},
+		"below the minimum":    {"/?weight=0", &v1alpha1.HTTPWeight{Minimum: 2, Maximum: 9}, Feedback{2, true}, ""},
+		"negative":             {"/?weight=-3", &v1alpha1.HTTPWeight{}, Feedback{0, true}, ""},
+		"not a number":         {"/?weight=high", &v1alpha1.HTTPWeight{}, Feedback{}, `weight "high" in the response is not a number`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, params, err := Read(&v1alpha1.HealthCheck{Type: "HTTP", HTTP: &v1alpha1.HTTPCheck{
+			_, params, err := Parse(&v1alpha1.HealthCheck{Type: "HTTP", HTTP: &v1alpha1.HTTPCheck{
 				Path: tc.path, Weight: tc.bounds, Body: &v1alpha1.HTTPBody{Matches: `^10\.0\.0\.1:80$`},
 			}})
 			if err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestICMPCheck(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	director, server := network.Host("192.168.60.1/24", "fd60::1/64"), network.Host("192.168.60.2/24", "fd60::2/64")
 	checkOnce := func(address string, timeout time.Duration) error {
 		return director.Do(func() error {

@@ -14,66 +14,66 @@ import (
 
 // Params holds the type-specific settings of a check as interned JSON, so comparisons take constant
 // time. The zero value selects the type's defaults.
-type Question struct{ text unique.Handle[string] }
+type Params struct{ text unique.Handle[string] }
 
 // ParamsOf is the inverse of Params.String.
-func QuestionOf(text string) Question {
+func ParamsOf(text string) Params {
 	if text == "" {
-		return Question{}
+		return Params{}
 	}
-	return Question{unique.Make(text)}
+	return Params{unique.Make(text)}
 }
 
 // String returns the JSON text, which is empty for the zero value.
-func (p Question) String() string {
-	if p == (Question{}) {
+func (p Params) String() string {
+	if p == (Params{}) {
 		return ""
 	}
 	return p.text.Value()
 }
 
 // Equal reports whether both have the same text.
-func (p Question) Equal(other Question) bool { return p == other }
+func (p Params) Equal(other Params) bool { return p == other }
 
 // usesTLS relies on JSON escaping the quotation marks inside values.
-func (p Question) usesTLS() bool { return strings.Contains(p.String(), `"tls":`) }
+func (p Params) usesTLS() bool { return strings.Contains(p.String(), `"tls":`) }
 
 // Parse validates a check and returns its type and parameters. An error names the invalid field.
-func Read(check *v1alpha1.HealthCheck) (Type, Question, error) {
+func Parse(check *v1alpha1.HealthCheck) (Type, Params, error) {
 	kind := Type(check.Type)
 	if kind == "" {
 		kind = TCP
 	}
 	parse := parsers[kind]
 	if parse == nil {
-		return "", Question{}, fmt.Errorf("the type %q is unknown", check.Type)
+		return "", Params{}, fmt.Errorf("the type %q is unknown", check.Type)
 	}
 	if kind == TCP && check.Target == v1alpha1.HealthCheckVirtualAddress {
-		return VIP, Question{}, nil
+		return VIP, Params{}, nil
 	}
 	spec := v1alpha1.HealthCheck{
 		HTTP: check.HTTP, GRPC: check.GRPC, SMTP: check.SMTP, DNS: check.DNS, UDP: check.UDP, TLS: check.TLS,
 	}
 	if spec == (v1alpha1.HealthCheck{}) {
-		return kind, Question{}, nil // The common case. Every plan parses all its checks.
+		return kind, Params{}, nil // The common case. Every plan parses all its checks.
 	}
 	if _, err := parse(&spec); err != nil {
-		return "", Question{}, err
+		return "", Params{}, err
 	}
 	text, err := json.Marshal(spec)
 	if err != nil {
-		return "", Question{}, err
+		return "", Params{}, err
 	}
-	return kind, QuestionOf(string(text)), nil
+	return kind, ParamsOf(string(text)), nil
 }
 
 // checkFunc performs one attempt, like Checker.Check. It must be safe for concurrent use.
-type checkFunc func(context.Context, Target) (Answer, error)
+type checkFunc func(context.Context, Target) (Feedback, error)
 
 // passFail adapts a check that returns no Feedback.
 func passFail(run func(ctx context.Context, server netip.AddrPort) error) checkFunc {
-	return func(ctx context.Context, target Target) (Answer, error) {
-		return Answer{}, run(ctx, netip.AddrPortFrom(target.Addr, target.Port))
+	return func(ctx context.Context, target Target) (Feedback, error) {
+		return Feedback{}, run(ctx, netip.AddrPortFrom(target.Addr, target.Port))
 	}
 }
 
@@ -99,19 +99,19 @@ type cachingChecker struct {
 	parse parser
 
 	mu    sync.Mutex
-	cache map[Question]checkFunc
+	cache map[Params]checkFunc
 }
 
 // Check implements Checker.
-func (c *cachingChecker) Check(ctx context.Context, target Target) (Answer, error) {
-	run, err := c.checkFor(target.Question)
+func (c *cachingChecker) Check(ctx context.Context, target Target) (Feedback, error) {
+	run, err := c.checkFor(target.Params)
 	if err != nil {
-		return Answer{}, fmt.Errorf("%w: %w", ErrInconclusive, err)
+		return Feedback{}, fmt.Errorf("%w: %w", ErrInconclusive, err)
 	}
 	return run(ctx, target)
 }
 
-func (c *cachingChecker) checkFor(params Question) (checkFunc, error) {
+func (c *cachingChecker) checkFor(params Params) (checkFunc, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if run, cached := c.cache[params]; cached {
@@ -128,7 +128,7 @@ func (c *cachingChecker) checkFor(params Question) (checkFunc, error) {
 		return nil, err
 	}
 	if c.cache == nil || len(c.cache) >= maxCachedChecks {
-		c.cache = map[Question]checkFunc{}
+		c.cache = map[Params]checkFunc{}
 	}
 	c.cache[params] = run
 	return run, nil

@@ -13,19 +13,19 @@ import (
 // checkOnce runs a check after a round trip through the text that plans and checkpoints carry.
 func checkOnce(t *testing.T, server string, check v1alpha1.HealthCheck) error {
 	t.Helper()
-	kind, params, err := Read(&check)
+	kind, params, err := Parse(&check)
 	if err != nil {
 		t.Fatalf("parsing the check: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	_, err = Standard()[kind].Check(ctx, targetOf(server, kind, QuestionOf(params.String())))
+	_, err = Standard()[kind].Check(ctx, targetOf(server, kind, ParamsOf(params.String())))
 	return err
 }
 
-func targetOf(server string, kind Type, params Question) Target {
+func targetOf(server string, kind Type, params Params) Target {
 	at := netip.MustParseAddrPort(server)
-	return Target{Type: kind, Addr: at.Addr(), Port: at.Port(), Question: params}
+	return Target{Type: kind, Addr: at.Addr(), Port: at.Port(), Params: params}
 }
 
 // wantOutcome checks that err contains part. An empty part means no error.
@@ -43,19 +43,19 @@ func TestParamsEquality(t *testing.T) {
 	check := func(path string) *v1alpha1.HealthCheck {
 		return &v1alpha1.HealthCheck{Name: path, Type: v1alpha1.HealthCheckHTTP, Port: 80, HTTP: &v1alpha1.HTTPCheck{Path: path}}
 	}
-	_, a, err := Read(check("/a"))
+	_, a, err := Parse(check("/a"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	again := check("/a")
 	again.Name, again.Port, again.Interval.Duration = "other", 81, time.Hour
-	if _, b, _ := Read(again); a != b {
+	if _, b, _ := Parse(again); a != b {
 		t.Errorf("%s and %s differ, want equal", a, b)
 	}
-	if _, b, _ := Read(check("/b")); a == b {
+	if _, b, _ := Parse(check("/b")); a == b {
 		t.Errorf("%s and %s are the same", a, b)
 	}
-	if kind, tcp, err := Read(&v1alpha1.HealthCheck{}); err != nil || kind != TCP || tcp != (Question{}) {
+	if kind, tcp, err := Parse(&v1alpha1.HealthCheck{}); err != nil || kind != TCP || tcp != (Params{}) {
 		t.Errorf("an empty check is %s %q, %v; want TCP without parameters", kind, tcp, err)
 	}
 }
@@ -69,7 +69,7 @@ func TestParseNamesInvalidField(t *testing.T) {
 		`dns.name "a..b"`:           {Type: "DNS", DNS: &v1alpha1.DNSCheck{Name: "a..b"}},
 		"udp.payload: ":             {Type: "UDP", UDP: &v1alpha1.UDPCheck{Payload: "0"}},
 	} {
-		if _, _, err := Read(&check); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := Parse(&check); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error = %v, want %q", err, want)
 		}
 	}
@@ -79,11 +79,11 @@ func TestParsedChecksAreCachedWithinLimit(t *testing.T) {
 	parses := 0
 	a := &cachingChecker{parse: func(*v1alpha1.HealthCheck) (checkFunc, error) {
 		parses++
-		return func(context.Context, Target) (Answer, error) { return Answer{}, nil }, nil
+		return func(context.Context, Target) (Feedback, error) { return Feedback{}, nil }, nil
 	}}
-	params := QuestionOf(`{"http":{"path":"/a"}}`)
+	params := ParamsOf(`{"http":{"path":"/a"}}`)
 	for range 3 {
-		if _, err := a.Check(t.Context(), Target{Question: params}); err != nil {
+		if _, err := a.Check(t.Context(), Target{Params: params}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,7 +91,7 @@ func TestParsedChecksAreCachedWithinLimit(t *testing.T) {
 		t.Errorf("the parameters were parsed %d times, want 1", parses)
 	}
 	for i := range maxCachedChecks + 1 {
-		if _, err := a.Check(t.Context(), Target{Question: QuestionOf(`{"name":"` + strings.Repeat("x", i) + `"}`)}); err != nil {
+		if _, err := a.Check(t.Context(), Target{Params: ParamsOf(`{"name":"` + strings.Repeat("x", i) + `"}`)}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -34,7 +34,7 @@ const (
 )
 
 // Portless reports whether checks of this type probe a host instead of a port.
-func (t Type) AsksHost() bool { return t == ICMP }
+func (t Type) Portless() bool { return t == ICMP }
 
 // checksNode reports whether the check is one that the operator adds for a node, not one of a tenant.
 func (t Type) checksNode() bool { return t == Node || t == RemoteNode }
@@ -51,8 +51,8 @@ type Target struct {
 	Type Type
 	Addr netip.Addr
 	// Port is 0 for a portless check.
-	Port     uint16
-	Question Question
+	Port   uint16
+	Params Params
 	// Server is the real server that the result applies to, if Addr is not its address.
 	Server netip.AddrPort
 }

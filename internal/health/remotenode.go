@@ -22,7 +22,7 @@ type RemoteNodeCheck struct {
 }
 
 // Check implements Checker.
-func (c *RemoteNodeCheck) Check(ctx context.Context, target Target) (Answer, error) {
+func (c *RemoteNodeCheck) Check(ctx context.Context, target Target) (Feedback, error) {
 	dial := c.Dial
 	if dial == nil {
 		dial = (&net.Dialer{KeepAlive: -1}).DialContext
@@ -38,11 +38,11 @@ func (c *RemoteNodeCheck) Check(ctx context.Context, target Target) (Answer, err
 			c.responded = map[netip.Addr]struct{}{}
 		}
 		c.responded[target.Addr] = struct{}{}
-		return Answer{}, nil
+		return Feedback{}, nil
 	}
 	err = connectError(err)
 	if _, before := c.responded[target.Addr]; !before && !errors.Is(err, ErrInconclusive) {
-		return Answer{}, fmt.Errorf("%w: the node has never responded: %w", ErrInconclusive, err)
+		return Feedback{}, fmt.Errorf("%w: the node has never responded: %w", ErrInconclusive, err)
 	}
-	return Answer{}, err
+	return Feedback{}, err
 }

@@ -118,10 +118,10 @@ func (s *Scheduler) unlessStopped(r *runner, do func()) bool {
 }
 
 // attempt performs the check once.
-func (s *Scheduler) attempt(ctx context.Context, target Target) (Answer, error) {
+func (s *Scheduler) attempt(ctx context.Context, target Target) (Feedback, error) {
 	checker := s.options.Checkers[target.Type]
 	if checker == nil {
-		return Answer{}, fmt.Errorf("%w: no check of type %s", ErrInconclusive, target.Type)
+		return Feedback{}, fmt.Errorf("%w: no check of type %s", ErrInconclusive, target.Type)
 	}
 	feedback, err := checker.Check(ctx, target)
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -144,7 +144,7 @@ func (r *runner) discardStalled(err error, took time.Duration) error {
 
 // record stores the result of an attempt, and notifies the owners if the status or the feedback
 // changed. It returns the delay from the start of this attempt to the next.
-func (s *Scheduler) record(r *runner, started time.Time, feedback Answer, err error) time.Duration {
+func (s *Scheduler) record(r *runner, started time.Time, feedback Feedback, err error) time.Duration {
 	now := time.Now()
 	schedule := r.probe.Schedule
 
@@ -159,8 +159,8 @@ func (s *Scheduler) record(r *runner, started time.Time, feedback Answer, err er
 	if err != nil {
 		r.report.LastError, r.report.RedactedError = err.Error(), redact(r.probe.Target.Type, err)
 	} else {
-		changed = changed || feedback != r.report.Answer
-		r.report.Answer = feedback
+		changed = changed || feedback != r.report.Feedback
+		r.report.Feedback = feedback
 	}
 	if state.Status != before {
 		r.report.Status, r.report.Since = state.Status, now

@@ -21,7 +21,7 @@ type Report struct {
 	// LastAttempt is the start of the last attempt, or zero.
 	LastAttempt time.Time
 	// Feedback comes from the last successful attempt.
-	Answer Answer
+	Feedback Feedback
 }
 
 // Options configures a Scheduler. Only Checkers is required.

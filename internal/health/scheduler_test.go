@@ -22,7 +22,7 @@ type fakeChecker struct {
 	overlap  bool
 	peak     int
 	total    int
-	feedback Answer
+	feedback Feedback
 }
 
 func newFakeChecker() *fakeChecker {
@@ -31,7 +31,7 @@ func newFakeChecker() *fakeChecker {
 	}
 }
 
-func (s *fakeChecker) Check(ctx context.Context, target Target) (Answer, error) {
+func (s *fakeChecker) Check(ctx context.Context, target Target) (Feedback, error) {
 	s.mu.Lock()
 	s.starts[target] = append(s.starts[target], time.Now())
 	s.running[target]++
@@ -264,7 +264,7 @@ func TestFeedbackLastsUntilNextSuccess(t *testing.T) {
 		setFeedback := func(weight uint32, takes time.Duration) {
 			checker.mu.Lock()
 			defer checker.mu.Unlock()
-			checker.feedback, checker.takes = Answer{weight, true}, takes
+			checker.feedback, checker.takes = Feedback{weight, true}, takes
 		}
 		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter})
 		defer s.Close()
@@ -274,7 +274,7 @@ func TestFeedbackLastsUntilNextSuccess(t *testing.T) {
 		wait := func(want uint32) {
 			t.Helper()
 			time.Sleep(2 * schedule.Interval)
-			if got := s.Report(probe).Answer; got != (Answer{want, true}) {
+			if got := s.Report(probe).Feedback; got != (Feedback{want, true}) {
 				t.Errorf("feedback = %+v, want weight %d", got, want)
 			}
 		}
@@ -306,15 +306,15 @@ func (s *pausedChecker) set(wakesIn time.Duration) {
 	s.wakesIn = wakesIn
 }
 
-func (s *pausedChecker) Check(ctx context.Context, _ Target) (Answer, error) {
+func (s *pausedChecker) Check(ctx context.Context, _ Target) (Feedback, error) {
 	s.mu.Lock()
 	wakesIn := s.wakesIn
 	s.mu.Unlock()
 	if wakesIn == 0 {
-		return Answer{}, nil
+		return Feedback{}, nil
 	}
 	time.Sleep(wakesIn)
-	return Answer{}, ctx.Err()
+	return Feedback{}, ctx.Err()
 }
 
 func TestPausedProcessMarksNoServerDown(t *testing.T) {

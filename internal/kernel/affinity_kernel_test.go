@@ -27,7 +27,7 @@ type affinityNode struct {
 }
 
 func newAffinityNode(t *testing.T) *affinityNode {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	n := &affinityNode{t: t, client: network.Host(), node: network.Host("192.0.2.31/24", "2001:db8::31/64"), vips: map[string]string{}}
 	for i := range 12 {
 		ip4, ip6 := fmt.Sprintf("192.0.2.%d", 40+i), fmt.Sprintf("2001:db8::%d", 40+i)
@@ -67,7 +67,7 @@ func (n *affinityNode) scale(timeout time.Duration, numbers ...int) map[string]s
 	}
 	answers := map[string]string{}
 	for source, vip := range n.vips {
-		answer, err := n.client.Ask("tcp", source, vip)
+		answer, err := n.client.Request("tcp", source, vip)
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestANodeForwards1024PortsWithAffinity(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, port := range []string{":50000", ":51023"} {
-		if _, err := n.client.Ask("tcp", "", vip4+port); err != nil {
+		if _, err := n.client.Request("tcp", "", vip4+port); err != nil {
 			t.Error(err)
 		}
 	}

@@ -85,7 +85,7 @@ func TestPersistenceAppliesToAPrefix(t *testing.T) {
 			answers := map[string]string{}
 			for range 3 {
 				for _, source := range []string{client4, "192.0.2.11"} {
-					answer, err := l.client.Ask("tcp", source, vip4+":80")
+					answer, err := l.client.Request("tcp", source, vip4+":80")
 					if err != nil {
 						t.Fatal(err)
 					}

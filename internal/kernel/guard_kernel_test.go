@@ -435,7 +435,7 @@ func TestLaterFragmentsPass(t *testing.T) {
 				"service UDP "+service+" rr\ndestination UDP "+service+" "+server+" DR weight 1\n")
 			// 4000 bytes arrive as three fragments, and no conntrack reassembles them before the
 			// guard.
-			if answer, err := l.client.AskLong(service, 4000); err != nil || answer != "s1" {
+			if answer, err := l.client.RequestUDP(service, 4000); err != nil || answer != "s1" {
 				t.Errorf("the answer is %q, %v", answer, err)
 			}
 		})

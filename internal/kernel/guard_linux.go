@@ -190,7 +190,7 @@ func (g *Guard) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 	}
 	for key := range ours {
 		for k := range g.index.get(key).guard {
-			if k.Refused != "" || k.Proxied || k.Internal || k.Further() {
+			if k.Refused != "" || k.Proxied || k.Internal || k.IsExtraPort() {
 				entries = append(entries, k)
 			}
 		}
@@ -204,7 +204,7 @@ func (g *Guard) apply(ctx context.Context, changes ...netstate.GuardChange) erro
 		return missingNFT(nft.ModuleNFTables)
 	}
 	err := g.nft.Change(ctx, changes...)
-	if errors.Is(err, guard.ErrGone) {
+	if errors.Is(err, guard.ErrNoTable) {
 		if !g.current().enabled() {
 			return fmt.Errorf("%w: the guard was not prepared", netns.ErrUnsupported)
 		}

@@ -51,7 +51,7 @@ func (p *keyIndex) service(k netstate.ServiceKey) *indexedService {
 func (p *keyIndex) record(op netstate.Op) {
 	switch change := op.(type) {
 	case netstate.GuardChange:
-		netstate.State{Guard: p.guard}.Perform(op)
+		netstate.State{Guard: p.guard}.Apply(op)
 	case netstate.AddressChange:
 		p.addresses = slices.DeleteFunc(p.addresses, func(k netstate.AddressKey) bool { return k == change.Entry })
 		if change.Verb != netstate.Del {

@@ -120,7 +120,7 @@ func TestTheCostOfOneKeyDoesNotGrowWithTheTable(t *testing.T) {
 		other := kerneltest.Parse(t, fmt.Sprintf("guard %[1]s\nguard TCP %[1]s:80\naddress %[1]s dev dummy-lvs\n"+
 			"service TCP %[1]s:80 rr\ndestination TCP %[1]s:80 192.0.2.21:80 DR weight 1", vip))
 		for _, op := range netstate.Diff(netstate.New(), other) {
-			many.Perform(op)
+			many.Apply(op)
 		}
 	}
 	apply(t, client, netstate.Diff(netstate.New(), many)...)

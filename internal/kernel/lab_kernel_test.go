@@ -32,7 +32,7 @@ const timeout = time.Minute
 // lab is a client, a director and two real servers on one L2 network.
 type lab struct {
 	t        *testing.T
-	network  *netlab.Segment
+	network  *netlab.Network
 	client   *netlab.NS
 	director *netlab.NS
 	servers  [2]*netlab.NS
@@ -43,7 +43,7 @@ type lab struct {
 // client has static neighbor entries that point the VIPs to the director, which is not prepared.
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	l := &lab{t: t, network: netlab.NewSegment(t)}
+	l := &lab{t: t, network: netlab.NewNetwork(t)}
 	l.client = l.network.Host(client4+"/24", "192.0.2.11/24", "2001:db8::10/64")
 	l.director = l.network.Host(director4+"/24", "2001:db8::2/64")
 	for i := range l.servers {
@@ -121,7 +121,7 @@ func reconcile(t *testing.T, k *kernel.Client, want netstate.State) {
 			t.Fatal(err)
 		}
 		for _, op := range netstate.Diff(netstate.New(), seen.State) {
-			have.Perform(op)
+			have.Apply(op)
 		}
 	}
 	apply(t, k, netstate.Diff(have, want)...)
@@ -157,7 +157,7 @@ func count(t *testing.T, from *netlab.NS, network, address string, n int) map[st
 	t.Helper()
 	answers := map[string]int{}
 	for i := range n {
-		answer, err := from.Ask(network, "", address)
+		answer, err := from.Request(network, "", address)
 		if err != nil {
 			t.Fatalf("request %d of %d to %s: %v (so far %v)", i+1, n, address, err, answers)
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 func TestWatchLinkFollowsTheInterface(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	host := network.Host(director4 + "/24")
 	client := open(t, host)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -91,7 +91,7 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 
 // A director must announce again after a bond fails over, so that switches learn the new port.
 func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	host := network.Host(director4 + "/24")
 	network.Attach(host, "eth1", "192.0.2.9/24")
 	links := host.Links()

@@ -68,7 +68,7 @@ func (c *cluster) change(node int, pods map[string]int, change func(netstate.Ser
 func wantPodOfNode(t *testing.T, who string, client *netlab.NS, node int) {
 	t.Helper()
 	for family, address := range families {
-		answer, err := client.Ask("tcp", "", address)
+		answer, err := client.Request("tcp", "", address)
 		pod, _, _ := strings.Cut(answer, " ")
 		if _, desired := podsOf[node][pod]; err != nil || !desired {
 			t.Errorf("%s gets %q (%v) over %s, want a pod of node %d", who, answer, err, family, node+1)
@@ -126,7 +126,7 @@ func TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort(t *testing.T) {
 			return netip.MustParseAddr(nodeAddresses[i][map[bool]int{true: 0, false: 1}[service.Key.Addr.Is4()]])
 		}
 		for _, addr := range nodeAddresses[i] {
-			node.ServeAskers(netip.AddrPortFrom(netip.MustParseAddr(addr), 8082).String(), "hosted")
+			node.ServeClientAddr(netip.AddrPortFrom(netip.MustParseAddr(addr), 8082).String(), "hosted")
 		}
 		for _, hop := range c.hops {
 			if err := hop.Remove(t.Context()); err != nil {
@@ -143,7 +143,7 @@ func TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort(t *testing.T) {
 				if client == node && family == "IPv6" {
 					source = nodeAddresses[i][1] // A director's process must bind an address, see docs/reference/limits.md.
 				}
-				if answer, err := client.Ask("tcp", source, address); err != nil || !strings.HasPrefix(answer, "hosted ") {
+				if answer, err := client.Request("tcp", source, address); err != nil || !strings.HasPrefix(answer, "hosted ") {
 					t.Errorf("%s gets %q (%v) over %s from node %d", name, answer, err, family, i+1)
 				}
 			}
@@ -156,7 +156,7 @@ func TestPodsInTheHostNetworkAnswerOnTheirOwnAddressAndPort(t *testing.T) {
 func TestAPodWhoseRepliesBypassItsNodeIsMasqueraded(t *testing.T) {
 	c := newCluster(t)
 	const worker = 2
-	c.network.Host("192.0.2.140/24", "2001:db8::140/64").ServeAskers("[::]:8080", "macvlan")
+	c.network.Host("192.0.2.140/24", "2001:db8::140/64").ServeClientAddr("[::]:8080", "macvlan")
 	c.sendOnlyTo(worker)
 	c.change(worker, podsOf[worker], func(service netstate.ServiceKey, b *netstate.Backends) {
 		pod := netip.MustParseAddr(map[bool]string{true: "192.0.2.140", false: "2001:db8::140"}[service.Key.Addr.Is4()])

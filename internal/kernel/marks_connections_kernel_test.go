@@ -28,7 +28,7 @@ func TestConnectionsWhenAServiceBecomesMarked(t *testing.T) {
 			conn.Echo("before")
 			both := w.state(0, order[0])
 			for _, op := range netstate.Diff(netstate.New(), w.state(0, order[1])) {
-				both.Perform(op)
+				both.Apply(op)
 			}
 			reconcile(t, w.kernels[0], both)
 			// The connection survives while both services exist, because IPVS finds it by its
@@ -67,7 +67,7 @@ func TestDrainingUnmarkedServicesDoNotLoop(t *testing.T) {
 					}
 				}
 				for _, op := range netstate.Diff(netstate.New(), w.state(i, "marked ")) {
-					state.Perform(op)
+					state.Apply(op)
 				}
 				reconcile(t, k, state)
 				wantState(t, k, state)
@@ -95,7 +95,7 @@ func TestMarkedServicesForwardFragments(t *testing.T) {
 			}
 			answers := map[string]int{}
 			for range 4 {
-				answer, err := w.client.AskLong(service, 4000)
+				answer, err := w.client.RequestUDP(service, 4000)
 				if err != nil {
 					t.Fatalf("%v, so far %v", err, answers)
 				}

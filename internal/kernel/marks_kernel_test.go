@@ -28,7 +28,7 @@ import (
 // twins are two directors that are also the real servers of their VIPs. They answer "d1" and "d2".
 type twins struct {
 	t       *testing.T
-	network *netlab.Segment
+	network *netlab.Network
 	client  *netlab.NS
 	hosts   [2]*netlab.NS
 	kernels [2]*kernel.Client
@@ -36,7 +36,7 @@ type twins struct {
 
 func newTwins(t *testing.T) *twins {
 	t.Helper()
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	w := &twins{t: t, network: network, client: network.Host(client4+"/24", "192.0.2.11/24", "2001:db8::10/64")}
 	for i := range w.hosts {
 		w.hosts[i] = network.Host(fmt.Sprintf("192.0.2.%d/24", i+2), fmt.Sprintf("2001:db8::%d/64", i+2))
@@ -139,7 +139,7 @@ func TestDirectorsThatAreRealServersLoopWithoutMarks(t *testing.T) {
 			w.program("")
 			// Put the two round-robin schedulers out of step.
 			w.activate(1, vip4, vip6)
-			_, _ = w.client.Ask("tcp", "", address)
+			_, _ = w.client.Request("tcp", "", address)
 			w.activate(0, vip4, vip6)
 			frames := w.sniff(1, w.hosts[0].MAC("eth0"))
 			lost := 0
@@ -193,7 +193,7 @@ func TestVIPsWorkOnDifferentDirectorsAtOnce(t *testing.T) {
 	w.activate(1, vip6)
 	for range 4 {
 		for _, address := range families {
-			if _, err := w.client.Ask("tcp", "", address); err != nil {
+			if _, err := w.client.Request("tcp", "", address); err != nil {
 				t.Fatal(err)
 			}
 		}

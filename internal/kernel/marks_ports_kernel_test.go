@@ -42,12 +42,12 @@ func TestAMarkedServiceTakesAnySetOfPorts(t *testing.T) {
 		if ops := have.Diff(want); err != nil || len(ops) > 0 {
 			t.Errorf("%s: remaining operations %v (%v)", when, ops, err)
 		}
-		first, err := l.client.Ask("tcp", "", vip4+":80")
+		first, err := l.client.Request("tcp", "", vip4+":80")
 		if err != nil {
 			t.Fatalf("%s: %v", when, err)
 		}
 		for network, port := range map[string]string{"tcp": ":443", "udp": ":53"} {
-			if got, err := l.client.Ask(network, "", vip4+port); got != first {
+			if got, err := l.client.Request(network, "", vip4+port); got != first {
 				t.Errorf("%s: %q answers on %s (%v), want %q as on port 80", when, got, port, err, first)
 			}
 		}

@@ -41,13 +41,13 @@ func reconcileOrdered(t *testing.T, k *kernel.Client, want netstate.State) {
 // farm is a client and the servers 192.0.2.21 and up. Tests add the directors.
 type farm struct {
 	t       *testing.T
-	network *netlab.Segment
+	network *netlab.Network
 	client  *netlab.NS
 	servers []*netlab.NS
 }
 
 func newFarm(t *testing.T, servers int) *farm {
-	f := &farm{t: t, network: netlab.NewSegment(t)}
+	f := &farm{t: t, network: netlab.NewNetwork(t)}
 	f.client = f.network.Host(client4+"/24", "2001:db8::10/64")
 	for i := range servers {
 		s := f.network.Host(fmt.Sprintf("192.0.2.2%d/24", i+1), fmt.Sprintf("2001:db8::2%d/64", i+1))

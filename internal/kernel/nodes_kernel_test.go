@@ -26,7 +26,7 @@ import (
 // worker with two.
 type cluster struct {
 	t       *testing.T
-	network *netlab.Segment
+	network *netlab.Network
 	client  *netlab.NS
 	nodes   [3]*netlab.NS
 	kernels [2]*kernel.Client
@@ -47,7 +47,7 @@ func podAddresses(node, number int) (ip4, ip6 string) {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, network: netlab.NewSegment(t), pods: map[string]*netlab.NS{}}
+	c := &cluster{t: t, network: netlab.NewNetwork(t), pods: map[string]*netlab.NS{}}
 	c.client = c.network.Host(client4+"/24", "2001:db8::10/64")
 	for i, addresses := range nodeAddresses {
 		node := c.network.Host(addresses[0]+"/24", addresses[1]+"/64")
@@ -58,7 +58,7 @@ func newCluster(t *testing.T) *cluster {
 		for name, number := range podsOf[i] {
 			ip4, ip6 := podAddresses(i, number)
 			pod := routedPod(t, node, "veth-"+name, ip4, ip6)
-			pod.ServeAskers("[::]:8080", name)
+			pod.ServeClientAddr("[::]:8080", name)
 			pod.ServeEcho("[::]:7007")
 			c.pods[name] = pod
 		}
@@ -186,7 +186,7 @@ func TestEveryClientOnANodeReachesTheVIP(t *testing.T) {
 		for name, client := range clients {
 			for family, address := range families {
 				for range 3 {
-					if _, err := client.Ask("tcp", "", address); err != nil {
+					if _, err := client.Request("tcp", "", address); err != nil {
 						t.Errorf("request from %s over %s while director %d is active: %v", name, family, active+1, err)
 						break
 					}
@@ -211,7 +211,7 @@ func TestEveryClientOnANodeReachesTheVIP(t *testing.T) {
 				reconcile(t, k, state)
 			}
 			for family, address := range families {
-				if _, err := client.Ask("tcp", "", address); err != nil {
+				if _, err := client.Request("tcp", "", address); err != nil {
 					t.Errorf("request from %s over %s, on a node without pods: %v", name, family, err)
 				}
 			}
@@ -370,7 +370,7 @@ func TestDevicesAndRoutesSurviveUdevAndNetworkd(t *testing.T) {
 
 // The client always sends from the same port.
 func TestAUDPClientLeavesADeletedPod(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	client, node := network.Host(client4+"/24"), network.Host("192.0.2.31/24")
 	client.Neighbor("eth0", vip4, node.MAC("eth0"))
 	service := netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip4)}, Protocol: netstate.UDP, Port: 53}

@@ -110,12 +110,12 @@ func TestEveryNodesOwnPodsReachTheVIP(t *testing.T) {
 				forwardOtherVIPs(t, node, ip4, ip6)
 				dropped := dropInvalid(t, node)
 				for vip, server := range map[string]string{vip4: "192.0.2.21", vip6: "2001:db8::21"} {
-					if _, err := pod.Ask("tcp", "", netip.AddrPortFrom(netip.MustParseAddr(server), 80).String()); err != nil {
+					if _, err := pod.Request("tcp", "", netip.AddrPortFrom(netip.MustParseAddr(server), 80).String()); err != nil {
 						t.Fatalf("%s: the server itself does not answer: %v", role, err)
 					}
 					address := netip.MustParseAddr(vip)
 					for range 2 {
-						answer, err := pod.Ask("tcp", "", netip.AddrPortFrom(address, 80).String())
+						answer, err := pod.Request("tcp", "", netip.AddrPortFrom(address, 80).String())
 						if err != nil || !strings.HasPrefix(answer, "s") {
 							t.Errorf("%s: %s answers %q, %v", role, vip, answer, err)
 						}
@@ -132,7 +132,7 @@ func TestEveryNodesOwnPodsReachTheVIP(t *testing.T) {
 				if name == masquerades {
 					// This process uses an address other than the uplink's.
 					for source, vip := range map[string]string{podGate4: vip4, podGate6: vip6} {
-						if _, err := node.Ask("tcp", source, netip.AddrPortFrom(netip.MustParseAddr(vip), 80).String()); err != nil {
+						if _, err := node.Request("tcp", source, netip.AddrPortFrom(netip.MustParseAddr(vip), 80).String()); err != nil {
 							t.Errorf("%s: a process with the address %s: %v", role, source, err)
 						}
 					}

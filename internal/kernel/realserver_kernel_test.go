@@ -40,7 +40,7 @@ func TestARealServerOnAHost(t *testing.T) {
 	ns, dir := netlab.New(t), t.TempDir()
 	ns.SetSysctl("ipv4/conf/all/arp_announce", "1")
 	// An administrator has added one VIP as lo:0.
-	ns.LabelledAddress("lo", "192.0.2.201/32", "lo:0")
+	ns.LabeledAddress("lo", "192.0.2.201/32", "lo:0")
 	found, before := arpSettings(ns), loAddresses(t, ns)
 
 	server, err := loopback.NewRealServer(netns.Options{NetNS: ns.Path(), StateDir: dir, Timeout: timeout})
@@ -107,7 +107,7 @@ func TestARealServerOnAHost(t *testing.T) {
 
 // Only the director may answer ARP and NDP for the VIP.
 func TestARealServerDoesNotAnswerForTheVIP(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	client := network.Host(client4+"/24", "2001:db8::10/64")
 	host := network.Host("192.0.2.21/24", "2001:db8::21/64")
 	prepareServer(t, host)

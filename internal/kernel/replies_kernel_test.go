@@ -33,7 +33,7 @@ const managed4, managed6 = "198.51.100.31", "2001:db8:2::31"
 
 func newTwoUplinks(t *testing.T) *twoUplinks {
 	t.Helper()
-	near, far, management := netlab.NewSegment(t), netlab.NewSegment(t), netlab.NewSegment(t)
+	near, far, management := netlab.NewNetwork(t), netlab.NewNetwork(t), netlab.NewNetwork(t)
 	director, router := near.Host("192.0.2.2/24", "2001:db8::2/64"), near.Host("192.0.2.1/24", "2001:db8::1/64")
 	far.Attach(router, "eth1", "203.0.113.1/24", "2001:db8:3::1/64")
 	router.SetSysctl("ipv4/ip_forward", "1")
@@ -51,7 +51,7 @@ func newTwoUplinks(t *testing.T) *twoUplinks {
 
 	ip4, ip6 := podAddresses(2, 5)
 	pod := routedPod(t, n.node, "veth-pod", ip4, ip6)
-	pod.ServeAskers("[::]:8080", "pod")
+	pod.ServeClientAddr("[::]:8080", "pod")
 	prepared := open(t, director)
 	prepare(t, prepared, guarded)
 	nodes := map[netip.Addr]netip.Addr{}

@@ -34,7 +34,7 @@ func wantAnswers(t *testing.T, from *netlab.NS, address string, sources map[stri
 	t.Helper()
 	for source, want := range sources {
 		if want {
-			if _, err := from.Ask("tcp", source, address); err != nil {
+			if _, err := from.Request("tcp", source, address); err != nil {
 				t.Errorf("request from %s to %s: %v", source, address, err)
 			}
 		} else if err := from.RefusedTo("tcp", source, address); err != nil {
@@ -74,13 +74,13 @@ func TestANodeEnforcesSourceRanges(t *testing.T) {
 	c := newCluster(t)
 	const worker, web = 2, vip4 + ":80"
 	c.client.Neighbor("eth0", vip4, c.nodes[worker].MAC("eth0"))
-	if _, err := c.client.Ask("tcp", "", web); err != nil {
+	if _, err := c.client.Request("tcp", "", web); err != nil {
 		t.Fatalf("without source ranges: %v", err)
 	}
 	hop := lastHop(worker, podsOf[worker])
 	for service, backends := range hop.Services {
 		if service.Key.Addr.Is4() {
-			backends.Refused = []netstate.Clients{"10.244.3.6-10.244.3.255", "192.0.2.10-192.0.2.10"}
+			backends.Refused = []netstate.ClientRange{"10.244.3.6-10.244.3.255", "192.0.2.10-192.0.2.10"}
 			hop.Services[service] = backends
 		}
 	}

@@ -26,7 +26,7 @@ type remote struct {
 	hop                                 *lasthop.LastHop
 	tunnels                             *route.TunnelEnd
 	// far is the node's network, and stateDir holds its tunnel record.
-	far      *netlab.Segment
+	far      *netlab.Network
 	stateDir string
 	// directors are the addresses that the node accepts VIPs from.
 	directors []netip.Addr
@@ -60,7 +60,7 @@ destination UDP 192.0.2.100:53 198.51.100.31:53 TUN weight 1
 
 func newRemote(t *testing.T) *remote {
 	t.Helper()
-	near, far := netlab.NewSegment(t), netlab.NewSegment(t)
+	near, far := netlab.NewNetwork(t), netlab.NewNetwork(t)
 	r := &remote{
 		client: near.Host(client4+"/24", "2001:db8::10/64"), director: near.Host("192.0.2.2/24", "2001:db8::2/64"),
 		node: far.Host(remoteNode4+"/24", remoteNode6+"/64"), far: far, stateDir: t.TempDir(),
@@ -82,7 +82,7 @@ func newRemote(t *testing.T) *remote {
 
 	ip4, ip6 := podAddresses(2, 5)
 	r.pod = routedPod(t, r.node, "veth-pod", ip4, ip6)
-	r.pod.ServeAskers("[::]:8080", "pod")
+	r.pod.ServeClientAddr("[::]:8080", "pod")
 	r.pod.ServeEcho("[::]:7007")
 	r.pod.ServeUDP(ip4+":5353", "pod")
 
@@ -144,7 +144,7 @@ func TestPodsBehindARouterAnswer(t *testing.T) {
 		t.Errorf("%d TCP packets were fragmented", n)
 	}
 	// 28 bytes are headers.
-	if answer, err := r.client.AskLong(vip4+":53", 1500-28); answer != "pod" {
+	if answer, err := r.client.RequestUDP(vip4+":53", 1500-28); answer != "pod" {
 		t.Errorf("a datagram that fills a frame gets %q, %v", answer, err)
 	}
 }
@@ -173,7 +173,7 @@ func TestPodsOfADirectorReachPodsBehindARouter(t *testing.T) {
 			if name == "a process" && family == "IPv6" {
 				source = "2001:db8::2" // The kernel would select the VIP.
 			}
-			if answer, err := from.Ask("tcp", source, address); err != nil {
+			if answer, err := from.Request("tcp", source, address); err != nil {
 				t.Errorf("request from %s over %s: %q, %v", name, family, answer, err)
 			}
 		}
@@ -231,7 +231,7 @@ func TestRestoreUndoesTunnelChanges(t *testing.T) {
 	r.node.Up("flannel.ipip")
 	// The plugin's device now receives the packets for the node's address.
 	r.forward(t)
-	if answer, err := r.client.Ask("tcp", "", families["IPv4"]); err != nil {
+	if answer, err := r.client.Request("tcp", "", families["IPv4"]); err != nil {
 		t.Errorf("beside a plugin's device: %q, %v", answer, err)
 	}
 	if err := r.tunnels.Restore(t.Context()); err != nil {

@@ -31,7 +31,7 @@ func IsDeliveryAddress(addr netip.Addr) bool {
 
 // IsNodeDestination reports whether a destination represents a node and its pods: by a delivery
 // address on the directors' network, or by a tunnel behind a router.
-func StandsForNode(key DestinationKey, destination Destination) bool {
+func IsNodeDestination(key DestinationKey, destination Destination) bool {
 	return IsDeliveryAddress(key.Addr) || destination.Method == TUN
 }
 

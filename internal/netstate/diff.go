@@ -200,7 +200,7 @@ func appendChanges[K entry, V comparable](
 func Pauses(have, want State, k GuardKey) bool {
 	_, open := have.Guard[k]
 	_, stays := want.Guard[k]
-	return open && stays && k.opens() && !have.Serves(k) && want.Serves(k)
+	return open && stays && k.opens() && !have.HasService(k) && want.HasService(k)
 }
 
 // appendPauses appends the deletion and the addition of each entry for which Pauses is true.
@@ -230,17 +230,17 @@ func guardPhase(have, want State) func(Verb, GuardKey) phase {
 		case !k.isService():
 			return guardDrops
 		case k.qualifies() && verb == Del:
-			return pick(want.Serves(k), guardAdmits, guardStopsDropping)
+			return pick(want.HasService(k), guardAdmits, guardStopsDropping)
 		case k.qualifies():
 			return guardRefuses
-		case k.Further():
+		case k.IsExtraPort():
 			return pick(verb == Del, guardCloses, guardOpens)
 		case k.Marked:
-			return pick(verb != Del && have.Serves(k) && want.Serves(k), guardRemarks, guardMarks)
+			return pick(verb != Del && have.HasService(k) && want.HasService(k), guardRemarks, guardMarks)
 		case verb == Del:
 			return guardCloses
 		}
-		return pick(have.Serves(k) && want.Serves(k), guardReopens, guardOpens)
+		return pick(have.HasService(k) && want.HasService(k), guardReopens, guardOpens)
 	}
 }
 

@@ -79,7 +79,7 @@ func (k GuardKey) String() string {
 	if k.Internal {
 		return "guard internal " + service
 	}
-	if k.Further() {
+	if k.IsExtraPort() {
 		service += " for " + protocolName(k.For.Protocol) + " " + strconv.Itoa(int(k.For.Number))
 	}
 	return "guard " + markedName(k.Marked) + service
@@ -90,14 +90,16 @@ func (k GuardKey) String() string {
 func (k GuardKey) qualifies() bool { return k.Refused != "" || k.Proxied || k.Internal }
 
 // IsExtraPort reports whether the entry adds a port to a marked service: see GuardKey.For.
-func (k GuardKey) Further() bool { return k.For != ServicePort{} }
+func (k GuardKey) IsExtraPort() bool { return k.For != ServicePort{} }
 
 // opens reports whether the entry opens a port.
-func (k GuardKey) opens() bool { return k.Further() || k.isService() && !k.Marked && !k.qualifies() }
+func (k GuardKey) opens() bool {
+	return k.IsExtraPort() || k.isService() && !k.Marked && !k.qualifies()
+}
 
 // service returns the service that the entry marks packets for, or the unmarked one that it opens.
 func (k GuardKey) service() ServiceKey {
-	if k.Further() {
+	if k.IsExtraPort() {
 		k.Protocol, k.Port = k.For.Protocol, k.For.Number
 	}
 	return ServiceKey{Key: Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port, Marked: k.Marked}
@@ -105,7 +107,7 @@ func (k GuardKey) service() ServiceKey {
 
 // HasService reports whether the state has the service of a guard entry. An entry that marks needs
 // the marked service; any other entry accepts both.
-func (s State) Serves(k GuardKey) bool {
+func (s State) HasService(k GuardKey) bool {
 	service := k.service()
 	_, exists := s.Services[service]
 	if !exists && !k.Marked {
@@ -150,7 +152,7 @@ func (s State) Of(key Key) State {
 
 // ShareMaps returns s, reusing the maps of with that are equal, to save memory. Neither state may
 // be modified afterwards.
-func (s State) Sharing(with State) State {
+func (s State) ShareMaps(with State) State {
 	return State{
 		Guard: shared(s.Guard, with.Guard), Addresses: shared(s.Addresses, with.Addresses),
 		Services: shared(s.Services, with.Services), Destinations: shared(s.Destinations, with.Destinations),
@@ -187,7 +189,7 @@ func filter[K entry, V any](entries map[K]V, keep func(Key) bool) map[K]V {
 
 // Apply applies op to the state. Unlike the kernel it validates nothing, and so accepts a
 // destination without a service.
-func (s State) Perform(op Op) {
+func (s State) Apply(op Op) {
 	switch c := op.(type) {
 	case GuardChange:
 		perform(s.Guard, c)

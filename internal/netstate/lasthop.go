@@ -50,7 +50,7 @@ type Backends struct {
 	Persistence       time.Duration
 	PersistencePrefix uint8
 	// Refused are the sorted ranges of clients that get no new connection.
-	Refused []Clients
+	Refused []ClientRange
 }
 
 // Backend is a pod that receives new connections.

@@ -173,7 +173,7 @@ type GuardKey struct {
 	Marked   bool
 	// Refused, if not empty, is a range of clients whose packets to the service are dropped. The
 	// ranges of one service do not overlap.
-	Refused Clients
+	Refused ClientRange
 	// Proxied leaves the service's packets, tracked, to the cluster's proxy. The service also has
 	// the entry that opens it.
 	Proxied bool

@@ -16,7 +16,7 @@ type model struct {
 }
 
 func (m *model) perform(op Op) {
-	m.Perform(op)
+	m.Apply(op)
 	change, isDestination := op.(DestinationChange)
 	if !isDestination {
 		return

@@ -155,7 +155,7 @@ func (r *tokenReader) guard(s State) {
 		if !r.optional("to") {
 			r.fail("to is missing")
 		}
-		if k.Refused = Clients(r.next()); !k.refuses() {
+		if k.Refused = ClientRange(r.next()); !k.refuses() {
 			r.fail("%q is not an address range of the VIP's family", k.Refused)
 		}
 	}

@@ -39,11 +39,11 @@ func (p *Progress) Allows(op Op) bool {
 		// The VIP and its guard entry must outlast every service.
 		return false
 	}
-	return address.Entry.Link == DummyLink || p.Serves()
+	return address.Entry.Link == DummyLink || p.Usable()
 }
 
 // Done records that an operation was applied.
-func (p *Progress) Done(op Op) { p.State.Perform(op) }
+func (p *Progress) Done(op Op) { p.State.Apply(op) }
 
 // Failed records that an operation failed.
 func (p *Progress) Failed(op Op, err error) {
@@ -91,7 +91,7 @@ func (p *Progress) Refused() map[ServiceKey]error {
 
 // Usable reports whether the VIP has at least one service that is complete, apart from a failed
 // edit.
-func (p *Progress) Serves() bool {
+func (p *Progress) Usable() bool {
 	for service := range p.State.Services {
 		if _, stuck := p.stuck[service.Unmarked()]; !stuck && !p.halted {
 			return true

@@ -107,8 +107,8 @@ func TestProgressSkipsOnlyDependentOperations(t *testing.T) {
 			if diff := cmp.Diff(tc.wantRefused, refused); diff != "" {
 				t.Errorf("refused (-want +got):\n%s", diff)
 			}
-			if progress.Serves() != tc.wantUsable || !errors.Is(progress.Err(), errRefused) {
-				t.Errorf("usable: %t, want %t; error: %v", progress.Serves(), tc.wantUsable, progress.Err())
+			if progress.Usable() != tc.wantUsable || !errors.Is(progress.Err(), errRefused) {
+				t.Errorf("usable: %t, want %t; error: %v", progress.Usable(), tc.wantUsable, progress.Err())
 			}
 		})
 	}
@@ -119,7 +119,7 @@ func TestNothingIsAllowedAfterAHalt(t *testing.T) {
 	ops := Diff(New(), parse(t, web+alt))
 	progress.Failed(ops[2], errRefused)
 	progress.Halt()
-	if slices.ContainsFunc(ops, progress.Allows) || progress.Serves() || len(progress.Refused()) > 0 {
+	if slices.ContainsFunc(ops, progress.Allows) || progress.Usable() || len(progress.Refused()) > 0 {
 		t.Errorf("the key was not halted, or reports the services %v", progress.Refused())
 	}
 }

@@ -83,15 +83,15 @@ func drawServices(t *rapid.T, s State, vip netip.Addr) {
 	}
 }
 
-func refusedGen(vip netip.Addr) *rapid.Generator[Clients] {
+func refusedGen(vip netip.Addr) *rapid.Generator[ClientRange] {
 	if vip.Is6() {
-		return rapid.SampledFrom([]Clients{"", "::-::ff", "::-::ffff"})
+		return rapid.SampledFrom([]ClientRange{"", "::-::ff", "::-::ffff"})
 	}
-	return rapid.SampledFrom([]Clients{"", "0.0.0.0-9.255.255.255", "0.0.0.0-10.0.0.0"})
+	return rapid.SampledFrom([]ClientRange{"", "0.0.0.0-9.255.255.255", "0.0.0.0-10.0.0.0"})
 }
 
 // exposedClients returns a source range that is missing although its service has just been opened.
-func exposedClients(have, want, state State) Clients {
+func exposedClients(have, want, state State) ClientRange {
 	for k := range want.Guard {
 		service := GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port}
 		_, was := have.Guard[service]
@@ -127,7 +127,7 @@ func violation(s State) string {
 		if k.Refused != "" {
 			continue // A source range may precede and outlast its service.
 		}
-		if k.isService() && !s.Serves(k) {
+		if k.isService() && !s.HasService(k) {
 			return fmt.Sprintf("%s has no service", k)
 		}
 		unmarked, marks := s.service(k)
@@ -188,7 +188,7 @@ func checkDiff(t rapid.TB, have, want State) {
 	state := have.Clone()
 	for _, op := range Diff(have, want) {
 		checkOp(t, state, want, op)
-		state.Perform(op)
+		state.Apply(op)
 		if wrong := violation(state); wrong != "" {
 			t.Fatalf("after %s: %s", op, wrong)
 		}
@@ -325,7 +325,7 @@ func checkFailures(t rapid.TB, state, want State, fails func() bool) {
 func replace(s State, key Key, part State) State {
 	s = s.Clone()
 	for _, op := range append(Diff(s.Of(key), New()), Diff(New(), part)...) {
-		s.Perform(op)
+		s.Apply(op)
 	}
 	return s
 }
@@ -335,7 +335,7 @@ func TestDiffTreatsKeysIndependently(t *testing.T) {
 		have, want := stateGen().Draw(t, "have"), stateGen().Draw(t, "want")
 		both := have.Clone()
 		for _, op := range Diff(New(), want) {
-			both.Perform(op)
+			both.Apply(op)
 		}
 		var apart []string
 		for _, key := range both.Keys() {

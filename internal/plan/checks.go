@@ -18,7 +18,7 @@ import (
 // check responses. A server at weight 0 stays at 0. Services with a netstate.Ordered scheduler keep
 // their configured weights, because each director probes independently and all must build the same
 // hash table.
-func (d Desired) WithReportedWeights(answer func(health.Probe) health.Answer) Desired {
+func (d Desired) WithReportedWeights(answer func(health.Probe) health.Feedback) Desired {
 	weights := map[netstate.DestinationKey]uint32{}
 	for key, checks := range d.Checks {
 		if weight, reported := reportedWeight(checks, answer); reported && !d.State.Services[key.Service].Ordered() {
@@ -50,12 +50,12 @@ func (d Desired) WithReportedWeights(answer func(health.Probe) health.Answer) De
 }
 
 // reportedWeight returns the lowest weight that the checks reported, if any did.
-func reportedWeight(checks []Check, answer func(health.Probe) health.Answer) (weight uint32, reported bool) {
+func reportedWeight(checks []Check, answer func(health.Probe) health.Feedback) (weight uint32, reported bool) {
 	for _, check := range checks {
 		if !check.Weighs {
 			continue
 		}
-		if found := answer(check.Probe); found.Weighed && (!reported || found.Weight < weight) {
+		if found := answer(check.Probe); found.HasWeight && (!reported || found.Weight < weight) {
 			weight, reported = found.Weight, true
 		}
 	}
@@ -113,8 +113,8 @@ func Services(spec *v1alpha1.VirtualServerSpec) []string {
 func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) []Check {
 	result := make([]Check, 0, len(checks))
 	for _, check := range checks {
-		target := health.Target{Type: check.Type, Addr: key.Addr, Port: cmp.Or(check.Port, key.Port), Question: check.Question}
-		if check.Type.AsksHost() {
+		target := health.Target{Type: check.Type, Addr: key.Addr, Port: cmp.Or(check.Port, key.Port), Params: check.Question}
+		if check.Type.Portless() {
 			target.Port = 0
 		}
 		switch {

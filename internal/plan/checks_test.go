@@ -15,10 +15,10 @@ import (
 func TestWithReportedWeights(t *testing.T) {
 	weighs, other := checkOf(80, false), checkOf(81, false)
 	weighs.Weighs, other.Weighs = true, true
-	reporting := func(answers map[uint16]uint32) func(health.Probe) health.Answer {
-		return func(probe health.Probe) health.Answer {
+	reporting := func(answers map[uint16]uint32) func(health.Probe) health.Feedback {
+		return func(probe health.Probe) health.Feedback {
 			weight, reported := answers[probe.Target.Port]
-			return health.Answer{Weight: weight, Weighed: reported}
+			return health.Feedback{Weight: weight, HasWeight: reported}
 		}
 	}
 	for name, tc := range map[string]struct {
@@ -95,7 +95,7 @@ func TestCheckEndpointSelection(t *testing.T) {
 			for key, checks := range desired.Checks {
 				want := health.Target{
 					Type: health.HTTP, Addr: netip.MustParseAddr(tc.want), Port: 8080,
-					Question: checks[0].Probe.Target.Question, Server: netip.AddrPortFrom(key.Addr, key.Port),
+					Params: checks[0].Probe.Target.Params, Server: netip.AddrPortFrom(key.Addr, key.Port),
 				}
 				if diff := cmp.Diff(want, checks[0].Probe.Target, byValue...); diff != "" {
 					t.Errorf("target (-want +got):\n%s", diff)

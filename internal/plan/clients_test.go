@@ -13,10 +13,10 @@ import (
 func TestSourceRangesApplyOnDirectorsAndNodes(t *testing.T) {
 	s := routedSnapshot(on("node-1", makePod("a", "10.244.1.5")))
 	s.VirtualServers[0].Spec.SourceRanges = []v1alpha1.AddressRange{"10.0.0.0/8", "2001:db8::/32"}
-	want := []netstate.Clients{"0.0.0.0-9.255.255.255", "11.0.0.0-192.168.11.1", "192.168.11.4-255.255.255.255"}
+	want := []netstate.ClientRange{"0.0.0.0-9.255.255.255", "11.0.0.0-192.168.11.1", "192.168.11.4-255.255.255.255"}
 
 	desired := mustPlan(t, s)
-	var refused []netstate.Clients
+	var refused []netstate.ClientRange
 	for entry := range desired.State.Guard {
 		if entry.Refused == "" {
 			continue

@@ -49,7 +49,7 @@ func addToNode(to netstate.State, node netstate.DestinationKey, pod netstate.Des
 // destination for each of its delivered pods. The node's observed weight is distributed among its
 // pods, starting with those for which prefer is true. A pod that receives no share counts as absent
 // from the kernel, unless its desired weight is 0.
-func (d Desired) Single(have netstate.Observation, prefer func(netstate.DestinationKey) bool) (Desired, netstate.Observation) {
+func (d Desired) ExpandPods(have netstate.Observation, prefer func(netstate.DestinationKey) bool) (Desired, netstate.Observation) {
 	if len(d.Delivered) == 0 {
 		return d, have
 	}

@@ -69,7 +69,7 @@ func (r *resolver) localAddresses() []netip.Addr {
 // handles open connections, for example while its process restarts.
 func (r *resolver) unreadyDirector(addr netip.Addr) (why string, rests bool) {
 	director := r.snapshot.Directors[addr]
-	why, starting := r.snapshot.Starting[director]
+	why, starting := r.snapshot.UnreadyDirectors[director]
 	if director == "" || !starting || r.reach(addr).Local {
 		return "", false
 	}

@@ -155,7 +155,7 @@ func TestForReachesDirectorsOnlyThroughTheAnnouncementInterface(t *testing.T) {
 // Removing the destination would end its connections.
 func TestForQuiescesAnUnreadyDirector(t *testing.T) {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.2", "192.168.11.3").obj())
-	s.Starting = map[string]string{"lb-1": "Starting", "lb-2": "Starting"}
+	s.UnreadyDirectors = map[string]string{"lb-1": "Starting", "lb-2": "Starting"}
 	s.Reach = func(addr netip.Addr) (Reach, bool) {
 		return Reach{Link: "eth0", Local: addr == s.Source}, true
 	}

@@ -46,7 +46,7 @@ type Memory struct {
 func Evaluate(
 	desired Desired, have netstate.Observation, statusOf func(health.Probe) health.Status, memory Memory, now time.Time,
 ) (netstate.State, Memory, time.Duration) {
-	desired, have = desired.Single(have, memory.wasUp)
+	desired, have = desired.ExpandPods(have, memory.wasUp)
 	e := evaluation{
 		desired: desired, have: have, memory: memory, now: now,
 		want: netstate.New(),

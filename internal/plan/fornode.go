@@ -22,10 +22,10 @@ type AgentView struct {
 	Addresses []netip.Addr
 	Health    func(health.Probe) health.Status
 	// Answer returns the last successful response to a check. It may be nil.
-	Answer func(health.Probe) health.Answer
-	// Given is that of the previous nodeplan.Plan, or nil after a restart.
-	Given map[netstate.DestinationKey]time.Time
-	Now   time.Time
+	Answer func(health.Probe) health.Feedback
+	// InServiceSince is that of the previous nodeplan.Plan, or nil after a restart.
+	InServiceSince map[netstate.DestinationKey]time.Time
+	Now            time.Time
 	// Remote are ready endpoints on other nodes, by Service. The list may be incomplete.
 	Remote map[types.NamespacedName][]Endpoint
 	// TracksReplies reports whether the replies of a pod on the directors' network pass through the
@@ -59,7 +59,7 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.VirtualServer, pods []*candidate) {
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs),
-		Tunneled: len(v.Addresses) > 0 && len(s.Segment) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
+		Tunneled: len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
 	}
 	for _, c := range pods {
 		result.Pods[c.uid] = struct{}{}
@@ -89,7 +89,7 @@ func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.V
 			}
 			service.Pods = append(service.Pods, pod)
 		}
-		result.AddService(service, v.Given, v.Now)
+		result.AddService(service, v.InServiceSince, v.Now)
 	}
 }
 

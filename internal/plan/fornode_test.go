@@ -22,12 +22,12 @@ import (
 // routedSnapshot has three nodes on the directors' network, which forward shop/web to the pods.
 func routedSnapshot(pods ...Pod) Snapshot {
 	s := podSnapshot(pods...)
-	s.Segment = []netip.Prefix{netip.MustParsePrefix("192.168.11.0/24"), netip.MustParsePrefix("fd00:11::/64")}
+	s.Networks = []netip.Prefix{netip.MustParsePrefix("192.168.11.0/24"), netip.MustParsePrefix("fd00:11::/64")}
 	s.Nodes = map[string]Node{}
 	for i, name := range []string{"node-1", "node-2", "node-3"} {
 		s.Nodes[name] = Node{
 			Addresses: []netip.Addr{netip.MustParseAddr(fmt.Sprintf("10.0.0.%d", i+1)), netip.MustParseAddr(fmt.Sprintf("192.168.11.3%d", i+1))},
-			HandsOn:   map[types.NamespacedName]struct{}{{Namespace: "shop", Name: "web"}: {}},
+			Forwards:  map[types.NamespacedName]struct{}{{Namespace: "shop", Name: "web"}: {}},
 			Pods:      map[types.UID]struct{}{},
 		}
 		for _, pod := range pods {
@@ -212,13 +212,13 @@ func TestReasonsForUnusableNodes(t *testing.T) {
 			s.Nodes["node-1"] = Node{Addresses: s.Nodes["node-1"].Addresses}
 		},
 		"NotPrepared: the agent on node node-1 has not reported this pod": func(s *Snapshot) {
-			s.Nodes["node-1"] = Node{Addresses: s.Nodes["node-1"].Addresses, HandsOn: s.Nodes["node-1"].HandsOn}
+			s.Nodes["node-1"] = Node{Addresses: s.Nodes["node-1"].Addresses, Forwards: s.Nodes["node-1"].Forwards}
 		},
 		"NotAdjacent: node node-1 is outside the directors' network and has no InternalIP": func(s *Snapshot) {
 			s.Nodes["node-1"] = behindRouter(s.Nodes["node-1"], "fd00:12::31")
 		},
 		"NotAdjacent: no director has reported its network": func(s *Snapshot) {
-			s.Segment, s.VirtualServers[0].Spec.ForwardingMethod = nil, v1alpha1.ForwardingMethodNode
+			s.Networks, s.VirtualServers[0].Spec.ForwardingMethod = nil, v1alpha1.ForwardingMethodNode
 		},
 		"NotAdjacent: director node-1 has no address": func(s *Snapshot) {
 			s.Nodes["node-1"] = behindRouter(s.Nodes["node-1"], "10.0.0.1")
@@ -228,7 +228,7 @@ func TestReasonsForUnusableNodes(t *testing.T) {
 			s.Pool.Spec.Guard = v1alpha1.GuardDisabled
 		},
 		"NotAdjacent: the addresses of nodes node-1 and twin differ only": func(s *Snapshot) {
-			s.Segment = append(s.Segment, netip.MustParsePrefix("32.168.11.0/24"))
+			s.Networks = append(s.Networks, netip.MustParsePrefix("32.168.11.0/24"))
 			s.Nodes["twin"] = Node{Addresses: []netip.Addr{netip.MustParseAddr("32.168.11.31")}}
 		},
 	} {
@@ -425,7 +425,7 @@ func TestSlowStartOnTheNode(t *testing.T) {
 		for _, pod := range node.Services[testWeb].Pods {
 			weights = append(weights, pod.Weight)
 		}
-		seen.Given, seen.Now = node.Given, seen.Now.Add(node.Next)
+		seen.InServiceSince, seen.Now = node.InServiceSince, seen.Now.Add(node.Next)
 		return weights
 	}
 	if got := shares(old); !slices.Equal(got, []uint32{100}) {

@@ -21,7 +21,7 @@ func (s *Snapshot) methodForPod(vs *parsed.VirtualServer, pod *Pod, addr netip.A
 	switch {
 	case vs.Method == v1alpha1.ForwardingMethodNode:
 		return forwarding.Node
-	case vs.Method == v1alpha1.ForwardingMethodDR || len(s.Segment) == 0 || vs.ChoosesServers():
+	case vs.Method == v1alpha1.ForwardingMethodDR || len(s.Networks) == 0 || vs.ChoosesServers():
 		return forwarding.Direct
 	case !s.onNetwork(addr), pod.HostNetwork && vs.RemapsPorts(), s.needsDNAT(vs, pod, ports):
 		return forwarding.Node
@@ -32,7 +32,7 @@ func (s *Snapshot) methodForPod(vs *parsed.VirtualServer, pod *Pod, addr netip.A
 
 // onNetwork reports whether addr is on one of the directors' networks.
 func (s *Snapshot) onNetwork(addr netip.Addr) bool {
-	return slices.ContainsFunc(s.Segment, func(network netip.Prefix) bool { return network.Contains(addr) })
+	return slices.ContainsFunc(s.Networks, func(network netip.Prefix) bool { return network.Contains(addr) })
 }
 
 // adjacencyHint suggests how to reach a pod that direct routing cannot reach.
@@ -68,7 +68,7 @@ func mapsPorts(vs *parsed.VirtualServer, slice []EndpointPort) bool {
 
 // refusedClients returns the sorted client ranges that sourceRanges deny on the snapshot's VIP.
 // Directors are always allowed, because they probe the VIP.
-func (s *Snapshot) refusedClients(vs *parsed.VirtualServer) []netstate.Clients {
+func (s *Snapshot) refusedClients(vs *parsed.VirtualServer) []netstate.ClientRange {
 	if len(vs.SourceRanges) == 0 {
 		return nil
 	}
@@ -77,9 +77,9 @@ func (s *Snapshot) refusedClients(vs *parsed.VirtualServer) []netstate.Clients {
 		admitted = append(admitted, iprange.Single(director))
 	}
 	outside := admitted.Outside(s.Key.Addr)
-	refused := make([]netstate.Clients, 0, len(outside))
+	refused := make([]netstate.ClientRange, 0, len(outside))
 	for _, r := range outside {
-		refused = append(refused, netstate.ClientsFrom(r.First(), r.Last()))
+		refused = append(refused, netstate.NewClientRange(r.First(), r.Last()))
 	}
 	return refused
 }

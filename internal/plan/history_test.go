@@ -72,7 +72,7 @@ func (p *fakeDirector) reconcile(t *rapid.T, w *world) ([]netstate.Op, time.Dura
 		}
 	}
 	for _, op := range ops {
-		p.state.Perform(op)
+		p.state.Apply(op)
 		for service, scheduled := range scheduled {
 			if scheduled && mustSchedule[service] && !scheduling(p.state)[service] {
 				t.Fatalf("after %s of %v: %s has no destination with a weight", op, ops, service)

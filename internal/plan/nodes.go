@@ -36,7 +36,7 @@ func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwa
 	if node.Problem != "" {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "node %s: %s", pod.Node, node.Problem)
 	}
-	if _, forwards := node.HandsOn[vs.Name]; !forwards {
+	if _, forwards := node.Forwards[vs.Name]; !forwards {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s is not forwarding connections for this VirtualServer yet", pod.Node)
 	}
 	if _, reported := node.Pods[pod.UID]; !reported {
@@ -56,7 +56,7 @@ func (r *resolver) routeToNode(name string, node Node) (netip.Addr, forwarding.M
 	}
 	at := slices.IndexFunc(node.Internal, func(addr netip.Addr) bool { return r.ofFamily(addr) && slices.Contains(node.Addresses, addr) })
 	switch {
-	case len(r.snapshot.Segment) == 0:
+	case len(r.snapshot.Networks) == 0:
 		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotAdjacent, "no director has reported its network yet")
 	case r.hasDirector(name):
 		// IPVS cannot tunnel to its own node.

@@ -38,10 +38,10 @@ type Snapshot struct {
 	// names.
 	Directors map[netip.Addr]string
 	// UnreadyDirectors maps the names of directors that cannot forward to the reason.
-	Starting map[string]string
+	UnreadyDirectors map[string]string
 	// Networks are the L2 networks on which the directors announce. Pods on them default to direct
 	// routing. If it is empty, all pods are assumed to be on them.
-	Segment []netip.Prefix
+	Networks []netip.Prefix
 	// Marked requires firewall-mark services throughout. It is set if kube-proxy runs in ipvs mode
 	// on any director: kube-proxy deletes unmarked services, and connection sync needs the same
 	// services on all directors.

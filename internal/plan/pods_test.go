@@ -128,7 +128,7 @@ func TestForPods(t *testing.T) {
 		"in the network of a starting director": {
 			change: func(s *Snapshot) {
 				s.Directors[netip.MustParseAddr("192.168.11.101")] = "lb-3"
-				s.Starting = map[string]string{"lb-3": "Starting"}
+				s.UnreadyDirectors = map[string]string{"lb-3": "Starting"}
 			},
 			want: plannedServer{Server: serving.Server, Destination: 0, Unready: "director lb-3 is not ready: Starting"},
 		},

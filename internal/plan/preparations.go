@@ -55,7 +55,7 @@ func (s *Snapshot) neededVIPs(admitter *admission.Admitter, vs *parsed.VirtualSe
 		return nil // The cluster proxy needs no VIP on the pod, and a director already has it.
 	}
 	// With automatic method selection, the decision has to wait for the pod's address.
-	if len(pod.Addresses) == 0 && (vs.Method == v1alpha1.ForwardingMethodDR || len(s.Segment) == 0 && vs.Method == "") {
+	if len(pod.Addresses) == 0 && (vs.Method == v1alpha1.ForwardingMethodDR || len(s.Networks) == 0 && vs.Method == "") {
 		return vs.Addresses
 	}
 	for _, addr := range pod.Addresses {

@@ -32,7 +32,7 @@ type Node struct {
 	// Internal are the InternalIP addresses of the Node object.
 	Internal []netip.Addr
 	// Forwards is the set of VirtualServers whose connections the node forwards.
-	HandsOn map[types.NamespacedName]struct{}
+	Forwards map[types.NamespacedName]struct{}
 	// Pods is the set of pods that the agent has found for those VirtualServers.
 	Pods map[types.UID]struct{}
 	// Problem is why the node cannot forward at all, or empty.

@@ -62,7 +62,7 @@ func TestAnswersThatChangeNothingCauseNoReads(t *testing.T) {
 		b.run(t)
 		synctest.Wait()
 		_, before := b.reads(0)
-		b.Answer(Answers{Groups: 1, Decided: GroupSet(0).With(0)})
+		b.SetAnswers(Answers{Groups: 1, Decided: GroupSet(0).With(0)})
 		synctest.Wait()
 		if read, _ := b.reads(before); read > 0 || b.Busy() {
 			t.Errorf("%d VIPs were read, and the worker is busy: %t", read, b.Busy())

@@ -72,7 +72,7 @@ func (w *Worker) findDrift(ctx context.Context) []netstate.Key {
 	if err != nil {
 		w.drift.endDump(nil, nil)
 		w.log.Warn("Failed to dump the kernel's tables; reading each VIP separately", "error", err)
-		w.Audit()
+		w.EnqueueAll()
 		return nil
 	}
 	states := w.observed()

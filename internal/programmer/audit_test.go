@@ -62,7 +62,7 @@ func TestAuditOfManyVIPsReadsOnlyChangesAndASample(t *testing.T) {
 			t.Errorf("an audit of %d VIPs read %d, want %d", many, calls, auditSample)
 		}
 
-		b.fake.Meddle(func(s netstate.State) {
+		b.fake.Mutate(func(s netstate.State) {
 			for _, key := range keys[:3] {
 				delete(s.Destinations, destinationOf(key, rs1))
 			}
@@ -76,7 +76,7 @@ func TestAuditOfManyVIPsReadsOnlyChangesAndASample(t *testing.T) {
 
 		// Digests do not cover thresholds, so only the rotating sample finds this change.
 		key := destinationOf(keys[7], rs1)
-		b.fake.Meddle(func(s netstate.State) {
+		b.fake.Mutate(func(s netstate.State) {
 			changed := s.Destinations[key]
 			changed.Upper++
 			s.Destinations[key] = changed
@@ -99,7 +99,7 @@ func TestAuditDetectsARevertedChange(t *testing.T) {
 			b.Program(grown)
 		}
 		synctest.Wait()
-		b.fake.Meddle(func(s netstate.State) {
+		b.fake.Mutate(func(s netstate.State) {
 			maps.DeleteFunc(s.Destinations, func(k netstate.DestinationKey, _ netstate.Destination) bool { return k.Addr == rs2 })
 		})
 		time.Sleep(AuditInterval)
@@ -162,7 +162,7 @@ func TestReconcileDoesNotWaitForAnAudit(t *testing.T) {
 			t.Errorf("an audit of %v is followed by another after %v", slow.reading, pause)
 		}
 		// The next audit repairs changes that are made during the pause.
-		b.fake.Meddle(func(s netstate.State) { delete(s.Destinations, destinationOf(changed.Key, rs1)) })
+		b.fake.Mutate(func(s netstate.State) { delete(s.Destinations, destinationOf(changed.Key, rs1)) })
 		<-slow.reads
 		time.Sleep(slow.reading + time.Second)
 		synctest.Wait()

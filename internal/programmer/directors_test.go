@@ -21,7 +21,7 @@ func TestDirectorsKnownReconcilesOnlyWaitingKeys(t *testing.T) {
 			t.Fatalf("services before the directors are known = %v, want 1", services)
 		}
 		before := len(b.faulty.Calls())
-		b.DirectorsKnown(true)
+		b.SetDirectorsKnown(true)
 		synctest.Wait()
 		if services := b.fake.State().Services; len(services) != 2 {
 			t.Errorf("services afterward = %v, want 2", services)
@@ -32,8 +32,8 @@ func TestDirectorsKnownReconcilesOnlyWaitingKeys(t *testing.T) {
 			}
 		}
 		before = len(b.faulty.Calls())
-		b.DirectorsKnown(false)
-		b.DirectorsKnown(true)
+		b.SetDirectorsKnown(false)
+		b.SetDirectorsKnown(true)
 		synctest.Wait()
 		if calls := b.faulty.Calls()[before:]; len(calls) > 0 {
 			t.Errorf("kernel calls without waiting keys: %+v", calls)

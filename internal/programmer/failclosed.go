@@ -196,7 +196,7 @@ func (r *reconciler) change(ctx context.Context, state *netstate.State, want net
 	for i, err := range r.kernel.ApplyAll(ctx, ops) {
 		r.metrics.operation(ops[i], err)
 		if failure = cmp.Or(failure, err); err == nil {
-			state.Perform(ops[i])
+			state.Apply(ops[i])
 		}
 	}
 	r.log.Warn("Closing services whose sourceRanges are not enforced", "vip", ops[0].Key(), "operations", len(ops), "error", failure)

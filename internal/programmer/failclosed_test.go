@@ -8,6 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -68,8 +69,8 @@ func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 	for _, entry := range []netstate.GuardKey{refusesWeb, marksWeb} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newHarness(t, kerneltest.NewFake())
-			missing := kernel.ModuleMissing{Name: kernel.GuardModule}
-			b.Limit([]kernel.ModuleMissing{missing})
+			missing := kmod.Missing{Name: kernel.GuardModule}
+			b.SetMissingModules([]kmod.Missing{missing})
 			b.run(t)
 			b.Program(withEntries(entry))
 			synctest.Wait()

@@ -15,6 +15,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -29,7 +31,7 @@ const (
 // returns once the plans are programmed.
 func startWorker(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Worker, *kernel.Client) {
 	t.Helper()
-	client, err := kernel.New(kernel.Options{NetNS: director.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
+	client, err := kernel.New(netns.Options{NetNS: director.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,9 +61,9 @@ func startWorker(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Wor
 // The clients are idle while the service is missing. The guard's own tests cover packets in that
 // gap.
 func TestOpenConnectionsSurviveAFlush(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	client, director, server := network.Host(clientAddr+"/24"), network.Host(directorAddr+"/24"), network.Host(serverAddr+"/24")
-	prepared, err := kernel.NewRealServer(kernel.Options{NetNS: server.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
+	prepared, err := loopback.NewRealServer(netns.Options{NetNS: server.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

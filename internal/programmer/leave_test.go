@@ -22,7 +22,7 @@ func TestWithdrawnVIPLingers(t *testing.T) {
 					synctest.Wait()
 				}
 				b.Leave(vip1)
-				if len(b.Announceable()) > 0 || len(b.Served()) > 0 {
+				if len(b.Announceable()) > 0 || len(b.Managed()) > 0 {
 					t.Error("a leaving VIP is announced")
 				}
 				time.Sleep(LingerTime - time.Second)

@@ -4,13 +4,15 @@ import (
 	"fmt"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // limits are the modules that the kernel lacks. Plans are the same for all directors of a pool,
 // so each director reduces them to what its own kernel can do.
 type limits struct {
-	missing []kernel.ModuleMissing
+	missing []kmod.Missing
 }
 
 // lacks returns the error for a module if it is missing, and nil otherwise.
@@ -30,10 +32,10 @@ func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, w
 		return want, nil
 	}
 	want = want.Clone()
-	if l.lacks(kernel.SchedulerModule(kernel.DefaultScheduler)) != nil && l.lacks(kernel.SchedulerModule(kernel.FallbackScheduler)) == nil {
+	if l.lacks(ipvs.SchedulerModule(ipvs.DefaultScheduler)) != nil && l.lacks(ipvs.SchedulerModule(ipvs.FallbackScheduler)) == nil {
 		for k, service := range want.Services {
-			if service.Scheduler == kernel.DefaultScheduler {
-				service.Scheduler = kernel.FallbackScheduler
+			if service.Scheduler == ipvs.DefaultScheduler {
+				service.Scheduler = ipvs.FallbackScheduler
 				want.Services[k] = service
 			}
 		}

@@ -25,7 +25,7 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 		}
 		wantWeight := func(when string, key netstate.Key, want uint32) {
 			t.Helper()
-			b.Audit()
+			b.EnqueueAll()
 			synctest.Wait()
 			if got := b.fake.State().Destinations[destinationOf(key, rs1)].Weight; got != want {
 				t.Errorf("%s: weight in %s = %d, want %d", when, key, got, want)
@@ -33,8 +33,8 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 		}
 		wantWeight("no peer", vip1, 1)
 		peerReports := func(status health.Status, ownFirst bool) {
-			b.Agree(func(d plan.Desired) PeerVerdicts {
-				return PeerVerdicts{map[netstate.DestinationKey]health.Status{destinationOf(d.Key, rs1): status}, ownFirst}
+			b.SetPeerHealth(func(d plan.Desired) PeerStatuses {
+				return PeerStatuses{map[netstate.DestinationKey]health.Status{destinationOf(d.Key, rs1): status}, ownFirst}
 			})
 		}
 		peerReports(health.Down, false)
@@ -55,7 +55,7 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 		peerReports(health.Down, true)
 		wantWeight("locally unknown, peer down, OwnFirst", vip1, 0)
 		b.setHealth(rs1, health.Up)
-		b.Agree(nil)
+		b.SetPeerHealth(nil)
 		wantWeight("peer removed", vip1, 1)
 	})
 }

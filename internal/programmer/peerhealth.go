@@ -99,7 +99,7 @@ func healthReports(desired plan.Desired, have netstate.State, memory plan.Memory
 	if !hasOrdered(desired) {
 		return nil
 	}
-	_, shares := desired.Single(netstate.Observation{State: have}, func(pod netstate.DestinationKey) bool {
+	_, shares := desired.ExpandPods(netstate.Observation{State: have}, func(pod netstate.DestinationKey) bool {
 		_, up := memory.FullWeight[pod]
 		return up
 	})
@@ -136,7 +136,7 @@ func PeerHealth(desired plan.Desired, reportOf func(gossip.Service) (gossip.Heal
 }
 
 // PeerStatuses is another director's view of the servers of one plan.
-type PeerVerdicts struct {
+type PeerStatuses struct {
 	// Statuses omits the servers that the peer did not report.
 	Statuses map[netstate.DestinationKey]health.Status
 	// OwnFirst uses the peer's status only where the local one is unknown.
@@ -144,14 +144,14 @@ type PeerVerdicts struct {
 }
 
 // override returns a plan in which the reported servers have the peer's status instead of checks.
-func (p PeerVerdicts) override(desired plan.Desired, own func(health.Probe) health.Status) plan.Desired {
+func (p PeerStatuses) override(desired plan.Desired, own func(health.Probe) health.Status) plan.Desired {
 	if len(p.Statuses) == 0 {
 		return desired
 	}
 	checks, unready := maps.Clone(desired.Checks), map[netstate.DestinationKey]string{}
 	maps.Copy(unready, desired.Unready)
 	// CombinedHealth needs the weights of pods, which State holds only as sums per node.
-	expanded, _ := desired.Single(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
+	expanded, _ := desired.ExpandPods(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
 	reported := podHealthByNode(expanded, p.Statuses, own)
 	maps.Copy(reported, p.Statuses)
 	for key, status := range reported {

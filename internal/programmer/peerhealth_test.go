@@ -22,7 +22,7 @@ type table struct {
 }
 
 // reconcile applies the plan as a Worker does.
-func (k *table) reconcile(desired plan.Desired, peer PeerVerdicts) {
+func (k *table) reconcile(desired plan.Desired, peer PeerStatuses) {
 	own := func(p health.Probe) health.Status { return k.statuses[p.Target.Addr] }
 	want, _, _ := plan.Evaluate(peer.override(desired, own), k.have, own, plan.Memory{}, time.Unix(1000, 0))
 	k.have = netstate.Observation{State: want}
@@ -52,12 +52,12 @@ func TestStandbyMatchesActiveTableDespiteDifferentResults(t *testing.T) {
 					k.statuses[server] = status.Draw(t, "status")
 				}
 			}
-			active.reconcile(d, PeerVerdicts{})
+			active.reconcile(d, PeerStatuses{})
 			reports := map[gossip.Service]gossip.HealthReport{}
 			for _, v := range HealthReportsIn(d, active.have.State) {
 				reports[v.Service] = v
 			}
-			standby.reconcile(d, PeerVerdicts{Statuses: PeerHealth(d, func(s gossip.Service) (gossip.HealthReport, bool) { v, ok := reports[s]; return v, ok })})
+			standby.reconcile(d, PeerStatuses{Statuses: PeerHealth(d, func(s gossip.Service) (gossip.HealthReport, bool) { v, ok := reports[s]; return v, ok })})
 			if diff := cmp.Diff(active.have.Destinations, standby.have.Destinations, addr); diff != "" {
 				t.Fatalf("the tables (-active +standby):\n%s", diff)
 			}
@@ -70,9 +70,9 @@ func TestStandbyKeepsAnUncheckedServerAtTheActiveDirectorsWeight(t *testing.T) {
 	d.State.Services[webOf(vip1)] = netstate.Service{Scheduler: "mh"}
 	d.State.Destinations[destinationOf(vip1, rs1)] = netstate.Destination{Method: netstate.DR}
 	var active, standby table
-	active.reconcile(d, PeerVerdicts{})
+	active.reconcile(d, PeerStatuses{})
 	report := HealthReportsIn(d, active.have.State)[0]
-	standby.reconcile(d, PeerVerdicts{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) { return report, true })})
+	standby.reconcile(d, PeerStatuses{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) { return report, true })})
 	want := netstate.Destination{Method: netstate.DR, LastWeight: 100}
 	for name, k := range map[string]table{"active": active, "standby": standby} {
 		if got := k.have.Destinations[destinationOf(vip1, rs2)]; got != want {

@@ -52,7 +52,7 @@ type podDirector struct {
 // sync programs the plan using the active director's reports, and returns its own.
 func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []gossip.HealthReport {
 	own := func(probe health.Probe) health.Status { return p.results[probe.Target.Addr] }
-	peer := PeerVerdicts{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) {
+	peer := PeerStatuses{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) {
 		if len(reports) == 0 {
 			return gossip.HealthReport{}, false
 		}

@@ -21,7 +21,7 @@ const maxPorts = 1024
 
 // manyPorts returns a plan with marked services on all ports up to maxPorts, and the last hop
 // that forwards them to one pod.
-func manyPorts(refused []netstate.Clients, pod netip.Addr) (plan.Desired, netstate.LastHop) {
+func manyPorts(refused []netstate.ClientRange, pod netip.Addr) (plan.Desired, netstate.LastHop) {
 	d := desired(vip1)
 	clear(d.State.Services)
 	hop := netstate.LastHop{Delivered: map[netstate.ServiceKey]netstate.Present{}, Services: map[netstate.ServiceKey]netstate.Backends{}}
@@ -44,25 +44,25 @@ func manyPorts(refused []netstate.Clients, pod netip.Addr) (plan.Desired, netsta
 
 func TestVIPWithTheMaximumNumberOfPorts(t *testing.T) {
 	const outsider = "192.168.11.11"
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	client, director, node := network.Host(clientAddr+"/24", outsider+"/24"), network.Host(directorAddr+"/24"), network.Host(serverAddr+"/24")
 	client.Neighbor("eth0", vip1.Addr.String(), director.MAC("eth0"))
 	// The pod uses the host network.
 	node.ServeTCP(":8080", "pod")
 	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: kernelTimeout}
 	w, kernel := startWorker(t, director, desired(vip1))
-	if err := kernel.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
+	if err := kernel.Guard.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
 		t.Fatal(err)
 	}
-	w.DirectorsKnown(true)
+	w.SetDirectorsKnown(true)
 
 	// The second step swaps the two clients, which replaces every range.
 	for _, step := range []struct {
 		admitted, refused string
-		ranges            []netstate.Clients
+		ranges            []netstate.ClientRange
 	}{
-		{clientAddr, outsider, []netstate.Clients{"0.0.0.0-192.168.11.1", "192.168.11.3-192.168.11.9", "192.168.11.11-255.255.255.255"}},
-		{outsider, clientAddr, []netstate.Clients{"0.0.0.0-192.168.11.0", "192.168.11.3-192.168.11.10", "192.168.11.12-255.255.255.255"}},
+		{clientAddr, outsider, []netstate.ClientRange{"0.0.0.0-192.168.11.1", "192.168.11.3-192.168.11.9", "192.168.11.11-255.255.255.255"}},
+		{outsider, clientAddr, []netstate.ClientRange{"0.0.0.0-192.168.11.0", "192.168.11.3-192.168.11.10", "192.168.11.12-255.255.255.255"}},
 	} {
 		planned, forwarded := manyPorts(step.ranges, rs1)
 		began := time.Now()
@@ -85,7 +85,7 @@ func TestVIPWithTheMaximumNumberOfPorts(t *testing.T) {
 		t.Logf("the director takes %s", time.Since(began))
 		for _, port := range []int{1, 80, 501, maxPorts} {
 			address := fmt.Sprintf("%s:%d", vip1.Addr, port)
-			_, err := client.Ask("tcp", step.admitted, address)
+			_, err := client.Request("tcp", step.admitted, address)
 			if err := errors.Join(err, client.RefusedTo("tcp", step.refused, address)); err != nil {
 				t.Errorf("port %d: %v", port, err)
 			}

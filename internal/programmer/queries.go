@@ -45,7 +45,7 @@ func (s *Store) Keys() []netstate.Key {
 func (s *Store) Adopted() []netstate.Key { return s.list(isAdopted) }
 
 // Managed returns the planned and adopted keys.
-func (s *Store) Served() []netstate.Key { return s.list(isManaged) }
+func (s *Store) Managed() []netstate.Key { return s.list(isManaged) }
 
 // Leaving reports whether any VIP is being withdrawn or any server is draining.
 func (s *Store) Leaving() bool { return s.exists(isLeaving) }

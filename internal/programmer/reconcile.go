@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -78,12 +78,12 @@ type job struct {
 type reconciler struct {
 	kernel   Kernel
 	statusOf func(health.Probe) health.Status
-	answerOf func(health.Probe) health.Answer
+	answerOf func(health.Probe) health.Feedback
 	metrics  *Metrics
 	log      *slog.Logger
 
 	// These are read after observing the kernel, so that a slow read does not make them stale.
-	peerHealth     atomic.Pointer[func(plan.Desired) PeerVerdicts]
+	peerHealth     atomic.Pointer[func(plan.Desired) PeerStatuses]
 	directorsKnown atomic.Bool
 }
 
@@ -216,7 +216,7 @@ func safeUnconfirmed(op netstate.Op, have netstate.State) bool {
 		return present || guarded(change.Entry.Service)
 	case netstate.GuardChange:
 		if change.Entry.Port != 0 {
-			return have.Serves(change.Entry)
+			return have.HasService(change.Entry)
 		}
 	}
 	return len(have.Services) > 0
@@ -284,7 +284,7 @@ func (j *job) recordOp(ctx context.Context, op netstate.Op, err error) {
 		j.progress.Done(op)
 	case j.progress.Allows(op):
 		j.progress.Failed(op, err)
-		if ctx.Err() != nil || errors.Is(err, kernel.ErrLostReply) {
+		if ctx.Err() != nil || errors.Is(err, netns.ErrLostReply) {
 			j.progress.Halt() // Each further operation would also wait for the timeout.
 		}
 	}
@@ -300,7 +300,7 @@ func (j *job) result() (outcome Outcome, next time.Duration) {
 	}
 	if !j.aborted {
 		err := cmp.Or(j.progress.Err(), j.unconfirmed)
-		outcome.State, outcome.Refused, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Serves()
+		outcome.State, outcome.Refused, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Usable()
 		outcome.Programmed, outcome.Err = err == nil, err
 		if err == nil || isWaiting(err) || len(outcome.Refused) > 0 {
 			next = j.nextReconcile(outcome.Refused)

@@ -15,8 +15,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -26,7 +27,7 @@ import (
 func wantRefused(t *testing.T, b *harness, service netstate.ServiceKey) {
 	t.Helper()
 	outcome, _ := b.Outcome(service.Key)
-	var missing kernel.SchedulerUnavailable
+	var missing ipvs.SchedulerUnavailable
 	if len(outcome.Refused) != 1 || !errors.As(outcome.Refused[service], &missing) || !errors.As(outcome.Err, &missing) || outcome.Programmed {
 		t.Errorf("refused %v, error %v, programmed: %t", outcome.Refused, outcome.Err, outcome.Programmed)
 	}
@@ -60,7 +61,7 @@ func TestRefusedServiceDoesNotAffectOthersOnItsVIP(t *testing.T) {
 		expect(t, b.fake, desired(vip1, rs1).State)
 		wantRefused(t, b, altOf(vip1))
 
-		b.fake.SetScheduler("twos", kerneltest.There)
+		b.fake.SetScheduler("twos", kerneltest.Present)
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
 		expect(t, b.fake, withAlt(desired(vip1, rs1), rs1).State)
@@ -90,7 +91,7 @@ func TestRetriesOfARefusedServiceBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, leftovers(t, desired(vip1, rs1).State))
 		b.fake.SetConnections(destinationOf(vip1, rs1), netstate.Connections{Active: 1})
-		b.DirectorsKnown(true)
+		b.SetDirectorsKnown(true)
 		tries := 0
 		b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
 			if change, is := c.Op.(netstate.ServiceChange); is && change.Entry.Marked {
@@ -114,7 +115,7 @@ func TestRetriesOfARefusedServiceBackOff(t *testing.T) {
 func TestLostReplyStopsTheReconcile(t *testing.T) {
 	b := newHarness(t, kerneltest.NewFake())
 	defer b.queue.ShutDown()
-	b.faulty.Err = kernel.ErrLostReply
+	b.faulty.Err = netns.ErrLostReply
 	b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
 		if _, is := c.Op.(netstate.ServiceChange); is {
 			return kerneltest.Fail
@@ -127,7 +128,7 @@ func TestLostReplyStopsTheReconcile(t *testing.T) {
 	if last, is := calls[len(calls)-1].Op.(netstate.ServiceChange); !is || last.Entry != webOf(vip1) {
 		t.Errorf("operation after the first service: %v", calls[len(calls)-1].Op)
 	}
-	if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, kernel.ErrLostReply) || len(outcome.Refused) > 0 {
+	if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, netns.ErrLostReply) || len(outcome.Refused) > 0 {
 		t.Errorf("outcome = %+v", outcome)
 	}
 }
@@ -157,7 +158,7 @@ func otherServices(plans []netstate.State, but netstate.ServiceKey, refuses kern
 	up := func(health.Probe) health.Status { return health.Up }
 	w := New(faulty, up, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
 	defer w.queue.ShutDown()
-	w.DirectorsKnown(true)
+	w.SetDirectorsKnown(true)
 	for i, state := range plans {
 		if i == len(plans)-1 {
 			faulty.Script(func(c kerneltest.Call) kerneltest.Fault {

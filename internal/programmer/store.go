@@ -251,7 +251,7 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 		outcome = outcome.notProgrammed(nil)
 	}
 	differs = outcome.differs(e.outcome)
-	outcome.State = outcome.State.Sharing(e.desired.State)
+	outcome.State = outcome.State.ShareMaps(e.desired.State)
 	e.outcome, e.reports = outcome, reports
 	e.ready = (e.ready || outcome.forwards) && !j.withheld.withdraws(outcome.State)
 	if e.phase == removed && outcome.Programmed {

@@ -45,10 +45,10 @@ func TestChangingOneKeyKeepsOtherSerials(t *testing.T) {
 		b.Program(desired(vip2, rs1))
 		synctest.Wait()
 		before := serials()
-		clear(b.Served()) // Callers may modify the result.
+		clear(b.Managed()) // Callers may modify the result.
 		b.Program(desired(vip2, rs1, rs2))
 		synctest.Wait()
-		if served := b.Served(); !slices.Equal(served, []netstate.Key{vip1, vip2}) {
+		if served := b.Managed(); !slices.Equal(served, []netstate.Key{vip1, vip2}) {
 			t.Errorf("managed keys = %v", served)
 		}
 		if now := serials(); now[0] != before[0] || slices.Contains(before, now[1]) {

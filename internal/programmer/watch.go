@@ -46,7 +46,7 @@ func (w *Worker) probeService(ctx context.Context, cursor *serviceCursor) {
 			}
 			if !intact {
 				w.log.Warn("Another program deleted IPVS services; restoring them", "missed", service.String())
-				w.Audit()
+				w.EnqueueAll()
 			}
 		}
 	}

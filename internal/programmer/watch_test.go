@@ -17,7 +17,7 @@ func TestFlushedServicesAreRestoredImmediately(t *testing.T) {
 		b.Program(one)
 		b.Program(two)
 		synctest.Wait()
-		b.fake.Meddle(func(s netstate.State) {
+		b.fake.Mutate(func(s netstate.State) {
 			clear(s.Services)
 			clear(s.Destinations)
 		})

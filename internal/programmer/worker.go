@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -222,7 +222,7 @@ func (w *Worker) Enqueue(key netstate.Key) {
 }
 
 // EnqueueAll reconciles every key.
-func (w *Worker) Audit() { w.enqueue(w.matching(everything)...) }
+func (w *Worker) EnqueueAll() { w.enqueue(w.matching(everything)...) }
 
 // Retry immediately reconciles the keys that the kernel has rejected.
 func (w *Worker) Retry() {
@@ -231,7 +231,7 @@ func (w *Worker) Retry() {
 
 // SetAnswers sets the groups whose VIPs the kernel itself answers ARP and NDP for. Groups outside
 // answers.Decided keep their previous setting.
-func (w *Worker) Answer(answers Answers) {
+func (w *Worker) SetAnswers(answers Answers) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	answers = answers.merge(w.settings.answers)
@@ -251,25 +251,25 @@ func (w *Worker) Block(reason error) {
 	w.settings.blocked = reason
 	w.mu.Unlock()
 	if resumed {
-		w.Audit()
+		w.EnqueueAll()
 	}
 }
 
 // SetMissingModules sets the modules that the kernel lacks, and reconciles every key if they changed.
-func (w *Worker) Limit(missing []kernel.ModuleMissing) {
+func (w *Worker) SetMissingModules(missing []kmod.Missing) {
 	w.mu.Lock()
 	before := cmp.Or(w.settings.limits, &limits{})
 	w.settings.limits = &limits{missing}
 	w.mu.Unlock()
 	if !slices.Equal(before.missing, missing) {
-		w.Audit()
+		w.EnqueueAll()
 	}
 }
 
 // SetDirectorsKnown sets whether the guard has the MAC addresses of all other directors. Until it
 // does, no marked service is added; existing ones are still maintained. Only the keys that were
 // waiting are reconciled, because this happens during takeovers, when other work is more urgent.
-func (w *Worker) DirectorsKnown(known bool) {
+func (w *Worker) SetDirectorsKnown(known bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if before := w.reconciler.directorsKnown.Swap(known); known && !before {
@@ -281,12 +281,14 @@ func (w *Worker) DirectorsKnown(known bool) {
 // netstate.Ordered scheduler, so that all directors build the same hash table. source is called
 // without locks in every reconcile and must not block; it may be nil. When its result changes, the
 // caller must call Enqueue or EnqueueAll.
-func (w *Worker) Agree(source func(plan.Desired) PeerVerdicts) {
+func (w *Worker) SetPeerHealth(source func(plan.Desired) PeerStatuses) {
 	w.reconciler.peerHealth.Store(&source)
 }
 
 // SetReportedWeights sets the source of the weights in health check responses. Call it before the first plan.
-func (w *Worker) Weigh(answerOf func(health.Probe) health.Answer) { w.reconciler.answerOf = answerOf }
+func (w *Worker) SetReportedWeights(answerOf func(health.Probe) health.Feedback) {
+	w.reconciler.answerOf = answerOf
+}
 
 // Forget drops all keys without changing the kernel, and returns them. It waits for the running
 // batch, so the caller can then change the kernel itself.

@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -117,7 +117,7 @@ func TestAuditRepairsDrift(t *testing.T) {
 			t.Errorf("outcome %+v, announceable %v", outcome, b.Announceable())
 		}
 
-		b.fake.Meddle(func(s netstate.State) {
+		b.fake.Mutate(func(s netstate.State) {
 			delete(s.Destinations, destinationOf(vip1, rs1))
 			delete(s.Addresses, netstate.AddressKey{Link: netstate.DummyLink, Addr: vip1.Addr})
 		})
@@ -133,7 +133,7 @@ func TestQueriesReturnIndependentSlices(t *testing.T) {
 	for last := range byte(3) {
 		b.Program(desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{192, 168, 11, last})}, rs1))
 	}
-	one, other := append(b.Served(), vip1), append(b.Served(), vip2)
+	one, other := append(b.Managed(), vip1), append(b.Managed(), vip2)
 	if one[3] != vip1 || other[3] != vip2 {
 		t.Errorf("the lists end with %s and %s, want %s and %s", one[3], other[3], vip1, vip2)
 	}
@@ -147,7 +147,7 @@ func TestForeignServicesAreLeftAlone(t *testing.T) {
 		key := netstate.Key{Addr: netip.MustParseAddr("10.9.9.9")}
 		foreign.Services[webOf(key)] = netstate.Service{Scheduler: "rr"}
 		foreign.Destinations[destinationOf(key, rs1)] = netstate.Destination{Method: netstate.NAT, Weight: 7}
-		b.fake.Meddle(func(s netstate.State) {
+		b.fake.Mutate(func(s netstate.State) {
 			maps.Copy(s.Services, foreign.Services)
 			maps.Copy(s.Destinations, foreign.Destinations)
 		})
@@ -206,7 +206,7 @@ func leftovers(t *testing.T, states ...netstate.State) *kerneltest.Fake {
 		t.Fatal(err)
 	}
 	for _, state := range states {
-		fake.Meddle(func(s netstate.State) {
+		fake.Mutate(func(s netstate.State) {
 			maps.Copy(s.Guard, state.Guard)
 			maps.Copy(s.Addresses, state.Addresses)
 			maps.Copy(s.Services, state.Services)
@@ -228,8 +228,8 @@ func TestAdoptionChangesNothing(t *testing.T) {
 		if ops := b.fake.Applied(); len(ops) > 0 {
 			t.Errorf("adoption changed the kernel: %v", ops)
 		}
-		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || !slices.Equal(b.Served(), []netstate.Key{vip1}) {
-			t.Errorf("announceable %v, managed %v", b.Announceable(), b.Served())
+		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || !slices.Equal(b.Managed(), []netstate.Key{vip1}) {
+			t.Errorf("announceable %v, managed %v", b.Announceable(), b.Managed())
 		}
 
 		// The plan arrives before any check result.
@@ -282,21 +282,21 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, leftovers(t, desired(vip2, rs1).State))
 		b.Adopt([]netstate.Key{vip2})
-		b.Block(kernel.ErrNoIPVS)
+		b.Block(ipvs.ErrNoIPVS)
 		b.run(t)
 		b.Program(desired(vip1, rs1))
-		b.Answer(Answers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
+		b.SetAnswers(Answers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
 		synctest.Wait()
 		if ops := b.fake.Applied(); len(ops) > 0 {
 			t.Errorf("applied %v", ops)
 		}
-		if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, kernel.ErrNoIPVS) {
+		if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, ipvs.ErrNoIPVS) {
 			t.Errorf("outcome = %+v", outcome)
 		}
 		if !slices.Equal(b.unready(), []netstate.Key{vip1}) {
 			t.Errorf("unready %v", b.unready())
 		}
-		b.Answer(Answers{Groups: 1, Decided: 1})
+		b.SetAnswers(Answers{Groups: 1, Decided: 1})
 		b.Block(nil)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
@@ -319,7 +319,7 @@ func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 		expect(t, b.fake, answering.State)
 
 		b.Program(desired(vip1, rs1))
-		b.Answer(Answers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
+		b.SetAnswers(Answers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
 		synctest.Wait()
 		both := desired(vip1, rs1)
 		both.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
@@ -332,7 +332,7 @@ func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 		b.Leave(vip1)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, answering.State)
-		b.Answer(Answers{Groups: 1, Decided: 1})
+		b.SetAnswers(Answers{Groups: 1, Decided: 1})
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
 	})
@@ -345,7 +345,7 @@ func TestKernelStopsAnsweringForAnAdoptedVIP(t *testing.T) {
 		b := newHarness(t, leftovers(t, answering.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
-		b.Answer(Answers{Groups: 1, Decided: 1})
+		b.SetAnswers(Answers{Groups: 1, Decided: 1})
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State)
 	})
@@ -354,7 +354,7 @@ func TestKernelStopsAnsweringForAnAdoptedVIP(t *testing.T) {
 func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fake := kerneltest.NewFake()
-		fake.SetScheduler("wrr", kerneltest.Missing)
+		fake.SetScheduler("wrr", kerneltest.Absent)
 		b := newHarness(t, fake)
 		b.run(t)
 		bad, good := desired(vip1, rs1), desired(vip2, rs1)
@@ -362,7 +362,7 @@ func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 		b.Program(bad)
 		b.Program(good)
 		synctest.Wait()
-		var missing kernel.SchedulerUnavailable
+		var missing ipvs.SchedulerUnavailable
 		if outcome, _ := b.Outcome(vip1); !errors.As(outcome.Err, &missing) || missing.Name != "wrr" {
 			t.Errorf("outcome = %+v", outcome)
 		}
@@ -373,7 +373,7 @@ func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 			t.Errorf("outcome = %+v, unready %v", outcome, b.unready())
 		}
 		time.Sleep(time.Minute)
-		fake.SetScheduler("wrr", kerneltest.There)
+		fake.SetScheduler("wrr", kerneltest.Present)
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
 		expect(t, fake, bad.State, good.State)

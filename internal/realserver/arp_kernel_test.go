@@ -37,7 +37,7 @@ type lab struct {
 }
 
 func newLab(t *testing.T) lab {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	return lab{client: network.Host(clientAddress + "/24"), host: network.Host(hostAddress + "/24")}
 }
 

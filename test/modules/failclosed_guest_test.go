@@ -117,7 +117,7 @@ func TestAServiceClosesIfTheGuardCannotBeRebuilt(t *testing.T) {
 	if d.tryPrepare() == nil {
 		t.Fatal("the guard was rebuilt")
 	}
-	d.worker.Audit()
+	d.worker.EnqueueAll()
 	eventually(t, "closing port 80", func() error { return l.client.RefusedTo("tcp", refused, vip+":80") })
 	l.wantEcho()
 

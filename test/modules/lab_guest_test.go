@@ -60,13 +60,13 @@ var (
 // lab is a client and a real server on one network. The client sends to the director that was added last.
 type lab struct {
 	t       *testing.T
-	network *netlab.Segment
+	network *netlab.Network
 	client  *netlab.NS
 }
 
 func newLab(t *testing.T) *lab {
 	t.Helper()
-	l := &lab{t: t, network: netlab.NewSegment(t)}
+	l := &lab{t: t, network: netlab.NewNetwork(t)}
 	l.client = l.network.Host(admitted+"/24", refused+"/24")
 	server := l.network.Host("192.0.2.21/24")
 	server.SetSysctl("ipv4/conf/all/arp_ignore", "1")
@@ -95,7 +95,7 @@ func (l *lab) director(address string) *director {
 		t.Fatal(err)
 	}
 	d.worker = programmer.New(d.kernel, func(health.Probe) health.Status { return health.Up }, func(netstate.Key) {}, nil, slog.New(slog.DiscardHandler))
-	d.worker.DirectorsKnown(true)
+	d.worker.SetDirectorsKnown(true)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	var running sync.WaitGroup
 	running.Go(func() { d.worker.Run(ctx) })
@@ -114,7 +114,7 @@ func (d *director) tryPrepare() (err error) {
 		return err
 	}
 	err = d.kernel.Prepare(d.t.Context(), netstate.Node{Interface: "eth0", Guard: true})
-	d.worker.Limit(d.facts.Missing)
+	d.worker.SetMissingModules(d.facts.Missing)
 	d.worker.Block(err)
 	return err
 }
@@ -170,7 +170,7 @@ func (l *lab) wantWeb(answersAdmitted, answersRefused bool) {
 	for source, answers := range map[string]bool{admitted: answersAdmitted, refused: answersRefused} {
 		var err error
 		if answers {
-			_, err = l.client.Ask("tcp", source, vip+":80")
+			_, err = l.client.Request("tcp", source, vip+":80")
 		} else {
 			err = l.client.RefusedTo("tcp", source, vip+":80")
 		}

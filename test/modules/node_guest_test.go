@@ -25,7 +25,7 @@ func twoPods(node netip.Addr) netstate.LastHop {
 	return netstate.LastHop{
 		Delivered: map[netstate.ServiceKey]netstate.Present{webService: {}, other: {}},
 		Services: map[netstate.ServiceKey]netstate.Backends{
-			webService: {Pods: pods, Persistence: time.Minute, PersistencePrefix: 32, Refused: []netstate.Clients{refused + "-" + refused}},
+			webService: {Pods: pods, Persistence: time.Minute, PersistencePrefix: 32, Refused: []netstate.ClientRange{refused + "-" + refused}},
 			other:      {Pods: pods},
 		},
 	}
@@ -45,7 +45,7 @@ func TestANodeForwardsToItsPodsWithoutAnOptionalModule(t *testing.T) {
 				t.Fatal(err)
 			}
 			l.wantWeb(true, false)
-			if _, err := l.client.Ask("tcp", "", vip+":81"); err != nil {
+			if _, err := l.client.Request("tcp", "", vip+":81"); err != nil {
 				t.Error(err)
 			}
 		})
@@ -66,7 +66,7 @@ func TestANodeReportsAMissingRequiredModule(t *testing.T) {
 
 func TestIPv4TunnelsOpenWithoutTheModuleForIPv6(t *testing.T) {
 	block(t, "ip6_tunnel")
-	node := netlab.NewSegment(t).Host("192.0.2.31/24", "2001:db8::31/64")
+	node := netlab.NewNetwork(t).Host("192.0.2.31/24", "2001:db8::31/64")
 	tunnels, err := route.NewTunnelEnd(netns.Options{NetNS: node.Path(), StateDir: t.TempDir(), Timeout: timeout})
 	if err != nil {
 		t.Fatal(err)

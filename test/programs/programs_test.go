@@ -103,13 +103,13 @@ func exists(path string) bool {
 }
 
 // checkOnce runs a check as a director does, and retries while the program starts.
-func checkOnce(t *testing.T, port uint16, check v1alpha1.HealthCheck, server netip.AddrPort) (health.Answer, error) {
+func checkOnce(t *testing.T, port uint16, check v1alpha1.HealthCheck, server netip.AddrPort) (health.Feedback, error) {
 	t.Helper()
-	kind, params, err := health.Read(&check)
+	kind, params, err := health.Parse(&check)
 	if err != nil {
 		t.Fatal(err)
 	}
-	target := health.Target{Type: kind, Addr: netip.MustParseAddr("127.0.0.1"), Port: port, Question: params, Server: server}
+	target := health.Target{Type: kind, Addr: netip.MustParseAddr("127.0.0.1"), Port: port, Params: params, Server: server}
 	for began := time.Now(); ; {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		feedback, err := health.Standard()[kind].Check(ctx, target)
@@ -308,15 +308,15 @@ func TestLegacyCheckScriptsRunUnchanged(t *testing.T) {
 	for name, tc := range map[string]struct {
 		script string
 		server string
-		want   health.Answer
+		want   health.Feedback
 		fails  string
 	}{
-		"up":                    {"exit 0", "10.0.0.1:80", health.Answer{}, ""},
-		"down":                  {"exit 1", "10.0.0.1:80", health.Answer{}, "response status 503"},
-		"a weight":              {"exit 12", "10.0.0.1:80", health.Answer{Weight: 10, Weighed: true}, ""},
-		"no new clients":        {"exit 2", "10.0.0.1:80", health.Answer{Weight: 0, Weighed: true}, ""},
-		"server arguments":      {`test "$1 $2" = "10.0.0.1 80"`, "10.0.0.1:80", health.Answer{}, ""},
-		"IPv6 server arguments": {`test "$1 $2" = "fd00::1 443"`, "[fd00::1]:443", health.Answer{}, ""},
+		"up":                    {"exit 0", "10.0.0.1:80", health.Feedback{}, ""},
+		"down":                  {"exit 1", "10.0.0.1:80", health.Feedback{}, "response status 503"},
+		"a weight":              {"exit 12", "10.0.0.1:80", health.Feedback{Weight: 10, HasWeight: true}, ""},
+		"no new clients":        {"exit 2", "10.0.0.1:80", health.Feedback{Weight: 0, HasWeight: true}, ""},
+		"server arguments":      {`test "$1 $2" = "10.0.0.1 80"`, "10.0.0.1:80", health.Feedback{}, ""},
+		"IPv6 server arguments": {`test "$1 $2" = "fd00::1 443"`, "[fd00::1]:443", health.Feedback{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			write(t, filepath.Join(dir, "check.sh"), "#!/bin/sh\n"+tc.script+"\n", 0o755)

@@ -22,7 +22,7 @@ import (
 
 // Network finds the owners of addresses on one link.
 type Network interface {
-	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
 }
 
 // Config configures a Prober.
@@ -34,7 +34,7 @@ type Config struct {
 	// Plans yields the plans, whose real servers can be reference hosts.
 	Plans func() iter.Seq2[uint64, plan.Desired]
 	// Report passes a result to a group's elector.
-	Report func(group int, result election.SegmentProbe)
+	Report func(group int, result election.NetworkProbe)
 }
 
 // Prober probes the directors that the decisions in the View name, on one link.
@@ -131,7 +131,7 @@ func (p *Prober) probeAndReport(ctx context.Context, network Network, node strin
 // probe probes a node, the reference hosts and one VIP of each affected group, and returns the
 // results by group. All groups that the node holds are affected, because their electors notice
 // its death one after another.
-func (p *Prober) probe(ctx context.Context, network Network, node string) (map[int]election.SegmentProbe, error) {
+func (p *Prober) probe(ctx context.Context, network Network, node string) (map[int]election.NetworkProbe, error) {
 	addresses := p.env.Peers().ByNode(node).Addresses()
 	references := p.responsiveReferences(addresses)
 	targets, vips := slices.Concat(addresses, references), map[int]netip.Addr{}
@@ -151,20 +151,20 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 		return nil, err
 	}
 	p.recordAnswers(found)
-	results, view, set := map[int]election.SegmentProbe{}, p.env.View(), p.env.Peers()
+	results, view, set := map[int]election.NetworkProbe{}, p.env.View(), p.env.Peers()
 	for number, vip := range vips {
 		// Two unconfirmed holders that counted each other's answers would both stop announcing.
 		includeLost := view.Groups[number].Decision.Reason != election.HoldingUnconfirmed
-		results[number] = election.SegmentProbe{
-			Node: node, Begun: p.env.Clock.FromBoot(found.Begun), Ended: p.env.Clock.FromBoot(found.Ended),
-			Machine: countAnswered(found, addresses) > 0, VIP: set.AnyRunning(found.Answers[vip], includeLost),
-			Asked: len(references), Answered: countAnswered(found, references),
+		results[number] = election.NetworkProbe{
+			Node: node, Start: p.env.Clock.FromBoot(found.Begun), End: p.env.Clock.FromBoot(found.Ended),
+			NodeReplied: countAnswered(found, addresses) > 0, VIPReplied: set.AnyRunning(found.Answers[vip], includeLost),
+			HostsProbed: len(references), HostsReplied: countAnswered(found, references),
 		}
 	}
 	return results, nil
 }
 
-func countAnswered(found neighbor.Probed, addrs []netip.Addr) int {
+func countAnswered(found neighbor.Result, addrs []netip.Addr) int {
 	n := 0
 	for _, addr := range addrs {
 		if len(found.Answers[addr]) > 0 {

@@ -47,8 +47,8 @@ type fixture struct {
 	probes    int
 }
 
-func (f *fixture) Probe(_ context.Context, targets []netip.Addr) (neighbor.Probed, error) {
-	found := neighbor.Probed{Answers: answers{}, Begun: f.env.Clock.Boot()}
+func (f *fixture) Probe(_ context.Context, targets []netip.Addr) (neighbor.Result, error) {
+	found := neighbor.Result{Answers: answers{}, Begun: f.env.Clock.Boot()}
 	time.Sleep(f.delay)
 	f.networkMu.Lock()
 	defer f.networkMu.Unlock()
@@ -95,7 +95,7 @@ func newFixture() *fixture {
 	f := &fixture{Prober: New(env, Config{
 		Interface: "eth0", Representative: func(group int) netip.Addr { return statetest.VIP(group, 2) },
 		Plans:  func() iter.Seq2[uint64, plan.Desired] { return maps.All(map[uint64]plan.Desired{1: desired}) },
-		Report: func(int, election.SegmentProbe) {},
+		Report: func(int, election.NetworkProbe) {},
 	})}
 	f.decide(0, election.Decision{Probe: "lb-2", Holder: "lb-2", At: env.Clock.Now()})
 	f.decide(1, election.Decision{Holder: "lb-3"})
@@ -106,17 +106,17 @@ func TestProbeResult(t *testing.T) {
 	vip := statetest.VIP(0, 2)
 	for name, tc := range map[string]struct {
 		answers answers
-		want    election.SegmentProbe
+		want    election.NetworkProbe
 	}{
-		"no answer":                        {nil, election.SegmentProbe{}},
-		"reference hosts":                  {answers{gateway: {otherMAC}, server: {otherMAC}}, election.SegmentProbe{Answered: 2}},
-		"the node":                         {answers{addrOf2: {macOf2}}, election.SegmentProbe{Machine: true}},
-		"the node by IPv6":                 {answers{addr6Of2: {macOf2}}, election.SegmentProbe{Machine: true}},
-		"VIP from a live peer":             {answers{vip: {otherMAC, macOf3}}, election.SegmentProbe{VIP: true}},
-		"VIP from a dead peer's kernel":    {answers{vip: {macOf2}}, election.SegmentProbe{}},
-		"VIP from a peer that gossip lost": {answers{vip: {macOf5}}, election.SegmentProbe{VIP: true}},
-		"VIP from a departed peer":         {answers{vip: {macOf4}}, election.SegmentProbe{}},
-		"VIP from another host":            {answers{vip: {otherMAC}}, election.SegmentProbe{}},
+		"no answer":                        {nil, election.NetworkProbe{}},
+		"reference hosts":                  {answers{gateway: {otherMAC}, server: {otherMAC}}, election.NetworkProbe{HostsReplied: 2}},
+		"the node":                         {answers{addrOf2: {macOf2}}, election.NetworkProbe{NodeReplied: true}},
+		"the node by IPv6":                 {answers{addr6Of2: {macOf2}}, election.NetworkProbe{NodeReplied: true}},
+		"VIP from a live peer":             {answers{vip: {otherMAC, macOf3}}, election.NetworkProbe{VIPReplied: true}},
+		"VIP from a dead peer's kernel":    {answers{vip: {macOf2}}, election.NetworkProbe{}},
+		"VIP from a peer that gossip lost": {answers{vip: {macOf5}}, election.NetworkProbe{VIPReplied: true}},
+		"VIP from a departed peer":         {answers{vip: {macOf4}}, election.NetworkProbe{}},
+		"VIP from another host":            {answers{vip: {otherMAC}}, election.NetworkProbe{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -131,8 +131,8 @@ func TestProbeResult(t *testing.T) {
 					t.Fatal(err)
 				}
 				want := tc.want
-				want.Node, want.Asked, want.Begun, want.Ended = "lb-2", 3, start.Add(f.delay), start.Add(2*f.delay)
-				if diff := cmp.Diff(map[int]election.SegmentProbe{0: want}, got); diff != "" {
+				want.Node, want.HostsProbed, want.Start, want.End = "lb-2", 3, start.Add(f.delay), start.Add(2*f.delay)
+				if diff := cmp.Diff(map[int]election.NetworkProbe{0: want}, got); diff != "" {
 					t.Errorf("results (-want +got):\n%s", diff)
 				}
 				if !slices.Contains(f.targets, vip) || len(f.targets) != 6 {
@@ -214,7 +214,7 @@ func TestOneProbeCoversAllGroupsOfANode(t *testing.T) {
 	f := newFixture()
 	f.decide(1, election.Decision{Holder: "lb-2"})
 	f.answers = answers{statetest.VIP(1, 2): {macOf3}}
-	if got, err := f.probe(t.Context(), f, "lb-2"); err != nil || len(got) != 2 || got[0].VIP || !got[1].VIP {
+	if got, err := f.probe(t.Context(), f, "lb-2"); err != nil || len(got) != 2 || got[0].VIPReplied || !got[1].VIPReplied {
 		t.Errorf("probe() = %+v, %v", got, err)
 	}
 }

@@ -52,7 +52,7 @@ func (p *Prober) responsiveReferences(except []netip.Addr) []netip.Addr {
 	return hosts[:min(len(hosts), maxReferences)]
 }
 
-func (p *Prober) recordAnswers(found neighbor.Probed) {
+func (p *Prober) recordAnswers(found neighbor.Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, r := range p.references {

@@ -19,7 +19,7 @@ var errNoLink = fmt.Errorf("%w: the announcement interface is not ready", health
 
 // Network probes hosts on one link.
 type Network interface {
-	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
 	// Present reports whether a host answers, once MonitorLiveness has found out.
 	Present(netip.Addr) (up, known bool)
 	MonitorLiveness(context.Context)
@@ -59,18 +59,18 @@ func (c *Checks) Run(ctx context.Context, link Link) {
 type nodeCheck struct{ *Checks }
 
 // Check implements health.Checker.
-func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Answer, error) {
+func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedback, error) {
 	link := c.link.Load()
 	if link == nil {
-		return health.Answer{}, errNoLink
+		return health.Feedback{}, errNoLink
 	}
 	switch up, known := link.Network.Present(target.Addr); {
 	case !known:
-		return health.Answer{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)
+		return health.Feedback{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)
 	case !up:
-		return health.Answer{}, errors.New("it does not answer")
+		return health.Feedback{}, errors.New("it does not answer")
 	default:
-		return health.Answer{}, nil
+		return health.Feedback{}, nil
 	}
 }
 
@@ -79,12 +79,12 @@ func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Answer
 type vipCheck struct{ *Checks }
 
 // Check implements health.Checker.
-func (c vipCheck) Check(ctx context.Context, target health.Target) (health.Answer, error) {
+func (c vipCheck) Check(ctx context.Context, target health.Target) (health.Feedback, error) {
 	link := c.link.Load()
 	if link == nil {
-		return health.Answer{}, errNoLink
+		return health.Feedback{}, errNoLink
 	}
-	return health.Answer{}, link.checkVIP(ctx, target)
+	return health.Feedback{}, link.checkVIP(ctx, target)
 }
 
 func (l *Link) checkVIP(ctx context.Context, target health.Target) error {

@@ -17,8 +17,8 @@ import (
 // hosts is a Network on which the listed addresses answer.
 type hosts map[netip.Addr]ethernet.MAC
 
-func (h hosts) Probe(_ context.Context, targets []netip.Addr) (neighbor.Probed, error) {
-	found := neighbor.Probed{Answers: map[netip.Addr][]ethernet.MAC{}}
+func (h hosts) Probe(_ context.Context, targets []netip.Addr) (neighbor.Result, error) {
+	found := neighbor.Result{Answers: map[netip.Addr][]ethernet.MAC{}}
 	for _, target := range targets {
 		if mac, ok := h[target]; ok {
 			found.Answers[target] = []ethernet.MAC{mac}

@@ -181,7 +181,7 @@ func (c *AddressCheck) Run(ctx context.Context, network Network, fromPool func(n
 		var probes errgroup.Group
 		probes.SetLimit(maxConcurrentProbes)
 		due := c.list(func(held *heldPlan) bool { return !held.nextProbe.After(time.Now()) })
-		for batch := range slices.Chunk(due, neighbor.Limit) {
+		for batch := range slices.Chunk(due, neighbor.MaxTargets) {
 			probes.Go(func() error { c.probe(ctx, network, fromPool, batch); return nil })
 		}
 		_ = probes.Wait() // No probe returns an error.
@@ -255,7 +255,7 @@ func (c *AddressCheck) realServers(key netstate.Key) []netip.Addr {
 	}
 	slices.SortFunc(servers, netip.Addr.Compare)
 	servers = slices.Compact(servers)
-	return servers[:min(len(servers), neighbor.Limit)]
+	return servers[:min(len(servers), neighbor.MaxTargets)]
 }
 
 // record applies the result of a probe: an owner, an error, or neither.

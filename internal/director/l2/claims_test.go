@@ -135,8 +135,8 @@ func TestApparentlyDeadPeerIsVerifiedIfItKeepsAnnouncing(t *testing.T) {
 // failing is a Network whose probes fail.
 type failing struct{ err error }
 
-func (f failing) Probe(context.Context, []netip.Addr) (neighbor.Probed, error) {
-	return neighbor.Probed{}, fmt.Errorf("probing: %w", f.err)
+func (f failing) Probe(context.Context, []netip.Addr) (neighbor.Result, error) {
+	return neighbor.Result{}, fmt.Errorf("probing: %w", f.err)
 }
 
 func TestExpectedProbeErrorsAreNotLogged(t *testing.T) {

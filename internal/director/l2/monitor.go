@@ -24,7 +24,7 @@ import (
 
 // Network finds the owners of addresses on one link.
 type Network interface {
-	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
 }
 
 // Announcer speaks ARP and NDP on one link. See announce.Announcer for its methods.

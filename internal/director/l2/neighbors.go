@@ -72,7 +72,7 @@ func (m *Monitor) correctNeighbors(ctx context.Context, network Network, announc
 
 // redirect points neighbors to the hosts that answer for withdrawn VIPs.
 func (m *Monitor) redirect(ctx context.Context, network Network, announcer Announcer, vips []netip.Addr) {
-	for batch := range slices.Chunk(vips, neighbor.Limit) {
+	for batch := range slices.Chunk(vips, neighbor.MaxTargets) {
 		found, _ := network.Probe(ctx, batch) // The next round makes up for a failure.
 		set := m.env.Peers()
 		for vip, owners := range found.Answers {
@@ -96,7 +96,7 @@ func (m *Monitor) reclaim(ctx context.Context, network Network, announcer Announ
 	if vips = slices.Compact(vips); len(vips) == 0 {
 		return nil
 	}
-	vips = vips[:min(len(vips), neighbor.Limit)]
+	vips = vips[:min(len(vips), neighbor.MaxTargets)]
 	found, err := network.Probe(ctx, vips)
 	if err != nil {
 		return done

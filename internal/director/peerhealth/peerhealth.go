@@ -115,7 +115,7 @@ func changedVIPs(before, after map[gossip.Service]report) []netip.Addr {
 func leaderOf(view gossip.View, group int) string {
 	node, best := "", gossip.Claim{}
 	for _, m := range view.Members {
-		if m.Left || m.Relayed || m.HeardAt.IsZero() {
+		if m.Left || m.Relayed || m.LastSeen.IsZero() {
 			continue
 		}
 		for _, c := range m.State.Claims {
@@ -130,11 +130,11 @@ func leaderOf(view gossip.View, group int) string {
 
 // For returns the leader's results for the servers of a plan. After a takeover this director's own
 // results take precedence, and its predecessor's only fill the gaps.
-func (e *Exchange) For(desired plan.Desired) programmer.PeerVerdicts {
+func (e *Exchange) For(desired plan.Desired) programmer.PeerStatuses {
 	reports, view, now := e.current(), e.env.View(), e.env.Clock.Now()
 	statuses := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.HealthReport, bool) {
 		r, ok := reports[service]
 		return r.HealthReport, ok && r.fresh(now)
 	})
-	return programmer.PeerVerdicts{Statuses: statuses, OwnFirst: view.Groups[view.GroupOf(desired.Key.Addr)].Leader}
+	return programmer.PeerStatuses{Statuses: statuses, OwnFirst: view.Groups[view.GroupOf(desired.Key.Addr)].Leader}
 }

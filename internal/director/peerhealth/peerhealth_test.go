@@ -18,11 +18,11 @@ import (
 
 func TestLeaderOf(t *testing.T) {
 	member := func(node string, claims ...gossip.Claim) gossip.Member {
-		return gossip.Member{Node: node, HeardAt: time.Unix(1000, 0), State: gossip.State{Claims: claims}}
+		return gossip.Member{Node: node, LastSeen: time.Unix(1000, 0), State: gossip.State{Claims: claims}}
 	}
 	newest := member("lb-5", gossip.Claim{Group: 1, Epoch: 9})
 	left, relayed, unreached, dead := newest, newest, newest, newest
-	left.Left, relayed.Relayed, unreached.HeardAt, dead.Dead = true, true, time.Time{}, true
+	left.Left, relayed.Relayed, unreached.LastSeen, dead.Dead = true, true, time.Time{}, true
 	one := member("lb-1", gossip.Claim{Group: 0, Epoch: 9}, gossip.Claim{Group: 1, Epoch: 3})
 	for name, tc := range map[string]struct {
 		members []gossip.Member
@@ -81,7 +81,7 @@ func planOf(group int) plan.Desired {
 
 func TestDirectorPublishesOwnGroupsAndFollowsOthers(t *testing.T) {
 	env := statetest.NewEnv(2, &peers.Set{Gossip: gossip.View{Members: []gossip.Member{{
-		Node: "lb-2", Alive: true, HeardAt: time.Now(), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
+		Node: "lb-2", Alive: true, LastSeen: time.Now(), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
 	}}}})
 	env.SetGroup(0, state.Group{Role: state.Role{Leader: true}})
 	g, w := &fakeGossip{received: map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {}}}, &fakeWorker{}

@@ -24,7 +24,7 @@ const gossipRetryInterval = time.Second
 // ProcessExists blocks.
 type Transport interface {
 	Run(context.Context) error
-	Tell(gossip.State)
+	PublishState(gossip.State)
 	PublishHealth([]gossip.HealthReport)
 	HealthReports(node string) map[gossip.Service]gossip.ReceivedReport
 	SetPeers([]gossip.Peer)
@@ -99,7 +99,7 @@ func (g *Gossip) runOnce(ctx context.Context) error {
 	}
 	g.mu.Lock()
 	g.running = transport
-	transport.Tell(g.state)
+	transport.PublishState(g.state)
 	transport.PublishHealth(g.reports)
 	peers, keys := g.peers, g.cfg.Keys
 	g.mu.Unlock()
@@ -171,7 +171,7 @@ func (g *Gossip) Publish(change func(*gossip.State)) {
 	defer g.mu.Unlock()
 	change(&g.state)
 	if g.running != nil {
-		g.running.Tell(g.state)
+		g.running.PublishState(g.state)
 	}
 }
 

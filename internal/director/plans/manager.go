@@ -31,7 +31,7 @@ type Config struct {
 	// ListDesired lists the desired VIPs from the API server, bypassing caches.
 	ListDesired func(context.Context) (map[netstate.Key]struct{}, error)
 	// PeerHealth returns the leader's health results for a plan.
-	PeerHealth func(plan.Desired) programmer.PeerVerdicts
+	PeerHealth func(plan.Desired) programmer.PeerStatuses
 	// Changed is called when the outcome of a VIP has changed.
 	Changed func(netstate.Key)
 	// LinksChanged is called when a plan reaches its real servers through other interfaces.
@@ -83,10 +83,10 @@ func New(cfg Config) *Manager {
 		},
 	})
 	m.Worker = programmer.New(cfg.Kernel, m.healthStatus, cfg.Changed, cfg.Metrics, cfg.Log)
-	m.Worker.Weigh(func(p health.Probe) health.Answer { return m.Health.Report(p).Answer })
-	m.Worker.Agree(cfg.PeerHealth)
+	m.Worker.SetReportedWeights(func(p health.Probe) health.Feedback { return m.Health.Report(p).Feedback })
+	m.Worker.SetPeerHealth(cfg.PeerHealth)
 	m.Addresses = l2.NewAddressCheck(l2.AddressCheckConfig{Exempt: m.inUse, Release: m.apply, Changed: cfg.Changed, Log: cfg.Log})
-	m.removals = newRemovals(cfg.ListDesired, m.Worker.Served, m.withdraw, cfg.Log)
+	m.removals = newRemovals(cfg.ListDesired, m.Worker.Managed, m.withdraw, cfg.Log)
 	return m
 }
 
@@ -243,7 +243,7 @@ func (m *Manager) Settled(pool string) bool {
 }
 
 // Keys lists the VIPs that are planned, held back or adopted, and are not being withdrawn.
-func (m *Manager) Keys() []netstate.Key { return append(m.Worker.Served(), m.Addresses.Keys()...) }
+func (m *Manager) Keys() []netstate.Key { return append(m.Worker.Managed(), m.Addresses.Keys()...) }
 
 // IsVIP reports whether the director itself put an address on the node.
 func (m *Manager) IsVIP(addr netip.Addr) bool {
@@ -274,7 +274,7 @@ func (m *Manager) Plan(key netstate.Key) (plan.Desired, bool) {
 func (m *Manager) HealthPending() bool {
 	for _, desired := range m.Worker.Plans() {
 		outcome, _ := m.Worker.Outcome(desired.Key)
-		desired, current := desired.Single(netstate.Observation{State: outcome.State}, func(key netstate.DestinationKey) bool {
+		desired, current := desired.ExpandPods(netstate.Observation{State: outcome.State}, func(key netstate.DestinationKey) bool {
 			status, _ := desired.CombinedHealth(key, m.healthStatus)
 			return status == health.Up
 		})

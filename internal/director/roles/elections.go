@@ -308,11 +308,11 @@ func (e *Elections) Checkpoint() []checkpoint.Group {
 }
 
 // PeerAnnounced reports that another director has announced a VIP of the group.
-func (e *Elections) PeerAnnounced(group int) { e.electors[group].Heard() }
+func (e *Elections) PeerAnnounced(group int) { e.electors[group].ObserveAnnouncement() }
 
 // SetProbeResult passes the result of an ARP probe to the group's elector.
-func (e *Elections) SetProbeResult(group int, result election.SegmentProbe) {
-	e.electors[group].SetSegmentProbe(result)
+func (e *Elections) SetProbeResult(group int, result election.NetworkProbe) {
+	e.electors[group].SetNetworkProbe(result)
 }
 
 // APIReachable reports whether the API server responds for at least one Lease.

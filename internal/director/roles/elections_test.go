@@ -109,7 +109,7 @@ func TestPeerReportUsesOnlyThePeersOwnMessages(t *testing.T) {
 	at := time.Unix(1000, 0)
 	claims := []gossip.Claim{{Group: 0, Epoch: 3}, {Group: 1, Epoch: 5, Confirmed: true}}
 	direct := gossip.Member{
-		Node: "lb-2", HeardAt: at, Alive: true, Said: claims,
+		Node: "lb-2", LastSeen: at, Alive: true, DirectClaims: claims,
 		State: gossip.State{Candidate: true, APIReachable: true, Claims: claims},
 	}
 	relayed, silent, dead, left, unexpected := direct, direct, direct, direct, direct
@@ -121,7 +121,7 @@ func TestPeerReportUsesOnlyThePeersOwnMessages(t *testing.T) {
 	unexpected.Node = "lb-9"
 	peer := election.Peer{Node: "lb-2", Held: 2}
 	full := election.PeerReport{
-		Peer: election.Peer{Node: "lb-2", Held: 2, Candidate: true}, HeardAt: at, APIReachable: true, Claim: election.Claim{Epoch: 5, Confirmed: true},
+		Peer: election.Peer{Node: "lb-2", Held: 2, Candidate: true}, LastSeen: at, APIReachable: true, Claim: election.Claim{Epoch: 5, Confirmed: true},
 	}
 	wantSilent, wantDead, other := full, full, full
 	wantSilent.SilentAt, wantDead.DeadAt = at.Add(time.Second), at.Add(time.Second)
@@ -132,7 +132,7 @@ func TestPeerReportUsesOnlyThePeersOwnMessages(t *testing.T) {
 	}{
 		"never reached": {nil, []election.PeerReport{{Peer: peer}}},
 		"direct":        {[]gossip.Member{direct}, []election.PeerReport{full}},
-		"relayed":       {[]gossip.Member{relayed}, []election.PeerReport{{Peer: peer, HeardAt: at, Claim: full.Claim}}},
+		"relayed":       {[]gossip.Member{relayed}, []election.PeerReport{{Peer: peer, LastSeen: at, Claim: full.Claim}}},
 		"silent":        {[]gossip.Member{silent}, []election.PeerReport{wantSilent}},
 		"dead":          {[]gossip.Member{dead}, []election.PeerReport{wantDead}},
 		"left":          {[]gossip.Member{left}, []election.PeerReport{{Peer: peer}}},

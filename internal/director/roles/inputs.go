@@ -27,7 +27,7 @@ type Fitness struct {
 // this director's.
 func (e *Elections) SetFitness(f Fitness) {
 	view, set := e.env.View(), e.env.Peers()
-	spread := election.Spread{Pool: view.Pool.Name}
+	spread := election.Distribution{Pool: view.Pool.Name}
 	for _, g := range view.Groups {
 		spread.Holders = append(spread.Holders, g.Holder)
 	}
@@ -40,16 +40,16 @@ func (e *Elections) SetFitness(f Fitness) {
 	self := toElection(peers.Peer{
 		Node: e.env.Node, Candidate: f.Candidate, Impaired: f.Firewalled || len(f.Rejected) > 0, Cold: f.Cold, Rank: set.Rank,
 	})
-	own := election.Standing{
+	own := election.Candidacy{
 		Candidate: self.Candidate, Unfit: unfit(view), Impaired: self.Impaired, Cold: self.Cold,
 		Cordoned: self.Cordoned, Excluded: self.Excluded, Priority: self.Priority, Held: spread.Held(e.env.Node),
 	}
-	requested, ok := spread.Wanted(self, others)
+	requested, ok := spread.GroupToRequest(self, others)
 	for number, elector := range e.electors {
 		standing := own
-		standing.Impaired, standing.Wants = f.Impairs(view, number), ok && requested == number
+		standing.Impaired, standing.Rebalance = f.Impairs(view, number), ok && requested == number
 		elector.SetPeers(others)
-		elector.SetStanding(standing)
+		elector.SetCandidacy(standing)
 	}
 	e.env.Update(func(v *state.View) { v.Standing = own })
 	e.publish()
@@ -113,17 +113,17 @@ func peerReports(view gossip.View, expected []election.Peer, group int) []electi
 // messages.
 func peerReport(peer election.Peer, m gossip.Member, group int) election.PeerReport {
 	r := election.PeerReport{Peer: peer}
-	if m.Left || m.HeardAt.IsZero() {
+	if m.Left || m.LastSeen.IsZero() {
 		return r
 	}
-	r.HeardAt = m.HeardAt
+	r.LastSeen = m.LastSeen
 	if m.Silent {
 		r.SilentAt = m.SilentAt
 	}
 	if m.Dead {
 		r.DeadAt = m.DeadAt
 	}
-	for _, c := range m.Said {
+	for _, c := range m.DirectClaims {
 		if c.Group == group {
 			r.Claim = election.Claim{Epoch: c.Epoch, Confirmed: c.Confirmed, Yielding: c.Yielding}
 		}

@@ -39,7 +39,7 @@ const (
 
 // Network finds the owners of addresses on one link.
 type Network interface {
-	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Probed, error)
+	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
 }
 
 // Firewall reads the node's firewall.

@@ -14,7 +14,7 @@ const maxCountedServices = 256
 
 type counter struct {
 	last   reachability.Counts
-	status reachability.Verdict
+	status reachability.Status
 }
 
 // count compares the packets that arrive for each service with those that reach IPVS. This is the
@@ -34,7 +34,7 @@ func (c *Checker) count(ctx context.Context) {
 	for service, count := range counts {
 		before, ok := c.counters[service]
 		if ok {
-			before.status = before.status.Next(count.Sign(before.last), time.Now())
+			before.status = before.status.Next(count.Observation(before.last), time.Now())
 		}
 		next[service] = counter{count, before.status}
 	}
@@ -65,7 +65,7 @@ func (c *Checker) servicesToCount() []netstate.ServiceKey {
 
 func (c *Checker) countersShowDrops() bool {
 	for _, counter := range c.counters {
-		if counter.status.Says == reachability.Drops {
+		if counter.status.Current == reachability.Dropping {
 			return true
 		}
 	}

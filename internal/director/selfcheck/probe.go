@@ -31,8 +31,8 @@ type probeKey struct {
 }
 
 type probeHistory struct {
-	status reachability.Verdict
-	last   reachability.Sign
+	status reachability.Status
+	last   reachability.Observation
 	at     time.Time
 }
 
@@ -99,7 +99,7 @@ func assignedPeers(node string, list []peers.Peer) []peers.Peer {
 func (c *Checker) servicesToProbe(peer gossip.MAC) []netstate.ServiceKey {
 	var services []netstate.ServiceKey
 	for key, history := range c.probes {
-		if key.peer == peer && history.last == reachability.Drops {
+		if key.peer == peer && history.last == reachability.Dropping {
 			services = append(services, key.service)
 		}
 	}
@@ -116,7 +116,7 @@ func (c *Checker) servicesToProbe(peer gossip.MAC) []netstate.ServiceKey {
 
 func (c *Checker) anyUnanswered() bool {
 	for _, history := range c.probes {
-		if history.last == reachability.Drops {
+		if history.last == reachability.Dropping {
 			return true
 		}
 	}
@@ -125,7 +125,7 @@ func (c *Checker) anyUnanswered() bool {
 
 func (c *Checker) record(peer gossip.MAC, results []reachability.Result) {
 	for _, result := range results {
-		if sign := result.Sign(); sign != reachability.NoSign {
+		if sign := result.Observation(); sign != reachability.Inconclusive {
 			key := probeKey{peer, result.Service}
 			c.probes[key] = probeHistory{c.probes[key].status.Next(sign, result.At), sign, result.At}
 		}
@@ -137,8 +137,8 @@ func (c *Checker) record(peer gossip.MAC, results []reachability.Result) {
 func (c *Checker) reports() []gossip.Reach {
 	drops := map[gossip.MAC]bool{}
 	for key, history := range c.probes {
-		if history.status.Says != reachability.NoSign {
-			drops[key.peer] = drops[key.peer] || history.status.Says == reachability.Drops
+		if history.status.Current != reachability.Inconclusive {
+			drops[key.peer] = drops[key.peer] || history.status.Current == reachability.Dropping
 		}
 	}
 	var reports []gossip.Reach

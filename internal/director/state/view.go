@@ -27,7 +27,7 @@ type View struct {
 	// Groups, indexed by number, and Standing are written by package roles. Standing omits the
 	// fields that differ between groups.
 	Groups   []*Group
-	Standing election.Standing
+	Standing election.Candidacy
 	// Links and Host are written by package uplink. The first link is the primary, which carries
 	// gossip, connection sync and the election's probes.
 	Links []Link

@@ -52,9 +52,9 @@ type NodeKernel interface {
 // Worker is the part of programmer.Worker that a Preparer uses.
 type Worker interface {
 	Links() []string
-	Limit([]kmod.Missing)
+	SetMissingModules([]kmod.Missing)
 	Block(error)
-	Audit()
+	EnqueueAll()
 }
 
 // Plans is the part of plans.Manager that a Preparer uses.
@@ -125,7 +125,7 @@ func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]
 		}
 		if deleted && err == nil {
 			// The recreated interface or guard has no entries yet.
-			p.cfg.Worker.Audit()
+			p.cfg.Worker.EnqueueAll()
 			deleted = false
 		}
 		delay := programmer.AuditPause(time.Since(start))
@@ -222,13 +222,13 @@ func (p *Preparer) Record(facts kernel.Facts, err error) {
 		facts = before.Facts
 	}
 	p.env.Update(func(v *state.View) { v.Host.Facts, v.Host.Err = facts, err })
-	p.cfg.Worker.Limit(facts.Missing)
+	p.cfg.Worker.SetMissingModules(facts.Missing)
 	p.cfg.Worker.Block(err)
 	errChanged := fmt.Sprint(before.Err) != fmt.Sprint(err)
 	if errChanged && err != nil {
 		p.env.Log.Error("The node cannot forward traffic for VIPs", "error", err)
 		// If the guard is missing, services with source ranges must stop immediately.
-		p.cfg.Worker.Audit()
+		p.cfg.Worker.EnqueueAll()
 	}
 	for _, module := range facts.Missing {
 		if !slices.Contains(before.Facts.Missing, module) {

@@ -121,7 +121,7 @@ func firstMark(k netstate.ServiceKey) uint32 {
 
 // markedService returns the service whose packets a guard entry marks.
 func markedService(k netstate.GuardKey) netstate.ServiceKey {
-	if k.Further() {
+	if k.IsExtraPort() {
 		k.Protocol, k.Port = k.For.Protocol, k.For.Number
 	}
 	return netstate.ServiceKey{Key: netstate.Key{Addr: k.VIP}, Protocol: k.Protocol, Port: k.Port, Marked: true}

@@ -54,15 +54,15 @@ type Presence uint8
 
 // The values of Presence.
 const (
-	Missing Presence = iota
-	There
+	Absent Presence = iota
+	Present
 )
 
 // SetIPVS loads or unloads IPVS. Unloading deletes all services.
 func (f *Fake) SetIPVS(p Presence) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ipvs = p == There
+	f.ipvs = p == Present
 	if !f.ipvs {
 		clear(f.state.Services)
 		clear(f.state.Destinations)
@@ -74,7 +74,7 @@ func (f *Fake) SetIPVS(p Presence) {
 func (f *Fake) SetScheduler(name string, p Presence) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.schedulers[name] = p == There
+	f.schedulers[name] = p == Present
 }
 
 // SetConnections sets the connection counts of a destination until it is deleted.
@@ -92,7 +92,7 @@ func (f *Fake) State() netstate.State {
 }
 
 // Mutate changes the state directly, as an administrator would with ipvsadm.
-func (f *Fake) Meddle(change func(netstate.State)) {
+func (f *Fake) Mutate(change func(netstate.State)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(f.state)
@@ -100,7 +100,7 @@ func (f *Fake) Meddle(change func(netstate.State)) {
 
 // FlushGuard deletes all guard entries, as `nft flush ruleset` does.
 func (f *Fake) FlushGuard() {
-	f.Meddle(func(s netstate.State) { clear(s.Guard) })
+	f.Mutate(func(s netstate.State) { clear(s.Guard) })
 }
 
 // Applied returns the operations that succeeded, in order.
@@ -154,7 +154,7 @@ func (f *Fake) Restore(ctx context.Context) error {
 	defer f.mu.Unlock()
 	for _, key := range keys {
 		for _, op := range netstate.Diff(f.state.Of(key), netstate.New()) {
-			f.state.Perform(op)
+			f.state.Apply(op)
 		}
 	}
 	f.node = nil
@@ -293,7 +293,7 @@ func (f *Fake) apply(op netstate.Op) error {
 	}
 	if err == nil {
 		f.reorder(op)
-		f.state.Perform(op)
+		f.state.Apply(op)
 	}
 	return err
 }

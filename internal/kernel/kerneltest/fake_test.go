@@ -30,14 +30,14 @@ func TestFaultyContractWithoutAScript(t *testing.T) {
 
 func TestFakeReturnsErrNoIPVSUntilItIsLoaded(t *testing.T) {
 	f := kerneltest.NewFake()
-	f.SetIPVS(kerneltest.Missing)
+	f.SetIPVS(kerneltest.Absent)
 	if err := f.Prepare(t.Context(), kerneltest.ContractNode); !errors.Is(err, ipvs.ErrNoIPVS) {
 		t.Fatalf("Prepare() = %v, want ErrNoIPVS", err)
 	}
 	if _, prepared := f.Node(); prepared {
 		t.Error("the node was prepared")
 	}
-	f.SetIPVS(kerneltest.There)
+	f.SetIPVS(kerneltest.Present)
 	if err := f.Prepare(t.Context(), kerneltest.ContractNode); err != nil {
 		t.Errorf("Prepare() = %v", err)
 	}

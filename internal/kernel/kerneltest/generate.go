@@ -85,11 +85,11 @@ func addService(t *rapid.T, s netstate.State, vip netip.Addr) {
 }
 
 // refusedGen generates lists of source ranges that overlap between lists.
-func refusedGen(vip netip.Addr) *rapid.Generator[[]netstate.Clients] {
+func refusedGen(vip netip.Addr) *rapid.Generator[[]netstate.ClientRange] {
 	if vip.Is6() {
-		return rapid.SampledFrom([][]netstate.Clients{nil, nil, {"::-2001:db8::", "2001:db8::2-ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"}, {"::-2001:db8::1"}})
+		return rapid.SampledFrom([][]netstate.ClientRange{nil, nil, {"::-2001:db8::", "2001:db8::2-ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"}, {"::-2001:db8::1"}})
 	}
-	return rapid.SampledFrom([][]netstate.Clients{
+	return rapid.SampledFrom([][]netstate.ClientRange{
 		nil, nil, {"0.0.0.0-9.255.255.255", "11.0.0.0-255.255.255.255"}, {"0.0.0.0-10.0.0.6", "10.0.0.8-255.255.255.255"}, {"10.0.0.0-10.0.0.255"},
 	})
 }

@@ -25,10 +25,10 @@ func (d *director) prober() *neighbor.Prober {
 }
 
 // probe retries while the probe stalls, which can happen on a slow host.
-func (d *director) probe(targets ...netip.Addr) neighbor.Probed {
+func (d *director) probe(targets ...netip.Addr) neighbor.Result {
 	d.t.Helper()
 	prober := d.prober()
-	var found neighbor.Probed
+	var found neighbor.Result
 	eventually(d.t, "a probe without a stall", func() bool {
 		var err error
 		inNamespace(d.t, d.ns, func() error { found, err = prober.Probe(d.t.Context(), targets); return nil })

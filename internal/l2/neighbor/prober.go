@@ -28,7 +28,7 @@ const (
 )
 
 // MaxTargets is the maximum number of targets of one probe. Each costs three broadcasts.
-const Limit = 64
+const MaxTargets = 64
 
 var (
 	// ErrNotReady means that the interface was down, missing or replaced before the probe ended.
@@ -90,7 +90,7 @@ func (p *Prober) SetOwn(own []netip.Prefix) {
 }
 
 // Result is the outcome of a probe.
-type Probed struct {
+type Result struct {
 	// Answers lists the sorted MAC addresses that replied for each target. Targets without a reply
 	// are omitted.
 	Answers map[netip.Addr][]ethernet.MAC
@@ -99,7 +99,7 @@ type Probed struct {
 }
 
 // Answered reports whether the host with the given MAC address replied for target.
-func (p Probed) Answered(target netip.Addr, by ethernet.MAC) bool {
+func (p Result) Answered(target netip.Addr, by ethernet.MAC) bool {
 	target, _ = ethernet.Normalize(target)
 	return slices.Contains(p.Answers[target], by)
 }
@@ -116,7 +116,7 @@ func (p Probed) Answered(target netip.Addr, by ethernet.MAC) bool {
 // The error is ErrNotReady, ErrStalled, a socket error or the context's. A missing reply is
 // meaningful only if the error is nil. With ErrStalled, the replies received so far are returned
 // too.
-func (p *Prober) Probe(ctx context.Context, targets []netip.Addr) (Probed, error) {
+func (p *Prober) Probe(ctx context.Context, targets []netip.Addr) (Result, error) {
 	found, err := p.probe(ctx, targets)
 	if err != nil {
 		return found, fmt.Errorf("probing on %s: %w", p.name, err)
@@ -124,25 +124,25 @@ func (p *Prober) Probe(ctx context.Context, targets []netip.Addr) (Probed, error
 	return found, nil
 }
 
-func (p *Prober) probe(ctx context.Context, targets []netip.Addr) (Probed, error) {
+func (p *Prober) probe(ctx context.Context, targets []netip.Addr) (Result, error) {
 	targets, err := normalizeTargets(targets)
 	if err != nil {
-		return Probed{}, err
+		return Result{}, err
 	}
 	select {
 	case <-ctx.Done():
-		return Probed{}, ctx.Err()
+		return Result{}, ctx.Err()
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
 	}
 	s := p.newSession()
 	if s == nil {
-		return Probed{}, ErrNotReady
+		return Result{}, ErrNotReady
 	}
 	defer s.close()
 	for _, target := range targets {
 		if _, err := s.port(target); err != nil {
-			return Probed{}, err
+			return Result{}, err
 		}
 	}
 	return p.exchange(ctx, s, targets)
@@ -150,8 +150,8 @@ func (p *Prober) probe(ctx context.Context, targets []netip.Addr) (Probed, error
 
 // normalizeTargets returns the distinct targets that can belong to a host.
 func normalizeTargets(targets []netip.Addr) ([]netip.Addr, error) {
-	if len(targets) > Limit {
-		return nil, fmt.Errorf("%d targets exceed the limit of %d", len(targets), Limit)
+	if len(targets) > MaxTargets {
+		return nil, fmt.Errorf("%d targets exceed the limit of %d", len(targets), MaxTargets)
 	}
 	var distinct []netip.Addr
 	for _, target := range ethernet.NormalizeAll(targets) {
@@ -176,17 +176,17 @@ func (p *Prober) newSession() *session {
 }
 
 // exchange sends the requests of a probe and collects the replies.
-func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr) (Probed, error) {
+func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr) (Result, error) {
 	start := p.clock()
 	sent, stalled := start, false
 	for i := 0; i < requestsPerTarget && !stalled; i++ {
 		due := max(sent, start+time.Duration(i)*requestInterval)
 		if err := p.waitUntil(ctx, s, due); err != nil {
-			return Probed{}, err
+			return Result{}, err
 		}
 		for _, target := range targets {
 			if err := s.request(target, ethernet.MAC{}); err != nil {
-				return Probed{}, err
+				return Result{}, err
 			}
 		}
 		sent = p.clock()
@@ -194,9 +194,9 @@ func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr)
 	}
 	end := max(start+probeTimeout, sent+lastReplyTimeout)
 	if err := p.waitUntil(ctx, s, end); err != nil {
-		return Probed{}, err
+		return Result{}, err
 	}
-	found := Probed{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: start, Ended: p.clock()}
+	found := Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: start, Ended: p.clock()}
 	err := s.readReplies(func(target netip.Addr, sender ethernet.MAC) {
 		if i, seen := slices.BinarySearchFunc(found.Answers[target], sender, ethernet.MAC.Compare); !seen && slices.Contains(targets, target) {
 			found.Answers[target] = slices.Insert(found.Answers[target], i, sender)
@@ -204,7 +204,7 @@ func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr)
 	})
 	switch {
 	case err != nil:
-		return Probed{}, err
+		return Result{}, err
 	case stalled || found.Ended-end > maxStall:
 		return found, ErrStalled
 	default:

@@ -120,7 +120,7 @@ func (b *fixture) last(f ethernet.Family) *socket {
 
 // probeRun is a Probe that runs in the background.
 type probeRun struct {
-	found Probed
+	found Result
 	err   error
 	done  chan struct{}
 }
@@ -165,7 +165,7 @@ func TestProbeSendsThreeRequestsAndCollectsReplies(t *testing.T) {
 		if r.err != nil {
 			t.Fatal(r.err)
 		}
-		want := Probed{
+		want := Result{
 			Answers: map[netip.Addr][]ethernet.MAC{vip4: {peer, otherHost}, vip6: {peer}},
 			Begun:   begun, Ended: begun + probeTimeout,
 		}
@@ -370,7 +370,7 @@ func TestProbeRejectsInvalidInput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t)
 		var many []netip.Addr
-		for addr := vip4; len(many) <= Limit; addr = addr.Next() {
+		for addr := vip4; len(many) <= MaxTargets; addr = addr.Next() {
 			many = append(many, addr)
 		}
 		for name, targets := range map[string][]netip.Addr{"empty": nil, "not unicast": {unspecified4, ethernet.AllNodes}, "too many": many} {

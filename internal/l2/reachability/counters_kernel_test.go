@@ -57,14 +57,14 @@ func TestCountersDetectFirewallDrops(t *testing.T) {
 	sendTraffic()
 	before := l.counts(services)
 	for service, c := range before {
-		if c.Arrived == 0 || c.Taken != c.Arrived || c.Sign(reachability.Counts{}) != reachability.Takes {
+		if c.Arrived == 0 || c.Accepted != c.Arrived || c.Observation(reachability.Counts{}) != reachability.Accepting {
 			t.Errorf("without a firewall %v counts %+v", service, c)
 		}
 	}
 	l.addFirewall(drops...)
 	sendTraffic()
 	for service, c := range l.counts(services) {
-		if c.Sign(before[service]) != reachability.Drops {
+		if c.Observation(before[service]) != reachability.Dropping {
 			t.Errorf("behind a firewall %v counts %+v, and %+v before", service, c, before[service])
 		}
 	}

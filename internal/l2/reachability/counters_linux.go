@@ -88,7 +88,7 @@ func syncSet(conn *nftables.Conn, chain nft.ChainSpec, f nft.Family, counts map[
 		case chain == arrivedChain:
 			c.Arrived = counter.Packets
 		default:
-			c.Taken = counter.Packets
+			c.Accepted = counter.Packets
 		}
 		counts[service] = c
 	}

@@ -6,7 +6,7 @@ package reachability
 type Counts struct {
 	// Arrived counts packets before any firewall, and Accepted just before IPVS. Arrived must be
 	// read first, or packets that arrive between the two reads appear lost.
-	Arrived, Taken uint64
+	Arrived, Accepted uint64
 }
 
 // minDropped is the number of missing packets that indicates a firewall. A client sends its SYN
@@ -15,15 +15,15 @@ const minDropped = 3
 
 // Observation compares the counters with an earlier reading. A counter that decreased was
 // recreated, which is inconclusive. Do not use it for a service without a healthy server.
-func (c Counts) Sign(before Counts) Sign {
+func (c Counts) Observation(before Counts) Observation {
 	switch {
-	case c.Arrived < before.Arrived || c.Taken < before.Taken:
-		return NoSign
-	case c.Taken > before.Taken:
-		return Takes
+	case c.Arrived < before.Arrived || c.Accepted < before.Accepted:
+		return Inconclusive
+	case c.Accepted > before.Accepted:
+		return Accepting
 	case c.Arrived-before.Arrived >= minDropped:
-		return Drops
+		return Dropping
 	default:
-		return NoSign
+		return Inconclusive
 	}
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
@@ -60,7 +62,7 @@ guard marked TCP [2001:db8::100]:80
 
 func newLab(t *testing.T, marked string, server int) *lab {
 	t.Helper()
-	segment := netlab.NewSegment(t)
+	segment := netlab.NewNetwork(t)
 	l := &lab{t: t, server: segment.Host("192.0.2.21/24", "2001:db8::21/64")}
 	l.director, l.prober = segment.Host("192.0.2.2/24", "2001:db8::2/64"), segment.Host("192.0.2.3/24", "2001:db8::3/64")
 	l.client = segment.Host("192.0.2.10/24", "2001:db8::10/64")
@@ -69,11 +71,11 @@ func newLab(t *testing.T, marked string, server int) *lab {
 	}
 	directors := []*netlab.NS{l.director, l.prober}
 	for i, ns := range directors {
-		k, err := kernel.New(kernel.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
+		k, err := kernel.New(netns.Options{NetNS: ns.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 		l.must("opening the kernel", err)
 		t.Cleanup(func() { _ = k.Close() })
 		l.must("preparing the node", k.Prepare(t.Context(), netstate.Node{Interface: "eth0", Guard: true}))
-		l.must("setting the directors", k.SetDirectors(t.Context(), []net.HardwareAddr{directors[1-i].MAC("eth0")}))
+		l.must("setting the directors", k.Guard.SetDirectors(t.Context(), []net.HardwareAddr{directors[1-i].MAC("eth0")}))
 		text := fmt.Sprintf(services, i+2, marked, server)
 		if marked != "" {
 			text += marks
@@ -81,7 +83,7 @@ func newLab(t *testing.T, marked string, server int) *lab {
 		l.kernels[i] = k
 		l.program(k, text)
 	}
-	server4, err := kernel.NewRealServer(kernel.Options{NetNS: l.server.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
+	server4, err := loopback.NewRealServer(netns.Options{NetNS: l.server.Path(), StateDir: t.TempDir(), Timeout: kernelTimeout})
 	l.must("opening the server's kernel", err)
 	t.Cleanup(func() { _ = server4.Close() })
 	l.must("preparing the server", server4.Prepare(t.Context(), []netip.Addr{netip.MustParseAddr(vip4), netip.MustParseAddr(vip6)}))

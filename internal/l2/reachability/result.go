@@ -37,26 +37,26 @@ type Result struct {
 
 // Observation is the evidence that one probe or counter reading gives about a service on a
 // director.
-type Sign uint8
+type Observation uint8
 
 // The zero Observation is Inconclusive.
 const (
-	NoSign Sign = iota
+	Inconclusive Observation = iota
 	// Accepting means that a packet reached IPVS.
-	Takes
+	Accepting
 	// Dropping means that packets arrived but none reached IPVS.
-	Drops
+	Dropping
 )
 
 // Observation returns the evidence in the result. Refused is inconclusive, because a real server
 // may have sent the refusal.
-func (r Result) Sign() Sign {
+func (r Result) Observation() Observation {
 	switch r.State {
 	case Reached:
-		return Takes
+		return Accepting
 	case Dropped:
-		return Drops
+		return Dropping
 	default:
-		return NoSign
+		return Inconclusive
 	}
 }

@@ -12,9 +12,9 @@ const (
 // Status is the debounced reachability of one service on one director. It changes only after
 // several consecutive conflicting observations, so alternating or inconclusive ones do not make it
 // flap. The zero Status is Inconclusive.
-type Verdict struct {
+type Status struct {
 	// Current is Inconclusive until there is enough evidence.
-	Says Sign
+	Current Observation
 	// Since is the time of the observation that set Current.
 	Since time.Time
 
@@ -25,14 +25,14 @@ type Verdict struct {
 
 // Next returns the Status after another observation. Observations may come from several probers and
 // from counters, and count even if they are out of order.
-func (v Verdict) Next(observation Sign, at time.Time) Verdict {
-	if observation == NoSign {
+func (v Status) Next(observation Observation, at time.Time) Status {
+	if observation == Inconclusive {
 		return v
 	}
 	// One reply proves that the service is reachable. One missing reply proves nothing.
-	if observation == v.Says || (v.Says == NoSign && observation == Takes) {
-		if v.Says != observation {
-			v.Says, v.Since = observation, at
+	if observation == v.Current || (v.Current == Inconclusive && observation == Accepting) {
+		if v.Current != observation {
+			v.Current, v.Since = observation, at
 		}
 		v.conflicting = 0
 		return v
@@ -44,5 +44,5 @@ func (v Verdict) Next(observation Sign, at time.Time) Verdict {
 	if v.conflicting < flipThreshold || at.Sub(v.firstConflict) < minFlipDuration {
 		return v
 	}
-	return Verdict{Says: observation, Since: at}
+	return Status{Current: observation, Since: at}
 }

@@ -11,14 +11,14 @@ var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // sample is an observation and its delay after the previous one.
 type sample struct {
-	observation Sign
+	observation Observation
 	after       time.Duration
 }
 
 func drawSamples(t *rapid.T) []sample {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) sample {
 		return sample{
-			rapid.SampledFrom([]Sign{NoSign, Takes, Takes, Drops, Drops}).Draw(t, "observation"),
+			rapid.SampledFrom([]Observation{Inconclusive, Accepting, Accepting, Dropping, Dropping}).Draw(t, "observation"),
 			time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond,
 		}
 	}), 0, 60).Draw(t, "samples")
@@ -26,14 +26,14 @@ func drawSamples(t *rapid.T) []sample {
 
 func TestStatusFlipsOnlyAfterConsecutiveObservations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var v Verdict
+		var v Status
 		now, run, since := begin, 0, begin // The current run of equal observations, and its start.
-		last := NoSign
+		last := Inconclusive
 		for _, l := range drawSamples(t) {
 			now = now.Add(l.after)
 			before := v
 			v = v.Next(l.observation, now)
-			if l.observation == NoSign {
+			if l.observation == Inconclusive {
 				if v != before {
 					t.Fatalf("an inconclusive observation produced %+v from %+v", v, before)
 				}
@@ -43,11 +43,11 @@ func TestStatusFlipsOnlyAfterConsecutiveObservations(t *testing.T) {
 				last, run, since = l.observation, 0, now
 			}
 			run++
-			if v.Says == before.Says {
+			if v.Current == before.Current {
 				continue
 			}
-			proof := before.Says == NoSign && v.Says == Takes
-			if v.Says != last || v.Since != now || !proof && (run < flipThreshold || now.Sub(since) < minFlipDuration) {
+			proof := before.Current == Inconclusive && v.Current == Accepting
+			if v.Current != last || v.Since != now || !proof && (run < flipThreshold || now.Sub(since) < minFlipDuration) {
 				t.Fatalf("after %d observations in %s, the status changed from %+v to %+v", run, now.Sub(since), before, v)
 			}
 		}
@@ -56,52 +56,52 @@ func TestStatusFlipsOnlyAfterConsecutiveObservations(t *testing.T) {
 
 func TestStatusFollowsSustainedObservations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var v Verdict
+		var v Status
 		now := begin
 		for _, l := range drawSamples(t) {
 			now = now.Add(l.after)
 			v = v.Next(l.observation, now)
 		}
-		lasting := rapid.SampledFrom([]Sign{Takes, Drops}).Draw(t, "lasting")
+		lasting := rapid.SampledFrom([]Observation{Accepting, Dropping}).Draw(t, "lasting")
 		for range flipThreshold {
 			now = now.Add(minFlipDuration)
 			v = v.Next(lasting, now)
 		}
-		if v.Says != lasting {
+		if v.Current != lasting {
 			t.Errorf("status = %+v", v)
 		}
 	})
 }
 
 func TestAlternatingObservationsDoNotFlipStatus(t *testing.T) {
-	v, now := Verdict{}.Next(Takes, begin), begin
+	v, now := Status{}.Next(Accepting, begin), begin
 	for range 100 {
 		now = now.Add(minFlipDuration)
-		v = v.Next(Drops, now).Next(Drops, now).Next(Takes, now)
-		if v.Says != Takes || v.Since != begin {
+		v = v.Next(Dropping, now).Next(Dropping, now).Next(Accepting, now)
+		if v.Current != Accepting || v.Since != begin {
 			t.Fatalf("status = %+v", v)
 		}
 	}
 }
 
 func TestCountsObservation(t *testing.T) {
-	before := Counts{Arrived: 100, Taken: 1000}
+	before := Counts{Arrived: 100, Accepted: 1000}
 	for name, c := range map[string]struct {
 		after Counts
-		want  Sign
+		want  Observation
 	}{
-		"no packets":                   {before, NoSign},
-		"all accepted":                 {Counts{103, 1030}, Takes},
-		"some accepted":                {Counts{150, 1001}, Takes},
-		"none accepted":                {Counts{103, 1000}, Drops},
-		"too few packets":              {Counts{102, 1000}, NoSign},
-		"only the accepted count grew": {Counts{100, 1010}, Takes},
-		"the arrived count was reset":  {Counts{5, 1000}, NoSign},
-		"the accepted count was reset": {Counts{105, 3}, NoSign},
-		"both counts were reset":       {Counts{0, 0}, NoSign},
+		"no packets":                   {before, Inconclusive},
+		"all accepted":                 {Counts{103, 1030}, Accepting},
+		"some accepted":                {Counts{150, 1001}, Accepting},
+		"none accepted":                {Counts{103, 1000}, Dropping},
+		"too few packets":              {Counts{102, 1000}, Inconclusive},
+		"only the accepted count grew": {Counts{100, 1010}, Accepting},
+		"the arrived count was reset":  {Counts{5, 1000}, Inconclusive},
+		"the accepted count was reset": {Counts{105, 3}, Inconclusive},
+		"both counts were reset":       {Counts{0, 0}, Inconclusive},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := c.after.Sign(before); got != c.want {
+			if got := c.after.Observation(before); got != c.want {
 				t.Errorf("observation = %d, want %d", got, c.want)
 			}
 		})
@@ -109,8 +109,8 @@ func TestCountsObservation(t *testing.T) {
 }
 
 func TestResultObservation(t *testing.T) {
-	for state, want := range map[State]Sign{Unknown: NoSign, Reached: Takes, Dropped: Drops, Refused: NoSign} {
-		if got := (Result{State: state}).Sign(); got != want {
+	for state, want := range map[State]Observation{Unknown: Inconclusive, Reached: Accepting, Dropped: Dropping, Refused: Inconclusive} {
+		if got := (Result{State: state}).Observation(); got != want {
 			t.Errorf("observation for %q = %d, want %d", state, got, want)
 		}
 	}

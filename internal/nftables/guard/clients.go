@@ -29,7 +29,7 @@ const restrictedSet = "restricted"
 // restriction is the chain of a service and the sorted client ranges that it refuses.
 type restriction struct {
 	chain   string
-	clients []netstate.Clients
+	clients []netstate.ClientRange
 }
 
 // restrictions are keyed by entries with only a VIP, a protocol and a port.
@@ -41,7 +41,7 @@ func serviceOf(k netstate.GuardKey) netstate.GuardKey {
 
 // newRestriction returns the zero value if no client is refused. Tenants choose the ranges, so
 // the hash in the name has to resist collisions.
-func newRestriction(clients []netstate.Clients) restriction {
+func newRestriction(clients []netstate.ClientRange) restriction {
 	if len(clients) == 0 {
 		return restriction{}
 	}
@@ -50,21 +50,21 @@ func newRestriction(clients []netstate.Clients) restriction {
 	return restriction{fmt.Sprintf("refuse-%x", sum[:16]), clients}
 }
 
-func (r restriction) refuses(clients netstate.Clients) bool {
+func (r restriction) refuses(clients netstate.ClientRange) bool {
 	_, found := slices.BinarySearch(r.clients, clients)
 	return found
 }
 
 // with applies changes and returns the new restrictions of the affected services.
 func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
-	clients := map[netstate.GuardKey][]netstate.Clients{}
+	clients := map[netstate.GuardKey][]netstate.ClientRange{}
 	for k, desired := range changes {
 		if k.Refused == "" {
 			continue
 		}
 		service := serviceOf(k)
 		if _, seenService := clients[service]; !seenService {
-			clients[service] = slices.DeleteFunc(slices.Clone(r[service].clients), func(old netstate.Clients) bool {
+			clients[service] = slices.DeleteFunc(slices.Clone(r[service].clients), func(old netstate.ClientRange) bool {
 				entry := service
 				entry.Refused = old
 				_, changed := changes[entry]
@@ -181,7 +181,7 @@ func (g Guard) readChains(found restrictions) error {
 	if err != nil {
 		return err
 	}
-	chains := map[string][]netstate.Clients{"": nil}
+	chains := map[string][]netstate.ClientRange{"": nil}
 	for _, service := range slices.Collect(maps.Keys(found)) {
 		name := found[service].chain
 		if _, read := chains[name]; !read {
@@ -197,12 +197,12 @@ func (g Guard) readChains(found restrictions) error {
 }
 
 // refusedBy returns the sorted client ranges of rules made by nft.Family.DropClients.
-func refusedBy(rules []*nftables.Rule) []netstate.Clients {
-	var clients []netstate.Clients
+func refusedBy(rules []*nftables.Rule) []netstate.ClientRange {
+	var clients []netstate.ClientRange
 	for _, r := range rules {
 		for _, e := range r.Exprs {
 			if within, ok := e.(*expr.Range); ok {
-				clients = append(clients, netstate.ClientsFrom(nft.ParseAddress(within.FromData), nft.ParseAddress(within.ToData)))
+				clients = append(clients, netstate.NewClientRange(nft.ParseAddress(within.FromData), nft.ParseAddress(within.ToData)))
 			}
 		}
 	}

@@ -21,7 +21,7 @@ import (
 
 // ErrNoTable means that the table does not exist, for example after the ruleset was flushed. Call
 // Ensure first.
-var ErrGone = errors.New("the guard's nftables table does not exist")
+var ErrNoTable = errors.New("the guard's nftables table does not exist")
 
 // Change adds and deletes entries in one atomic transaction. Each transaction costs an RCU grace
 // period regardless of its size, so callers should batch changes. The last change to an entry wins.
@@ -48,7 +48,7 @@ func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) erro
 		return !present && !found
 	})
 	if err = g.write(ctx, desired); nft.IsErrno(err, unix.ENOENT) {
-		return fmt.Errorf("%w: %w", ErrGone, err)
+		return fmt.Errorf("%w: %w", ErrNoTable, err)
 	}
 	return err
 }
@@ -132,10 +132,10 @@ func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetEleme
 		if k.Marked {
 			element.Val = nft.Uint32(g.Marks.Mark(k))
 		}
-		if k.Further() {
+		if k.IsExtraPort() {
 			element.Comment = fmt.Sprintf(extraPortComment, k.For.Protocol, k.For.Number)
 		}
-		if yield(setName(k), element) && k.Further() {
+		if yield(setName(k), element) && k.IsExtraPort() {
 			yield("services"+nft.FamilyOf(k.VIP).Version, nftables.SetElement{Key: element.Key, Comment: element.Comment})
 		}
 	}
@@ -218,7 +218,7 @@ func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]net
 func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKey, bool) {
 	k, ok := parseElement(e.Key)
 	k.Proxied, k.Internal = strings.HasPrefix(s.Name, "proxied"), strings.HasPrefix(s.Name, "internal")
-	if k.For = parseExtraPort(e.Comment); k.Further() && !s.IsMap {
+	if k.For = parseExtraPort(e.Comment); k.IsExtraPort() && !s.IsMap {
 		return k, false // The element in the mark map represents both.
 	}
 	if k.Marked = s.IsMap; ok && k.Marked && len(e.Val) == 4 {
@@ -274,7 +274,7 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 // hasEntry reports whether all elements of an entry exist.
 func (g Guard) hasEntry(ctx context.Context, conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
 	reply, err := g.getElement(ctx, conn, setName(k), elementKey(k))
-	if len(reply) > 0 && k.Further() {
+	if len(reply) > 0 && k.IsExtraPort() {
 		reply, err = g.getElement(ctx, conn, setName(serviceOf(k)), elementKey(k))
 	}
 	return len(reply) > 0, err

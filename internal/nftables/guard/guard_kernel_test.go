@@ -61,7 +61,7 @@ func TestChangeUsesOneTransaction(t *testing.T) {
 		marked.Marked = true
 		add = append(add, netstate.GuardChange{Verb: netstate.Add, Entry: port(n + 1)}, netstate.GuardChange{Verb: netstate.Add, Entry: marked})
 	}
-	if err := g.Change(t.Context(), add...); !errors.Is(err, guard.ErrGone) {
+	if err := g.Change(t.Context(), add...); !errors.Is(err, guard.ErrNoTable) {
 		t.Errorf("Change() without a table = %v, want ErrNoTable", err)
 	}
 	ensure(t, g, uplink)

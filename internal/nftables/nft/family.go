@@ -108,10 +108,10 @@ func (f Family) IdentityDNAT() []expr.Any {
 }
 
 // DropClients returns one rule for each range of clients, which drops their packets.
-func (f Family) DropClients(clients []netstate.Clients) [][]expr.Any {
+func (f Family) DropClients(clients []netstate.ClientRange) [][]expr.Any {
 	rules := make([][]expr.Any, 0, len(clients))
 	for _, refused := range clients {
-		first, last, _ := refused.Ends()
+		first, last, _ := refused.Bounds()
 		inRange := &expr.Range{Op: expr.CmpOpEq, Register: reg, FromData: first.AsSlice(), ToData: last.AsSlice()}
 		rules = append(rules, Concat(f.LoadAddress(f.Source), []expr.Any{inRange}, Drop()))
 	}

@@ -29,8 +29,8 @@ type Plan struct {
 	Tunneled map[netip.Addr]struct{}
 	// Probes maps each health check to the namespace whose budget it uses.
 	Probes map[health.Probe]string
-	// Given holds the time at which each serving pod first got new connections.
-	Given map[netstate.DestinationKey]time.Time
+	// InServiceSince holds the time at which each serving pod first got new connections.
+	InServiceSince map[netstate.DestinationKey]time.Time
 	// Next is the delay until the next slow start step, or 0.
 	Next time.Duration
 }
@@ -43,7 +43,7 @@ func New() Plan {
 		Pods:           map[types.UID]struct{}{},
 		Tunneled:       map[netip.Addr]struct{}{},
 		Probes:         map[health.Probe]string{},
-		Given:          map[netstate.DestinationKey]time.Time{},
+		InServiceSince: map[netstate.DestinationKey]time.Time{},
 	}
 }
 
@@ -54,7 +54,7 @@ func (p *Plan) Add(other Plan) {
 	maps.Copy(p.Pods, other.Pods)
 	maps.Copy(p.Tunneled, other.Tunneled)
 	maps.Copy(p.Probes, other.Probes)
-	maps.Copy(p.Given, other.Given)
+	maps.Copy(p.InServiceSince, other.InServiceSince)
 	p.replanAfter(other.Next)
 }
 
@@ -95,7 +95,7 @@ type Service struct {
 	VirtualServer *parsed.VirtualServer
 	Pods          []Pod
 	// Refused and Masqueraded are copied to the netstate.Backends.
-	Refused     []netstate.Clients
+	Refused     []netstate.ClientRange
 	Masqueraded []netip.Addr
 	Tunneled    bool
 	// Remote returns the ready endpoints on other nodes. It is called only if they may be needed.
@@ -127,7 +127,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 			if !ok && previous != nil {
 				since = now
 			}
-			p.Given[key] = since
+			p.InServiceSince[key] = since
 			pod.Weight = p.rampWeight(pod.Weight, vs.Policy.SlowStart, max(now.Sub(since), 0))
 		case best != Unchecked:
 			pod.Weight = 1

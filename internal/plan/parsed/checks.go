@@ -14,7 +14,7 @@ import (
 type Check struct {
 	Name     string
 	Type     health.Type
-	Question health.Question
+	Question health.Params
 	// Port is 0 for the real server's port.
 	Port        uint16
 	Schedule    health.Schedule
@@ -64,13 +64,13 @@ func readCheck(h *v1alpha1.HealthCheck) (Check, error) {
 	}
 	c.Port = uint16(h.Port)
 	var err error
-	if c.Type, c.Question, err = health.Read(h); err != nil {
+	if c.Type, c.Question, err = health.Parse(h); err != nil {
 		return Check{}, fmt.Errorf("health check %q: %w", c.Name, err)
 	}
 	return c, c.readHTTP(h.HTTP)
 }
 
-// readHTTP parses the settings of an HTTP check that are not part of health.Question.
+// readHTTP parses the settings of an HTTP check that are not part of health.Params.
 func (c *Check) readHTTP(httpCheck *v1alpha1.HTTPCheck) error {
 	if httpCheck == nil {
 		return nil

@@ -25,7 +25,7 @@ func TestLogContainsOnlyHostOfURL(t *testing.T) {
 			var log bytes.Buffer
 			s := New(slog.New(slog.NewTextHandler(&log, nil)))
 			s.client.Transport = transportFunc(func(*http.Request) (*http.Response, error) { return nil, errors.New("connection refused") })
-			s.To(url)
+			s.SetURL(url)
 			go s.Run(t.Context())
 			s.Send(Message{Reason: "A"})
 			time.Sleep(time.Minute)
@@ -49,7 +49,7 @@ func TestRoleChangesDoNotWaitForEvents(t *testing.T) {
 			time.Sleep(time.Second)
 			return to.RoundTrip(r)
 		})
-		s.To("http://10.0.0.9/hook")
+		s.SetURL("http://10.0.0.9/hook")
 		go s.Run(t.Context())
 		for range 1000 {
 			s.Send(Message{Reason: "RealServersDown"})

@@ -76,7 +76,7 @@ func New(log *slog.Logger) *Sender {
 }
 
 // SetURL sets the endpoint. With an empty URL, messages are discarded.
-func (s *Sender) To(endpoint string) {
+func (s *Sender) SetURL(endpoint string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.url = endpoint

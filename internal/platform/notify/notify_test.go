@@ -59,7 +59,7 @@ func TestMessagesAreOrderedAndRetried(t *testing.T) {
 				s := New(slog.New(slog.NewTextHandler(&log, nil)))
 				s.client.Transport = to
 				s.Send(Message{Reason: "discarded without a URL"})
-				s.To("http://10.0.0.9/hook")
+				s.SetURL("http://10.0.0.9/hook")
 				go s.Run(t.Context())
 				s.Send(Message{Reason: "A"})
 				s.Send(Message{Reason: "B"})
@@ -80,7 +80,7 @@ func TestMessagesAreOrderedAndRetried(t *testing.T) {
 
 func TestSendDoesNotBlockOnFullQueue(t *testing.T) {
 	s := New(slog.New(slog.DiscardHandler))
-	s.To("http://10.0.0.9/hook")
+	s.SetURL("http://10.0.0.9/hook")
 	for range 2 * maxQueued {
 		s.Send(Message{})
 	}
@@ -95,7 +95,7 @@ func TestShutdownFlushesWithinGracePeriod(t *testing.T) {
 			to := &server{failures: failures}
 			s := New(slog.New(slog.DiscardHandler))
 			s.client.Transport = to
-			s.To("http://10.0.0.9/hook")
+			s.SetURL("http://10.0.0.9/hook")
 			s.Send(Message{Reason: "A"})
 			s.Send(Message{Reason: "Standby"})
 			ended, end := context.WithCancel(t.Context())

@@ -195,7 +195,7 @@ func podWithShortLinger(uid string, vips ...netip.Addr) podstate.Pod {
 }
 
 func TestPodsGetVIPsAndAreRestored(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	client := network.Host("192.0.2.10/24", "2001:db8::10/64")
 	web := network.Host("192.0.2.101/24", "2001:db8::101/64")
 	other := network.Host("192.0.2.102/24", "2001:db8::102/64")
@@ -278,7 +278,7 @@ func expectDeprecated(t testing.TB, ns *netlab.NS) {
 }
 
 func TestPodDoesNotAnswerNeighborRequestsForVIPs(t *testing.T) {
-	network := netlab.NewSegment(t)
+	network := netlab.NewNetwork(t)
 	client := network.Host("192.0.2.10/24", "2001:db8::10/64")
 	web := network.Host("192.0.2.101/24", "2001:db8::101/64")
 	agent := newKernelAgent(t, time.Second)

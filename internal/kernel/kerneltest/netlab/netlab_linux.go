@@ -202,15 +202,15 @@ func (n *NS) SetSysctl(name, value string) {
 }
 
 // Network is an L2 network: a bridge in its own namespace.
-type Segment struct {
+type Network struct {
 	*NS
 	ports int
 }
 
 // NewNetwork creates a network without hosts.
-func NewSegment(t testing.TB) *Segment {
+func NewNetwork(t testing.TB) *Network {
 	t.Helper()
-	s := &Segment{NS: New(t)}
+	s := &Network{NS: New(t)}
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = "br0"
 	s.must("making a bridge", s.links.LinkAdd(&netlink.Bridge{LinkAttrs: attrs}))
@@ -219,7 +219,7 @@ func NewSegment(t testing.TB) *Segment {
 }
 
 // Attach connects n to the network through a new link with the given addresses.
-func (s *Segment) Attach(n *NS, name string, prefixes ...string) {
+func (s *Network) Attach(n *NS, name string, prefixes ...string) {
 	s.t.Helper()
 	s.ports++
 	attrs := netlink.NewLinkAttrs()
@@ -236,7 +236,7 @@ func (s *Segment) Attach(n *NS, name string, prefixes ...string) {
 }
 
 // Host creates a namespace whose eth0 is on the network.
-func (s *Segment) Host(prefixes ...string) *NS {
+func (s *Network) Host(prefixes ...string) *NS {
 	s.t.Helper()
 	n := New(s.t)
 	// Without duplicate address detection, the link-local address is usable immediately.

@@ -318,7 +318,7 @@ func echo(conn net.Conn) {
 }
 
 // LabeledAddress adds an address with a label to a link.
-func (n *NS) LabelledAddress(link, prefix, label string) {
+func (n *NS) LabeledAddress(link, prefix, label string) {
 	n.t.Helper()
 	addr, err := netlink.ParseAddr(prefix)
 	n.must("parsing "+prefix, err)

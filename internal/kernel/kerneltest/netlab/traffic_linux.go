@@ -28,7 +28,7 @@ func (n *NS) ServeTCP(address, name string) {
 }
 
 // ServeClientAddr answers each connection with name and the client's address, until the test ends.
-func (n *NS) ServeAskers(address, name string) {
+func (n *NS) ServeClientAddr(address, name string) {
 	n.t.Helper()
 	n.serveTCP(address, func(conn net.Conn) string {
 		return name + " " + netip.MustParseAddrPort(conn.RemoteAddr().String()).Addr().Unmap().String()
@@ -80,12 +80,12 @@ func (n *NS) ServeUDP(address, name string) {
 }
 
 // Request connects over "tcp" or "udp", from source unless that is empty, and returns the response.
-func (n *NS) Ask(network, source, address string) (string, error) {
+func (n *NS) Request(network, source, address string) (string, error) {
 	return n.request(network, source, address, 1, replyTimeout)
 }
 
 // RequestUDP sends a datagram of the given size, fragmented if necessary, and returns the response.
-func (n *NS) AskLong(address string, size int) (string, error) {
+func (n *NS) RequestUDP(address string, size int) (string, error) {
 	return n.request("udp", "", address, size, replyTimeout)
 }
 
