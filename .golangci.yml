@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [kernel, envtest, install, compat, programs, e2e]
+  build-tags: [kernel, envtest, install, compat, programs, e2e, rig]
 linters:
   default: none
   enable:
@@ -15,6 +15,7 @@ linters:
     - godot
     - govet
     - kubeapilinter
+    - misspell
     - nestif
     - nolintlint
     - revive
@@ -30,10 +31,10 @@ linters:
           linters:
             enable: [maxlength, nobools, nofloats, nomaps, nonullable, statussubresource]
             disable:
-              - arrayofstruct # a rule or a check with nothing but defaults means something
+              - arrayofstruct # An empty rule or check is meaningful.
               - defaults # controller-gen reads +kubebuilder:default
-              - nodurations # docs/architecture.md says why
-              - optionalfields # zero means absent in what only directors write; the rest has tests
+              - nodurations # see docs/dev/design-control-plane.md
+              - optionalfields # Zero means absent in status fields. Tests cover the spec.
               - requiredfields
           lintersConfig:
             conditions: {usePatchStrategy: Ignore, useProtobuf: Ignore}
@@ -44,6 +45,8 @@ linters:
       statements: 40
     gocognit:
       min-complexity: 20
+    misspell:
+      locale: US
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -69,14 +72,14 @@ linters:
         - pattern: ^os\.Getenv$
           msg: environment is read in main only
         - pattern: ^time\.Sleep$
-          msg: wait for the event, or use a timer that can be cancelled
+          msg: wait for the event, or use a timer that can be canceled
         - pattern: ^fmt\.Print(|f|ln)$
           msg: programs write to a writer that they are given
         - pattern: ^exec\.Command
           msg: the product executes no program
         - pattern: ^sort\.
           msg: use slices
-    # Who may import whom; docs/architecture.md says why.
+    # docs/dev/code-layout.md explains these import rules.
     depguard:
       rules:
         names:
@@ -93,7 +96,7 @@ linters:
           list-mode: strict
           allow: [$gostd, github.com/lvs-operator/lvs-operator/internal/netstate]
         plan:
-          files: ["**/internal/plan/*.go", "!$test"]
+          files: ["**/internal/plan/*.go", "**/internal/plan/**/*.go", "!$test"]
           list-mode: strict
           allow:
             - $gostd
@@ -103,7 +106,7 @@ linters:
             - github.com/lvs-operator/lvs-operator/internal/health
             - github.com/lvs-operator/lvs-operator/internal/netstate
             - github.com/lvs-operator/lvs-operator/internal/plan
-        claims:
+        ipam:
           files: ["**/internal/ipam/*.go", "!$test"]
           list-mode: strict
           allow: [$gostd, k8s.io/apimachinery/pkg/types]
@@ -119,41 +122,41 @@ linters:
             - github.com/lvs-operator/lvs-operator/internal/netstate
             - github.com/lvs-operator/lvs-operator/internal/plan
         kernel:
-          files: ["**/internal/kernel/**/*.go"]
+          files: ["**/internal/kernel/*.go", "**/internal/kernel/**/*.go"]
           deny:
-            - {pkg: k8s.io, desc: "the kernel client knows no Kubernetes"}
-            - {pkg: sigs.k8s.io, desc: "the kernel client knows no Kubernetes"}
-            - {pkg: github.com/lvs-operator/lvs-operator/api, desc: "the kernel client knows no Kubernetes"}
+            - {pkg: k8s.io, desc: "the kernel packages must not depend on Kubernetes"}
+            - {pkg: sigs.k8s.io, desc: "the kernel packages must not depend on Kubernetes"}
+            - {pkg: github.com/lvs-operator/lvs-operator/api, desc: "the kernel packages must not depend on Kubernetes"}
         announce:
           files: ["**/internal/l2/announce/*.go", "**/internal/checkpoint/*.go", "**/internal/health/*.go", "!$test"]
           deny:
             - {pkg: k8s.io/client-go, desc: "no Kubernetes here"}
             - {pkg: sigs.k8s.io/controller-runtime, desc: "no Kubernetes here"}
-            - {pkg: github.com/lvs-operator/lvs-operator/internal/kernel, desc: "only internal/director joins these"}
-            - {pkg: github.com/vishvananda/netlink, desc: "kernel contact is internal/kernel's"}
+            - {pkg: github.com/lvs-operator/lvs-operator/internal/kernel, desc: "only internal/director combines these packages"}
+            - {pkg: github.com/vishvananda/netlink, desc: "use internal/kernel"}
         gossip:
           files: ["**/internal/gossip/**/*.go"]
           deny:
-            - {pkg: k8s.io, desc: "gossip knows no Kubernetes"}
-            - {pkg: sigs.k8s.io, desc: "gossip knows no Kubernetes"}
-            - {pkg: github.com/lvs-operator/lvs-operator/api, desc: "gossip knows no Kubernetes"}
+            - {pkg: k8s.io, desc: "gossip must not depend on Kubernetes"}
+            - {pkg: sigs.k8s.io, desc: "gossip must not depend on Kubernetes"}
+            - {pkg: github.com/lvs-operator/lvs-operator/api, desc: "gossip must not depend on Kubernetes"}
         controllers:
           files: ["**/controllers/**/*.go", "**/internal/conditions/*.go", "**/internal/health/*.go", "!$test"]
           deny:
             - {pkg: github.com/lvs-operator/lvs-operator/internal/kernel, desc: "controllers decide; internal/director acts"}
-            - {pkg: github.com/vishvananda/netlink, desc: "kernel contact is internal/kernel's"}
-            - {pkg: github.com/moby/ipvs, desc: "kernel contact is internal/kernel's"}
-            - {pkg: github.com/google/nftables, desc: "kernel contact is internal/kernel's"}
+            - {pkg: github.com/vishvananda/netlink, desc: "use internal/kernel"}
+            - {pkg: github.com/moby/ipvs, desc: "use internal/kernel"}
+            - {pkg: github.com/google/nftables, desc: "use internal/kernel"}
         programmer:
           files: ["**/internal/programmer/*.go", "!$test"]
           deny:
             - {pkg: sigs.k8s.io/controller-runtime, desc: "no Kubernetes client here"}
             - {pkg: k8s.io/client-go/kubernetes, desc: "no Kubernetes client here"}
-            - {pkg: github.com/vishvananda/netlink, desc: "kernel contact is internal/kernel's"}
-            - {pkg: github.com/lvs-operator/lvs-operator/internal/l2/announce, desc: "only internal/director joins these"}
-            - {pkg: github.com/lvs-operator/lvs-operator/internal/checkpoint, desc: "only internal/director joins these"}
+            - {pkg: github.com/vishvananda/netlink, desc: "use internal/kernel"}
+            - {pkg: github.com/lvs-operator/lvs-operator/internal/l2/announce, desc: "only internal/director combines these packages"}
+            - {pkg: github.com/lvs-operator/lvs-operator/internal/checkpoint, desc: "only internal/director combines these packages"}
         director:
-          files: ["**/internal/director/*.go", "!$test"]
+          files: ["**/internal/director/*.go", "**/internal/director/**/*.go", "!$test"]
           deny:
             - {pkg: sigs.k8s.io/controller-runtime/pkg/client, desc: "through an interface of internal/director"}
             - {pkg: k8s.io/client-go/kubernetes, desc: "through an interface of internal/director"}
@@ -165,11 +168,11 @@ linters:
       # The lab and other tooling run programs, and are programs themselves.
       - path: ^hack/
         linters: [forbidigo]
-      # What is closed or removed at the end of a tool's step has done its work.
+      # Tools do not need the errors of their final cleanup.
       - path: ^hack/
         text: "(Close|RemoveAll)` is not checked"
         linters: [errcheck]
-      # A side of the protocol handles the frames that it may get, and refuses all others.
+      # Each side of the protocol handles only the frames that it can receive.
       - path: ^hack/lab/wire/
         linters: [exhaustive]
       - path: _test\.go$

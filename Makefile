@@ -1,14 +1,14 @@
-# Everything that people and CI run. `make help` lists it.
+# `make help` lists the targets. CI runs .ci/run.
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
-# All that make starts compiles in one way, so that nothing is compiled twice. go test
-# would also examine the dependencies each time; make lint examines our own code.
+# All targets use the same compiler flags, so that nothing is compiled twice. go test would vet
+# the dependencies on each run; make lint vets our own code.
 export CGO_ENABLED ?= 0
 export GOFLAGS     += -vet=off
-# The compiler collects its garbage less often: that takes a tenth of the time off a build.
+# Less frequent garbage collection makes a build about 10% faster.
 export GOGC        ?= 300
 
 GO      ?= go
@@ -22,22 +22,21 @@ KERNEL_PACKAGES_1 := ./internal/kernel ./internal/nftables/guard ./internal/nfta
 KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
 FUZZTIME ?= 10s
 
-# The earliest version whose directors serve beside today's.
+# The oldest version whose directors can share a pool with the current ones.
 FROM ?= 00d803c
-# The earliest version that serves Services of type LoadBalancer.
+# The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
 LAB ?= e2e
-# The parts of e2e-all, each on a cluster of its own, and the scenarios of each by words of
-# their names. The part rest has all others.
-PARTS         := network director pods routed services kube-proxy pairs rest segment update
-PART_network  := undisturbed|what.other.clusters.have
-PART_director := of.the.director.loses.nothing|gone.for.90.s|API.server.stopped|has.no.IPVS|leaves.the.pool
+RIG = $(GO) test -tags rig -count=1 -parallel 3
+# The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
+# own, and selects groups of TestE2E. The part rest has all remaining groups.
+PARTS         := rig network pods routed services kube-proxy rest update
+PART_network  := ^(serving|pair)$$
 PART_pods     := ^pods$$
-PART_routed   := ^routed.pods$$
-PART_pairs    := several.groups|two.directors
+PART_routed   := ^routed-pods$$
 ifneq ($(filter-out $(PARTS),$(PART)),)
   $(error PART=$(PART): there are $(PARTS))
 endif
@@ -48,7 +47,7 @@ help: ## Show this help.
 	@awk 'BEGIN {FS = ":.*## "} /^##@/ {printf "\n%s\n", substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: ## Show the classic set-up: forwarding, failures, takeovers. KEEP=1 leaves it up to look around.
+demo: ## Show forwarding, failures and takeovers in one virtual machine. KEEP=1 keeps it running.
 	@$(GO) run ./hack/demo $(if $(KEEP),--keep)
 
 .PHONY: demo-cluster
@@ -56,11 +55,11 @@ demo-cluster: ## Show the same on a Kubernetes cluster, with the chart and with 
 	@$(GO) run ./hack/demo/cluster $(if $(KEEP),--keep)
 
 .PHONY: test
-test: verify test-unit test-race test-api test-install test-programs test-kernel ## Run all tests that need no cluster, and verify. Builds and installs what is missing.
-	@echo "All tests passed that need no cluster. make e2e runs the others."
+test: verify test-unit test-race test-api test-install test-programs test-kernel ## Run verify and all tests except the end-to-end ones. Builds and installs missing tools.
+	@echo "All tests passed. make e2e runs the end-to-end tests."
 
 .PHONY: e2e
-e2e: ## Run the end-to-end tests on a cluster of their own. PRODUCT=DIR tests the product of another checkout.
+e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout.
 	$(E2E) -timeout 60m ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 ##@ Tests
@@ -68,18 +67,17 @@ e2e: ## Run the end-to-end tests on a cluster of their own. PRODUCT=DIR tests th
 test-unit: ## Run the tests that need nothing but Go.
 	$(GO) test -timeout 20m ./...
 
-# Kubernetes' packages would take most of the time to compile for this, and are left out.
-# One processor for each test: on more, Go 1.26's detector crashes when two goroutines of a
-# testing/synctest bubble read timers that have fired (golang/go#78156). It compares what is
-# ordered, not what runs at the same moment, so it still finds races. test-unit runs the same
-# property tests with more values.
+# The controllers are left out, because compiling their dependencies would take most of the time.
+# With more than one CPU, Go 1.26's race detector crashes when two goroutines of a testing/synctest
+# bubble read expired timers (golang/go#78156). The detector checks ordering, not simultaneity, so
+# it still finds races. test-unit runs the same property tests with more values.
 .PHONY: test-race
-test-race: ## Look for data races in the packages that do the work.
+test-race: ## Run the tests of internal/ with the race detector.
 	RAPID_CHECKS=20 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m ./internal/...
 
 .PHONY: test-api
 test-api: ## Run the tests that need an API server.
-	KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags envtest ./test/crd/... ./test/released/... ./controllers/...
+	KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags envtest ./test/crd/... ./test/released/... ./test/docs ./controllers/...
 
 .PHONY: test-install
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
@@ -91,7 +89,7 @@ test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3
 	@GO=$(GO) hack/compat.sh
 
 .PHONY: test-programs
-test-programs: ## Try health checks on programs of Debian: nginx, dnsmasq, exim, OpenSMTPD.
+test-programs: ## Run health checks against real servers from Debian: nginx, dnsmasq, exim, OpenSMTPD.
 	$(GO) test -tags programs ./test/programs
 
 .PHONY: test-kernel
@@ -106,48 +104,49 @@ test-kernel-1 test-kernel-2: test-kernel-%:
 test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
-.PHONY: test-segment
-test-segment: ## Run seven directors on one segment, in a guest with two CPUs: on one they have too little to take over early.
-	$(GO) run ./hack/kerneltest -cpus 2 -timeout 50m ./test/segment
+.PHONY: test-rig
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too.
+	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
-e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, those too that take long. PART=network, director, pods, routed, services, kube-proxy, pairs, segment, update or rest runs a part.
+e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest or update runs one part.
 
 .PHONY: $(PARTS:%=e2e-%)
-e2e-network e2e-director e2e-pods e2e-pairs: e2e-%:
+e2e-rig:
+	$(RIG) -timeout 60m ./test/rig -args -all
+e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|uninstallation)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
 e2e-services:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
 e2e-kube-proxy:
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods routed
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods bridge
 e2e-rest:
-	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_director)|$(PART_pods)|$(PART_routed)|$(PART_pairs))' ./test/e2e -args -lab $(LAB) -all -pods bridge
-e2e-segment: test-segment
-e2e-update: ## Update from an earlier version (FROM) under load.
+	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args -lab $(LAB) -all -pods bridge
+e2e-update: ## Upgrade from an earlier version (FROM) under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
-	$(E2E) -timeout 60m -run 'TestE2E/an.update' ./test/e2e -args -lab $(LAB) -from out/from
+	$(E2E) -timeout 60m -run 'TestE2E/^update$$' ./test/e2e -args -lab $(LAB) -from out/from
 	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -from out/from
 
 .PHONY: e2e-kubernetes
-e2e-kubernetes: ## Run Kubernetes' own specs of load balancers, and write their list into docs/conformance.md.
-	@$(GO) run ./hack/specs --docs docs/conformance.md
+e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.
+	@$(GO) run ./hack/specs --docs docs/reference/conformance.md
 
 .PHONY: bench-takeover
-bench-takeover: ## Compare takeovers with keepalived's, about an hour, and with MetalLB's, 20 minutes more; goes on where it was interrupted. FOR=35m takes less time for keepalived, FRESH=1 begins anew.
-	@$(GO) run ./hack/bench/takeover --docs docs/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
-	@$(GO) run ./hack/bench/services --docs docs/benchmarks.md
+bench-takeover: ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
+	@$(GO) run ./hack/bench/takeover --docs docs/reference/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)
+	@$(GO) run ./hack/bench/services --docs docs/reference/benchmarks.md
 
 .PHONY: bench-scale
-bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 minutes; goes on where it was interrupted. FRESH=1 begins anew.
-	@$(GO) run ./hack/bench/scale --docs docs/benchmarks.md $(if $(FRESH),--fresh)
+bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 minutes; resumes an interrupted run. FRESH=1 starts over.
+	@$(GO) run ./hack/bench/scale --docs docs/reference/benchmarks.md $(if $(FRESH),--fresh)
 
 .PHONY: bench-checks
-bench-checks: ## Compare the processor time of 5,000 health checks a minute with keepalived's, in 4 minutes.
-	@$(GO) run ./hack/bench/scale --checks --docs docs/benchmarks.md
+bench-checks: ## Compare the CPU time of 5,000 health checks a minute with keepalived's, in 4 minutes.
+	@$(GO) run ./hack/bench/scale --checks --docs docs/reference/benchmarks.md
 
 .PHONY: fuzz
 fuzz: ## Fuzz each decoder and parser for FUZZTIME.
@@ -160,9 +159,9 @@ fuzz: ## Fuzz each decoder and parser for FUZZTIME.
 verify: ## Generate everything, lint, and fail on any difference or untracked file.
 	@before=$$(git status --porcelain); $(MAKE) generate lint; after=$$(git status --porcelain); \
 	if [[ "$$before" != "$$after" || ( -n "$${CI:-}" && -n "$$after" ) ]]; then \
-	  echo "make generate changed the tree, or it holds files that git does not know:"; git status --short; git --no-pager diff | head -50; exit 1; fi
+	  echo "make generate changed the tree, or it holds untracked files:"; git status --short; git --no-pager diff | head -50; exit 1; fi
 	$(GO) mod tidy -diff
-	GOOS=darwin $(GO) build ./api/... ./internal/plan ./internal/netstate ./internal/health ./internal/conditions
+	GOOS=darwin $(GO) build ./api/... ./internal/plan/... ./internal/netstate ./internal/health ./internal/conditions
 
 .PHONY: generate
 generate: ## Generate deep copies, CRDs and the chart's copies of them.
@@ -181,11 +180,11 @@ fmt: ## Format the code.
 
 ##@ Lab
 .PHONY: lab
-lab: ## Bring up a cluster with 2 directors and 1 worker.
+lab: ## Start a cluster with 2 directors and 1 worker.
 	$(CLUSTER) up --directors 2 --workers 1
 
 .PHONY: lab-down
-lab-down: ## Take the lab down.
+lab-down: ## Stop the lab and delete it.
 	$(CLUSTER) down
 
 ##@ Build

@@ -53,7 +53,7 @@ done
 
 export KUBEBUILDER_ASSETS=$bin KUBECTL=$bin/kubectl
 echo "== Kubernetes $oldest"
-"${GO:-go}" test -count=1 -tags envtest ./test/crd ./test/released
+"${GO:-go}" test -count=1 -tags envtest ./test/crd ./test/released ./test/docs
 for major in 3 4; do
   echo "== Kubernetes $oldest, Helm $major"
   HELM=$bin/helm$major "${GO:-go}" test -count=1 -timeout 20m -tags install,envtest,compat ./test/install

@@ -46,7 +46,7 @@ func (m member) PoolName() string { return m.c.director.PoolName() }
 // Marked implements directorcontroller.Member.
 func (m member) Marked() bool { return m.c.director.Marked() }
 
-// Decided implements directorcontroller.Member and Reported.
+// Decided implements directorcontroller.Member and StatusSource.
 func (m member) Decided() bool { return m.c.director.Decided() }
 
 // forwarder adapts the director to the controllers for plans, VirtualServer status and liveness.
@@ -70,16 +70,16 @@ func (p forwarder) Keys() []netstate.Key { return p.c.director.Plans.Keys() }
 // Synced implements virtualserver.Programmer.
 func (p forwarder) Synced(pool string) { p.c.director.Synced(pool) }
 
-// PoolName implements directorcontroller.Serving.
+// PoolName implements directorcontroller.ElectionState.
 func (p forwarder) PoolName() string { return p.c.director.PoolName() }
 
-// Term implements directorcontroller.Serving.
+// Term implements directorcontroller.ElectionState.
 func (p forwarder) Term(group int32) (epoch int64, since time.Time) {
 	role := p.c.director.Role(int(group))
 	return role.Term, role.TermSince
 }
 
-// Holders implements directorcontroller.Serving.
+// Holders implements directorcontroller.ElectionState.
 func (p forwarder) Holders() []directorcontroller.LeaseHolder {
 	var holdings []directorcontroller.LeaseHolder
 	for _, role := range p.c.director.Roles() {
@@ -88,7 +88,7 @@ func (p forwarder) Holders() []directorcontroller.LeaseHolder {
 	return holdings
 }
 
-// DeadSince implements directorcontroller.Serving.
+// DeadSince implements directorcontroller.ElectionState.
 func (p forwarder) DeadSince(node string) time.Time { return p.c.director.Died(node) }
 
 // Group implements virtualserver.Observed.

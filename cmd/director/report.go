@@ -20,7 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// Outcome implements directorcontroller.Reported.
+// Outcome implements directorcontroller.StatusSource.
 func (m member) Outcome() conditions.DirectorOutcome { return outcomeOf(m.c.director.Status()) }
 
 // outcomeOf converts a director's status to the input of package conditions.

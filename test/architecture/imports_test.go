@@ -18,7 +18,7 @@ const (
 	module = "github.com/lvs-operator/lvs-operator"
 )
 
-// dependencies lists all packages that those of the patterns are built of.
+// dependencies lists the packages that match the patterns, and all that they import transitively.
 func dependencies(t *testing.T, patterns ...string) []string {
 	t.Helper()
 	command := exec.CommandContext(t.Context(), "go", append([]string{"list", "-deps"}, patterns...)...)
@@ -31,13 +31,13 @@ func dependencies(t *testing.T, patterns ...string) []string {
 	return strings.Fields(string(out))
 }
 
-func TestWhatDecidesLinksNoKernel(t *testing.T) {
+func TestDecisionsDoNotDependOnKernelPackages(t *testing.T) {
 	kernel := []string{
 		"github.com/vishvananda/netlink", "github.com/vishvananda/netns", "github.com/mdlayher/netlink",
 		"github.com/moby/ipvs", "github.com/google/nftables", "github.com/mdlayher/packet", module + "/internal/kernel",
 	}
 	deciding := []string{
-		"./api/...", "./controllers/...", "./internal/plan", "./internal/netstate", "./internal/health", "./internal/conditions", "./internal/election",
+		"./api/...", "./controllers/...", "./internal/plan/...", "./internal/netstate", "./internal/health", "./internal/conditions", "./internal/election",
 	}
 	for _, dependency := range dependencies(t, deciding...) {
 		for _, pkg := range kernel {
@@ -48,16 +48,16 @@ func TestWhatDecidesLinksNoKernel(t *testing.T) {
 	}
 }
 
-func TestTheProgrammerDoesNotAnnounceOrElect(t *testing.T) {
-	others := []string{"announce", "checkpoint", "director", "realserver", "podnetns"}
+func TestProgrammerDoesNotDependOnItsCallers(t *testing.T) {
+	others := []string{"l2", "checkpoint", "director", "realserver"}
 	for _, dependency := range dependencies(t, "./internal/programmer") {
-		if name, ours := strings.CutPrefix(dependency, module+"/internal/"); ours && slices.Contains(others, name) {
+		if name, ours := strings.CutPrefix(dependency, module+"/internal/"); ours && slices.Contains(others, strings.Split(name, "/")[0]) {
 			t.Errorf("internal/programmer depends on internal/%s", name)
 		}
 	}
 }
 
-func TestTheModelOfTheKernelIsBuiltOfTheStandardLibrary(t *testing.T) {
+func TestNetstateUsesOnlyTheStandardLibrary(t *testing.T) {
 	for _, dependency := range dependencies(t, "./internal/netstate") {
 		first, _, _ := strings.Cut(dependency, "/")
 		if strings.Contains(first, ".") && dependency != module+"/internal/netstate" {
@@ -66,11 +66,11 @@ func TestTheModelOfTheKernelIsBuiltOfTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// Decisions are tried on any developer's machine. (make verify compiles them for
-// another system; this only finds what has no files there.)
-func TestWhatDecidesIsThereOnOtherSystems(t *testing.T) {
+// Developers must be able to test the pure packages on any operating system. make verify compiles
+// them for macOS; this test only finds dependencies that have no files there.
+func TestDecisionsExistOnOtherSystems(t *testing.T) {
 	command := exec.CommandContext(t.Context(), "go", "list", "-deps", "-e", "-f", "{{with .Error}}{{.}}{{end}}",
-		"./api/...", "./controllers/...", "./internal/plan", "./internal/netstate", "./internal/health", "./internal/conditions")
+		"./api/...", "./controllers/...", "./internal/plan/...", "./internal/netstate", "./internal/health", "./internal/conditions")
 	command.Dir = root
 	command.Env = append(os.Environ(), "GOOS=darwin", "CGO_ENABLED=0")
 	out, err := command.CombinedOutput()
@@ -79,10 +79,9 @@ func TestWhatDecidesIsThereOnOtherSystems(t *testing.T) {
 	}
 }
 
-// Programs need nothing but the kernel: an image has no ipvsadm, arping, ip or
-// sysctl, and what these would do is done by system calls. (moby/ipvs asks for
-// modprobe when it is first used, and does without.)
-func TestTheProductExecutesNoProgram(t *testing.T) {
+// The image has no ipvsadm, arping, ip or sysctl, so the programs use system calls. moby/ipvs tries
+// modprobe on first use, and works without it.
+func TestProductExecutesNoProgram(t *testing.T) {
 	for _, folder := range []string{"api", "cmd", "controllers", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, folder), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||
@@ -104,7 +103,7 @@ func TestTheProductExecutesNoProgram(t *testing.T) {
 	}
 }
 
-// executing lists what a file uses to start processes.
+// executing lists the imports and functions by which a file could start a process.
 func executing(file *ast.File) []string {
 	var found []string
 	for _, spec := range file.Imports {

@@ -32,6 +32,7 @@ func TestFailover(t *testing.T) {
 	run("the active director's node is excluded from load balancers", long(excludesActiveNode))
 	run("the active director's process is killed", killsActiveProcess)
 	run("both processes are killed at once", long(killsBothProcesses))
+	run("both pods are replaced in turn", long(replacesBothPods))
 	run("the active director cannot reach the API server", cutsActiveFromAPI)
 	run("the API server is stopped for a minute", long(stopsAPIServer))
 	run("the active director's process is paused", long(pausesActiveProcess))
@@ -104,6 +105,17 @@ func killsBothProcesses(t *testing.T, p pool) {
 		}
 		for _, node := range p.Directors {
 			node.Director.Start(t)
+		}
+		p.AwaitCandidates(t)
+	})
+}
+
+func replacesBothPods(t *testing.T, p pool) {
+	p.wantNoLoss(t, func() {
+		for _, node := range p.Directors {
+			node.Director.Replace(t)
+			node.Director.AwaitReady(t)
+			time.Sleep(10 * time.Second) // The DaemonSet's minReadySeconds.
 		}
 		p.AwaitCandidates(t)
 	})

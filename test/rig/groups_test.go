@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
@@ -19,9 +19,15 @@ var groupVIPs = []string{"192.168.11.225", "192.168.11.226", "192.168.11.227", "
 
 // TestGroups spreads four groups over two directors.
 func TestGroups(t *testing.T) {
-	p := pool{rigtest.New(t, func(spec *v1alpha1.DirectorPoolSpec) { spec.Election.Groups = int32(len(groupVIPs)) })}
+	p := pool{rigtest.New(t)}
 	p.AddDirector(t)
 	p.AddDirector(t)
+	p.AwaitCandidates(t)
+	// The number of groups is immutable, so users recreate the pool under the running directors.
+	recreated := objects.Pool()
+	recreated.Spec.Election.Groups = int32(len(groupVIPs))
+	rigtest.Must(t, p.API.Delete(t.Context(), objects.Pool()))
+	rigtest.Must(t, p.API.Create(t.Context(), recreated))
 	for group, vip := range groupVIPs {
 		p.Serve(t, rigtest.Web(fmt.Sprintf("group-%d", group), vip))
 	}

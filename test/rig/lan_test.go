@@ -3,6 +3,8 @@
 package rig
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
@@ -86,22 +89,31 @@ func movesAwayFromFirewall(t *testing.T, p pool) {
 	p.AwaitCandidates(t)
 }
 
-// TestJoinBesideDeadProcess adds a second director while the first one's process is dead. The first
-// director was alone, so its kernel still answers for the VIP.
+// TestJoinBesideDeadProcess shrinks a pair to one director, whose kernel then answers for the VIPs.
+// The second director joins again while the first one's process is dead.
 func TestJoinBesideDeadProcess(t *testing.T) {
 	rigtest.Long(t)
-	p := pool{rigtest.New(t)}
-	first := p.AddDirector(t)
-	p.Serve(t, rigtest.Web("web", webVIP))
+	p := newPair(t)
+	first, second := p.Directors[0], p.Directors[1]
+	second.Unlabel(t, objects.DirectorLabel)
+	second.Director.Stop(t)
+	p.AwaitHolder(t, first)
 	first.AwaitCondition(t, v1alpha1.ConditionKernelAnswers, v1alpha1.ReasonAlone)
-	var second *rigtest.Node
 	p.wantNoLoss(t, func() {
 		first.Director.Kill(t)
 		rigtest.Must(t, p.API.SetNodeReady(t.Context(), first.Name, corev1.ConditionUnknown))
-		second = p.AddDirector(t)
+		second.Label(t, objects.DirectorLabel, "true")
+		second.Director.Start(t)
 		p.AwaitHolder(t, second)
-		conflict := second.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonKernelAnswersElsewhere)
-		wantMentions(t, conflict, webVIP, first.MAC, first.Name)
+		// The director detects one VIP after the other, as neighbors resolve them.
+		rigtest.Eventually(t, 4*time.Minute, func() error {
+			conflict := second.AwaitCondition(t, v1alpha1.ConditionAddressConflict, v1alpha1.ReasonKernelAnswersElsewhere)
+			if conflict.Status != metav1.ConditionTrue || !strings.Contains(conflict.Message, webVIP) {
+				return fmt.Errorf("the condition is %+v, want it to be True and to name %s", conflict, webVIP)
+			}
+			wantMentions(t, conflict, first.MAC, first.Name)
+			return nil
+		})
 		second.AwaitWarning(t, v1alpha1.ReasonKernelAnswersElsewhere)
 		time.Sleep(10 * time.Second)
 		rigtest.Must(t, p.API.SetNodeReady(t.Context(), first.Name, corev1.ConditionTrue))

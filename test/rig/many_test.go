@@ -17,14 +17,22 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
+// nodeState is a script that prints everything that a director changes on a node.
+const nodeState = `ip -o address | awk '{print $2, $4}'; ip -br link | cut -d' ' -f1 | cut -d@ -f1; ip route; nft list tables
+	ipvsadm -Sn; ipvsadm -L --timeout; ipvsadm -L --daemon; cd /proc/sys/net/ipv4; grep -H . vs/*
+	for i in all default lo eth0; do grep -H . conf/$i/arp_ignore conf/$i/arp_announce conf/$i/rp_filter conf/$i/accept_local; done`
+
 // TestThreeDirectors cuts the power of the active director twice. The last director serves alone
 // until the others return. One set of connections stays open throughout.
 func TestThreeDirectors(t *testing.T) {
 	rigtest.Long(t)
 	p := newPair(t)
 	p.wantAgreement(t)
+	third := p.AddNode(t, network.Director(3), map[string]string{objects.DirectorLabel: "true"})
+	original := rigtest.Sh(t, third.Name, nodeState)
 	p.wantNoLoss(t, func() {
-		p.AddDirector(t)
+		third.Director.Start(t)
+		p.Directors = append(p.Directors, third)
 		p.awaitSettled(t)
 	})
 	wantAllAlive, alive := p.holdSynced(t, webVIP), slices.Clone(p.Directors)
@@ -47,10 +55,11 @@ func TestThreeDirectors(t *testing.T) {
 	})
 	p.awaitStableHolder(t)
 	p.wantNoLossWithin(t, rigtest.SlowResponse, func() {
-		third := p.Directors[2]
 		third.Unlabel(t, objects.DirectorLabel)
 		third.Director.Stop(t)
-		awaitOutput(t, 0, third.Name, "ip -o address; ipvsadm -Sn; nft list tables", "lvs", false)
+		if diff := cmp.Diff(original, rigtest.Sh(t, third.Name, nodeState)); diff != "" {
+			t.Errorf("%s after leaving the pool (-original +now):\n%s", third, diff)
+		}
 		p.Directors = p.Directors[:2]
 		p.AwaitCandidates(t)
 	})

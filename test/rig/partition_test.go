@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
@@ -19,6 +20,9 @@ import (
 // when the Lease alone is not enough.
 func TestPartitions(t *testing.T) {
 	p := newPair(t)
+	for _, node := range p.Directors {
+		node.AwaitCondition(t, v1alpha1.ConditionAnnouncementsSeen, v1alpha1.ReasonAnnouncementsSeen)
+	}
 	p.run(t, "the active director's LAN fails but its management network works", cutsLAN)
 	p.run(t, "a firewall blocks gossip for a minute", long(blocksGossip))
 	p.run(t, "the directors cannot reach each other", long(cutsPeers))
@@ -243,9 +247,9 @@ func starvesPair(t *testing.T, p pool) {
 	t.Error("roles changed early twice")
 }
 
-// burnCPU runs four busy loops per CPU of the guest.
+// burnCPU runs four busy loops per CPU of the guest, at the priority of the directors.
 func burnCPU(t *testing.T, duration time.Duration) {
 	t.Helper()
-	rigtest.Sh(t, "", fmt.Sprintf(`for i in $(seq %d); do sh -c 'while :; do :; done' & pids="$pids $!"; done; sleep %.0f; kill $pids`,
-		4*runtime.NumCPU(), duration.Seconds()))
+	rigtest.Sh(t, "", fmt.Sprintf(`for i in $(seq %d); do nice -n %s sh -c 'while :; do :; done' & pids="$pids $!"; done; sleep %.0f; kill $pids`,
+		4*runtime.NumCPU(), rigtest.Niceness, duration.Seconds()))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,8 +19,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 )
 
-// probeInterval is the period of the chart's readiness probe.
-const probeInterval = 2 * time.Second
+const (
+	// Niceness is that of the operator's programs. Clients and real servers stand for other machines,
+	// so they must not wait for the CPU while a director starts.
+	Niceness = "10"
+	// probeInterval is the period of the chart's readiness probe.
+	probeInterval = 2 * time.Second
+)
 
 // Daemon is one of the operator's programs on a node, together with its Pod object. It does the
 // kubelet's part, except that only the test restarts a process.
@@ -42,7 +48,8 @@ func (d *Daemon) Start(t *testing.T) {
 		Must(t, d.node.api.AddPod(context.Background(), d.pod))
 	}
 	// The chart sets these, so that a program notices a silent API server.
-	command := append([]string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=2"}, d.command(d.pod)...)
+	env := []string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=2"}
+	command := slices.Concat([]string{"nice", "-n", Niceness}, env, d.command(d.pod))
 	var err error
 	d.process, err = network.Start(d.node.Name, d.node.Name+"-"+d.component, command...)
 	Must(t, err)
