@@ -39,7 +39,7 @@ func Hold(ctx context.Context, options Options, number int) (*Held, error) {
 		h.conns = append(h.conns, conn)
 		h.readers = append(h.readers, bufio.NewReader(conn))
 	}
-	if failures := h.Ask(firstResponseTimeout); len(failures) > 0 {
+	if failures := h.Probe(firstResponseTimeout); len(failures) > 0 {
 		return nil, errors.Join(append(failures, h.Close())...)
 	}
 	return h, nil
@@ -50,7 +50,7 @@ const firstResponseTimeout = 30 * time.Second
 
 // Probe sends one request on every connection concurrently. It returns an error for each connection
 // that did not answer within the timeout.
-func (h *Held) Ask(timeout time.Duration) []error {
+func (h *Held) Probe(timeout time.Duration) []error {
 	failed := make([]error, len(h.conns))
 	var requests sync.WaitGroup
 	for i := range h.conns {
@@ -87,7 +87,7 @@ func (h *Held) request(i int, timeout time.Duration) error {
 // once more after that. A connection that fails or times out is not used again. The returned
 // function waits for the last responses, and returns an error for each lost connection. The caller
 // must not use Probe until then.
-func (h *Held) Talk(ctx context.Context, interval, timeout time.Duration) (lost func() []error) {
+func (h *Held) StartProbing(ctx context.Context, interval, timeout time.Duration) (lost func() []error) {
 	failed := make([]error, len(h.conns))
 	var probing sync.WaitGroup
 	for i := range h.conns {
@@ -136,7 +136,7 @@ func (h *Held) record(err error) error {
 
 // Progress returns the number of responses since StartProbing, and the errors of the lost
 // connections in the order of loss. It is safe to call while probing continues.
-func (h *Held) SoFar() (answered int, lost []error) {
+func (h *Held) Progress() (answered int, lost []error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.answered, slices.Clone(h.lost)

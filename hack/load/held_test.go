@@ -31,26 +31,26 @@ func TestHeldReportsLostConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer held.Close()
-	if failures := held.Ask(time.Minute); len(failures) != 0 {
+	if failures := held.Probe(time.Minute); len(failures) != 0 {
 		t.Fatalf("all connections are open, but got errors: %v", failures)
 	}
 	mu.Lock()
 	_ = accepted[1].Close()
 	mu.Unlock()
-	if failures := held.Ask(time.Minute); len(failures) != 1 {
+	if failures := held.Probe(time.Minute); len(failures) != 1 {
 		t.Errorf("one connection is closed, but got %d errors: %v", len(failures), failures)
 	}
 	probing, stop := context.WithCancel(t.Context())
-	lost := held.Talk(probing, time.Millisecond, time.Minute)
+	lost := held.StartProbing(probing, time.Millisecond, time.Minute)
 	await(t, func() bool {
-		answered, failures := held.SoFar()
+		answered, failures := held.Progress()
 		return received.Load() > 20 && answered > 10 && len(failures) == 1
 	})
 	mu.Lock()
 	_ = accepted[2].Close()
 	mu.Unlock()
 	await(t, func() bool {
-		_, failures := held.SoFar()
+		_, failures := held.Progress()
 		return len(failures) == 2
 	})
 	stop()

@@ -28,7 +28,7 @@ type Options struct {
 	// Rate is the number of requests started per second.
 	Rate int
 	// Interval is the time between two requests. If it is not zero, it overrides Rate.
-	Every time.Duration
+	Interval time.Duration
 	// Timeout is the request timeout. It defaults to Timeout.
 	Timeout time.Duration
 	Dial    Dial
@@ -62,7 +62,7 @@ func Start(ctx context.Context, options Options) (r *Recorder, wait func()) {
 	r = &Recorder{options: options}
 	var running sync.WaitGroup
 	running.Go(func() {
-		ticker := time.NewTicker(cmp.Or(options.Every, time.Second/time.Duration(max(options.Rate, 1))))
+		ticker := time.NewTicker(cmp.Or(options.Interval, time.Second/time.Duration(max(options.Rate, 1))))
 		defer ticker.Stop()
 		for {
 			select {
@@ -147,7 +147,7 @@ func (r *Recorder) Results(from, to time.Time) []Result {
 
 // SerialClient sends one request at a time, so that only the scheduler determines which server
 // answers.
-type Asker struct {
+type SerialClient struct {
 	// Address, Network, Timeout and Dial are as in Options.
 	Address, Network string
 	Timeout          time.Duration
@@ -155,7 +155,7 @@ type Asker struct {
 }
 
 // Send sends the given number of requests and summarizes them.
-func (a *Asker) Ask(ctx context.Context, requests int) Summary {
+func (a *SerialClient) Send(ctx context.Context, requests int) Summary {
 	r := &Recorder{options: Options{Address: a.Address, Network: a.Network, Timeout: a.Timeout, Dial: a.Dial}}
 	begin := time.Now()
 	for range requests {

@@ -39,7 +39,7 @@ func healthChecks(t *testing.T, s *suite) {
 func (s *suite) awaitShares(t *testing.T, address string, want map[string]int) {
 	t.Helper()
 	await(t, 2*time.Minute, func() string {
-		sum := (&load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: load.Timeout}).Ask(t.Context(), 12)
+		sum := (&load.SerialClient{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: load.Timeout}).Send(t.Context(), 12)
 		if !maps.Equal(sum.PerServer, want) {
 			return fmt.Sprintf("%s: answers = %v (errors %v), want %v", address, sum.PerServer, sum.Errors, want)
 		}

@@ -68,7 +68,7 @@ func (s *suite) awaitPods(t *testing.T, name string, want int32) {
 func (s *suite) wantEvenShares(t *testing.T, vip string, number, servers int) {
 	t.Helper()
 	await(t, time.Minute, func() string {
-		sum := (&load.Asker{Address: vip, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), number)
+		sum := (&load.SerialClient{Address: vip, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Send(t.Context(), number)
 		if sum.Failed > 0 {
 			t.Fatalf("%d requests to %s: %+v, want none to fail", number, vip, sum)
 		}

@@ -79,5 +79,5 @@ func (s *suite) proxyAddress(from serviceClient, service *corev1.Service, node s
 	}
 	nodes := s.lab.Config().Nodes()
 	at := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.Name == node })
-	return netip.AddrPortFrom(nodes[at].Segment.Addr(), uint16(port.NodePort)).String()
+	return netip.AddrPortFrom(nodes[at].LAN.Addr(), uint16(port.NodePort)).String()
 }

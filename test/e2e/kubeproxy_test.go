@@ -173,7 +173,7 @@ func (c *comparison) compareDatagrams(t *testing.T, nodes []string) {
 	service.Spec.Ports = service.Spec.Ports[1:]
 	want := c.services[0].expected(nodes)
 	for _, address := range []string{vipOf(service), c.proxyAddress(c.clients[0], service, worker)} {
-		sum := (&load.Asker{Address: address, Network: "udp", Dial: c.lab.Dial(cluster.Client), Timeout: 5 * time.Second}).Ask(t.Context(), 6)
+		sum := (&load.SerialClient{Address: address, Network: "udp", Dial: c.lab.Dial(cluster.Client), Timeout: 5 * time.Second}).Send(t.Context(), 6)
 		got := slices.Sorted(maps.Keys(sum.PerServer))
 		if sum.Failed > 0 || slices.ContainsFunc(got, func(pod string) bool { return !slices.Contains(want, pod) }) {
 			t.Errorf("datagrams to %s: answers from %v and %d lost, want %v", address, got, sum.Failed, want)
@@ -220,7 +220,7 @@ func (c *comparison) hold(t *testing.T) (check func(when string)) {
 		for name, conns := range open {
 			checks.Go(func() {
 				before := slices.Clone(conns.Servers)
-				if lost := conns.Ask(slowResponse); len(lost) > 0 || !slices.Equal(before, conns.Servers) {
+				if lost := conns.Probe(slowResponse); len(lost) > 0 || !slices.Equal(before, conns.Servers) {
 					t.Errorf("%s, %s: open connections to %q now reach %q: %v", name, when, before, conns.Servers, lost)
 				}
 			})

@@ -150,8 +150,8 @@ func (s *suite) awaitVIP(t *testing.T, vip string) {
 func (s *suite) awaitAnswer(t *testing.T, address string) {
 	t.Helper()
 	await(t, 2*time.Minute, func() string {
-		requester := &load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
-		if sum := requester.Ask(t.Context(), 1); sum.Failed > 0 {
+		requester := &load.SerialClient{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
+		if sum := requester.Send(t.Context(), 1); sum.Failed > 0 {
 			return fmt.Sprintf("%s does not answer: %v", address, sum.Errors)
 		}
 		return ""

@@ -155,7 +155,7 @@ func (s *suite) wantNoLossWithin(t *testing.T, timeout time.Duration, event func
 	if sum.Failed > 0 || sum.Requests == 0 {
 		t.Errorf("%d of %d requests failed, %d of them reset; want none", sum.Failed, sum.Requests, sum.Reset)
 	}
-	if lost := open.Ask(slowResponse); len(lost) > 0 {
+	if lost := open.Probe(slowResponse); len(lost) > 0 {
 		t.Errorf("%d of %d open connections were lost: %v", len(lost), openConnections, lost[0])
 	}
 }

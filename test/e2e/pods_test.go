@@ -216,7 +216,7 @@ func killsPod(t *testing.T, s *suite) {
 			return "the killed pod is still Up"
 		})
 	})
-	if lost := len(open.Ask(slowResponse)); lost > 3 {
+	if lost := len(open.Probe(slowResponse)); lost > 3 {
 		t.Errorf("%d of %d open connections were lost, want at most the killed pod's 3", lost, 3*replicas)
 	}
 	// One in six new connections fails until three checks have failed.

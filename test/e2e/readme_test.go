@@ -67,8 +67,8 @@ func followsREADME(t *testing.T, s *suite) {
 	s.createReady(t, &example)
 	vip := string(example.Spec.Addresses[0])
 	s.awaitVIP(t, vip)
-	requester := &load.Asker{Address: httpAddress(vip), Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
-	if sum := requester.Ask(t.Context(), 9); sum.PerServer[cluster.RS1] != 3 || sum.PerServer[cluster.RS2] != 6 {
+	requester := &load.SerialClient{Address: httpAddress(vip), Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
+	if sum := requester.Send(t.Context(), 9); sum.PerServer[cluster.RS1] != 3 || sum.PerServer[cluster.RS2] != 6 {
 		t.Errorf("9 requests to the example: %v, %v; want 3 answers from rs1 and 6 from rs2", sum.PerServer, sum.Errors)
 	}
 	s.awaitVIP(t, s.awaitAddress(t, service))

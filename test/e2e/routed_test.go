@@ -90,7 +90,7 @@ func sharesEvenly(t *testing.T, s *suite) {
 	for _, address := range []string{routedVIP + ":80", fmt.Sprintf("%s:%d", routedVIP, mappedPort)} {
 		// A node may learn of its last pod a moment after the directors.
 		await(t, 5*time.Minute, func() string {
-			sum := (&load.Asker{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), connections)
+			sum := (&load.SerialClient{Address: address, Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Send(t.Context(), connections)
 			t.Logf("%s: %d requests, %d failed, %v", address, sum.Requests, sum.Failed, sum.PerServer)
 			if sum.Failed > 0 {
 				t.Fatalf("%s: %d of %d requests failed: %v", address, sum.Failed, sum.Requests, sum.Errors)
@@ -140,7 +140,7 @@ func answersAllClients(t *testing.T, s *suite) {
 	for range 2 {
 		active := s.holder(t)
 		for _, host := range []string{cluster.Client, cluster.Far} {
-			sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}).Ask(t.Context(), 8)
+			sum := (&load.SerialClient{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}).Send(t.Context(), 8)
 			if sum.Failed > 0 || sum.Requests == 0 {
 				t.Errorf("%d of %d requests from %s failed while %s was active: %v", sum.Failed, sum.Requests, host, active, sum.Errors)
 			}
@@ -176,7 +176,7 @@ func survivesHandover(t *testing.T, s *suite) {
 		recent := s.holdRouted(t, next)
 		s.handOver(t, s.holder(t))
 		for what, open := range map[string]*load.Held{"old": old, "young": recent} {
-			if lost := open.Ask(slowResponse); len(lost) > 0 {
+			if lost := open.Probe(slowResponse); len(lost) > 0 {
 				t.Errorf("%d of %d %s connections were lost: %v", len(lost), openConnections, what, lost[0])
 			}
 		}
@@ -273,7 +273,7 @@ func cutsRoutedDirector(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	s.awaitHolder(t, peerOf(active))
-	lost := open.Ask(10 * time.Second)
+	lost := open.Probe(10 * time.Second)
 	t.Logf("%d of %d connections were lost", len(lost), openConnections)
 	if !slices.Equal(open.Servers, want) || len(lost) == 0 || len(lost) == openConnections {
 		t.Errorf("without %s the connections lead to %q, want %q: %v", active, open.Servers, want, lost)

@@ -40,12 +40,12 @@ func passesFirewalls(t *testing.T, s *suite) {
 					t.Fatal(err)
 				}
 			}
-			sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), 40)
+			sum := (&load.SerialClient{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Send(t.Context(), 40)
 			if sum.Failed > 0 || len(sum.PerServer) < len(routedReplicas()) {
 				t.Errorf("%d of %d requests failed, answers %v: %v", sum.Failed, sum.Requests, sum.PerServer, sum.Errors)
 			}
 			for _, when := range []string{"with the firewall", "after a handover"} {
-				if lost := open.Ask(slowResponse); len(lost) > 0 {
+				if lost := open.Probe(slowResponse); len(lost) > 0 {
 					t.Errorf("%s: %d of %d open connections were lost: %v", when, len(lost), openConnections, lost[0])
 				}
 				s.requestFromNodes(t, when)
@@ -58,7 +58,7 @@ func passesFirewalls(t *testing.T, s *suite) {
 				return
 			}
 			// The network policy matches this client's own source address.
-			refused := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Far), Timeout: time.Second}).Ask(t.Context(), 3)
+			refused := (&load.SerialClient{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Far), Timeout: time.Second}).Send(t.Context(), 3)
 			if refused.Failed < refused.Requests || refused.Requests == 0 {
 				t.Errorf("%d of %d requests that the policy denies failed, want all", refused.Failed, refused.Requests)
 			}
@@ -94,7 +94,7 @@ func forwardsBehindRouter(t *testing.T, s *suite) {
 	})
 	s.awaitPods(t, "through-nodes", pods)
 	for _, host := range []string{cluster.Client, cluster.Far} {
-		sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}).Ask(t.Context(), 20)
+		sum := (&load.SerialClient{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}).Send(t.Context(), 20)
 		if sum.Failed > 0 || sum.Requests == 0 {
 			t.Errorf("%d of %d requests from %s failed: %v", sum.Failed, sum.Requests, host, sum.Errors)
 		}
@@ -149,7 +149,7 @@ func removesAgent(t *testing.T, s *suite) {
 		}
 		return ""
 	})
-	sum := (&load.Asker{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Ask(t.Context(), 20)
+	sum := (&load.SerialClient{Address: routedVIP + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}).Send(t.Context(), 20)
 	if sum.Failed > 0 || sum.Requests == 0 {
 		t.Errorf("%d of %d requests failed without the worker: %v", sum.Failed, sum.Requests, sum.Errors)
 	}

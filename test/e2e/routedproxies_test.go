@@ -44,7 +44,7 @@ func survivesEachProxyMode(t *testing.T, s *suite) {
 		// service.
 		open := s.holdRouted(t, sourcePorts())
 		s.wantRoutedAnswers(t, func() { cleanUp(t) })
-		t.Logf("%d of %d open connections were lost", len(open.Ask(10*time.Second)), openConnections)
+		t.Logf("%d of %d open connections were lost", len(open.Probe(10*time.Second)), openConnections)
 	})
 	restart(t, cluster.ProxyIPTables)
 	s.awaitMarks(t, false)
@@ -78,7 +78,7 @@ func (s *suite) wantRoutedNoLoss(t *testing.T, event func()) {
 	t.Helper()
 	open := s.holdRouted(t, sourcePorts())
 	s.wantRoutedAnswers(t, event)
-	if lost := open.Ask(slowResponse); len(lost) > 0 {
+	if lost := open.Probe(slowResponse); len(lost) > 0 {
 		t.Errorf("%d of %d open connections were lost: %v", len(lost), openConnections, lost[0])
 	}
 }

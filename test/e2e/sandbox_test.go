@@ -45,9 +45,9 @@ func followsSandbox(t *testing.T, s *suite) {
 	})
 	// The pod can stay Ready throughout although its container is only starting now, so the status
 	// may be stale.
-	requester := &load.Asker{Address: vip + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
+	requester := &load.SerialClient{Address: vip + ":80", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
 	await(t, 2*time.Minute, func() string {
-		if sum := requester.Ask(t.Context(), 4); sum.Failed > 0 {
+		if sum := requester.Send(t.Context(), 4); sum.Failed > 0 {
 			return fmt.Sprintf("the pod does not answer in its new sandbox: %+v", sum)
 		}
 		return ""

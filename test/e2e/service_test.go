@@ -218,8 +218,8 @@ func (s *suite) installsChart(t *testing.T) {
 	s.awaitVIP(t, service.Status.LoadBalancer.Ingress[0].IP)
 	t.Logf("the chart's Service answered %s after helm returned", time.Since(began).Round(time.Millisecond))
 	for _, host := range []string{cluster.Client, cluster.Far} {
-		requester := &load.Asker{Address: service.Status.LoadBalancer.Ingress[0].IP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}
-		if sum := requester.Ask(t.Context(), 5); sum.PerServer[deploy.NginxAnswer] != 5 {
+		requester := &load.SerialClient{Address: service.Status.LoadBalancer.Ingress[0].IP + ":80", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}
+		if sum := requester.Send(t.Context(), 5); sum.PerServer[deploy.NginxAnswer] != 5 {
 			t.Errorf("5 requests from %s to the chart's Service: %v, %v", host, sum.PerServer, sum.Errors)
 		}
 	}
@@ -236,14 +236,14 @@ func (s *suite) restrictsSourceRanges(t *testing.T, service *corev1.Service, vip
 			t.Fatal(err)
 		}
 		await(t, time.Minute, func() string {
-			far := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Far), Timeout: 5 * time.Second}
-			if answered := far.Ask(t.Context(), 1).Failed == 0; answered != (ranges == nil) {
+			far := &load.SerialClient{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Far), Timeout: 5 * time.Second}
+			if answered := far.Send(t.Context(), 1).Failed == 0; answered != (ranges == nil) {
 				return fmt.Sprintf("with source ranges %v, the client behind the router is answered: %t", ranges, answered)
 			}
 			return ""
 		})
-		near := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
-		if sum := near.Ask(t.Context(), 5); sum.Failed > 0 {
+		near := &load.SerialClient{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(cluster.Client), Timeout: slowResponse}
+		if sum := near.Send(t.Context(), 5); sum.Failed > 0 {
 			t.Errorf("with source ranges %v, the local client is refused: %v", ranges, sum.Errors)
 		}
 	}
@@ -271,8 +271,8 @@ func (s *suite) wantServiceAnswers(t *testing.T, vip, server string) {
 	// A Service gets its address once that is announced, even if it has no pods yet.
 	s.awaitAnswer(t, vip+":8080")
 	for _, host := range []string{cluster.Client, cluster.Far} {
-		requester := &load.Asker{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}
-		if sum := requester.Ask(t.Context(), 20); sum.Failed > 0 || sum.Requests == 0 {
+		requester := &load.SerialClient{Address: vip + ":8080", Network: "tcp", Dial: s.lab.Dial(host), Timeout: slowResponse}
+		if sum := requester.Send(t.Context(), 20); sum.Failed > 0 || sum.Requests == 0 {
 			t.Errorf("%d of %d requests from %s to %s failed: %v", sum.Failed, sum.Requests, host, vip, sum.Errors)
 		}
 	}

@@ -56,7 +56,7 @@ func wantShortOutage(t *testing.T, event func()) {
 
 func wantAlive(t *testing.T, vip string, open *load.Held) {
 	t.Helper()
-	if lost := open.Ask(rigtest.SlowResponse); len(lost) > 0 {
+	if lost := open.Probe(rigtest.SlowResponse); len(lost) > 0 {
 		t.Errorf("%d of %d open connections to %s were lost: %v", len(lost), openConnections, vip, lost[0])
 	}
 }
@@ -100,7 +100,7 @@ func (p pool) holdIdle(t *testing.T) (wantAllAlive func(*testing.T)) {
 	open, answered := map[string]*load.Held{}, map[string]int{}
 	for _, vip := range allVIPs {
 		open[vip] = p.Hold(t, rigtest.HTTP(vip), 6)
-		wait := open[vip].Talk(t.Context(), idlePace, idleResponseTimeout)
+		wait := open[vip].StartProbing(t.Context(), idlePace, idleResponseTimeout)
 		t.Cleanup(func() {
 			if lost := wait(); len(lost) > 0 {
 				t.Errorf("%d idle connections to %s were lost: %v", len(lost), vip, lost[0])
@@ -110,7 +110,7 @@ func (p pool) holdIdle(t *testing.T) (wantAllAlive func(*testing.T)) {
 	return func(t *testing.T) {
 		t.Helper()
 		for vip, connections := range open {
-			answers, lost := connections.SoFar()
+			answers, lost := connections.Progress()
 			if len(lost) > 0 || answers == answered[vip] {
 				t.Errorf("idle connections to %s had %d new answers and lost %v, want answers and no loss", vip, answers-answered[vip], lost)
 			}

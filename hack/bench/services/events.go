@@ -88,7 +88,7 @@ func (b *bench) runEvent(ctx context.Context, e event) (row, error) {
 		return row{}, err
 	}
 	to := time.Now()
-	lost := open.Ask(10 * time.Second)
+	lost := open.Probe(10 * time.Second)
 	stop()
 	wait()
 	sum := load.Summarize(recorder.Results(from, to))
@@ -108,7 +108,7 @@ func (b *bench) announcer(ctx context.Context) (node string, err error) {
 		b.sendRequests(ctx, 1)
 		neighbor, err := b.lab.Output(ctx, cluster.Client, "ip", "neigh", "show", b.vip)
 		for _, n := range b.lab.Config().Nodes() {
-			if strings.Contains(neighbor, n.SegmentMAC()) {
+			if strings.Contains(neighbor, n.LANMAC()) {
 				node = n.Name
 			}
 		}

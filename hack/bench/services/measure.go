@@ -147,7 +147,7 @@ func (b *bench) options() load.Options {
 }
 
 func (b *bench) sendRequests(ctx context.Context, requests int) load.Summary {
-	return (&load.Asker{Address: b.vip + ":80", Network: "tcp", Dial: b.lab.Dial(cluster.Client), Timeout: 10 * time.Second}).Ask(ctx, requests)
+	return (&load.SerialClient{Address: b.vip + ":80", Network: "tcp", Dial: b.lab.Dial(cluster.Client), Timeout: 10 * time.Second}).Send(ctx, requests)
 }
 
 // formatShares returns the range of the number of connections per pod.

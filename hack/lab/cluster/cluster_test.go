@@ -79,8 +79,8 @@ func TestAddressPlan(t *testing.T) {
 	}
 	take := func(owner string, prefix netip.Prefix) { takeAddress(owner, prefix.Addr()) }
 	for _, n := range config.Nodes() {
-		take(n.Name, n.Segment)
-		take(n.Name, n.Segment6)
+		take(n.Name, n.LAN)
+		take(n.Name, n.LAN6)
 		take(n.Name, n.Management)
 		if n.Pods == PodsRouted {
 			take(n.Name, n.PodCIDR)
@@ -98,9 +98,9 @@ func TestAddressPlan(t *testing.T) {
 		}
 	}
 	for _, host := range Hosts() {
-		if host.Segment.IsValid() {
-			take(host.Name, host.Segment)
-			take(host.Name, host.Segment6)
+		if host.LAN.IsValid() {
+			take(host.Name, host.LAN)
+			take(host.Name, host.LAN6)
 		}
 	}
 	// VIPs start at .200, and IPv6 addresses use the same digits as IPv4 addresses.
@@ -109,7 +109,7 @@ func TestAddressPlan(t *testing.T) {
 		t.Errorf("the last worker with pods on the LAN is %+v, want pods from .190 to .199", last)
 	}
 	first := config.Nodes()[0]
-	if first.Name != "director1" || first.Segment.String() != "192.168.11.21/24" || first.Segment6.String() != "fd00:11::21/64" {
+	if first.Name != "director1" || first.LAN.String() != "192.168.11.21/24" || first.LAN6.String() != "fd00:11::21/64" {
 		t.Errorf("first node %+v, want director1 at .21", first)
 	}
 }

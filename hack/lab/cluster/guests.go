@@ -86,7 +86,7 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 		MemoryMiB: l.config.MemoryMiB, Console: l.path("logs", n.Name+".console"),
 		Disks: disks, Control: l.controlSocket(n.Name),
 		NICs: []guest.NIC{
-			{Tap: n.lanTap(), MAC: n.SegmentMAC()},
+			{Tap: n.lanTap(), MAC: n.LANMAC()},
 			{Tap: n.managementTap(), MAC: n.managementMAC()},
 		},
 	}

@@ -111,7 +111,7 @@ func (l *Lab) controlLinks() []string {
 		"link add v-router-far type veth peer name eth1 netns "+namespace(l.config.Name, Router),
 		"link set v-router-far master "+remoteNetwork+" up")
 	for _, host := range Hosts() {
-		if !host.Segment.IsValid() {
+		if !host.LAN.IsValid() {
 			continue
 		}
 		commands = append(commands,
@@ -125,7 +125,7 @@ func (l *Lab) controlLinks() []string {
 			"tuntap add dev "+node.managementTap()+" mode tap",
 			"link set "+node.managementTap()+" master "+managementNetwork+" up")
 		if l.config.OneNetwork { // The API server connects to kubelets at their InternalIP.
-			commands = append(commands, fmt.Sprintf("route add %s via %s", node.Segment.Addr(), node.Management.Addr()))
+			commands = append(commands, fmt.Sprintf("route add %s via %s", node.LAN.Addr(), node.Management.Addr()))
 		}
 		if node.Pods == PodsRouted {
 			commands = append(commands, fmt.Sprintf("route add %s via %s", node.PodCIDR, node.Management.Addr()))
@@ -148,8 +148,8 @@ func hostLinks(host Host) []string {
 			"address add 192.168.12.1/24 dev eth1", "address add fd00:12::1/64 dev eth1 nodad")
 	}
 	commands = append(commands,
-		"address add "+host.Segment.String()+" dev eth0",
-		"address add "+host.Segment6.String()+" dev eth0 nodad")
+		"address add "+host.LAN.String()+" dev eth0",
+		"address add "+host.LAN6.String()+" dev eth0 nodad")
 	if host.Name != Router {
 		commands = append(commands,
 			"route add "+farNetwork+" via "+routerAddress,

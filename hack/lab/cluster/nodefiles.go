@@ -83,8 +83,8 @@ func (l *Lab) setup(n Node) [][]string {
 	}
 	commands = append(commands, n.lanLinkCommands()...)
 	commands = append(commands,
-		"ip address add "+n.Segment.String()+" dev "+n.lanLink(),
-		"ip address add "+n.Segment6.String()+" dev "+n.lanLink()+" nodad",
+		"ip address add "+n.LAN.String()+" dev "+n.lanLink(),
+		"ip address add "+n.LAN6.String()+" dev "+n.lanLink()+" nodad",
 		"ip address add "+n.Management.String()+" dev "+managementNIC,
 		"ip link set "+managementNIC+" up",
 		"ip route add default via "+controlAddress,

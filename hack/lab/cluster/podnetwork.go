@@ -97,7 +97,7 @@ func (n Node) lanLinkCommands() []string {
 			"modprobe br_netfilter",
 			"sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1",
 			// A fixed MAC address keeps the bridge from adopting a pod's.
-			"ip link add "+lanBridge+" address "+n.SegmentMAC()+" type bridge forward_delay 0 mcast_snooping 0",
+			"ip link add "+lanBridge+" address "+n.LANMAC()+" type bridge forward_delay 0 mcast_snooping 0",
 			"ip link set "+lanNIC+" master "+lanBridge,
 			"ip link set "+lanBridge+" up")
 	case PodsMacvlan:
@@ -185,8 +185,8 @@ func cniConfig(n Node, nodes []Node) ([]byte, error) {
 	}
 	if n.Pods.onLAN() {
 		ipam.Ranges = [][]cniRange{
-			{lanRange(n.Segment, n.PodRange, routerAddress)},
-			{lanRange(n.Segment6, n.PodRange6, routerAddress6)},
+			{lanRange(n.LAN, n.PodRange, routerAddress)},
+			{lanRange(n.LAN6, n.PodRange6, routerAddress6)},
 		}
 		ipam.Routes = lanPodRoutes(n, nodes)
 	}
@@ -206,7 +206,7 @@ func lanRange(of netip.Prefix, pods AddressRange, gateway string) cniRange {
 // through the pod's node, and routed pods through their own node, so that each node sees both
 // directions.
 func lanPodRoutes(n Node, nodes []Node) []cniRoute {
-	node := n.Segment.Addr().String()
+	node := n.LAN.Addr().String()
 	routes := []cniRoute{
 		{"0.0.0.0/0", routerAddress},
 		{"::/0", routerAddress6},
@@ -215,7 +215,7 @@ func lanPodRoutes(n Node, nodes []Node) []cniRoute {
 	}
 	for _, other := range nodes {
 		if other.Pods == PodsRouted {
-			routes = append(routes, cniRoute{other.PodCIDR.String(), other.Segment.Addr().String()})
+			routes = append(routes, cniRoute{other.PodCIDR.String(), other.LAN.Addr().String()})
 		}
 	}
 	return routes

@@ -89,7 +89,7 @@ func TestNodeKeepsItsLANAddresses(t *testing.T) {
 		setup := setupLines(lab, n)
 		link := links[n.Name]
 		up := slices.Index(setup, "ip link set "+link+" up")
-		for _, address := range []string{n.Segment.String() + " dev " + link, n.Segment6.String() + " dev " + link + " nodad"} {
+		for _, address := range []string{n.LAN.String() + " dev " + link, n.LAN6.String() + " dev " + link + " nodad"} {
 			if given := slices.Index(setup, "ip address add "+address); up < 0 || given < up {
 				t.Errorf("%s: no address %s after %s is up in\n%s", n.Name, address, link, strings.Join(setup, "\n"))
 			}

@@ -37,7 +37,7 @@ func (l *Lab) Status(ctx context.Context) ([]Member, error) {
 		group.Go(func() {
 			members[i] = Member{
 				Name: n.Name, State: l.nodeState(ctx, n.Name), Cuts: s.Cuts[n.Name], Pods: n.Pods,
-				Addresses: []string{n.Segment.Addr().String(), n.Segment6.Addr().String(), n.Management.Addr().String()},
+				Addresses: []string{n.LAN.Addr().String(), n.LAN6.Addr().String(), n.Management.Addr().String()},
 			}
 		})
 	}
@@ -62,8 +62,8 @@ func (l *Lab) nodeState(ctx context.Context, name string) string {
 
 func (l *Lab) hostMember(host Host) Member {
 	member := Member{Name: host.Name, State: "running"}
-	if host.Segment.IsValid() {
-		member.Addresses = []string{host.Segment.Addr().String(), host.Segment6.Addr().String()}
+	if host.LAN.IsValid() {
+		member.Addresses = []string{host.LAN.Addr().String(), host.LAN6.Addr().String()}
 	}
 	switch host.Name {
 	case Router:

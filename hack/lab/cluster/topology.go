@@ -93,8 +93,8 @@ type Node struct {
 	Director bool
 	// Number is the last part of its addresses.
 	Number     int
-	Segment    netip.Prefix
-	Segment6   netip.Prefix
+	LAN        netip.Prefix
+	LAN6       netip.Prefix
 	Management netip.Prefix
 	Pods       PodNetwork
 	// PodCIDR is valid only for routed pods.
@@ -124,7 +124,7 @@ func (c Config) Nodes() []Node {
 // InternalIP returns the address that a node reports to Kubernetes.
 func (c Config) InternalIP(n Node) netip.Addr {
 	if c.OneNetwork {
-		return n.Segment.Addr()
+		return n.LAN.Addr()
 	}
 	return n.Management.Addr()
 }
@@ -132,7 +132,7 @@ func (c Config) InternalIP(n Node) netip.Addr {
 func newNode(name string, number int, director bool) Node {
 	return Node{
 		Name: name, Director: director, Number: number,
-		Segment: lanPrefix(number), Segment6: lanPrefix6(number),
+		LAN: lanPrefix(number), LAN6: lanPrefix6(number),
 		Management: netip.MustParsePrefix(fmt.Sprintf("10.99.0.%d/24", number)),
 		Pods:       PodsRouted,
 		PodCIDR:    netip.MustParsePrefix(fmt.Sprintf("10.244.%d.0/24", number)),
@@ -153,15 +153,15 @@ func (n Node) lanTap() string        { return "s-" + n.Name }
 func (n Node) managementTap() string { return "m-" + n.Name }
 
 // LANMAC returns the node's MAC address on the LAN.
-func (n Node) SegmentMAC() string    { return fmt.Sprintf("52:54:00:11:00:%02x", n.Number) }
+func (n Node) LANMAC() string        { return fmt.Sprintf("52:54:00:11:00:%02x", n.Number) }
 func (n Node) managementMAC() string { return fmt.Sprintf("52:54:00:99:00:%02x", n.Number) }
 
 // Host is a network namespace that acts as a host outside the cluster.
 type Host struct {
 	Name string
 	// LAN and LAN6 are invalid for a host that is not on the LAN.
-	Segment  netip.Prefix
-	Segment6 netip.Prefix
+	LAN  netip.Prefix
+	LAN6 netip.Prefix
 	// Responder is set for a real server that runs hack/lab/responder.
 	Responder bool
 }
@@ -169,10 +169,10 @@ type Host struct {
 // Hosts lists the hosts outside the cluster.
 func Hosts() []Host {
 	return []Host{
-		{Name: Client, Segment: lanPrefix(10), Segment6: lanPrefix6(10)},
-		{Name: RS1, Segment: lanPrefix(135), Segment6: lanPrefix6(135), Responder: true},
-		{Name: RS2, Segment: lanPrefix(138), Segment6: lanPrefix6(138), Responder: true},
-		{Name: Router, Segment: lanPrefix(1), Segment6: lanPrefix6(1)},
+		{Name: Client, LAN: lanPrefix(10), LAN6: lanPrefix6(10)},
+		{Name: RS1, LAN: lanPrefix(135), LAN6: lanPrefix6(135), Responder: true},
+		{Name: RS2, LAN: lanPrefix(138), LAN6: lanPrefix6(138), Responder: true},
+		{Name: Router, LAN: lanPrefix(1), LAN6: lanPrefix6(1)},
 		{Name: Far},
 	}
 }

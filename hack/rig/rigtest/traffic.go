@@ -22,7 +22,7 @@ func HTTP(vip string) string { return net.JoinHostPort(vip, "80") }
 // Requests sends n requests from the client, one after the other.
 func Requests(t *testing.T, address string, n int) load.Summary {
 	t.Helper()
-	return (&load.Asker{Address: address, Network: "tcp", Dial: network.Dial(network.Client), Timeout: SlowResponse}).Ask(t.Context(), n)
+	return (&load.SerialClient{Address: address, Network: "tcp", Dial: network.Dial(network.Client), Timeout: SlowResponse}).Send(t.Context(), n)
 }
 
 // Traffic sends requests from a host until the returned function is called or the test ends. That

@@ -71,8 +71,8 @@ func startLoad(ctx context.Context, count int) (summarize func() load.Summary, e
 		},
 	}
 	// One request per VIP fills the client's neighbor table.
-	warmup := load.Asker{Address: options.Address, Network: options.Network, Dial: options.Dial, Timeout: changeTimeout}
-	if sum := warmup.Ask(ctx, vips); sum.Failed > 0 {
+	warmup := load.SerialClient{Address: options.Address, Network: options.Network, Dial: options.Dial, Timeout: changeTimeout}
+	if sum := warmup.Send(ctx, vips); sum.Failed > 0 {
 		return nil, fmt.Errorf("%d of %d VIPs do not answer: %v", sum.Failed, sum.Requests, sum.Errors)
 	}
 	began := time.Now()

@@ -38,7 +38,7 @@ func runClient(ctx context.Context, event plan.Event, stdin io.Reader, stdout io
 	recorder, wait := load.Start(loading, options)
 	var moves moveTracker
 	go moves.watch(loading)
-	lost := held.Talk(loading, requestInterval, plan.OpenTimeout)
+	lost := held.StartProbing(loading, requestInterval, plan.OpenTimeout)
 	if _, err := fmt.Fprintln(stdout, clientReady); err != nil {
 		return err
 	}

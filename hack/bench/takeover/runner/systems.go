@@ -79,8 +79,8 @@ func checkReady(ctx context.Context, system plan.System) error {
 			return err
 		}
 	}
-	client := load.Asker{Address: plan.VIP + ":80", Network: "tcp", Dial: network.Dial(network.Client)}
-	if sum := client.Ask(ctx, 6); sum.Failed > 0 {
+	client := load.SerialClient{Address: plan.VIP + ":80", Network: "tcp", Dial: network.Dial(network.Client)}
+	if sum := client.Send(ctx, 6); sum.Failed > 0 {
 		return fmt.Errorf("%d of %d requests to the VIP failed: %v", sum.Failed, sum.Requests, sum.Errors)
 	}
 	_, err := activeDirector()
