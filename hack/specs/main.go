@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/lvs-operator/lvs-operator/hack/bench/stage"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
@@ -99,7 +99,7 @@ func runInLab(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	fmt.Fprintf(out, "\n%s", table(specs))
 	if o.docs != "" && len(o.only) == 0 {
-		err = stage.Section{Begin: "<!-- specs: begin -->", End: "<!-- specs: end -->"}.Write(o.docs, table(specs))
+		err = harness.Section{Begin: "<!-- specs: begin -->", End: "<!-- specs: end -->"}.Write(o.docs, table(specs))
 	}
 	for _, of := range specs {
 		if !of.asExpected() {

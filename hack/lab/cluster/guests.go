@@ -90,8 +90,7 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 			{Tap: n.managementTap(), MAC: n.managementMAC()},
 		},
 	}
-	// Benchmarks run on bare nodes and need precise timers.
-	if files.Accelerator != guest.KVM && !l.config.Bare {
+	if files.Accelerator != guest.KVM {
 		config.Parameters = guest.CoarseTimers
 	}
 	nice := 0

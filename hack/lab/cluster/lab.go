@@ -185,10 +185,8 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 	}
 	phases.done("API server ready")
 
-	if !l.config.Bare {
-		if err := l.startControllers(files.Kube, creds); err != nil {
-			return err
-		}
+	if err := l.startControllers(files.Kube, creds); err != nil {
+		return err
 	}
 	if err := l.awaitNodes(ctx, api, phases); err != nil {
 		return err
@@ -285,9 +283,6 @@ func (l *Lab) awaitNodes(ctx context.Context, api *apiClient, phases *phases) er
 		return err
 	}
 	phases.done("guests booted")
-	if l.config.Bare {
-		return nil
-	}
 
 	err := l.await(ctx, "the nodes to be Ready", func(ctx context.Context) (bool, error) {
 		ready, err := api.readyNodes(ctx)

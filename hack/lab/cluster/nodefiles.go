@@ -27,14 +27,8 @@ const workerServiceNice = 10
 // server returns and all its clients reconnect at once.
 const directorServiceNice = 19
 
-// AdminKubeconfig is the path of the admin kubeconfig on a bare node.
-const AdminKubeconfig = "/etc/kubernetes/admin.kubeconfig"
-
 // boot returns the boot configuration for a node's agent.
 func (l *Lab) boot(n Node) node.Boot {
-	if l.config.Bare {
-		return node.Boot{Hostname: n.Name, Setup: l.setup(n)}
-	}
 	nice := workerServiceNice
 	if n.Director {
 		nice = directorServiceNice
@@ -78,9 +72,7 @@ func (l *Lab) setup(n Node) [][]string {
 	if n.Pods.onLAN() {
 		commands = append(commands, lanPodSettings()...)
 	}
-	if !l.config.Bare {
-		commands = append(commands, masquerade()...)
-	}
+	commands = append(commands, masquerade()...)
 	commands = append(commands, n.lanLinkCommands()...)
 	commands = append(commands,
 		"ip address add "+n.LAN.String()+" dev "+n.lanLink(),
@@ -104,12 +96,6 @@ func (l *Lab) setup(n Node) [][]string {
 
 // overlay returns the node's individual files by path.
 func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
-	if l.config.Bare {
-		return map[string][]byte{
-			"/etc/hosts":    []byte("127.0.0.1 localhost\n::1 localhost\n"),
-			AdminKubeconfig: creds.kubeconfig(adminUser),
-		}, nil
-	}
 	network, err := cniConfig(n, l.config.Nodes())
 	if err != nil {
 		return nil, fmt.Errorf("writing the pod network of %s: %w", n.Name, err)

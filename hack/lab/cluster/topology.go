@@ -56,9 +56,6 @@ type Config struct {
 	// Pods holds the workers' pod networks, in order. Further workers and all directors have routed
 	// pods.
 	Pods []PodNetwork `json:"pods,omitempty"`
-	// Bare nodes run no kubelet, containerd or kube-proxy. They have AdminKubeconfig instead, and
-	// the caller runs programs on them. The control plane is only etcd and the API server.
-	Bare bool `json:"bare,omitempty"`
 	// OneNetwork gives nodes their InternalIP on the VIPs' network and routes pod traffic there, as
 	// on most clusters. Only the control plane then uses the management network.
 	OneNetwork bool `json:"oneNetwork,omitempty"`

@@ -22,7 +22,7 @@ import (
 const (
 	// Niceness is that of the operator's programs. Clients and real servers stand for other machines,
 	// so they must not wait for the CPU while a director starts.
-	Niceness = "10"
+	Niceness = 10
 	// probeInterval is the period of the chart's readiness probe.
 	probeInterval = 2 * time.Second
 )
@@ -49,10 +49,11 @@ func (d *Daemon) Start(t *testing.T) {
 	}
 	// The chart sets these, so that a program notices a silent API server.
 	env := []string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=2"}
-	command := slices.Concat([]string{"nice", "-n", Niceness}, env, d.command(d.pod))
+	command := slices.Concat(env, d.command(d.pod))
 	var err error
 	d.process, err = network.Start(d.node.Name, d.node.Name+"-"+d.component, command...)
 	Must(t, err)
+	Must(t, syscall.Setpriority(syscall.PRIO_PGRP, d.process.PID, Niceness))
 	d.stopProbe()
 	ctx, cancel := context.WithCancel(context.Background())
 	var probing sync.WaitGroup
