@@ -37,7 +37,17 @@ func TestFailover(t *testing.T) {
 	run("the API server is stopped for a minute", long(stopsAPIServer))
 	run("the active director's process is paused", long(pausesActiveProcess))
 	run("the active director's cable is unplugged", unplugsActiveCable)
-	run("a node with a higher priority preempts, loses power and returns", preemptsByPriority)
+}
+
+// TestPreemption lets a node with a higher priority take over, lose power and return. It needs a
+// new pair, because a group that has moved four times does not move for priority for three minutes.
+func TestPreemption(t *testing.T) {
+	p := newPair(t)
+	wantIdleAlive := p.holdIdle(t)
+	p.wantAgreement(t)
+	preemptsByPriority(t, p)
+	p.awaitShownActive(t, p.Holder(t, 0))
+	wantIdleAlive(t)
 }
 
 func deletesActivePod(t *testing.T, p pool) {
@@ -170,14 +180,10 @@ func unplugsActiveCable(t *testing.T, p pool) {
 	active, standby := p.roles(t)
 	earlier := standby.DirectorStatus(t).LastTransition
 	var heal func()
-	// The handover can be faster than the gap between two requests, so none has to fail.
-	sum := underLoad(t, load.Timeout, func() {
+	wantShortOutage(t, func() {
 		heal = active.Cut(t, network.Cable)
 		p.AwaitHolder(t, standby)
 	})
-	if sum.Outage > maxOutage {
-		t.Errorf("the outage took %s, want at most %s", sum.Outage, maxOutage)
-	}
 	awaitActivation(t, standby, earlier, "Handover", "HolderDead")
 	p.wantNoLoss(t, func() {
 		heal()
