@@ -76,13 +76,15 @@ type Config struct {
 	ListDesired func(context.Context) (map[netstate.Key]struct{}, error)
 	// Changed is called when the status of a VIP has changed. The zero Key stands for the director.
 	Changed func(netstate.Key)
-	// SiteChanged is called when all plans are out of date.
+	// SiteChanged is called when all plans must be recomputed, because the pool or a property of the
+	// node has changed. See Director.Local and Director.Routes.
 	SiteChanged func()
 	// RoleChanged, if set, is called when the director becomes active or standby.
 	RoleChanged func(pool string, to roles.Transition)
 	// Gossip creates a gossip instance. Nil disables gossip.
 	Gossip func(gossip.Config) (peers.Transport, error)
-	// KubeProxyExcludesVIPs means that kube-proxy in ipvs mode excludes the VIPs, so services need no marks.
+	// KubeProxyExcludesVIPs means that kube-proxy in ipvs mode excludes the VIPs, so IPVS services
+	// need no firewall marks.
 	KubeProxyExcludesVIPs bool
 	// Metrics, if set, receives the director's metrics.
 	Metrics prometheus.Registerer

@@ -12,6 +12,11 @@
 //
 // Start with Director.Run. It runs one session for each pool membership, and newSession shows how
 // the parts connect. The parts call each other only through the small interfaces that they declare.
+//
+// The controllers that cmd/director starts provide the input: they call Join, Leave and SetPeers,
+// and pass plans to Director.Plans. A plan (plan.Desired) is the desired state of one VIP. The
+// checkpoint is a file on the node that keeps the pool, plans and peers across a restart.
+// docs/glossary.md defines group, guard, relay and the other terms.
 package director
 
 import (
@@ -50,6 +55,7 @@ type shared struct {
 	metrics *metrics
 }
 
+// needsMarks reports whether IPVS services need firewall marks, so that kube-proxy does not delete them.
 func (s *shared) needsMarks(facts kernel.Facts) bool {
 	return facts.KubeProxyIPVS && !s.cfg.KubeProxyExcludesVIPs
 }
@@ -69,9 +75,9 @@ type Director struct {
 	mu      sync.Mutex
 	pool    *state.Pool
 	session *session
-	// restored is the checkpoint of pool that was found at startup, or nil.
+	// restored is the checkpoint that was found at startup, or nil if it is not for the current pool.
 	restored *checkpoint.Checkpoint
-	// decided and marked are described at their accessors.
+	// decided and marked are the results of Decided and Marked.
 	decided, marked bool
 	// handedOverAt is when a peer last took over all groups of this director.
 	handedOverAt time.Time
@@ -147,7 +153,7 @@ func (d *Director) load(ctx context.Context) {
 }
 
 // restore applies the plans and peers of the checkpoint, unless the API server has delivered the
-// plans or the director has left the pool.
+// plans or the director has left the pool. It reports whether it applied them.
 func (d *Director) restore() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -108,21 +108,23 @@ func (d *Director) PoolName() string {
 	return d.pool.Name
 }
 
-// Marked reports whether the node may hold state that belongs to the operator.
+// Marked reports whether the node may hold state that Cleanup must remove. It is unrelated to
+// firewall marks.
 func (d *Director) Marked() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.marked
 }
 
-// Decided reports whether Join or Leave has been called.
+// Decided reports whether the pool membership is known, because Join or Leave has been called.
 func (d *Director) Decided() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.decided
 }
 
-// Synced reports that the planner has delivered every plan of a pool.
+// Synced tells the director that Plans has received every plan of a pool, so VIPs without a plan
+// may be removed. It is unrelated to connection sync.
 func (d *Director) Synced(pool string) {
 	d.mu.Lock()
 	if d.pool == nil || d.pool.Name != pool {

@@ -139,7 +139,7 @@ func (s *session) forwardGossip() {
 	}
 }
 
-// evaluateLoop passes the director's standing to the elections, gossip and the advertisers. It
+// evaluateLoop passes the director's candidacy and state to the elections, gossip and the advertisers. It
 // makes no kernel request, so a busy kernel cannot delay a handover.
 func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	ticker := time.NewTicker(evaluateInterval)
@@ -210,8 +210,8 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 			s.preparer.Recheck()
 		}
 		s.connSync.Recheck()
-		// The worker reports single VIPs only, but a new peer waits for this director's status to
-		// show that its kernel has stopped answering.
+		// The worker notifies only about individual VIPs, so the director's status is updated here. A
+		// new peer waits for it to show that this kernel has stopped answering ARP and NDP.
 		if vips, _, _, answering := worker.Counts(); vips != lastVIPs || answering != lastAnswering {
 			lastVIPs, lastAnswering = vips, answering
 			s.cfg.Changed(netstate.Key{})

@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// pendingTimeout bounds how long Status.RolePending hides a pending decision.
+// pendingTimeout is how long a pending election.Decision keeps Status.RolePending true, at most.
 const pendingTimeout = 3 * time.Second
 
 // Status is a director's report on itself.
@@ -30,7 +30,7 @@ type Status struct {
 	Link                 netdev.Link
 	Address, IPv6Address netip.Addr
 	Facts                kernel.Facts
-	// NeedsMarks is true if services must be marked on this node.
+	// NeedsMarks is true if IPVS services must use firewall marks on this node.
 	NeedsMarks bool
 	// Addresses lists the node's addresses on all interfaces, without VIPs.
 	Addresses []netip.Prefix
@@ -40,9 +40,9 @@ type Status struct {
 	// long enough to impair the director.
 	Failures, Refused []programmer.Failure
 	Waiting           Waiting
-	// Announcing is true if the director attracts traffic for at least one group.
+	// Announcing is true if the director advertises the VIPs of at least one group.
 	Announcing bool
-	// Active lists the groups that it leads, in order. Groups is the pool's total.
+	// Active lists the groups for which the election made it active, in order. Groups is the pool's total.
 	Active []ActiveGroup
 	Groups int
 	// RolePending is true while the director is finding out whether it still leads a group.
@@ -53,10 +53,12 @@ type Status struct {
 	APIReachable bool
 	// KernelAnswers is true if the kernel answers ARP and NDP for the VIPs.
 	KernelAnswers bool
-	Conflicts     []l2.Conflict
+	// Conflicts lists the announced VIPs for which another host answers too.
+	Conflicts []l2.Conflict
 	// Occupied lists the new VIPs whose addresses belong to other hosts.
 	Occupied []netip.Addr
-	Unseen   []l2.Unseen
+	// Unseen lists the groups of other directors whose announcements do not arrive.
+	Unseen []l2.Unseen
 	// Transitions holds the last transition of each group. Last is the latest of them, or nil.
 	Transitions []roles.Transition
 	Last        *roles.Transition
@@ -226,7 +228,7 @@ type Local struct {
 	Source netip.Addr
 	// Own lists the node's addresses without VIPs, and Gateways the next hops of its routes.
 	Own, Gateways []netip.Addr
-	// NeedsMarks is true if kube-proxy would delete unmarked services.
+	// NeedsMarks is true if kube-proxy would delete IPVS services that have no firewall mark.
 	NeedsMarks bool
 }
 

@@ -7,7 +7,7 @@ import (
 
 // Decision is what a director must do now.
 type Decision struct {
-	// Announce is whether to answer for the group's VIPs. It takes effect before Write is sent.
+	// Announce is whether to answer ARP and NDP for the VIPs. It takes effect before Write is sent.
 	Announce bool
 	// Confirmed means that Announce is backed by an unexpired Lease of this process.
 	Confirmed bool
@@ -93,7 +93,7 @@ const (
 	Leaving   Reason = "Leaving"   // it is terminating
 	Unfit     Reason = "Unfit"     // it cannot forward
 	Isolated  Reason = "Isolated"  // the L2 network has stopped answering it
-	Impaired  Reason = "Impaired"  // its kernel rejects VIPs that the successor's accepts
+	Impaired  Reason = "Impaired"  // it is Candidacy.Impaired, and the successor is not
 	Cordoned  Reason = "Cordoned"  // its node is about to be drained
 	Excluded  Reason = "Excluded"  // its node is excluded from load balancers, and the successor's is not
 	Preempted Reason = "Preempted" // the successor has a higher priority

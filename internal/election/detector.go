@@ -34,8 +34,8 @@ func (f failureDetector) holderDead() bool {
 }
 
 // earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero. In two cases
-// a renewal must be missing too. Without reference hosts, this node may be the one that is cut
-// off. And if this process stalled recently, the holder's node may be stalling as well.
+// a renewal must be missing too. Without reference hosts (see NetworkProbe), this node may be the
+// one that is cut off. And if this process stalled recently, the holder's node may be stalling too.
 func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
 	if !f.holderDead() {
 		return time.Time{}
@@ -52,6 +52,7 @@ func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
 func (f failureDetector) lastActive() (node string, lostAt time.Time) {
 	epoch := int64(0)
 	if f.lease.present() && f.lease.Holder != f.self {
+		// One epoch less lets the holder's own report match below and set lostAt.
 		node, epoch = f.lease.Holder, f.lease.Epoch-1
 	}
 	for _, r := range f.reports {

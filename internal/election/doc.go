@@ -11,6 +11,18 @@
 //
 // A tracker builds each View from events. An [Elector] runs the tracker and does all I/O.
 //
+// # Terms
+//
+//   - A group is a set of VIPs that share one Kubernetes Lease. Each group has its own Elector.
+//   - The holder is the director that the Lease names. A director is active, or announces, while
+//     it answers ARP and NDP for the VIPs. The two can differ, as in a handover or an outage.
+//   - A candidate is a director that is ready to take over. See [Candidacy].
+//   - An epoch numbers a term as the active director, like a Raft term. Each acquisition and each
+//     provisional claim starts a higher one.
+//   - A [Claim] tells peers by gossip that a director is active. It is confirmed if an unexpired
+//     Lease backs it, and provisional if the director took over without the API server.
+//   - A pause and a stall are a short and a long time in which this process did not run. See [Stalls].
+//
 // # Safety
 //
 // Assume that all directors honor [Fence], that the API server answers within a sixth of the lease

@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 )
 
-// Lease is the last observed state of the group's Lease.
+// Lease is this director's last observation of the group's coordinationv1.Lease.
 type Lease struct {
 	// Known is false until the first response. The other fields are meaningless until then.
 	Known bool

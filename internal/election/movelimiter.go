@@ -50,7 +50,8 @@ func (m *MoveLimiter) backingOff(now, since time.Time) bool {
 	return m.ReclaimedAt.After(since) && now.Before(m.ReclaimedAt.Add(handoverBackoff))
 }
 
-// impairedHandoverAt returns when an impaired holder may hand over, or zero if ImpairedSince is.
+// impairedHandoverAt returns when an impaired holder may hand over, or zero if ImpairedSince
+// is zero.
 func (m *MoveLimiter) impairedHandoverAt() time.Time {
 	if m.ImpairedSince.IsZero() {
 		return time.Time{}

@@ -17,8 +17,8 @@ const (
 )
 
 // NetworkProbe is the result of ARP requests or neighbor solicitations for a director's node, a
-// VIP of the group, and reference hosts. The prober must drain its socket before it reports a
-// missing reply. Times are by the Elector's clock.
+// VIP of the group, and reference hosts, whose replies show that this node still has a network.
+// The prober must drain its socket before it reports a missing reply. Times are by the Elector's clock.
 type NetworkProbe struct {
 	// Node is the probed director, or this director if there was none to probe.
 	Node string

@@ -46,9 +46,9 @@ func (p handoverPolicy) successor() (node string, reason Reason) {
 	return candidates[0].Node, reason
 }
 
-// reason returns why the holder should hand over to one of the sorted candidates, or "". All but
-// the first three reasons are voluntary. They need an available successor that ranks higher or
-// holds fewer groups, so groups cannot move in a cycle.
+// reason returns why the holder should hand over to one of the sorted candidates, or "". Reasons
+// other than Leaving, Unfit and Isolated are voluntary. They need an available successor that ranks
+// higher or holds fewer groups, so groups cannot move in a cycle.
 func (p handoverPolicy) reason(candidates []Peer) Reason {
 	switch {
 	case p.self.Terminating:

@@ -17,7 +17,7 @@ type Stalls struct {
 	StalledAt time.Time
 }
 
-// fenced reports whether the latest decision is too old to act on.
+// fenced reports whether the latest decision is older than Fence, and so too old to act on.
 func (s *Stalls) fenced(now time.Time) bool { return now.Sub(s.DecidedAt) > Fence }
 
 // recordDecision notes a decision, and reports whether it ends a stall.

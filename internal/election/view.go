@@ -2,7 +2,7 @@ package election
 
 import "time"
 
-// Fence is the maximum age of a Decision that a director may act on. The announcer must enforce
+// Fence is the maximum age of a Decision that a director may act on. The caller must enforce
 // it, or a process that stalled would answer for VIPs that it has lost. A holder also treats its
 // Lease as expired this much earlier than its peers do.
 const Fence = 150 * time.Millisecond
@@ -44,9 +44,11 @@ type Candidacy struct {
 	// Candidate means that services are programmed, real servers are checked and the link is up.
 	// Only a candidate takes another node's Lease; a holder need not be one to keep its own.
 	Candidate bool
-	// Unfit means that the director cannot forward: its link is down, or its kernel rejects changes.
+	// Unfit means that the director cannot forward any VIP: its link is down, or its kernel rejects
+	// changes. An unfit holder hands over to any candidate.
 	Unfit bool
-	// Impaired means that the kernel rejects some of the VIPs.
+	// Impaired means that the kernel rejects some of the VIPs, or that the node's firewall drops
+	// clients. Like Cold, Cordoned and Excluded, it lowers the rank but does not prevent a takeover.
 	Impaired bool
 	// Cold means that connection sync has not caught up, so a takeover would reset connections.
 	Cold bool

@@ -8,7 +8,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Answers selects the VIPs for which the kernel itself answers ARP and NDP.
+// Answers selects the VIPs for which the kernel itself answers ARP and NDP. Normally a VIP is only
+// on netstate.DummyLink, and the director process answers. A director without peers also adds it to
+// the announcement interface, so that the VIP stays reachable while the process restarts.
 type Answers struct {
 	// Groups is the number of election groups.
 	Groups int
@@ -54,8 +56,8 @@ func (a Answers) satisfiedBy(key netstate.Key, e *entry) bool {
 	return answers
 }
 
-// addTo returns want with its VIPs also on the announcement interface, where the kernel must
-// answer.
+// addTo returns want with the VIPs of the groups in On added to the announcement interface. VIPs of
+// undecided groups stay on it if they are there in have.
 func (a Answers) addTo(want, have netstate.State) netstate.State {
 	addresses := maps.Clone(want.Addresses)
 	for vip := range want.Addresses {

@@ -83,8 +83,8 @@ func (w withheld) reportIn(o Outcome) Outcome {
 	return o
 }
 
-// refusalsFirst moves changes of refused clients into a stage of their own if the first stage also
-// lets one of their services through. That service then stays closed if the kernel rejects them.
+// refusalsFirst gives the guard changes for sourceRanges their own first stage if they share it with
+// a change that opens the same service. The service then stays closed if the kernel rejects the ranges.
 func refusalsFirst(stages [][]netstate.Op) [][]netstate.Op {
 	if len(stages) == 0 {
 		return stages

@@ -17,8 +17,8 @@ const (
 	isAnnounceable
 	isNew     // planned, but never programmed
 	isPending // new, and not reconciled yet
-	isFailing
-	isRefused
+	isFailing // the last outcome has an error
+	isRefused // has a failure streak, which may still be too short for Store.Refused
 	isLeaving // withdrawn, or with a draining server
 	hasAddress
 	hasAnswers
@@ -29,7 +29,7 @@ const (
 	hasStatelessTCP
 	hasStatelessSCTP
 	hasOtherTCP
-	traits // the number t traits
+	traits // the number of traits
 )
 
 // summary is an entry's contribution to the index. The zero value contributes nothing.

@@ -14,13 +14,13 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-// With a netstate.Ordered scheduler, all directors must give each destination the same weight, or
-// their hash tables differ. Standbys therefore adopt the health that the active director gossips.
+// With an Ordered scheduler (mh, Maglev hashing), all directors must give each destination the same
+// weight, or their hash tables differ. Standbys therefore use the health that the active director gossips.
 // Pods that are reached through their node share one destination, whose weight is the sum of its
 // healthy pods, so reports cover those pods as well.
 
-// serverList is a sorted list of one service's destinations or delivered pods. A report identifies
-// the list by its hash, and each server by its position.
+// serverList is a sorted list of one service's destinations, or of its pods in
+// plan.Desired.Delivered. A report identifies the list by its hash, and each server by its position.
 type serverList []netstate.DestinationKey
 
 // listsOf groups the keys of servers by service, for the Ordered services of a plan.

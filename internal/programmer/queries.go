@@ -87,7 +87,7 @@ func (s *Store) QuorumsLost() int {
 	return s.index.quorumsLost
 }
 
-// Counts returns the number of entries in the kernel, and whether the kernel answers for any VIP.
+// Counts returns the number of entries in the kernel, and whether it answers ARP and NDP for any VIP.
 func (s *Store) Counts() (vips, services, destinations int, answering bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -78,6 +78,7 @@ type job struct {
 type reconciler struct {
 	kernel   Kernel
 	statusOf func(health.Probe) health.Status
+	// answerOf returns the feedback in a health check's response. It is unrelated to Answers.
 	answerOf func(health.Probe) health.Feedback
 	metrics  *Metrics
 	log      *slog.Logger

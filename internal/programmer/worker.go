@@ -3,7 +3,20 @@
 //
 // Start with Worker, which owns the work queue. It keeps each VIP's plan and last Outcome in a
 // Store, and passes batches of VIPs to a reconciler, which observes, compares and changes the
-// kernel. audit.go and watch.go detect drift, and failclosed.go enforces sourceRanges after errors.
+// kernel. audit.go and watch.go poll the kernel for drift, and failclosed.go enforces sourceRanges
+// after errors.
+//
+// # Terms
+//
+//   - A key (netstate.Key) is one VIP, and a plan (plan.Desired) is its desired state. The type
+//     phase describes a key's lifecycle.
+//   - A service is an IPVS service, not a Kubernetes Service, and a destination is a real server in it.
+//   - The guard is the director's nftables table. It drops packets to ports without a service, and
+//     from clients outside sourceRanges.
+//   - A marked service is identified by a firewall mark that the guard sets. Its unmarked key is the
+//     same netstate.ServiceKey with Marked cleared.
+//   - A refused service or key is one that could not be programmed. A refused client is one that
+//     sourceRanges excludes (netstate.GuardKey.Refused).
 package programmer
 
 import (
@@ -59,7 +72,7 @@ type Worker struct {
 	queue      workqueue.TypedRateLimitingInterface[netstate.Key]
 	batchDone  wakeup.Signal
 
-	// busy is held while a batch runs. The lock order is busy, mu, then the lock of a part.
+	// busy is held while a batch runs. The lock order is busy, mu, then Store.mu or drift.mu.
 	busy sync.Mutex
 
 	mu       sync.Mutex
@@ -190,8 +203,8 @@ func (w *Worker) enqueue(keys ...netstate.Key) {
 // Adopt registers keys that were found in the kernel. It ignores keys that are already registered.
 func (w *Worker) Adopt(keys []netstate.Key) { w.enqueue(w.adopt(keys)...) }
 
-// Restore applies a plan from a checkpoint: weights follow health, but no service is added or
-// removed until Program confirms the plan. It returns false if Program was called first.
+// Restore applies a plan from a checkpoint. Until Program confirms the plan, weights follow health,
+// but services change only as safeUnconfirmed permits. It returns false if Program was called first.
 func (w *Worker) Restore(desired plan.Desired) bool {
 	accepted := w.setPlan(desired, false)
 	if accepted {
