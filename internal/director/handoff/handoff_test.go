@@ -22,10 +22,15 @@ import (
 type fakeKernel struct {
 	relay guard.Relay
 	err   error
+	// onSet, if set, runs during SetRelay.
+	onSet func()
 }
 
 func (k *fakeKernel) SetRelay(_ context.Context, relay guard.Relay) error {
 	k.relay = relay
+	if k.onSet != nil {
+		k.onSet()
+	}
 	return k.err
 }
 
@@ -73,6 +78,21 @@ func TestRelayEndsAfterSecondFailedProbeAndResumesWithLease(t *testing.T) {
 		r.setRole(state.Role{Holder: "lb-2", Previous: "lb-2"})
 		want("after lb-2 leads again", true)
 	})
+}
+
+func TestRelayIsProgrammedAgainAfterResetDuringRequest(t *testing.T) {
+	for name, err := range map[string]error{"request succeeds": nil, "request fails": errors.New("no such device")} {
+		t.Run(name, func(t *testing.T) {
+			k := &fakeKernel{err: err}
+			r := newStandby(k, fakeWorker{})
+			k.onSet = r.Reset
+			r.Sync(t.Context())
+			*k = fakeKernel{} // The guard is recreated without a relay.
+			if r.Sync(t.Context()); len(k.relay.To) == 0 {
+				t.Error("the relay was not programmed again")
+			}
+		})
+	}
 }
 
 func TestSloppyModeWithMixedSchedulers(t *testing.T) {

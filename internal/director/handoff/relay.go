@@ -72,6 +72,8 @@ type Relay struct {
 	// previous process stays in place.
 	applied *guard.Relay
 	retry   retry
+	// generation counts the calls of Reset. Sync discards a result from an earlier generation.
+	generation int
 }
 
 // relayBasis holds the inputs of a relay other than the VIPs.
@@ -139,11 +141,16 @@ func (r *Relay) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.applied = nil
+	r.generation++
 }
 
 // Sync probes the relay targets, and programs the relay if it has changed.
 func (r *Relay) Sync(ctx context.Context) {
 	r.probeTargets(ctx)
+	// Read the generation first, because the desired relay may predate a Reset too.
+	r.mu.Lock()
+	generation := r.generation
+	r.mu.Unlock()
 	desired, ok := r.desiredRelay()
 	if !ok {
 		return
@@ -161,6 +168,10 @@ func (r *Relay) Sync(ctx context.Context) {
 	}
 	err := r.kernel.SetRelay(ctx, desired)
 	r.mu.Lock()
+	if r.generation != generation {
+		r.mu.Unlock()
+		return
+	}
 	if err == nil {
 		r.applied = &desired
 	}
