@@ -25,6 +25,8 @@ type removals struct {
 	mu      sync.Mutex
 	pending map[netstate.Key]struct{}
 	guard   removal.Guard
+	// generation counts the calls of reset. A list from an earlier generation confirms nothing.
+	generation int
 }
 
 func newRemovals(
@@ -49,12 +51,14 @@ func (r *removals) cancel(key netstate.Key) {
 	delete(r.pending, key)
 }
 
-// reset cancels all requests. The next removal needs confirmation, as it does at startup.
+// reset cancels all requests and any pending confirmation. The next removal needs its own
+// confirmation, as it does at startup.
 func (r *removals) reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.pending)
-	r.guard.Reset()
+	r.guard = removal.Guard{Strict: true}
+	r.generation++
 }
 
 // run processes requests until ctx ends. The next process adopts any VIP that is still pending.
@@ -78,8 +82,9 @@ func (r *removals) await(ctx context.Context) bool {
 		total := len(keys)
 		r.mu.Lock()
 		action, delay := r.guard.Next(time.Now(), len(r.onlyPending(keys)), total)
+		generation := r.generation
 		r.mu.Unlock()
-		if action == removal.Remove || action == removal.Confirm && r.confirm(ctx) {
+		if action == removal.Remove || action == removal.Confirm && r.confirm(ctx, generation) {
 			return true
 		}
 		if !loop.Sleep(ctx, delay) {
@@ -97,11 +102,14 @@ func (r *removals) onlyPending(keys []netstate.Key) []netstate.Key {
 }
 
 // confirm cancels the removal of VIPs that the API server still lists, and reports whether it
-// responded.
-func (r *removals) confirm(ctx context.Context) bool {
+// responded within the same generation.
+func (r *removals) confirm(ctx context.Context, generation int) bool {
 	desired, err := r.listDesired(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.generation != generation {
+		return false
+	}
 	if err != nil {
 		r.log.Warn("Failed to confirm the removal of VIPs; keeping them", "error", err)
 		r.guard.ConfirmFailed(time.Now())

@@ -218,6 +218,41 @@ func TestResetRequiresConfirmationAgain(t *testing.T) {
 	})
 }
 
+func TestResetDiscardsPendingConfirmation(t *testing.T) {
+	const listDuration = 2 * time.Second
+	for name, resetAfter := range map[string]time.Duration{
+		"before the list": removal.BatchWindow + removal.ConfirmDelay/2,
+		"during the list": removal.BatchWindow + removal.ConfirmDelay + listDuration/2,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				keys := vips(10)
+				g := newFixture(t, keys)
+				list := g.listDesired
+				g.listDesired = func(ctx context.Context) (map[netstate.Key]struct{}, error) {
+					time.Sleep(listDuration)
+					return list(ctx)
+				}
+				g.delete(keys[0])
+				time.Sleep(resetAfter)
+				g.reset()
+				time.Sleep(time.Minute)
+				g.delete(keys[1])
+				time.Sleep(removal.ConfirmDelay)
+				synctest.Wait()
+				if len(g.removed()) > 0 {
+					t.Errorf("removed %v without confirmation", g.removed())
+				}
+				time.Sleep(time.Minute)
+				synctest.Wait()
+				if diff := cmp.Diff(keys[1:2], g.removed(), addr); diff != "" {
+					t.Errorf("removed (-want +got):\n%s", diff)
+				}
+			})
+		})
+	}
+}
+
 // No VIP is removed as long as the confirming list has it.
 func TestOneIncompleteListRemovesNothing(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
