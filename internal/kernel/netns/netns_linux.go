@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/vishvananda/netlink"
@@ -47,6 +48,8 @@ type Namespace struct {
 	// handle is libnetns.None() for the caller's own namespace. Entering even that one needs
 	// CAP_SYS_ADMIN, which a director does not have.
 	handle libnetns.NsHandle
+	// closeOnce keeps a second Close from closing a descriptor whose number has been reused.
+	closeOnce sync.Once
 }
 
 // Open opens a namespace without changing it.
@@ -70,8 +73,13 @@ func Open(opts Options) (_ *Namespace, err error) {
 	return n, nil
 }
 
-// Close releases the sockets and the namespace. Kernel state is not affected.
-func (n *Namespace) Close() error {
+// Close releases the sockets and the namespace. Kernel state is not affected. Later calls do nothing.
+func (n *Namespace) Close() (err error) {
+	n.closeOnce.Do(func() { err = n.release() })
+	return err
+}
+
+func (n *Namespace) release() error {
 	for _, handle := range []*netlink.Handle{n.Route, n.Lookups, n.Dumps} {
 		if handle != nil {
 			handle.Close()
