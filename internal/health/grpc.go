@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -35,12 +36,14 @@ func parseGRPC(check *v1alpha1.HealthCheck) (checkFunc, error) {
 		if config != nil {
 			transport = credentials.NewTLS(forServer(config, server))
 		}
-		var dialErr error
+		// gRPC dials in its own goroutine, which can outlive the call and Close.
+		var dialErr atomic.Pointer[error]
+		dialErr.Store(new(error))
 		client, err := grpc.NewClient("passthrough:///"+server.String(),
 			grpc.WithTransportCredentials(transport),
 			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 				conn, err := dial(ctx, server, nil)
-				dialErr = err
+				dialErr.Store(&err)
 				return conn, err
 			}),
 			grpc.WithNoProxy(), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(userAgent),
@@ -53,7 +56,7 @@ func parseGRPC(check *v1alpha1.HealthCheck) (checkFunc, error) {
 		_ = client.Close()
 		switch {
 		case err != nil:
-			return grpcError(ctx, err, dialErr, service)
+			return grpcError(ctx, err, *dialErr.Load(), service)
 		case response.GetStatus() != healthpb.HealthCheckResponse_SERVING:
 			return failed(fmt.Sprintf("gRPC health status %s, expected SERVING", response.GetStatus()))
 		default:
