@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -103,13 +104,14 @@ const (
 	abandoned = "NoDirector False 0/2  0"
 )
 
-// withdraw withdraws a director through the given client.
+// withdraw withdraws a director through the given client, and checks that its Director is deleted.
 func (s *site) withdraw(node string, by client.Client) {
 	s.t.Helper()
-	err := Withdraw(s.t.Context(), by, by, node, time.Unix(2, 0))
-	gone := client.IgnoreNotFound(s.Get(s.t.Context(), client.ObjectKey{Name: node}, &v1alpha1.Director{}))
-	if err := errors.Join(err, gone); err != nil {
+	if err := Withdraw(s.t.Context(), by, by, node, time.Unix(2, 0)); err != nil {
 		s.t.Fatal(err)
+	}
+	if err := s.Get(s.t.Context(), client.ObjectKey{Name: node}, &v1alpha1.Director{}); !apierrors.IsNotFound(err) {
+		s.t.Fatalf("getting Director %s after its withdrawal returned %v, want NotFound", node, err)
 	}
 }
 
