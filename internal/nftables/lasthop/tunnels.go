@@ -133,5 +133,11 @@ func encapsulatesVIP(f nft.Family) []expr.Any {
 		protocol = unix.IPPROTO_IPV6
 	}
 	innerDest := nft.LoadPayload(expr.PayloadBaseTransportHeader, f.Dest, f.AddressLen)
-	return nft.Concat(nft.ProtocolIs(protocol), innerDest, nft.InSet("vips"+f.Version))
+	// A range of one value hides the protocol from nft. Version 1.0.6 would otherwise decode the
+	// payload as an IP header, and abort "nft list ruleset" on an assertion.
+	isTunnel := []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
+		&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: []byte{protocol}, ToData: []byte{protocol}},
+	}
+	return nft.Concat(isTunnel, innerDest, nft.InSet("vips"+f.Version))
 }
