@@ -43,11 +43,11 @@ func (m member) Leave(ctx context.Context) error { return m.c.director.Leave(ctx
 // PoolName implements directorcontroller.Member.
 func (m member) PoolName() string { return m.c.director.PoolName() }
 
-// Marked implements directorcontroller.Member.
-func (m member) Marked() bool { return m.c.director.Marked() }
+// NeedsCleanup implements directorcontroller.Member.
+func (m member) NeedsCleanup() bool { return m.c.director.NeedsCleanup() }
 
-// Decided implements directorcontroller.Member and StatusSource.
-func (m member) Decided() bool { return m.c.director.Decided() }
+// MembershipKnown implements directorcontroller.Member and StatusSource.
+func (m member) MembershipKnown() bool { return m.c.director.MembershipKnown() }
 
 // forwarder adapts the director to the controllers for plans, VirtualServer status and liveness.
 type forwarder struct{ c *cluster }
@@ -89,7 +89,7 @@ func (p forwarder) Holders() []directorcontroller.LeaseHolder {
 }
 
 // DeadSince implements directorcontroller.ElectionState.
-func (p forwarder) DeadSince(node string) time.Time { return p.c.director.Died(node) }
+func (p forwarder) DeadSince(node string) time.Time { return p.c.director.DeadSince(node) }
 
 // Group implements virtualserver.Observed.
 func (p forwarder) Group(vip netip.Addr) int32 { return int32(p.c.director.Group(vip)) }
@@ -115,7 +115,7 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 		Programmed: outcome.Programmed, Failure: failureOf(outcome.Err), State: outcome.State, Draining: outcome.Draining,
 		QuorumLost: outcome.QuorumLost, Overruled: outcome.Overruled, Group: p.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
 	}
-	for service, err := range outcome.Refused {
+	for service, err := range outcome.ServiceErrors {
 		address.Refused[service] = failureOf(err)
 	}
 	for service, why := range p.c.director.Dropped(addr) {

@@ -24,7 +24,7 @@ const (
 
 // stoppedDirector is the part of director.Director that is used after Run has returned.
 type stoppedDirector interface {
-	Decided() bool
+	MembershipKnown() bool
 	PoolName() string
 	Cleanup(context.Context) error
 }
@@ -32,7 +32,7 @@ type stoppedDirector interface {
 // cleanupIfRemoved cleans up the node at exit if the director had left its pool, or if the API
 // server shows that the node should no longer run one. Without a response, everything stays.
 func cleanupIfRemoved(ctx context.Context, d stoppedDirector, live client.Client, node string, installation directorcontroller.Installation, log *slog.Logger) error {
-	if left := d.Decided() && d.PoolName() == ""; !left {
+	if left := d.MembershipKnown() && d.PoolName() == ""; !left {
 		belongs, err := belongs(ctx, live, node, installation)
 		if err != nil {
 			log.Warn("Failed to check whether this node should still run a director; leaving the kernel unchanged", "error", err)

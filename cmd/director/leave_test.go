@@ -32,8 +32,8 @@ type fakeDirector struct {
 	cleaned int
 }
 
-func (e *fakeDirector) Decided() bool    { return e.decided }
-func (e *fakeDirector) PoolName() string { return e.pool }
+func (e *fakeDirector) MembershipKnown() bool { return e.decided }
+func (e *fakeDirector) PoolName() string      { return e.pool }
 func (e *fakeDirector) Cleanup(context.Context) error {
 	e.cleaned++
 	return e.err

@@ -40,7 +40,7 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 		Failure:    failureOf(s.Err),
 		Waiting:    waitingOf(s.Waiting),
 		Lacking:    lackingOf(s.Failures),
-		Refused:    refusedOf(s.Refused),
+		Refused:    refusedOf(s.PersistentFailures),
 		IPVS:       ipvsOf(s),
 		API:        conditions.APIUnreachable,
 		Answering:  answeringOf(s),

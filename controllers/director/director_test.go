@@ -69,9 +69,9 @@ func (m *member) Leave(context.Context) error {
 	return m.failed
 }
 
-func (m *member) PoolName() string { return m.pool }
-func (m *member) Marked() bool     { return m.marked }
-func (m *member) Decided() bool    { return m.decided }
+func (m *member) PoolName() string      { return m.pool }
+func (m *member) NeedsCleanup() bool    { return m.marked }
+func (m *member) MembershipKnown() bool { return m.decided }
 
 func TestMembership(t *testing.T) {
 	lvs := map[string]string{"director": "true"}

@@ -38,10 +38,10 @@ type Member interface {
 	Leave(ctx context.Context) error
 	// PoolName returns the current pool, or "".
 	PoolName() string
-	// Marked reports whether the node has state to clean up.
-	Marked() bool
-	// Decided reports whether Join or Leave has been called in this process.
-	Decided() bool
+	// NeedsCleanup reports whether the node has state to clean up.
+	NeedsCleanup() bool
+	// MembershipKnown reports whether Join or Leave has been called in this process.
+	MembershipKnown() bool
 }
 
 // Membership makes the director join the oldest pool whose nodeSelector matches its node.
@@ -80,7 +80,7 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	}
 	m.missingSince = time.Time{}
 	// After a failed Leave, finish the cleanup before joining another pool.
-	unclean := current == "" && m.Member.Decided() && m.Member.Marked()
+	unclean := current == "" && m.Member.MembershipKnown() && m.Member.NeedsCleanup()
 	if unclean || current != "" && current != pool.Name {
 		if err := m.Member.Leave(ctx); err != nil {
 			return reconcile.Result{}, fmt.Errorf("leaving pool %q for %s: %w", current, pool.Name, err)
@@ -97,7 +97,7 @@ func (m *Membership) leave(ctx context.Context, current string) (reconcile.Resul
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	if missing && m.Member.Marked() {
+	if missing && m.Member.NeedsCleanup() {
 		if m.missingSince.IsZero() {
 			m.missingSince = m.Now()
 		}

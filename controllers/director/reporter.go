@@ -34,10 +34,10 @@ const (
 
 // StatusSource is the local director.
 type StatusSource interface {
-	// PoolName, Decided and Marked are as in Member.
+	// PoolName, MembershipKnown and NeedsCleanup are as in Member.
 	PoolName() string
-	Decided() bool
-	Marked() bool
+	MembershipKnown() bool
+	NeedsCleanup() bool
 	// Outcome returns the director's state. The Reporter sets its Director and Now.
 	Outcome() conditions.DirectorOutcome
 }
@@ -75,7 +75,7 @@ func (r *Reporter) SetupWithManager(mgr manager.Manager) error {
 
 // Reconcile creates, updates or deletes the Director.
 func (r *Reporter) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
-	if !r.Director.Decided() {
+	if !r.Director.MembershipKnown() {
 		// Keep the object of an earlier process, because peers rely on it.
 		return reconcile.Result{RequeueAfter: minReportInterval}, nil
 	}
@@ -86,7 +86,7 @@ func (r *Reporter) Reconcile(ctx context.Context, _ reconcile.Request) (reconcil
 		return reconcile.Result{}, fmt.Errorf("reading Director %s: %w", r.Node, err)
 	}
 	found := err == nil
-	if found && pool == "" && r.Director.Marked() {
+	if found && pool == "" && r.Director.NeedsCleanup() {
 		// The object is the only sign that the node still needs a cleanup.
 		return reconcile.Result{RequeueAfter: minReportInterval}, nil
 	}

@@ -26,8 +26,8 @@ type fakeStatus struct {
 }
 
 func (r *fakeStatus) PoolName() string                    { return r.pool }
-func (*fakeStatus) Decided() bool                         { return true }
-func (r *fakeStatus) Marked() bool                        { return r.marked }
+func (*fakeStatus) MembershipKnown() bool                 { return true }
+func (r *fakeStatus) NeedsCleanup() bool                  { return r.marked }
 func (r *fakeStatus) Outcome() conditions.DirectorOutcome { return r.DirectorOutcome }
 
 func TestStatusIsKeptWhileRoleIsPending(t *testing.T) {

@@ -74,7 +74,7 @@ func (c *candidacy) evaluate() (next evaluation, changed bool) {
 	}
 	view := c.env.View()
 	if view.Host.Err == nil {
-		next.programmed, next.rejected = before.programmed || inKernel, c.plans.Worker.Refused()
+		next.programmed, next.rejected = before.programmed || inKernel, c.plans.Worker.PersistentFailures()
 	}
 	next.waiting = c.waiting(view, planned, next.programmed)
 	c.mu.Lock()

@@ -77,8 +77,8 @@ type Director struct {
 	session *session
 	// restored is the checkpoint that was found at startup, or nil if it is not for the current pool.
 	restored *checkpoint.Checkpoint
-	// decided and marked are the results of Decided and Marked.
-	decided, marked bool
+	// decided and needsCleanup are the results of MembershipKnown and NeedsCleanup.
+	decided, needsCleanup bool
 	// handedOverAt is when a peer last took over all groups of this director.
 	handedOverAt time.Time
 }
@@ -132,7 +132,7 @@ func (d *Director) load(ctx context.Context) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	c := d.store.Load()
-	d.marked = d.marked || len(keys) > 0 || err != nil || c != nil
+	d.needsCleanup = d.needsCleanup || len(keys) > 0 || err != nil || c != nil
 	if c == nil {
 		return
 	}

@@ -258,15 +258,15 @@ func TestLeaveCleansUpAndCanBeRetried(t *testing.T) {
 			}
 			return kernelWorks
 		})
-		if err := p.Leave(t.Context()); err == nil || !p.Marked() {
-			t.Errorf("err = %v, marked: %t", err, p.Marked())
+		if err := p.Leave(t.Context()); err == nil || !p.NeedsCleanup() {
+			t.Errorf("err = %v, marked: %t", err, p.NeedsCleanup())
 		}
 		if l.holder() != "" || p.PoolName() != "" || p.leads(0) {
 			t.Errorf("holder %q, pool %q", l.holder(), p.PoolName())
 		}
 		p.Plans.Program(desired(vip1, rs1)) // A plan that was in flight must be ignored.
-		if err := p.Leave(t.Context()); err != nil || p.Marked() {
-			t.Errorf("err = %v, marked: %t", err, p.Marked())
+		if err := p.Leave(t.Context()); err != nil || p.NeedsCleanup() {
+			t.Errorf("err = %v, marked: %t", err, p.NeedsCleanup())
 		}
 		advance(2 * programmer.AuditInterval)
 		expect(t, p.node.fake)

@@ -345,10 +345,10 @@ func TestPeerDeathAndRecoveryAreReported(t *testing.T) {
 			if p.changes() == before {
 				t.Errorf("%s: no status change", tc.name)
 			}
-			if got := p.Died("lb-2"); !got.Equal(tc.want) {
+			if got := p.DeadSince("lb-2"); !got.Equal(tc.want) {
 				t.Errorf("%s: Died() = %s, want %s", tc.name, got, tc.want)
 			}
-			if got := p.Died("lb-3"); !got.IsZero() {
+			if got := p.DeadSince("lb-3"); !got.IsZero() {
 				t.Errorf("Died() of an unknown node = %s", got)
 			}
 		}

@@ -26,7 +26,7 @@ func (d *Director) Join(pool state.Pool) {
 		d.restored = new(*d.restored)
 		d.restored.Groups = nil
 	}
-	d.pool, d.decided, d.marked = &pool, true, true
+	d.pool, d.decided, d.needsCleanup = &pool, true, true
 	d.Plans.SetPool(pool.Name)
 	d.mu.Unlock()
 	if before != nil && before.Equal(pool) {
@@ -42,7 +42,7 @@ func (d *Director) Join(pool state.Pool) {
 }
 
 // Leave stops announcing, releases the Leases and cleans up the node. It first waits for Run to
-// inspect the node. After an error the node is still Marked, and the caller must retry.
+// inspect the node. After an error the node still needs cleanup, and the caller must retry.
 func (d *Director) Leave(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -50,7 +50,7 @@ func (d *Director) Leave(ctx context.Context) error {
 	case <-d.loaded:
 	}
 	d.mu.Lock()
-	s, marked := d.session, d.marked
+	s, marked := d.session, d.needsCleanup
 	d.pool, d.restored, d.decided = nil, nil, true
 	d.Plans.SetPool("")
 	// The current peers stay until the session has ended, because one of them must take over.
@@ -92,7 +92,7 @@ func (d *Director) Cleanup(ctx context.Context) error {
 		return fmt.Errorf("cleaning up the node: %w", err)
 	}
 	d.mu.Lock()
-	d.marked = d.pool != nil
+	d.needsCleanup = d.pool != nil
 	d.mu.Unlock()
 	d.cfg.Changed(netstate.Key{})
 	return nil
@@ -108,16 +108,16 @@ func (d *Director) PoolName() string {
 	return d.pool.Name
 }
 
-// Marked reports whether the node may hold state that Cleanup must remove. It is unrelated to
+// NeedsCleanup reports whether the node may hold state that Cleanup must remove. It is unrelated to
 // firewall marks.
-func (d *Director) Marked() bool {
+func (d *Director) NeedsCleanup() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.marked
+	return d.needsCleanup
 }
 
-// Decided reports whether the pool membership is known, because Join or Leave has been called.
-func (d *Director) Decided() bool {
+// MembershipKnown reports whether the pool membership is known, because Join or Leave has been called.
+func (d *Director) MembershipKnown() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.decided

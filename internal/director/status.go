@@ -36,10 +36,10 @@ type Status struct {
 	Addresses []netip.Prefix
 	// Err is why the node cannot forward traffic for any VIP.
 	Err error
-	// Failures lists the VIPs that the kernel rejects. Refused lists those that it has rejected for
+	// Failures lists the VIPs that the kernel rejects. PersistentFailures lists those that it has rejected for
 	// long enough to impair the director.
-	Failures, Refused []programmer.Failure
-	Waiting           Waiting
+	Failures, PersistentFailures []programmer.Failure
+	Waiting                      Waiting
 	// Announcing is true if the director advertises the VIPs of at least one group.
 	Announcing bool
 	// Active lists the groups for which the election made it active, in order. Groups is the pool's total.
@@ -88,7 +88,7 @@ func (d *Director) Status() Status {
 	}
 	view, result := s.env.View(), s.candidacy.result()
 	status.Pool, status.Sync = s.name, s.connSync.Status()
-	status.Waiting, status.Programmed, status.Refused = result.waiting, result.programmed, result.rejected
+	status.Waiting, status.Programmed, status.PersistentFailures = result.waiting, result.programmed, result.rejected
 	status.Link, status.Facts, status.Err = view.Primary().Link, view.Host.Facts, view.Host.Err
 	status.NeedsMarks, status.Addresses = d.needsMarks(status.Facts), s.env.WithoutVIPs(status.Facts.Addresses)
 	own := s.env.WithoutVIPs(status.Link.Addresses)
@@ -171,8 +171,8 @@ func (d *Director) Announces(vip netip.Addr) bool {
 	return s != nil && s.vips.Advertises(vip)
 }
 
-// Died returns when gossip declared a peer dead, or the zero time if the peer is not dead.
-func (d *Director) Died(node string) time.Time {
+// DeadSince returns when gossip declared a peer dead, or the zero time if the peer is not dead.
+func (d *Director) DeadSince(node string) time.Time {
 	if s := d.current(); s != nil {
 		if m, _ := s.gossip.View().Member(node); m.Dead {
 			return s.env.Clock.ToWall(m.DeadAt)
@@ -206,7 +206,7 @@ func (d *Director) Alive() error { return d.Plans.Worker.Alive() }
 func (d *Director) Ready() error {
 	status, pool := d.Status(), d.PoolName()
 	switch wait := status.Waiting.For; {
-	case pool == "" && d.Decided():
+	case pool == "" && d.MembershipKnown():
 		return nil
 	case pool == "":
 		return errors.New("it is not known yet which DirectorPool selects the node")

@@ -149,12 +149,12 @@ func TestRestartedProcessWaitsForGossip(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			v := View{
 				Now: at(tc.now), LeaseDuration: duration, Self: Self{Node: "a", Instance: "a2", Candidacy: Candidacy{Candidate: true}},
-				Contact: Contact{Failed: at(5)}, Own: Own{Stalls: Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7}, PeerReports: []PeerReport{tc.report},
+				Contact: APIContact{Failed: at(5)}, Own: Own{Stalls: Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7}, PeerReports: []PeerReport{tc.report},
 			}
 			if d := Decide(v); d.Announce != tc.want {
 				t.Errorf("Decide() = %+v, want it to announce: %t", d, tc.want)
 			}
-			v.Contact = Contact{Answered: at(5)}
+			v.Contact = APIContact{Answered: at(5)}
 			v.Lease = Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(5)}
 			if d := Decide(v); (d.Write == Acquire) != tc.want {
 				t.Errorf("Decide() = %+v, want it to take its Lease: %t", d, tc.want)

@@ -2,8 +2,8 @@ package election
 
 import "time"
 
-// Contact tracks whether the API server answers this director.
-type Contact struct {
+// APIContact tracks whether the API server answers this director.
+type APIContact struct {
 	// Answered is when a response or a watch event last arrived. Failed is when a request last
 	// timed out or returned an unexpected error.
 	Answered, Failed time.Time
@@ -17,38 +17,38 @@ type Contact struct {
 }
 
 // Reachable reports whether the last request was answered.
-func (c Contact) Reachable() bool { return c.Answered.After(c.Failed) }
+func (c APIContact) Reachable() bool { return c.Answered.After(c.Failed) }
 
 // unreachable reports whether the last request failed. Before any outcome, neither holds.
-func (c Contact) unreachable() bool { return c.Failed.After(c.Answered) }
+func (c APIContact) unreachable() bool { return c.Failed.After(c.Answered) }
 
-func (c Contact) answeredWithin(now time.Time, d time.Duration) bool {
+func (c APIContact) answeredWithin(now time.Time, d time.Duration) bool {
 	return now.Before(c.Answered.Add(d))
 }
 
 // failing reports whether a request failed within the last lease duration. This distinguishes an
 // outage from a stall: a process that resumes has no recent failure.
-func (c Contact) failing(now time.Time, leaseDuration time.Duration) bool {
+func (c APIContact) failing(now time.Time, leaseDuration time.Duration) bool {
 	return !c.Failed.IsZero() && now.Before(c.failingUntil(leaseDuration))
 }
 
-func (c Contact) failingUntil(leaseDuration time.Duration) time.Time {
+func (c APIContact) failingUntil(leaseDuration time.Duration) time.Time {
 	return c.Failed.Add(max(leaseDuration, c.FailureTTL))
 }
 
-func (c *Contact) recordAnswer(now time.Time, renewInterval time.Duration) {
+func (c *APIContact) recordAnswer(now time.Time, renewInterval time.Duration) {
 	if !c.Answered.IsZero() && !c.Reachable() && now.Sub(c.Answered) >= renewInterval {
 		c.RecoveredAt = now
 	}
 	c.Answered = now
 }
 
-func (c *Contact) recordFailure(now time.Time, leaseDuration time.Duration) {
+func (c *APIContact) recordFailure(now time.Time, leaseDuration time.Duration) {
 	c.Failed, c.FailureTTL = now, max(leaseDuration, c.slowUntil.Sub(now))
 }
 
 // setLeaseDuration accounts for requests that were sent under the previous duration.
-func (c *Contact) setLeaseDuration(now time.Time, previous, next time.Duration) {
+func (c *APIContact) setLeaseDuration(now time.Time, previous, next time.Duration) {
 	if next < previous {
 		c.slowUntil = later(c.slowUntil, now.Add(previous/3+next))
 	}

@@ -7,7 +7,7 @@ import (
 
 func TestContactRecoversOnlyFromLongOutage(t *testing.T) {
 	for answered, want := range map[int]time.Time{999: {}, 1000: at(1000)} {
-		var c Contact
+		var c APIContact
 		c.recordAnswer(at(0), time.Second)
 		c.recordFailure(at(500), duration)
 		c.recordAnswer(at(answered), time.Second)
@@ -18,7 +18,7 @@ func TestContactRecoversOnlyFromLongOutage(t *testing.T) {
 }
 
 func TestContactFailureCoversOlderTimeouts(t *testing.T) {
-	var c Contact
+	var c APIContact
 	c.setLeaseDuration(at(0), time.Minute, duration)
 	c.recordFailure(at(1000), duration)
 	// A request from before the change times out after 20 s, and its retry within 3 s.

@@ -28,14 +28,14 @@ func TestDecide(t *testing.T) {
 	absent := Lease{Known: true, AbsentSince: at(0)}
 	unsure := func(l Lease) Lease { l.Stale = true; return l }
 	long := func(l Lease) Lease { l.Duration = 10 * time.Second; return l }
-	answered := func(ms int) Contact { return Contact{Answered: at(ms)} }
-	outage := func(ms int) Contact { return Contact{Answered: at(0), Failed: at(ms)} }
+	answered := func(ms int) APIContact { return APIContact{Answered: at(ms)} }
+	outage := func(ms int) APIContact { return APIContact{Answered: at(0), Failed: at(ms)} }
 
 	cases := map[string]struct {
 		now     int
 		self    Self
 		lease   Lease
-		contact Contact
+		contact APIContact
 		own     Own
 		want    Decision
 	}{
@@ -100,7 +100,7 @@ func TestDecide(t *testing.T) {
 			want: Decision{Epoch: 7, Reason: HeldByOther},
 		},
 		"a standby lets the holder renew after an outage": {
-			now: 60_000, self: self, lease: others, contact: Contact{Answered: at(60_000), RecoveredAt: at(59_000)},
+			now: 60_000, self: self, lease: others, contact: APIContact{Answered: at(60_000), RecoveredAt: at(59_000)},
 			want: Decision{Epoch: 7, NextAt: at(60_500), Reason: HeldByOther},
 		},
 		"a vacant Lease is acquired before announcing": {
@@ -140,11 +140,11 @@ func TestDecide(t *testing.T) {
 			want: Decision{Epoch: 7, Reason: NotRead},
 		},
 		"after a restart without the API the checkpoint's group is announced": {
-			now: 1000, self: self, contact: Contact{Failed: at(1000)}, own: Own{Restored: true, Epoch: 7},
+			now: 1000, self: self, contact: APIContact{Failed: at(1000)}, own: Own{Restored: true, Epoch: 7},
 			want: Decision{Announce: true, Epoch: 7, NextAt: at(4000), Reason: HoldingUnconfirmed},
 		},
 		"without a checkpoint and without the API nothing is announced": {
-			now: 1000, self: self, contact: Contact{Failed: at(1000)},
+			now: 1000, self: self, contact: APIContact{Failed: at(1000)},
 			want: Decision{Reason: NotRead},
 		},
 		"the holder recreates a deleted Lease at once": {
@@ -218,7 +218,7 @@ func views() *rapid.Generator[View] {
 				Node: "a", Instance: "1",
 				Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate")}, Terminating: rapid.Bool().Draw(t, "terminating"),
 			},
-			Contact:         Contact{Answered: pastTime.Draw(t, "answered"), Failed: pastTime.Draw(t, "failed"), RecoveredAt: pastTime.Draw(t, "recoveredAt")},
+			Contact:         APIContact{Answered: pastTime.Draw(t, "answered"), Failed: pastTime.Draw(t, "failed"), RecoveredAt: pastTime.Draw(t, "recoveredAt")},
 			PeerAnnouncedAt: pastTime.Draw(t, "peerAnnouncedAt"),
 			Peers: rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) Peer {
 				return Peer{

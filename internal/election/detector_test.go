@@ -13,7 +13,7 @@ func standby() View {
 		Self:        Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}},
 		Peers:       []Peer{{Node: "b", Candidate: true}},
 		Lease:       Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)},
-		Contact:     Contact{Answered: at(0)},
+		Contact:     APIContact{Answered: at(0)},
 		Own:         Own{Epoch: 7, Stalls: Stalls{StartedAt: at(-60_000)}, LeaseSeenAt: at(-60_000)},
 		PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 7, Confirmed: true}, LastSeen: at(50), DeadAt: at(500)}},
 		Network: Network{
@@ -125,7 +125,7 @@ func TestProbeTarget(t *testing.T) {
 		},
 		"without the API server or a known holder": {
 			func(v *View) {
-				v.Network.Probe, v.Contact, v.Lease, v.PeerReports[0] = NetworkProbe{}, Contact{Failed: at(1)}, Lease{}, PeerReport{}
+				v.Network.Probe, v.Contact, v.Lease, v.PeerReports[0] = NetworkProbe{}, APIContact{Failed: at(1)}, Lease{}, PeerReport{}
 			}, "a",
 		},
 	}

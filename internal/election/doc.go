@@ -25,7 +25,7 @@
 //
 // # Safety
 //
-// Assume that all directors honor [Fence], that the API server answers within a sixth of the lease
+// Assume that all directors honor [MaxDecisionAge], that the API server answers within a sixth of the lease
 // duration, and that only directors write the Lease. Then two directors never announce a group at
 // once, even if processes stall, except:
 //

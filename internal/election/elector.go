@@ -73,7 +73,7 @@ type Settings struct {
 type Status struct {
 	Decision Decision
 	Lease    Lease
-	Contact  Contact
+	Contact  APIContact
 	// RenewSent is when the last successful renewal was sent, or zero.
 	RenewSent time.Time
 }
@@ -209,7 +209,7 @@ func (e *Elector) Status() Status {
 func (e *Elector) APIReachable() bool { return e.Status().Contact.Reachable() }
 
 // Run takes part in the election until ctx ends. It may be called once. It makes no final
-// decision: the caller must stop announcing when the last one is older than Fence.
+// decision: the caller must stop announcing when the last one is older than MaxDecisionAge.
 func (e *Elector) Run(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup

@@ -22,7 +22,7 @@ func TestGraceAfterOutageDependsOnHolderClaim(t *testing.T) {
 			holder := liveReport("b", Claim{Epoch: 7})
 			tc.modify(&holder)
 			v := standby()
-			v.Contact = Contact{Answered: at(60_400), RecoveredAt: at(59_000)}
+			v.Contact = APIContact{Answered: at(60_400), RecoveredAt: at(59_000)}
 			v.Network.Probe, v.Network.Silence, v.PeerReports = NetworkProbe{}, Silence{}, []PeerReport{holder}
 			for now, want := range map[int]Write{tc.takenAt - 1: None, tc.takenAt: Acquire} {
 				v.Now = at(now)

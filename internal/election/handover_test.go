@@ -37,14 +37,14 @@ func TestHandover(t *testing.T) {
 	impairedSince := func(since int) Own { o := holding; o.Moves.ImpairedSince = at(since); return o }
 	until := func(next int) Decision { d := confirmed; d.NextAt = at(next); return d }
 	unfit, cordoned, leaving := func(s *Self) { s.Unfit = true }, func(s *Self) { s.Cordoned = true }, func(s *Self) { s.Terminating = true }
-	outage := Contact{Answered: at(0), Failed: at(9900)}
+	outage := APIContact{Answered: at(0), Failed: at(9900)}
 
 	cases := map[string]struct {
 		now         int
 		self        Self
 		peers       []Peer
 		lease       Lease
-		contact     Contact
+		contact     APIContact
 		own         Own
 		never       bool
 		announcedAt int
@@ -238,7 +238,7 @@ func TestHandover(t *testing.T) {
 				Now: at(tc.now), LeaseDuration: duration, Group: "pool-0", Preemption: Preemption{Never: tc.never, Delay: 5 * time.Second},
 				Self: tc.self, Peers: tc.peers, Lease: tc.lease, Contact: tc.contact, Own: tc.own,
 			}
-			if tc.contact == (Contact{}) {
+			if tc.contact == (APIContact{}) {
 				v.Contact.Answered = at(tc.now)
 			}
 			if tc.announcedAt != 0 {
@@ -261,7 +261,7 @@ func TestTerminatingHolderStopsForProvisionalClaim(t *testing.T) {
 				Self:        Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}, Terminating: leaves},
 				Peers:       []Peer{{Node: "b", Candidate: true}},
 				Lease:       Lease{Known: true, Stale: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7},
-				Contact:     Contact{Answered: at(0), Failed: at(1900)},
+				Contact:     APIContact{Answered: at(0), Failed: at(1900)},
 				Own:         Own{Announcing: true, Epoch: 7, ClaimedEpoch: 7, Renewal: Renewal{SentAt: at(0)}},
 				PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 8}, LastSeen: at(1950)}},
 			})

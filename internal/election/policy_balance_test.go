@@ -48,7 +48,7 @@ func TestBalance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := Decide(View{
 				Now: at(500), LeaseDuration: 3 * time.Second, Group: "pool-1", Preemption: Preemption{Never: tc.never, Delay: 5 * time.Second},
-				Self: tc.self, Peers: tc.peers, Lease: tc.lease, Contact: Contact{Answered: at(400)}, Own: tc.own,
+				Self: tc.self, Peers: tc.peers, Lease: tc.lease, Contact: APIContact{Answered: at(400)}, Own: tc.own,
 			})
 			if got.Write != tc.want {
 				t.Errorf("Write = %s, want %s", got.Write, tc.want)

@@ -41,7 +41,7 @@ func TestHolderClearsObsoleteRequests(t *testing.T) {
 			tc.own.Announcing, tc.own.Renewal.SentAt = true, at(0)
 			got := Decide(View{
 				Now: at(1100 + tc.now), LeaseDuration: 3 * time.Second, Group: "pool-1", Preemption: Preemption{Never: tc.never},
-				Self: tc.self, Peers: tc.peers, Contact: Contact{Answered: at(400)}, Own: tc.own,
+				Self: tc.self, Peers: tc.peers, Contact: APIContact{Answered: at(400)}, Own: tc.own,
 				Lease: Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0), RequestedBy: tc.by},
 			})
 			if got.Write != tc.want || got.ClearRequest != tc.obsolete {

@@ -20,7 +20,7 @@ func TestProvisionalClaimLastsUntilHolderAnnounces(t *testing.T) {
 			v := standby()
 			v.Own.Announcing, v.Own.ClaimedEpoch, v.Own.Provisional.Epoch, v.Own.Provisional.Since = true, 8, 8, at(660)
 			v.Lease = Lease{Known: true, Exists: true, Holder: "c", Instance: "c1", Epoch: 8, ChangedAt: at(680)}
-			v.Contact, v.Own.LeaseSeenAt = Contact{Answered: at(680)}, at(680)
+			v.Contact, v.Own.LeaseSeenAt = APIContact{Answered: at(680)}, at(680)
 			v.PeerReports = append(v.PeerReports, tc.c)
 			if d := Decide(v); d.Announce != tc.announces {
 				t.Errorf("Decide() = %+v, want Announce %t", d, tc.announces)

@@ -17,7 +17,7 @@ type Renewal struct {
 
 // expiry returns when the holder must consider its Lease expired.
 func (r *Renewal) expiry(setting time.Duration) time.Time {
-	return r.SentAt.Add(cmp.Or(r.Duration, setting) - Fence)
+	return r.SentAt.Add(cmp.Or(r.Duration, setting) - MaxDecisionAge)
 }
 
 // dueAt returns when to renew: after a third of the duration, or now if the setting has changed.
@@ -39,7 +39,7 @@ func (r *Renewal) recordAttempt(now time.Time, setting time.Duration) {
 // out early enough to be retried, and before the expiry: a holder whose Lease expires without a
 // failed request stops announcing.
 func (r *Renewal) writeTimeout(now time.Time, setting time.Duration) time.Duration {
-	left := r.SentAt.Add(r.Duration - Fence - tick).Sub(now)
+	left := r.SentAt.Add(r.Duration - MaxDecisionAge - tick).Sub(now)
 	if r.Duration >= setting || left <= 0 {
 		return setting / 3
 	}

@@ -176,7 +176,7 @@ func (p *participant) probeNetwork(d Decision) {
 		p.inProcess(start, func() {
 			p.probing = false
 			s := NetworkProbe{Node: d.Probe, Start: begun, End: w.now}
-			if pausedAt := p.host.pausedAt; pausedAt.After(begun) && p.host.resumedAt.Sub(pausedAt) > Fence {
+			if pausedAt := p.host.pausedAt; pausedAt.After(begun) && p.host.resumedAt.Sub(pausedAt) > MaxDecisionAge {
 				// A stalled prober misses replies, so assume the most misleading result.
 				s.HostsProbed, s.HostsReplied = 1, 1
 			} else {

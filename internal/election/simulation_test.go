@@ -143,7 +143,7 @@ func (w *world) delay() time.Duration {
 
 // announces reports whether the director currently answers for the group's VIPs.
 func (p *participant) announces() bool {
-	return p.running && !p.paused && p.decision.Announce && p.w.now.Sub(p.decision.At) <= Fence
+	return p.running && !p.paused && p.decision.Announce && p.w.now.Sub(p.decision.At) <= MaxDecisionAge
 }
 
 // announcers returns the directors that currently answer for the VIPs.

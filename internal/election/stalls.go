@@ -10,22 +10,22 @@ const stallMemory = 10 * time.Second
 type Stalls struct {
 	// StartedAt and DecidedAt are the times of the first and the latest decision.
 	StartedAt, DecidedAt time.Time
-	// PausedAt is the end of the last gap longer than Fence, which invalidates running probes.
+	// PausedAt is the end of the last gap longer than MaxDecisionAge, which invalidates running probes.
 	PausedAt time.Time
 	// StalledAt is the end of the last gap longer than a sixth of the lease duration, which can
 	// make requests time out.
 	StalledAt time.Time
 }
 
-// fenced reports whether the latest decision is older than Fence, and so too old to act on.
-func (s *Stalls) fenced(now time.Time) bool { return now.Sub(s.DecidedAt) > Fence }
+// decisionExpired reports whether the latest decision is older than MaxDecisionAge, and so too old to act on.
+func (s *Stalls) decisionExpired(now time.Time) bool { return now.Sub(s.DecidedAt) > MaxDecisionAge }
 
 // recordDecision notes a decision, and reports whether it ends a stall.
 func (s *Stalls) recordDecision(now time.Time, leaseDuration time.Duration) (stalled bool) {
 	if s.DecidedAt.IsZero() {
 		s.StartedAt, s.DecidedAt = now, now
 	}
-	if s.fenced(now) {
+	if s.decisionExpired(now) {
 		s.PausedAt = now
 	}
 	if stalled = now.Sub(s.DecidedAt) > leaseDuration/6; stalled {

@@ -16,7 +16,7 @@ type tracker struct {
 	peers      []Peer
 
 	cache           leaseCache
-	contact         Contact
+	contact         APIContact
 	gossip          peerTracker
 	network         Network
 	own             Own
@@ -78,7 +78,7 @@ func (t *tracker) decide(now time.Time) Decision {
 // event could hide the pause: a director that may have lost the Lease must not count as having
 // announced throughout.
 func (t *tracker) catchUp(now time.Time) {
-	if t.own.Stalls.fenced(now) {
+	if t.own.Stalls.decisionExpired(now) {
 		t.decide(now)
 	}
 }

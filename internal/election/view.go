@@ -2,10 +2,10 @@ package election
 
 import "time"
 
-// Fence is the maximum age of a Decision that a director may act on. The caller must enforce
+// MaxDecisionAge is the maximum age of a Decision that a director may act on. The caller must enforce
 // it, or a process that stalled would answer for VIPs that it has lost. A holder also treats its
 // Lease as expired this much earlier than its peers do.
-const Fence = 150 * time.Millisecond
+const MaxDecisionAge = 150 * time.Millisecond
 
 // View is the complete input of a decision. All its times are by the local clock.
 type View struct {
@@ -19,7 +19,7 @@ type View struct {
 	// Peers are the other live directors of the pool.
 	Peers   []Peer
 	Lease   Lease
-	Contact Contact
+	Contact APIContact
 	Own     Own
 	// PeerAnnouncedAt is when a peer last announced a VIP of the group on the L2 network.
 	PeerAnnouncedAt time.Time

@@ -8,10 +8,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Answers selects the VIPs for which the kernel itself answers ARP and NDP. Normally a VIP is only
+// KernelAnswers selects the VIPs for which the kernel itself answers ARP and NDP. Normally a VIP is only
 // on netstate.DummyLink, and the director process answers. A director without peers also adds it to
 // the announcement interface, so that the VIP stays reachable while the process restarts.
-type Answers struct {
+type KernelAnswers struct {
 	// Groups is the number of election groups.
 	Groups int
 	// Decided are the groups that this value covers; the others keep the kernel's current state. On
@@ -31,7 +31,7 @@ func (s GroupSet) With(group int) GroupSet { return s | 1<<group }
 func (s GroupSet) Has(group int) bool { return s>>group&1 != 0 }
 
 // merge fills in the undecided groups from an earlier value with the same number of groups.
-func (a Answers) merge(before Answers) Answers {
+func (a KernelAnswers) merge(before KernelAnswers) KernelAnswers {
 	if before.Groups != a.Groups {
 		return a
 	}
@@ -45,7 +45,7 @@ func (a Answers) merge(before Answers) Answers {
 }
 
 // satisfiedBy reports whether the entry's last outcome already matches a.
-func (a Answers) satisfiedBy(key netstate.Key, e *entry) bool {
+func (a KernelAnswers) satisfiedBy(key netstate.Key, e *entry) bool {
 	if e.phase != planned || !e.outcome.Programmed {
 		return false
 	}
@@ -58,7 +58,7 @@ func (a Answers) satisfiedBy(key netstate.Key, e *entry) bool {
 
 // addTo returns want with the VIPs of the groups in On added to the announcement interface. VIPs of
 // undecided groups stay on it if they are there in have.
-func (a Answers) addTo(want, have netstate.State) netstate.State {
+func (a KernelAnswers) addTo(want, have netstate.State) netstate.State {
 	addresses := maps.Clone(want.Addresses)
 	for vip := range want.Addresses {
 		if a.On.Has(election.GroupOf(vip.Addr, a.Groups)) {

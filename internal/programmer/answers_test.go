@@ -25,18 +25,18 @@ func TestAnswersMergeByGroup(t *testing.T) {
 		have.Addresses[netstate.AddressKey{Link: "eth9", Addr: vip.Addr}] = netstate.Address{}
 	}
 	for name, tc := range map[string]struct {
-		before, update Answers
+		before, update KernelAnswers
 		// want is the interface, other than dummy-lvs, that each VIP is on.
 		want []string
 	}{
-		"nothing is decided":           {Answers{}, Answers{Groups: 3}, []string{"eth9", "eth9", "eth9"}},
-		"one group on":                 {Answers{}, Answers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth9", "eth0", "eth9"}},
-		"one group off":                {Answers{}, Answers{Groups: 3, Decided: 0b010}, []string{"eth9", "", "eth9"}},
-		"a second group on":            {Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, Answers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth0", "eth0", "eth9"}},
-		"one of three off":             {Answers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, Answers{Groups: 3, Decided: 0b010}, []string{"eth0", "", "eth0"}},
-		"all off":                      {Answers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, Answers{Groups: 3, Decided: 0b111}, []string{"", "", ""}},
-		"the number of groups changes": {Answers{Groups: 2, Decided: 0b11, On: 0b11, Link: "eth0"}, Answers{Groups: 3, Decided: 0b001}, []string{"", "eth9", "eth9"}},
-		"the interface changes":        {Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, Answers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth1"}, []string{"eth1", "eth9", "eth9"}},
+		"nothing is decided":           {KernelAnswers{}, KernelAnswers{Groups: 3}, []string{"eth9", "eth9", "eth9"}},
+		"one group on":                 {KernelAnswers{}, KernelAnswers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth9", "eth0", "eth9"}},
+		"one group off":                {KernelAnswers{}, KernelAnswers{Groups: 3, Decided: 0b010}, []string{"eth9", "", "eth9"}},
+		"a second group on":            {KernelAnswers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, KernelAnswers{Groups: 3, Decided: 0b010, On: 0b010, Link: "eth0"}, []string{"eth0", "eth0", "eth9"}},
+		"one of three off":             {KernelAnswers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, KernelAnswers{Groups: 3, Decided: 0b010}, []string{"eth0", "", "eth0"}},
+		"all off":                      {KernelAnswers{Groups: 3, Decided: 0b111, On: 0b111, Link: "eth0"}, KernelAnswers{Groups: 3, Decided: 0b111}, []string{"", "", ""}},
+		"the number of groups changes": {KernelAnswers{Groups: 2, Decided: 0b11, On: 0b11, Link: "eth0"}, KernelAnswers{Groups: 3, Decided: 0b001}, []string{"", "eth9", "eth9"}},
+		"the interface changes":        {KernelAnswers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth0"}, KernelAnswers{Groups: 3, Decided: 0b001, On: 0b001, Link: "eth1"}, []string{"eth1", "eth9", "eth9"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := make([]string, len(vips))
@@ -62,7 +62,7 @@ func TestAnswersThatChangeNothingCauseNoReads(t *testing.T) {
 		b.run(t)
 		synctest.Wait()
 		_, before := b.reads(0)
-		b.SetAnswers(Answers{Groups: 1, Decided: GroupSet(0).With(0)})
+		b.SetAnswers(KernelAnswers{Groups: 1, Decided: GroupSet(0).With(0)})
 		synctest.Wait()
 		if read, _ := b.reads(before); read > 0 || b.Busy() {
 			t.Errorf("%d VIPs were read, and the worker is busy: %t", read, b.Busy())

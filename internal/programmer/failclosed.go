@@ -68,7 +68,7 @@ func (w withheld) reportIn(o Outcome) Outcome {
 		return o
 	}
 	// An error of the whole VIP must not become an error of single services.
-	if o.Err != nil && len(o.Refused) == 0 {
+	if o.Err != nil && len(o.ServiceErrors) == 0 {
 		if first := w.first(); errors.Is(first, o.Err) {
 			o.Err = first
 		} else {
@@ -77,9 +77,9 @@ func (w withheld) reportIn(o Outcome) Outcome {
 		return o
 	}
 	refused := map[netstate.ServiceKey]error{}
-	maps.Copy(refused, o.Refused)
+	maps.Copy(refused, o.ServiceErrors)
 	maps.Copy(refused, w)
-	o.Programmed, o.Err, o.Refused = false, w.first(), refused
+	o.Programmed, o.Err, o.ServiceErrors = false, w.first(), refused
 	return o
 }
 

@@ -53,7 +53,7 @@ func TestRetriesNeverOpenAServiceWithoutSourceRanges(t *testing.T) {
 				t.Errorf("the guard still has %s", entry)
 			}
 		}
-		if refused := b.Refused(); len(refused) != 1 || !errors.Is(refused[0].Err, ErrSourceRangesNotEnforced) || !errors.Is(refused[0].Err, errBroken) {
+		if refused := b.PersistentFailures(); len(refused) != 1 || !errors.Is(refused[0].Err, ErrSourceRangesNotEnforced) || !errors.Is(refused[0].Err, errBroken) {
 			t.Errorf("refused keys are %v, want one with the source ranges and the cause", refused)
 		}
 
@@ -75,7 +75,7 @@ func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 			b.Program(withEntries(entry))
 			synctest.Wait()
 			expect(t, b.fake)
-			if outcome, _ := b.Outcome(vip1); b.MayAnnounce(vip1) || !errors.Is(outcome.Refused[webOf(vip1)], missing) {
+			if outcome, _ := b.Outcome(vip1); b.MayAnnounce(vip1) || !errors.Is(outcome.ServiceErrors[webOf(vip1)], missing) {
 				t.Errorf("with %s: may announce %t, error %v", entry, b.MayAnnounce(vip1), outcome.Err)
 			}
 		})

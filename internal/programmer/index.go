@@ -15,11 +15,11 @@ const (
 	isPlanned
 	isManaged // adopted or planned
 	isAnnounceable
-	isNew     // planned, but never programmed
-	isPending // new, and not reconciled yet
-	isFailing // the last outcome has an error
-	isRefused // has a failure streak, which may still be too short for Store.Refused
-	isLeaving // withdrawn, or with a draining server
+	isNew            // planned, but never programmed
+	isPending        // new, and not reconciled yet
+	isFailing        // the last outcome has an error
+	hasFailureStreak // has a failure streak, which may still be too short for Store.PersistentFailures
+	isLeaving        // withdrawn, or with a draining server
 	hasAddress
 	hasAnswers
 	hasMarked
@@ -68,7 +68,7 @@ func (e *entry) summarize() summary {
 	s.has[isPlanned], s.quorumsLost = true, len(e.outcome.QuorumLost)
 	s.has[isNew] = !e.ready
 	s.has[isPending] = !e.ready && e.outcome.Err == nil && !e.outcome.Programmed
-	s.has[isFailing], s.has[isRefused] = e.outcome.Err != nil, e.failures.count > 0
+	s.has[isFailing], s.has[hasFailureStreak] = e.outcome.Err != nil, e.failures.count > 0
 	s.has[hasReports] = len(e.reports) > 0
 	for service := range e.desired.State.Services {
 		s.has[hasMarked] = s.has[hasMarked] || service.Marked

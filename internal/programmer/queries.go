@@ -125,10 +125,10 @@ func (s *Store) Failures() (failures []Failure) {
 	return failures
 }
 
-// Refused returns the keys that fail persistently. Only a successful reconcile removes a key from
+// PersistentFailures returns the keys that fail persistently. Only a successful reconcile removes a key from
 // the list; a new plan does not.
-func (s *Store) Refused() (refused []Failure) {
-	s.each(isRefused, func(key netstate.Key, e *entry) {
+func (s *Store) PersistentFailures() (refused []Failure) {
+	s.each(hasFailureStreak, func(key netstate.Key, e *entry) {
 		if e.failures.count >= refusedAfterFailures && time.Since(e.failures.since) >= refusedAfter {
 			refused = append(refused, Failure{key, e.failures.err})
 		}

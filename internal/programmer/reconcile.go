@@ -40,7 +40,7 @@ func isWaiting(err error) bool {
 
 // settings are the node-wide inputs of a job.
 type settings struct {
-	answers Answers
+	answers KernelAnswers
 	// blocked is the reason given to Worker.Block.
 	blocked error
 	// limits is nil until the node's modules have been examined.
@@ -78,10 +78,10 @@ type job struct {
 type reconciler struct {
 	kernel   Kernel
 	statusOf func(health.Probe) health.Status
-	// answerOf returns the feedback in a health check's response. It is unrelated to Answers.
-	answerOf func(health.Probe) health.Feedback
-	metrics  *Metrics
-	log      *slog.Logger
+	// feedbackOf returns the feedback in a health check's response. It is unrelated to Answers.
+	feedbackOf func(health.Probe) health.Feedback
+	metrics    *Metrics
+	log        *slog.Logger
 
 	// These are read after observing the kernel, so that a slow read does not make them stale.
 	peerHealth     atomic.Pointer[func(plan.Desired) PeerStatuses]
@@ -156,8 +156,8 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 	if source := r.peerHealth.Load(); source != nil && *source != nil && hasOrdered(desired) {
 		desired = (*source)(desired).override(desired, r.statusOf)
 	}
-	if r.answerOf != nil {
-		desired = desired.WithReportedWeights(r.answerOf)
+	if r.feedbackOf != nil {
+		desired = desired.WithReportedWeights(r.feedbackOf)
 	}
 	want, memory, next := plan.Evaluate(desired, have, r.statusOf, j.memory, time.Now())
 	if j.phase == planned {
@@ -301,10 +301,10 @@ func (j *job) result() (outcome Outcome, next time.Duration) {
 	}
 	if !j.aborted {
 		err := cmp.Or(j.progress.Err(), j.unconfirmed)
-		outcome.State, outcome.Refused, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Usable()
+		outcome.State, outcome.ServiceErrors, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Usable()
 		outcome.Programmed, outcome.Err = err == nil, err
-		if err == nil || isWaiting(err) || len(outcome.Refused) > 0 {
-			next = j.nextReconcile(outcome.Refused)
+		if err == nil || isWaiting(err) || len(outcome.ServiceErrors) > 0 {
+			next = j.nextReconcile(outcome.ServiceErrors)
 		}
 	}
 	return j.withheld.reportIn(outcome), next

@@ -29,9 +29,9 @@ type Outcome struct {
 	Programmed bool
 	// Err is why it does not. It is nil while a new plan waits for its reconcile.
 	Err error
-	// Refused holds the error of each failed service, by unmarked key. If it is not empty, nothing
+	// ServiceErrors holds the error of each failed service, by unmarked key. If it is not empty, nothing
 	// else failed; otherwise Err concerns the whole VIP.
-	Refused map[netstate.ServiceKey]error
+	ServiceErrors map[netstate.ServiceKey]error
 	// forwards means that the kernel has at least one usable service.
 	forwards bool
 	// State is the kernel's state after the reconcile.
@@ -44,13 +44,13 @@ type Outcome struct {
 
 // notProgrammed keeps only the observed state. err is nil if the reconcile is still pending.
 func (o Outcome) notProgrammed(err error) Outcome {
-	o.Programmed, o.Err, o.Refused, o.forwards = false, err, nil, false
+	o.Programmed, o.Err, o.ServiceErrors, o.forwards = false, err, nil, false
 	return o
 }
 
 // differs reports whether the change from old is worth a notification.
 func (o Outcome) differs(old Outcome) bool {
-	return o.Programmed != old.Programmed || fmt.Sprint(o.Err) != fmt.Sprint(old.Err) || len(o.Refused) != len(old.Refused) ||
+	return o.Programmed != old.Programmed || fmt.Sprint(o.Err) != fmt.Sprint(old.Err) || len(o.ServiceErrors) != len(old.ServiceErrors) ||
 		!maps.Equal(o.State.Services, old.State.Services) ||
 		!maps.Equal(o.State.Destinations, old.State.Destinations) ||
 		!maps.Equal(o.State.Addresses, old.State.Addresses) ||
@@ -225,7 +225,7 @@ func (s *Store) startJobs(keys []netstate.Key, with settings) []*job {
 		}
 		j := &job{key: key, stored: e, entry: *e, settings: with}
 		if with.blocked != nil && e.phase == adopted {
-			j.blocked, j.answers = nil, Answers{} // Observe only.
+			j.blocked, j.answers = nil, KernelAnswers{} // Observe only.
 		}
 		e.notify = false
 		jobs = append(jobs, j)

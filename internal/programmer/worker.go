@@ -3,7 +3,7 @@
 //
 // Start with Worker, which owns the work queue. It keeps each VIP's plan and last Outcome in a
 // Store, and passes batches of VIPs to a reconciler, which observes, compares and changes the
-// kernel. audit.go and watch.go poll the kernel for drift, and failclosed.go enforces sourceRanges
+// kernel. audit.go and flush.go poll the kernel for drift, and failclosed.go enforces sourceRanges
 // after errors.
 //
 // # Terms
@@ -244,7 +244,7 @@ func (w *Worker) Retry() {
 
 // SetAnswers sets the groups whose VIPs the kernel itself answers ARP and NDP for. Groups outside
 // answers.Decided keep their previous setting.
-func (w *Worker) SetAnswers(answers Answers) {
+func (w *Worker) SetAnswers(answers KernelAnswers) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	answers = answers.merge(w.settings.answers)
@@ -300,7 +300,7 @@ func (w *Worker) SetPeerHealth(source func(plan.Desired) PeerStatuses) {
 
 // SetReportedWeights sets the source of the weights in health check responses. Call it before the first plan.
 func (w *Worker) SetReportedWeights(answerOf func(health.Probe) health.Feedback) {
-	w.reconciler.answerOf = answerOf
+	w.reconciler.feedbackOf = answerOf
 }
 
 // Forget drops all keys without changing the kernel, and returns them. It waits for the running
@@ -308,7 +308,7 @@ func (w *Worker) SetReportedWeights(answerOf func(health.Probe) health.Feedback)
 func (w *Worker) Forget() []netstate.Key {
 	w.mu.Lock()
 	keys := w.reset()
-	w.settings.answers = Answers{}
+	w.settings.answers = KernelAnswers{}
 	w.mu.Unlock()
 	w.busy.Lock()
 	defer w.busy.Unlock()

@@ -285,7 +285,7 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 		b.Block(ipvs.ErrNoIPVS)
 		b.run(t)
 		b.Program(desired(vip1, rs1))
-		b.SetAnswers(Answers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
+		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
 		synctest.Wait()
 		if ops := b.fake.Applied(); len(ops) > 0 {
 			t.Errorf("applied %v", ops)
@@ -296,7 +296,7 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 		if !slices.Equal(b.unready(), []netstate.Key{vip1}) {
 			t.Errorf("unready %v", b.unready())
 		}
-		b.SetAnswers(Answers{Groups: 1, Decided: 1})
+		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1})
 		b.Block(nil)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
@@ -319,7 +319,7 @@ func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 		expect(t, b.fake, answering.State)
 
 		b.Program(desired(vip1, rs1))
-		b.SetAnswers(Answers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
+		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
 		synctest.Wait()
 		both := desired(vip1, rs1)
 		both.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
@@ -332,7 +332,7 @@ func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 		b.Leave(vip1)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, answering.State)
-		b.SetAnswers(Answers{Groups: 1, Decided: 1})
+		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1})
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
 	})
@@ -345,7 +345,7 @@ func TestKernelStopsAnsweringForAnAdoptedVIP(t *testing.T) {
 		b := newHarness(t, leftovers(t, answering.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
-		b.SetAnswers(Answers{Groups: 1, Decided: 1})
+		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1})
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State)
 	})

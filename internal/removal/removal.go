@@ -90,6 +90,3 @@ func (g *Guard) Confirmed() { g.trusted, g.batch = true, batch{} }
 
 // ConfirmFailed postpones the next confirmation by ConfirmDelay.
 func (g *Guard) ConfirmFailed(now time.Time) { g.batch.confirmAt = now.Add(ConfirmDelay) }
-
-// Reset makes a strict Guard require confirmation of the next removal, as it does at startup.
-func (g *Guard) Reset() { g.trusted = false }

@@ -25,7 +25,6 @@ type step struct {
 }
 
 func confirmed(g *Guard, _ time.Time) { g.Confirmed() }
-func reset(g *Guard, _ time.Time)     { g.Reset() }
 
 func TestNext(t *testing.T) {
 	trusted := Guard{Strict: true, trusted: true}
@@ -59,9 +58,6 @@ func TestNext(t *testing.T) {
 		}},
 		"strict: a late evaluation does not shorten the delay": {trusted, []step{
 			{0, 6, Wait, s, nil}, {time.Minute, 6, Wait, 10 * s, nil},
-		}},
-		"strict: Reset requires confirmation again": {trusted, []step{
-			{0, 1, Wait, s, reset}, {s, 1, Wait, 10 * s, nil},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -111,7 +111,7 @@ func TestWRRReplacesAMissingWLC(t *testing.T) {
 
 	// No other scheduler can replace mh.
 	outcome := d.program(base + strings.ReplaceAll(strings.ReplaceAll(web, ":80", ":81"), "wlc", "mh"))
-	if _, is := errors.AsType[ipvs.SchedulerUnavailable](outcome.Err); !is || len(outcome.Refused) != 1 {
+	if _, is := errors.AsType[ipvs.SchedulerUnavailable](outcome.Err); !is || len(outcome.ServiceErrors) != 1 {
 		t.Errorf("with mh the outcome is %v, want one service refused for its scheduler", outcome.Err)
 	}
 	l.wantEcho()
@@ -127,7 +127,7 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 
 	wantNotEnforced := func(outcome programmer.Outcome) {
 		t.Helper()
-		if err := outcome.Refused[webService]; !errors.Is(err, programmer.ErrSourceRangesNotEnforced) || !strings.Contains(err.Error(), "nf_tables") {
+		if err := outcome.ServiceErrors[webService]; !errors.Is(err, programmer.ErrSourceRangesNotEnforced) || !strings.Contains(err.Error(), "nf_tables") {
 			t.Errorf("port 80 is refused with %v, want the source ranges and the module", err)
 		}
 		l.wantWeb(false, false)

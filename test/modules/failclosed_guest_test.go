@@ -81,7 +81,7 @@ func TestAServiceClosesIfTheKernelRejectsItsSourceRanges(t *testing.T) {
 			l.wantWeb(true, true)
 
 			d.obstruct(chains[0])
-			if err := d.program(base + service + ranges).Refused[webService]; !errors.Is(err, programmer.ErrSourceRangesNotEnforced) {
+			if err := d.program(base + service + ranges).ServiceErrors[webService]; !errors.Is(err, programmer.ErrSourceRangesNotEnforced) {
 				t.Errorf("port 80 is refused with %v, want ErrSourceRangesNotEnforced", err)
 			}
 			l.wantWeb(false, false)

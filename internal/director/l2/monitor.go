@@ -145,9 +145,9 @@ func consume(ctx context.Context, claims <-chan announce.Claim, handle func(anno
 // outlive the process. A crash gives no warning, so the kernel answers as soon as the leader is
 // alone. It stops when a peer appears or another director holds the Lease. Until either is known,
 // the setting of the previous process stays.
-func KernelAnswers(view *state.View, set peers.Set) programmer.Answers {
+func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
 	alone, link := len(set.Electorate()) == 0, view.Primary().Name
-	answers := programmer.Answers{Groups: len(view.Groups)}
+	answers := programmer.KernelAnswers{Groups: len(view.Groups)}
 	for number, g := range view.Groups {
 		switch reason := g.Decision.Reason; {
 		case !alone || reason == election.HeldByOther || reason == election.Expired || reason == election.HolderDead:
