@@ -44,9 +44,9 @@ func (l *fakeMember) Join(pool v1alpha1.DirectorPool) {
 	l.pool = pool.Name
 	close(l.joined)
 }
-func (l *fakeMember) PoolName() string { return l.pool }
-func (l *fakeMember) Marked() bool     { return l.pool != "" }
-func (l *fakeMember) Decided() bool    { return true }
+func (l *fakeMember) PoolName() string      { return l.pool }
+func (l *fakeMember) NeedsCleanup() bool    { return l.pool != "" }
+func (l *fakeMember) MembershipKnown() bool { return true }
 func (l *fakeMember) Leave(ctx context.Context) error {
 	if l.pool == "" {
 		return nil

@@ -471,6 +471,6 @@ type stubDirector struct {
 }
 
 func (r *stubDirector) PoolName() string                    { return r.pool }
-func (r *stubDirector) Marked() bool                        { return false }
-func (r *stubDirector) Decided() bool                       { return r.decided }
+func (r *stubDirector) NeedsCleanup() bool                  { return false }
+func (r *stubDirector) MembershipKnown() bool               { return r.decided }
 func (r *stubDirector) Outcome() conditions.DirectorOutcome { return r.outcome }

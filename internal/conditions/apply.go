@@ -19,9 +19,9 @@ const (
 	// ReporterManager is the field manager of a VirtualServer's status, except for addresses that
 	// another director announces. The active director of the first address's group uses it.
 	ReporterManager = "lvs-director/reporter"
-	// DirectorManager is the field manager that a director uses for its own status.
 	// AliveManager is the field manager of the Alive condition of all Directors.
-	AliveManager    = "lvs-director/alive"
+	AliveManager = "lvs-director/alive"
+	// DirectorManager is the field manager that a director uses for its own status.
 	DirectorManager = "lvs-director"
 )
 

@@ -69,8 +69,8 @@ func (s *server) addresses(addresses ...v1alpha1.IPAddress) *server {
 	return s
 }
 
-func (s *server) port(port int32, protocol v1alpha1.Protocol) *server {
-	s.Spec.Ports = []v1alpha1.Port{{Port: port, Protocol: protocol}}
+func (s *server) port(port int32) *server {
+	s.Spec.Ports = []v1alpha1.Port{{Port: port, Protocol: v1alpha1.ProtocolTCP}}
 	return s
 }
 

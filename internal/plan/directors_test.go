@@ -115,7 +115,7 @@ func TestForMarksServicesThatADirectorMayServe(t *testing.T) {
 func TestForMarksOnlyTheAffectedVirtualServer(t *testing.T) {
 	s := testSnapshot("192.168.11.200",
 		makeServer("shop", "web", 0).realServers("192.168.11.3").obj(),
-		makeServer("shop", "alt", 1).port(8080, v1alpha1.ProtocolTCP).obj())
+		makeServer("shop", "alt", 1).port(8080).obj())
 	got := map[string]types.NamespacedName{}
 	for service, owner := range mustPlan(t, s).Owners {
 		got[service.String()] = owner

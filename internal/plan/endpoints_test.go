@@ -314,7 +314,7 @@ func TestForAdjacency(t *testing.T) {
 		return routed(addr)
 	}
 	spec.Ports = append(spec.Ports, v1alpha1.Port{Port: 443})
-	s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(8080, "TCP").spec(selectWeb).obj())
+	s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(8080).spec(selectWeb).obj())
 	desired := mustPlan(t, s)
 	for address, want := range map[string]string{
 		"192.168.11.135": "", "192.168.11.110": "", "192.168.11.101": "",

@@ -187,7 +187,7 @@ func TestForSourceMatchesTheVIPsFamily(t *testing.T) {
 }
 
 func TestForWithoutPoolServesNothing(t *testing.T) {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj(), makeServer("shop", "alt", 1).port(8080, "TCP").obj())
+	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj(), makeServer("shop", "alt", 1).port(8080).obj())
 	s.Pool = nil
 	desired, rejections := For(s)
 	want := []rejectedAs{{"shop/alt", "NoDirectorPool"}, {"shop/web", "NoDirectorPool"}}

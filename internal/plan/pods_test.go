@@ -148,14 +148,14 @@ func TestForPods(t *testing.T) {
 		"outside the pool's allow list":            {change: func(s *Snapshot) { s.Pool.Spec.Allow[0].RealServers = nil }, want: serving},
 		"its address is an older VIP": {
 			change: func(s *Snapshot) {
-				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", -1).port(81, "TCP").addresses("192.168.11.200", "192.168.11.101").obj())
+				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", -1).port(81).addresses("192.168.11.200", "192.168.11.101").obj())
 				s.Pool.Spec.Allow[0].Addresses = append(s.Pool.Spec.Allow[0].Addresses, "192.168.11.101")
 			},
 			want: excluded("PodNotUsable"), wantMessage: "pod address 192.168.11.101 is a VIP of shop/alt",
 		},
 		"its address is a newer VIP": {
 			change: func(s *Snapshot) {
-				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(81, "TCP").addresses("192.168.11.200", "192.168.11.101").obj())
+				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(81).addresses("192.168.11.200", "192.168.11.101").obj())
 				s.Pool.Spec.Allow[0].Addresses = append(s.Pool.Spec.Allow[0].Addresses, "192.168.11.101")
 			},
 			want: serving,

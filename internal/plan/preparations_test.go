@@ -6,8 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
 func TestPreparations(t *testing.T) {
@@ -59,8 +57,8 @@ func TestPreparations(t *testing.T) {
 				s.VirtualServers = append(
 					s.VirtualServers,
 					makeServer("shop", "late", 3).spec(selectWeb).obj(), // in conflict with the first
-					makeServer("shop", "alt", 2).port(8080, "TCP").addresses("192.168.11.200").spec(selectWeb).obj(),
-					makeServer("shop", "old", -1).port(81, "TCP").addresses("192.168.11.202", "192.168.11.201").spec(selectWeb).obj(),
+					makeServer("shop", "alt", 2).port(8080).addresses("192.168.11.200").spec(selectWeb).obj(),
+					makeServer("shop", "old", -1).port(81).addresses("192.168.11.202", "192.168.11.201").spec(selectWeb).obj(),
 				)
 			},
 			want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202"},
@@ -121,7 +119,7 @@ func TestPreparationsSatisfyTheDirectorsPlan(t *testing.T) {
 	pod := makePod("p", "192.168.11.101")
 	s := testSnapshot("192.168.11.200",
 		makeServer("shop", "a", 0).addresses("192.168.11.200", "192.168.11.201").spec(selectWeb).obj(),
-		makeServer("shop", "b", 1).addresses("192.168.11.201", "192.168.11.202").port(81, v1alpha1.ProtocolTCP).spec(nameWeb).obj(),
+		makeServer("shop", "b", 1).addresses("192.168.11.201", "192.168.11.202").port(81).spec(nameWeb).obj(),
 	)
 	s.Pods = []Pod{pod}
 	s.Endpoints = map[types.NamespacedName][]Endpoint{webService: {endpointOf(&pod, EndpointPort{Protocol: http.Protocol, Number: 81})}}

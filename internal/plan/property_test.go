@@ -271,7 +271,7 @@ func TestComponent(t *testing.T) {
 			}
 			for addr, times := range requested {
 				if times != 1 || (len(requested) > 3) {
-					t.Errorf("%d lookups of %s, %d addresses in total", addr, times, len(requested))
+					t.Errorf("%s was looked up %d times, %d addresses in total", addr, times, len(requested))
 				}
 			}
 		})

@@ -38,21 +38,26 @@ func (w *Worker) probeService(ctx context.Context, cursor *serviceCursor) {
 	w.mu.Lock()
 	blocked := w.settings.blocked != nil
 	w.mu.Unlock()
-	if !blocked {
-		if service, ok := cursor.next(w.Store); ok {
-			intact, err := w.kernel.Intact(ctx, service)
-			if err != nil {
-				return
-			}
-			if !intact {
-				w.log.Warn("Another program deleted IPVS services; restoring them", "missed", service.String())
-				w.EnqueueAll()
-			}
-		}
+	if !blocked && w.checkNextService(ctx, cursor) != nil {
+		return
 	}
 	w.mu.Lock()
 	w.heartbeat = time.Now()
 	w.mu.Unlock()
+}
+
+// checkNextService reconciles all VIPs if the cursor's next service is missing from the kernel.
+func (w *Worker) checkNextService(ctx context.Context, cursor *serviceCursor) error {
+	service, ok := cursor.next(w.Store)
+	if !ok {
+		return nil
+	}
+	intact, err := w.kernel.Intact(ctx, service)
+	if err == nil && !intact {
+		w.log.Warn("Another program deleted IPVS services; restoring them", "missed", service.String())
+		w.EnqueueAll()
+	}
+	return err
 }
 
 // serviceCursor cycles through the services that are known to be in the kernel.

@@ -24,8 +24,10 @@ import (
 
 // Addresses of the two real servers.
 const (
-	RS1IP, RS1IPv6 = "192.168.11.135", "fd00:11::135"
-	RS2IP, RS2IPv6 = "192.168.11.138", "fd00:11::138"
+	RS1IP   = "192.168.11.135"
+	RS1IPv6 = "fd00:11::135"
+	RS2IP   = "192.168.11.138"
+	RS2IPv6 = "fd00:11::138"
 )
 
 // pollInterval is not shorter because polling takes emulated CPU time from the directors.

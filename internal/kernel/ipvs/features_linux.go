@@ -200,7 +200,7 @@ func missingScheduler(name string, usable map[string]bool) kmod.Missing {
 	if name == DefaultScheduler && usable[FallbackScheduler] {
 		feature = "scheduler " + name + ": VirtualServers that use it are scheduled by " + FallbackScheduler + " instead"
 	}
-	return kmod.Missing{SchedulerModule(name), feature}
+	return kmod.Missing{Name: SchedulerModule(name), Feature: feature}
 }
 
 // lacksProtocol reports whether IPVS was built without a protocol.

@@ -99,7 +99,7 @@ func addressMessage(kind, flags int, k netstate.AddressKey, link int) []byte {
 	request.AddData(nl.NewRtAttr(unix.IFA_ADDRESS, k.Addr.AsSlice()))
 	request.AddData(nl.NewRtAttr(unix.IFA_FLAGS, binary.NativeEndian.AppendUint32(nil, uint32(address.Flags))))
 	if address.ValidLft > 0 {
-		lifetimes := nl.IfaCacheInfo{IfaCacheinfo: unix.IfaCacheinfo{Valid: uint32(address.ValidLft), Prefered: uint32(address.PreferedLft)}}
+		lifetimes := nl.IfaCacheInfo{IfaCacheinfo: unix.IfaCacheinfo{Valid: uint32(address.ValidLft), Prefered: uint32(address.PreferedLft)}} //nolint:misspell // The kernel's spelling.
 		request.AddData(nl.NewRtAttr(unix.IFA_CACHEINFO, lifetimes.Serialize()))
 	}
 	return request.Serialize()

@@ -72,6 +72,7 @@ func (s Sync) rules() []nft.Rule {
 	for _, member := range members {
 		h.Write(member.AsSlice())
 	}
+	//nolint:misspell // Rules are compared by their comments, and released versions wrote these.
 	return []nft.Rule{
 		nft.NewRule(fmt.Sprintf("synchronisation %s, %d members (%x)", to, len(members), h.Sum64()),
 			s.isSync(), nft.IPv4.AddressIn(nft.IPv4.Source, syncSet), nft.Counter(), nft.Accept(),

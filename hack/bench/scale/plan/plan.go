@@ -42,7 +42,7 @@ const (
 	Farm = "farm"
 )
 
-// CrashStep, followed by a director's name, is the step that crashes it and times the takeover.
+// CrashStep is the prefix of the step that crashes the named director and times the takeover.
 const CrashStep = "crash-"
 
 // Name returns the object name of a virtual server. Virtual servers are numbered from 0.
