@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -60,7 +61,7 @@ func New(cfg Config) (*Announcer, error) {
 	}
 	return &Announcer{
 		cfg:       cfg,
-		network:   ethernet.Sockets{},
+		network:   packetsocket.Network{},
 		wake:      wakeup.NewSignal(),
 		neighbors: newNeighborCache(),
 		conflicts: newConflictMonitor(),

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
 )
 
 // waitTimeout bounds the wait for an expected kernel event.
@@ -237,7 +238,7 @@ func (st *host) listen(f ethernet.Family) ethernet.Port {
 	st.t.Helper()
 	var p ethernet.Port
 	inNamespace(st.t, st.ns, func() error {
-		opened, err := ethernet.Sockets{}.Listen(st.link.Attrs().Index, f)
+		opened, err := packetsocket.Network{}.Listen(st.link.Attrs().Index, f)
 		p = opened
 		return err
 	})

@@ -260,16 +260,16 @@ func TestSocketFilters(t *testing.T) {
 		frame  []byte
 		want   bool
 	}{
-		"a request":              {arpFilter(), Gratuitous(ownMAC, vip4)[0], true},
-		"a reply":                {arpFilter(), Gratuitous(ownMAC, vip4)[1], true},
-		"another ARP operation":  {arpFilter(), other, false},
-		"IPv6 on the ARP socket": {arpFilter(), unhex(t, solicitationFrame), false},
-		"a solicitation":         {ndpFilter(), unhex(t, solicitationFrame), true},
-		"an advertisement":       {ndpFilter(), Gratuitous(ownMAC, vip6)[0], true},
-		"an echo request":        {ndpFilter(), echo, false},
-		"a routed solicitation":  {ndpFilter(), routed, false},
-		"ARP on the NDP socket":  {ndpFilter(), Gratuitous(ownMAC, vip4)[0], false},
-		"a truncated frame":      {ndpFilter(), unhex(t, solicitationFrame)[:54], false},
+		"a request":              {ARPFilter(), Gratuitous(ownMAC, vip4)[0], true},
+		"a reply":                {ARPFilter(), Gratuitous(ownMAC, vip4)[1], true},
+		"another ARP operation":  {ARPFilter(), other, false},
+		"IPv6 on the ARP socket": {ARPFilter(), unhex(t, solicitationFrame), false},
+		"a solicitation":         {NDPFilter(), unhex(t, solicitationFrame), true},
+		"an advertisement":       {NDPFilter(), Gratuitous(ownMAC, vip6)[0], true},
+		"an echo request":        {NDPFilter(), echo, false},
+		"a routed solicitation":  {NDPFilter(), routed, false},
+		"ARP on the NDP socket":  {NDPFilter(), Gratuitous(ownMAC, vip4)[0], false},
+		"a truncated frame":      {NDPFilter(), unhex(t, solicitationFrame)[:54], false},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {

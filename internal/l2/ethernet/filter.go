@@ -13,8 +13,8 @@ const MaxFrameLen = 2048
 // PACKET_BROADCAST and PACKET_MULTICAST (linux/if_packet.h).
 const packetMulticast = 2
 
-// arpFilter passes ARP requests and replies to this host.
-func arpFilter() []bpf.Instruction {
+// ARPFilter passes ARP requests and replies to this host.
+func ARPFilter() []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: packetMulticast, SkipTrue: 5},
@@ -27,8 +27,8 @@ func arpFilter() []bpf.Instruction {
 	}
 }
 
-// ndpFilter passes neighbor solicitations and advertisements to this host.
-func ndpFilter() []bpf.Instruction {
+// NDPFilter passes neighbor solicitations and advertisements to this host.
+func NDPFilter() []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpGreaterThan, Val: packetMulticast, SkipTrue: 8},

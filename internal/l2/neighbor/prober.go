@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
 )
 
 const (
@@ -66,7 +67,7 @@ type Prober struct {
 // must advance while the host is suspended.
 func New(name string, clock func() time.Duration) *Prober {
 	return &Prober{
-		name: name, clock: clock, listen: ethernet.Sockets{}.Listen,
+		name: name, clock: clock, listen: packetsocket.Network{}.Listen,
 		slots: make(chan struct{}, maxConcurrentProbes), liveness: livenessTable{hosts: map[netip.Addr]*host{}},
 	}
 }

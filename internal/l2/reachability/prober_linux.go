@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -110,7 +111,7 @@ func (p Prober) probeFamily(ctx context.Context, director Director, ipv6 bool, r
 		ports = append(ports, port)
 	}
 	// Only ETH_P_ALL sockets see frames for this node's macvlan interfaces (__netif_receive_skb_core).
-	socket, err := ethernet.OpenPacketPort(p.Interface, unix.ETH_P_ALL, filterFor(ipv6, ports))
+	socket, err := packetsocket.Open(p.Interface, unix.ETH_P_ALL, filterFor(ipv6, ports))
 	if err != nil {
 		return fmt.Errorf("opening a packet socket: %w", err)
 	}
@@ -147,7 +148,7 @@ type attempt struct {
 	result int
 }
 
-func (r *probeRun) run(ctx context.Context, socket *ethernet.PacketPort, source netip.Addr, ports []uint16) error {
+func (r *probeRun) run(ctx context.Context, socket *packetsocket.Port, source netip.Addr, ports []uint16) error {
 	for i, port := range ports {
 		until := time.Now().Add(attemptInterval)
 		if i == len(ports)-1 {

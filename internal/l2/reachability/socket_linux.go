@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
 )
 
 // snapLen is enough of a frame to match it to a probe.
@@ -51,7 +52,7 @@ func reservePort(addr netip.Addr) (port uint16, release func(), err error) {
 
 // receive calls handle for each frame until done returns true, the deadline passes or ctx ends. It
 // then still handles the frames that are queued, because this process may have stalled.
-func receive(ctx context.Context, port *ethernet.PacketPort, deadline time.Time, handle func(frame []byte), done func() bool) error {
+func receive(ctx context.Context, port *packetsocket.Port, deadline time.Time, handle func(frame []byte), done func() bool) error {
 	if err := port.SetDeadline(deadline); err != nil {
 		return err
 	}

@@ -1,4 +1,6 @@
-package ethernet
+// Package packetsocket implements ethernet.Network with Linux packet sockets. It is separate so
+// that code which only handles frames and MAC addresses does not link it. Start with Network.
+package packetsocket
 
 import (
 	"errors"
@@ -13,6 +15,8 @@ import (
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 // receiveBuffer bounds the frames that queue up during a stall. See maxDrainFrames.
@@ -21,16 +25,16 @@ const receiveBuffer = 1 << 20
 // sendBuffer holds the announcements for a takeover of several thousand VIPs.
 const sendBuffer = 4 << 20
 
-// Sockets implements Network in the network namespace of the calling thread.
-type Sockets struct{}
+// Network implements ethernet.Network in the network namespace of the calling thread.
+type Network struct{}
 
-// Listen implements Network.
-func (Sockets) Listen(index int, f Family) (Port, error) {
-	protocol, program := unix.ETH_P_ARP, arpFilter()
-	if f == IPv6 {
-		protocol, program = unix.ETH_P_IPV6, ndpFilter()
+// Listen implements ethernet.Network.
+func (Network) Listen(index int, f ethernet.Family) (ethernet.Port, error) {
+	protocol, program := unix.ETH_P_ARP, ethernet.ARPFilter()
+	if f == ethernet.IPv6 {
+		protocol, program = unix.ETH_P_IPV6, ethernet.NDPFilter()
 	}
-	p, err := OpenPacketPort(index, protocol, program)
+	p, err := Open(index, protocol, program)
 	if err != nil {
 		return nil, err
 	}
@@ -47,15 +51,15 @@ func (Sockets) Listen(index int, f Family) (Port, error) {
 	return p, nil
 }
 
-// PacketPort implements Port. It bypasses the methods of packet.Conn, which block.
-type PacketPort struct {
+// Port implements ethernet.Port. It bypasses the methods of packet.Conn, which block.
+type Port struct {
 	conn *packet.Conn
 	raw  syscall.RawConn
 }
 
-// OpenPacketPort opens a packet socket on an interface, for the frames of an EtherType that pass a
+// Open opens a packet socket on an interface, for the frames of an EtherType that pass a
 // BPF program. It uses the network namespace of the calling thread.
-func OpenPacketPort(index, etherType int, program []bpf.Instruction) (*PacketPort, error) {
+func Open(index, etherType int, program []bpf.Instruction) (*Port, error) {
 	filter, err := bpf.Assemble(program)
 	if err != nil {
 		return nil, fmt.Errorf("assembling the socket filter: %w", err)
@@ -68,14 +72,14 @@ func OpenPacketPort(index, etherType int, program []bpf.Instruction) (*PacketPor
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return &PacketPort{conn: conn, raw: raw}, nil
+	return &Port{conn: conn, raw: raw}, nil
 }
 
 // SetDeadline sets the time at which Wait fails with os.ErrDeadlineExceeded.
-func (p *PacketPort) SetDeadline(t time.Time) error { return p.conn.SetReadDeadline(t) }
+func (p *Port) SetDeadline(t time.Time) error { return p.conn.SetReadDeadline(t) }
 
-// Wait implements Port.
-func (p *PacketPort) Wait() error {
+// Wait implements ethernet.Port.
+func (p *Port) Wait() error {
 	var failed error
 	err := p.raw.Read(func(fd uintptr) bool {
 		polled := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
@@ -88,8 +92,8 @@ func (p *PacketPort) Wait() error {
 	return errors.Join(err, failed)
 }
 
-// Receive implements Port.
-func (p *PacketPort) Receive(buf []byte) (int, bool, error) {
+// Receive implements ethernet.Port.
+func (p *Port) Receive(buf []byte) (int, bool, error) {
 	var n int
 	err := p.control(func(fd int) (err error) {
 		n, err = unix.Read(fd, buf)
@@ -106,8 +110,8 @@ func (p *PacketPort) Receive(buf []byte) (int, bool, error) {
 	}
 }
 
-// Send implements Port.
-func (p *PacketPort) Send(frame []byte) error {
+// Send implements ethernet.Port.
+func (p *Port) Send(frame []byte) error {
 	err := p.control(func(fd int) error {
 		// The socket never blocks. With a regular system call, the Go scheduler could run all other
 		// goroutines between any two of thousands of frames.
@@ -121,17 +125,17 @@ func (p *PacketPort) Send(frame []byte) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.ENOBUFS):
-		return fmt.Errorf("sending: %w", ErrQueueFull)
+		return fmt.Errorf("sending: %w", ethernet.ErrQueueFull)
 	default:
 		return fmt.Errorf("sending: %w", err)
 	}
 }
 
-// Close implements Port.
-func (p *PacketPort) Close() error { return p.conn.Close() }
+// Close implements ethernet.Port.
+func (p *Port) Close() error { return p.conn.Close() }
 
 // control calls f with the socket's descriptor. It can run concurrently with Wait.
-func (p *PacketPort) control(f func(fd int) error) error {
+func (p *Port) control(f func(fd int) error) error {
 	var failed error
 	if err := p.raw.Control(func(fd uintptr) { failed = f(int(fd)) }); err != nil {
 		return err
@@ -139,8 +143,8 @@ func (p *PacketPort) control(f func(fd int) error) error {
 	return failed
 }
 
-// Member implements Network.
-func (Sockets) Member(index int) (Member, error) {
+// Member implements ethernet.Network.
+func (Network) Member(index int) (ethernet.Member, error) {
 	// A packet socket's membership only programs the NIC. An IPv6 socket also sends the MLD report
 	// without which a snooping switch withholds solicitations. The socket is not bound to a port,
 	// so it receives nothing.
