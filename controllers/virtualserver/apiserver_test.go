@@ -335,7 +335,7 @@ func TestStatusAcrossHandover(t *testing.T) {
 		}
 		return nil
 	})
-	if len(found) != 1 || !strings.Contains(found[0], "lb-2, before lb-1") {
+	if len(found) != 1 || !strings.Contains(found[0], "from lb-1 to lb-2") {
 		t.Errorf("events = %q", found)
 	}
 

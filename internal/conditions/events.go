@@ -60,7 +60,7 @@ func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 		events = append(events, conditionEvent(ready))
 	}
 	if moved := moves(old, desired); len(moved) > 0 {
-		events = append(events, Event{Normal, EventDirectorChanged, "the active director changed: " + firstFew(moved)})
+		events = append(events, Event{Normal, EventDirectorChanged, shorten("the active director changed: "+firstFew(moved), maxNoteLength)})
 	}
 	return events
 }
