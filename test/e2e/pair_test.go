@@ -29,21 +29,36 @@ const (
 	mhVIP, mhVIP6     = "192.168.11.218", "fd00:11::218"
 )
 
-// pair covers two directors under their DaemonSet and beside kube-proxy. The handovers come first:
-// they tolerate no lost packet, and a restarting kube-proxy stalls an emulated node.
+// pair covers two directors under their DaemonSet and beside kube-proxy.
 func pair(t *testing.T, s *suite) {
 	s.labelDirector2(t, new("true"))
 	t.Cleanup(func() { s.labelDirector2(t, nil) })
 	s.awaitDirector(t, director2)
 	s.createPairServers(t)
 	s.awaitPair(t)
-	s.awaitStableHolder(t) // The previous group's pods may still be terminating.
 	s.runScenarios(t, []scenario{
-		{"the active director's pod is deleted", withAgreement(deletesActivePod), quick},
-		{"the DaemonSet is updated", withAgreement(rollsOut), long},
 		{"routed pods on either director's node reach the VIP", answersRoutedPods, quick},
 		{"kube-proxy starts in nftables mode on the active director's node", survivesKubeProxyFlush, quick},
 		{"kube-proxy in ipvs mode deletes no service of the directors", coexistsWithIPVSProxy, long},
+		{"handovers", handovers, long},
+	})
+}
+
+// handovers tolerates no lost packet at 50 connections a second. Two cores cannot sustain that
+// beside a third emulated node, so the worker is powered off meanwhile.
+func handovers(t *testing.T, s *suite) {
+	if err := s.lab.Kill(t.Context(), worker); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := s.lab.Start(context.Background(), worker); err != nil {
+			t.Error(err)
+		}
+	})
+	s.awaitStableHolder(t)
+	s.runScenarios(t, []scenario{
+		{"the active director's pod is deleted", withAgreement(deletesActivePod), long},
+		{"the DaemonSet is updated", withAgreement(rollsOut), long},
 	})
 }
 
