@@ -148,13 +148,19 @@ func cutsActiveFromAPI(t *testing.T, p pool) {
 
 func stopsAPIServer(t *testing.T, p pool) {
 	active, _ := p.roles(t)
-	p.wantNoLoss(t, func() {
+	open := p.Hold(t, rigtest.HTTP(webVIP), openConnections)
+	wantNoFailures(t, underLoad(t, load.Timeout, func() {
 		startAPI := p.StopAPI(t)
-		time.Sleep(time.Minute)
+		// IPVS would expire connections that are silent for the whole minute; see idleTimeout.
+		for range 3 {
+			time.Sleep(20 * time.Second)
+			wantAlive(t, webVIP, open)
+		}
 		p.wantOnlyAnnouncer(t, active)
 		startAPI()
 		p.AwaitCandidates(t)
-	})
+	}))
+	wantAlive(t, webVIP, open)
 	p.stillHolds(t, active)
 }
 
