@@ -4,6 +4,7 @@
 package load
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -31,7 +32,10 @@ type Options struct {
 	Interval time.Duration
 	// Timeout is the request timeout. It defaults to Timeout.
 	Timeout time.Duration
-	Dial    Dial
+	// MaxStall extends the timeout of an HTTP request for which the client retransmitted nothing. No
+	// director lost a packet of such a request, so the client or the server waited for a CPU.
+	MaxStall time.Duration
+	Dial     Dial
 }
 
 // Timeout is the default request timeout. TCP retransmits a SYN after one second, so a single lost
@@ -78,13 +82,14 @@ func Start(ctx context.Context, options Options) (r *Recorder, wait func()) {
 
 func (r *Recorder) request(ctx context.Context) {
 	start := time.Now()
-	ctx, done := context.WithDeadline(ctx, start.Add(cmp.Or(r.options.Timeout, Timeout)))
+	deadline := start.Add(cmp.Or(r.options.Timeout, Timeout))
+	ctx, done := context.WithDeadline(ctx, deadline.Add(r.options.MaxStall))
 	defer done()
 	result := Result{Start: start}
 	if r.options.Network == "udp" {
 		result.Server, result.Err = requestUDP(ctx, r.options)
 	} else {
-		result.Server, result.Err = requestHTTP(ctx, r.options)
+		result.Server, result.Err = requestHTTP(ctx, r.options, deadline)
 	}
 	result.Took = time.Since(start)
 	r.mu.Lock()
@@ -92,14 +97,29 @@ func (r *Recorder) request(ctx context.Context) {
 	r.results = append(r.results, result)
 }
 
-func requestHTTP(ctx context.Context, options Options) (string, error) {
-	transport := &http.Transport{DialContext: options.Dial, DisableKeepAlives: true}
-	defer transport.CloseIdleConnections()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+options.Address+"/", nil)
+func requestHTTP(ctx context.Context, options Options, deadline time.Time) (string, error) {
+	conn, err := options.Dial(ctx, "tcp", options.Address)
 	if err != nil {
+		return "", cmp.Or(ctx.Err(), err)
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	server, err := get(conn, options.Address)
+	switch {
+	case time.Now().After(deadline) && retransmitted(conn):
+		return "", context.DeadlineExceeded
+	case err != nil:
+		return "", cmp.Or(ctx.Err(), err)
+	}
+	return server, nil
+}
+
+// get does without http.Transport, whose three goroutines per connection are expensive to emulate.
+func get(conn net.Conn, host string) (string, error) {
+	if _, err := io.WriteString(conn, "GET / HTTP/1.1\r\nHost: "+host+"\r\nConnection: close\r\n\r\n"); err != nil {
 		return "", err
 	}
-	response, err := transport.RoundTrip(request)
+	response, err := http.ReadResponse(bufio.NewReaderSize(conn, 512), nil)
 	if err != nil {
 		return "", err
 	}

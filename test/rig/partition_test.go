@@ -250,6 +250,6 @@ func starvesPair(t *testing.T, p pool) {
 // burnCPU runs four busy loops per CPU of the guest, at the priority of the directors.
 func burnCPU(t *testing.T, duration time.Duration) {
 	t.Helper()
-	rigtest.Sh(t, "", fmt.Sprintf(`renice -n %d -p $$; for i in $(seq %d); do sh -c 'while :; do :; done' & pids="$pids $!"; done; sleep %.0f; kill $pids`,
-		rigtest.Niceness, 4*runtime.NumCPU(), duration.Seconds()))
+	rigtest.Sh(t, "", fmt.Sprintf(`for i in $(seq %d); do sh -c 'while :; do :; done' & pids="$pids $!"; done; sleep %.0f; kill $pids`,
+		4*runtime.NumCPU(), duration.Seconds()))
 }

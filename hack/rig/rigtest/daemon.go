@@ -19,13 +19,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
 )
 
-const (
-	// Niceness is that of the operator's programs. Clients and real servers stand for other machines,
-	// so they must not wait for the CPU while a director starts.
-	Niceness = 10
-	// probeInterval is the period of the chart's readiness probe.
-	probeInterval = 2 * time.Second
-)
+// probeInterval is the period of the chart's readiness probe.
+const probeInterval = 2 * time.Second
 
 // Daemon is one of the operator's programs on a node, together with its Pod object. It does the
 // kubelet's part, except that only the test restarts a process.
@@ -53,7 +48,6 @@ func (d *Daemon) Start(t *testing.T) {
 	var err error
 	d.process, err = network.Start(d.node.Name, d.node.Name+"-"+d.component, command...)
 	Must(t, err)
-	Must(t, syscall.Setpriority(syscall.PRIO_PGRP, d.process.PID, Niceness))
 	d.stopProbe()
 	ctx, cancel := context.WithCancel(context.Background())
 	var probing sync.WaitGroup

@@ -16,6 +16,10 @@ import (
 // that are never answered. The default, load.Timeout, also detects a single lost packet.
 const SlowResponse = 30 * time.Second
 
+// maxStall allows for a machine that withholds CPU time from the guest. A lost packet still fails
+// its request.
+const maxStall = 5 * time.Second
+
 // HTTP returns the address of a VIP's port 80.
 func HTTP(vip string) string { return net.JoinHostPort(vip, "80") }
 
@@ -31,7 +35,7 @@ func Traffic(t *testing.T, host string, options load.Options) (stop func() load.
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	began := time.Now()
-	options.Dial = network.Dial(host)
+	options.Dial, options.MaxStall = network.Dial(host), maxStall
 	recorder, wait := load.Start(ctx, options)
 	stop = sync.OnceValue(func() load.Summary {
 		cancel()
