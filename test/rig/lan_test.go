@@ -22,7 +22,8 @@ import (
 func TestLANFaults(t *testing.T) {
 	rigtest.Long(t)
 	p := newPair(t)
-	p.run(t, "the switch drops announcements", reportsDroppedAnnouncements)
+	// A new refresh interval restarts the announcer, and the status names no director for that moment.
+	p.runWithoutAgreement(t, "the switch drops announcements", reportsDroppedAnnouncements)
 	p.runWithoutAgreement(t, "the nodes get a host firewall", movesAwayFromFirewall)
 	p.run(t, "another host answers for the VIP", toleratesForeignAnswers)
 }

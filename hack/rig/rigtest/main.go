@@ -70,6 +70,11 @@ func runInGuest(ctx context.Context) (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
+	// On a busy CPU the kernel leaves packets to ksoftirqd. Here it stands for the cables and the
+	// switch, which do not get slower when a host is busy.
+	if _, err := r.Output(ctx, "sh", "-c", `renice -n -20 -p $(grep -ls ^ksoftirqd /proc/[0-9]*/comm | cut -d/ -f3)`); err != nil {
+		return 0, err
+	}
 	fmt.Fprintf(os.Stdout, "the rig started in %s\n", time.Since(began).Round(100*time.Millisecond))
 	// go test passes a log file that exists only outside the guest.
 	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool { return strings.HasPrefix(arg, "-test.testlogfile") })
