@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -32,6 +33,8 @@ type Link struct {
 	Origin func() (reachability.Prober, bool)
 	// Connect connects to services on another host the way a client on the link does.
 	Connect func(context.Context, reachability.Prober, reachability.Director, []netstate.ServiceKey) ([]reachability.Result, error)
+	// Firewall returns the first chain of this node that appears to drop a service's packets, or nil.
+	Firewall func(context.Context, netstate.ServiceKey) (*live.Chain, error)
 }
 
 // Checks runs the checks on the current link. They are inconclusive while there is none. The zero
@@ -46,6 +49,9 @@ func (c *Checks) Checkers() map[health.Type]health.Checker {
 	all[health.Node], all[health.RemoteNode], all[health.VIP] = nodeCheck{c}, &health.RemoteNodeCheck{}, vipCheck{c}
 	return all
 }
+
+// Link returns the current link, or nil.
+func (c *Checks) Link() *Link { return c.link.Load() }
 
 // Run makes the checks use a link until ctx ends.
 func (c *Checks) Run(ctx context.Context, link Link) {
@@ -111,7 +117,7 @@ func (l *Link) checkVIP(ctx context.Context, target health.Target) error {
 		return fmt.Errorf("%w: %w", health.ErrInconclusive, err)
 	case results[0].State == reachability.Reached:
 		return nil
-	case results[0].State == reachability.Refused:
+	case results[0].State == reachability.Refused, results[0].State == reachability.RoutedBack:
 		return errors.New("it refuses connections to the VIP: it lacks the VIP on lo, or no program listens there")
 	case results[0].State == reachability.Dropped:
 		return errors.New("it does not answer for the VIP")

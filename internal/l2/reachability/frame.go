@@ -22,6 +22,7 @@ const (
 
 // TCP flags.
 const (
+	flagFIN = 0x01
 	flagSYN = 0x02
 	flagRST = 0x04
 	flagACK = 0x10
@@ -37,6 +38,8 @@ type segment struct {
 	from, to       netip.AddrPort
 	seq, ack       uint32
 	flags          byte
+	// forwarded lowers the hop limit by one.
+	forwarded bool
 }
 
 // marshal returns the segment as an Ethernet frame. A SYN has the usual MSS option, because some
@@ -60,15 +63,19 @@ func (s segment) marshal() []byte {
 	from, to := s.from.Addr().AsSlice(), s.to.Addr().AsSlice()
 	binary.BigEndian.PutUint16(tcp[16:], ethernet.Checksum(from, to, []byte{0, unix.IPPROTO_TCP, 0, byte(len(tcp))}, tcp))
 
+	hops := byte(hopLimit)
+	if s.forwarded {
+		hops--
+	}
 	if s.to.Addr().Is6() {
 		header := make([]byte, ipv6Len)
-		header[0], header[5], header[6], header[7] = 0x60, byte(len(tcp)), unix.IPPROTO_TCP, hopLimit
+		header[0], header[5], header[6], header[7] = 0x60, byte(len(tcp)), unix.IPPROTO_TCP, hops
 		copy(header[8:], from)
 		copy(header[24:], to)
 		return slices.Concat(ethernet.AppendHeader(nil, s.toMAC, s.fromMAC, unix.ETH_P_IPV6), header, tcp)
 	}
 	header := make([]byte, ipv4Len)
-	header[0], header[3], header[8], header[9] = 0x45, byte(ipv4Len+len(tcp)), hopLimit, unix.IPPROTO_TCP
+	header[0], header[3], header[8], header[9] = 0x45, byte(ipv4Len+len(tcp)), hops, unix.IPPROTO_TCP
 	header[6] = 0x40 // Don't Fragment
 	copy(header[12:], from)
 	copy(header[16:], to)

@@ -45,9 +45,12 @@ type Director struct {
 	Node string
 	// MAC is its address on the announcement interface.
 	MAC net.HardwareAddr
-	// IsServer marks the target as a real server. If it routes the packet back, it lacks the VIP,
-	// and the result is Refused.
+	// IsServer marks the target as a real server. If it routes the packet back, the result is
+	// RoutedBack.
 	IsServer bool
+	// Forwarded makes the packet look as if this director's IPVS had forwarded it. A target that is
+	// also a director then delivers it locally instead of scheduling it.
+	Forwarded bool
 }
 
 // Probe sends a SYN for each service to a director, and resets the connection before the real
@@ -91,7 +94,10 @@ func (r Result) dropped() bool { return r.State == Dropped }
 // probeFamily fills in the results of one address family.
 func (p Prober) probeFamily(ctx context.Context, director Director, ipv6 bool, results []Result) error {
 	source := p.sourceOf(ipv6)
-	r := probeRun{results: results, isServer: director.IsServer, director: [6]byte(director.MAC), own: [6]byte(p.MAC), sent: map[uint32]attempt{}}
+	r := probeRun{
+		results: results, isServer: director.IsServer, forwarded: director.Forwarded,
+		director: [6]byte(director.MAC), own: [6]byte(p.MAC), sent: map[uint32]attempt{},
+	}
 	for i, result := range results {
 		service := result.Service
 		if service.Protocol == netstate.TCP && service.Key.Addr.IsValid() && service.Key.Addr.Is6() == ipv6 {
@@ -135,9 +141,9 @@ func (p Prober) sourceOf(ipv6 bool) netip.Addr {
 type probeRun struct {
 	results []Result
 	// pending holds the indexes of results that have no reply yet.
-	pending       []int
-	director, own [6]byte
-	isServer      bool
+	pending             []int
+	director, own       [6]byte
+	isServer, forwarded bool
 	// sent is keyed by sequence number, which identifies the replies.
 	sent map[uint32]attempt
 }
@@ -174,7 +180,7 @@ func (r *probeRun) sendSYNs(socket ethernet.Port, from netip.AddrPort) {
 	for _, i := range r.pending {
 		service := r.results[i].Service
 		s := segment{
-			fromMAC: r.own, toMAC: r.director, flags: flagSYN, seq: rand.Uint32(),
+			fromMAC: r.own, toMAC: r.director, flags: flagSYN, seq: rand.Uint32(), forwarded: r.forwarded,
 			from: from, to: netip.AddrPortFrom(service.Key.Addr, service.Port),
 		}
 		if socket.Send(s.marshal()) == nil {
@@ -207,14 +213,25 @@ func (r *probeRun) handleFrame(socket ethernet.Port, frame []byte) {
 		return
 	}
 	if state == Reached {
-		// Abort the handshake. If the reset is lost, the server times out.
-		end := q.segment
-		end.flags, end.seq = flagRST, q.seq+1
-		_ = socket.Send(end.marshal())
+		r.abort(socket, q.segment)
 	}
 	if i := slices.Index(r.pending, q.result); i >= 0 {
 		r.pending = slices.Delete(r.pending, i, i+1)
 		r.results[q.result].State = state
+	}
+}
+
+// abort ends the handshake of a SYN. If a packet is lost, the connection times out.
+func (r *probeRun) abort(socket ethernet.Port, s segment) {
+	sequence := []byte{flagRST}
+	if !r.isServer {
+		// IPVS ignores a reset in SYN_RECV, and would count the probe as an active connection for a
+		// minute. A FIN leaves that state (tcp_states in ip_vs_proto_tcp.c).
+		sequence = append(sequence, flagFIN|flagACK, flagRST)
+	}
+	s.seq++
+	for _, s.flags = range sequence {
+		_ = socket.Send(s.marshal())
 	}
 }
 
@@ -227,7 +244,7 @@ func (r *probeRun) classify(h response) (attempt, State) {
 		case h.icmpError:
 			return q, Refused
 		case h.fromMAC == r.director && h.flags == flagSYN && r.isServer:
-			return q, Refused
+			return q, RoutedBack
 		case h.fromMAC == r.director && h.flags == flagSYN:
 			return q, Reached // IPVS chose a real server on this node.
 		}

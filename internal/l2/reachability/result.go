@@ -22,6 +22,8 @@ const (
 	// Refused means that the reply was a TCP reset or another ICMP error. Firewalls, IPVS and real
 	// servers all send these.
 	Refused State = "Refused"
+	// RoutedBack means that a real server forwarded the packet, so it lacks the VIP.
+	RoutedBack State = "RoutedBack"
 )
 
 // Result is the outcome of probing one service on one director.

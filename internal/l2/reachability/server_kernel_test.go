@@ -61,5 +61,5 @@ func TestProbeRealServer(t *testing.T) {
 	for _, vip := range []string{vip4, vip6} {
 		l.client.Neighbor("eth0", vip, net.HardwareAddr(l.prober.MAC("eth0")))
 	}
-	want("a router without the VIP", open(l.client, 80), reachability.Refused, reachability.Dropped)
+	want("a router without the VIP", open(l.client, 80), reachability.RoutedBack, reachability.Refused, reachability.Dropped)
 }
