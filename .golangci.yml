@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [kernel, envtest, install, compat, programs, e2e, rig]
+  build-tags: [kernel, envtest, install, compat, programs, e2e, rig, release]
 linters:
   default: none
   enable:
@@ -119,6 +119,7 @@ linters:
             - k8s.io/apimachinery
             - github.com/lvs-operator/lvs-operator/api
             - github.com/lvs-operator/lvs-operator/internal/health
+            - github.com/lvs-operator/lvs-operator/internal/live
             - github.com/lvs-operator/lvs-operator/internal/netstate
             - github.com/lvs-operator/lvs-operator/internal/plan
         kernel:

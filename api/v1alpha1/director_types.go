@@ -18,6 +18,7 @@ import (
 // +kubebuilder:printcolumn:name="Address",type=string,priority=1,JSONPath=`.status.address`
 // +kubebuilder:printcolumn:name="Interface",type=string,priority=1,JSONPath=`.status.interface`
 // +kubebuilder:printcolumn:name="Kernel",type=string,priority=1,JSONPath=`.status.kernelVersion`
+// +kubebuilder:printcolumn:name="Version",type=string,priority=1,JSONPath=`.status.version`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:validation:XValidation:rule="self.metadata.name == self.spec.nodeName",message="metadata.name must equal spec.nodeName"
 type Director struct {
@@ -34,6 +35,10 @@ type Director struct {
 	// +optional
 	Status DirectorStatus `json:"status,omitzero"`
 }
+
+// AnnotationStandby on a Director, with any value, ranks it as if its node were cordoned. It hands
+// its VIPs over to an equally healthy director, and still takes over if the others fail.
+const AnnotationStandby = "lvs-operator.io/standby"
 
 // DirectorList is a list of Directors.
 //
@@ -108,6 +113,12 @@ type DirectorStatus struct {
 	// +kubebuilder:validation:MaxLength=59
 	// +optional
 	MAC string `json:"mac,omitempty"`
+
+	// version is the version of the director's program, such as v0.1.0. Directors of earlier
+	// versions leave it empty.
+	// +kubebuilder:validation:MaxLength=64
+	// +optional
+	Version string `json:"version,omitempty"`
 
 	// kernelVersion is the node's kernel release.
 	// +kubebuilder:validation:MaxLength=64

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	directorcontroller "github.com/lvs-operator/lvs-operator/controllers/director"
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
@@ -133,6 +135,14 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 		address.Director = role.Holder
 	}
 	return address
+}
+
+// ServiceOf implements inspect.Director.
+func (p forwarder) ServiceOf(name types.NamespacedName) string {
+	if planner := p.c.planner.Load(); planner != nil {
+		return planner.Shared.ServiceOf(name)
+	}
+	return ""
 }
 
 // Site returns the properties of the node that plans depend on.

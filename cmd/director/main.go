@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/pflag"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
 const usage = `director runs a Linux Virtual Server director on this node.
@@ -40,12 +42,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case errors.Is(err, pflag.ErrHelp):
 		fmt.Fprint(stdout, usage, options.flags.FlagUsages())
 		return 0
+	case options.version:
+		fmt.Fprintln(stdout, version.Line("director"))
+		return 0
 	case err != nil:
 		fmt.Fprintf(stderr, "director: %v\n", err)
 		return 2
-	case options.cleanup:
+	case options.command == "cleanup":
 		err = cleanup(ctx, options, stdout)
-	case options.uninstall:
+	case options.command == "uninstall":
 		err = uninstallAll(ctx, options, stdout)
 	default:
 		err = serve(ctx, options, stderr)

@@ -12,18 +12,22 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
 type options struct {
-	flags              *pflag.FlagSet
-	cleanup, uninstall bool
+	flags *pflag.FlagSet
+	// command is "cleanup", "uninstall", or empty to run the director.
+	command string
 
 	node, namespace, podUID string
 	kubeconfig              string
 	apiServer               string
 	metrics, health         string
 	sysctls, stateDir       string
+	maxSeries               uint32
+	version                 bool
 	logLevel                slog.Level
 	kubeProxyExcludesVIPs   bool
 	daemonSet, agents       string
@@ -43,7 +47,8 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.podUID, "pod-uid", "", "UID of this pod, which distinguishes it from earlier pods on the node (default: node name and process ID)")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7957", "address and port for /metrics; 0 disables it")
-	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port for /healthz and /readyz; 0 disables them")
+	f.Uint32Var(&o.maxSeries, "metrics-max-series", export.DefaultMaxSeries, "limit for the series about VirtualServers and real servers; 0 disables them")
+	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port for /healthz, /readyz and the live data of kubectl lvs; 0 disables them")
 	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
 	f.StringVar(&o.stateDir, "state-dir", netns.DefaultStateDir, "directory for state that must survive a restart of the process, but not a reboot")
 	f.BoolVar(&o.kubeProxyExcludesVIPs, "kube-proxy-excludes-vips", false,
@@ -52,15 +57,14 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.agents, "realserver-daemonset", "lvs-operator-realserver", "uninstall: name of the real-server agents' DaemonSet")
 	f.DurationVar(&o.timeout, "timeout", 270*time.Second, "uninstall: how long to wait for directors and agents to clean up")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
+	f.BoolVar(&o.version, "version", false, "print the version and exit")
 	o.flags = f
-	if err := f.Parse(args); err != nil {
+	if err := f.Parse(args); err != nil || o.version {
 		return o, err
 	}
 	switch rest := f.Args(); {
-	case len(rest) == 1 && rest[0] == "cleanup":
-		o.cleanup = true
-	case len(rest) == 1 && rest[0] == "uninstall":
-		o.uninstall = true
+	case len(rest) == 1 && (rest[0] == "cleanup" || rest[0] == "uninstall"):
+		o.command = rest[0]
 	case len(rest) > 0:
 		return o, fmt.Errorf("unknown argument %q; see --help", rest[0])
 	}
@@ -72,7 +76,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 
 func (o *options) validate() error {
 	// The cleanup and uninstall commands may run on a host that is not a Node.
-	serving := !o.cleanup && !o.uninstall
+	serving := o.command == ""
 	if errs := validation.IsDNS1123Subdomain(o.node); serving && len(errs) > 0 {
 		return fmt.Errorf("--node-name %q is not a valid Node name: %s", o.node, strings.Join(errs, "; "))
 	}

@@ -22,18 +22,18 @@ func TestParse(t *testing.T) {
 	}
 	if o.node != "lb-1" || o.namespace != "lvs" || o.podUID != "abc" || o.kubeconfig != "/k" || o.apiServer != "10.96.0.1" ||
 		o.metrics != "[10.0.0.1]:1" || o.health != "0" || o.sysctls != "/host/proc/sys/net" || o.stateDir != "/run/x" ||
-		!o.kubeProxyExcludesVIPs || o.logLevel != slog.LevelDebug || o.cleanup {
+		!o.kubeProxyExcludesVIPs || o.logLevel != slog.LevelDebug || o.command != "" {
 		t.Errorf("options = %+v", o)
 	}
 	o, err = parse([]string{"cleanup", "--node-name=lb-1"}, environment(nil))
-	if err != nil || !o.cleanup || o.podUID == "" || o.logLevel != slog.LevelInfo {
+	if err != nil || o.command != "cleanup" || o.podUID == "" || o.logLevel != slog.LevelInfo {
 		t.Errorf("options = %+v, err = %v", o, err)
 	}
 }
 
 func TestParseUninstall(t *testing.T) {
 	o, err := parse([]string{"uninstall", "--node-name=lb-1", "--namespace=lvs", "--daemonset=edge-director", "--timeout=10m"}, environment(nil))
-	if err != nil || !o.uninstall || o.cleanup || o.daemonSet != "edge-director" || o.timeout != 10*time.Minute || o.namespace != "lvs" {
+	if err != nil || o.command != "uninstall" || o.daemonSet != "edge-director" || o.timeout != 10*time.Minute || o.namespace != "lvs" {
 		t.Errorf("options = %+v, err = %v", o, err)
 	}
 }

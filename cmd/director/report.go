@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -28,6 +29,7 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 	outcome := conditions.DirectorOutcome{
 		Address: s.Address, IPv6Address: s.IPv6Address, Addresses: s.Addresses, Interface: s.Link.Name, MAC: s.Link.MAC.String(),
 		KubeProxyMode:       v1alpha1.KubeProxyMode(s.Facts.KubeProxyRules),
+		Version:             version.Get(),
 		KernelVersion:       s.Facts.Release,
 		ConnectionTableSize: int64(s.Facts.ConnectionTableSize),
 		Occupied:            s.Occupied,

@@ -7,14 +7,15 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/inspect"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -45,10 +46,14 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
+	inspector := &inspect.Inspector{Node: o.node, Director: forwarder{cluster}, Kernel: client.IPVS(), Link: cluster.director.Link}
+	traffic := &export.Collector{Source: inspector, MaxSeries: int(o.maxSeries), Log: log}
 	group.Go(func() error {
-		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
+		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))
 	})
-	group.Go(func() error { return listen.Serve(ctx, o.health, healthHandler(cluster.director)) })
+	group.Go(func() error {
+		return listen.Serve(ctx, o.health, export.Handler(inspector, healthHandler(cluster.director)))
+	})
 	if err := group.Wait(); err != nil {
 		return err
 	}
@@ -70,6 +75,7 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	defer func() { _ = client.Close() }()
 	for _, remove := range []func(context.Context) error{
 		client.Restore, (&lasthop.LastHop{Timeout: netns.DefaultTimeout}).Remove, lasthop.TunnelFilter{Timeout: netns.DefaultTimeout}.Remove,
+		lasthop.Counters{Timeout: netns.DefaultTimeout}.Remove,
 	} {
 		if err := remove(ctx); err != nil {
 			return fmt.Errorf("cleaning up the node: %w", err)

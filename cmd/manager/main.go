@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -26,6 +25,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
 const usage = `manager allocates addresses to Services of type LoadBalancer from the Service ranges of
@@ -60,6 +60,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case errors.Is(err, pflag.ErrHelp):
 		fmt.Fprint(stdout, usage, o.flags.FlagUsages())
 		return 0
+	case o.version:
+		fmt.Fprintln(stdout, version.Line("manager"))
+		return 0
 	case err != nil:
 		fmt.Fprintf(stderr, "manager: %v\n", err)
 		return 2
@@ -93,7 +96,7 @@ func runManager(ctx context.Context, o options, stderr io.Writer) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return mgr.Start(ctx) })
 	group.Go(func() error {
-		return listen.Serve(ctx, o.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
+		return listen.Serve(ctx, o.metrics, listen.Metrics("manager", metrics.Registry))
 	})
 	healthy := func() error { return nil }
 	group.Go(func() error { return listen.Serve(ctx, o.health, listen.Health(healthy, healthy)) })
@@ -110,7 +113,8 @@ func addControllers(mgr manager.Manager, o options) error {
 	if err := services.SetupWithManager(mgr); err != nil {
 		return err
 	}
-	if err := (&service.Counter{Client: mgr.GetClient(), Now: time.Now}).SetupWithManager(mgr); err != nil {
+	counter := &service.Counter{Client: mgr.GetClient(), Now: time.Now}
+	if err := errors.Join(counter.SetupWithManager(mgr), metrics.Registry.Register(counter)); err != nil {
 		return err
 	}
 	status := &servicestatus.Controller{Client: mgr.GetClient(), Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now}

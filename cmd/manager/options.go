@@ -26,6 +26,7 @@ type options struct {
 	directors              int
 	directorLabels         map[string]string
 	metrics, health        string
+	version                bool
 	logLevel               slog.Level
 }
 
@@ -49,8 +50,9 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.metrics, "metrics-bind-address", ":7962", "address and port for /metrics; 0 disables it")
 	f.StringVar(&o.health, "health-bind-address", ":7963", "address and port for /healthz and /readyz; 0 disables them")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
+	f.BoolVar(&o.version, "version", false, "print the version and exit")
 	o.flags = f
-	if err := f.Parse(args); err != nil {
+	if err := f.Parse(args); err != nil || o.version {
 		return o, err
 	}
 	if rest := f.Args(); len(rest) > 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
 
@@ -31,7 +32,7 @@ func runCommand(ctx context.Context, o options, stderr io.Writer) error {
 		if err := dir.SaveVIPs(o.vips); err != nil {
 			return errors.Join(err, restore(ctx, dir, host))
 		}
-		log.Info("Configured this host as a real server", "vips", o.vips)
+		log.Info("Configured this host as a real server", "vips", o.vips, "version", version.Get())
 		if o.once {
 			return nil
 		}

@@ -1,6 +1,6 @@
 // Command realserver configures real servers for direct routing: it adds VIPs to lo and suppresses
 // ARP for them. The commands run, stop and status (commands.go) act on a host outside the cluster.
-// The command agent (package agent) acts on the pods of a cluster node.
+// The command agent (package agent) acts on the pods of a cluster node; the build tag noagent omits it.
 package main
 
 import (
@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/lvs-operator/lvs-operator/cmd/realserver/agent"
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
 const usage = `realserver configures this host as a real server for direct routing. It adds the VIPs
@@ -53,12 +53,15 @@ func main() {
 // run returns the exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && args[0] == "agent" {
-		return agent.Run(ctx, args[1:], stdout, stderr)
+		return runAgent(ctx, args[1:], stdout, stderr)
 	}
 	options, err := parse(args)
 	switch {
 	case errors.Is(err, pflag.ErrHelp):
 		fmt.Fprint(stdout, usage, options.flags.FlagUsages())
+		return exitSuccess
+	case options.version:
+		fmt.Fprintln(stdout, version.Line("realserver"))
 		return exitSuccess
 	case err != nil:
 		fmt.Fprintf(stderr, "realserver: %v\n", err)

@@ -29,6 +29,7 @@ type options struct {
 	once              bool
 	sysctls, stateDir string
 	interval          time.Duration
+	version           bool
 	logLevel          slog.Level
 }
 
@@ -45,8 +46,9 @@ func parse(args []string) (options, error) {
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
 	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the host's /proc/sys/net")
 	f.StringVar(&level, "log-level", level, "run: debug, info, warn or error")
+	f.BoolVar(&o.version, "version", false, "print the version and exit")
 	o.flags = f
-	if err := f.Parse(args); err != nil {
+	if err := f.Parse(args); err != nil || o.version {
 		return o, err
 	}
 	commands := []string{"run", "stop", "status"}

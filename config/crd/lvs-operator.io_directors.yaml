@@ -44,6 +44,10 @@ spec:
       name: Kernel
       priority: 1
       type: string
+    - jsonPath: .status.version
+      name: Version
+      priority: 1
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -367,6 +371,12 @@ spec:
                   syncAddress is the source address of this director's connection sync messages. Peers accept
                   these messages only from this address. It is empty while connection sync is not running.
                 maxLength: 45
+                type: string
+              version:
+                description: |-
+                  version is the version of the director's program, such as v0.1.0. Directors of earlier
+                  versions leave it empty.
+                maxLength: 64
                 type: string
             type: object
         required:

@@ -88,7 +88,7 @@ func (p *Peers) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	}
 	var own peers.Rank
 	if node := cluster.node(p.Node); node != nil {
-		own = rankOf(node, pool.Spec.Election.Priorities)
+		own = cluster.rankOf(node, pool.Spec.Election.Priorities)
 	}
 	p.Director.SetPeers(own, cluster.peersOf(p.Node, &pool))
 	return reconcile.Result{}, nil
@@ -126,7 +126,7 @@ func (v clusterState) peersOf(self string, pool *v1alpha1.DirectorPool) (others 
 		}
 		peer := peerOf(director)
 		if node := v.node(director.Name); node != nil {
-			peer.Rank = rankOf(node, pool.Spec.Election.Priorities)
+			peer.Rank = v.rankOf(node, pool.Spec.Election.Priorities)
 			peer.Live = nodeReady(node) && v.podReady(director.Name) &&
 				meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionReady)
 		}
@@ -145,9 +145,12 @@ func (v clusterState) node(name string) *corev1.Node {
 
 // rankOf returns a node's rank. The first matching priority applies, and an invalid selector
 // matches nothing.
-func rankOf(node *corev1.Node, priorities []v1alpha1.NodePriority) peers.Rank {
+func (v clusterState) rankOf(node *corev1.Node, priorities []v1alpha1.NodePriority) peers.Rank {
 	_, excluded := node.Labels[corev1.LabelNodeExcludeBalancers]
-	rank := peers.Rank{Cordoned: cordoned(node), Excluded: excluded}
+	standby := slices.ContainsFunc(v.directors, func(d v1alpha1.Director) bool {
+		return d.Name == node.Name && metav1.HasAnnotation(d.ObjectMeta, v1alpha1.AnnotationStandby)
+	})
+	rank := peers.Rank{Cordoned: standby || cordoned(node), Excluded: excluded}
 	for _, entry := range priorities {
 		selector, err := metav1.LabelSelectorAsSelector(&entry.NodeSelector)
 		if err == nil && selector.Matches(labels.Set(node.Labels)) {

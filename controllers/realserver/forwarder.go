@@ -46,7 +46,7 @@ type Replies interface {
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
-// directors cannot reach directly. All exported fields are required.
+// directors cannot reach directly. All exported fields except OnApplied are required.
 type Forwarder struct {
 	LastHop     LastHop
 	Tunnels     Tunnels
@@ -58,6 +58,8 @@ type Forwarder struct {
 	// Live reads Cilium's configuration from the API server.
 	Live client.Reader
 	Now  func() time.Time
+	// OnApplied receives the endpoints after each successful sync. It must not block.
+	OnApplied func(map[netstate.DestinationKey]nodeplan.Endpoint)
 
 	// applied is the plan in the kernel, and capabilities are those that it was computed with.
 	// programmed is false until a plan has been applied.
@@ -103,6 +105,9 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 		dropWithoutTunnel(&next, hop, in.servers)
 	}
 	f.applied, f.capabilities, f.programmed = next, in.capabilities, true
+	if f.OnApplied != nil {
+		f.OnApplied(next.Endpoints)
+	}
 
 	wait := soonest(guardWait, lingerWait, next.Next)
 	if len(f.checks.presumedUp) > 0 && f.Now().Before(startupEnd) {
@@ -155,6 +160,7 @@ func (f *Forwarder) delayRemovals(ctx context.Context, next *nodeplan.Plan, plan
 	if len(retained) > 0 {
 		maps.Copy(next.VirtualServers, f.applied.VirtualServers)
 		maps.Copy(next.Pods, f.applied.Pods)
+		maps.Copy(next.Endpoints, f.applied.Endpoints)
 	}
 	return wait, err
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -19,13 +21,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
-// Counter writes the usage of the Service ranges into the status of each DirectorPool.
+// Counter writes the usage of the Service ranges into the status of each DirectorPool, and exports
+// it as metrics.
 type Counter struct {
 	Client client.Client
 	Now    func() time.Time
 
 	// counted holds the time of each pool's last count.
 	counted map[string]time.Time
+
+	mu sync.Mutex
+	// ranges holds the result of each pool's last count.
+	ranges map[string][]v1alpha1.RangeStatus
 }
 
 // countInterval is the minimum time between two counts of a pool. Thousands of Services may be
@@ -63,6 +70,7 @@ func (c *Counter) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	c.counted[request.Name] = c.Now()
 	var pool v1alpha1.DirectorPool
 	if err := c.Client.Get(ctx, request.NamespacedName, &pool); err != nil {
+		c.publish(request.Name, nil)
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	var claims v1alpha1.AddressClaimList
@@ -71,6 +79,7 @@ func (c *Counter) Reconcile(ctx context.Context, request reconcile.Request) (rec
 	}
 	before := pool.DeepCopy()
 	pool.Status = countsOf(&pool, claims.Items)
+	c.publish(pool.Name, slices.Clone(pool.Status.Ranges))
 	if equality.Semantic.DeepEqual(before.Status, pool.Status) {
 		return reconcile.Result{}, nil
 	}

@@ -57,6 +57,16 @@ func newServerIndex() *ServerIndex {
 	}
 }
 
+// ServiceOf returns the serviceName of a VirtualServer, or "" if it has none or does not exist.
+func (x *ServerIndex) ServiceOf(name types.NamespacedName) string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if e := x.byName[name]; e != nil {
+		return e.vs.Spec.ServiceName
+	}
+	return ""
+}
+
 // Len returns the number of VirtualServers.
 func (x *ServerIndex) Len() int {
 	x.mu.Lock()

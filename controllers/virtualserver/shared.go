@@ -34,6 +34,11 @@ func NewShared(mgr manager.Manager) (*Shared, error) {
 	return &Shared{cluster: cluster}, nil
 }
 
+// ServiceOf returns the serviceName of a VirtualServer, or "" if it has none or does not exist.
+func (s *Shared) ServiceOf(name types.NamespacedName) string {
+	return s.cluster.Servers.ServiceOf(name)
+}
+
 // planStore holds the latest plan of each VIP. It is safe for concurrent use.
 type planStore struct {
 	mu    sync.Mutex

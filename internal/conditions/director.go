@@ -29,6 +29,7 @@ type DirectorOutcome struct {
 	SyncAddress         netip.Addr
 	Interface           string
 	MAC                 string
+	Version             string
 	KernelVersion       string
 	Schedulers          []string
 	ConnectionTableSize int64
@@ -125,6 +126,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		Conditions:          set.conditions,
 		Interface:           in.Interface,
 		MAC:                 in.MAC,
+		Version:             shorten(in.Version, 64),
 		KernelVersion:       shorten(in.KernelVersion, 64),
 		Schedulers:          slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
 		ConnectionTableSize: in.ConnectionTableSize,

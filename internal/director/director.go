@@ -9,6 +9,7 @@
 //   - uplink: the announcement interface and the preparation of the node
 //   - l2, arpprobe, selfcheck, checks: ARP and NDP policy, and probes on a link
 //   - handoff: the relay and connection sync
+//   - inspect: traffic and probes for the metrics and kubectl lvs
 //
 // Start with Director.Run. It runs one session for each pool membership, and newSession shows how
 // the parts connect. The parts call each other only through the small interfaces that they declare.

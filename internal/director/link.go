@@ -28,6 +28,9 @@ type link struct {
 	firewall *selfcheck.Checker
 }
 
+// Link returns the means to probe on the announcement interface, or nil while there is none.
+func (d *Director) Link() *checks.Link { return d.checks.Link() }
+
 // linkNamed returns the existing parts of an interface, or creates them.
 func (s *session) linkNamed(name string) *link {
 	for _, l := range *s.links.Load() {
@@ -92,7 +95,7 @@ func (s *session) runLinks(ctx context.Context) {
 	wg.Go(func() { s.Plans.Addresses.Run(ctx, network, s.elections.IsPoolAnswer) })
 	wg.Go(func() {
 		origin := func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) }
-		s.checks.Run(ctx, checks.Link{Network: network, Origin: origin, Connect: s.cfg.Network.Connect})
+		s.checks.Run(ctx, checks.Link{Network: network, Origin: origin, Connect: s.cfg.Network.Connect, Firewall: primary.firewall.FindChain})
 	})
 	if s.cfg.Gossip != nil {
 		// Only gossip raises the suspicion that leads to a probe.

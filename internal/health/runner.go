@@ -155,6 +155,9 @@ func (s *Scheduler) record(r *runner, started time.Time, feedback Feedback, err 
 	r.state = state
 	r.report.LastAttempt, r.report.LastDuration = started, now.Sub(started)
 	r.report.LastError, r.report.RedactedError = "", ""
+	if resultOf(err) == Failure {
+		r.report.Failures++
+	}
 	changed := state.Status != before
 	if err != nil {
 		r.report.LastError, r.report.RedactedError = err.Error(), redact(r.probe.Target.Type, err)

@@ -20,6 +20,8 @@ type Report struct {
 	LastDuration time.Duration
 	// LastAttempt is the start of the last attempt, or zero.
 	LastAttempt time.Time
+	// Failures counts the failed attempts since the probe was created.
+	Failures uint64
 	// Feedback comes from the last successful attempt.
 	Feedback Feedback
 }

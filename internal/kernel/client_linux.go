@@ -64,6 +64,9 @@ func New(opts netns.Options) (*Client, error) {
 	return c, nil
 }
 
+// IPVS returns the table, for reading statistics. Changes must go through the Client.
+func (c *Client) IPVS() *ipvs.Table { return c.table }
+
 // Close releases the sockets. Kernel state is not affected.
 func (c *Client) Close() error {
 	c.table.Close()

@@ -75,10 +75,15 @@ func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.V
 		service.Remote = func() []netstate.Backend { return v.remote(vs, p, s.Key.Addr) }
 		for _, c := range pods {
 			port, mismatch := c.targetPort(p, only)
-			if mismatch != nil || c.rank() == nodeplan.Excluded {
+			if mismatch != nil {
 				continue
 			}
-			checks := checksOf(vs.Checks, netstate.DestinationKey{Service: service.Key, Addr: c.addr, Port: port}, false)
+			key := netstate.DestinationKey{Service: service.Key, Addr: c.addr, Port: port}
+			result.Endpoints[key] = nodeplan.Endpoint{VirtualServer: vs.Name, Service: vs.Selection.Service, Pod: c.pod.Name.Name}
+			if c.rank() == nodeplan.Excluded {
+				continue
+			}
+			checks := checksOf(vs.Checks, key, false)
 			pod := nodeplan.Pod{
 				Backend: netstate.Backend{Addr: c.addr, Port: port, Weight: 1},
 				Rank:    c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -23,6 +22,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
+	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
@@ -32,6 +33,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/pods"
+	"github.com/lvs-operator/lvs-operator/internal/realserver/podtraffic"
 )
 
 const usage = `realserver agent configures the pods of this node as real servers when a VirtualServer
@@ -106,20 +108,28 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 		LastHop: hop, Tunnels: tunnels, Replies: replies, Connections: counters, Health: checks,
 		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
 	}}
-	defer c.cleanUp(hop.Remove, tunnels.Restore, replies.Restore)
+	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
 	return c.runAll(ctx, addresses.Run, agent.Run, c.run, func(ctx context.Context) { watchTable(ctx, hop, changed, log) })
 }
 
-// runAll runs the loops and the HTTP endpoints until ctx ends or an endpoint fails.
+var podCounters = lasthop.Counters{Timeout: netns.DefaultTimeout}
+
+// runAll runs the loops, the traffic meter and the HTTP endpoints until ctx ends or an endpoint fails.
 func (c *cluster) runAll(ctx context.Context, loops ...func(context.Context)) error {
 	group, ctx := errgroup.WithContext(ctx)
+	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(c.options.sysctls, vip) })
+	traffic := &export.Collector{Source: meter, Agent: true, MaxSeries: int(c.options.maxSeries), Log: c.log}
+	c.forwarder.OnApplied = meter.Update
+	group.Go(func() error { meter.Run(ctx, slog.New(logging.WithoutRepeats(c.log.Handler()))); return nil })
 	for _, loop := range loops {
 		group.Go(func() error { loop(ctx); return nil })
 	}
 	group.Go(func() error {
-		return listen.Serve(ctx, c.options.metrics, promhttp.HandlerFor(metrics.Registry, promhttp.HandlerOpts{}))
+		return listen.Serve(ctx, c.options.metrics, listen.Metrics("realserver", metrics.Registry, traffic))
 	})
-	group.Go(func() error { return listen.Serve(ctx, c.options.health, listen.Health(c.alive, c.ready)) })
+	group.Go(func() error {
+		return listen.Serve(ctx, c.options.health, export.Handler(meter, listen.Health(c.alive, c.ready)))
+	})
 	return group.Wait()
 }
 

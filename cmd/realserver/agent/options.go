@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
@@ -28,6 +29,7 @@ type options struct {
 	criSocket, netns  string
 	metrics, health   string
 	sysctls, stateDir string
+	maxSeries         uint32
 	logLevel          slog.Level
 	// apiServer is the value of KUBERNETES_SERVICE_HOST.
 	apiServer string
@@ -50,7 +52,8 @@ func parse(args []string, getenv func(string) string) (options, error) {
 		"directory of the pods' network namespaces, if the container runtime does not use "+podnetns.DefaultNetNS)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7960", "address and port for /metrics; 0 disables it")
-	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port for /healthz and /readyz; 0 disables them")
+	f.Uint32Var(&o.maxSeries, "metrics-max-series", export.DefaultMaxSeries, "limit for the series about VirtualServers and real servers; 0 disables them")
+	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port for /healthz, /readyz and the live data of kubectl lvs; 0 disables them")
 	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")

@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -133,7 +134,7 @@ func (c *Checker) searchFirewall(ctx context.Context) {
 		if time.Since(c.searchedAt) < searchInterval {
 			return
 		}
-		dropped = c.findChains(ctx, link.Name, view.Pool.Guard)
+		dropped = c.findChains(ctx)
 		searchedAt = time.Now()
 	}
 	if ctx.Err() != nil {
@@ -175,19 +176,31 @@ func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
 	return drops
 }
 
-func (c *Checker) findChains(ctx context.Context, link string, guarded bool) map[netstate.ServiceKey]Dropped {
+// FindChain returns the first chain that appears to drop the packets of a service, or nil.
+func (c *Checker) FindChain(ctx context.Context, service netstate.ServiceKey) (*live.Chain, error) {
+	view := c.env.View()
+	packet := firewall.Packet{
+		Interface: view.Link(c.cfg.Interface).Name, VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port, Tracked: !view.Pool.Guard,
+	}
+	chains, err := c.cfg.Firewall.Drops(ctx, packet)
+	if err != nil || len(chains) == 0 {
+		return nil, err
+	}
+	return &live.Chain{Name: chains[0].String(), Advice: chains[0].Advice(packet), Unreadable: chains[0].Legacy}, nil
+}
+
+func (c *Checker) findChains(ctx context.Context) map[netstate.ServiceKey]Dropped {
 	dropped := map[netstate.ServiceKey]Dropped{}
 	for _, vip := range c.cfg.Sample(maxSearchedVIPs) {
 		outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
 		for service := range outcome.State.Services {
-			packet := firewall.Packet{Interface: link, VIP: vip, Protocol: service.Protocol, Port: service.Port, Tracked: !guarded}
-			chains, err := c.cfg.Firewall.Drops(ctx, packet)
+			chain, err := c.FindChain(ctx, service)
 			if err != nil {
 				c.warn(ctx, "Failed to search the firewall for the chain that drops client traffic", "error", err)
 				return dropped
 			}
-			if len(chains) > 0 {
-				dropped[service.Unmarked()] = Dropped{Chain: chains[0].String(), Advice: chains[0].Advice(packet)}
+			if chain != nil {
+				dropped[service.Unmarked()] = Dropped{Chain: chain.Name, Advice: chain.Advice}
 			}
 		}
 	}

@@ -41,6 +41,13 @@ func (m *Marks) get(k netstate.ServiceKey) uint32 {
 	return mark
 }
 
+// assigned returns the mark of a service, or 0 if it has none.
+func (m *Marks) assigned(k netstate.ServiceKey) uint32 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byService[k]
+}
+
 // Mark returns the mark of a guard entry's service, assigning one if necessary.
 func (m *Marks) Mark(k netstate.GuardKey) uint32 { return m.get(markedService(k)) }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,6 +42,17 @@ type Tree struct {
 
 // ConfPath returns the name of an interface's IPv4 setting.
 func ConfPath(link, name string) string { return filepath.Join("ipv4/conf", link, name) }
+
+// Forwards reports whether the host routes packets of an address's family. It returns true if the
+// setting cannot be read.
+func Forwards(root string, addr netip.Addr) bool {
+	name := "ipv4/ip_forward"
+	if addr.Is6() {
+		name = "ipv6/conf/all/forwarding"
+	}
+	value, _ := Tree{Root: root}.Read(name)
+	return value != "0"
+}
 
 // TrackedConnections returns the size and the limit of the caller's conntrack table. A full table
 // drops new connections. An empty root means netns.DefaultSysctls.

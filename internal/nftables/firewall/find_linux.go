@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// ownTable is the name of the guard's tables.
+	// ownTable starts the names of the operator's tables.
 	ownTable = "lvs-operator"
 	// ipvsPriority is the priority of IPVS in the input hook (ip_vs_core.c). Later chains do not
 	// see its packets.
@@ -108,7 +108,7 @@ var families = map[nftables.TableFamily]string{
 // traverses reports whether a packet passes through a base chain before IPVS. It ignores NAT
 // chains, which do not filter.
 func traverses(c *nftables.Chain, p Packet) bool {
-	if c.Hooknum == nil || c.Priority == nil || c.Table == nil || c.Table.Name == ownTable || c.Type == nftables.ChainTypeNAT {
+	if c.Hooknum == nil || c.Priority == nil || c.Table == nil || strings.HasPrefix(c.Table.Name, ownTable) || c.Type == nftables.ChainTypeNAT {
 		return false
 	}
 	if c.Table.Family != nftables.TableFamilyINet && byte(c.Table.Family) != p.family() {

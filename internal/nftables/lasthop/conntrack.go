@@ -29,13 +29,31 @@ type flow struct {
 	// service is the original destination.
 	service netstate.ServiceKey
 	// replier is the source of replies: the pod, if the destination was translated.
-	replier netip.Addr
+	replier     netip.Addr
+	replierPort uint16
+	// established is true for a TCP connection between its handshake and its first FIN.
+	established bool
 }
 
-// deleteFlows deletes the DNAT flows that match. It streams the table and retains no flows, because
-// a busy node tracks millions. On a kernel without nf_conntrack_netlink it does nothing, and the
-// flows time out.
+// deleteFlows deletes the DNAT flows that match.
 func deleteFlows(ns int, match func(flow) bool) error {
+	writer, err := nft.Namespace{NetNS: ns}.Dial()
+	if err != nil {
+		return err
+	}
+	defer writer.Close() //nolint:errcheck // every deletion was acknowledged
+	var failure error
+	err = eachFlow(ns, func(f flow, message []byte) {
+		if match(f) {
+			failure = cmp.Or(failure, deleteFlow(writer, message))
+		}
+	})
+	return cmp.Or(err, failure)
+}
+
+// eachFlow visits the DNAT flows. It streams the table and retains no flows, because a busy node
+// tracks millions. On a kernel without nf_conntrack_netlink it visits none.
+func eachFlow(ns int, visit func(f flow, message []byte)) error {
 	at := netns.None()
 	if ns != 0 {
 		at = netns.NsHandle(ns)
@@ -48,21 +66,14 @@ func deleteFlows(ns int, match func(flow) bool) error {
 	if err := reader.SetReceiveTimeout(new(unix.NsecToTimeval(conntrackTimeout.Nanoseconds()))); err != nil {
 		return fmt.Errorf("setting the conntrack timeout: %w", err)
 	}
-	writer, err := nft.Namespace{NetNS: ns}.Dial()
-	if err != nil {
-		return err
-	}
-	defer writer.Close() //nolint:errcheck // every deletion was acknowledged
-
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	request.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_NETFILTER: {Socket: reader}}
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
 	request.AddData(nl.NewRtAttr(nl.CTA_STATUS, nl.BEUint32Attr(nft.StatusDNAT)))
 	request.AddData(nl.NewRtAttr(ctaStatusMask, nl.BEUint32Attr(nft.StatusDNAT)))
-	var failure error
 	err = request.ExecuteIter(unix.NETLINK_NETFILTER, 0, func(message []byte) bool {
-		if f, ok := parseFlow(message); ok && match(f) {
-			failure = cmp.Or(failure, deleteFlow(writer, message))
+		if f, ok := parseFlow(message); ok {
+			visit(f, message)
 		}
 		return true
 	})
@@ -70,7 +81,7 @@ func deleteFlows(ns int, match func(flow) bool) error {
 	if nft.IsErrno(err, unix.EINVAL) {
 		return nil
 	}
-	return cmp.Or(err, failure)
+	return err
 }
 
 // deleteFlow sends the dumped entry back unchanged, so that the request includes its zone and ID.
@@ -100,26 +111,29 @@ func parseFlow(message []byte) (flow, bool) {
 	}
 	attributes.ByteOrder = binary.BigEndian
 	var original, reply tuple
+	var tcpState []byte
 	for attributes.Next() {
 		switch attributes.Type() {
 		case nl.CTA_TUPLE_ORIG:
 			attributes.Nested(original.decode)
 		case nl.CTA_TUPLE_REPLY:
 			attributes.Nested(reply.decode)
+		case nl.CTA_PROTOINFO:
+			tcpState = nft.Attribute(nft.Attribute(attributes.Bytes(), nl.CTA_PROTOINFO_TCP), nl.CTA_PROTOINFO_TCP_STATE)
 		}
 	}
 	f := flow{
 		service: netstate.ServiceKey{Key: netstate.Key{Addr: original.dest}, Protocol: original.protocol, Port: original.destPort},
-		replier: reply.source,
+		replier: reply.source, replierPort: reply.sourcePort, established: len(tcpState) == 1 && tcpState[0] == nl.TCP_CONNTRACK_ESTABLISHED,
 	}
 	return f, attributes.Err() == nil && original.dest.IsValid() && reply.source.IsValid()
 }
 
 // tuple is one direction of a flow.
 type tuple struct {
-	source, dest netip.Addr
-	protocol     netstate.Protocol
-	destPort     uint16
+	source, dest         netip.Addr
+	protocol             netstate.Protocol
+	sourcePort, destPort uint16
 }
 
 func (t *tuple) decode(attributes *mdnetlink.AttributeDecoder) error {
@@ -151,6 +165,8 @@ func (t *tuple) decodeProtocol(attributes *mdnetlink.AttributeDecoder) error {
 		switch attributes.Type() {
 		case nl.CTA_PROTO_NUM:
 			t.protocol = netstate.Protocol(attributes.Uint8())
+		case nl.CTA_PROTO_SRC_PORT:
+			t.sourcePort = attributes.Uint16()
 		case nl.CTA_PROTO_DST_PORT:
 			t.destPort = attributes.Uint16()
 		}

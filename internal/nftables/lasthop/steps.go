@@ -26,16 +26,16 @@ func nextStep(have, want netstate.LastHop) netstate.LastHop {
 		sizes[service] = sizeOf(backends)
 	}
 	order := slices.SortedFunc(maps.Keys(sizes), func(a, b netstate.ServiceKey) int { return cmp.Compare(sizes[a], sizes[b]) })
-	mss, total := 0, 0
-	for ; mss < len(order) && total < maxStepBytes; mss++ {
-		total += sizes[order[mss]]
+	count, total := 0, 0
+	for ; count < len(order) && total < maxStepBytes; count++ {
+		total += sizes[order[count]]
 	}
-	if mss == len(order) {
+	if count == len(order) {
 		return want
 	}
 	step := want
 	step.Services = maps.Clone(want.Services)
-	for _, service := range order[mss:] {
+	for _, service := range order[count:] {
 		if before, had := have.Services[service]; had {
 			step.Services[service] = before
 		} else {

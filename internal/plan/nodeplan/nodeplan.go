@@ -25,6 +25,8 @@ type Plan struct {
 	VirtualServers map[types.NamespacedName]struct{}
 	// Pods is the set of pods that are reached through the node, even if they get no connections.
 	Pods map[types.UID]struct{}
+	// Endpoints describes each of those pods in each service, for the metrics.
+	Endpoints map[netstate.DestinationKey]Endpoint
 	// Tunneled is the set of VIPs whose packets arrive through a tunnel.
 	Tunneled map[netip.Addr]struct{}
 	// Probes maps each health check to the namespace whose budget it uses.
@@ -35,12 +37,19 @@ type Plan struct {
 	Next time.Duration
 }
 
+// Endpoint names a pod and the objects that select it.
+type Endpoint struct {
+	VirtualServer types.NamespacedName
+	Service, Pod  string
+}
+
 // New returns an empty Plan.
 func New() Plan {
 	return Plan{
 		Services:       map[netstate.ServiceKey]netstate.Backends{},
 		VirtualServers: map[types.NamespacedName]struct{}{},
 		Pods:           map[types.UID]struct{}{},
+		Endpoints:      map[netstate.DestinationKey]Endpoint{},
 		Tunneled:       map[netip.Addr]struct{}{},
 		Probes:         map[health.Probe]string{},
 		InServiceSince: map[netstate.DestinationKey]time.Time{},
@@ -52,6 +61,7 @@ func (p *Plan) Add(other Plan) {
 	maps.Copy(p.Services, other.Services)
 	maps.Copy(p.VirtualServers, other.VirtualServers)
 	maps.Copy(p.Pods, other.Pods)
+	maps.Copy(p.Endpoints, other.Endpoints)
 	maps.Copy(p.Tunneled, other.Tunneled)
 	maps.Copy(p.Probes, other.Probes)
 	maps.Copy(p.InServiceSince, other.InServiceSince)

@@ -7,15 +7,18 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
-// Start returns the program's logger, and redirects slog, controller-runtime and klog to it. Call
-// it once.
+// Start returns the program's logger, and redirects slog, controller-runtime and klog to it. It
+// logs the version. Call it once.
 func Start(out io.Writer, level slog.Level) *slog.Logger {
 	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level}))
 	slog.SetDefault(log)
 	libraries := logr.FromSlogHandler(WithoutRepeats(log.Handler()))
 	ctrl.SetLogger(libraries)
 	klog.SetLogger(libraries)
+	log.Info("Starting", "version", version.Get())
 	return log
 }

@@ -1,0 +1,99 @@
+package conditions
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+// nodeCheckName is not a valid name in the API, so it cannot collide with a user's check.
+const nodeCheckName = "(node)"
+
+// Ports describes each port of a VIP, sorted and without traffic. Servers get their states by the
+// same rules as in a VirtualServer's status.
+func Ports(address Address, report func(health.Probe) health.Report) []live.Port {
+	in := Outcome{Report: report}
+	expanded, servers := expandPods(in, address), map[netstate.ServiceKey][]live.Server{}
+	described := map[netstate.DestinationKey]bool{}
+	for key, destination := range address.State.Destinations {
+		if server, ok := unplannedServer(address.Desired, key, destination); ok {
+			servers[key.Service], described[key] = append(servers[key.Service], server), server.Kind != live.Node
+		}
+	}
+	for _, key := range destinationsOf(expanded.Desired) {
+		if !described[key] {
+			servers[key.Service] = append(servers[key.Service], plannedServer(in, expanded, key))
+		}
+	}
+	ports := make([]live.Port, 0, len(address.Desired.Owners))
+	for key, owner := range address.Desired.Owners {
+		_, lost := address.QuorumLost[key]
+		slices.SortFunc(servers[key], func(a, b live.Server) int { return cmp.Or(a.Address.Compare(b.Address), cmp.Compare(a.Kind, b.Kind)) })
+		ports = append(ports, live.Port{
+			Target: live.TargetOf(key), Owner: live.Owner{Namespace: owner.Namespace, VirtualServer: owner.Name},
+			Scheduler: address.State.Services[key].Scheduler, Marked: key.Marked, Proxied: address.Desired.Policy(key).Proxied,
+			QuorumLost: lost, Servers: servers[key],
+		})
+	}
+	slices.SortFunc(ports, func(a, b live.Port) int { return a.Compare(b.Target) })
+	return ports
+}
+
+// unplannedServer describes a destination in the kernel that is not a real server of the plan: a
+// node, the sorry server, or a server that drains after its removal.
+func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destination netstate.Destination) (live.Server, bool) {
+	server := live.Server{
+		Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port),
+		Method: destination.Method.String(), Weight: destination.Weight, State: string(v1alpha1.ObservedDraining),
+	}
+	if destination.Weight > 0 {
+		server.State = string(v1alpha1.ObservedUp)
+	}
+	switch _, planned := desired.Server(key); {
+	case netstate.IsNodeDestination(key, destination):
+		server.Kind, server.Address = live.Node, netip.AddrPortFrom(cmp.Or(desired.Nodes[key.Addr], key.Addr), key.Port)
+	case key.Addr == desired.Policy(key.Service).Sorry:
+		server.Kind = live.SorryServer
+	case planned:
+		return live.Server{}, false
+	default:
+		server.Reason = "no longer a real server"
+	}
+	return server, true
+}
+
+// plannedServer describes a real server. The address must be a result of expandPods.
+func plannedServer(in Outcome, address Address, key netstate.DestinationKey) live.Server {
+	found, state := inspect(in, address, key, plan.Server{}), serverState{draining: address.Draining[key]}
+	state.add(found, newServiceSummary(address, key.Service))
+	observed := state.observe()
+	server := live.Server{
+		Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: found.server.Pod,
+		State: string(observed.state), Reason: observed.reason, Weight: found.weight,
+	}
+	if pod, delivered := address.Desired.Delivered[key]; delivered {
+		server.Method, server.Via = string(v1alpha1.ForwardingMethodNode), cmp.Or(address.Desired.Nodes[pod.By], pod.By)
+		if pod.Leaving {
+			server.State = string(v1alpha1.ObservedDraining)
+		}
+	} else if method := cmp.Or(address.Desired.State.Destinations[key].Method, address.State.Destinations[key].Method); method != 0 {
+		server.Method = method.String()
+	}
+	for _, check := range address.Desired.Checks[key] {
+		if kind := check.Probe.Target.Type; kind == health.Node || kind == health.RemoteNode {
+			check.Name = nodeCheckName
+		}
+		if report := in.Report(check.Probe); !report.LastAttempt.IsZero() {
+			server.Checks = append(server.Checks, live.Check{
+				Name: check.Name, Error: report.LastError, Seconds: report.LastDuration.Seconds(), Failures: report.Failures,
+			})
+		}
+	}
+	return server
+}

@@ -1,0 +1,111 @@
+// Package inspect answers requests for a director's live data: the state and traffic of each port
+// (inspect.go), and probes of a port's path (probe.go). It changes nothing, runs only on request,
+// and holds no lock of the director during I/O. Start with Inspector.
+package inspect
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+)
+
+// Director provides the desired and the observed state of VIPs.
+type Director interface {
+	Keys() []netstate.Key
+	Plan(netip.Addr) (plan.Desired, bool)
+	// Address leaves the field Desired empty.
+	Address(netip.Addr) conditions.Address
+	Report(health.Probe) health.Report
+	// ServiceOf returns the serviceName of a VirtualServer, or "" if it has none or is unknown.
+	ServiceOf(types.NamespacedName) string
+}
+
+// Kernel reads IPVS.
+type Kernel interface {
+	// Statistics omits services that do not exist. With an error it returns those read so far.
+	Statistics(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]live.Statistics, error)
+	// Handshakes counts the TCP connections of the matching clients by destination.
+	Handshakes(ctx context.Context, service netstate.ServiceKey, match func(client netip.Addr) bool) (map[netip.Addr]live.Handshakes, error)
+}
+
+// Inspector implements export.Source for a director.
+type Inspector struct {
+	Node     string
+	Director Director
+	Kernel   Kernel
+	// Link returns the announcement interface, or nil while there is none.
+	Link func() *checks.Link
+}
+
+// Ports implements export.Source.
+func (i *Inspector) Ports(vip netip.Addr) []live.Port {
+	keys := []netstate.Key{{Addr: vip}}
+	if !vip.IsValid() {
+		keys = i.Director.Keys()
+		slices.SortFunc(keys, netstate.Key.Compare)
+	}
+	var ports []live.Port
+	for _, key := range slices.Compact(keys) {
+		desired, planned := i.Director.Plan(key.Addr)
+		if !planned {
+			continue
+		}
+		address := i.Director.Address(key.Addr)
+		address.Desired = desired
+		for _, port := range conditions.Ports(address, i.Director.Report) {
+			port.Announced = address.Director == i.Node
+			port.Service = i.Director.ServiceOf(types.NamespacedName{Namespace: port.Namespace, Name: port.VirtualServer})
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// Measure implements export.Source.
+func (i *Inspector) Measure(ctx context.Context, ports []live.Port) error {
+	var keys []netstate.ServiceKey
+	for n := range ports {
+		if !ports[n].Proxied {
+			keys = append(keys, keyOf(&ports[n]))
+		}
+	}
+	all, err := i.Kernel.Statistics(ctx, keys)
+	for n := range ports {
+		port := &ports[n]
+		statistics, found := all[keyOf(port)]
+		if !found {
+			continue
+		}
+		port.Traffic = &statistics.Total
+		for m := range port.Servers {
+			server := &port.Servers[m]
+			if traffic, found := statistics.Destinations[destinationOf(server)]; found && !server.Via.IsValid() {
+				server.Traffic = &traffic
+			}
+		}
+	}
+	return err
+}
+
+func keyOf(port *live.Port) netstate.ServiceKey {
+	key := port.Key()
+	key.Marked = port.Marked
+	return key
+}
+
+// destinationOf returns the address by which IPVS knows a server.
+func destinationOf(server *live.Server) netip.AddrPort {
+	if server.Kind == live.Node && server.Method == netstate.DR.String() {
+		return netip.AddrPortFrom(netstate.DeliveryAddress(server.Address.Addr()), server.Address.Port())
+	}
+	return server.Address
+}

@@ -1,0 +1,196 @@
+package export
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// DefaultMaxSeries is enough for about 500 ports with four checked servers each.
+const DefaultMaxSeries = 20000
+
+// The most series that a port, a server and a check produce.
+const (
+	seriesPerPort   = 6
+	seriesPerServer = 6
+	seriesPerCheck  = 2
+)
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, append([]string{"namespace", "virtualserver", "service", "vip", "port", "protocol"}, labels...), nil)
+}
+
+func describeServer(name, help string, labels ...string) *prometheus.Desc {
+	return describe(name, help, append([]string{"server", "pod"}, labels...)...)
+}
+
+var (
+	portConnections = describe("lvs_virtualserver_connections_total", "Connections that this director scheduled.")
+	portPackets     = describe("lvs_virtualserver_received_packets_total", "Packets from clients that this director forwarded.")
+	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded.")
+	portActive      = describe("lvs_virtualserver_active_connections", "Established connections. Only the active director reports them.")
+	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
+	portQuorum      = describe("lvs_virtualserver_quorum_lost", "1 while the healthy weight is below the quorum. Only the active director reports it.")
+
+	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
+	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")
+	serverBytes       = describeServer("lvs_server_received_bytes_total", "Bytes forwarded to the real server.")
+	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the pod's replies. Absent with direct routing.")
+	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the pod's replies. Absent with direct routing.")
+	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server.")
+	serverState       = describeServer("lvs_server_state", "1 for the real server's current state on the active director.", "state")
+	serverWeight      = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
+	checkDuration     = describeServer("lvs_server_check_duration_seconds", "Duration of this director's last attempt of the health check.", "check")
+	checkFailures     = describeServer("lvs_server_check_failures_total", "This director's failed attempts of the health check.", "check")
+
+	omittedPorts = prometheus.NewDesc("lvs_metrics_omitted_ports", "Ports that lack some or all of their series because of the series limit.", nil, nil)
+	readFailed   = prometheus.NewDesc("lvs_metrics_read_failed", "1 if this scrape could not read all traffic counters from the kernel.", nil, nil)
+)
+
+// Collector exports the ports of a Source. It passes the kernel's counters on unchanged, so a restart
+// of the process does not affect them. Standby directors omit the gauges that describe the whole
+// pool, so that a sum over all directors and agents counts everything once.
+type Collector struct {
+	Source Source
+	// Agent is true if Source is an agent, which reports only the traffic of pods.
+	Agent bool
+	// MaxSeries limits the series of ports, servers and checks. 0 disables them.
+	MaxSeries int
+	Log       *slog.Logger
+
+	// mu keeps concurrent scrapes from occupying more than one CPU.
+	mu sync.Mutex
+}
+
+// Describe implements prometheus.Collector. It sends nothing, which spares each scrape the
+// comparison of every series with its descriptor.
+func (c *Collector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (c *Collector) Collect(out chan<- prometheus.Metric) {
+	if c.MaxSeries == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ports, budget := c.Source.Ports(netip.Addr{}), c.MaxSeries
+	omitted := len(ports)
+	if !c.Agent {
+		// The totals of ports take precedence over servers, because alerts depend on them.
+		ports = ports[:min(len(ports), budget/seriesPerPort)]
+		budget -= len(ports) * seriesPerPort
+	}
+	err := c.Source.Measure(ctx, ports)
+	if err != nil {
+		c.Log.Warn("Failed to read the traffic counters", "error", err)
+	}
+	for i := range ports {
+		port := &ports[i]
+		to := series{out, []string{port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol}}
+		to.port(port)
+		if needed := serverSeries(port); needed <= budget {
+			budget, omitted = budget-needed, omitted-1
+			to.servers(port, c.Agent)
+		}
+	}
+	series{out: out}.gauge(omittedPorts, float64(omitted))
+	series{out: out}.flag(readFailed, err != nil)
+}
+
+func serverSeries(port *live.Port) (count int) {
+	for i := range port.Servers {
+		if server := &port.Servers[i]; server.Kind != live.Node {
+			count += seriesPerServer + seriesPerCheck*len(server.Checks)
+		}
+	}
+	return count
+}
+
+// series sends samples that share label values.
+type series struct {
+	out    chan<- prometheus.Metric
+	labels []string
+}
+
+func (s series) with(labels ...string) series { return series{s.out, slices.Concat(s.labels, labels)} }
+
+func (s series) counter(desc *prometheus.Desc, value uint64) {
+	s.out <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, float64(value), s.labels...)
+}
+
+func (s series) gauge(desc *prometheus.Desc, value float64) {
+	s.out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, s.labels...)
+}
+
+func (s series) flag(desc *prometheus.Desc, set bool) {
+	value := 0.0
+	if set {
+		value = 1
+	}
+	s.gauge(desc, value)
+}
+
+func (s series) port(port *live.Port) {
+	if t := port.Traffic; t != nil {
+		s.counter(portConnections, t.Connections)
+		s.counter(portPackets, t.Received.Packets)
+		s.counter(portBytes, t.Received.Bytes)
+		if port.Announced {
+			s.gauge(portActive, float64(t.Active))
+		}
+	}
+	if !port.Announced || port.Proxied {
+		return
+	}
+	ready := 0
+	for i := range port.Servers {
+		if server := &port.Servers[i]; server.Kind == live.RealServer && server.Weight > 0 {
+			ready++
+		}
+	}
+	s.gauge(portServers, float64(ready))
+	s.flag(portQuorum, port.QuorumLost)
+}
+
+func (s series) servers(port *live.Port, agent bool) {
+	for i := range port.Servers {
+		server := &port.Servers[i]
+		if server.Kind == live.Node {
+			continue // The node's agent reports this traffic by pod.
+		}
+		to := s.with(server.Address.String(), server.Pod)
+		if server.Traffic != nil {
+			to.serverTraffic(server.Traffic, agent || port.Announced)
+		}
+		if port.Announced {
+			to.with(server.State).gauge(serverState, 1)
+			to.gauge(serverWeight, float64(server.Weight))
+		}
+		for _, check := range server.Checks {
+			to.with(check.Name).gauge(checkDuration, check.Seconds)
+			to.with(check.Name).counter(checkFailures, check.Failures)
+		}
+	}
+}
+
+func (s series) serverTraffic(t *live.Traffic, withActive bool) {
+	s.counter(serverConnections, t.Connections)
+	s.counter(serverPackets, t.Received.Packets)
+	s.counter(serverBytes, t.Received.Bytes)
+	if t.Sent != nil {
+		s.counter(serverSentPackets, t.Sent.Packets)
+		s.counter(serverSentBytes, t.Sent.Bytes)
+	}
+	if withActive {
+		s.gauge(serverActive, float64(t.Active))
+	}
+}

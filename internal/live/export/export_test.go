@@ -1,0 +1,152 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
+	"pgregory.net/rapid"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// source has identical ports, each with checked servers and one node.
+type source struct {
+	ports, servers int
+	announced      bool
+	sent           *live.Volume
+	err            error
+
+	measured int
+}
+
+func (s *source) Ports(netip.Addr) (ports []live.Port) {
+	for i := range s.ports {
+		port := live.Port{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1"), Port: uint16(80 + i), Protocol: "TCP"}, Announced: s.announced}
+		for j := range s.servers {
+			address := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(j)}), 80)
+			port.Servers = append(port.Servers,
+				live.Server{Kind: live.RealServer, Address: address, State: "Up", Weight: 3, Checks: []live.Check{{Name: "tcp", Seconds: 0.5, Failures: 2}}})
+		}
+		port.Servers = append(port.Servers, live.Server{Kind: live.Node, Weight: 1})
+		ports = append(ports, port)
+	}
+	return ports
+}
+
+func (s *source) Measure(_ context.Context, ports []live.Port) error {
+	traffic := &live.Traffic{Connections: 1 << 40, Received: live.Volume{Packets: 20, Bytes: 900}, Sent: s.sent, Active: 7}
+	for i := 0; i < len(ports) && s.err == nil; i++ {
+		ports[i].Traffic, s.measured = traffic, s.measured+1
+		for j := range ports[i].Servers {
+			ports[i].Servers[j].Traffic = traffic
+		}
+	}
+	return s.err
+}
+
+func (s *source) Probe(context.Context, live.Port) (live.Probe, error) { return live.Probe{}, nil }
+
+// scrape returns the sum of each metric, and the number of series with labels.
+func scrape(t rapid.TB, from *source, maxSeries int) (sums map[string]float64, series int) {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(&Collector{Source: from, MaxSeries: maxSeries, Log: slog.New(slog.DiscardHandler)})
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sums = map[string]float64{}
+	for _, family := range families {
+		for _, metric := range family.GetMetric() {
+			sums[family.GetName()] += metric.GetCounter().GetValue() + metric.GetGauge().GetValue()
+			series += min(len(metric.GetLabel()), 1)
+		}
+	}
+	return sums, series
+}
+
+func TestOnlyTheActiveDirectorReportsGauges(t *testing.T) {
+	want := map[string]float64{
+		"lvs_virtualserver_connections_total": 1 << 40, "lvs_virtualserver_received_packets_total": 20, "lvs_virtualserver_received_bytes_total": 900,
+		"lvs_server_connections_total": 1 << 40, "lvs_server_received_packets_total": 20, "lvs_server_received_bytes_total": 900,
+		"lvs_server_check_duration_seconds": 0.5, "lvs_server_check_failures_total": 2, "lvs_metrics_omitted_ports": 0, "lvs_metrics_read_failed": 0,
+	}
+	got, _ := scrape(t, &source{ports: 1, servers: 1}, DefaultMaxSeries)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("standby (-want +got):\n%s", diff)
+	}
+	want["lvs_virtualserver_active_connections"], want["lvs_virtualserver_ready_servers"], want["lvs_virtualserver_quorum_lost"] = 7, 1, 0
+	want["lvs_server_active_connections"], want["lvs_server_state"], want["lvs_server_weight"] = 7, 1, 3
+	got, _ = scrape(t, &source{ports: 1, servers: 1, announced: true}, DefaultMaxSeries)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("active (-want +got):\n%s", diff)
+	}
+}
+
+// A 0 followed by the true value would show as a spike.
+func TestUnreadCountersAreAbsent(t *testing.T) {
+	got, _ := scrape(t, &source{ports: 1, servers: 1, announced: true, err: errors.New("no reply")}, DefaultMaxSeries)
+	if _, found := got["lvs_virtualserver_connections_total"]; found || got["lvs_metrics_read_failed"] != 1 || got["lvs_virtualserver_ready_servers"] != 1 {
+		t.Errorf("got %v, want the failure and the ready servers, but no counter", got)
+	}
+}
+
+func TestSeriesLimit(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		from := &source{ports: rapid.IntRange(0, 8).Draw(t, "ports"), servers: rapid.IntRange(1, 4).Draw(t, "servers"), announced: true}
+		limit := rapid.IntRange(1, 320).Draw(t, "limit")
+		sums, series := scrape(t, from, limit)
+		if series > limit || from.measured != min(from.ports, limit/seriesPerPort) {
+			t.Fatalf("exported %d series and measured %d ports", series, from.measured)
+		}
+		_, all := scrape(t, from, DefaultMaxSeries)
+		complete := int(sums["lvs_server_state"]) / from.servers
+		if int(sums["lvs_metrics_omitted_ports"]) != from.ports-complete || all <= limit && series != all {
+			t.Fatalf("exported %d of %d series: %v", series, all, sums)
+		}
+	})
+}
+
+func TestEveryMetricIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/metrics.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sums, _ := scrape(t, &source{ports: 1, servers: 1, announced: true, sent: &live.Volume{}}, DefaultMaxSeries)
+	for name := range sums {
+		if !strings.Contains(string(page), "`"+name+"`") {
+			t.Errorf("the reference lacks %s", name)
+		}
+	}
+}
+
+func TestHandler(t *testing.T) {
+	const local, remote, probe = "127.0.0.1:1", "192.0.2.9:1", live.ProbePath + "?target="
+	handler := Handler(&source{ports: 1}, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
+	for _, tc := range []struct {
+		from, method, url string
+		want              int
+	}{
+		{local, "GET", live.PortsPath, http.StatusOK},
+		{local, "GET", live.PortsPath + "?vip=web", http.StatusBadRequest},
+		{local, "POST", probe + "192.0.2.1:80/TCP", http.StatusOK},
+		{local, "POST", probe + "192.0.2.1:22/TCP", http.StatusConflict},
+		{remote, "GET", live.PortsPath, http.StatusForbidden},
+		{remote, "POST", probe + "192.0.2.1:80/TCP", http.StatusForbidden},
+		{remote, "GET", "/healthz", http.StatusTeapot},
+	} {
+		request, response := httptest.NewRequest(tc.method, tc.url, nil), httptest.NewRecorder()
+		request.RemoteAddr = tc.from
+		if handler.ServeHTTP(response, request); response.Code != tc.want {
+			t.Errorf("%s %s from %s = %d, want %d", tc.method, tc.url, tc.from, response.Code, tc.want)
+		}
+	}
+}

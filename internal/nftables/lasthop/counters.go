@@ -1,0 +1,207 @@
+package lasthop
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+const (
+	countersTableName = "lvs-operator-traffic"
+	// countPriority is after DNAT, and before the reverse translation of replies. Packets in both
+	// directions then carry the pod's address.
+	countPriority = -90
+	// statusConfirmed is IPS_CONFIRMED, which only the first packet of a connection lacks.
+	statusConfirmed = 1 << 3
+)
+
+// The sets of a family. They have the same elements, each with a counter.
+const (
+	connectionsSet = "connections"
+	receivedSet    = "received"
+	sentSet        = "sent"
+)
+
+// Counters counts the traffic of each service and pod. It has tables of its own, one per family, so
+// that the counts survive when a new agent rewrites the LastHop, and a kernel without counters in
+// sets (before Linux 5.7) still forwards.
+type Counters nft.Namespace
+
+// Set makes the kernel count exactly these destinations, and keeps their existing counters. A
+// family without any has no table.
+func (c Counters) Set(keys []netstate.DestinationKey) (err error) {
+	for _, f := range nft.Families {
+		var elements []nftables.SetElement
+		for _, key := range keys {
+			if f.Contains(key.Addr) {
+				elements = append(elements, nftables.SetElement{Key: counterKey(key)})
+			}
+		}
+		err = errors.Join(err, c.setFamily(f, elements))
+	}
+	if err != nil {
+		return fmt.Errorf("writing the nftables table %s: %w", countersTableName, err)
+	}
+	return nil
+}
+
+// Remove deletes the tables, if they exist.
+func (c Counters) Remove(context.Context) error { return c.Set(nil) }
+
+func (c Counters) setFamily(f nft.Family, elements []nftables.SetElement) error {
+	conn, err := nft.Namespace(c).Connect()
+	if err != nil {
+		return err
+	}
+	if len(elements) == 0 {
+		if nft.HasSet(conn, counterSet(f, sentSet)) {
+			conn.DelTable(countersTable(f))
+		}
+		return conn.Flush()
+	}
+	sets := counterSets(f, elements)
+	if sets.DiffSets(conn) {
+		return nil
+	}
+	// Elements are written last, so a table that has one of them is complete.
+	if len(sets.Sets[0].Elements) == len(elements) {
+		if err := c.create(conn, f); err != nil {
+			return err
+		}
+	}
+	if err := sets.Queue(conn); err != nil {
+		return err
+	}
+	return conn.Flush()
+}
+
+// Read returns the counters of all destinations, without their open connections.
+func (c Counters) Read() (map[netstate.DestinationKey]live.Traffic, error) {
+	conn, err := nft.Namespace(c).Connect()
+	if err != nil {
+		return nil, err
+	}
+	all := map[netstate.DestinationKey]live.Traffic{}
+	for _, f := range nft.Families {
+		if !nft.HasSet(conn, counterSet(f, sentSet)) {
+			continue
+		}
+		connections, connectionsErr := readVolumes(conn, f, connectionsSet)
+		received, receivedErr := readVolumes(conn, f, receivedSet)
+		sent, sentErr := readVolumes(conn, f, sentSet)
+		if err := errors.Join(connectionsErr, receivedErr, sentErr); err != nil {
+			return nil, fmt.Errorf("reading the nftables table %s: %w", countersTableName, err)
+		}
+		for key, first := range connections {
+			// A dump can skip elements during a change. A 0 in their place would look like a reset.
+			if in, out := received[key], sent[key]; in != nil && out != nil {
+				all[key] = live.Traffic{Connections: first.Packets, Received: *in, Sent: out}
+			}
+		}
+	}
+	return all, nil
+}
+
+func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.DestinationKey]*live.Volume, error) {
+	elements, err := conn.GetSetElements(counterSet(f, set))
+	volumes := make(map[netstate.DestinationKey]*live.Volume, len(elements))
+	for _, e := range elements {
+		if key, ok := parseCounterKey(f, e.Key); ok && e.Counter != nil {
+			volumes[key] = &live.Volume{Packets: e.Counter.Packets, Bytes: e.Counter.Bytes}
+		}
+	}
+	return volumes, err
+}
+
+// Connections counts the translated flows in conntrack by destination.
+func (c Counters) Connections() (map[netstate.DestinationKey]netstate.Connections, error) {
+	all := map[netstate.DestinationKey]netstate.Connections{}
+	err := eachFlow(c.NetNS, func(f flow, _ []byte) {
+		key := netstate.DestinationKey{Service: f.service, Addr: f.replier, Port: f.replierPort}
+		count := all[key]
+		if f.established {
+			count.Active++
+		} else {
+			count.Inactive++
+		}
+		all[key] = count
+	})
+	return all, err
+}
+
+func countersTable(f nft.Family) *nftables.Table {
+	return &nftables.Table{Name: countersTableName, Family: f.TableFamily}
+}
+
+func counterSet(f nft.Family, name string) *nftables.Set {
+	set := f.NewSet(countersTable(f), name,
+		nftables.MustConcatSetType(f.AddressType, nftables.TypeInetProto, nftables.TypeInetService, f.AddressType, nftables.TypeInetService))
+	set.Counter = true
+	return set
+}
+
+// counterKey encodes VIP, protocol, port, pod address and pod port, each padded to 32 bits.
+func counterKey(key netstate.DestinationKey) []byte {
+	return slices.Concat(serviceElement(key.Service), key.Addr.AsSlice(), binary.BigEndian.AppendUint16(nil, key.Port), []byte{0, 0})
+}
+
+func parseCounterKey(f nft.Family, data []byte) (key netstate.DestinationKey, ok bool) {
+	n := int(f.AddressLen)
+	if len(data) != 2*n+12 {
+		return key, false
+	}
+	key.Service.Key.Addr, key.Service.Protocol = nft.ParseAddress(data[:n]), netstate.Protocol(data[n])
+	key.Service.Port = binary.BigEndian.Uint16(data[n+4:])
+	key.Addr, key.Port = nft.ParseAddress(data[n+8:2*n+8]), binary.BigEndian.Uint16(data[2*n+8:])
+	return key, true
+}
+
+// countIn looks a packet up in a set, which increments the element's counter. The offsets locate
+// the pod's address and port.
+func countIn(f nft.Family, set string, addressOffset, portOffset uint32) []expr.Any {
+	return nft.Concat(f.LoadOriginalService(), []expr.Any{
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: addressOffset, Len: f.AddressLen, DestRegister: f.NextRegister + 2},
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: portOffset, Len: 2, DestRegister: f.NextRegister + 2 + f.AddressLen/4},
+	}, nft.InSet(counterSet(f, set).Name))
+}
+
+func counterSets(f nft.Family, elements []nftables.SetElement) (t nft.Table) {
+	for _, name := range []string{connectionsSet, receivedSet, sentSet} {
+		t.Sets = append(t.Sets, nft.Set{Set: counterSet(f, name), Elements: elements, Exclusive: len(elements) > 0})
+	}
+	t.AssignSetIDs()
+	return t
+}
+
+// create writes the table, and leaves any elements as they are.
+func (c Counters) create(conn *nftables.Conn, f nft.Family) error {
+	const sourcePort, destPort = 0, 2
+	table, t := countersTable(f), counterSets(f, nil)
+	count := nft.ChainSpec{Name: "count"}.In(table)
+	toCount := []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: count.Chain.Name}}
+	t.Chains = []nft.Chain{
+		count,
+		// The output chain has already counted packets that arrive on lo.
+		nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: countPriority}.In(table,
+			nft.NewRule("translated", nft.IsDNATed(), nft.InterfaceIsNot("lo"), toCount)),
+		nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: countPriority}.In(table,
+			nft.NewRule("translated", nft.IsDNATed(), toCount)),
+	}
+	conn.AddTable(table)
+	if err := errors.Join(t.Queue(conn), conn.Flush()); err != nil {
+		return err
+	}
+	toPod, isFirst := nft.Not(isReply()), nft.Not(nft.ConntrackHasBits(expr.CtKeySTATUS, statusConfirmed))
+	return nft.Namespace(c).ReplaceRules(count.Chain,
+		nft.Concat(isReply(), countIn(f, sentSet, f.Source, sourcePort)),
+		nft.Concat(toPod, countIn(f, receivedSet, f.Dest, destPort), isFirst, countIn(f, connectionsSet, f.Dest, destPort)))
+}

@@ -1,0 +1,159 @@
+// Package podtraffic reports the traffic that a node forwards to each of its pods. Directors see
+// only the node's total. Start with Meter.
+package podtraffic
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+const (
+	// maxCounted bounds the kernel's memory for counters, which are allocated per CPU.
+	maxCounted = 4096
+	// reuseFactor limits the reading of conntrack to about 2% of the time: a result is reused for
+	// this multiple of the time that it took.
+	reuseFactor = 50
+)
+
+// Kernel counts traffic by service and pod.
+type Kernel interface {
+	// Set makes the kernel count exactly these destinations, and keeps their existing counters.
+	Set([]netstate.DestinationKey) error
+	Read() (map[netstate.DestinationKey]live.Traffic, error)
+	// Connections reads the whole conntrack table.
+	Connections() (map[netstate.DestinationKey]netstate.Connections, error)
+}
+
+// Meter implements export.Source for an agent.
+type Meter struct {
+	kernel Kernel
+	// forwards reports whether the node forwards packets of a VIP's family.
+	forwards  func(vip netip.Addr) bool
+	endpoints atomic.Pointer[map[netstate.DestinationKey]nodeplan.Endpoint]
+	changed   wakeup.Signal
+
+	mu          sync.Mutex
+	connections map[netstate.DestinationKey]netstate.Connections
+	validUntil  time.Time
+}
+
+// New returns a Meter without pods. It leaves the kernel's counters alone until Update is called.
+func New(kernel Kernel, forwards func(vip netip.Addr) bool) *Meter {
+	m := &Meter{kernel: kernel, forwards: forwards, changed: wakeup.NewSignal()}
+	m.endpoints.Store(new(map[netstate.DestinationKey]nodeplan.Endpoint))
+	return m
+}
+
+// Update sets the pods to measure. It does not block, and the caller must not modify the map.
+func (m *Meter) Update(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) {
+	m.endpoints.Store(&endpoints)
+	m.changed.Notify()
+}
+
+// Run maintains the kernel's counters until ctx ends. A failure does not affect forwarding, and is
+// retried after the next Update.
+func (m *Meter) Run(ctx context.Context, log *slog.Logger) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.changed:
+		}
+		keys := sorted(*m.endpoints.Load())
+		if err := m.kernel.Set(keys[:min(len(keys), maxCounted)]); err != nil {
+			log.Warn("Failed to set up the traffic counters of pods", "error", err)
+		}
+	}
+}
+
+func sorted(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) []netstate.DestinationKey {
+	return slices.SortedFunc(maps.Keys(endpoints), func(a, b netstate.DestinationKey) int {
+		if a.Service != b.Service {
+			return live.TargetOf(a.Service).Compare(live.TargetOf(b.Service))
+		}
+		return a.Addr.Compare(b.Addr)
+	})
+}
+
+// Ports implements export.Source.
+func (m *Meter) Ports(vip netip.Addr) (ports []live.Port) {
+	endpoints := *m.endpoints.Load()
+	for _, key := range sorted(endpoints) {
+		target, e := live.TargetOf(key.Service), endpoints[key]
+		if vip.IsValid() && vip != target.VIP {
+			continue
+		}
+		if len(ports) == 0 || ports[len(ports)-1].Target != target {
+			owner := live.Owner{Namespace: e.VirtualServer.Namespace, VirtualServer: e.VirtualServer.Name, Service: e.Service}
+			ports = append(ports, live.Port{Target: target, Owner: owner})
+		}
+		port := &ports[len(ports)-1]
+		port.Servers = append(port.Servers, live.Server{Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: e.Pod})
+	}
+	return ports
+}
+
+// Measure implements export.Source.
+func (m *Meter) Measure(_ context.Context, ports []live.Port) error {
+	if len(ports) == 0 {
+		return nil
+	}
+	counters, err := m.kernel.Read()
+	if err != nil {
+		return err
+	}
+	connections, err := m.readConnections()
+	if err != nil {
+		return err
+	}
+	for _, port := range ports {
+		for i, server := range port.Servers {
+			key := netstate.DestinationKey{Service: port.Key(), Addr: server.Address.Addr(), Port: server.Address.Port()}
+			if traffic, counted := counters[key]; counted {
+				traffic.Active, traffic.Inactive = connections[key].Active, connections[key].Inactive
+				port.Servers[i].Traffic = &traffic
+			}
+		}
+	}
+	return nil
+}
+
+func (m *Meter) readConnections() (map[netstate.DestinationKey]netstate.Connections, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if start := time.Now(); !start.Before(m.validUntil) {
+		connections, err := m.kernel.Connections()
+		if err != nil {
+			return nil, err
+		}
+		m.connections, m.validUntil = connections, start.Add(reuseFactor*time.Since(start))
+	}
+	return m.connections, nil
+}
+
+// Probe implements export.Source. It connects to the pods' own addresses.
+func (m *Meter) Probe(ctx context.Context, port live.Port) (live.Probe, error) {
+	result := live.Probe{ForwardingDisabled: !m.forwards(port.VIP)}
+	if !port.IsTCP() {
+		return result, nil
+	}
+	result.Servers = make([]live.ServerProbe, min(len(port.Servers), live.MaxProbedServers))
+	var wg sync.WaitGroup
+	for i := range result.Servers {
+		address := port.Servers[i].Address
+		wg.Go(func() { result.Servers[i] = live.ServerProbe{Address: address, Direct: live.Connect(ctx, address)} })
+	}
+	wg.Wait()
+	return result, ctx.Err()
+}
