@@ -1,7 +1,7 @@
 # Default values. values.schema.json rejects unknown keys. See docs/reference/chart-values.md.
 
 image:
-  # Image name without the tag. Replace this placeholder with your registry.
+  # Image name without the tag. The registry lvs-operator.local is a placeholder; use your own.
   repository: lvs-operator.local/lvs-operator
   # Image tag. Defaults to the chart's appVersion.
   tag: ""
@@ -121,6 +121,25 @@ realServer:
   # Additional pod annotations and labels.
   podAnnotations: {}
   podLabels: {}
+
+# See docs/guides/monitoring.md.
+monitoring:
+  # Limit for the series about VirtualServers and real servers, on each director and agent. A port
+  # needs up to 6, each of its servers 6, and each check of a server 2. 0 disables them.
+  maxSeries: 20000
+  # Create a PodMonitor and a PrometheusRule. They need the CRDs of the Prometheus Operator.
+  podMonitor: false
+  prometheusRule: false
+  # Names of alerts to omit, such as LVSNoStandby on a single node.
+  disabledAlerts: []
+  # Create a ConfigMap with the label grafana_dashboard, which Grafana's sidecar loads.
+  grafanaDashboard: false
+  # Additional labels for these three objects, such as {release: kube-prometheus-stack}.
+  labels: {}
+
+# Add the chart's view and edit ClusterRoles to the built-in roles view, edit and admin. Everyone
+# who may edit a namespace can then create VirtualServers in it.
+aggregateRoles: false
 
 # Address of the API server. By default, components use the kubernetes Service, which requires
 # kube-proxy or a replacement. Set host to a name or an IP address, without brackets, to connect

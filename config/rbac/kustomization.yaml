@@ -8,3 +8,4 @@ resources:
 - realserver_service_account.yaml
 - realserver_role.yaml
 - realserver_role_binding.yaml
+- user_roles.yaml

@@ -391,7 +391,7 @@ func TestNamesIncludeTheRelease(t *testing.T) {
 	global := []string{"FlowSchema", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 	for key, object := range decode(t, text) {
 		part, follows := strings.CutPrefix(object.GetName(), "edge-lvs-operator-")
-		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "manager-services", "uninstall", "test"}, part) {
+		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "manager-services", "uninstall", "test", "view", "edit", "live"}, part) {
 			t.Errorf("%s is not named after the release and a component", key)
 		}
 		isGlobal := strings.HasPrefix(object.GetKind(), "Cluster") || slices.Contains(global, object.GetKind())

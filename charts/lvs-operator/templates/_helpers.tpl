@@ -147,3 +147,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- if not (kindIs "string" $tag) }}{{ $tag = $tag | int64 | toString }}{{ end }}
 {{- printf "%s:%s" .Values.image.repository $tag }}
 {{- end }}
+
+{{/* monitoring.maxSeries as an integer. Earlier releases have no such value. */}}
+{{- define "lvs-operator.maxSeries" -}}
+{{- dig "maxSeries" 20000 (.Values.monitoring | default dict) | int64 -}}
+{{- end }}

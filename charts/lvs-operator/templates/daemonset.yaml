@@ -60,6 +60,7 @@ spec:
         - --namespace=$(NAMESPACE)
         - --pod-uid=$(POD_UID)
         - --metrics-bind-address=[$(HOST_IP)]:{{ .Values.director.metricsPort }}
+        - --metrics-max-series={{ include "lvs-operator.maxSeries" . }}
         - --health-bind-address=127.0.0.1:{{ .Values.director.healthPort }}
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator

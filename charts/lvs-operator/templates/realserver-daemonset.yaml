@@ -64,6 +64,7 @@ spec:
         - --node-name=$(NODE_NAME)
         - --pod=$(POD_NAMESPACE)/$(POD_NAME)
         - --metrics-bind-address=[$(HOST_IP)]:{{ .metricsPort }}
+        - --metrics-max-series={{ include "lvs-operator.maxSeries" $ }}
         - --health-bind-address=127.0.0.1:{{ .healthPort }}
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator/agent

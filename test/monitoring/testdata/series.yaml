@@ -1,0 +1,65 @@
+# One sample a minute, in promtool's notation.
+healthy:
+  'lvs_director_active{instance="a",pool="default",group="0"}': '1x20'
+  'lvs_director_active{instance="b",pool="default",group="0"}': '0x20'
+  'lvs_director_lease_renewed_timestamp_seconds{instance="a",pool="default",group="0"}': '0+60x20'
+  'lvs_virtualserver_ready_servers{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '2x20'
+  'lvs_virtualserver_quorum_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '0x20'
+  'up{job="lvs-operator",instance="b"}': '1x20'
+  'lvs_range_free_addresses{pool="default",range="services"}': '5x20'
+  'lvs_director_transitions_total{instance="a",reason="Expired"}': '1x20'
+  'lvs_director_gossip_members{instance="a"}': '1x20'
+  'lvs_director_connection_sync{instance="a"}': '1x20'
+  'lvs_realserver_tracked_connections{instance="a"}': '10x20'
+  'lvs_realserver_tracked_connections_max{instance="a"}': '1000x20'
+  'lvs_director_kernel_answers{instance="a"}': '0x20'
+  'lvs_director_unseen_groups{instance="a"}': '0x20'
+  'lvs_director_isolated{instance="a"}': '0x20'
+  'lvs_director_takeover_damped{instance="a"}': '0x20'
+  'lvs_metrics_omitted_ports{instance="a"}': '0x20'
+  'lvs_metrics_read_failed{instance="a"}': '0x20'
+# Each fault replaces or adds series. It must fire the alert of its name, and no other.
+faults:
+  LVSDirectorsAbsent:
+    'lvs_director_active{instance="a",pool="default",group="0"}': '_'
+    'lvs_director_active{instance="b",pool="default",group="0"}': '_'
+  LVSNoActiveDirector:
+    'lvs_director_active{instance="a",pool="default",group="0"}': '0x20'
+    'lvs_director_lease_renewed_timestamp_seconds{instance="a",pool="default",group="0"}': '0x20'
+  LVSSplitBrain:
+    'lvs_director_active{instance="b",pool="default",group="0"}': '1x20'
+  LVSNoRealServers:
+    'lvs_virtualserver_ready_servers{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '0x20'
+    'lvs_virtualserver_quorum_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
+    'lvs_server_state{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",server="192.0.2.9:80",state="Down"}': '1x20'
+  LVSQuorumLost:
+    'lvs_virtualserver_ready_servers{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
+    'lvs_virtualserver_quorum_lost{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
+    'lvs_server_state{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",server="192.0.2.9:80",state="Down"}': '1x20'
+  LVSRealServerDown:
+    'lvs_virtualserver_ready_servers{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP"}': '1x20'
+    'lvs_server_state{instance="a",namespace="shop",virtualserver="web",vip="192.0.2.1",port="80",protocol="TCP",server="192.0.2.9:80",state="Down"}': '1x20'
+  LVSComponentDown:
+    'up{job="lvs-operator",instance="b"}': '0x20'
+  LVSNoStandby:
+    'lvs_director_kernel_answers{instance="a"}': '1x20'
+  LVSLeaseNotRenewed:
+    'lvs_director_lease_renewed_timestamp_seconds{instance="a",pool="default",group="0"}': '0x20'
+  LVSGossipBlocked:
+    'lvs_director_gossip_members{instance="a"}': '0x20'
+  LVSConnectionSyncDown:
+    'lvs_director_connection_sync{instance="a"}': '0x20'
+  LVSAnnouncementsNotSeen:
+    'lvs_director_unseen_groups{instance="a"}': '1x20'
+  LVSDirectorIsolated:
+    'lvs_director_isolated{instance="a"}': '1x20'
+  LVSDirectorOverloaded:
+    'lvs_director_takeover_damped{instance="a"}': '1x20'
+  LVSVIPsFlapping:
+    'lvs_director_transitions_total{instance="a",reason="Expired"}': '0+1x20'
+  LVSConntrackTableFull:
+    'lvs_realserver_tracked_connections{instance="a"}': '900x20'
+  LVSRangeExhausted:
+    'lvs_range_free_addresses{pool="default",range="services"}': '0x20'
+  LVSMetricsIncomplete:
+    'lvs_metrics_omitted_ports{instance="a"}': '3x20'
