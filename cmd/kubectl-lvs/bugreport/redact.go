@@ -1,0 +1,75 @@
+package bugreport
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+const (
+	redacted = "REDACTED"
+	// minSecretLength keeps short values, such as the path /healthz, from being replaced everywhere.
+	minSecretLength = 12
+)
+
+// secretFields can hold a credential. Each is a field name with that of its parent.
+var secretFields = []string{
+	"notify.url", "headers.value", "http.path", "udp.payload", "holders.share", "annotations." + v1alpha1.AnnotationShare,
+}
+
+// redactor removes credentials from objects, and remembers them because messages may quote them.
+type redactor struct{ secrets []string }
+
+// marshal returns a value as YAML without credentials.
+func (r *redactor) marshal(value any) (string, error) {
+	var tree any
+	data, err := json.Marshal(value)
+	if err == nil {
+		err = json.Unmarshal(data, &tree)
+	}
+	if err != nil {
+		return "", err
+	}
+	r.walk("", tree)
+	data, err = yaml.Marshal(tree)
+	return string(data), err
+}
+
+func (r *redactor) walk(parent string, node any) {
+	items, _ := node.([]any)
+	for _, item := range items {
+		r.walk(parent, item)
+	}
+	fields, _ := node.(map[string]any)
+	for name, value := range fields {
+		switch text, _ := value.(string); {
+		case name == "managedFields", parent == "status" && name == "images":
+			delete(fields, name)
+		case slices.Contains(secretFields, parent+"."+name):
+			if fields[name] = redacted; len(text) >= minSecretLength {
+				r.secrets = append(r.secrets, text)
+			}
+		// Annotations include kubectl's copy of the whole object.
+		case parent == "annotations" && !strings.HasPrefix(name, v1alpha1.GroupVersion.Group+"/"), parent == "env" && name == "value":
+			fields[name] = redacted
+		default:
+			r.walk(name, value)
+		}
+	}
+}
+
+// replacer removes the remembered credentials from any text.
+func (r *redactor) replacer() *strings.Replacer {
+	var pairs []string
+	// The first match wins, and one value can be the beginning of another.
+	slices.SortFunc(r.secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
+	for _, secret := range r.secrets {
+		pairs = append(pairs, secret, redacted)
+	}
+	return strings.NewReplacer(pairs...)
+}

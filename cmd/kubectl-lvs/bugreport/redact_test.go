@@ -1,0 +1,44 @@
+package bugreport
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+func TestArchiveHasNoCredentials(t *testing.T) {
+	var (
+		pool v1alpha1.DirectorPool
+		vs   v1alpha1.VirtualServer
+	)
+	pool.Spec.Notify = &v1alpha1.Notify{URL: "https://example.com/SECRET"}
+	vs.Annotations = map[string]string{"other": "SECRET", v1alpha1.AnnotationShare: "SECRET", v1alpha1.AnnotationDrainedServers: "KEPT"}
+	vs.Spec.HealthChecks = []v1alpha1.HealthCheck{
+		{HTTP: &v1alpha1.HTTPCheck{Path: "/?SECRET", Headers: []v1alpha1.HTTPHeader{{Name: "KEPT", Value: "Bearer SECRET"}}}},
+		{UDP: &v1alpha1.UDPCheck{Payload: "SECRET"}},
+	}
+	r := &Report{files: map[string]string{"log": `KEPT: the server replied "bad token Bearer SECRET"`}}
+	r.addYAML("objects", []any{
+		pool, vs,
+		corev1.Container{Env: []corev1.EnvVar{{Name: "KEPT", Value: "SECRET"}}},
+		v1alpha1.AddressClaimSpec{Holders: []v1alpha1.AddressHolder{{Share: "SECRET"}}},
+	})
+	var archive bytes.Buffer
+	if err := r.Write(&archive); err != nil {
+		t.Fatal(err)
+	}
+	plain, err := gzip.NewReader(&archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	content, err := io.ReadAll(plain)
+	if text := string(content); err != nil || strings.Contains(text, "SECRET") || strings.Count(text, "KEPT") != 4 {
+		t.Errorf("want KEPT four times and no SECRET, got %v:\n%s", err, text)
+	}
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+)
+
+// hostile has a status message that would clear the screen and forge a result.
+const hostile = `{"apiVersion": "lvs-operator.io/v1alpha1", "kind": "VirtualServerList", "items": [{
+	"metadata": {"namespace": "default", "name": "web"}, "spec": {"addresses": ["192.0.2.1"], "ports": [{"port": 80}]},
+	"status": {"conditions": [{"type": "Accepted", "status": "False", "reason": "Invalid", "message": "\u001b[2J\nIt answers."}]}}]}`
+
+func TestRun(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/default/virtualservers"):
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, hostile)
+		case strings.Contains(r.URL.Path, "/without-crds/"):
+			w.WriteHeader(http.StatusNotFound)
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer server.Close()
+	for _, tc := range []struct {
+		args   string
+		status int
+		want   string
+	}{
+		{"--help", 0, "kubectl lvs [command]"},
+		{"--version", 0, "kubectl-lvs dev ("},
+		{"stauts", 2, "\nstatus"},
+		{"why", 2, "one argument is required: kubectl lvs why (ADDRESS"},
+		{"why web", 2, `"web" is not ADDRESS`},
+		{"why vs/web --from me", 2, `--from "me" is not an IP address`},
+		{"why vs/web -o yaml", 2, "the only format is json"},
+		{"why vs/web", 1, "\uFFFD[2J\uFFFDIt answers."},
+		{"why 192.0.2.1 -o json", 1, `"cause": "Invalid"`},
+		{"why 192.0.2.2", 2, "you lack the permission to list virtualservers.lvs-operator.io in all namespaces"},
+		{"status", 0, "NotReady: Invalid"},
+		{"status vs/other", 2, "no VirtualServer matches vs/other"},
+		{"status -n without-crds", 2, "lvs-operator is not installed"},
+		{"top", 2, "pods/portforward"},
+		{"drain 192.0.2.9", 2, "no VirtualServer has the real server 192.0.2.9"},
+		{"check --range 192.0.2.9-1", 2, "--range"},
+		{"__complete why vs", 0, "vs/web\n:4"},
+	} {
+		var out strings.Builder
+		args, flags := strings.Fields(tc.args), []string{"--kubeconfig=" + os.DevNull, "--server=" + server.URL}
+		status := Run(t.Context(), append(args[:1:1], append(flags, args[1:]...)...), &out, &out)
+		if status != tc.status || !strings.Contains(out.String(), tc.want) {
+			t.Errorf("%s: got the status %d, want %d and %q:\n%s", tc.args, status, tc.status, tc.want, &out)
+		}
+	}
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+func (s *session) statusCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "status [ADDRESS[:PORT] | vs/NAME | svc/NAME]", Short: "Show the directors and their IPVS tables",
+		Long: `Show the directors, and what ipvsadm -Ln shows on each, with the names of pods and nodes.
+
+A standby also counts the connections that it has received by connection sync.`,
+		Example: "  kubectl lvs status -A\n  kubectl lvs status svc/web -n shop",
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.complete(s.queries),
+		RunE: s.connected(func(ctx context.Context, args []string) error {
+			o, err := s.overview(ctx, args...)
+			if err != nil {
+				return err
+			}
+			return s.print(o, func() { printStatus(s.stdout, o); s.warnAbout(o) })
+		}),
+	}
+	s.addOutputFlag(cmd)
+	s.addAllNamespacesFlag(cmd)
+	return cmd
+}
+
+// overview reads the ports in the scope, or those that the optional argument selects.
+func (s *session) overview(ctx context.Context, args ...string) (_ *overview.Overview, err error) {
+	var q diagnose.Query
+	if len(args) > 0 {
+		if q, err = diagnose.ParseQuery(args[0], s.namespace); err != nil {
+			return nil, err
+		}
+	}
+	state, err := s.stateFor(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	state.VirtualServers = slices.DeleteFunc(state.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return !q.Selects(&vs) })
+	now := time.Now()
+	ports, gaps := s.client.Ports(ctx, state, state.Reporters(state.VirtualServers...), q.Target.VIP)
+	o, other := overview.Build(state, ports, gaps, now), func(p overview.Port) bool { return !q.Covers(p.Target) }
+	for i := range o.Directors {
+		o.Directors[i].Ports = slices.DeleteFunc(o.Directors[i].Ports, other)
+	}
+	if o.Ports = slices.DeleteFunc(o.Ports, other); len(args) > 0 && len(o.Ports) == 0 {
+		return nil, fmt.Errorf("no VirtualServer matches %s; kubectl lvs why shows the reason", q)
+	}
+	return o, nil
+}
+
+func (s *session) warnAbout(o *overview.Overview) {
+	if s.warn(o.Gaps); len(o.Ports) == 0 && !s.allNamespaces {
+		printLine(s.stderr, "No VirtualServers in namespace %s. -A shows all namespaces.", s.namespace)
+	}
+}
+
+func printStatus(out io.Writer, o *overview.Overview) {
+	rows := [][]string{{"DIRECTOR", "POOL", "ROLE", "ADDRESS", "VERSION", "PROBLEM"}}
+	for _, d := range o.Directors {
+		if d.Held {
+			d.Role += ",Held"
+		}
+		rows = append(rows, []string{d.Name, d.Pool, d.Role, orDash(d.Address), orDash(d.Version), d.Problem})
+	}
+	if len(o.Directors) > 0 {
+		printTable(out, rows)
+	}
+	for _, d := range o.Directors {
+		printPorts(out, fmt.Sprintf("%s (%s)", d.Name, d.Role), d.Ports)
+	}
+	printPorts(out, "From the VirtualServers' status", slices.DeleteFunc(slices.Clone(o.Ports), func(p overview.Port) bool { return p.Live }))
+}
+
+func printPorts(out io.Writer, title string, ports []overview.Port) {
+	if len(ports) == 0 {
+		return
+	}
+	connections := func(t *live.Traffic) (active, inactive string) {
+		if t == nil {
+			return "-", "-"
+		}
+		return fmt.Sprint(t.Active), fmt.Sprint(t.Inactive)
+	}
+	rows := [][]string{{"ADDRESS", "NAME", "NODE", "FORWARD", "WEIGHT", "ACTIVE", "INACTIVE", "STATE"}}
+	for _, port := range ports {
+		state, scheduler := "Ready", port.Scheduler
+		if port.Problem != "" {
+			state = "NotReady: " + port.Problem
+		}
+		if port.Proxied {
+			scheduler = string(v1alpha1.ForwardingMethodClusterProxy)
+		}
+		active, inactive := connections(port.Traffic)
+		rows = append(rows, []string{port.String(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director), scheduler, "", active, inactive, state})
+		for _, server := range port.Servers {
+			active, inactive := connections(server.Traffic)
+			rows = append(rows, append(serverCells(&server),
+				orDash(server.Method), fmt.Sprint(server.Weight), active, inactive, strings.TrimSuffix(server.State+": "+server.Reason, ": ")))
+		}
+	}
+	fmt.Fprintln(out)
+	printLine(out, "%s:", title)
+	printTable(out, rows)
+}
+
+// serverCells returns the columns ADDRESS, NAME and NODE.
+func serverCells(server *overview.Server) []string {
+	address := server.Address.String()
+	if server.Address.Port() == 0 {
+		address = server.Address.Addr().String()
+	}
+	name := map[live.Kind]string{live.RealServer: server.Pod, live.SorryServer: "(sorry server)", live.Node: "(node)"}[server.Kind]
+	return []string{"  -> " + address, orDash(name), orDash(server.Node)}
+}

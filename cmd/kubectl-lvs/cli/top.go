@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/cli-runtime/pkg/printers"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+const (
+	// refreshInterval is how often IPVS updates its counters.
+	refreshInterval = 2 * time.Second
+	clearScreen     = "\x1b[H\x1b[2J"
+)
+
+func (s *session) topCommand() *cobra.Command {
+	var watch bool
+	cmd := &cobra.Command{
+		Use: "top [ADDRESS[:PORT] | vs/NAME | svc/NAME]", Short: "Show current traffic rates",
+		Long: `Show the traffic from clients for each port and real server, busiest first.
+
+Directors average their rates over about 8 seconds. Replies bypass them and are not included.`,
+		Example: "  kubectl lvs top -A --watch",
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.complete(s.queries),
+		RunE: s.connected(func(ctx context.Context, args []string) error {
+			if err := s.top(ctx, args, watch); !watch || ctx.Err() == nil {
+				return err
+			}
+			return nil
+		}),
+	}
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh every 2 seconds until interrupted")
+	s.addOutputFlag(cmd)
+	s.addAllNamespacesFlag(cmd)
+	return cmd
+}
+
+func (s *session) top(ctx context.Context, args []string, watch bool) error {
+	for earlier := (*overview.Overview)(nil); ; {
+		o, err := s.overview(ctx, args...)
+		if err != nil {
+			return err
+		}
+		if earlier == nil && len(o.Gaps) > 0 && !slices.ContainsFunc(o.Ports, func(p overview.Port) bool { return p.Live }) {
+			s.warn(o.Gaps)
+			return errors.New("no active director provides traffic figures")
+		}
+		// With a gap, a second reading would wait for the same unresponsive director again.
+		if o.AddRates(earlier); earlier != nil || !o.NeedsEarlier() || len(o.Gaps) > 0 {
+			if err := s.print(o, func() { printTop(s.stdout, o, watch); s.warnAbout(o) }); err != nil || !watch {
+				return err
+			}
+		}
+		earlier = o
+		if err := sleep(ctx, refreshInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func printTop(out io.Writer, o *overview.Overview, redraw bool) {
+	if redraw && printers.IsTerminal(out) {
+		fmt.Fprint(out, clearScreen)
+	}
+	packets := func(t *live.Traffic) float64 {
+		if t == nil || t.Rate == nil {
+			return -1
+		}
+		return t.Rate.Packets
+	}
+	rows := [][]string{{"ADDRESS", "NAME", "NODE", "ACTIVE", "CONN/S", "PACKETS/S", "BYTES/S"}}
+	slices.SortStableFunc(o.Ports, func(a, b overview.Port) int { return cmp.Compare(packets(b.Traffic), packets(a.Traffic)) })
+	for _, port := range o.Ports {
+		rows = append(rows, append([]string{port.String(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director)}, rateCells(port.Traffic)...))
+		for _, server := range port.Servers {
+			if server.Kind != live.Node {
+				rows = append(rows, append(serverCells(&server), rateCells(server.Traffic)...))
+			}
+		}
+	}
+	printTable(out, rows)
+}
+
+func rateCells(t *live.Traffic) []string {
+	switch {
+	case t == nil:
+		return []string{"-", "-", "-", "-"}
+	case t.Rate == nil:
+		return []string{fmt.Sprint(t.Active), "-", "-", "-"}
+	default:
+		return []string{fmt.Sprint(t.Active), scaled(t.Rate.Connections), scaled(t.Rate.Packets), scaled(t.Rate.Bytes)}
+	}
+}
+
+// scaled formats a number with a decimal prefix, such as 1.5k.
+func scaled(value float64) string {
+	text := fmt.Sprintf("%.0f", value)
+	for _, prefix := range "kMGT" {
+		if value /= 1000; value >= 1 {
+			text = fmt.Sprintf("%.1f%c", value, prefix)
+		}
+	}
+	return text
+}

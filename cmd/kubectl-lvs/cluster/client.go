@@ -1,0 +1,102 @@
+// Package cluster reads a cluster for kubectl lvs, always through the API server and with the
+// user's own permissions. Start with Client.State for the API objects, and Client.Ports for the live
+// data of directors and agents. Data that is unavailable becomes a gap: a sentence that names the
+// missing permission or the unresponsive component.
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/version"
+	"k8s.io/client-go/kubernetes/scheme"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// defaultRequestTimeout applies without --request-timeout.
+const defaultRequestTimeout = 30 * time.Second
+
+// Client is a connection to a cluster. It is safe for concurrent use.
+type Client struct {
+	client.Client
+	Core corev1client.CoreV1Interface
+	// Operator is the operator's namespace. It is never discovered by labels, which tenants can set.
+	Operator string
+	// tunnel sends a request for the host POD:PORT to that pod in the operator's namespace.
+	tunnel *http.Transport
+}
+
+// Connect returns a Client without sending a request. The caller must close it.
+func Connect(config *rest.Config, operator string) (*Client, error) {
+	config = rest.CopyConfig(config)
+	config.QPS = -1
+	if config.Timeout == 0 {
+		config.Timeout = defaultRequestTimeout
+	}
+	httpClient, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return nil, err
+	}
+	c, types := &Client{Operator: operator}, runtime.NewScheme()
+	if err := errors.Join(scheme.AddToScheme(types), v1alpha1.AddToScheme(types)); err != nil {
+		return nil, err
+	}
+	if c.Client, err = client.New(config, client.Options{HTTPClient: httpClient, Scheme: types, Mapper: mapper()}); err != nil {
+		return nil, fmt.Errorf("creating the client: %w", err)
+	}
+	if c.Core, err = corev1client.NewForConfigAndClient(config, httpClient); err != nil {
+		return nil, fmt.Errorf("creating the client: %w", err)
+	}
+	c.tunnel = &http.Transport{
+		DialContext: portForwarder{config, c.Core.RESTClient(), operator}.dial, MaxConnsPerHost: 4, IdleConnTimeout: time.Minute,
+	}
+	return c, nil
+}
+
+// Close ends the port-forward sessions.
+func (c *Client) Close() { c.tunnel.CloseIdleConnections() }
+
+// mapper lists the kinds that the plugin uses, which saves the requests of API discovery.
+func mapper() meta.RESTMapper {
+	m := meta.NewDefaultRESTMapper(nil)
+	add := func(scope meta.RESTScope, version schema.GroupVersion, kinds ...string) {
+		for _, kind := range kinds {
+			m.Add(version.WithKind(kind), scope)
+		}
+	}
+	add(meta.RESTScopeRoot, v1alpha1.GroupVersion, "Director", "DirectorPool", "RealServerNode", "AddressClaim")
+	add(meta.RESTScopeRoot, corev1.SchemeGroupVersion, "Node", "Namespace")
+	add(meta.RESTScopeRoot, rbacv1.SchemeGroupVersion, "ClusterRoleBinding")
+	add(meta.RESTScopeNamespace, v1alpha1.GroupVersion, "VirtualServer")
+	add(meta.RESTScopeNamespace, corev1.SchemeGroupVersion, "Pod", "Service", "Event", "ConfigMap")
+	add(meta.RESTScopeNamespace, appsv1.SchemeGroupVersion, "DaemonSet")
+	add(meta.RESTScopeNamespace, coordinationv1.SchemeGroupVersion, "Lease")
+	add(meta.RESTScopeNamespace, discoveryv1.SchemeGroupVersion, "EndpointSlice")
+	return m
+}
+
+// ServerVersion returns the API server's version, such as "v1.33.4".
+func (c *Client) ServerVersion(ctx context.Context) (string, error) {
+	var info version.Info
+	body, err := c.Core.RESTClient().Get().AbsPath("/version").DoRaw(ctx)
+	if err == nil {
+		err = json.Unmarshal(body, &info)
+	}
+	return info.GitVersion, err
+}

@@ -1,0 +1,145 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+const (
+	// portsTimeout lets a command name an unresponsive director within 5 s.
+	portsTimeout = 4 * time.Second
+	// probeTimeout exceeds the reporter's own limit.
+	probeTimeout     = 10 * time.Second
+	maxResponseBytes = 256 << 20
+)
+
+// Reporter is the director or the agent on a node.
+type Reporter struct{ Component, Node string }
+
+// String returns text such as "the director on lb-1".
+func (r Reporter) String() string {
+	if r.Component == Agent {
+		return "the agent on " + r.Node
+	}
+	return "the director on " + r.Node
+}
+
+// Ports holds the sorted ports of each reporter that has responded.
+type Ports map[Reporter][]live.Port
+
+// Find returns a reporter's port, or nil.
+func (p Ports) Find(from Reporter, target live.Target) *live.Port {
+	if i, found := slices.BinarySearchFunc(p[from], target, func(port live.Port, t live.Target) int { return port.Compare(t) }); found {
+		return &p[from][i]
+	}
+	return nil
+}
+
+// Ports requests the ports of a VIP, or of all VIPs for the zero Addr, from all reporters at once.
+func (c *Client) Ports(ctx context.Context, s *State, from []Reporter, vip netip.Addr) (_ Ports, gaps []string) {
+	query := url.Values{}
+	if vip.IsValid() {
+		query.Set("vip", vip.String())
+	}
+	return requestAll[[]live.Port](ctx, c, s, from, request{http.MethodGet, live.PortsPath, query, portsTimeout})
+}
+
+// Probe has all reporters probe a target at once.
+func (c *Client) Probe(ctx context.Context, s *State, from []Reporter, target live.Target) (_ map[Reporter]live.Probe, gaps []string) {
+	return requestAll[live.Probe](ctx, c, s, from, request{http.MethodPost, live.ProbePath, url.Values{"target": {target.String()}}, probeTimeout})
+}
+
+type request struct {
+	method, path string
+	query        url.Values
+	timeout      time.Duration
+}
+
+func requestAll[T any](ctx context.Context, c *Client, s *State, from []Reporter, r request) (results map[Reporter]T, gaps []string) {
+	if !s.SeesPods {
+		return nil, nil // State.Gaps has the reason.
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	var (
+		mu sync.Mutex
+		wg sync.WaitGroup
+	)
+	results = map[Reporter]T{}
+	for _, reporter := range from {
+		wg.Go(func() {
+			var result T
+			err := c.send(ctx, s.Pod(reporter.Component, reporter.Node), r, &result)
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case err == nil:
+				results[reporter] = result
+			case apierrors.IsForbidden(err):
+				gaps = append(gaps, "no live data: "+Gap(err, "create pods/portforward in namespace "+c.Operator))
+			case errors.Is(err, context.DeadlineExceeded):
+				gaps = append(gaps, fmt.Sprintf("%s did not respond within %s", reporter, r.timeout))
+			default:
+				gaps = append(gaps, fmt.Sprintf("%s %v", reporter, err))
+			}
+		})
+	}
+	wg.Wait()
+	return results, MergeGaps(gaps)
+}
+
+// send decodes a pod's response into result. Its errors are phrased to follow the reporter's name.
+func (c *Client) send(ctx context.Context, pod *corev1.Pod, r request, result any) error {
+	if pod == nil {
+		return errors.New("is not running")
+	}
+	address := url.URL{Scheme: "http", Host: fmt.Sprintf("%s:%d", pod.Name, healthPort(pod)), Path: r.path, RawQuery: r.query.Encode()}
+	request, err := http.NewRequestWithContext(ctx, r.method, address.String(), nil)
+	if err != nil {
+		return err
+	}
+	response, err := c.tunnel.RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("did not respond: %w", err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	switch {
+	case err != nil:
+		return fmt.Errorf("did not respond: %w", err)
+	case response.StatusCode == http.StatusNotFound:
+		return errors.New("is too old to provide live data")
+	case response.StatusCode != http.StatusOK:
+		return fmt.Errorf("reports: %.300s", strings.TrimSpace(string(body)))
+	}
+	if err := json.Unmarshal(body, result); err != nil {
+		return fmt.Errorf("sent an invalid response: %w", err)
+	}
+	return nil
+}
+
+func healthPort(pod *corev1.Pod) int32 {
+	for _, container := range pod.Spec.Containers {
+		for _, port := range container.Ports {
+			if port.Name == "health" {
+				return port.ContainerPort
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// Values of the label app.kubernetes.io/component.
+const (
+	Director = "director"
+	Agent    = "realserver"
+	Manager  = "manager"
+)
+
+// ErrNotInstalled means that the API server does not know VirtualServers.
+var ErrNotInstalled = errors.New("lvs-operator is not installed in this cluster; kubectl lvs check tests whether it can be")
+
+// State holds the API objects that the user may read.
+type State struct {
+	// Operator is the operator's namespace.
+	Operator        string
+	VirtualServers  []v1alpha1.VirtualServer
+	Directors       []v1alpha1.Director
+	RealServerNodes []v1alpha1.RealServerNode
+	// Pods are the operator's own.
+	Pods []corev1.Pod
+	// AllNamespaces, SeesDirectors and SeesPods mean that VirtualServers, Directors and Pods are complete.
+	AllNamespaces, SeesDirectors, SeesPods bool
+	Gaps                                   []string
+}
+
+// State reads the VirtualServers of the first of the namespaces that the user may read, where ""
+// stands for all, and the operator's objects. Only the VirtualServers are required.
+func (c *Client) State(ctx context.Context, namespaces ...string) (*State, error) {
+	var (
+		servers                        v1alpha1.VirtualServerList
+		directors                      v1alpha1.DirectorList
+		nodes                          v1alpha1.RealServerNodeList
+		directorsGap, nodesGap, podGap string
+		wg                             sync.WaitGroup
+		err                            error
+	)
+	s := &State{Operator: c.Operator}
+	wg.Go(func() { directorsGap = Gap(c.List(ctx, &directors), "list directors.lvs-operator.io") })
+	wg.Go(func() { nodesGap = Gap(c.List(ctx, &nodes), "list realservernodes.lvs-operator.io") })
+	wg.Go(func() { s.Pods, podGap = c.operatorPods(ctx) })
+	for _, namespace := range namespaces {
+		s.AllNamespaces = namespace == ""
+		if err = c.List(ctx, &servers, client.InNamespace(namespace)); !apierrors.IsForbidden(err) {
+			break
+		}
+		s.Gaps = MergeGaps(s.Gaps, Gap(err, "list virtualservers.lvs-operator.io in all namespaces"))
+	}
+	wg.Wait()
+	if apierrors.IsNotFound(err) {
+		return nil, ErrNotInstalled
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.VirtualServers, s.Directors, s.RealServerNodes = servers.Items, directors.Items, nodes.Items
+	s.SeesDirectors, s.SeesPods, s.Gaps = directorsGap == "", podGap == "", MergeGaps(s.Gaps, directorsGap, nodesGap, podGap)
+	return s, nil
+}
+
+func (c *Client) operatorPods(ctx context.Context) (_ []corev1.Pod, gap string) {
+	var pods corev1.PodList
+	err := c.List(ctx, &pods, client.InNamespace(c.Operator), client.MatchingLabels{"app.kubernetes.io/name": "lvs-operator"})
+	if err != nil {
+		return nil, "no live data: " + Gap(err, "list pods and create pods/portforward in namespace "+c.Operator)
+	}
+	// A Lease outlives the pods, and shows that this is the right namespace.
+	var leases coordinationv1.LeaseList
+	if len(pods.Items) == 0 && (c.List(ctx, &leases, client.InNamespace(c.Operator), client.Limit(1)) != nil || len(leases.Items) == 0) {
+		return nil, fmt.Sprintf("no live data: namespace %s has no pods of the operator; see --operator-namespace", c.Operator)
+	}
+	return pods.Items, ""
+}
+
+// Gap describes the failure of an action such as "list nodes". It returns "" for a nil error.
+func Gap(err error, action string) string {
+	switch {
+	case err == nil:
+		return ""
+	case apierrors.IsForbidden(err):
+		return "you lack the permission to " + action
+	default:
+		return fmt.Sprintf("failed to %s: %v", action, err)
+	}
+}
+
+// MergeGaps returns a sorted list without empty or repeated entries.
+func MergeGaps(gaps []string, more ...string) []string {
+	all := slices.DeleteFunc(slices.Concat(gaps, more), func(gap string) bool { return gap == "" })
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Pod returns the pod in which a component runs on a node, or on any node for "". It returns nil if
+// there is none, or if its container is not running.
+func (s *State) Pod(component, node string) *corev1.Pod {
+	for i := range s.Pods {
+		pod := &s.Pods[i]
+		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running == nil })
+		if pod.Labels["app.kubernetes.io/component"] == component && (node == "" || pod.Spec.NodeName == node) &&
+			pod.Status.Phase == corev1.PodRunning && !stopped {
+			return pod
+		}
+	}
+	return nil
+}
+
+// Pool returns the Directors of a pool.
+func (s *State) Pool(name string) []v1alpha1.Director {
+	return slices.DeleteFunc(slices.Clone(s.Directors), func(d v1alpha1.Director) bool { return d.Spec.DirectorPoolName != name })
+}
+
+// NodeOf returns the node that has an address, or whose directly routed pod has it, or nil.
+func (s *State) NodeOf(addr netip.Addr) *v1alpha1.RealServerNode {
+	text := addr.String()
+	for i := range s.RealServerNodes {
+		status := &s.RealServerNodes[i].Status
+		if slices.ContainsFunc(status.Addresses, func(prefix string) bool { return strings.HasPrefix(prefix, text+"/") }) ||
+			slices.ContainsFunc(status.Pods, func(pod v1alpha1.PreparedPod) bool { return slices.Contains(pod.PodAddresses, text) }) {
+			return &s.RealServerNodes[i]
+		}
+	}
+	return nil
+}
+
+// Reporters returns the directors and agents that forward traffic for the VirtualServers.
+func (s *State) Reporters(servers ...v1alpha1.VirtualServer) (reporters []Reporter) {
+	pools, names := map[string]bool{}, map[string]bool{}
+	for i := range servers {
+		pools[servers[i].Spec.DirectorPoolName], names[client.ObjectKeyFromObject(&servers[i]).String()] = true, true
+	}
+	for i := range s.Directors {
+		if pools[s.Directors[i].Spec.DirectorPoolName] {
+			reporters = append(reporters, Reporter{Director, s.Directors[i].Name})
+		}
+	}
+	for i := range s.RealServerNodes {
+		if slices.ContainsFunc(s.RealServerNodes[i].Status.VirtualServers, func(name string) bool { return names[name] }) {
+			reporters = append(reporters, Reporter{Agent, s.RealServerNodes[i].Name})
+		}
+	}
+	return reporters
+}
+
+// Targets returns each port of each VIP of a VirtualServer.
+func Targets(vs *v1alpha1.VirtualServer) (targets []live.Target) {
+	for _, address := range vs.Spec.Addresses {
+		vip, _ := netip.ParseAddr(string(address)) // The API server has validated it.
+		for _, port := range vs.Spec.Ports {
+			targets = append(targets, live.Target{VIP: vip, Port: uint16(port.Port), Protocol: string(cmp.Or(port.Protocol, v1alpha1.ProtocolTCP))})
+		}
+	}
+	return targets
+}
+
+// FromStatus approximates a port from a VirtualServer's status, which combines all ports and lists
+// at most 64 servers. It also returns the director that the status names, or "".
+func FromStatus(vs *v1alpha1.VirtualServer, target live.Target) (port live.Port, director string) {
+	port = live.Port{
+		Target: target, Owner: live.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
+		Scheduler: string(vs.Spec.Scheduler), Proxied: vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy,
+	}
+	for _, status := range vs.Status.RealServers {
+		addr, err := netip.ParseAddr(status.Address)
+		if err != nil || addr.Is4() != target.VIP.Is4() {
+			continue
+		}
+		server := live.Server{
+			Kind: live.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod, State: string(status.State), Reason: status.Reason,
+		}
+		if status.State == v1alpha1.ObservedUp {
+			server.Weight = uint32(status.Weight)
+		}
+		port.Servers = append(port.Servers, server)
+	}
+	for _, status := range vs.Status.Addresses {
+		if status.Address == target.VIP.String() {
+			director = status.Director
+		}
+	}
+	return port, director
+}

@@ -1,0 +1,93 @@
+package dashboard
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/diagnose"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// markup returns text that would create an element if the page parsed it.
+func markup(field string) string { return `<img src="` + field + `">` }
+
+type oneEvent struct{ client.Reader }
+
+func (oneEvent) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	if events, ok := list.(*corev1.EventList); ok {
+		events.Items = []corev1.Event{{InvolvedObject: corev1.ObjectReference{Kind: "Director"}, Message: markup("takeover")}}
+	}
+	return nil
+}
+
+// start serves a healthy port and a failing one, and returns the page's URL.
+func start(t *testing.T) string {
+	t.Helper()
+	port := func(vip, problem string) overview.Port {
+		return overview.Port{Problem: problem, Live: true, Port: live.Port{
+			Target: live.Target{VIP: netip.MustParseAddr(vip), Port: 80, Protocol: "TCP"}, Owner: live.Owner{VirtualServer: markup("name")},
+			Traffic: &live.Traffic{Rate: &live.Rate{Bytes: 1500}},
+		}, Servers: []overview.Server{{Server: live.Server{State: "Down", Pod: markup("pod"), Reason: markup("reason")}}}}
+	}
+	source := Source{
+		Objects: oneEvent{},
+		Overview: func(context.Context) (*overview.Overview, error) {
+			return &overview.Overview{
+				Time: time.Now(), Gaps: []string{markup("gap")}, Directors: []overview.Director{{Role: overview.Active, Problem: markup("director")}},
+				Ports: []overview.Port{port("192.0.2.1", ""), port("2001:db8::1", "AllRealServersDown")},
+			}, nil
+		},
+		Why: func(_ context.Context, q diagnose.Query) (diagnose.Report, error) {
+			return diagnose.Report{Paths: []diagnose.Path{{
+				Status: diagnose.Failed, Steps: []diagnose.Step{{Observed: []string{markup("observed"), "diagnosed " + q.Target.String()}}},
+				Problem: &diagnose.Problem{Command: markup("command")},
+			}}}, nil
+		},
+	}
+	ready, done := make(chan string, 1), make(chan error, 1)
+	go func() { done <- Serve(t.Context(), 0, source, func(url string) { ready <- url }); close(ready) }()
+	t.Cleanup(func() {
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	return <-ready
+}
+
+func TestPageIsLocalPrivateAndReadOnly(t *testing.T) {
+	page, err := url.Parse(start(t))
+	if err != nil || page.Hostname() != "127.0.0.1" {
+		t.Fatalf("the page is at %v (%v), want 127.0.0.1", page, err)
+	}
+	for _, tc := range []struct {
+		method, path string
+		want         int
+	}{
+		{"GET", page.Path, http.StatusOK},
+		{"GET", page.Path + "overview", http.StatusOK},
+		{"POST", page.Path + "overview", http.StatusMethodNotAllowed},
+		{"GET", "/", http.StatusNotFound},
+		{"GET", "/overview", http.StatusNotFound},
+	} {
+		request, _ := http.NewRequestWithContext(t.Context(), tc.method, "http://"+page.Host+tc.path, nil)
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(response.Body)
+		_ = response.Body.Close()
+		if policy := response.Header.Get("Content-Security-Policy"); response.StatusCode != tc.want || !strings.HasPrefix(policy, "default-src 'none'") {
+			t.Errorf("%s %s = %s with the policy %q, want %d: %s", tc.method, tc.path, response.Status, policy, tc.want, body)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package diagnose
+
+import (
+	"encoding/json"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+func (e *evidence) accepted() finding {
+	c, pool := e.condition(v1alpha1.ConditionAccepted), e.vs.Spec.DirectorPoolName
+	switch c.Status {
+	case metav1.ConditionTrue:
+		return found(OK, "DirectorPool %s permits it", pool)
+	case metav1.ConditionFalse:
+		return e.remedy(failure(c.Reason, "%s", c.Message))
+	default:
+		return found(Unknown, "no director has reported on the current spec")
+	}
+}
+
+// remedy completes a failure whose cause is a reason in the VirtualServer's status.
+func (e *evidence) remedy(f finding) finding {
+	fix := func(remedy, command string, args ...any) finding {
+		return f.fix(sectionNotReady, remedy, command, args...)
+	}
+	switch pool := e.vs.Spec.DirectorPoolName; f.problem.Cause {
+	case v1alpha1.ReasonNoDirectorPool:
+		return fix("Create that pool, or recreate the VirtualServer for one of these", "kubectl get directorpools")
+	case v1alpha1.ReasonAddressNotAllowed, v1alpha1.ReasonRealServerNotAllowed:
+		if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && len(e.vs.Spec.RealServers) == 0 {
+			return fix("Add the host to realServers in spec.allow", "kubectl edit directorpool %s", pool)
+		}
+		return fix("If the namespace may use these addresses and hosts, grant them",
+			`kubectl patch directorpool %s --type=json -p '[{"op":"add","path":"/spec/allow/-","value":%s}]'`, pool, grantFor(e.vs))
+	case v1alpha1.ReasonAddressReserved, v1alpha1.ReasonAddressInUse:
+		return fix("Addresses are immutable, so save the VirtualServer and recreate it with another", "%s -o yaml", e.kubectl("get"))
+	case v1alpha1.ReasonAddressClaimed:
+		return f.fix(sectionTwoHosts, "Use another VIP, or remove this one from that host", "ip address flush to %s", e.target.VIP)
+	case v1alpha1.ReasonGuardDisabled:
+		return fix("Enable the guard", `kubectl patch directorpool %s --type=merge -p '{"spec":{"guard":"Enabled"}}'`, pool)
+	case v1alpha1.ReasonIPVSUnavailable:
+		return fix("Load the module on each director's node", "modprobe ip_vs")
+	case v1alpha1.ReasonSchedulerUnavailable:
+		return fix("Load the module ip_vs_"+string(e.vs.Spec.Scheduler)+" on each director's node, or use another scheduler",
+			`%s --type=merge -p '{"spec":{"scheduler":"wrr"}}'`, e.kubectl("patch"))
+	case v1alpha1.ReasonModuleMissing, v1alpha1.ReasonSourceRangesNotEnforced:
+		return fix("Load these modules with modprobe", "kubectl get directors -o 'custom-columns=NODE:.metadata.name,MISSING:.status.missingModules[*].name'")
+	case v1alpha1.ReasonKernelError:
+		return fix("Read the directors' logs", "kubectl -n %s logs -l app.kubernetes.io/component=director --prefix --tail=50", e.state.Operator)
+	case v1alpha1.ReasonNotPrepared:
+		return fix("Make sure that an agent runs on each pod's node", "kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
+	case v1alpha1.ReasonOwnNetworkStack:
+		return fix("Reach the pods through their nodes", `%s --type=merge -p '{"spec":{"forwardingMethod":"Node"}}'`, e.kubectl("patch"))
+	default:
+		return fix("Correct the VirtualServer", "%s", e.kubectl("edit"))
+	}
+}
+
+// grantFor returns the narrowest entry of spec.allow that permits a VirtualServer, as JSON.
+func grantFor(vs *v1alpha1.VirtualServer) []byte {
+	rule := v1alpha1.AllowRule{NamespaceSelector: metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: vs.Namespace}}}
+	for _, address := range vs.Spec.Addresses {
+		rule.Addresses = append(rule.Addresses, v1alpha1.AddressRange(address))
+	}
+	for _, server := range vs.Spec.RealServers {
+		rule.RealServers = append(rule.RealServers, v1alpha1.AddressRange(server.Address))
+	}
+	if sorry := vs.Spec.SorryServer; sorry != nil {
+		rule.RealServers = append(rule.RealServers, v1alpha1.AddressRange(sorry.Address))
+	}
+	text, _ := json.Marshal(rule) // The type has only strings.
+	return text
+}

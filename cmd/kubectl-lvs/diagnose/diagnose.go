@@ -1,0 +1,141 @@
+// Package diagnose implements kubectl lvs why. It follows a packet from the client to the real
+// server and back, and stops at the first step that fails.
+//
+// Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
+// and admission.go cover the API objects, director.go the way into IPVS, servers.go the real
+// servers, and lasthop.go the nodes and the replies. Live data takes precedence over a status,
+// which can be stale.
+package diagnose
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+const (
+	// maxPaths limits the ports that one run probes, and maxConcurrentPaths those probed at once.
+	maxPaths           = 16
+	maxConcurrentPaths = 4
+)
+
+// Cluster is the part of cluster.Client that Run uses.
+type Cluster interface {
+	Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error
+	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
+	Probe(context.Context, *cluster.State, []cluster.Reporter, live.Target) (map[cluster.Reporter]live.Probe, []string)
+}
+
+// Run diagnoses the ports that a query selects. It returns an error only if it cannot read the
+// Service that the query names.
+func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report, error) {
+	var service *corev1.Service
+	if q.Service != "" {
+		service = &corev1.Service{}
+		if err := c.Get(ctx, client.ObjectKey{Namespace: q.Namespace, Name: q.Service}, service); client.IgnoreNotFound(err) != nil {
+			return Report{}, err
+		} else if err != nil {
+			service = nil
+		}
+	}
+	report, selected := Report{Status: OK, Gaps: state.Gaps}, selectPorts(state, q)
+	if f, stop := unallocated(state, q, service, len(selected) > 0); stop {
+		path := Path{Subject: q.String()}
+		path.add("allocated", f)
+		report.Status, report.Paths = path.Status, []Path{path}
+		return report, nil
+	}
+	if len(selected) > maxPaths {
+		report.Gaps = cluster.MergeGaps(report.Gaps, fmt.Sprintf("only %d of %d ports were tested; name others as ADDRESS:PORT", maxPaths, len(selected)))
+		report.Status, selected = Unknown, selected[:maxPaths]
+	}
+	report.Gaps = cluster.MergeGaps(report.Gaps, gather(ctx, c, state, selected)...)
+	for _, e := range selected {
+		path := e.follow()
+		report.Status, report.Paths = worse(report.Status, path.Status), append(report.Paths, path)
+	}
+	return report, ctx.Err()
+}
+
+// selectPorts omits rejected VirtualServers if the query is for an address that an accepted one has.
+func selectPorts(state *cluster.State, q Query) (selected []*evidence) {
+	for i := range state.VirtualServers {
+		vs := &state.VirtualServers[i]
+		if !q.Selects(vs) {
+			continue
+		}
+		for _, target := range cluster.Targets(vs) {
+			if q.Covers(target) {
+				selected = append(selected, &evidence{state: state, vs: vs, target: target, client: q.Client})
+			}
+		}
+	}
+	if accepted := slices.DeleteFunc(slices.Clone(selected), (*evidence).rejected); q.Target.VIP.IsValid() && len(accepted) > 0 {
+		return accepted
+	}
+	return selected
+}
+
+// gather adds live data to the evidence. It waits for an unresponsive reporter only once.
+func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*evidence) []string {
+	if selected = slices.DeleteFunc(slices.Clone(selected), (*evidence).rejected); len(selected) == 0 {
+		return nil
+	}
+	var servers []v1alpha1.VirtualServer
+	vip := selected[0].target.VIP
+	for _, e := range selected {
+		if servers = append(servers, *e.vs); e.target.VIP != vip {
+			vip = netip.Addr{}
+		}
+	}
+	ports, gaps := c.Ports(ctx, state, state.Reporters(servers...), vip)
+	more := make([][]string, len(selected))
+	var group errgroup.Group
+	group.SetLimit(maxConcurrentPaths)
+	for i, e := range selected {
+		group.Go(func() error {
+			from := slices.DeleteFunc(state.Reporters(*e.vs), func(r cluster.Reporter) bool { return ports.Find(r, e.target) == nil })
+			e.ports = ports
+			e.probes, more[i] = c.Probe(ctx, state, from, e.target)
+			agents := slices.DeleteFunc(from, func(r cluster.Reporter) bool { return r.Component != cluster.Agent })
+			e.afterProbes, _ = c.Ports(ctx, state, agents, e.target.VIP)
+			return nil
+		})
+	}
+	_ = group.Wait() // Failures are gaps.
+	return slices.Concat(append(more, gaps)...)
+}
+
+// follow evaluates the steps in the order of a packet's path.
+func (e *evidence) follow() Path {
+	e.choosePort()
+	path := Path{Subject: e.target.String()}
+	for _, step := range []struct {
+		name     string
+		evaluate func() finding
+	}{
+		{"allocated", e.allocated},
+		{"accepted", e.accepted},
+		{"announced", e.announced},
+		{"firewall", e.firewall},
+		{"programmed", e.programmed},
+		{"servers", e.servers},
+		{"VIP on server", e.directServers},
+		{"last hop", e.lastHop},
+		{"return path", e.returnPath},
+	} {
+		if path.add(step.name, step.evaluate()); path.Status == Failed {
+			break
+		}
+	}
+	return path
+}

@@ -1,0 +1,157 @@
+package diagnose
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// The scenarios in test/rig stage each cause for real. These tests cover incomplete and
+// contradictory evidence.
+
+// world is a healthy pool in which director a is active for one port with one host.
+type world struct {
+	client.Reader
+	state cluster.State
+	vs    *v1alpha1.VirtualServer
+	// ports and probes have an entry for each director that responds.
+	ports  map[string]*live.Port
+	probes map[string]*live.Probe
+}
+
+func (w *world) Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string) {
+	all := cluster.Ports{}
+	for node, port := range w.ports {
+		all[directorOn(node)] = []live.Port{*port}
+	}
+	return all, nil
+}
+
+func (w *world) Probe(_ context.Context, _ *cluster.State, from []cluster.Reporter, _ live.Target) (map[cluster.Reporter]live.Probe, []string) {
+	all := map[cluster.Reporter]live.Probe{}
+	for _, reporter := range from {
+		all[reporter] = *w.probes[reporter.Node]
+	}
+	return all, nil
+}
+
+func newWorld() *world {
+	w := &world{ports: map[string]*live.Port{}, probes: map[string]*live.Probe{}}
+	w.state = cluster.State{AllNamespaces: true, SeesDirectors: true, SeesPods: true, VirtualServers: make([]v1alpha1.VirtualServer, 1)}
+	w.vs = &w.state.VirtualServers[0]
+	w.vs.Spec = v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{"192.0.2.1"}, Ports: []v1alpha1.Port{{Port: 80}}}
+	w.vs.Status = v1alpha1.VirtualServerStatus{
+		Conditions:  []metav1.Condition{{Type: "Accepted", Status: "True"}, {Type: "Programmed", Status: "True"}, {Type: "Ready", Status: "True"}},
+		Addresses:   []v1alpha1.AddressStatus{{Address: "192.0.2.1", Director: "a"}},
+		RealServers: []v1alpha1.RealServerStatus{{Address: "192.0.2.9", Port: 80, Weight: 1, State: v1alpha1.ObservedUp}},
+	}
+	for _, node := range []string{"a", "b"} {
+		w.state.Directors = append(w.state.Directors, v1alpha1.Director{
+			ObjectMeta: metav1.ObjectMeta{Name: node},
+			Status:     v1alpha1.DirectorStatus{MAC: "mac-" + node, Conditions: []metav1.Condition{{Type: "Candidate", Status: "True"}}},
+		})
+		w.state.Pods = append(w.state.Pods, corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/component": "director"}},
+			Spec:       corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
+		})
+		port, _ := cluster.FromStatus(w.vs, cluster.Targets(w.vs)[0])
+		port.Announced, port.Traffic = node == "a", &live.Traffic{}
+		w.ports[node] = &port
+		w.probes[node] = &live.Probe{Servers: []live.ServerProbe{{Address: port.Servers[0].Address, MAC: "mac-rs", VIP: live.Accepted, Direct: live.Accepted}}}
+	}
+	w.probes["b"].Responders, w.probes["b"].Through = []string{"mac-a"}, live.Accepted
+	return w
+}
+
+func TestRun(t *testing.T) {
+	notReady := func(w *world, reason string) {
+		w.vs.Status.Conditions[2].Status, w.vs.Status.Conditions[2].Reason = "False", reason
+		w.vs.Status.RealServers[0].State = v1alpha1.ObservedDown
+	}
+	conflict := func(w *world, vip string) {
+		w.state.Directors[0].Status.Conditions[0] = metav1.Condition{
+			Type: v1alpha1.ConditionAddressConflict, Reason: v1alpha1.ReasonAddressClaimed, Message: "another host (m) answers for " + vip + "; remove it",
+		}
+	}
+	for name, tc := range map[string]struct {
+		change func(*world)
+		// want is a cause, or else a Status.
+		want string
+	}{
+		"healthy":                            {func(*world) {}, "ok"},
+		"no standby responds":                {func(w *world) { delete(w.ports, "b") }, "ok"},
+		"only a standby responds":            {func(w *world) { delete(w.ports, "a") }, "ok"},
+		"the status names a former director": {func(w *world) { w.vs.Status.Addresses[0].Director = "b" }, "ok"},
+		"the status has a repaired fault":    {func(w *world) { notReady(w, "DroppedBeforeIPVS"); conflict(w, "192.0.2.1") }, "ok"},
+		"a healthy status proves nothing":    {func(w *world) { clear(w.ports) }, "unknown"},
+		"the status alone shows a fault":     {func(w *world) { clear(w.ports); notReady(w, "AllRealServersDown") }, "AllRealServersDown"},
+		"the status alone shows a conflict":  {func(w *world) { clear(w.ports); conflict(w, "192.0.2.1") }, "AddressConflict"},
+		"another VIP has a conflict":         {func(w *world) { clear(w.ports); conflict(w, "192.0.2.10") }, "unknown"},
+		"the status is outdated":             {func(w *world) { w.vs.Generation, w.vs.Status.Conditions[0].Status = 2, "False" }, "unknown"},
+		"no director announces":              {func(w *world) { w.ports["a"].Announced = false }, "NoDirector"},
+		"no director runs":                   {func(w *world) { clear(w.ports); w.state.Pods = nil }, "NoDirector"},
+		"a lone director's kernel may answer": {func(w *world) {
+			w.ports, w.state.Pods, w.state.Directors[0].Status.Conditions[0].Type = nil, nil, v1alpha1.ConditionKernelAnswers
+		}, "unknown"},
+		"the standby is disconnected":   {func(w *world) { *w.probes["b"] = live.Probe{Servers: []live.ServerProbe{{Absent: true}}} }, "ok"},
+		"the standby gets no ARP reply": {func(w *world) { w.probes["b"].Responders = nil }, "NotResolved"},
+		"a broken server is not a firewall": {func(w *world) {
+			w.probes["b"].Through, w.probes["a"].Servers[0].VIP, w.probes["a"].Firewall = live.Silent, live.Silent, &live.Chain{Unreadable: true}
+		}, "VIPMissing"},
+		"packets vanish on the director":      {func(w *world) { w.probes["b"].Through = live.Silent }, "DroppedBeforeIPVS"},
+		"a lone director has a suspect chain": {func(w *world) { delete(w.ports, "b"); w.probes["a"].Firewall = &live.Chain{} }, "unknown"},
+		"a server routes the VIP back":        {func(w *world) { w.probes["a"].Servers[0].VIP = live.RoutedBack }, "VIPMissing"},
+		"a SYN flood beside real clients":     {func(w *world) { w.probes["a"].Servers[0].Routed = live.Handshakes{HalfOpen: 900, Completed: 1} }, "ok"},
+		"kube-proxy refuses": {func(w *world) {
+			w.ports["a"].Proxied, w.ports["a"].Servers, w.probes["a"].Through, w.probes["b"].Through = true, nil, live.Refused, live.Refused
+		}, "NoReadyEndpoints"},
+		"a rejected VirtualServer has the same port": {func(w *world) {
+			w.state.VirtualServers = append(w.state.VirtualServers, *w.vs.DeepCopy())
+			w.state.VirtualServers[1].Status.Conditions[0].Status = "False"
+		}, "ok"},
+		"the address may be in a hidden namespace": {func(w *world) { w.state.VirtualServers, w.state.AllNamespaces = nil, false }, "unknown"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld()
+			tc.change(w)
+			report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := string(report.Status)
+			if problem := report.Paths[0].Problem; problem != nil {
+				got = problem.Cause
+			}
+			if got != tc.want {
+				t.Errorf("got %s, want %s: %+v", got, tc.want, report)
+			}
+		})
+	}
+}
+
+func FuzzParseQuery(f *testing.F) {
+	for text, want := range map[string]string{
+		"192.0.2.1": "192.0.2.1", " 192.0.2.1:80 ": "192.0.2.1:80", "192.0.2.1:53/udp": "192.0.2.1:53/UDP", "[2001:DB8:0::1]": "2001:db8::1",
+		"[2001:db8::1]:80": "[2001:db8::1]:80", "Service/web": "svc/web", "virtualserver.lvs-operator.io/web": "vs/web",
+		"web": "", "vs/": "", "pod/web": "", "192.0.2.1:0": "", "192.0.2.1:65536": "", "192.0.2.0/24": "", "svc/a;b": "",
+	} {
+		if q, err := ParseQuery(text, "default"); (err != nil) != (want == "") || err == nil && q.String() != want {
+			f.Errorf("ParseQuery(%q) = %s, %v, want %q", text, q, err, want)
+		}
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		q, err := ParseQuery(text, "default")
+		if again, _ := ParseQuery(q.String(), "default"); err == nil && again != q {
+			t.Errorf("%+v becomes %+v", q, again)
+		}
+	})
+}

@@ -1,0 +1,198 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+)
+
+func (e *evidence) announced() finding {
+	if f, stop := e.withoutDirector(); stop {
+		return f
+	}
+	switch programmed := e.condition(v1alpha1.ConditionProgrammed); {
+	case e.active == "" && programmed.Status == metav1.ConditionFalse:
+		return found(Skipped, "a VIP is announced only after it has been programmed")
+	case e.active == "":
+		return e.unannounced()
+	}
+	if f, conflict := e.conflict(); conflict {
+		return f
+	}
+	return e.seenByStandby()
+}
+
+// withoutDirector detects a pool in which no director can announce anything.
+func (e *evidence) withoutDirector() (finding, bool) {
+	anyDirector := func(match func(*v1alpha1.Director) bool) bool {
+		return slices.ContainsFunc(e.pool, func(d v1alpha1.Director) bool { return match(&d) })
+	}
+	running := func(d *v1alpha1.Director) bool {
+		return !e.state.SeesPods || e.state.Pod(cluster.Director, d.Name) != nil
+	}
+	switch pool := e.vs.Spec.DirectorPoolName; {
+	case !e.state.SeesDirectors:
+		return finding{}, false
+	case len(e.pool) == 0:
+		return failure(v1alpha1.ReasonNoDirector, "DirectorPool %s has no directors", pool).
+			fix(sectionNoDirector, "Label a node that the pool selects", "kubectl label node NODE lvs-operator.io/director=true"), true
+	case anyDirector(func(d *v1alpha1.Director) bool {
+		return running(d) && conditionOf(d.Status.Conditions, v1alpha1.ConditionCandidate).Reason != v1alpha1.ReasonLinkDown
+	}):
+		return finding{}, false
+	case anyDirector(running):
+		return failure(v1alpha1.ReasonLinkDown, "the announcement interface is down on every running director").
+			fix(sectionNoDirector, "Check the cables, and bring the interface up on "+e.pool[0].Name, "ip link set %s up", e.pool[0].Status.Interface), true
+	case anyDirector(func(d *v1alpha1.Director) bool {
+		return meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionKernelAnswers)
+	}):
+		return found(Unknown, "no director is running, but the kernel of the last one may still answer and forward"), true
+	default:
+		return failure(v1alpha1.ReasonNoDirector, "no director of DirectorPool %s is running, so all statuses are stale", pool).
+			fix(sectionNoDirector, "Find out why", "kubectl -n %s describe daemonsets,pods -l app.kubernetes.io/component=director", e.state.Operator), true
+	}
+}
+
+func (e *evidence) unannounced() finding {
+	var details []string
+	certain := e.isLive
+	for i := range e.pool {
+		d := &e.pool[i]
+		certain = certain && (e.ports.Find(directorOn(d.Name), e.target) != nil || e.state.Pod(cluster.Director, d.Name) == nil)
+		if c := conditionOf(d.Status.Conditions, v1alpha1.ConditionCandidate); c.Status != metav1.ConditionTrue {
+			details = append(details, fmt.Sprintf("%s cannot become active: %s: %s", d.Name, c.Reason, c.Message))
+		}
+	}
+	noCandidate := len(e.pool) > 0 && len(details) == len(e.pool)
+	if !certain && !noCandidate && e.condition(v1alpha1.ConditionProgrammed).Reason != v1alpha1.ReasonNoDirector {
+		return found(Unknown, "no director is known to announce the VIP").with(details...)
+	}
+	return failure(v1alpha1.ReasonNoDirector, "no director announces the VIP").with(details...).
+		fix(sectionNoDirector, "Resolve the directors' conditions", "kubectl describe directors")
+}
+
+// conflict detects a host outside the pool that answers for the VIP.
+func (e *evidence) conflict() (finding, bool) {
+	for i := range e.pool {
+		probe := e.probes[directorOn(e.pool[i].Name)]
+		for _, mac := range probe.Responders {
+			if !slices.ContainsFunc(e.pool, func(d v1alpha1.Director) bool { return d.Status.MAC == mac }) {
+				return e.foreignResponder(probe, mac), true
+			}
+		}
+		c := conditionOf(e.pool[i].Status.Conditions, v1alpha1.ConditionAddressConflict)
+		words := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune(" ,;()", r) })
+		if len(e.probes) == 0 && c.Reason == v1alpha1.ReasonAddressClaimed && slices.Contains(words, e.target.VIP.String()) {
+			return failure(CauseAddressConflict, "%s", c.Message).
+				fix(sectionTwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP), true
+		}
+	}
+	return finding{}, false
+}
+
+func (e *evidence) foreignResponder(probe live.Probe, mac string) finding {
+	if i := slices.IndexFunc(probe.Servers, func(s live.ServerProbe) bool { return s.MAC == mac }); i >= 0 && e.target.VIP.Is4() {
+		server := probe.Servers[i].Address.Addr()
+		return failure(CauseServerAnswersARP, "the real server %s (%s) answers ARP for the VIP, so clients can bypass the directors", server, mac).
+			fix(sectionTwoHosts, "Suppress ARP for addresses on lo, on "+server.String(), suppressARP)
+	}
+	return failure(CauseAddressConflict, "the host with the MAC address %s also answers for the VIP", mac).
+		fix(sectionTwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP)
+}
+
+func (e *evidence) seenByStandby() finding {
+	var blind []string
+	for i := range e.pool {
+		node := e.pool[i].Name
+		probe, probed := e.probes[directorOn(node)]
+		// A standby that reaches no server either is probably disconnected itself.
+		isolated := slices.ContainsFunc(probe.Servers, func(s live.ServerProbe) bool { return s.Absent }) &&
+			!slices.ContainsFunc(probe.Servers, func(s live.ServerProbe) bool { return s.MAC != "" })
+		switch {
+		case node == e.active || !probed:
+		case len(probe.Responders) > 0:
+			return found(OK, "%s announces the VIP, and %s resolves it to %s", e.active, node, strings.Join(probe.Responders, " and "))
+		case !isolated:
+			blind = append(blind, node)
+		}
+	}
+	switch {
+	case len(blind) > 0:
+		return failure(CauseNotResolved, "%s should announce the VIP, but ARP or NDP requests from %s get no reply", e.active, strings.Join(blind, ", ")).
+			fix(sectionToDirector, "Allow the VIP in the port security of the switch or hypervisor. Until then, try another director",
+				"kubectl lvs handover %s", e.active)
+	case e.port.Announced:
+		return found(OK, "%s announces the VIP; no standby could confirm that", e.active)
+	default:
+		return found(Unknown, "the status names %s, but is stale if no director runs", e.active)
+	}
+}
+
+func (e *evidence) firewall() finding {
+	var details []string
+	if ranges := e.vs.Spec.SourceRanges; len(ranges) > 0 && !e.client.IsValid() {
+		details = append(details, "sourceRanges admits only some clients; test one with --from")
+	} else if len(ranges) > 0 && !iprange.ParseAll(ranges).Contains(e.client) {
+		return e.clientNotAllowed()
+	}
+	reply, from := e.through()
+	probe, probed := e.probes[directorOn(e.active)]
+	// A connection also fails if the server that IPVS selects is broken.
+	serversWork := len(e.inService(live.RealServer)) > 0 && e.directServers().status != Failed && e.lastHop().status != Failed &&
+		e.returnPath().status != Failed || e.port.Proxied && probe.Through == live.Accepted
+	switch ready := e.condition(v1alpha1.ConditionReady); {
+	case reply == live.Accepted:
+		return found(OK, "a connection from %s passes through %s", from, e.active).with(details...)
+	case failed(reply) && serversWork && e.port.Announced:
+		return e.dropped(probe.Firewall, fmt.Sprintf("a connection from %s through %s fails, although the servers accept connections", from, e.active))
+	case ready.Reason == v1alpha1.ReasonDroppedBeforeIPVS && (!probed || probe.Firewall != nil):
+		return e.dropped(probe.Firewall, ready.Message)
+	case e.active == "":
+		return found(Skipped, "no director is active")
+	case !probed:
+		return found(Unknown, "not tested; the status reports no dropped packets").with(details...)
+	case probe.Firewall != nil && !probe.Firewall.Unreadable:
+		return found(Unknown, "%s on %s appears to drop clients' packets", probe.Firewall.Name, e.active).with(probe.Firewall.Advice)
+	default:
+		return found(OK, "no nftables chain on %s drops clients' packets", e.active).with(details...)
+	}
+}
+
+func (e *evidence) clientNotAllowed() finding {
+	object, field := e.kubectl("patch"), "sourceRanges"
+	if e.vs.Labels[v1alpha1.LabelService] != "" {
+		object, field = fmt.Sprintf("kubectl -n %s patch service %s", e.vs.Namespace, e.vs.Spec.ServiceName), "loadBalancerSourceRanges"
+	}
+	return failure(CauseClientNotAllowed, "%s does not contain the client %s", field, e.client).
+		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`, object, field, e.client, e.client.BitLen())
+}
+
+func (e *evidence) dropped(chain *live.Chain, observed string) finding {
+	f := failure(v1alpha1.ReasonDroppedBeforeIPVS, "%s", observed)
+	if chain == nil {
+		return f.fix(sectionToDirector, "Find the rule on "+e.active+" that drops packets for the VIP", "nft list ruleset")
+	}
+	remedy, command, _ := strings.Cut(chain.Advice, ": ")
+	return f.with(chain.Name+" drops them").fix(sectionToDirector, "On each director's node, "+remedy, "%s", command)
+}
+
+func (e *evidence) programmed() finding {
+	switch c := e.condition(v1alpha1.ConditionProgrammed); {
+	case c.Status == metav1.ConditionFalse:
+		return e.remedy(failure(c.Reason, "%s", c.Message))
+	case e.port.Traffic != nil:
+		return found(OK, "IPVS has the service, and has scheduled %d connections with %s", e.port.Traffic.Connections, e.port.Scheduler)
+	case c.Status == metav1.ConditionTrue && (!e.isLive || e.port.Proxied):
+		return found(OK, "the condition Programmed is True")
+	default:
+		return found(Unknown, "the service is not in the kernel yet")
+	}
+}

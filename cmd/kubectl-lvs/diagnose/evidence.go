@@ -1,0 +1,118 @@
+package diagnose
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// evidence is everything that is known about one port.
+type evidence struct {
+	state  *cluster.State
+	vs     *v1alpha1.VirtualServer
+	target live.Target
+	client netip.Addr
+	// ports was read before the probes, and afterProbes, from agents only, after them.
+	ports, afterProbes cluster.Ports
+	probes             map[cluster.Reporter]live.Probe
+
+	// The remaining fields are set by choosePort. active is the announcing director, or "".
+	pool   []v1alpha1.Director
+	active string
+	port   live.Port
+	// isLive means that port is from a director and not from the status.
+	isLive bool
+}
+
+func directorOn(node string) cluster.Reporter {
+	return cluster.Reporter{Component: cluster.Director, Node: node}
+}
+
+// choosePort prefers the active director's view of the port, then a standby's, then the status.
+func (e *evidence) choosePort() {
+	e.pool = e.state.Pool(e.vs.Spec.DirectorPoolName)
+	e.port, e.active = cluster.FromStatus(e.vs, e.target)
+	if e.ports.Find(directorOn(e.active), e.target) != nil {
+		e.active = "" // That director's own report decides.
+	}
+	for i := range e.pool {
+		port := e.ports.Find(directorOn(e.pool[i].Name), e.target)
+		if port == nil || e.port.Announced {
+			continue
+		}
+		if e.port, e.isLive = *port, true; port.Announced {
+			e.active = e.pool[i].Name
+		}
+	}
+}
+
+// conditionOf returns the zero Condition if there is none of that type.
+func conditionOf(conditions []metav1.Condition, kind string) metav1.Condition {
+	if c := meta.FindStatusCondition(conditions, kind); c != nil {
+		return *c
+	}
+	return metav1.Condition{}
+}
+
+// condition returns a condition of the VirtualServer, or the zero Condition if it is outdated.
+func (e *evidence) condition(kind string) metav1.Condition {
+	if e.vs.Status.ObservedGeneration < e.vs.Generation {
+		return metav1.Condition{}
+	}
+	return conditionOf(e.vs.Status.Conditions, kind)
+}
+
+func (e *evidence) rejected() bool {
+	return e.condition(v1alpha1.ConditionAccepted).Status == metav1.ConditionFalse
+}
+
+// kubectl returns a command for the VirtualServer.
+func (e *evidence) kubectl(verb string) string {
+	return fmt.Sprintf("kubectl -n %s %s virtualserver %s", e.vs.Namespace, verb, e.vs.Name)
+}
+
+// inService returns the servers of a kind that get new connections.
+func (e *evidence) inService(kind live.Kind) []live.Server {
+	return slices.DeleteFunc(slices.Clone(e.port.Servers), func(s live.Server) bool { return s.Kind != kind || s.Weight == 0 })
+}
+
+func probeOf(probe live.Probe, server netip.AddrPort) live.ServerProbe {
+	if i := slices.IndexFunc(probe.Servers, func(s live.ServerProbe) bool { return s.Address == server }); i >= 0 {
+		return probe.Servers[i]
+	}
+	return live.ServerProbe{}
+}
+
+// probed returns the active director's result for a server. A director cannot send packets to its
+// own node, so a standby's result replaces a missing one.
+func (e *evidence) probed(server netip.AddrPort) live.ServerProbe {
+	result := probeOf(e.probes[directorOn(e.active)], server)
+	for i := range e.pool {
+		if other := probeOf(e.probes[directorOn(e.pool[i].Name)], server); result.MAC == "" && !result.Absent && other.MAC != "" {
+			other.Routed = result.Routed
+			return other
+		}
+	}
+	return result
+}
+
+// through returns the best reply that a standby got through the active director, and that standby.
+func (e *evidence) through() (reply live.Reply, from string) {
+	for i := range e.pool {
+		node := e.pool[i].Name
+		if got := e.probes[directorOn(node)].Through; node != e.active && got != "" && reply != live.Accepted {
+			reply, from = got, node
+		}
+	}
+	return reply, from
+}
+
+// failed reports whether a SYN was sent and not accepted.
+func failed(reply live.Reply) bool { return reply != "" && reply != live.Accepted }

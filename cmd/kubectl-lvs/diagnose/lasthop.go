@@ -1,0 +1,181 @@
+package diagnose
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// minHalfOpen is the number of half-open connections, without any completed one, that indicates
+// lost replies. Fewer can be handshakes in progress.
+const minHalfOpen = 3
+
+// hop is the evidence about one node that forwards to its pods.
+type hop struct {
+	name string
+	// pods are those that get new connections.
+	pods     []live.Server
+	tracking metav1.Condition
+	// fromDirector is the result of a connection to the VIP on this node.
+	fromDirector live.ServerProbe
+	fromAgent    live.Probe
+	// received and sent count the pods' packets during the probes. They are valid if counted is true.
+	received, sent uint64
+	counted        bool
+}
+
+func (e *evidence) hops() (hops []hop) {
+	for _, server := range e.inService(live.Node) {
+		addr := server.Address.Addr()
+		h := hop{name: addr.String(), fromDirector: e.probed(server.Address)}
+		h.pods = slices.DeleteFunc(e.inService(live.RealServer), func(pod live.Server) bool { return pod.Via != addr })
+		if node := e.state.NodeOf(addr); node != nil {
+			h.name, h.tracking = node.Name, conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
+		}
+		agent := cluster.Reporter{Component: cluster.Agent, Node: h.name}
+		received, sent, before := podPackets(e.ports.Find(agent, e.target))
+		h.received, h.sent, h.counted = podPackets(e.afterProbes.Find(agent, e.target))
+		h.received, h.sent, h.counted = h.received-received, h.sent-sent, h.counted && before
+		h.fromAgent = e.probes[agent]
+		hops = append(hops, h)
+	}
+	return hops
+}
+
+func podPackets(port *live.Port) (received, sent uint64, counted bool) {
+	if port == nil {
+		return 0, 0, false
+	}
+	for _, pod := range port.Servers {
+		if t := pod.Traffic; t != nil && t.Sent != nil {
+			received, sent, counted = received+t.Received.Packets, sent+t.Sent.Packets, true
+		}
+	}
+	return received, sent, counted
+}
+
+// repliesLost reports whether the pods replied to a probe, and the director received nothing.
+func (h *hop) repliesLost() bool { return h.fromDirector.VIP == live.Silent && h.counted && h.sent > 0 }
+
+func (e *evidence) lastHop() finding {
+	hops := e.hops()
+	switch {
+	case !e.isLive && slices.ContainsFunc(e.port.Servers, func(s live.Server) bool { return s.Pod != "" }):
+		return found(Unknown, "not tested")
+	case len(hops) == 0:
+		return found(Skipped, "no pod is reached through its node")
+	}
+	var problems []finding
+	var untested []string
+	for i := range hops {
+		h := &hops[i]
+		if f, broken := e.brokenHop(h); broken {
+			problems = append(problems, f)
+		} else if h.fromDirector.VIP == "" && !h.counted && len(h.fromAgent.Servers) == 0 {
+			untested = append(untested, h.name+" could not be tested")
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		return firstOf(problems)
+	case len(untested) > 0:
+		return found(Unknown, "%d of %d nodes reach their pods", len(hops)-len(untested), len(hops)).with(untested...)
+	case !e.target.IsTCP():
+		return found(OK, "%d nodes have rules for their pods; only a health check can test a %s port", len(hops), e.target.Protocol)
+	default:
+		return found(OK, "%d of %[1]d nodes reach their pods", len(hops))
+	}
+}
+
+func (e *evidence) brokenHop(h *hop) (finding, bool) {
+	for i := range h.pods {
+		pod := &h.pods[i]
+		// A network policy may admit clients and drop the node's own connections.
+		if reply := probeOf(h.fromAgent, pod.Address).Direct; reply == live.Refused || reply == live.Silent && h.fromDirector.VIP != live.Accepted {
+			return failure(CausePodNotListening, "%s on %s is Ready, but accepts no connection to port %d", nameOf(pod), h.name, pod.Address.Port()).
+				fix(sectionNode, "Compare the targetPort with the port that the pod listens on", "kubectl -n %s describe pod %s", e.vs.Namespace, pod.Pod), true
+		}
+	}
+	setting, iptables := "net.ipv4.ip_forward", "iptables"
+	if e.target.VIP.Is6() {
+		setting, iptables = "net.ipv6.conf.all.forwarding", "ip6tables"
+	}
+	routes := slices.ContainsFunc(h.pods, func(pod live.Server) bool { return e.state.NodeOf(pod.Address.Addr()) == nil })
+	switch {
+	case h.fromDirector.Absent:
+		return failure(CauseServerUnreachable, "node %s gets connections, but does not answer ARP or NDP", h.name).
+			fix(sectionServer, "Repair the node. Until then, drain it", "kubectl lvs drain node/%s", h.name), true
+	case h.fromDirector.VIP != live.Accepted && h.fromAgent.ForwardingDisabled && routes:
+		return failure(CauseForwardingDisabled, "%s is 0 on %s", setting, h.name).fix(sectionNode, "Enable forwarding on "+h.name, "sysctl -w %s=1", setting), true
+	case !failed(h.fromDirector.VIP), h.repliesLost():
+		return finding{}, false
+	case h.tracking.Reason == v1alpha1.ReasonTrackingTableFull:
+		return failure(h.tracking.Reason, "%s: %s", h.name, h.tracking.Message).fix(sectionNode, "Enlarge the table on "+h.name,
+			"sysctl -w net.netfilter.nf_conntrack_max=$((2 * $(sysctl -n net.netfilter.nf_conntrack_max)))"), true
+	case h.counted && h.received > 0:
+		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but a firewall or a NetworkPolicy keeps them from the pods", h.name).
+			fix(sectionNode, "Admit clients in the NetworkPolicies, or allow all clients of this port in the firewall of "+h.name,
+				"%s -I FORWARD -m conntrack --ctorigdst %s --ctorigdstport %d -j ACCEPT", iptables, e.target.VIP, e.target.Port), true
+	default:
+		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its pods", h.name).
+			fix(sectionNode, "Restart the agent, which rewrites its rules",
+				"kubectl -n %s delete pod -l app.kubernetes.io/component=realserver --field-selector spec.nodeName=%s", e.state.Operator, h.name), true
+	}
+}
+
+func (e *evidence) returnPath() finding {
+	if f, lost := e.lostOnNode(); lost {
+		return f
+	}
+	replies, completed := 0, 0
+	for i := range e.port.Servers {
+		server := &e.port.Servers[i]
+		probe := e.probed(server.Address)
+		if probe.Routed.HalfOpen >= minHalfOpen && probe.Routed.Completed == 0 {
+			return failure(CauseNoReturnRoute, "clients behind a router recently opened %d connections to %s, and none acknowledged a reply", probe.Routed.HalfOpen, nameOf(server)).
+				fix(sectionReplies, "Give "+nameOf(server)+" a route to the clients through a router that accepts the VIP as a source", "ip route add CLIENTS via GATEWAY")
+		}
+		if completed += probe.Routed.Completed; probe.VIP == live.Accepted {
+			replies++
+		}
+	}
+	switch {
+	case len(e.probes) == 0:
+		return found(Unknown, "not tested")
+	case completed > 0:
+		return found(OK, "clients behind a router recently completed %d handshakes", completed)
+	case replies > 0:
+		return found(OK, "replies reach the directors' network; no client behind a router has connected recently")
+	default:
+		return found(Skipped, "no handshake could test it, and no loss is reported")
+	}
+}
+
+// lostOnNode detects a node whose pods' replies are lost, by a probe or else by the node's status.
+func (e *evidence) lostOnNode() (finding, bool) {
+	lost := func(node, observed string) (finding, bool) {
+		return failure(v1alpha1.ReasonAnswersLost, "%s: %s", node, observed).
+			fix(sectionReplies, "Allow the VIP as a source in the node's firewall, its network plugin and its switch port. Until then, drain the node",
+				"kubectl lvs drain node/%s", node), true
+	}
+	working := map[string]bool{}
+	for _, h := range e.hops() {
+		if h.repliesLost() {
+			return lost(h.name, "its pods reply, but the replies do not arrive")
+		}
+		working[h.name] = h.fromDirector.VIP == live.Accepted
+	}
+	for i := range e.state.RealServerNodes {
+		node := &e.state.RealServerNodes[i]
+		works, inService := working[node.Name]
+		listed := !e.isLive && slices.Contains(node.Status.VirtualServers, e.vs.Namespace+"/"+e.vs.Name)
+		if c := conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked); c.Reason == v1alpha1.ReasonAnswersLost && (listed || inService && !works) {
+			return lost(node.Name, c.Message)
+		}
+	}
+	return finding{}, false
+}

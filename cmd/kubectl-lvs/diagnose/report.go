@@ -1,0 +1,149 @@
+package diagnose
+
+import (
+	"fmt"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// Troubleshooting is the page that Problem.Link points into.
+const Troubleshooting = "https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md"
+
+// Status is the result of a step, a path or a report.
+type Status string
+
+// The statuses. Only a step can be Skipped, which means that it does not apply.
+const (
+	OK      Status = "ok"
+	Failed  Status = "failed"
+	Unknown Status = "unknown"
+	Skipped Status = "skipped"
+)
+
+func worse(a, b Status) Status {
+	switch {
+	case a == Failed || b == Failed:
+		return Failed
+	case a == Unknown || b == Unknown:
+		return Unknown
+	default:
+		return OK
+	}
+}
+
+// Report is the result for one Query.
+type Report struct {
+	// Status is the worst among the paths.
+	Status Status `json:"status"`
+	Paths  []Path `json:"paths"`
+	// Gaps lists the data that was unavailable.
+	Gaps []string `json:"gaps,omitempty"`
+}
+
+// Path is the result for one port of one VIP. Its steps end with the first that failed.
+type Path struct {
+	Subject string   `json:"subject"`
+	Status  Status   `json:"status"`
+	Steps   []Step   `json:"steps"`
+	Problem *Problem `json:"problem,omitempty"`
+}
+
+// Step is one stage of a packet's path.
+type Step struct {
+	Name   string `json:"name"`
+	Status Status `json:"status"`
+	// Observed has a summary, followed by details.
+	Observed []string `json:"observed"`
+}
+
+// Problem is the reason why a step failed.
+type Problem struct {
+	// Cause is a condition reason or one of this package's constants.
+	Cause string `json:"cause"`
+	// Remedy is a sentence that introduces Command.
+	Remedy  string `json:"remedy"`
+	Command string `json:"command"`
+	Link    string `json:"link"`
+}
+
+// Causes that no condition reports.
+const (
+	CauseNotFound           = "NotFound"
+	CauseNotLoadBalancer    = "NotLoadBalancer"
+	CauseNoManager          = "NoManager"
+	CauseNotHandled         = "NotHandled"
+	CausePortNotExposed     = "PortNotExposed"
+	CauseAddressConflict    = "AddressConflict"
+	CauseServerAnswersARP   = "ServerAnswersARP"
+	CauseNotResolved        = "NotResolved"
+	CauseClientNotAllowed   = "ClientNotAllowed"
+	CauseAllDrained         = "AllDrained"
+	CauseServerUnreachable  = "ServerUnreachable"
+	CauseVIPMissing         = "VIPMissing"
+	CauseNotListening       = "NotListening"
+	CauseNotListeningOnVIP  = "NotListeningOnVIP"
+	CauseDroppedOnServer    = "DroppedOnServer"
+	CausePodNotListening    = "PodNotListening"
+	CauseForwardingDisabled = "ForwardingDisabled"
+	CauseNotForwarded       = "NotForwarded"
+	CauseDroppedOnNode      = "DroppedOnNode"
+	CauseNoReturnRoute      = "NoReturnRoute"
+)
+
+// Sections of the troubleshooting page.
+const (
+	sectionNoDirector = "no-director-is-running"
+	sectionNoAddress  = "a-service-has-no-external-ip"
+	sectionNotReady   = "a-virtualserver-is-not-ready"
+	sectionTwoHosts   = "two-hosts-answer-for-a-vip"
+	sectionToDirector = "packets-do-not-reach-ipvs"
+	sectionServer     = "a-real-server-does-not-accept-connections"
+	sectionNode       = "a-node-does-not-forward-to-its-pods"
+	sectionReplies    = "replies-do-not-reach-the-client"
+)
+
+// finding is what a step returns.
+type finding struct {
+	status   Status
+	observed []string
+	problem  *Problem
+}
+
+func found(status Status, format string, args ...any) finding {
+	return finding{status: status, observed: []string{fmt.Sprintf(format, args...)}}
+}
+
+// failure starts a failed finding, which fix completes.
+func failure(cause, format string, args ...any) finding {
+	f := found(Failed, format, args...)
+	f.problem = &Problem{Cause: cause}
+	return f
+}
+
+// fix adds the remedy. The command's arguments must be addresses or validated object names.
+func (f finding) fix(section, remedy, command string, args ...any) finding {
+	f.problem.Remedy, f.problem.Command, f.problem.Link = remedy, fmt.Sprintf(command, args...), Troubleshooting+"#"+section
+	return f
+}
+
+const maxDetails = 10
+
+func (f finding) with(details ...string) finding {
+	f.observed = append(f.observed, details[:min(len(details), maxDetails)]...)
+	if len(details) > maxDetails {
+		f.observed = append(f.observed, fmt.Sprintf("and %d more", len(details)-maxDetails))
+	}
+	return f
+}
+
+func (p *Path) add(name string, f finding) {
+	p.Steps = append(p.Steps, Step{Name: name, Status: f.status, Observed: f.observed})
+	p.Status, p.Problem = worse(p.Status, f.status), f.problem
+}
+
+func nameOf(server *live.Server) string {
+	if server.Pod != "" {
+		return fmt.Sprintf("pod %s (%s)", server.Pod, server.Address.Addr())
+	}
+	return server.Address.Addr().String()
+}

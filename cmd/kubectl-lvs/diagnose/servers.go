@@ -1,0 +1,203 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+const suppressARP = "sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2"
+
+// exclusions are the reasons that can start the explanation of a server's state.
+var exclusions = []string{
+	v1alpha1.ReasonNotPrepared, v1alpha1.ReasonOwnNetworkStack, v1alpha1.ReasonNotAdjacent, v1alpha1.ReasonServicePortMismatch,
+	v1alpha1.ReasonPodNotUsable, v1alpha1.ReasonRealServerNotAllowed, v1alpha1.ReasonRealServerIsDirector, v1alpha1.ReasonTooLarge,
+}
+
+func (e *evidence) servers() finding {
+	if e.port.Proxied {
+		return e.proxied()
+	}
+	all := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s live.Server) bool { return s.Kind != live.RealServer })
+	details, ready, up := describeServers(all), e.condition(v1alpha1.ConditionReady), len(e.inService(live.RealServer))
+	switch sorry := e.inService(live.SorryServer); {
+	case len(sorry) > 0, !e.isLive && ready.Reason == v1alpha1.ReasonQuorumLost && up == 0:
+		return failure(v1alpha1.ReasonQuorumLost, "too few real servers are up, so only the sorry server gets connections").with(details...).
+			fix(sectionNotReady, "Restore the servers, or lower the quorum", `%s --type=merge -p '{"spec":{"quorum":{"minimumWeight":1}}}'`, e.kubectl("patch"))
+	case up > 0 && e.port.QuorumLost:
+		return found(OK, "%d of %d real servers get connections, which is below the quorum", up, len(all)).with(details...)
+	case up > 0:
+		return found(OK, "%d of %d real servers get connections", up, len(all)).with(details...)
+	case !e.isLive && ready.Status == metav1.ConditionTrue:
+		return found(OK, "%s", ready.Message).with(details...)
+	case !e.isLive && ready.Status != metav1.ConditionFalse:
+		return found(Unknown, "the status has no result yet")
+	default:
+		return e.noServer(all).with(details...)
+	}
+}
+
+// describeServers lists the servers that are not up, with the result of each check.
+func describeServers(servers []live.Server) (details []string) {
+	for i := range servers {
+		server := &servers[i]
+		if server.State == string(v1alpha1.ObservedUp) {
+			continue
+		}
+		text := fmt.Sprintf("%s is %s: %s", nameOf(server), server.State, server.Reason)
+		for _, check := range server.Checks {
+			switch {
+			case strings.Contains(server.Reason, fmt.Sprintf("check %q", check.Name)):
+			case check.Error != "":
+				text += fmt.Sprintf("; check %q: %s", check.Name, check.Error)
+			default:
+				text += fmt.Sprintf("; check %q passes", check.Name)
+			}
+		}
+		details = append(details, text)
+	}
+	return details
+}
+
+// noServer explains why none of the real servers gets connections.
+func (e *evidence) noServer(all []live.Server) finding {
+	if len(all) == 0 {
+		f := failure(v1alpha1.ReasonNoRealServers, "the VirtualServer has no real servers of the VIP's address family")
+		if service := e.vs.Spec.ServiceName; service != "" {
+			return f.fix(sectionNotReady, "Start the pods, or correct the Service's selector", "kubectl -n %s edit service %s", e.vs.Namespace, service)
+		}
+		return f.fix(sectionNotReady, "Start the pods, or correct podSelector or realServers", "%s", e.kubectl("edit"))
+	}
+	for _, server := range all {
+		if reason, _, _ := strings.Cut(server.Reason, ":"); slices.Contains(exclusions, reason) {
+			return e.remedy(failure(reason, "no real server is usable"))
+		}
+	}
+	first := func(state v1alpha1.ObservedState) int {
+		return slices.IndexFunc(all, func(s live.Server) bool { return s.State == string(state) })
+	}
+	if i := first(v1alpha1.ObservedDown); i >= 0 {
+		f := failure(v1alpha1.ReasonAllRealServersDown, "no real server is up")
+		if all[i].Pod != "" {
+			return f.fix(sectionNotReady, "Repair the pods or the health check", "kubectl -n %s describe pod %s", e.vs.Namespace, all[i].Pod)
+		}
+		return f.fix(sectionNotReady, "Repair the servers, or correct the health check", "%s", e.kubectl("edit"))
+	}
+	if first(v1alpha1.ObservedUnknown) >= 0 || first(v1alpha1.ObservedUp) >= 0 {
+		return found(Unknown, "the real servers are not in service yet")
+	}
+	return failure(CauseAllDrained, "all real servers are drained, disabled or terminating").fix(sectionNotReady, "Enable one", "%s", e.enableCommand(&all[0]))
+}
+
+// enableCommand undoes the setting that a server's reason names.
+func (e *evidence) enableCommand(server *live.Server) string {
+	enable := "kubectl lvs enable -n " + e.vs.Namespace
+	switch node := e.state.NodeOf(cmp.Or(server.Via, server.Address.Addr())); {
+	case !strings.Contains(server.Reason, "annotation"):
+		return e.kubectl("edit")
+	case node != nil && strings.HasSuffix(server.Reason, "node "+node.Name):
+		return enable + " node/" + node.Name
+	case server.Pod != "" && e.vs.Annotations[v1alpha1.AnnotationDrainedServers] == "":
+		return enable + " pod/" + server.Pod
+	default:
+		return enable + " --virtualserver " + e.vs.Name + " " + server.Address.Addr().String()
+	}
+}
+
+func (e *evidence) proxied() finding {
+	fromStandby, _ := e.through()
+	switch local := e.probes[directorOn(e.active)].Through; {
+	case fromStandby == live.Accepted, local == live.Accepted:
+		return found(OK, "kube-proxy on %s accepts connections", e.active)
+	case failed(local):
+		return failure(v1alpha1.ReasonNoReadyEndpoints, "kube-proxy handles this port, and does not accept a connection on %s", e.active).
+			fix(sectionNotReady, "Check that the Service has the VIP and ready endpoints", "kubectl -n %s describe service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+	default:
+		return found(Unknown, "kube-proxy handles this port, and was not tested")
+	}
+}
+
+// directServers evaluates the servers that are reached by direct routing.
+func (e *evidence) directServers() finding {
+	servers := slices.DeleteFunc(e.inService(live.RealServer), func(s live.Server) bool { return s.Via.IsValid() })
+	if len(servers) == 0 {
+		return found(Skipped, "no server uses direct routing")
+	}
+	var problems []finding
+	accepting, plausible := 0, 0
+	for i := range servers {
+		probe := e.probed(servers[i].Address)
+		switch f, broken := e.brokenServer(&servers[i], probe); {
+		case broken:
+			problems = append(problems, f)
+		case probe.VIP == live.Accepted:
+			accepting++
+		case probe.Direct == live.Accepted, probe.OtherPort == live.Refused, e.isLive && !e.target.IsTCP() && servers[i].Pod != "":
+			plausible++
+		}
+	}
+	switch {
+	case len(problems) > 0:
+		return firstOf(problems)
+	case accepting+plausible < min(len(servers), live.MaxProbedServers):
+		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting-plausible, len(servers))
+	case !e.target.IsTCP():
+		return found(OK, "%d of %d servers have the VIP; only a health check can test their %s port", plausible, len(servers), e.target.Protocol)
+	default:
+		return found(OK, "%d of %d servers accept a connection, and none answers ARP or NDP for the VIP", accepting+plausible, len(servers))
+	}
+}
+
+// firstOf returns the first failure, with the summaries of the others as details.
+func firstOf(problems []finding) finding {
+	var others []string
+	for _, other := range problems[1:] {
+		others = append(others, other.observed[0])
+	}
+	return problems[0].with(others...)
+}
+
+func (e *evidence) brokenServer(server *live.Server, p live.ServerProbe) (finding, bool) {
+	name, addr := nameOf(server), server.Address.Addr()
+	drain := func(f finding, remedy string) (finding, bool) {
+		return f.fix(sectionServer, remedy+". Until then, drain it", "kubectl lvs drain -n %s --virtualserver %s %s", e.vs.Namespace, e.vs.Name, addr), true
+	}
+	switch hasVIP := p.OtherPort == live.Refused || p.OtherPort == live.Accepted; {
+	case p.Absent:
+		return drain(failure(CauseServerUnreachable, "%s gets connections, but does not answer ARP or NDP", name), "Start the server, and add a health check")
+	case p.VIP == live.Accepted:
+		return finding{}, false
+	case p.VIP == live.RoutedBack, p.OtherPort == live.RoutedBack:
+		return e.vipMissing(server, failure(CauseVIPMissing, "%s routes packets for the VIP back, so it lacks the VIP on lo", name)), true
+	case p.VIP == live.Refused && p.Direct == live.Accepted:
+		return drain(failure(CauseNotListeningOnVIP, "%s accepts connections to its own address, but refuses them for the VIP", name),
+			"Make the application listen on all addresses")
+	case p.VIP == live.Refused, p.VIP == "" && p.Direct == live.Refused:
+		return drain(failure(CauseNotListening, "%s refuses connections to port %d", name, e.target.Port), "Start the application, and add a health check")
+	case p.VIP == live.Silent && (hasVIP || p.Direct == live.Silent):
+		return drain(failure(CauseDroppedOnServer, "%s is up, but does not reply on port %d", name, e.target.Port), "Open the port in the server's firewall")
+	case p.VIP == live.Silent:
+		return e.vipMissing(server, failure(CauseVIPMissing, "%s replies for its own address, but not for the VIP", name).
+			with("it lacks the VIP on lo, or an anti-spoofing filter drops its replies")), true
+	default:
+		return finding{}, false
+	}
+}
+
+func (e *evidence) vipMissing(server *live.Server, f finding) finding {
+	if server.Pod != "" {
+		return f.fix(sectionServer, "Check the agent on the pod's node, which adds the VIP", "kubectl describe realservernodes")
+	}
+	// "realserver run" with only this VIP would remove the host's other VIPs.
+	remedy := "Add the VIP to realserver's configuration on " + server.Address.Addr().String() + ". Until the next reboot, this has the same effect"
+	if e.target.VIP.Is6() {
+		return f.fix(sectionServer, remedy, "ip address add %s/128 dev lo preferred_lft 0", e.target.VIP)
+	}
+	return f.fix(sectionServer, remedy, suppressARP+" && ip address add %s/32 dev lo", e.target.VIP)
+}

@@ -1,0 +1,110 @@
+// Package drain implements kubectl lvs drain and enable. This file selects real servers and
+// evaluates their state, and annotate.go writes the annotations. Start with ParseSubject.
+package drain
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// Subject selects real servers by exactly one of Address, Pod and Node.
+type Subject struct {
+	Address netip.Addr
+	// VirtualServer restricts Address to the VirtualServers of this name.
+	VirtualServer string
+	Pod           types.NamespacedName
+	Node          string
+
+	// pods holds Pod, or after Resolve the pods of Node.
+	pods map[types.NamespacedName]bool
+}
+
+// ParseSubject parses [server/]ADDRESS, pod/NAME or node/NAME.
+func ParseSubject(text, namespace, virtualServer string) (*Subject, error) {
+	s := &Subject{VirtualServer: virtualServer, pods: map[types.NamespacedName]bool{}}
+	kind, name, _ := strings.Cut(text, "/")
+	switch addr, err := netip.ParseAddr(strings.TrimPrefix(text, "server/")); {
+	case err == nil:
+		s.Address = addr.Unmap().WithZone("")
+	case name != "" && slices.Contains([]string{"pod", "pods", "po"}, strings.ToLower(kind)):
+		s.Pod = types.NamespacedName{Namespace: namespace, Name: name}
+		s.pods[s.Pod] = true
+	case name != "" && slices.Contains([]string{"node", "nodes", "no"}, strings.ToLower(kind)):
+		s.Node = name
+	default:
+		return nil, fmt.Errorf("%.80q is not an IP address without a port, pod/NAME or node/NAME", text)
+	}
+	if virtualServer != "" && !s.Address.IsValid() {
+		return nil, errors.New("--virtualserver applies only to an address; a pod or a node is drained in all VirtualServers")
+	}
+	return s, nil
+}
+
+func (s *Subject) matches(port *overview.Port, server *overview.Server) bool {
+	byAddress := server.Address.Addr() == s.Address && (s.VirtualServer == "" || s.VirtualServer == port.VirtualServer)
+	return server.Kind == live.RealServer && (byAddress || s.pods[types.NamespacedName{Namespace: port.Namespace, Name: server.Pod}])
+}
+
+// LastServerOf returns the ports that a drain would leave without a real server.
+func (s *Subject) LastServerOf(o *overview.Overview) (ports []string) {
+	for i := range o.Ports {
+		port, inService := &o.Ports[i], map[bool]int{}
+		for _, server := range port.Servers {
+			if server.Kind == live.RealServer && server.Weight > 0 {
+				inService[s.matches(port, &server)]++
+			}
+		}
+		if inService[true] > 0 && inService[false] == 0 {
+			ports = append(ports, port.String())
+		}
+	}
+	return ports
+}
+
+// Progress describes how far a drain, or else its end, has come. A drain is not done while any
+// count is unknown.
+func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, done bool) {
+	var selected []overview.Server
+	uncounted := false
+	for i := range o.Ports {
+		for _, server := range o.Ports[i].Servers {
+			if s.matches(&o.Ports[i], &server) {
+				selected = append(selected, server)
+				// A directly routed server without counters is not in the kernel, and has no connections.
+				uncounted = uncounted || !o.Ports[i].Live || server.Via.IsValid() && server.Traffic == nil
+			}
+		}
+	}
+	pending := slices.IndexFunc(selected, func(server overview.Server) bool { return (server.Weight > 0) == drained })
+	switch connections := established(selected); {
+	case len(selected) == 0:
+		return "No VirtualServer uses it.", true
+	case pending >= 0 && drained:
+		return "Waiting for the directors to stop new connections.", false
+	case pending >= 0:
+		return fmt.Sprintf("%s is %s: %s", selected[pending].Address.Addr(), selected[pending].State, selected[pending].Reason), false
+	case !drained:
+		return "It gets new connections.", true
+	case uncounted:
+		return fmt.Sprintf("Connections left: at least %d; some could not be counted", connections), false
+	default:
+		return fmt.Sprintf("Connections left: %d", connections), connections == 0
+	}
+}
+
+func established(servers []overview.Server) (count uint32) {
+	for i := range servers {
+		if t := servers[i].Traffic; t != nil {
+			count += t.Active
+		}
+	}
+	return count
+}

@@ -1,0 +1,181 @@
+// Package overview combines API objects and live data into the tables of kubectl lvs status, top
+// and dashboard. It does no I/O. Start with Build.
+package overview
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// Overview is the state of the load balancer at one time.
+type Overview struct {
+	Time      time.Time  `json:"time"`
+	Directors []Director `json:"directors"`
+	// Ports shows each port as its active director does, or else as its status does.
+	Ports []Port `json:"ports"`
+	// Gaps lists the data that was unavailable.
+	Gaps []string `json:"gaps,omitempty"`
+}
+
+// Roles of a director.
+const (
+	Active  = "Active"
+	Standby = "Standby"
+	Down    = "Down"
+)
+
+// Director summarizes one director.
+type Director struct {
+	Name    string `json:"name"`
+	Pool    string `json:"pool"`
+	Role    string `json:"role"`
+	Address string `json:"address,omitempty"`
+	Version string `json:"version,omitempty"`
+	// Problem is the message of its first unhealthy condition.
+	Problem string `json:"problem,omitempty"`
+	// Held means that kubectl lvs handover keeps it on standby.
+	Held bool `json:"held,omitempty"`
+	// Ports is its own table. It is empty without live data.
+	Ports []Port `json:"ports,omitempty"`
+}
+
+// Port is a live.Port with names and readiness from the API objects.
+type Port struct {
+	live.Port
+	// Director announces the VIP.
+	Director string `json:"director,omitempty"`
+	// Live is false if the port was derived from the VirtualServer's status.
+	Live bool `json:"live"`
+	// Problem is the reason why the VirtualServer is not Ready.
+	Problem string   `json:"problem,omitempty"`
+	Servers []Server `json:"servers,omitempty"`
+}
+
+// Server is a live.Server with the name of its node. The traffic of a pod behind a node is from the agent.
+type Server struct {
+	live.Server
+	Node string `json:"node,omitempty"`
+}
+
+// Build returns the overview of the state's VirtualServers.
+func Build(state *cluster.State, ports cluster.Ports, gaps []string, now time.Time) *Overview {
+	o := &Overview{Time: now, Directors: []Director{}, Ports: []Port{}, Gaps: cluster.MergeGaps(state.Gaps, gaps...)}
+	for i := range state.Directors {
+		o.Directors = append(o.Directors, directorOf(state, &state.Directors[i]))
+	}
+	b := builder{state: state, ports: ports, nodes: map[netip.Addr]string{}}
+	for i := range state.VirtualServers {
+		vs := &state.VirtualServers[i]
+		for _, target := range cluster.Targets(vs) {
+			o.Ports = append(o.Ports, b.addPort(o.Directors, vs, target))
+		}
+	}
+	return o
+}
+
+func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
+	status := &object.Status
+	d := Director{
+		Name: object.Name, Pool: object.Spec.DirectorPoolName, Role: Standby, Address: status.Address, Version: status.Version,
+		Held: metav1.HasAnnotation(object.ObjectMeta, v1alpha1.AnnotationStandby),
+	}
+	for _, kind := range []string{
+		v1alpha1.ConditionAlive, v1alpha1.ConditionReady, v1alpha1.ConditionCandidate, v1alpha1.ConditionFullyProgrammed, v1alpha1.ConditionAnnouncementsSeen,
+	} {
+		if meta.IsStatusConditionFalse(status.Conditions, kind) {
+			c := meta.FindStatusCondition(status.Conditions, kind)
+			d.Problem = cmp.Or(d.Problem, c.Reason+": "+c.Message)
+		}
+	}
+	switch {
+	case state.SeesPods && state.Pod(cluster.Director, d.Name) == nil:
+		d.Role, d.Problem = Down, "its pod is not running"
+	case meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionAlive):
+		d.Role = Down
+	case len(status.Groups) > 0:
+		d.Role = Active
+	}
+	return d
+}
+
+type builder struct {
+	state *cluster.State
+	ports cluster.Ports
+	// nodes caches State.NodeOf.
+	nodes map[netip.Addr]string
+}
+
+// addPort adds a port to the table of each director that has it, and returns the combined view.
+func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, target live.Target) Port {
+	fromStatus, active := cluster.FromStatus(vs, target)
+	shown, rate := b.convert(vs, &fromStatus), live.Rate{}
+	shown.Director = active
+	for i := range directors {
+		d := &directors[i]
+		if d.Name == active && d.Role == Down && !shown.Live {
+			shown.Problem = v1alpha1.ReasonNoDirector
+		}
+		own := b.ports.Find(cluster.Reporter{Component: cluster.Director, Node: d.Name}, target)
+		// A rejected VirtualServer can name a port that belongs to another.
+		if own == nil || own.Namespace != vs.Namespace || own.VirtualServer != vs.Name {
+			continue
+		}
+		port := b.convert(vs, own)
+		if port.Live = true; own.Announced {
+			port.Director = d.Name
+			shown = port
+		}
+		d.Ports = append(d.Ports, port)
+		if t := own.Traffic; t != nil && t.Rate != nil {
+			rate = live.Rate{Connections: rate.Connections + t.Rate.Connections, Packets: rate.Packets + t.Rate.Packets, Bytes: rate.Bytes + t.Rate.Bytes}
+		}
+	}
+	if shown.Traffic != nil {
+		// After a takeover one moving average decays as fast as the other rises.
+		shown.Traffic = new(*shown.Traffic)
+		shown.Traffic.Rate = &rate
+	}
+	return shown
+}
+
+func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {
+	port := Port{Port: *from}
+	port.Port.Servers = nil
+	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
+		if c := meta.FindStatusCondition(vs.Status.Conditions, kind); c == nil {
+			port.Problem = cmp.Or(port.Problem, v1alpha1.ReasonPending)
+		} else if c.Status != metav1.ConditionTrue {
+			port.Problem = cmp.Or(port.Problem, c.Reason)
+		}
+	}
+	for _, s := range from.Servers {
+		server := Server{Server: s, Node: b.nodeName(cmp.Or(s.Via, s.Address.Addr()))}
+		if counted := b.ports.Find(cluster.Reporter{Component: cluster.Agent, Node: server.Node}, from.Target); counted != nil && s.Via.IsValid() {
+			if i := slices.IndexFunc(counted.Servers, func(pod live.Server) bool { return pod.Address == s.Address }); i >= 0 {
+				server.Traffic = counted.Servers[i].Traffic
+			}
+		}
+		port.Servers = append(port.Servers, server)
+	}
+	return port
+}
+
+func (b *builder) nodeName(addr netip.Addr) string {
+	name, known := b.nodes[addr]
+	if !known {
+		if node := b.state.NodeOf(addr); node != nil {
+			name = node.Name
+		}
+		b.nodes[addr] = name
+	}
+	return name
+}

@@ -1,0 +1,33 @@
+package overview
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+func TestAddRates(t *testing.T) {
+	at := func(seconds int64, count uint64) *Overview {
+		pod := live.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &live.Traffic{Connections: count, Received: live.Volume{Packets: 5 * count}}}
+		return &Overview{Time: time.Unix(seconds, 0), Ports: []Port{{Servers: []Server{{Server: pod}}}}}
+	}
+	for name, tc := range map[string]struct {
+		earlier *Overview
+		want    *live.Rate
+	}{
+		"steady":        {at(8, 80), &live.Rate{Connections: 10, Packets: 50}},
+		"first reading": {nil, nil},
+		"new pod":       {&Overview{}, nil},
+		"reset":         {at(8, 900), nil},
+	} {
+		now := at(10, 100)
+		now.AddRates(tc.earlier)
+		if diff := cmp.Diff(tc.want, now.Ports[0].Servers[0].Traffic.Rate); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

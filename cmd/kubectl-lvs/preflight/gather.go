@@ -1,0 +1,49 @@
+package preflight
+
+import (
+	"context"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/cilium"
+)
+
+// Fact is a value from the cluster. Gap is the reason why it could not be read, or empty.
+type Fact[T any] struct {
+	Value T
+	Gap   string
+}
+
+// Facts is the input of Evaluate. An object that does not exist is empty.
+type Facts struct {
+	Version, Operator string
+	Namespace         Fact[corev1.Namespace]
+	Nodes             Fact[corev1.NodeList]
+	Services          Fact[corev1.ServiceList]
+	DaemonSets        Fact[appsv1.DaemonSetList]
+	KubeProxy         Fact[corev1.ConfigMap]
+	Cilium            Fact[map[string]string]
+}
+
+// Gather reads the facts. It returns an error only if the API server does not respond.
+func Gather(ctx context.Context, c *cluster.Client) (f *Facts, err error) {
+	f = &Facts{Operator: c.Operator}
+	if f.Version, err = c.ServerVersion(ctx); err != nil {
+		return nil, err
+	}
+	get := func(namespace, name string, into client.Object) error {
+		return client.IgnoreNotFound(c.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, into))
+	}
+	f.Namespace.Gap = cluster.Gap(get("", c.Operator, &f.Namespace.Value), "get namespace "+c.Operator)
+	f.Nodes.Gap = cluster.Gap(c.List(ctx, &f.Nodes.Value), "list nodes")
+	f.Services.Gap = cluster.Gap(c.List(ctx, &f.Services.Value), "list services in all namespaces")
+	f.DaemonSets.Gap = cluster.Gap(c.List(ctx, &f.DaemonSets.Value), "list daemonsets in all namespaces")
+	f.KubeProxy.Gap = cluster.Gap(get(metav1.NamespaceSystem, "kube-proxy", &f.KubeProxy.Value), "get configmap kube-proxy in namespace kube-system")
+	f.Cilium.Value, err = cilium.Settings(ctx, c)
+	f.Cilium.Gap = cluster.Gap(err, "get clusterrolebinding cilium and configmap cilium-config")
+	return f, nil
+}
