@@ -63,10 +63,18 @@ func runDemo(ctx context.Context, o options, out io.Writer) (err error) {
 	if err := d.play(ctx); err != nil {
 		return err
 	}
-	if o.keep {
-		d.printHints()
-		<-ctx.Done()
+	if !o.keep {
+		return nil
 	}
+	plugin, err := filepath.Abs(filepath.Join(d.dir, "kubectl-lvs"))
+	if err == nil {
+		err = tools.Own(ctx, "./cmd/kubectl-lvs", plugin)
+	}
+	if err != nil {
+		return err
+	}
+	d.printHints()
+	<-ctx.Done()
 	return nil
 }
 
@@ -131,6 +139,8 @@ func (d *demo) printHints() {
 Everything keeps running until you press Ctrl-C. In another terminal, from this directory:
 
   export KUBECONFIG=%[1]s/kubeconfig PATH=$PWD/%[1]s:$PATH
+  kubectl lvs dashboard        # prints the address to open in a browser
+  kubectl lvs why %[3]s
   kubectl get virtualservers,directors
   kubectl edit virtualserver %[2]s
   go run ./hack/demo on client curl -s http://%[3]s/

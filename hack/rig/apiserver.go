@@ -44,20 +44,26 @@ type apiServer struct {
 
 // newAPIServer reserves the ports, so that the guest can boot while the API server starts.
 func newAPIServer(ctx context.Context, dir string) (*apiServer, error) {
-	var config net.ListenConfig
-	reserved, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
+	port, err := freePort(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer reserved.Close()
-	s := &apiServer{dir: dir, port: portOf(reserved), tokens: map[string]string{}}
+	s := &apiServer{dir: dir, port: port, tokens: map[string]string{}}
 	for _, user := range []string{"admin", "director", "realserver", "manager"} {
 		s.tokens[user] = rand.Text()
 	}
-	if s.control, err = config.Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
+	if s.control, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
 		return nil, err
 	}
 	return s, nil
+}
+
+func freePort(ctx context.Context) (string, error) {
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	return portOf(listener), listener.Close()
 }
 
 func portOf(listener net.Listener) string {
@@ -65,15 +71,17 @@ func portOf(listener net.Listener) string {
 	return port
 }
 
-// forwards maps the addresses that the guest can reach to ports on the loopback interface.
-func (s *apiServer) forwards() map[string]string {
-	return map[string]string{network.APIServer: s.port, network.RigControl: portOf(s.control)}
+// forwards returns the options of QEMU's user network that let the guest reach both servers. QEMU
+// runs the command once per connection.
+func (s *apiServer) forwards() string {
+	const forward = ",guestfwd=tcp:%s-cmd:/bin/busybox nc 127.0.0.1 %s"
+	return fmt.Sprintf(forward+forward, network.APIServer, s.port, network.RigControl, portOf(s.control))
 }
 
 func (s *apiServer) kubeconfig() string { return filepath.Join(s.dir, "kubeconfig") }
 
 // start starts the API server and installs the CRDs and RBAC rules of a checkout.
-func (s *apiServer) start(ctx context.Context, assets, product string) (objects.Client, error) {
+func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort string) (objects.Client, error) {
 	log.SetLogger(logr.Discard())
 	// A fixed directory keeps the certificates when kube-apiserver restarts.
 	server := &envtest.APIServer{CertDir: filepath.Join(s.dir, "certificates")}
@@ -81,6 +89,7 @@ func (s *apiServer) start(ctx context.Context, assets, product string) (objects.
 	tokenFile := filepath.Join(s.dir, "tokens.csv")
 	server.Configure().
 		Set("token-auth-file", tokenFile).
+		Set("kubelet-preferred-address-types", "InternalDNS").Set("kubelet-port", kubeletPort).
 		// No node controller would remove the taint of a new Node.
 		Set("disable-admission-plugins", "ServiceAccount,TaintNodesByCondition").
 		// Without this a restart waits for the clients to close their watches.

@@ -62,6 +62,7 @@ type Rig struct {
 	Kubectl string
 
 	apiServer *apiServer
+	kubelet   *kubelet
 	vm        *vm
 }
 
@@ -86,6 +87,9 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 	if r.apiServer, err = newAPIServer(ctx, r.Dir); err != nil {
 		return nil, err
 	}
+	if r.kubelet, err = startKubelet(ctx, r.Guest); err != nil {
+		return nil, err
+	}
 	group, starting := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		assets, err := tools.Assets(starting)
@@ -93,11 +97,11 @@ func Start(ctx context.Context, config Config) (_ *Rig, err error) {
 			return err
 		}
 		r.Kubectl = filepath.Join(assets, "kubectl")
-		r.API, err = r.apiServer.start(starting, assets, config.Product)
+		r.API, err = r.apiServer.start(starting, assets, config.Product, portOf(r.kubelet.Listener))
 		return err
 	})
 	group.Go(func() (err error) {
-		r.vm, err = boot(starting, tools, config, r.Dir, r.apiServer.forwards())
+		r.vm, err = boot(starting, tools, config, r.Dir, r.apiServer.forwards()+r.kubelet.forward())
 		return err
 	})
 	if err := group.Wait(); err != nil {
@@ -121,6 +125,9 @@ func (r *Rig) Close() error {
 	}
 	if r.apiServer != nil {
 		err = r.apiServer.close()
+	}
+	if r.kubelet != nil {
+		r.kubelet.Close()
 	}
 	return errors.Join(err, os.RemoveAll(r.Dir))
 }

@@ -51,20 +51,17 @@ func (v *vm) stop() {
 	<-v.exited
 }
 
-// boot prepares the guest's disks in dir, boots it and creates its bridges. The guest can connect
-// to the keys of forwards, which lead to the given ports on the loopback interface.
-func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir string, forwards map[string]string) (*vm, error) {
+// boot prepares the guest's disks in dir, boots it and creates its bridges. forwards are the
+// options that connect QEMU's user network to the loopback interface.
+func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir, forwards string) (*vm, error) {
 	machineConfig, err := prepare(ctx, tools, config, dir)
 	if err != nil {
 		return nil, err
 	}
 	g := Guest{Dir: dir}
 	machineConfig.Ports = g.agent().Ports()
-	// restrict=on isolates the guest. QEMU runs the command of a guestfwd once per connection.
-	netdev := "user,id=uplink,ipv6=off,restrict=on,net=10.99.0.0/24,host=10.99.0.2,dns=10.99.0.3"
-	for address, port := range forwards {
-		netdev += fmt.Sprintf(",guestfwd=tcp:%s-cmd:/bin/busybox nc 127.0.0.1 %s", address, port)
-	}
+	// restrict=on isolates the guest.
+	netdev := "user,id=uplink,ipv6=off,restrict=on,net=10.99.0.0/24,host=10.99.0.2,dns=10.99.0.3" + forwards
 	args := append(machineConfig.Arguments(), "-netdev", netdev, "-device", "virtio-net-pci,netdev=uplink,romfile=")
 	// On a busy machine an emulated timer can stop while the kernel boots, so a boot is tried twice.
 	for attempt := 1; ; attempt++ {
@@ -73,7 +70,7 @@ func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir st
 			return nil, err
 		}
 		booting, cancel := context.WithTimeout(ctx, bootTimeout)
-		_, err = g.Output(booting, "sh", "-c", network.BootScript()+"\nln -s "+node.ImagesDir+" "+network.BinDir)
+		_, err = g.Output(booting, "sh", "-c", network.BootScript()+"\nln -s "+node.ImagesDir+" "+network.BinDir+"\n"+relayScript)
 		cancel()
 		if err == nil {
 			return v, nil

@@ -27,20 +27,31 @@ func TestService(t *testing.T) {
 	})
 	director, worker := r.AddDirector(t), r.AddNode(t, network.Worker(1), nil)
 	worker.Manager.Start(t)
-	labels := map[string]string{"app": "web"}
+	serveService(t, r, "web", vip, map[string]*rigtest.Node{"web-a": director, "web-b": worker})
+	wantAnswers(t, vip+":8000", map[string]int{"web-a": 5, "web-b": 5})
+	if got := rigtest.Get(t, network.Far, "http://"+vip+":8000/client"); got != "192.168.12.10" {
+		t.Errorf("the pod sees the client %s, want its own address 192.168.12.10", got)
+	}
+}
+
+// serveService starts pods and the agents of their nodes, creates a Service with port 8000, and waits
+// until it is Ready on the VIP.
+func serveService(t *testing.T, r *rigtest.Rig, name, vip string, pods map[string]*rigtest.Node) {
+	t.Helper()
+	labels := map[string]string{"app": name}
 	service := &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
 		Spec: corev1.ServiceSpec{
 			Type: corev1.ServiceTypeLoadBalancer, Selector: labels, Ports: []corev1.ServicePort{{Port: 8000, TargetPort: intstr.FromInt32(80)}},
 		},
 	}
 	slice := &discoveryv1.EndpointSlice{
-		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: "web", Labels: map[string]string{discoveryv1.LabelServiceName: service.Name}},
+		ObjectMeta:  metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{discoveryv1.LabelServiceName: service.Name}},
 		AddressType: discoveryv1.AddressTypeIPv4, Ports: []discoveryv1.EndpointPort{{Port: new(int32(80))}},
 	}
-	for name, node := range map[string]*rigtest.Node{"web-a": director, "web-b": worker} {
+	for podName, node := range pods {
 		node.Agent.Start(t)
-		pod := node.AddPod(t, name, labels)
+		pod := node.AddPod(t, podName, map[string]string{"app": name, "name": podName})
 		slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
 			Addresses: []string{pod.Status.PodIP}, NodeName: &node.Name, Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
 			TargetRef: &corev1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID},
@@ -57,10 +68,6 @@ func TestService(t *testing.T) {
 		return nil
 	})
 	var servers v1alpha1.VirtualServerList
-	rigtest.Must(t, r.API.List(t.Context(), &servers))
+	rigtest.Must(t, r.API.List(t.Context(), &servers, client.MatchingLabels{v1alpha1.LabelService: name}))
 	r.AwaitReady(t, servers.Items[0].Name)
-	wantAnswers(t, vip+":8000", map[string]int{"web-a": 5, "web-b": 5})
-	if got := rigtest.Get(t, network.Far, "http://"+vip+":8000/client"); got != "192.168.12.10" {
-		t.Errorf("the pod sees the client %s, want its own address 192.168.12.10", got)
-	}
 }

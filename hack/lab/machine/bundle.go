@@ -20,8 +20,11 @@ type Bundle struct {
 
 // Command returns the command that runs the program when the directory is located at the given
 // path. It uses the bundle's own loader and libraries.
-func (b Bundle) Command(at string) []string {
-	return []string{filepath.Join(at, loader), "--library-path", at, filepath.Join(at, b.program)}
+func (b Bundle) Command(at string) []string { return BundleCommand(at, b.program) }
+
+// BundleCommand is Bundle.Command for a process that has only a copy of the directory.
+func BundleCommand(at, program string) []string {
+	return []string{filepath.Join(at, loader), "--library-path", at, filepath.Join(at, program)}
 }
 
 // UnpackProgram returns a cached Bundle for a program of a Debian package. It does not install the

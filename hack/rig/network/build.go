@@ -52,7 +52,7 @@ func BootScript() string {
 		// A bridge without a fixed MAC address takes that of its lowest port, and ports come and go.
 		"ip link add "+managementBridge+" address 52:54:00:99:00:0f up type bridge forward_delay 0 mcast_snooping 0",
 		"ip link set "+uplink+" master "+managementBridge+" up",
-		"ip address add "+guestAddress+" dev "+managementBridge,
+		"ip address add "+GuestIP+"/24 dev "+managementBridge,
 	), "\n")
 }
 

@@ -30,8 +30,8 @@ const (
 	APIServer = ControlPlane + ":6443"
 	// RigControl is the HTTP endpoint that stops and starts the API server.
 	RigControl = ControlPlane + ":6444"
-
-	guestAddress = "10.99.0.15/24"
+	// GuestIP is the management address of the guest itself.
+	GuestIP = "10.99.0.15"
 )
 
 // Paths in the guest.

@@ -42,12 +42,13 @@ func Pool() *v1alpha1.DirectorPool {
 	}
 }
 
-// AddNode creates a Ready Node whose InternalIP is the host's management address.
+// AddNode creates a Ready Node whose InternalIP is the host's management address. Its DNS name leads
+// the API server to the rig's kubelet endpoints.
 func (c Client) AddNode(ctx context.Context, host network.Host, labels map[string]string) error {
 	node := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: host.Name, Labels: labels},
 		Status: corev1.NodeStatus{
-			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: host.ManagementIP()}},
+			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: host.ManagementIP()}, {Type: corev1.NodeInternalDNS, Address: "localhost"}},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 		},
 	}
@@ -72,11 +73,14 @@ func (c Client) setReady(ctx context.Context, object client.Object, status corev
 	return c.Status().Patch(ctx, object, client.RawPatch(types.StrategicMergePatchType, patch))
 }
 
+var healthPorts = map[string]int32{"director": 7958, "realserver": 7961, "manager": 7963}
+
 // OperatorPod returns a running host-network pod of one of the operator's components.
 func OperatorPod(component string, host network.Host) *corev1.Pod {
 	pod := Pod(Namespace, component+"-"+host.Name, host, host.ManagementIP())
 	pod.Labels = map[string]string{"app.kubernetes.io/name": "lvs-operator", "app.kubernetes.io/component": component}
 	pod.Spec.HostNetwork = true
+	pod.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "health", ContainerPort: healthPorts[component]}}
 	return pod
 }
 

@@ -58,13 +58,16 @@ func Main(m *testing.M) {
 
 func runInGuest(ctx context.Context) (code int, err error) {
 	began := time.Now()
-	self, err := os.Executable()
+	files, err := monitoringFiles(ctx)
 	if err != nil {
+		return 0, err
+	}
+	if files["test"], err = os.Executable(); err != nil {
 		return 0, err
 	}
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
-		Files: map[string]string{"test": self}, MemoryMiB: 3072, CoarseTimers: true, Env: rig.EmulationEnv(), Progress: os.Stdout,
+		Files: files, MemoryMiB: 3072, CoarseTimers: true, Env: rig.EmulationEnv(), Progress: os.Stdout,
 	})
 	if err != nil {
 		return 0, err
