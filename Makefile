@@ -13,6 +13,7 @@ export GOGC        ?= 300
 
 GO      ?= go
 OUT     := out
+RELEASE  = $(abspath $(OUT)/release/$(VERSION))
 CLUSTER := $(GO) run ./hack/lab
 # tool NAME is the path of a pinned tool; it is built when it is missing.
 tool     = $$($(CLUSTER) tools $(1))
@@ -89,8 +90,8 @@ test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3
 	@GO=$(GO) hack/compat.sh
 
 .PHONY: test-programs
-test-programs: ## Run health checks against real servers from Debian: nginx, dnsmasq, exim, OpenSMTPD.
-	$(GO) test -tags programs ./test/programs
+test-programs: ## Test against programs from Debian: health checks with real servers, alerts with promtool, the dashboard with Chromium.
+	$(GO) test -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard
 
 .PHONY: test-kernel
 test-kernel: ## Run the tests that need a kernel with IPVS, in two guests at once.
@@ -131,6 +132,12 @@ e2e-update: ## Upgrade from an earlier version (FROM) under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -from out/from
 
+.PHONY: test-release
+test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
+	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=v0.1.0 first, and pass the same VERSION."; exit 2; }
+	$(GO) test -tags release -count=1 -timeout 60m ./test/release -args -release $(RELEASE)
+	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args -lab $(LAB) -release $(RELEASE)
+
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.
 	@$(GO) run ./hack/specs --docs docs/reference/conformance.md
@@ -150,7 +157,7 @@ bench-checks: ## Compare the CPU time of 5,000 health checks a minute with keepa
 
 .PHONY: fuzz
 fuzz: ## Fuzz each decoder and parser for FUZZTIME.
-	@for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' internal | xargs -n1 dirname | sort -u); do \
+	@for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' cmd internal | xargs -n1 dirname | sort -u); do \
 	  for target in $$($(GO) test -list '^Fuzz' ./$$pkg | grep ^Fuzz); do \
 	    echo "== $$pkg $$target"; $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) ./$$pkg; done; done
 
@@ -161,6 +168,7 @@ verify: ## Generate everything, lint, and fail on any difference or untracked fi
 	if [[ "$$before" != "$$after" || ( -n "$${CI:-}" && -n "$$after" ) ]]; then \
 	  echo "make generate changed the tree, or it holds untracked files:"; git status --short; git --no-pager diff | head -50; exit 1; fi
 	$(GO) mod tidy -diff
+	$(GO) build -tags noagent -o /dev/null ./cmd/realserver
 	GOOS=darwin $(GO) build ./api/... ./internal/plan/... ./internal/netstate ./internal/health ./internal/conditions
 
 .PHONY: generate
@@ -173,6 +181,7 @@ generate: ## Generate deep copies, CRDs and the chart's copies of them.
 .PHONY: lint
 lint: ## Run the linters.
 	$(call tool,golangci-lint-kube-api-linter) run ./...
+	$(call tool,actionlint) -shellcheck= -pyflakes= .github/workflows/*.yaml
 
 .PHONY: fmt
 fmt: ## Format the code.
@@ -195,3 +204,7 @@ build: ## Build the programs into out/bin.
 .PHONY: image
 image: ## Build the image as out/image.tar.
 	$(GO) run ./hack/image -o $(OUT)/image.tar
+
+.PHONY: release
+release: ## Build all artifacts of VERSION=v0.1.0 into out/release. REGISTRY=HOST/PATH also pushes the image.
+	$(GO) run ./hack/release -version '$(VERSION)' -registry '$(REGISTRY)' -download-url '$(DOWNLOAD_URL)'

@@ -132,8 +132,8 @@ func (s *suite) notReadyReason(ctx context.Context, name string) string {
 	return name + " is not Ready"
 }
 
-// newSuite starts a lab and installs the chart with the given Helm values.
-func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
+// newLab starts a lab without the operator.
+func newLab(t *testing.T, nodes cluster.Config) *suite {
 	ctx := t.Context()
 	tearDownOnAbort(t)
 	// A killed run leaves its lab in an unknown state.
@@ -153,8 +153,15 @@ func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	if s.api, err = api.Connect(lab.Kubeconfig()); err != nil {
 		t.Fatal(err)
 	}
+	return s
+}
+
+// newSuite starts a lab and installs the chart with the given Helm values.
+func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
+	ctx, s := t.Context(), newLab(t, nodes)
 	s.labelDirector2(t, nil)
-	if s.deployment, err = deploy.NewOf(ctx, cmp.Or(*from, *product), lab, os.Stdout); err != nil {
+	var err error
+	if s.deployment, err = deploy.NewOf(ctx, cmp.Or(*from, *product), s.lab, os.Stdout); err != nil {
 		t.Fatal(err)
 	}
 	s.initialState = s.nodeStates(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
 // epoch is the timestamp of the image and its files. A fixed time makes the digest reproducible.
@@ -23,25 +24,36 @@ func epoch() time.Time { return time.Unix(0, 0).UTC() }
 // Image returns a single-layer image that contains only the programs, keyed by path. Its entrypoint
 // is /director, run as root.
 func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
+	// Emulated nodes take minutes to decompress a layer.
+	return pack(empty.Image, programs, architecture, nil, tarball.WithCompressionLevel(gzip.NoCompression))
+}
+
+// OCIImage is Image for a release: compressed, labeled, and with OCI media types.
+func OCIImage(programs map[string][]byte, architecture string, labels map[string]string) (v1.Image, error) {
+	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
+	return pack(base, programs, architecture, labels,
+		tarball.WithMediaType(types.OCILayer), tarball.WithCompressionLevel(gzip.DefaultCompression), tarball.WithCompressedCaching)
+}
+
+func pack(base v1.Image, programs map[string][]byte, architecture string, labels map[string]string, options ...tarball.LayerOption) (v1.Image, error) {
 	content, err := archive(programs)
 	if err != nil {
 		return nil, fmt.Errorf("packing the programs: %w", err)
 	}
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(content)), nil
-		// Emulated nodes take minutes to decompress a layer.
-	}, tarball.WithCompressionLevel(gzip.NoCompression))
+	}, options...)
 	if err != nil {
 		return nil, fmt.Errorf("creating the layer: %w", err)
 	}
-	image, err := mutate.Append(empty.Image, mutate.Addendum{
+	image, err := mutate.Append(base, mutate.Addendum{
 		Layer:   layer,
 		History: v1.History{CreatedBy: "hack/image", Created: v1.Time{Time: epoch()}},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("adding the layer: %w", err)
 	}
-	image, err = configure(image, architecture)
+	image, err = configure(image, architecture, labels)
 	if err != nil {
 		return nil, fmt.Errorf("setting the configuration: %w", err)
 	}
@@ -49,7 +61,7 @@ func Image(programs map[string][]byte, architecture string) (v1.Image, error) {
 }
 
 // configure sets the image's runtime configuration and keeps its layer metadata.
-func configure(image v1.Image, architecture string) (v1.Image, error) {
+func configure(image v1.Image, architecture string, labels map[string]string) (v1.Image, error) {
 	config, err := image.ConfigFile()
 	if err != nil {
 		return nil, err
@@ -58,7 +70,7 @@ func configure(image v1.Image, architecture string) (v1.Image, error) {
 	config.OS = "linux"
 	config.Architecture = architecture
 	config.Created = v1.Time{Time: epoch()}
-	config.Config = v1.Config{User: "0", Entrypoint: []string{"/director"}}
+	config.Config = v1.Config{User: "0", Entrypoint: []string{"/director"}, Labels: labels}
 	return mutate.ConfigFile(image, config)
 }
 

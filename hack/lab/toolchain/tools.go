@@ -98,6 +98,12 @@ func tools() []tool {
 			// golangci-lint with the Kubernetes API linter added.
 			"sigs.k8s.io/kube-api-linter/cmd/golangci-lint-kube-api-linter",
 		},
+		"release": {
+			"github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod",
+			"github.com/goreleaser/nfpm/v2/cmd/nfpm",
+			"github.com/rhysd/actionlint/cmd/actionlint",
+			"sigs.k8s.io/krew/cmd/krew",
+		},
 		// These share the Kubernetes module, so that common dependencies are compiled once.
 		"kubernetes": {"helm.sh/helm/v4/cmd/helm", "k8s.io/kubernetes/test/images/agnhost"},
 	} {

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+)
+
+const placeholderImage = placeholderRegistry + "/lvs-operator"
+
+// replace edits a file as text, which keeps its comments.
+func (f files) replace(name, old, replacement string) error {
+	if !bytes.Contains(f[name], []byte(old)) {
+		return fmt.Errorf("%s does not contain %q", name, old)
+	}
+	f[name] = bytes.ReplaceAll(f[name], []byte(old), []byte(replacement))
+	return nil
+}
+
+// buildChart packs the chart itself, because helm package cannot change the default image.
+func (r *release) buildChart(context.Context) error {
+	chart, err := readTree(filepath.Join(r.tools.Root, "charts", "lvs-operator"), "lvs-operator")
+	if err != nil {
+		return err
+	}
+	version := strings.TrimPrefix(r.version, "v")
+	chart["lvs-operator/LICENSE"], err = r.read("LICENSE")
+	if err := errors.Join(err,
+		chart.replace("lvs-operator/Chart.yaml", "version: 0.0.0\nappVersion: dev", "version: "+version+"\nappVersion: "+r.version),
+		chart.replace("lvs-operator/values.yaml", placeholderImage, r.image.Context().Name()),
+	); err != nil {
+		return err
+	}
+	r.artifacts["lvs-operator-"+version+".tgz"], err = chart.tarGzip()
+	return err
+}
+
+// buildManifest adds install.yaml, and the Job that must run before its objects are deleted.
+func (r *release) buildManifest(ctx context.Context) error {
+	for file, bases := range map[string][]string{"install.yaml": {"crd", "default", "manager"}, "uninstall.yaml": {"uninstall"}} {
+		for _, base := range bases {
+			text, err := r.tool(ctx, nil, "kubectl", "kustomize", filepath.Join("config", base))
+			if err != nil {
+				return err
+			}
+			r.artifacts[file] = fmt.Appendf(r.artifacts[file], "---\n%s", text)
+		}
+		if err := r.artifacts.replace(file, placeholderImage+":dev", r.image.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
