@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -55,6 +56,29 @@ func TestPagesNamedInSourceExist(t *testing.T) {
 	for _, file := range files(t, ".", "*.go", "*.yaml", "*.yml", "*.json", "*.tpl", "*.sh", "NOTES.txt", "Makefile", "Dockerfile") {
 		for _, match := range mention.FindAllStringSubmatch(read(t, file), -1) {
 			checkTarget(t, file, match[1], match[2])
+		}
+	}
+}
+
+func TestWhyLinksToTroubleshooting(t *testing.T) {
+	const dir, page = "cmd/kubectl-lvs/diagnose", "docs/troubleshooting.md"
+	for _, section := range constants(t, dir, `^section[A-Z]`) {
+		checkTarget(t, dir, page, section)
+	}
+	for _, cause := range constants(t, dir, `^Cause[A-Z]`) {
+		if !slices.Contains(tableKeys(read(t, page), 1), cause) {
+			t.Errorf("%s has no table row for the cause %s", page, cause)
+		}
+	}
+}
+
+// TestPagesNamedInSourceExist checks the targets of the alerts' links.
+func TestEveryAlertHasARunbook(t *testing.T) {
+	const page = "docs/guides/monitoring.md"
+	for _, rule := range strings.Split(read(t, "charts/lvs-operator/monitoring/alerts.yaml"), "- alert: ")[1:] {
+		name, _, _ := strings.Cut(rule, "\n")
+		if !regexp.MustCompile(`runbook_url: \S+/docs/\S+#`).MatchString(rule) || !slices.Contains(tableKeys(read(t, page), 1), name) {
+			t.Errorf("the alert %s lacks a runbook_url, or a table row in %s", name, page)
 		}
 	}
 }
