@@ -24,6 +24,9 @@ const (
 	// reuseFactor limits the reading of conntrack to about 2% of the time: a result is reused for
 	// this multiple of the time that it took.
 	reuseFactor = 50
+	// repairInterval is how often unchanged counters are compared with the kernel's, at most. The
+	// agent reconciles at least once a minute.
+	repairInterval = 30 * time.Second
 )
 
 // Kernel counts traffic by service and pod.
@@ -62,15 +65,22 @@ func (m *Meter) Update(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) 
 }
 
 // Run maintains the kernel's counters until ctx ends. A failure does not affect forwarding, and is
-// retried after the next Update.
+// retried after a later Update.
 func (m *Meter) Run(ctx context.Context, log *slog.Logger) {
+	var applied map[netstate.DestinationKey]nodeplan.Endpoint
+	var appliedAt time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.changed:
 		}
-		keys := sorted(*m.endpoints.Load())
+		endpoints := *m.endpoints.Load()
+		if maps.Equal(endpoints, applied) && time.Since(appliedAt) < repairInterval {
+			continue
+		}
+		keys := sorted(endpoints)
+		applied, appliedAt = endpoints, time.Now()
 		if err := m.kernel.Set(keys[:min(len(keys), maxCounted)]); err != nil {
 			log.Warn("Failed to set up the traffic counters of pods", "error", err)
 		}
