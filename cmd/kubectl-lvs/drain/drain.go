@@ -85,6 +85,8 @@ func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, don
 	}
 	pending := slices.IndexFunc(selected, func(server overview.Server) bool { return (server.Weight > 0) == drained })
 	switch connections := established(selected); {
+	case len(selected) == 0 && drained && len(o.Gaps) > 0:
+		return "It is not among the real servers that could be read.", false
 	case len(selected) == 0:
 		return "No VirtualServer uses it.", true
 	case pending >= 0 && drained:
