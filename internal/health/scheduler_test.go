@@ -174,7 +174,7 @@ func TestReportHasStatusErrorAndTimes(t *testing.T) {
 		time.Sleep(2100 * time.Millisecond) // Failures at 4, 4.5 and 5 s.
 		want := Report{
 			Status: Down, Since: begin.Add(5040 * time.Millisecond), LastError: "connection refused", RedactedError: "connection refused",
-			LastDuration: 40 * time.Millisecond, LastAttempt: begin.Add(5 * time.Second),
+			LastDuration: 40 * time.Millisecond, LastAttempt: begin.Add(5 * time.Second), Failures: 3,
 		}
 		if diff := cmp.Diff(want, s.Report(probe)); diff != "" {
 			t.Errorf("down (-want +got):\n%s", diff)

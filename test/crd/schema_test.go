@@ -116,7 +116,7 @@ func TestColumns(t *testing.T) {
 		"DirectorPool":   {"Interface", "Guard", "Used", "Removal", "Age"},
 		"AddressClaim":   {"Namespace", "Service", "Pool", "Age"},
 		"RealServerNode": {"Pods", "Prepared", "Ready", "Age"},
-		"Director":       {"Pool", "Active", "VIPs", "Ready", "Alive", "(Address)", "(Interface)", "(Kernel)", "Age"},
+		"Director":       {"Pool", "Active", "VIPs", "Ready", "Alive", "(Address)", "(Interface)", "(Kernel)", "(Version)", "Age"},
 	}
 	got := map[string][]string{}
 	for kind, crd := range definitions(t) {
