@@ -142,6 +142,10 @@ test-release: ## Install the files of make release VERSION=... as a user would, 
 e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.
 	@$(GO) run ./hack/specs --docs docs/reference/conformance.md
 
+.PHONY: bench-datapath
+bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.
+	@$(GO) run ./hack/bench/datapath --docs docs/reference/benchmarks.md
+
 .PHONY: bench-takeover
 bench-takeover: ## Compare takeovers with keepalived's (an hour) and MetalLB's (20 minutes). Resumes an interrupted run. FOR=35m limits the keepalived part, FRESH=1 starts over.
 	@$(GO) run ./hack/bench/takeover --docs docs/reference/benchmarks.md $(if $(FOR),--for $(FOR)) $(if $(FRESH),--fresh)

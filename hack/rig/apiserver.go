@@ -90,6 +90,7 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 	server.Configure().
 		Set("token-auth-file", tokenFile).
 		Set("kubelet-preferred-address-types", "InternalDNS").Set("kubelet-port", kubeletPort).
+		Set("service-cluster-ip-range", "10.96.0.0/16,fd00:96::/112").
 		// No node controller would remove the taint of a new Node.
 		Set("disable-admission-plugins", "ServiceAccount,TaintNodesByCondition").
 		// Without this a restart waits for the clients to close their watches.

@@ -41,6 +41,8 @@ type Config struct {
 	MemoryMiB int
 	// CoarseTimers trades timer resolution for CPU time in an emulated guest. Benchmarks leave it off.
 	CoarseTimers bool
+	// CountInstructions gives the guest one emulated CPU, on which an instruction takes a nanosecond.
+	CountInstructions bool
 	// Env is added to the environment of every program in the guest.
 	Env map[string]string
 	// Progress receives a line for each download and build.

@@ -140,6 +140,9 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 	if err := group.Wait(); err != nil {
 		return c, err
 	}
+	if config.CountInstructions {
+		c.CountInstructions, c.Accelerator, c.CPUs = true, guest.Emulation, 1
+	}
 	if config.CoarseTimers && c.Accelerator != guest.KVM {
 		c.Parameters = guest.CoarseTimers
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"runtime"
 	"strings"
@@ -39,13 +40,19 @@ type Config struct {
 	Director string
 	// Tools are the main packages that the guest needs. One of them must be named "runner".
 	Tools []string
-	// Keepalived adds Debian's keepalived to the guest.
-	Keepalived bool
-	MemoryMiB  int
+	// Commands are the product's programs besides the director, such as "realserver".
+	Commands []string
+	// Files are further files for the guest. See rig.Config.
+	Files map[string]string
+	// Debian are the programs to add from Debian's packages.
+	Debian    []programs.Debian
+	MemoryMiB int
+	// CountInstructions makes durations in the guest count instructions. See rig.Config.
+	CountInstructions bool
 	// Directors are the nodes of the pool.
 	Directors []network.Host
 	// VIPs and RealServers are the addresses that the pool allows.
-	VIPs, RealServers v1alpha1.AddressRange
+	VIPs, RealServers []v1alpha1.AddressRange
 }
 
 // Rig is a rig with exact timers, Go's default environment and a DirectorPool. Its Nodes and Pods
@@ -86,19 +93,23 @@ func WithRig(ctx context.Context, config Config, progress io.Writer, measure fun
 }
 
 func (c Config) rigConfig(ctx context.Context, tools *toolchain.Toolchain) (rig.Config, error) {
-	config := rig.Config{Product: c.Source, Tools: c.Tools, Files: map[string]string{}, MemoryMiB: c.MemoryMiB, Progress: tools.Progress}
+	config := rig.Config{
+		Product: c.Source, Commands: c.Commands, Tools: c.Tools, Files: map[string]string{}, Env: map[string]string{},
+		MemoryMiB: c.MemoryMiB, CountInstructions: c.CountInstructions, Progress: tools.Progress,
+	}
+	maps.Copy(config.Files, c.Files)
 	if c.Director == "" {
-		config.Commands = []string{"director"}
+		config.Commands = append([]string{"director"}, c.Commands...)
 	} else {
 		config.Files["director"] = c.Director
 	}
-	if c.Keepalived {
-		bundle, err := machine.UnpackProgram(ctx, tools.Cache, "keepalived", "/usr/sbin/keepalived", tools.Progress)
+	for _, program := range c.Debian {
+		bundle, err := machine.UnpackProgram(ctx, tools.Cache, program.Package, program.Path, tools.Progress)
 		if err != nil {
 			return config, err
 		}
-		config.Files["keepalived"] = bundle.Dir
-		config.Env = map[string]string{programs.KeepalivedEnv: strings.Join(bundle.Command(network.BinDir+"/keepalived"), " ")}
+		config.Files[program.Package] = bundle.Dir
+		config.Env[program.Env()] = strings.Join(bundle.Command(network.BinDir+"/"+program.Package), " ")
 	}
 	return config, nil
 }
@@ -107,7 +118,7 @@ func (c Config) pool() *v1alpha1.DirectorPool {
 	pool := objects.Pool()
 	pool.Spec.Interface = &v1alpha1.Interface{Name: "eth0"}
 	pool.Spec.Election.Preemption.Delay = &metav1.Duration{Duration: preemptionDelay}
-	pool.Spec.Allow = []v1alpha1.AllowRule{{Addresses: []v1alpha1.AddressRange{c.VIPs}, RealServers: []v1alpha1.AddressRange{c.RealServers}}}
+	pool.Spec.Allow = []v1alpha1.AllowRule{{Addresses: c.VIPs, RealServers: c.RealServers}}
 	return pool
 }
 

@@ -4,6 +4,7 @@
 package programs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,9 +25,25 @@ const (
 	Runner = network.BinDir + "/runner"
 	// Director is the path of the director.
 	Director = network.BinDir + "/director"
-	// KeepalivedEnv is the environment variable that holds the command to start keepalived.
-	KeepalivedEnv = "BENCH_KEEPALIVED"
 )
+
+// Debian is a program from a Debian package, which the guest has together with its libraries.
+type Debian struct{ Package, Path string }
+
+// The programs that benchmarks take from Debian.
+var (
+	Keepalived = Debian{"keepalived", "/usr/sbin/keepalived"}
+	HAProxy    = Debian{"haproxy", "/usr/sbin/haproxy"}
+	Perf       = Debian{"linux-perf", "/usr/bin/perf"}
+)
+
+// Env returns the name of the environment variable that holds the program's command in the guest.
+func (d Debian) Env() string { return "BENCH_" + strings.ToUpper(filepath.Base(d.Path)) }
+
+// Command returns the command line that runs the program in the guest.
+func (d Debian) Command(args ...string) []string {
+	return append(strings.Fields(cmp.Or(os.Getenv(d.Env()), d.Path)), args...)
+}
 
 // Main is the main function of a runner. SIGINT and SIGTERM cancel the context.
 func Main(run func(ctx context.Context, args []string) error) {
@@ -47,12 +64,8 @@ func DirectorCommand(host string) []string {
 
 // KeepalivedCommand writes a host's keepalived.conf and returns the command line that uses it.
 func KeepalivedCommand(host, config string, flags ...string) ([]string, error) {
-	command := strings.Fields(os.Getenv(KeepalivedEnv))
-	if len(command) == 0 {
-		return nil, errors.New("keepalived is not in the guest")
-	}
 	file := func(name string) string { return filepath.Join(network.StateDir(host), name) }
-	return slices.Concat(command, flags, []string{
+	return slices.Concat(Keepalived.Command(flags...), []string{
 		"--dont-fork", "--no-syslog", "--log-console", "--use-file", file("keepalived.conf"),
 		"--pid", file("keepalived.pid"), "--vrrp_pid", file("vrrp.pid"), "--checkers_pid", file("checkers.pid"),
 	}), os.WriteFile(file("keepalived.conf"), []byte(config), 0o600)

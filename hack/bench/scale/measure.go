@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 )
 
@@ -99,8 +101,8 @@ func lastRecorded(f figure) figure {
 
 func withRig(ctx context.Context, o options, out io.Writer, measure func(*harness.Rig) error) error {
 	config := harness.Config{
-		Source: o.source, Tools: []string{"./hack/bench/scale/runner"}, Keepalived: o.hasSystem(keepalived) || o.checks, MemoryMiB: o.memoryMiB,
-		Directors: plan.Directors(), VIPs: plan.VIPRange, RealServers: plan.ServerRange,
+		Source: o.source, Tools: []string{"./hack/bench/scale/runner"}, Debian: []programs.Debian{programs.Keepalived}, MemoryMiB: o.memoryMiB,
+		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIPRange}, RealServers: []v1alpha1.AddressRange{plan.ServerRange},
 	}
 	if o.profile != "" {
 		dir, err := os.MkdirTemp("", "lvs-scale-")

@@ -6,18 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
-	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/scale/plan"
 )
-
-// concurrentWrites is enough to saturate an API server on two cores.
-const concurrentWrites = 16
 
 func healthCheck(kind v1alpha1.HealthCheckType, interval time.Duration) []v1alpha1.HealthCheck {
 	return []v1alpha1.HealthCheck{{
@@ -59,35 +54,20 @@ func prepare(ctx context.Context, rig *harness.Rig, count int, checks []v1alpha1
 	}
 	old := &metav1.PartialObjectMetadataList{}
 	old.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind("VirtualServerList"))
-	if err := retry(ctx, func(ctx context.Context) error { return rig.API.List(ctx, old) }); err != nil {
+	if err := harness.Retry(ctx, func(ctx context.Context) error { return rig.API.List(ctx, old) }); err != nil {
 		return fmt.Errorf("listing virtual servers: %w", err)
 	}
-	err := writeEach(ctx, len(old.Items), func(ctx context.Context, i int) error {
+	err := harness.WriteEach(ctx, len(old.Items), func(ctx context.Context, i int) error {
 		return client.IgnoreNotFound(rig.API.Delete(ctx, &old.Items[i]))
 	})
 	if err != nil {
 		return fmt.Errorf("deleting virtual servers: %w", err)
 	}
-	err = writeEach(ctx, count, func(ctx context.Context, i int) error {
+	err = harness.WriteEach(ctx, count, func(ctx context.Context, i int) error {
 		return client.IgnoreAlreadyExists(rig.API.Create(ctx, virtualServer(i, checks)))
 	})
 	if err != nil {
 		return fmt.Errorf("creating virtual servers: %w", err)
 	}
 	return nil
-}
-
-// writeEach calls write concurrently for each number below count.
-func writeEach(ctx context.Context, count int, write func(context.Context, int) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrentWrites)
-	for i := range count {
-		group.Go(func() error { return retry(ctx, func(ctx context.Context) error { return write(ctx, i) }) })
-	}
-	return group.Wait()
-}
-
-// retry repeats a request, which can fail while the API server is overloaded.
-func retry(ctx context.Context, request func(context.Context) error) error {
-	return programs.Poll(ctx, 200*time.Millisecond, 2*time.Minute, request)
 }

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/bench/takeover/plan"
 )
 
@@ -45,8 +47,8 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 func runRounds(ctx context.Context, o options, rounds []round, results *results, out io.Writer) error {
 	start, durations := time.Now(), estimates{}
 	config := harness.Config{
-		Source: o.source, Tools: []string{"./hack/bench/takeover/runner", "./hack/lab/responder"}, Keepalived: true, MemoryMiB: 1536,
-		Directors: plan.Directors(), VIPs: plan.VIP, RealServers: "192.168.11.0/24",
+		Source: o.source, Tools: []string{"./hack/bench/takeover/runner", "./hack/lab/responder"}, Debian: []programs.Debian{programs.Keepalived}, MemoryMiB: 1536,
+		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIP}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24"},
 	}
 	return harness.WithRig(ctx, config, out, func(rig *harness.Rig) error {
 		for i, current := range rounds {

@@ -39,6 +39,9 @@ type Config struct {
 	// many.
 	CPUs      int
 	MemoryMiB int
+	// CountInstructions makes the guest's clock advance by one nanosecond per instruction, whatever
+	// the host's load. It requires Emulation.
+	CountInstructions bool
 	// Parameters is appended to the kernel command line.
 	Parameters string
 	// Console is the file that receives the output of the kernel and /init.
@@ -115,9 +118,12 @@ func (c Config) Arguments() []string {
 		"-append", c.kernelParameters(),
 		"-device", "virtio-rng-pci",
 	}
-	if c.Accelerator == KVM {
+	switch {
+	case c.Accelerator == KVM:
 		args = append(args, "-accel", "kvm", "-cpu", "host")
-	} else {
+	case c.CountInstructions:
+		args = append(args, "-accel", "tcg,thread=single", "-icount", "shift=0", "-cpu", emulatedCPU)
+	default:
 		args = append(args, "-accel", "tcg,thread=multi", "-cpu", emulatedCPU)
 	}
 	for i, disk := range c.Disks {

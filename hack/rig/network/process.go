@@ -47,6 +47,14 @@ func Start(host, log string, command ...string) (*Process, error) {
 	return &Process{PID: cmd.Process.Pid, Exited: exited}, nil
 }
 
+// AgentCommand returns the command line of a node's agent.
+func AgentCommand(host string) []string {
+	return []string{
+		BinDir + "/realserver", "agent", "--node-name", host, "--kubeconfig", Kubeconfig("realserver"),
+		"--state-dir", filepath.Join(StateDir(host), "agent"),
+	}
+}
+
 // DirectorCommand returns the command line of a node's director.
 func DirectorCommand(host string, flags ...string) []string {
 	return append([]string{

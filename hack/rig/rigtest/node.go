@@ -3,7 +3,6 @@ package rigtest
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -48,10 +47,7 @@ func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string)
 		return network.DirectorCommand(n.Name, "--pod-uid", string(pod.UID))
 	}}
 	n.Agent = &Daemon{node: n, component: "realserver", metricsPort: 7960, healthPort: 7961, command: func(*corev1.Pod) []string {
-		return []string{
-			network.BinDir + "/realserver", "agent", "--node-name", n.Name, "--kubeconfig", network.Kubeconfig("realserver"),
-			"--state-dir", filepath.Join(network.StateDir(n.Name), "agent"),
-		}
+		return network.AgentCommand(n.Name)
 	}}
 	n.Manager = &Daemon{node: n, component: "manager", metricsPort: 7962, healthPort: 7963, command: func(*corev1.Pod) []string {
 		return []string{network.BinDir + "/manager", "--kubeconfig", network.Kubeconfig("manager"), "--services-without-class"}

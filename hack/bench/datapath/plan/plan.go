@@ -1,0 +1,74 @@
+// Package plan defines what the data path benchmark shares with its runner in the guest: the paths
+// and workloads (plan.go), and the hosts and addresses (hosts.go).
+package plan
+
+import "github.com/lvs-operator/lvs-operator/hack/rig/network"
+
+// Path leads from the client through a load balancer to a server.
+type Path struct {
+	// Name is for flags and results, and Title for the table.
+	Name, Title string
+	// Via is the host to which the client sends the packets.
+	Via network.Host
+	// VIP is the number of the destination. See VIP.
+	VIP int
+	// Server is the network namespace that answers.
+	Server string
+	// TCPOnly is set if the load balancer cannot forward UDP.
+	TCPOnly bool
+}
+
+// Bare is the name of the path to which the others are compared.
+const Bare = "ipvs"
+
+// Direct is the path without a load balancer. Its cost is subtracted from that of the others.
+func Direct() Path { return Path{Name: "direct", Via: Server, VIP: HostVIP, Server: Server.Name} }
+
+// Paths returns the paths in the order of the table.
+func Paths() []Path {
+	toHost := func(name, title string, via network.Host) Path {
+		return Path{Name: name, Title: title, Via: via, VIP: HostVIP, Server: Server.Name, TCPOnly: via.Name == HAProxy.Name}
+	}
+	return []Path{
+		toHost(Bare, "bare IPVS, DR", IPVS),
+		toHost("ipvs-sync", "bare IPVS with connection sync", SyncingIPVS),
+		toHost("dr", "**ours, DR**", Director),
+		toHost("dr-agent", "**ours, DR, on a node that also forwards to its pods**", DirectorWithAgent),
+		toHost("keepalived", "keepalived with connection tracking", Keepalived),
+		toHost("haproxy", "HAProxy, TCP mode", HAProxy),
+		{Name: "node", Title: "**ours, Node, pod on another node**", Via: Director, VIP: PodVIP, Server: PodOf(Worker)},
+		{Name: "proxy-cluster", Title: "kube-proxy, pod on another node", Via: Proxy, VIP: ClusterVIP, Server: PodOf(ProxyWorker)},
+		{Name: "node-local", Title: "**ours, Node, pod on the same node**", Via: DirectorWithAgent, VIP: OwnPodVIP, Server: PodOf(DirectorWithAgent)},
+		{Name: "proxy-local", Title: "kube-proxy, pod on the same node", Via: Proxy, VIP: LocalVIP, Server: PodOf(Proxy)},
+	}
+}
+
+// Workload is an operation whose cost is measured.
+type Workload string
+
+// The workloads. Each message has 18 bytes.
+const (
+	// Datagram is one UDP datagram of an existing flow.
+	Datagram Workload = "UDP packet"
+	// Exchange is a request and its response on an open TCP connection.
+	Exchange Workload = "TCP exchange"
+	// Connection opens a TCP connection, makes one Exchange and closes it.
+	Connection Workload = "TCP connection"
+	// Foreign is an Exchange with a process on the load balancer's node, by the node's own address.
+	Foreign Workload = "other traffic"
+)
+
+// Workloads returns the workloads in the order of the table.
+func Workloads() []Workload { return []Workload{Datagram, Exchange, Connection, Foreign} }
+
+// Sample is the result of one round of a workload.
+type Sample struct {
+	Path     string
+	Workload Workload
+	Family   Family
+	// Instructions is the median for one operation, in all hosts together.
+	Instructions int64
+}
+
+// SyncCost is the number of instructions per connection in the kernel threads of connection sync.
+type SyncCost struct{ Sender, Receiver int64 }

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+)
+
+// samples are all rounds with one number of VIPs.
+type samples []plan.Sample
+
+func (s samples) median(path string, workload plan.Workload, f plan.Family) (instructions int64, found bool) {
+	var values []int64
+	for _, sample := range s {
+		if sample.Path == path && sample.Workload == workload && sample.Family == f {
+			values = append(values, sample.Instructions)
+		}
+	}
+	if len(values) == 0 {
+		return 0, false
+	}
+	return harness.Median(values), true
+}
+
+// cell returns what a path adds to the direct path in each family, and the ratio to bare IPVS.
+func (s samples) cell(path string, workload plan.Workload) string {
+	var families []string
+	for _, f := range plan.Families() {
+		total, found := s.median(path, workload, f)
+		if !found {
+			return "not supported"
+		}
+		direct, _ := s.median(plan.Direct().Name, workload, f)
+		bare, _ := s.median(plan.Bare, workload, f)
+		text := strconv.FormatInt(total-direct, 10)
+		// Foreign traffic is not forwarded, so its baseline is close to zero.
+		if path != plan.Bare && workload != plan.Foreign {
+			text += fmt.Sprintf(" (%.2f×)", float64(total-direct)/float64(bare-direct))
+		}
+		families = append(families, text)
+	}
+	return strings.Join(families, " / ")
+}
+
+func (s samples) table(vips int, paths []plan.Path) string {
+	var text strings.Builder
+	fmt.Fprintf(&text, "| %s; IPv4 / IPv6 | %s |\n%s|\n",
+		countVIPs(vips), strings.Join(harness.Names(plan.Workloads()), " | "), strings.Repeat("|---", 1+len(plan.Workloads())))
+	for _, path := range paths {
+		fmt.Fprintf(&text, "| %s |", path.Title)
+		for _, workload := range plan.Workloads() {
+			fmt.Fprintf(&text, " %s |", s.cell(path.Name, workload))
+		}
+		text.WriteString("\n")
+	}
+	return text.String()
+}
+
+func countVIPs(n int) string {
+	if n == 1 {
+		return "1 VIP"
+	}
+	return fmt.Sprintf("%d VIPs", n)
+}

@@ -1,0 +1,27 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
+)
+
+func TestCellSubtractsTheDirectPathBeforeItDivides(t *testing.T) {
+	var s samples
+	for path, rounds := range map[string][]int64{"direct": {1000}, plan.Bare: {1400}, "dr": {9000, 1500, 1490}} {
+		for _, instructions := range rounds {
+			for _, workload := range []plan.Workload{plan.Exchange, plan.Foreign} {
+				s = append(s,
+					plan.Sample{Path: path, Workload: workload, Family: plan.IPv4, Instructions: instructions},
+					plan.Sample{Path: path, Workload: workload, Family: plan.IPv6, Instructions: 2 * instructions})
+			}
+		}
+	}
+	for workload, want := range map[plan.Workload]string{
+		plan.Exchange: "500 (1.25×) / 1000 (1.25×)", plan.Foreign: "500 / 1000", plan.Datagram: "not supported",
+	} {
+		if got := s.cell("dr", workload); got != want {
+			t.Errorf("cell(%s) = %q, want %q", workload, got, want)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+// Command runner is the part of the data path benchmark that runs in the rig's guest. hosts.go and
+// balancers.go set up the paths, workloads.go sends the traffic, and measure.go counts its cost.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
+)
+
+const usage = `usage: runner up VIPS PATH...         create the hosts and program the load balancers
+       runner measure ROUNDS PATH...  print the samples as JSON
+       runner sync CONNECTIONS PATH   print the cost of the sync daemons as JSON
+       runner flood PACKETS PATH      send datagrams, for a profile`
+
+func main() { programs.Main(run) }
+
+func run(ctx context.Context, args []string) error {
+	if len(args) < 3 {
+		return errors.New(usage)
+	}
+	paths := slices.DeleteFunc(plan.Paths(), func(p plan.Path) bool { return !slices.Contains(args[2:], p.Name) })
+	count, err := strconv.Atoi(args[1])
+	if err != nil || len(paths) == 0 {
+		return errors.New(usage)
+	}
+	var result any
+	switch args[0] {
+	case "up":
+		return up(ctx, count, paths)
+	case "flood":
+		_, err = sample(paths[0], plan.Datagram, plan.IPv4, count)
+		return err
+	case "measure":
+		result, err = measure(count, paths)
+	case "sync":
+		result, err = measureSync(ctx, count, paths[0])
+	default:
+		return errors.New(usage)
+	}
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(result)
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
+	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
+)
+
+const (
+	// operations is the size of a sample. It is small because the counts hardly vary, and because all
+	// hosts share the hash tables of IPVS and conntrack, which closed connections fill.
+	operations = 31
+	// syncFlushDelay exceeds the time for which the sync daemon batches connections.
+	syncFlushDelay = 4 * time.Second
+)
+
+// measure takes a sample of every path before it repeats one.
+func measure(rounds int, paths []plan.Path) (samples []plan.Sample, err error) {
+	for range rounds {
+		for _, workload := range plan.Workloads() {
+			for _, path := range append([]plan.Path{plan.Direct()}, paths...) {
+				if path.TCPOnly && workload == plan.Datagram {
+					continue
+				}
+				for _, f := range plan.Families() {
+					instructions, err := sample(path, workload, f, operations)
+					if err != nil {
+						return nil, err
+					}
+					samples = append(samples, plan.Sample{Path: path.Name, Workload: workload, Family: f, Instructions: instructions})
+				}
+			}
+		}
+	}
+	return samples, nil
+}
+
+// sample returns the median number of instructions for one of count operations. The median excludes
+// timer interrupts and other processes.
+func sample(path plan.Path, workload plan.Workload, f plan.Family, count int) (int64, error) {
+	e, err := listen(path, workload, f)
+	defer e.close()
+	if err := errors.Join(err, selectPath(path, f)); err != nil {
+		return 0, fmt.Errorf("preparing path %s: %w", path.Name, err)
+	}
+	operation := map[plan.Workload]func() error{
+		plan.Datagram: e.datagram, plan.Exchange: e.exchange, plan.Connection: e.connection, plan.Foreign: e.exchange,
+	}[workload]
+	costs := make([]int64, count)
+	err = network.Do(plan.Client.Name, func() (err error) {
+		if workload != plan.Connection {
+			err = e.connect()
+		}
+		for i := 0; i < count && err == nil; i++ {
+			began := time.Now()
+			err = operation()
+			costs[i] = time.Since(began).Nanoseconds()
+		}
+		return err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("%s over %s on path %s: %w", workload, f, path.Name, err)
+	}
+	slices.Sort(costs)
+	return costs[count/2], nil
+}
+
+// measureSync measures the kernel threads of connection sync, which run outside the packet's path.
+func measureSync(ctx context.Context, connections int, path plan.Path) (plan.SyncCost, error) {
+	before, err := syncTotals(ctx)
+	if err != nil {
+		return before, err
+	}
+	if _, err := sample(path, plan.Connection, plan.IPv4, connections); err != nil {
+		return before, err
+	}
+	after, err := syncTotals(ctx)
+	n := int64(connections)
+	return plan.SyncCost{Sender: (after.Sender - before.Sender) / n, Receiver: (after.Receiver - before.Receiver) / n}, err
+}
+
+// syncTotals returns the instructions that all sync daemons have run, once they are idle.
+func syncTotals(ctx context.Context) (total plan.SyncCost, err error) {
+	if err := waiting.For(ctx, syncFlushDelay); err != nil {
+		return total, err
+	}
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range processes {
+		name, _ := os.ReadFile(dir + "/comm") // The process may have exited.
+		role, _, _ := strings.Cut(string(name), ":")
+		if sum := map[string]*int64{"ipvs-m": &total.Sender, "ipvs-b": &total.Receiver}[role]; sum != nil {
+			used, usageErr := programs.ThreadUsage(dir)
+			*sum, err = *sum+used.CPU.Nanoseconds(), errors.Join(err, usageErr)
+		}
+	}
+	return total, err
+}
