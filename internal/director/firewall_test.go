@@ -110,7 +110,7 @@ func TestLoneDirectorDetectsDropsByCounters(t *testing.T) {
 	})
 }
 
-func TestCountersOfRemovedVIPAreDeleted(t *testing.T) {
+func TestCountersExistOnlyForVIPsThatAChainMayDrop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
 		counted := func() int {
@@ -118,6 +118,12 @@ func TestCountersOfRemovedVIPAreDeleted(t *testing.T) {
 			defer p.node.mu.Unlock()
 			return len(p.node.counted)
 		}
+		if advance(2 * selfcheck.CountInterval); counted() != 0 {
+			t.Error("packets are counted on a node without a firewall")
+		}
+		p.node.mu.Lock()
+		p.node.chains = []firewall.Chain{{Family: "ip", Table: "filter", Name: "INPUT"}}
+		p.node.mu.Unlock()
 		if advance(2 * selfcheck.CountInterval); counted() == 0 {
 			t.Fatal("nothing is counted")
 		}

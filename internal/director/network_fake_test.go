@@ -116,10 +116,10 @@ func (n *fakeNode) connect(_ context.Context, from reachability.Prober, on reach
 	return results, nil
 }
 
-func (n *fakeNode) Drops(context.Context, firewall.Packet) ([]firewall.Chain, error) {
+func (n *fakeNode) Drops(_ context.Context, packets []firewall.Packet) ([][]firewall.Chain, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.chains, nil
+	return slices.Repeat([][]firewall.Chain{n.chains}, len(packets)), nil
 }
 
 // setOwners sets the hosts that answer for an address.

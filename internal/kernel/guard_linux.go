@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
@@ -14,11 +15,14 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // GuardModule is the module without which there is no guard.
 const GuardModule = string(nft.ModuleNFTables)
+
+var errNotPrepared = fmt.Errorf("%w: the guard was not prepared", netns.ErrUnsupported)
 
 // Guard keeps the director's nftables table (package guard) in line with the settings of several
 // callers, and rebuilds it after a flush. It is safe for concurrent use.
@@ -30,6 +34,8 @@ type Guard struct {
 
 	// writeMu is held while the table is rewritten or removed. It is taken before mu.
 	writeMu sync.Mutex
+	// installed holds the guard.Features of the last successful write.
+	installed atomic.Uint32
 
 	mu     sync.Mutex
 	config guardConfig
@@ -45,6 +51,8 @@ type guardConfig struct {
 	relay     *guard.Relay
 	directors *[]net.HardwareAddr
 	sync      *ipvs.Sync
+	// features are those of all entries that this process has added.
+	features guard.Features
 }
 
 func (c guardConfig) enabled() bool { return c.node != nil && c.node.Guard }
@@ -78,6 +86,7 @@ func (g *Guard) reconcile(ctx context.Context) error {
 	}
 	config := g.current()
 	if !config.enabled() {
+		g.installed.Store(0)
 		return g.nft.Remove(ctx)
 	}
 	settings, err := g.settings(config)
@@ -100,6 +109,7 @@ func (g *Guard) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	g.installed.Store(uint32(settings.Features))
 	// Index the entries, so that obsolete ones are found without an audit.
 	for _, k := range adopted {
 		g.index.record(netstate.GuardChange{Verb: netstate.Add, Entry: k})
@@ -139,7 +149,7 @@ func missingNFT(module nft.Module) kmod.Missing {
 
 // settings converts the configuration for package guard, and resolves interface names.
 func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
-	s := guard.Settings{Uplink: config.node.Interface, Links: config.node.Links, Directors: config.directors}
+	s := guard.Settings{Uplink: config.node.Interface, Links: config.node.Links, Directors: config.directors, Features: config.features}
 	if config.relay != nil {
 		relay := *config.relay
 		if len(relay.To) > 0 {
@@ -203,10 +213,13 @@ func (g *Guard) apply(ctx context.Context, changes ...netstate.GuardChange) erro
 	if g.missingModules().HasAny(nft.ModuleNFTables) {
 		return missingNFT(nft.ModuleNFTables)
 	}
+	if err := g.installFeatures(ctx, changes); err != nil {
+		return err
+	}
 	err := g.nft.Change(ctx, changes...)
 	if errors.Is(err, guard.ErrNoTable) {
 		if !g.current().enabled() {
-			return fmt.Errorf("%w: the guard was not prepared", netns.ErrUnsupported)
+			return errNotPrepared
 		}
 		// The ruleset was flushed after Prepare.
 		if err = g.reconcile(ctx); err == nil {
@@ -220,6 +233,23 @@ func (g *Guard) apply(ctx context.Context, changes ...netstate.GuardChange) erro
 		g.index.record(change)
 	}
 	return nil
+}
+
+// installFeatures adds the rules that new entries need.
+func (g *Guard) installFeatures(ctx context.Context, changes []netstate.GuardChange) error {
+	var needed guard.Features
+	for _, change := range changes {
+		if change.Verb != netstate.Del {
+			needed |= guard.FeaturesOf(change.Entry)
+		}
+	}
+	if guard.Features(g.installed.Load()).Has(needed) {
+		return nil
+	}
+	if !g.update(func(c *guardConfig) { c.features |= needed }).enabled() {
+		return errNotPrepared
+	}
+	return g.reconcile(ctx)
 }
 
 // applyAll returns the error of each change. If one transaction for all of them fails, it uses one
@@ -256,6 +286,9 @@ func (g *Guard) applyAll(ctx context.Context, changes []netstate.GuardChange) []
 // should then call Client.Prepare and reconcile every key. Signals are coalesced. The channel is
 // closed when ctx ends or the subscription fails, so audits remain necessary.
 func (g *Guard) WatchGuard(ctx context.Context) (<-chan struct{}, error) { return g.nft.Watch(ctx) }
+
+// Handshakes returns an observer of the TCP connections that IPVS forwards.
+func (g *Guard) Handshakes() *handshakes.Observer { return g.nft.Handshakes() }
 
 // SetDirectors sets the MAC addresses of the pool's other directors, whose packets for marked
 // services are not scheduled again. While the guard is disabled or unprepared, it only stores them.

@@ -463,7 +463,7 @@ func TestTheGuardAcceptsSyncOnlyFromMembers(t *testing.T) {
 
 	startSync(t, l.kernel, ipvs.Sync{})
 	table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
-	rules, err := dialNFT(t, l.director).GetRules(table, &nftables.Chain{Table: table, Name: "sync"})
+	rules, err := dialNFT(t, l.director).GetRules(table, &nftables.Chain{Table: table, Name: "sync-senders"})
 	if err != nil || len(rules) != 0 {
 		t.Errorf("rules are left: %v, %v", rules, err)
 	}

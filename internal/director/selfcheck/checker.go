@@ -45,8 +45,8 @@ type Network interface {
 
 // Firewall reads the node's firewall.
 type Firewall interface {
-	// Drops lists the chains that drop a packet before IPVS receives it.
-	Drops(context.Context, firewall.Packet) ([]firewall.Chain, error)
+	// Drops lists the chains that drop each packet before IPVS receives it.
+	Drops(context.Context, []firewall.Packet) ([][]firewall.Chain, error)
 	// Counts returns how many packets arrived for each service, and how many reached IPVS.
 	Counts(context.Context, []netstate.ServiceKey) (map[netstate.ServiceKey]reachability.Counts, error)
 }
@@ -88,6 +88,9 @@ type Checker struct {
 	probes     map[probeKey]probeHistory
 	counters   map[netstate.ServiceKey]counter
 	searchedAt time.Time
+	// suspects are the services that a chain appears to drop, as of a search that expires at suspectsUntil.
+	suspects      map[netstate.ServiceKey]*live.Chain
+	suspectsUntil time.Time
 
 	mu sync.Mutex
 	// dropped is replaced, never modified.
@@ -178,31 +181,41 @@ func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
 
 // FindChain returns the first chain that appears to drop the packets of a service, or nil.
 func (c *Checker) FindChain(ctx context.Context, service netstate.ServiceKey) (*live.Chain, error) {
-	view := c.env.View()
-	packet := firewall.Packet{
-		Interface: view.Link(c.cfg.Interface).Name, VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port, Tracked: !view.Pool.Guard,
+	found, err := c.firstChains(ctx, []netstate.ServiceKey{service})
+	return found[service], err
+}
+
+// firstChains is FindChain for several services. It omits those that no chain drops.
+func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKey) (map[netstate.ServiceKey]*live.Chain, error) {
+	view, packets := c.env.View(), make([]firewall.Packet, len(services))
+	for i, service := range services {
+		packets[i] = firewall.Packet{
+			Interface: view.Link(c.cfg.Interface).Name, VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port, Tracked: !view.Pool.Guard,
+		}
 	}
-	chains, err := c.cfg.Firewall.Drops(ctx, packet)
-	if err != nil || len(chains) == 0 {
-		return nil, err
+	all, err := c.cfg.Firewall.Drops(ctx, packets)
+	first := map[netstate.ServiceKey]*live.Chain{}
+	for i, chains := range all {
+		if len(chains) > 0 {
+			first[services[i]] = &live.Chain{Name: chains[0].String(), Advice: chains[0].Advice(packets[i]), Unreadable: chains[0].Legacy}
+		}
 	}
-	return &live.Chain{Name: chains[0].String(), Advice: chains[0].Advice(packet), Unreadable: chains[0].Legacy}, nil
+	return first, err
 }
 
 func (c *Checker) findChains(ctx context.Context) map[netstate.ServiceKey]Dropped {
-	dropped := map[netstate.ServiceKey]Dropped{}
+	var services []netstate.ServiceKey
 	for _, vip := range c.cfg.Sample(maxSearchedVIPs) {
 		outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
-		for service := range outcome.State.Services {
-			chain, err := c.FindChain(ctx, service)
-			if err != nil {
-				c.warn(ctx, "Failed to search the firewall for the chain that drops client traffic", "error", err)
-				return dropped
-			}
-			if chain != nil {
-				dropped[service.Unmarked()] = Dropped{Chain: chain.Name, Advice: chain.Advice}
-			}
-		}
+		services = slices.AppendSeq(services, maps.Keys(outcome.State.Services))
+	}
+	chains, err := c.firstChains(ctx, services)
+	if err != nil {
+		c.warn(ctx, "Failed to search the firewall for the chain that drops client traffic", "error", err)
+	}
+	dropped := map[netstate.ServiceKey]Dropped{}
+	for service, chain := range chains {
+		dropped[service.Unmarked()] = Dropped{Chain: chain.Name, Advice: chain.Advice}
 	}
 	return dropped
 }
@@ -230,8 +243,8 @@ func (c *Checker) warn(ctx context.Context, message string, args ...any) {
 type SystemFirewall struct{}
 
 // Drops implements Firewall.
-func (SystemFirewall) Drops(ctx context.Context, packet firewall.Packet) ([]firewall.Chain, error) {
-	return firewall.Find(ctx, packet)
+func (SystemFirewall) Drops(ctx context.Context, packets []firewall.Packet) ([][]firewall.Chain, error) {
+	return firewall.FindAll(ctx, packets)
 }
 
 // Counts implements Firewall.

@@ -12,6 +12,10 @@ import (
 // maxCountedServices bounds the counters in the guard.
 const maxCountedServices = 256
 
+// searchBackoff multiplies the duration of a search to get the time until the next. kube-proxy can
+// have tens of thousands of chains.
+const searchBackoff = 100
+
 type counter struct {
 	last   reachability.Counts
 	status reachability.Status
@@ -20,9 +24,13 @@ type counter struct {
 // count compares the packets that arrive for each service with those that reach IPVS. This is the
 // only evidence for UDP, and for a director without peers.
 func (c *Checker) count(ctx context.Context) {
-	view, services := c.env.View(), c.servicesToCount()
-	// The counters are part of the guard. An empty list is sent once, to delete the last of them.
-	if !view.Pool.Guard || !view.Host.Guarded || len(services) == 0 && c.counters != nil && len(c.counters) == 0 {
+	// The counters are part of the guard.
+	if view := c.env.View(); !view.Pool.Guard || !view.Host.Guarded {
+		return
+	}
+	services := c.keepSuspects(ctx, c.servicesToCount())
+	// An empty list is sent once, to delete the counters.
+	if len(services) == 0 && c.counters != nil && len(c.counters) == 0 {
 		return
 	}
 	counts, err := c.cfg.Firewall.Counts(ctx, services)
@@ -39,6 +47,19 @@ func (c *Checker) count(ctx context.Context) {
 		next[service] = counter{count, before.status}
 	}
 	c.counters = next
+}
+
+// keepSuspects returns the services that a chain appears to drop. Counting slows down every packet,
+// and drops that no chain explains would not be reported anyway.
+func (c *Checker) keepSuspects(ctx context.Context, services []netstate.ServiceKey) []netstate.ServiceKey {
+	if start := time.Now(); !start.Before(c.suspectsUntil) {
+		var err error
+		if c.suspects, err = c.firstChains(ctx, services); err != nil {
+			c.warn(ctx, "Failed to read the node's firewall", "error", err)
+		}
+		c.suspectsUntil = start.Add(min(searchBackoff*time.Since(start), searchInterval))
+	}
+	return slices.DeleteFunc(services, func(service netstate.ServiceKey) bool { return c.suspects[service] == nil })
 }
 
 // servicesToCount returns the usable services that are counted already, then others up to the limit.

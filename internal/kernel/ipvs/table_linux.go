@@ -4,15 +4,12 @@ package ipvs
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"io/fs"
 	"slices"
 	"sync"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
@@ -23,6 +20,7 @@ import (
 type Table struct {
 	ns      *netns.Namespace
 	conn    *connection
+	info    infoSocket
 	sysctls sysctl.Tree
 	marks   Marks
 	modules modules
@@ -45,8 +43,11 @@ func NewTable(ns *netns.Namespace, sysctls sysctl.Tree) *Table {
 	}
 }
 
-// Close waits for the current request and releases the socket. Call it before closing the namespace.
-func (t *Table) Close() { t.conn.close() }
+// Close waits for the current request and releases the sockets. Call it before closing the namespace.
+func (t *Table) Close() {
+	t.conn.close()
+	t.info.close()
+}
 
 // Check returns ErrNoIPVS if the kernel has no IPVS and cannot load it.
 func (t *Table) Check(ctx context.Context) error { return t.conn.present(ctx) }
@@ -212,48 +213,4 @@ func (t *Table) expireConnections(ctx context.Context) (end func(), err error) {
 			_ = t.ns.Run(context.WithoutCancel(ctx), func() error { return s.Write(sysctl.ExpireNodest, "0") })
 		}
 	}, nil
-}
-
-// getInfo is IP_VS_SO_GET_INFO in linux/ip_vs.h.
-const getInfo = 64 + 1024 + 64 + 1
-
-// unknownCount means that the services must be counted again.
-const unknownCount = -1
-
-// Intact reports whether a service exists and the number of services has not dropped since the
-// previous call. It is meant for polling, as IPVS sends no notifications, and its cost is constant.
-// The count includes services of other owners, but not IPv6 or fwmark services.
-func (t *Table) Intact(ctx context.Context, k netstate.ServiceKey) (bool, error) {
-	_, exists, err := t.readService(ctx, k)
-	if err != nil || !exists {
-		return false, err
-	}
-	count, err := t.countServices(ctx)
-	if err != nil {
-		return true, nil //nolint:nilerr // without the count, the service's existence is the result
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	before := t.serviceCount
-	t.serviceCount = count
-	return before == unknownCount || count >= before, nil
-}
-
-// countServices reads the third field of struct ip_vs_getinfo. Any getsockopt type that is large
-// enough will do.
-func (t *Table) countServices(ctx context.Context) (int, error) {
-	count := 0
-	err := t.ns.Run(ctx, func() error {
-		socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-		if err != nil {
-			return err
-		}
-		defer unix.Close(socket) //nolint:errcheck // nothing was written
-		info, err := unix.GetsockoptIPv6Mreq(socket, unix.IPPROTO_IP, getInfo)
-		if err == nil {
-			count = int(binary.NativeEndian.Uint32(info.Multiaddr[8:]))
-		}
-		return err
-	})
-	return count, err
 }

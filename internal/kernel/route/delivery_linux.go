@@ -29,7 +29,7 @@ var (
 // Routes through netstate.OwnPodsLink need a gateway, and the reverse path filter needs an address
 // on the peer.
 var (
-	ownPodsGateway = map[bool]netip.Addr{true: netip.MustParseAddr("169.254.77.2"), false: netip.MustParseAddr("fe80::4c56:5302")}
+	ownPodsGateway = map[bool]netip.Addr{true: netstate.OwnPodsGateway4, false: netstate.OwnPodsGateway6}
 	ownPodsAddress = netip.MustParseAddr("169.254.78.1")
 )
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/nftables"
@@ -28,6 +29,7 @@ var (
 
 // ReadCounts returns the counters of the services on this director. A service is counted from the
 // first call that includes it until a call omits it, and restarts at 0 if the ruleset is flushed.
+// A call without services removes the counting chains, which cost time for every packet.
 //
 // ReadCounts uses the network namespace of the calling thread, and needs CAP_NET_ADMIN and Linux 5.7.
 // It must not be called concurrently.
@@ -45,10 +47,10 @@ func ReadCounts(ctx context.Context, services []netstate.ServiceKey) (map[netsta
 			counts[service] = Counts{}
 		}
 	}
+	if len(counts) == 0 {
+		return counts, removeCounters(conn)
+	}
 	if !hasCounters(conn) {
-		if len(counts) == 0 {
-			return counts, nil
-		}
 		if err := addCounters(conn); err != nil {
 			return nil, fmt.Errorf("creating the counters: %w", err)
 		}
@@ -111,12 +113,19 @@ func counterSet(chain nft.ChainSpec, f nft.Family) *nftables.Set {
 
 // hasCounters checks only the chains, because one transaction creates them with their sets and rules.
 func hasCounters(conn *nftables.Conn) bool {
-	for _, chain := range counterChains {
-		if _, err := conn.ListChain(counterTable(), chain.Name); err != nil {
-			return false
+	return !slices.ContainsFunc(counterChains, func(c nft.ChainSpec) bool { return !nft.HasChain(conn, c.In(counterTable()).Chain) })
+}
+
+func removeCounters(conn *nftables.Conn) error {
+	for _, spec := range counterChains {
+		if chain := spec.In(counterTable()).Chain; nft.HasChain(conn, chain) {
+			conn.FlushChain(chain)
+			conn.DelChain(chain)
+			conn.DelSet(counterSet(spec, nft.IPv4))
+			conn.DelSet(counterSet(spec, nft.IPv6))
 		}
 	}
-	return true
+	return conn.Flush()
 }
 
 func addCounters(conn *nftables.Conn) error {

@@ -15,8 +15,8 @@
 //     healthy server.
 //   - Directors share the results. Each keeps a Status per director and service, and updates it
 //     with Result.Observation.
-//   - Each director also calls ReadCounts for its own services, and updates a Status with
-//     Counts.Observation. This is the only input for UDP and for a single director. It also keeps
+//   - Each director also calls ReadCounts for the services that its firewall appears to drop, and
+//     updates a Status with Counts.Observation. This is the only input for UDP and for a single director. It also keeps
 //     servers that have just failed from looking like a firewall, since packets still reach IPVS.
 //   - If the active director's Status is Dropping, the VirtualServer is not ready, with the reason
 //     DroppedBeforeIPVS. The director finds the responsible chain with package firewall, and hands

@@ -45,18 +45,38 @@ type Chain struct {
 // It reads the network namespace of the calling thread, and needs CAP_NET_ADMIN. With an error, it
 // also returns the chains found so far.
 func Find(ctx context.Context, packet Packet) ([]Chain, error) {
-	if link, err := net.InterfaceByName(packet.Interface); err == nil {
-		packet.index = link.Index
-	}
+	found, err := FindAll(ctx, []Packet{packet})
+	return found[0], err
+}
+
+// FindAll is Find for several packets, and reads each part of the ruleset only once. It returns a
+// result for each packet, even with an error.
+func FindAll(ctx context.Context, packets []Packet) ([][]Chain, error) {
+	found := make([][]Chain, len(packets))
 	conn, err := nft.Namespace{Timeout: netlinkTimeout}.Connect()
 	if err != nil {
-		return nil, err
-	}
-	found, err := find(ctx, kernelRules{conn}, packet)
-	if err != nil || len(found) > 0 {
 		return found, err
 	}
-	return legacy(packet)
+	rules := newKernelRules(conn)
+	indexes, legacyChains := map[string]int{}, map[byte][]Chain{}
+	for i, packet := range packets {
+		// Rules for the index of a missing interface match nothing.
+		packet.index, _ = cached(indexes, packet.Interface, func() (int, error) { return indexOf(packet.Interface), nil })
+		if found[i], err = find(ctx, rules, packet); err == nil && len(found[i]) == 0 {
+			found[i], err = cached(legacyChains, packet.family(), func() ([]Chain, error) { return legacy(packet) })
+		}
+		if err != nil {
+			break
+		}
+	}
+	return found, err
+}
+
+func indexOf(name string) int {
+	if link, err := net.InterfaceByName(name); err == nil {
+		return link.Index
+	}
+	return 0
 }
 
 // ruleset is the part of nftables that Find reads.
@@ -64,13 +84,6 @@ type ruleset interface {
 	ListChains() ([]*nftables.Chain, error)
 	GetRules(table *nftables.Table, chain *nftables.Chain) ([]*nftables.Rule, error)
 	elements(table *nftables.Table, set string) ([]nftables.SetElement, error)
-}
-
-// kernelRules implements ruleset.
-type kernelRules struct{ *nftables.Conn }
-
-func (k kernelRules) elements(table *nftables.Table, set string) ([]nftables.SetElement, error) {
-	return k.GetSetElements(&nftables.Set{Table: table, Name: set})
 }
 
 func find(ctx context.Context, rules ruleset, packet Packet) ([]Chain, error) {

@@ -9,13 +9,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
+func formerRefusedSet(f nft.Family) *nftables.Set {
+	return &nftables.Set{Table: inetTable(), Name: "refused" + f.Version}
+}
+
 // migrateRefusedSets returns the entries in the interval sets that earlier versions used for
 // refused clients, and queues the deletion of those sets. The rules that use them must be replaced
 // earlier in the same transaction.
 func migrateRefusedSets(conn *nftables.Conn) ([]netstate.GuardKey, error) {
 	var entries []netstate.GuardKey
 	for _, f := range nft.Families {
-		old := &nftables.Set{Table: inetTable(), Name: "refused" + f.Version}
+		old := formerRefusedSet(f)
 		if !nft.HasSet(conn, old) {
 			continue
 		}

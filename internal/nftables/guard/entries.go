@@ -25,7 +25,8 @@ var ErrNoTable = errors.New("the guard's nftables table does not exist")
 
 // Change adds and deletes entries in one atomic transaction. Each transaction costs an RCU grace
 // period regardless of its size, so callers should batch changes. The last change to an entry wins.
-// Adding an existing entry or deleting a missing one is not an error.
+// Adding an existing entry or deleting a missing one is not an error. A new entry takes effect only
+// if Ensure has installed its Features.
 func (g Guard) Change(ctx context.Context, changes ...netstate.GuardChange) error {
 	if err := ctx.Err(); err != nil {
 		return err

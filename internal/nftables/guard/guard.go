@@ -18,6 +18,7 @@ import (
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -51,6 +52,9 @@ type Settings struct {
 	Directors *[]net.HardwareAddr
 	Relay     *Relay
 	Sync      *Sync
+	// Features must include those of the entries that are about to be added. Ensure adds those of
+	// the existing entries.
+	Features Features
 	// Missing are the modules that the kernel lacks. The table omits the rules that need them.
 	Missing nft.Modules
 }
@@ -60,6 +64,11 @@ func (g Guard) namespace() nft.Namespace { return nft.Namespace{NetNS: g.NetNS, 
 // MissingModules returns the modules of nftables that the kernel does not have and cannot load.
 func (g Guard) MissingModules(ctx context.Context) (nft.Modules, error) {
 	return g.namespace().MissingModules(ctx)
+}
+
+// Handshakes returns an observer of the TCP connections that IPVS forwards for external clients.
+func (g Guard) Handshakes() *handshakes.Observer {
+	return handshakes.AfterIPVS(g.namespace(), inetTable())
 }
 
 // Watch signals when the table is deleted. See nft.Namespace.WatchTable.
@@ -80,27 +89,28 @@ func (g Guard) Ensure(
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	t := describe(want)
 	conn, err := g.namespace().Connect()
 	if err != nil {
 		return nil, err
 	}
+	var added []netstate.GuardKey
+	if nft.HasSet(conn, entrySet("vips4")) {
+		want.Features = want.Features.withExisting(conn)
+	} else if added, err = entries(ctx); err != nil {
+		return nil, fmt.Errorf("building the guard: %w", err)
+	}
+	want.Features |= FeaturesOf(added...)
+	t := describe(want)
 	rules, elements := t.HasRules(conn), t.DiffSets(conn)
 	if rules && elements {
 		return nil, nil
 	}
 	if rules {
-		t.Chains = nil
+		t.Chains, t.Unused = nil, nil
 	}
-	var added []netstate.GuardKey
-	if !nft.HasSet(conn, entrySet("vips4")) {
-		if added, err = entries(ctx); err != nil {
-			return nil, fmt.Errorf("building the guard: %w", err)
-		}
-		for _, k := range added {
-			for name, element := range g.elements(k) {
-				addElement(&t, name, element)
-			}
+	for _, k := range added {
+		for name, element := range g.elements(k) {
+			addElement(&t, name, element)
 		}
 	}
 	conn.AddTable(inetTable())

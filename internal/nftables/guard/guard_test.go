@@ -38,7 +38,7 @@ func TestSetIDsAreUnique(t *testing.T) {
 }
 
 func TestHidingRulesAreKeptUntilDirectorsAreKnown(t *testing.T) {
-	for _, c := range describe(Settings{}).Chains {
+	for _, c := range describe(Settings{Features: Marked}).Chains {
 		if name := c.Chain.Name; (name == "mark" || name == "reveal") && (!c.KeepRules || len(c.Rules) > 0) {
 			t.Errorf("%d rules replace those of an earlier process in chain %s", len(c.Rules), name)
 		}

@@ -20,30 +20,32 @@ const interfaceIDByte = 8
 // addLocalClientTracking adds the chains that local clients need in addition to those of
 // addTracking.
 func addLocalClientTracking(t *nft.Table) {
-	in, out := lostInChain.In(inetTable()), lostOutChain.In(inetTable())
+	invalid := nft.StateIs(expr.CtStateBitINVALID)
+	t.Chains = append(t.Chains,
+		lostInChain.In(inetTable(), nft.NewRule("invalid", invalid, invalidInChain.Goto())),
+		lostOutChain.In(inetTable(), nft.NewRule("invalid", invalid, invalidOutChain.Goto())))
+	in, out := invalidInChain.In(inetTable()), invalidOutChain.In(inetTable())
 	pinned, sources := pinChain.In(inetTable()), sourceChain.In(inetTable())
 	for _, f := range nft.Families {
 		// Connections that predate the rules, or whose replies take another path, are untracked so
 		// that no firewall drops them as INVALID.
-		untrackInvalid := func(name string, offset uint32) nft.Rule {
-			return f.Rule(name, stateIs(expr.CtStateBitINVALID), f.IsVIP(offset), nft.NoTrack())
-		}
-		in.Rules = append(in.Rules, untrackInvalid("not followed from a VIP", f.Source))
-		out.Rules = append(out.Rules, untrackInvalid("not followed to a VIP", f.Dest))
+		in.Rules = append(in.Rules, f.Rule("invalid from a VIP", f.IsVIP(f.Source), nft.NoTrack()))
+		out.Rules = append(out.Rules, f.Rule("invalid to a VIP", f.IsVIP(f.Dest), nft.NoTrack()))
 		pinned.Rules = append(pinned.Rules, acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()),
 			f.Rule("stays for the VIP", f.IsVIP(f.Dest), f.IdentityDNAT()))
 	}
 	// For IPv6, source selection prefers the destination itself if it is a local address (RFC 6724,
 	// rule 1), both for processes and for masquerading. So packets from processes are masqueraded,
 	// and during source selection the destination is changed to an address that is not local.
-	sources.Rules = []nft.Rule{nft.IPv6.Rule("no VIP asks for itself", nft.IPv6.IsVIP(nft.IPv6.Source), nft.Masquerade())}
 	flipDest := flipAddressBits(nft.IPv6, nft.IPv6.Dest, interfaceIDByte, 0x80)
-	t.Chains = append(t.Chains, in, out, pinned, sources,
-		turnChain.In(inetTable(), nft.NewRule("while a source is chosen",
-			nft.IPv6.Match(), stateIs(expr.CtStateBitNEW), nft.IPv6.IsVIP(nft.IPv6.Dest), flipDest, nft.SetTag(nft.TagLocalClient),
-		)),
-		turnEndChain.In(inetTable(), nft.NewRule("a source was chosen",
-			nft.IPv6.Match(), stateIs(expr.CtStateBitNEW), nft.IsFromLocalClient(), flipDest, nft.ClearTag(),
-		)),
-	)
+	sources.Rules = []nft.Rule{
+		nft.IPv6.Rule("hide the VIP from source selection",
+			nft.StateIs(expr.CtStateBitNEW), nft.IPv6.IsVIP(nft.IPv6.Dest), flipDest, nft.SetTag(nft.TagLocalClient)),
+		nft.IPv6.Rule("masquerade connections from a VIP", nft.IPv6.IsVIP(nft.IPv6.Source), nft.Masquerade()),
+	}
+	// In the ip6 table, this chain costs IPv4 packets nothing.
+	restore := turnEndChain.In(familyTable(nft.IPv6),
+		nft.NewRule("restore the VIP after source selection", nft.IsFromLocalClient(), nft.StateIs(expr.CtStateBitNEW), flipDest, nft.ClearTag()))
+	t.Chains = append(t.Chains, in, out, pinned, sources, restore)
+	t.Omit(inetTable(), formerTurnChain, turnEndChain)
 }

@@ -11,22 +11,26 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
+// addDirectors adds the set of the other directors. If directors is nil, its elements are kept.
+func addDirectors(t *nft.Table, directors *[]net.HardwareAddr) {
+	senders := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr}}
+	if senders.Exclusive = directors != nil; senders.Exclusive {
+		for _, mac := range *directors {
+			senders.Elements = append(senders.Elements, nftables.SetElement{Key: mac})
+		}
+	}
+	t.Sets = append(t.Sets, senders)
+}
+
 // addMarking adds the rules that set the firewall mark of marked services, so that IPVS schedules
 // them. Packets from the pool's other directors are not marked: they are already scheduled, and
 // this node is their real server. The mark is cleared when IPVS forwards the packet.
 //
-// If directors is nil, the rules and set elements of an earlier process are kept.
+// If directors is nil, the rules of an earlier process are kept.
 func addMarking(t *nft.Table, directors *[]net.HardwareAddr) {
-	senders := nft.Set{
-		Set:       &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr},
-		Exclusive: directors != nil,
-	}
 	marks := markChain.In(inetTable())
 	marks.KeepRules = directors == nil
 	if directors != nil {
-		for _, mac := range *directors {
-			senders.Elements = append(senders.Elements, nftables.SetElement{Key: mac})
-		}
 		marks.Rules = append(hidingRules(), nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
 		for _, f := range nft.Families {
 			marks.Rules = append(marks.Rules, f.Rule("marked services", setServiceMark(f)))
@@ -35,9 +39,8 @@ func addMarking(t *nft.Table, directors *[]net.HardwareAddr) {
 	// Other programs, such as Calico, use the same mark bits, so only packets for VIPs are cleared.
 	off := unmarkChain.In(inetTable())
 	for _, f := range nft.Families {
-		off.Rules = append(off.Rules, f.Rule("marks come off what is for a VIP", f.IsVIP(f.Dest), markIsOurs(), setMark(0)))
+		off.Rules = append(off.Rules, f.Rule("clear the mark of a service", markIsOurs(), f.IsVIP(f.Dest), setMark(0)))
 	}
-	t.Sets = append(t.Sets, senders)
 	t.Chains = append(t.Chains, marks, off)
 }
 

@@ -16,9 +16,8 @@ func destIsNotLocal() []expr.Any {
 	return nft.Concat(destType, nft.Compare(expr.CmpOpNeq, nft.Uint32(unix.RTN_LOCAL)))
 }
 
-func leavesByLoopback() []expr.Any { return nft.MetaIs(expr.MetaKeyOIFNAME, nft.InterfaceName("lo")) }
-
-func stateIs(state uint32) []expr.Any { return nft.ConntrackHasBits(expr.CtKeySTATE, state) }
+// leavesByLoopback relies on lo having the index 1 in every network namespace (LOOPBACK_IFINDEX).
+func leavesByLoopback() []expr.Any { return nft.MetaIs(expr.MetaKeyOIF, nft.Uint32(1)) }
 
 func protocolHasPorts() []expr.Any {
 	return nft.Concat(nft.LoadMeta(expr.MetaKeyL4PROTO), nft.InSet("protocols"))

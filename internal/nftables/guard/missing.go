@@ -7,6 +7,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -31,6 +32,10 @@ const (
 func addMissingServiceDrop(t *nft.Table, missing nft.Modules) {
 	waits, drops := waitingChain.In(inetTable()), missingChain.In(inetTable())
 	for _, f := range nft.Families {
+		drops.Rules = append(drops.Rules, f.Rule("not for a service", nft.Not(isService(f)), nft.Accept()))
+	}
+	drops.Rules = append(drops.Rules, nft.NewRule("this node is the real server", markIsOurs(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()))
+	for _, f := range nft.Families {
 		seen, young := connectionSet(f, "unknown"), connectionSet(f, "young")
 		t.Sets = append(t.Sets, nft.Set{Set: seen}, nft.Set{Set: young})
 		if missing.HasAny(nft.ModuleSocket) {
@@ -43,7 +48,7 @@ func addMissingServiceDrop(t *nft.Table, missing nft.Modules) {
 				&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: young.Name, Operation: unix.NFT_DYNSET_OP_ADD, Timeout: resetAfter},
 			}, nft.Drop()),
 		)
-		wait := []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: waits.Chain.Name}}
+		wait := waitingChain.Goto()
 		drops.Rules = append(drops.Rules,
 			// A listening socket would reset this packet. The rule also delays SYN cookie
 			// handshakes by resetAfter.

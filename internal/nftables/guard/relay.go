@@ -74,7 +74,7 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, missing nft.Modules) []nft.Rule
 	}
 	var rules []nft.Rule
 	for _, mac := range r.Directors {
-		rules = append(rules, nft.NewRule("relayed by "+mac.String(), nft.InterfaceIs(r.Interface), loadSourceMAC(), nft.Equals(mac), nft.Accept()))
+		rules = append(rules, nft.NewRule("relayed by "+mac.String(), loadSourceMAC(), nft.Equals(mac), nft.InterfaceIs(r.Interface), nft.Accept()))
 	}
 	// dup decrements the hop limit but does not check it, so without hasHopsLeft a packet could
 	// loop forever between two directors that do not know each other's MAC addresses.
@@ -89,7 +89,7 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, missing nft.Modules) []nft.Rule
 	}
 	return append(rules,
 		nft.NewRule("young connections of marked services with hops left "+where,
-			nft.InterfaceIs(r.Interface), markIsOurs(), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), forward,
+			markIsOurs(), nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), forward,
 		),
 		local,
 		nft.NewRule("relay what has hops left "+where, nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), forward),

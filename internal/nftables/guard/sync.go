@@ -48,6 +48,9 @@ func addSyncFilter(t *nft.Table, s *Sync) {
 		}
 		protected.Rules = s.rules()
 	}
+	if s != nil {
+		t.Omit(inetTable(), formerSyncChain)
+	}
 	t.Sets = append(t.Sets, members)
 	t.Chains = append(t.Chains, protected)
 }
@@ -72,12 +75,11 @@ func (s Sync) rules() []nft.Rule {
 	for _, member := range members {
 		h.Write(member.AsSlice())
 	}
-	//nolint:misspell // Rules are compared by their comments, and released versions wrote these.
 	return []nft.Rule{
-		nft.NewRule(fmt.Sprintf("synchronisation %s, %d members (%x)", to, len(members), h.Sum64()),
+		nft.NewRule(fmt.Sprintf("sync %s, %d members (%x)", to, len(members), h.Sum64()),
 			s.isSync(), nft.IPv4.AddressIn(nft.IPv4.Source, syncSet), nft.Counter(), nft.Accept(),
 		),
-		nft.NewRule("no member's synchronisation "+to, s.isSync(), nft.Drop()),
+		nft.NewRule("sync from other hosts "+to, s.isSync(), nft.Drop()),
 	}
 }
 
@@ -85,7 +87,7 @@ func (s Sync) rules() []nft.Rule {
 func (s Sync) isSync() []expr.Any {
 	last := uint16(min(int(s.Port)+syncThreads-1, 65535))
 	return nft.Concat(
-		nft.IPv4.Match(), nft.InterfaceIs(s.Interface), nft.IPv4.LoadAddress(nft.IPv4.Dest), nft.Equals(s.Group.AsSlice()),
+		nft.IPv4.Match(), nft.IPv4.LoadAddress(nft.IPv4.Dest), nft.Equals(s.Group.AsSlice()), nft.InterfaceIs(s.Interface),
 		nft.ProtocolIs(unix.IPPROTO_UDP), nft.LoadPayload(expr.PayloadBaseTransportHeader, 2, 2),
 		nft.Compare(expr.CmpOpGte, binary.BigEndian.AppendUint16(nil, s.Port)), nft.Compare(expr.CmpOpLte, binary.BigEndian.AppendUint16(nil, last)),
 	)

@@ -3,6 +3,7 @@ package guard
 import (
 	"github.com/google/nftables"
 
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -25,7 +26,8 @@ var (
 	// (kube-proxy, host ports) and are not classified as INVALID, although a director sees only one
 	// direction.
 	preroutingChain = nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: -300}
-	syncChain       = nft.ChainSpec{Name: "sync", Hook: nftables.ChainHookPrerouting, Priority: -300}
+	// Reached from preroutingChain.
+	clientsChain, syncChain, toVIPChain = nft.ChainSpec{Name: "clients"}, nft.ChainSpec{Name: "sync-senders"}, nft.ChainSpec{Name: "to-vip"}
 	// After connection tracking, before any rule reads its result.
 	lostInChain = nft.ChainSpec{Name: "lost-in", Hook: nftables.ChainHookPrerouting, Priority: -199}
 	// After all filters, before IPVS.
@@ -37,23 +39,38 @@ var (
 	missingChain = nft.ChainSpec{Name: "missing", Hook: nftables.ChainHookInput, Priority: 102}
 	waitingChain = nft.ChainSpec{Name: "waiting"} // Reached from missingChain.
 	// Before other programs' chains at raw priority.
-	unmarkChain  = nft.ChainSpec{Name: "unmark", Hook: nftables.ChainHookOutput, Priority: -310}
-	outputChain  = nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: -300}
-	lostOutChain = nft.ChainSpec{Name: "lost-out", Hook: nftables.ChainHookOutput, Priority: -199}
+	unmarkChain   = nft.ChainSpec{Name: "unmark", Hook: nftables.ChainHookOutput, Priority: -310}
+	outputChain   = nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: -300}
+	toVIPOutChain = nft.ChainSpec{Name: "to-vip-out"} // Reached from outputChain.
+	lostOutChain  = nft.ChainSpec{Name: "lost-out", Hook: nftables.ChainHookOutput, Priority: -199}
+	// Reached from lostInChain and lostOutChain.
+	invalidInChain, invalidOutChain = nft.ChainSpec{Name: "invalid-in"}, nft.ChainSpec{Name: "invalid-out"}
 	// Before the rules of kube-proxy and for host ports.
 	pinChain = nft.ChainSpec{Name: "pin", Hook: nftables.ChainHookOutput, Priority: -110, Type: nftables.ChainTypeNAT}
 	// Before and after the network plugin's masquerading.
 	sourceChain  = nft.ChainSpec{Name: "source", Hook: nftables.ChainHookPostrouting, Priority: 90, Type: nftables.ChainTypeNAT}
-	turnChain    = nft.ChainSpec{Name: "turn", Hook: nftables.ChainHookPostrouting, Priority: 99}
 	turnEndChain = nft.ChainSpec{Name: "turn-end", Hook: nftables.ChainHookPostrouting, Priority: 101}
+)
+
+// Base chains of earlier versions. A rollback leaves unknown chains in place, so the base chains of
+// this version must be harmless beside the rules of those versions.
+var (
+	formerSyncChain = nft.ChainSpec{Name: "sync"}
+	formerTurnChain = nft.ChainSpec{Name: "turn"}
 )
 
 // describe returns the desired table, without the rules that need a missing module.
 func describe(s Settings) nft.Table {
 	t := nft.Table{Sets: entrySets()}
-	addTracking(&t, s.Uplink, s.Links, s.Missing)
-	addMarking(&t, s.Directors)
-	addRevealChain(&t, s.Directors != nil)
+	addTracking(&t, s)
+	addDirectors(&t, s.Directors)
+	if s.Features.Has(Marked) {
+		addMarking(&t, s.Directors)
+		addRevealChain(&t, s.Directors != nil)
+	} else {
+		t.Omit(inetTable(), markChain, revealChain, unmarkChain)
+	}
+	t.Chains = append(t.Chains, handshakes.Placeholder(inetTable()))
 	addRelay(&t, s.Relay, s.Missing)
 	addMissingServiceDrop(&t, s.Missing)
 	addSyncFilter(&t, s.Sync)

@@ -5,107 +5,119 @@ import (
 	"hash/fnv"
 
 	"github.com/google/nftables"
+	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // addTracking adds the chains that exempt VIP traffic from connection tracking and drop packets for
-// ports without a service. Clients arrive on the uplink; links are the other interfaces that accept
-// packets from a VIP.
-func addTracking(t *nft.Table, uplink string, links []string, missing nft.Modules) {
+// ports without a service.
+func addTracking(t *nft.Table, s Settings) {
 	protocols := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "protocols", KeyType: nftables.TypeInetProto}}
 	for _, p := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		protocols.Elements = append(protocols.Elements, nftables.SetElement{Key: []byte{byte(p)}})
 	}
-	links = append([]string{uplink}, links...)
+	links := append([]string{s.Uplink}, s.Links...)
 	linkSet := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "links", KeyType: nftables.TypeIFName}, Exclusive: true}
 	for _, link := range links {
 		linkSet.Elements = append(linkSet.Elements, nftables.SetElement{Key: nft.InterfaceName(link)})
 	}
 	t.Sets = append(t.Sets, protocols, linkSet)
-	localClients := !missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
-	t.Chains = append(t.Chains,
-		preroutingChain.In(inetTable(), preroutingRules(uplink, links, localClients)...), outputChain.In(inetTable(), outputRules(localClients)...))
+	in, out := preroutingChain.In(inetTable()), outputChain.In(inetTable())
+	localClients := !s.Missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
 	if localClients {
 		addLocalClientTracking(t)
 	}
+	if !s.Missing.HasAny(nft.ModuleConntrack) {
+		addFastPath(t, s, &in, &out)
+	}
+	in.Rules, out.Rules = append(in.Rules, preroutingRules(links, localClients)...), append(out.Rules, outputRules()...)
+	t.Chains = append(t.Chains, in, out)
+	for _, f := range nft.Families {
+		t.Chains = append(t.Chains,
+			toVIPChain.For(f).In(inetTable(), toVIPRules(f, s.Uplink, localClients)...), toVIPOutChain.For(f).In(inetTable(), toVIPOutRules(f, localClients)...))
+	}
 }
 
-// preroutingRules returns rules that do the following, in order:
-//
-//   - Drop packets with a spoofed address of the node as source, which accept_local would admit.
-//   - Untrack packets from a VIP, except replies to local clients (see localclients.go).
-//   - Accept later fragments, which have no port.
-//   - Drop clients outside a service's source ranges.
-//   - Accept packets for the cluster's service proxy unchanged.
-//   - Untrack and accept packets for the other services.
-//   - Drop the remaining TCP, UDP and SCTP packets for a VIP.
-//   - Untrack everything else for a VIP, notably ICMP errors, which IPVS forwards to real servers.
-//     A tracked error about an untracked connection would be INVALID, and firewalls would drop it.
-//
-// If localClients is false, local clients are treated like external ones.
-func preroutingRules(uplink string, links []string, localClients bool) []nft.Rule {
+// preroutingRules untrack packets from a VIP, except replies to local clients (see localclients.go),
+// and pass packets for a VIP to toVIPRules. If localClients is false, local clients are treated like
+// external ones.
+func preroutingRules(links []string, localClients bool) []nft.Rule {
 	rules := []nft.Rule{
+		nft.NewRule("connection sync", nft.ProtocolIs(unix.IPPROTO_UDP), syncChain.Jump()),
 		// These packets are for local pods, and package lasthop translates them.
 		nft.NewRule("chosen by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.Accept()),
-		nft.NewRule("drop spoofed sources on "+digest(links),
-			nft.IPv4.Match(), nft.InterfaceIn("links"), nft.IPv4.IsNotVIP(nft.IPv4.Source), nft.SourceIsLocal(), nft.Drop(),
-		),
+		// accept_local would admit packets with an address of the node as their source.
+		nft.IPv4.Rule("drop spoofed sources on "+digest(links), nft.SourceIsLocal(), nft.InterfaceIn("links"), nft.IPv4.IsNotVIP(nft.IPv4.Source), nft.Drop()),
 	}
 	for _, f := range nft.Families {
 		from := f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack())
 		if localClients {
 			from = f.Rule("untracked from a VIP to others", f.IsVIP(f.Source), destIsNotLocal(), nft.NoTrack())
 		}
-		rules = append(rules, from)
-	}
-	rules = append(rules,
-		nft.IPv4.Rule("later fragments", nft.IPv4.IsVIP(nft.IPv4.Dest), laterFragment4(), nft.Accept()),
-		nft.IPv6.Rule("later fragments", nft.IPv6.IsVIP(nft.IPv6.Dest), laterFragment6(), nft.Accept()),
-	)
-	for _, f := range nft.Families {
-		rules = append(rules, f.Rule("source ranges", checkSourceRanges(f)))
-		rules = append(rules, acceptProxied(f), acceptInternal(f, "not by "+uplink, nft.InterfaceIsNot(uplink)),
-			f.Rule("sent by a director", f.IsVIP(f.Dest), senderIsDirector(), nft.SetTag(nft.TagDirector)))
-		if localClients {
-			rules = append(rules, f.Rule("services for own pods, not by "+uplink,
-				nft.InterfaceIsNot(uplink), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
-			))
-		}
-		rules = append(rules,
-			f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
-			f.Rule("no service", f.IsVIP(f.Dest), protocolHasPorts(), nft.Drop()),
-			f.Rule("untracked to a VIP", f.IsVIP(f.Dest), nft.NoTrack()),
-		)
+		rules = append(rules, from, f.Rule("to a VIP", f.IsVIP(f.Dest), toVIPChain.For(f).Goto()))
 	}
 	return rules
 }
 
-// outputRules untrack the host's packets to and from a VIP, and track those that IPVS forwards for
-// local clients.
-func outputRules(localClients bool) []nft.Rule {
+// toVIPRules returns the rules for incoming packets whose destination is a VIP. They do the
+// following, in order:
+//
+//   - Accept later fragments, which have no port.
+//   - Drop clients outside a service's source ranges.
+//   - Accept packets for the cluster's service proxy unchanged.
+//   - Untrack and accept packets for the other services.
+//   - Drop the remaining TCP, UDP and SCTP packets.
+//   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
+//     error about an untracked connection would be INVALID, and firewalls would drop it.
+func toVIPRules(f nft.Family, uplink string, localClients bool) []nft.Rule {
+	laterFragment := laterFragment4()
+	if f == nft.IPv6 {
+		laterFragment = laterFragment6()
+	}
+	rules := []nft.Rule{
+		f.Rule("later fragments", laterFragment, nft.Accept()),
+		enforceSourceRanges(f), acceptProxied(f), acceptInternal(f, "not by "+uplink, nft.InterfaceIsNot(uplink)),
+		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
+	}
+	if localClients {
+		rules = append(rules, f.Rule("services for own pods, not by "+uplink,
+			nft.InterfaceIsNot(uplink), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
+		))
+	}
+	return append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
+		nft.NewRule("no service", protocolHasPorts(), nft.Drop()), nft.NewRule("untracked", nft.NoTrack()))
+}
+
+func enforceSourceRanges(f nft.Family) nft.Rule { return f.Rule("source ranges", checkSourceRanges(f)) }
+
+// outputRules untrack the host's packets from a VIP, and pass those for a VIP to toVIPOutRules.
+func outputRules() []nft.Rule {
 	var rules []nft.Rule
 	for _, f := range nft.Families {
 		rules = append(rules,
-			f.Rule("sent on for a director", nft.IsFromDirector(), f.IsVIP(f.Dest), nft.ClearTag()),
-			// The packet is encapsulated by now, and its outer header must not be modified.
-			f.Rule("own sent on in a tunnel", nft.IsFromLocalClient(), f.IsNotVIP(f.Dest), nft.ClearTag()),
-			f.Rule("source ranges for own clients", leavesByLoopback(), checkSourceRanges(f)),
-		)
-		rules = append(rules, acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()))
-		if localClients {
-			rules = append(rules,
-				f.Rule("own to IPVS", leavesByLoopback(), f.IsVIP(f.Dest), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept()),
-				f.Rule("own sent on by IPVS", nft.IsFromLocalClient(), f.IsVIP(f.Dest), nft.ClearTag(), nft.Retrack(), nft.Accept()),
-			)
-		}
+			f.Rule("to a VIP", f.IsVIP(f.Dest), toVIPOutChain.For(f).Goto()), f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack()))
+	}
+	// The packet is encapsulated by now, and its outer header must not be modified.
+	return append(rules, nft.NewRule("tunneled for a local client", nft.IsFromLocalClient(), nft.ClearTag()))
+}
+
+// toVIPOutRules untrack the host's packets to a VIP, and track those that IPVS forwards for local
+// clients.
+func toVIPOutRules(f nft.Family, localClients bool) []nft.Rule {
+	rules := []nft.Rule{
+		nft.NewRule("forwarded for a director", nft.IsFromDirector(), nft.ClearTag()),
+		f.Rule("source ranges for local clients", leavesByLoopback(), checkSourceRanges(f)),
+		acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()),
+	}
+	if localClients {
 		rules = append(rules,
-			f.Rule("untracked to a VIP", f.IsVIP(f.Dest), nft.NoTrack()),
-			f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack()),
+			nft.NewRule("from a local client to IPVS", leavesByLoopback(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept()),
+			nft.NewRule("forwarded for a local client", nft.IsFromLocalClient(), nft.ClearTag(), nft.Retrack(), nft.Accept()),
 		)
 	}
-	return rules
+	return append(rules, nft.NewRule("untracked", nft.NoTrack()))
 }
 
 // digest returns a fingerprint of a list of names that is short enough for a rule comment.

@@ -186,8 +186,9 @@ func counterSets(f nft.Family, elements []nftables.SetElement) (t nft.Table) {
 func (c Counters) create(conn *nftables.Conn, f nft.Family) error {
 	const sourcePort, destPort = 0, 2
 	table, t := countersTable(f), counterSets(f, nil)
-	count := nft.ChainSpec{Name: "count"}.In(table)
-	toCount := []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: count.Chain.Name}}
+	countChain := nft.ChainSpec{Name: "count"}
+	count := countChain.In(table)
+	toCount := countChain.Goto()
 	t.Chains = []nft.Chain{
 		count,
 		// The output chain has already counted packets that arrive on lo.

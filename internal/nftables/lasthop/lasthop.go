@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -148,6 +150,11 @@ func (h *LastHop) remove() error {
 		return fmt.Errorf("removing the nftables table for local pods: %w", err)
 	}
 	return nil
+}
+
+// Handshakes returns an observer of the TCP connections that the node forwards to its pods.
+func (h *LastHop) Handshakes() *handshakes.Observer {
+	return handshakes.AfterDNAT(h.namespace(), podsTable(), func(f nft.Family, offset uint32) []expr.Any { return areSamePod(f, offset, offset) })
 }
 
 // Watch signals when the table is deleted. See nft.Namespace.WatchTable.

@@ -29,10 +29,13 @@ func isReply() []expr.Any {
 }
 
 // isHairpin matches packets that were translated to the pod that sent them.
-func isHairpin(f nft.Family) []expr.Any {
+func isHairpin(f nft.Family) []expr.Any { return areSamePod(f, f.Source, f.Dest) }
+
+// areSamePod matches if the addresses at both offsets are that of one local pod.
+func areSamePod(f nft.Family, first, second uint32) []expr.Any {
 	return nft.Concat([]expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Source, Len: f.AddressLen, DestRegister: unix.NFT_REG32_00},
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Dest, Len: f.AddressLen, DestRegister: f.NextRegister},
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: first, Len: f.AddressLen, DestRegister: unix.NFT_REG32_00},
+		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: second, Len: f.AddressLen, DestRegister: f.NextRegister},
 	}, nft.InSet(hairpinSet(f).Name))
 }
 

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -25,9 +26,11 @@ var (
 	// After connection tracking, before routing.
 	replyMarkChain = nft.ChainSpec{Name: "lead", Hook: nftables.ChainHookPrerouting, Priority: -150}
 	// After all DNAT, which happens at -100.
-	returnChain     = nft.ChainSpec{Name: "return", Hook: nftables.ChainHookPrerouting, Priority: -95}
-	returnOutChain  = nft.ChainSpec{Name: "return-out", Hook: nftables.ChainHookOutput, Priority: -95}
-	masqueradeChain = nft.ChainSpec{Name: "ask", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
+	returnChain    = nft.ChainSpec{Name: "return", Hook: nftables.ChainHookPrerouting, Priority: -95}
+	returnOutChain = nft.ChainSpec{Name: "return-out", Hook: nftables.ChainHookOutput, Priority: -95}
+	// Reached from returnChain.
+	translatedChain, untranslatedChain = nft.ChainSpec{Name: "translated"}, nft.ChainSpec{Name: "untranslated"}
+	masqueradeChain                    = nft.ChainSpec{Name: "ask", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
 	// After all SNAT, which happens at 100, so replies have the VIP as their source again.
 	mssChain = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
 )
@@ -87,16 +90,21 @@ func fixedSets() []nft.Set {
 // resetting their connections: before Linux 5.9, reject does not work in prerouting.
 func layout(noReset bool) nft.Table {
 	t := nft.Table{Sets: fixedSets()}
-	track, trackOut := trackChain.In(podsTable()), trackOutChain.In(podsTable())
+	// Most packets need none of the rules, so each chain starts with its cheapest test.
+	untagged := nft.NewRule("not tagged by a guard", nft.Not(nft.IsTagged()), nft.Accept())
+	track, trackOut := trackChain.In(podsTable(), untagged), trackOutChain.In(podsTable(), untagged)
 	deliver, deliverOut := deliverChain.In(podsTable()), deliverOutChain.In(podsTable())
-	returns, returnsOut := returnChain.In(podsTable()), returnOutChain.In(podsTable())
-	masquerade, mss := masqueradeChain.In(podsTable()), mssChain.In(podsTable())
-	reset := []expr.Any{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
-	if noReset {
-		reset = nft.Drop()
-	}
-	replyMark := replyMarkChain.In(podsTable(), nft.NewRule("answers leave where their connection came in",
-		isReply(), nft.ConntrackHasBits(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark()))
+	// The guard must ignore packets that were translated to a pod.
+	clearTag := nft.NewRule("clear the tag after DNAT", nft.IsTagged(), nft.IsDNATed(), nft.ClearTag())
+	returns, returnsOut := returnChain.In(podsTable(),
+		nft.NewRule("translated", nft.IsDNATed(), translatedChain.Goto()),
+		nft.NewRule("from a client to this node's IPVS", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Accept()),
+	), returnOutChain.In(podsTable(), clearTag)
+	translated := translatedChain.In(podsTable(), clearTag, nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto()))
+	untranslated, masquerade := untranslatedChain.In(podsTable()), masqueradeChain.In(podsTable())
+	mss := mssChain.In(podsTable(),
+		nft.NewRule("TCP without SYN and RST", nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0), nft.Accept()),
+		nft.NewRule("not TCP", nft.Not(nft.ProtocolIs(unix.IPPROTO_TCP)), nft.Accept()))
 	for _, f := range nft.Families {
 		track.Rules = append(track.Rules,
 			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack()),
@@ -111,31 +119,48 @@ func layout(noReset bool) nft.Table {
 		markReturning := f.Rule("comes in where answers leave", nft.InterfaceIn(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark))
 		deliver.Rules = slices.Concat(deliver.Rules, []nft.Rule{skipUnknown}, divertPods(f), []nft.Rule{countConnections(f), markReturning, toPods})
 		deliverOut.Rules = append(deliverOut.Rules, skipUnknown, divertProcesses(f), toPods)
-		// Clear the tag of packets that were translated to a pod, so that the guard ignores them.
-		clearTags := []nft.Rule{
-			f.Rule("given to a pod", nft.IsFromLocalClient(), nft.IsDNATed(), nft.ClearTag()),
-			f.Rule("given to a pod for a director", nft.IsFromDirector(), nft.IsDNATed(), nft.ClearTag()),
-		}
-		returns.Rules, returnsOut.Rules = append(returns.Rules, clearTags...), append(returnsOut.Rules, clearTags...)
-		returns.Rules = append(returns.Rules,
-			// The local IPVS chose this node, so the packet must not return to it.
-			f.Rule("unknown connection by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), f.IsVIP(f.Dest), nft.IsTCPWithoutSYN(), reset),
-			f.Rule("no pod for this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), f.IsVIP(f.Dest), nft.Drop()),
-			// The local IPVS may know a connection that another director relayed.
-			f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
-			// Clients retransmit.
-			f.Rule("no pod for a director", nft.IsFromDirector(), isDelivered(f), nft.Drop()),
-			// A node that is not a director has no VIP, and would route the packet back.
-			f.Rule("unknown connection by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.IsTCPWithoutSYN(), reset),
-			f.Rule("no pod by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.Drop()),
-			f.Rule("a bridged pod connects to a director", isBridged(f), nft.Accept()),
-			f.Rule("unknown connection", isDelivered(f), routesBackOut(), nft.IsTCPWithoutSYN(), reset),
-			f.Rule("no pod", isDelivered(f), routesBackOut(), nft.Drop()),
-		)
+		returns.Rules = append(returns.Rules, f.Rule("still for a VIP", f.IsVIP(f.Dest), untranslatedChain.Goto()))
+		untranslated.Rules = append(untranslated.Rules, untranslatedRules(f, noReset)...)
 		mss.Rules = append(mss.Rules, countReplies(f), f.Rule("clients fill a tunnel", nft.IsTCPWithSYN(), clampMSS(f)))
 		masquerade.Rules = append(masquerade.Rules, f.Rule("a pod asks itself", isHairpin(f), nft.Masquerade()))
 		masquerade.Rules = append(masquerade.Rules, masquerades(f)...)
 	}
-	t.Chains = []nft.Chain{track, trackOut, replyMark, deliver, deliverOut, returns, returnsOut, masquerade, mss}
+	t.Chains = []nft.Chain{
+		track, trackOut, deliver, deliverOut, returns, translated, untranslated, handshakes.Placeholder(podsTable()), returnsOut, masquerade, mss,
+	}
+	return t
+}
+
+// untranslatedRules handle packets for a VIP that got no pod.
+func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
+	reset := []expr.Any{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
+	if noReset {
+		reset = nft.Drop()
+	}
+	return []nft.Rule{
+		// The local IPVS chose this node, so the packet must not return to it.
+		f.Rule("unknown connection by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod for this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.Drop()),
+		// The local IPVS may know a connection that another director relayed.
+		f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
+		// Clients retransmit.
+		f.Rule("no pod for a director", nft.IsFromDirector(), isDelivered(f), nft.Drop()),
+		// A node that is not a director has no VIP, and would route the packet back.
+		f.Rule("unknown connection by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.Drop()),
+		f.Rule("a bridged pod connects to a director", isBridged(f), nft.Accept()),
+		f.Rule("unknown connection", isDelivered(f), routesBackOut(), nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod", isDelivered(f), routesBackOut(), nft.Drop()),
+	}
+}
+
+// replyMarking returns the chain that marks replies, which exists only while the node has routes for them.
+func replyMarking(needed bool) (t nft.Table) {
+	if !needed {
+		t.Omit(podsTable(), replyMarkChain)
+		return t
+	}
+	t.Chains = []nft.Chain{replyMarkChain.In(podsTable(), nft.NewRule("route replies through the incoming interface",
+		isReply(), nft.ConntrackHasBits(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark()))}
 	return t
 }

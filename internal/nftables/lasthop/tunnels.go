@@ -128,16 +128,6 @@ func addressSet(f nft.Family, name string, addresses []netip.Addr) nft.Set {
 
 // encapsulatesVIP matches outer packets of either family whose payload is a packet of this family for a VIP.
 func encapsulatesVIP(f nft.Family) []expr.Any {
-	protocol := byte(unix.IPPROTO_IPIP)
-	if f.NFProto == unix.NFPROTO_IPV6 {
-		protocol = unix.IPPROTO_IPV6
-	}
 	innerDest := nft.LoadPayload(expr.PayloadBaseTransportHeader, f.Dest, f.AddressLen)
-	// A range of one value hides the protocol from nft. Version 1.0.6 would otherwise decode the
-	// payload as an IP header, and abort "nft list ruleset" on an assertion.
-	isTunnel := []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1},
-		&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: []byte{protocol}, ToData: []byte{protocol}},
-	}
-	return nft.Concat(isTunnel, innerDest, nft.InSet("vips"+f.Version))
+	return nft.Concat(f.IsEncapsulated(), innerDest, nft.InSet("vips"+f.Version))
 }

@@ -46,6 +46,11 @@ func (w *writer) build(want netstate.LastHop, noReset bool, missing nft.Modules)
 // change queues the difference between two states. Only services that differ are written.
 func (w *writer) change(have, want netstate.LastHop) error {
 	outgoing, incoming := difference(have, want), difference(want, have)
+	if needed := len(want.Returning) > 0; needed != (len(have.Returning) > 0) {
+		if err := replyMarking(needed).Queue(w.conn); err != nil {
+			return err
+		}
+	}
 	for service, backends := range incoming.Services {
 		if err := w.writeService(service, backends); err != nil {
 			return err

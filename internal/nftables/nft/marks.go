@@ -37,6 +37,11 @@ func IsFromLocalClient() []expr.Any { return hasTag(TagLocalClient) }
 // IsFromDirector matches packets with TagDirector.
 func IsFromDirector() []expr.Any { return hasTag(TagDirector) }
 
+// IsTagged matches packets with either tag. The tags differ in one bit.
+func IsTagged() []expr.Any {
+	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Mask(Uint32(uint32(MarkMask&^(TagLocalClient^TagDirector)))), Equals(Uint32(MarkPrefix)))
+}
+
 func hasTag(tag Tag) []expr.Any {
 	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Mask(Uint32(MarkMask)), Equals(Uint32(uint32(tag))))
 }

@@ -9,6 +9,8 @@ import (
 const (
 	TCPSYN = 0x02
 	TCPRST = 0x04
+	TCPPSH = 0x08
+	TCPACK = 0x10
 )
 
 // StatusDNAT is IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h.
@@ -45,6 +47,25 @@ func SourceIsLocal() []expr.Any {
 // Untracked packets have no property but their state.
 func ConntrackHasBits(key expr.CtKey, bits uint32) []expr.Any {
 	return Concat(LoadConntrack(key), HasBits(Uint32(bits)))
+}
+
+// IsUntracked matches packets that are exempt from connection tracking.
+func IsUntracked() []expr.Any { return StateIs(expr.CtStateBitUNTRACKED) }
+
+// StateIs matches packets in one conntrack state.
+func StateIs(state uint32) []expr.Any {
+	return Concat(LoadConntrack(expr.CtKeySTATE), Equals(Uint32(state)))
+}
+
+// IsEncapsulated matches outer packets whose payload is a packet of the family. A range of one value
+// hides the protocol from nft. Version 1.0.6 would otherwise decode the payload as an IP header, and
+// abort "nft list ruleset" on an assertion.
+func (f Family) IsEncapsulated() []expr.Any {
+	protocol := []byte{unix.IPPROTO_IPIP}
+	if f == IPv6 {
+		protocol = []byte{unix.IPPROTO_IPV6}
+	}
+	return append(LoadMeta(expr.MetaKeyL4PROTO), &expr.Range{Op: expr.CmpOpEq, Register: reg, FromData: protocol, ToData: protocol})
 }
 
 // IsDNATed matches packets of connections whose destination was translated.

@@ -15,6 +15,15 @@ import (
 type Table struct {
 	Sets   []Set
 	Chains []Chain
+	// Unused are base chains that must not exist. Even an empty one costs time for every packet.
+	Unused []*nftables.Chain
+}
+
+// Omit adds base chains to Unused.
+func (t *Table) Omit(table *nftables.Table, chains ...ChainSpec) {
+	for _, c := range chains {
+		t.Unused = append(t.Unused, c.In(table).Chain)
+	}
 }
 
 // AssignSetIDs numbers the sets from 1 for use in one transaction. The library would otherwise
@@ -76,6 +85,19 @@ func (c ChainSpec) In(table *nftables.Table, rules ...Rule) Chain {
 		Hooknum: c.Hook, Priority: nftables.ChainPriorityRef(c.Priority), Policy: new(nftables.ChainPolicyAccept),
 	}}
 }
+
+// Jump continues in the chain, and returns unless that chain accepts or drops the packet.
+func (c ChainSpec) Jump() []expr.Any {
+	return []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: c.Name}}
+}
+
+// Goto continues in the chain, and skips the rest of the current one.
+func (c ChainSpec) Goto() []expr.Any {
+	return []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: c.Name}}
+}
+
+// For returns the variant of a regular chain for one family.
+func (c ChainSpec) For(f Family) ChainSpec { return ChainSpec{Name: c.Name + f.Version} }
 
 // ServiceKey encodes a service as a set key, with each field padded to 32 bits.
 func ServiceKey(addr netip.Addr, protocol netstate.Protocol, port uint16) []byte {

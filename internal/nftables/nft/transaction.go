@@ -28,8 +28,17 @@ func (t Table) Queue(conn *nftables.Conn) error {
 			return err
 		}
 	}
+	for _, chain := range t.Unused {
+		if HasChain(conn, chain) {
+			conn.FlushChain(chain)
+			conn.DelChain(chain)
+		}
+	}
+	// A rule can refer only to a chain that exists.
 	for _, c := range t.Chains {
 		conn.AddChain(c.Chain)
+	}
+	for _, c := range t.Chains {
 		if c.KeepRules {
 			continue
 		}
@@ -85,11 +94,12 @@ func CommentOf(rule *nftables.Rule) string {
 	return comment
 }
 
-// HasRules reports whether all chains exist and have the desired rules, comparing their comments.
+// HasRules reports whether all chains have the desired rules, comparing their comments, and no
+// unused chain exists.
 func (t Table) HasRules(conn *nftables.Conn) bool {
 	for _, c := range t.Chains {
 		// Dumping the rules of a missing chain returns no error.
-		if _, err := conn.ListChain(c.Chain.Table, c.Chain.Name); err != nil {
+		if !HasChain(conn, c.Chain) {
 			return false
 		}
 		if c.KeepRules {
@@ -100,7 +110,13 @@ func (t Table) HasRules(conn *nftables.Conn) bool {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(t.Unused, func(chain *nftables.Chain) bool { return HasChain(conn, chain) })
+}
+
+// HasChain reports whether a chain exists.
+func HasChain(conn *nftables.Conn, chain *nftables.Chain) bool {
+	_, err := conn.ListChain(chain.Table, chain.Name)
+	return err == nil
 }
 
 // DiffSets reduces each exclusive set to its difference from the kernel's, so that Queue writes

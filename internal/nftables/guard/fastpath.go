@@ -1,0 +1,56 @@
+package guard
+
+import (
+	"net"
+
+	"github.com/google/nftables/expr"
+
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// Nearly all packets come from an external client, are for a service, and leave through IPVS. The
+// rules in this file give them the same result as the rules in tracking.go, with a single set
+// lookup. A packet that they do not accept continues with those rules.
+
+// maxComparedDirectors is the number of comparisons that cost about as much as one set lookup.
+const maxComparedDirectors = 4
+
+// addFastPath appends the rules for external clients to the prerouting and output chains. Each
+// expression costs about 1% of what IPVS does with a packet, so these rules have no counter.
+func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
+	senders, isClient := senderIsClient(s.Directors)
+	for _, f := range nft.Families {
+		checks := clientsChain.For(f).In(inetTable())
+		if s.Features.Has(Restricted) {
+			checks.Rules = append(checks.Rules, enforceSourceRanges(f))
+		}
+		if s.Features.Has(Proxied) {
+			checks.Rules = append(checks.Rules, acceptProxied(f))
+		}
+		comment, verdict := "accept", nft.Concat(nft.NoTrack(), nft.Accept())
+		if len(checks.Rules) > 0 {
+			checks.Rules = append(checks.Rules, nft.NewRule("untracked", verdict))
+			comment, verdict = "check", clientsChain.For(f).Goto()
+		}
+		match := nft.Concat(nft.InterfaceIs(s.Uplink), isService(f), isClient)
+		if f == nft.IPv4 {
+			match = nft.Concat(match, nft.Not(nft.SourceIsLocal()))
+		}
+		t.Chains = append(t.Chains, checks)
+		prerouting.Rules = append(prerouting.Rules, f.Rule(comment+" clients on "+s.Uplink+", except "+senders, match, verdict))
+	}
+	output.Rules = append(output.Rules,
+		nft.NewRule("forwarded for a client", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), handshakes.Chain.Goto()))
+}
+
+// senderIsClient matches packets that no other director sent, and describes the directors.
+func senderIsClient(directors *[]net.HardwareAddr) (description string, match []expr.Any) {
+	if directors == nil || len(*directors) > maxComparedDirectors {
+		return "directors", nft.Not(senderIsDirector())
+	}
+	for _, mac := range *directors {
+		match = nft.Concat(match, loadSourceMAC(), nft.Not(nft.Equals(mac)))
+	}
+	return digestMACs(*directors), match
+}

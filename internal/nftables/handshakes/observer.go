@@ -1,0 +1,164 @@
+// Package handshakes records in the kernel, for each real server, whether its new TCP connections
+// complete their handshakes. Package passive acts on the result.
+//
+// The guard and the last hop send packets to an empty Chain of their tables. An Observer fills that
+// chain when it is first read, in a transaction of its own, so that a kernel which rejects the
+// rules still forwards. Start with Observer; rules.go has the sets and rules.
+package handshakes
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// repairInterval is how often an Observer compares its rules with the kernel's.
+const repairInterval = time.Minute
+
+// Chain is the entry to the rules. It neither accepts nor drops a packet.
+var Chain = nft.ChainSpec{Name: "handshakes"}
+
+// Placeholder returns Chain for the owner of the table, who must create it but leave its rules alone.
+func Placeholder(table *nftables.Table) nft.Chain {
+	chain := Chain.In(table)
+	chain.KeepRules = true
+	return chain
+}
+
+// PodMatcher returns a match for packets whose address at an offset belongs to a local pod.
+type PodMatcher func(f nft.Family, offset uint32) []expr.Any
+
+// Observer reads the handshakes that pass through one table. It is not safe for concurrent use.
+type Observer struct {
+	namespace nft.Namespace
+	table     *nftables.Table
+	chains    []nft.Chain
+	// conn stays open between reads. It is nil while the rules may be missing.
+	conn        *netlink.Conn
+	installedAt time.Time
+}
+
+// AfterIPVS returns the Observer of a table that sends the packets from IPVS to Chain.
+func AfterIPVS(namespace nft.Namespace, table *nftables.Table) *Observer {
+	return &Observer{namespace: namespace, table: table, chains: afterIPVS(table)}
+}
+
+// AfterDNAT returns the Observer of a table that sends the SYN packets of translated connections to
+// Chain, in both directions and with the pod's address.
+func AfterDNAT(namespace nft.Namespace, table *nftables.Table, isPod PodMatcher) *Observer {
+	return &Observer{namespace: namespace, table: table, chains: afterDNAT(table, isPod)}
+}
+
+// Waiting returns the paths that have completed no handshake since a SYN, with the age of that SYN.
+// The age starts over after 3 s.
+func (o *Observer) Waiting() (map[netstate.Path]time.Duration, error) { return o.read(waiting) }
+
+// Completed returns the paths that have completed a handshake within the last minute, with the age
+// of the latest one.
+func (o *Observer) Completed() (map[netstate.Path]time.Duration, error) { return o.read(completed) }
+
+// Stop ends the recording until the next read.
+func (o *Observer) Stop() error {
+	o.Close()
+	conn, err := o.namespace.Connect()
+	if chain := Chain.In(o.table).Chain; err == nil && nft.HasSet(conn, waiting.in(o.table, nft.IPv4)) {
+		conn.FlushChain(chain)
+		err = conn.Flush()
+	}
+	return err
+}
+
+// Close releases the socket, and leaves the rules in place.
+func (o *Observer) Close() {
+	if o.conn != nil {
+		_ = o.conn.Close()
+		o.conn = nil
+	}
+}
+
+func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
+	if o.conn == nil || time.Since(o.installedAt) > repairInterval {
+		if err := o.install(); err != nil {
+			return nil, fmt.Errorf("adding the rules that observe handshakes: %w", err)
+		}
+	}
+	ages := map[netstate.Path]time.Duration{}
+	for _, f := range nft.Families {
+		if err := o.dump(s, f, ages); err != nil {
+			o.Close() // The table may have been replaced.
+			return nil, fmt.Errorf("reading the set %s%s: %w", s.name, f.Version, err)
+		}
+	}
+	return ages, nil
+}
+
+func (o *Observer) install() error {
+	o.Close()
+	t := nft.Table{Chains: o.chains}
+	for _, f := range nft.Families {
+		for _, s := range []set{waiting, completed, skipped, clients} {
+			t.Sets = append(t.Sets, nft.Set{Set: s.in(o.table, f)})
+		}
+	}
+	t.AssignSetIDs()
+	conn, err := o.namespace.Connect()
+	if err != nil {
+		return err
+	}
+	if !nft.HasChain(conn, Chain.In(o.table).Chain) {
+		return fmt.Errorf("the table %s does not exist", o.table.Name)
+	}
+	if !t.HasRules(conn) {
+		if err := errors.Join(t.Queue(conn), conn.Flush()); err != nil {
+			return err
+		}
+	}
+	o.installedAt = time.Now()
+	o.conn, err = o.namespace.Dial()
+	return err
+}
+
+// dump adds the elements of a set to ages. The nftables library would open a socket for each dump,
+// and hide why one failed.
+func (o *Observer) dump(s set, f nft.Family, ages map[netstate.Path]time.Duration) error {
+	request := netlink.NewAttributeEncoder()
+	request.String(unix.NFTA_SET_ELEM_LIST_TABLE, o.table.Name)
+	request.String(unix.NFTA_SET_ELEM_LIST_SET, s.name+f.Version)
+	attributes, err := request.Encode()
+	if err := errors.Join(err, o.conn.SetDeadline(time.Now().Add(o.namespace.Timeout))); err != nil {
+		return err
+	}
+	header := []byte{byte(o.table.Family), unix.NFNETLINK_V0, 0, 0} // struct nfgenmsg
+	replies, err := o.conn.Execute(netlink.Message{
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETSETELEM, Flags: netlink.Request | netlink.Dump},
+		Data:   slices.Concat(header, attributes),
+	})
+	for _, reply := range replies {
+		decodeElements(reply.Data[min(len(header), len(reply.Data)):], f, s.timeout, ages)
+	}
+	return err
+}
+
+// decodeElements adds the well-formed elements in the attributes of one message to ages.
+func decodeElements(attributes []byte, f nft.Family, timeout time.Duration, ages map[netstate.Path]time.Duration) {
+	elements, err := netlink.NewAttributeDecoder(nft.Attribute(attributes, unix.NFTA_SET_ELEM_LIST_ELEMENTS))
+	for n := int(f.AddressLen); err == nil && elements.Next(); {
+		element := elements.Bytes()
+		key := nft.Attribute(nft.Attribute(element, unix.NFTA_SET_ELEM_KEY), unix.NFTA_DATA_VALUE)
+		if left := nft.Attribute(element, unix.NFTA_SET_ELEM_EXPIRATION); len(key) == 2*n+4 && len(left) == 8 {
+			path := netstate.Path{To: netip.AddrPortFrom(nft.ParseAddress(key[:n]), binary.BigEndian.Uint16(key[n:])), Via: nft.ParseAddress(key[n+4:])}
+			ages[path] = timeout - time.Duration(min(binary.BigEndian.Uint64(left), uint64(timeout.Milliseconds())))*time.Millisecond
+		}
+	}
+}
