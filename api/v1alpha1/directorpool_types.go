@@ -135,6 +135,12 @@ type DirectorPoolSpec struct {
 	// +kubebuilder:default=Enabled
 	// +optional
 	Guard GuardMode `json:"guard,omitempty"`
+
+	// passiveDetection applies to the pool's VirtualServers that do not set their own. With Enabled,
+	// the default, a real server whose new TCP connections fail is taken out of service within about
+	// a second, before its health checks fail. It requires the guard.
+	// +optional
+	PassiveDetection PassiveDetection `json:"passiveDetection,omitempty"`
 }
 
 // Notify configures a webhook.

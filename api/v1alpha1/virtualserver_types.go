@@ -212,6 +212,13 @@ type VirtualServerSpec struct {
 	// +optional
 	WhenAllFail WhenAllFail `json:"whenAllFail,omitempty"`
 
+	// passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
+	// whose new connections stop completing their handshakes is probed immediately, and gets no new
+	// connections if the probe fails. With Disabled, only health checks and readiness take a server
+	// out of service. Defaults to the DirectorPool's passiveDetection.
+	// +optional
+	PassiveDetection PassiveDetection `json:"passiveDetection,omitempty"`
+
 	// quorum is the total weight of healthy real servers below which the VirtualServer is not Ready
 	// and the sorry server takes over. If omitted, one healthy server is enough.
 	// +optional

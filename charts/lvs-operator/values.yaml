@@ -160,7 +160,7 @@ uninstall:
   timeout: 4m30s
 
 # The DirectorPool that the chart creates if range or pool.allow is set. There are no values for
-# spec.guard, spec.ipvs and spec.announcement; edit the pool or create your own.
+# spec.guard, spec.ipvs, spec.passiveDetection and spec.announcement; edit the pool or create your own.
 pool:
   name: default
   # Interface on which VIPs are announced. If empty, it is detected from the allowed addresses.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/netip"
 
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -40,7 +41,10 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
+	detector := cluster.director.Plans.NewDetector(client.Guard.Handshakes(), func() []netip.Addr { return cluster.director.Local().Own })
+	detector.Register(metrics.Registry, "lvs_director")
 	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { detector.Run(ctx); return nil })
 	// The director reports its last role change after ctx has ended.
 	notifyCtx, stopNotifying := context.WithCancel(context.WithoutCancel(ctx))
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })

@@ -603,6 +603,16 @@ spec:
                 - Remove
                 - Quiesce
                 type: string
+              passiveDetection:
+                description: |-
+                  passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
+                  whose new connections stop completing their handshakes is probed immediately, and gets no new
+                  connections if the probe fails. With Disabled, only health checks and readiness take a server
+                  out of service. Defaults to the DirectorPool's passiveDetection.
+                enum:
+                - Enabled
+                - Disabled
+                type: string
               persistence:
                 description: |-
                   persistence sends all connections of a client to the same real server (session affinity). If

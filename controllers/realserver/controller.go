@@ -66,6 +66,7 @@ type Controller struct {
 	startupEnd time.Time
 	vips       vipSyncer
 	watches    deferredWatches
+	vipsInUse  vipSet
 }
 
 // Reconcile configures the pods and the node, and then publishes their state. A failure of one of
@@ -78,6 +79,7 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 	if err != nil {
 		return reconcile.Result{}, err
 	}
+	c.vipsInUse.update(in.snapshots)
 	desired, observed := desiredVIPs(in), observe(c.Agent)
 	vipsWait, vipsErr := c.vips.sync(ctx, c.Agent, desired, observed, c.readLive, c.Now())
 	if c.startupEnd.IsZero() {

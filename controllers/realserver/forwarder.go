@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
@@ -46,7 +47,7 @@ type Replies interface {
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
-// directors cannot reach directly. All exported fields except OnApplied are required.
+// directors cannot reach directly. All exported fields except Ejected and OnApplied are required.
 type Forwarder struct {
 	LastHop     LastHop
 	Tunnels     Tunnels
@@ -58,8 +59,10 @@ type Forwarder struct {
 	// Live reads Cilium's configuration from the API server.
 	Live client.Reader
 	Now  func() time.Time
-	// OnApplied receives the endpoints after each successful sync. It must not block.
-	OnApplied func(map[netstate.DestinationKey]nodeplan.Endpoint)
+	// Ejected returns the pods of a VIP that passive failure detection has ejected.
+	Ejected func(netstate.Key) ejection.Set
+	// OnApplied receives the plan after each successful sync. It must not block.
+	OnApplied func(nodeplan.Plan)
 
 	// applied is the plan in the kernel, and capabilities are those that it was computed with.
 	// programmed is false until a plan has been applied.
@@ -106,7 +109,7 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	}
 	f.applied, f.capabilities, f.programmed = next, in.capabilities, true
 	if f.OnApplied != nil {
-		f.OnApplied(next.Endpoints)
+		f.OnApplied(next)
 	}
 
 	wait := soonest(guardWait, lingerWait, next.Next)
@@ -126,7 +129,7 @@ func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 	observed := plan.AgentView{
 		Health:         func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
 		Answer:         func(probe health.Probe) health.Feedback { return f.Health.Report(probe).Feedback },
-		InServiceSince: f.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies,
+		InServiceSince: f.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies, Ejected: f.Ejected,
 	}
 	for _, prefix := range in.addresses {
 		observed.Addresses = append(observed.Addresses, prefix.Addr())

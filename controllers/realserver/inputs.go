@@ -189,7 +189,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 	local, index, covered := in.localNamespaces(), indexPods(in.planPods), map[types.NamespacedName]bool{}
 	for i := range in.servers {
 		vs := &in.servers[i]
-		if !local[vs.Namespace] || vs.Spec.PodSelector == nil && vs.Spec.ServiceName == "" {
+		if !local[vs.Namespace] || !selectsPods(vs) {
 			continue
 		}
 		keys := plan.Keys(vs)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -22,11 +24,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 const (
 	// batchDelay postpones each request, so that a burst of events costs one reconcile.
 	batchDelay = 50 * time.Millisecond
+	// unrelatedDelay replaces batchDelay for a VirtualServer that did not affect the last reconcile.
+	// The reconcile that was running during its event may yet depend on it.
+	unrelatedDelay = 10 * time.Second
 	// minBackoff and maxBackoff bound the delay after a failed reconcile.
 	minBackoff, maxBackoff = 100 * time.Millisecond, 10 * time.Second
 )
@@ -35,13 +42,18 @@ type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // SetupWithManager adds the controller and its watches to mgr.
 func (c *Controller) SetupWithManager(mgr manager.Manager) error {
-	enqueue := func(q queue) {
-		q.AddAfter(reconcile.Request{NamespacedName: types.NamespacedName{Name: c.Node}}, batchDelay)
-	}
+	request := reconcile.Request{NamespacedName: types.NamespacedName{Name: c.Node}}
+	enqueue := func(q queue) { q.AddAfter(request, batchDelay) }
 	all := handler.Funcs{
-		CreateFunc: func(_ context.Context, _ event.CreateEvent, q queue) { enqueue(q) },
-		UpdateFunc: func(_ context.Context, _ event.UpdateEvent, q queue) { enqueue(q) },
-		DeleteFunc: func(_ context.Context, _ event.DeleteEvent, q queue) { enqueue(q) },
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q queue) {
+			q.AddAfter(request, c.vipsInUse.delayFor(e.Object))
+		},
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
+			q.AddAfter(request, min(c.vipsInUse.delayFor(e.ObjectOld), c.vipsInUse.delayFor(e.ObjectNew)))
+		},
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q queue) {
+			q.AddAfter(request, c.vipsInUse.delayFor(e.Object))
+		},
 	}
 	running, err := builder.ControllerManagedBy(mgr).
 		Named("realserver").
@@ -76,6 +88,36 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		}},
 	}
 	return nil
+}
+
+// vipSet holds the VIPs of all VirtualServers that the node's plans depend on. It is safe for
+// concurrent use.
+type vipSet struct {
+	keys atomic.Pointer[sets.Set[netstate.Key]]
+}
+
+func (v *vipSet) update(snapshots []plan.Snapshot) {
+	keys := sets.New[netstate.Key]()
+	for _, s := range snapshots {
+		for i := range s.VirtualServers {
+			keys.Insert(plan.Keys(&s.VirtualServers[i])...)
+		}
+	}
+	v.keys.Store(&keys)
+}
+
+// delayFor returns how long the reconcile for a changed object may wait. Each reconcile reads all
+// VirtualServers, so hundreds of new ones for external hosts would keep every agent busy.
+func (v *vipSet) delayFor(object client.Object) time.Duration {
+	vs, ok := object.(*v1alpha1.VirtualServer)
+	if keys := v.keys.Load(); !ok || keys == nil || selectsPods(vs) || keys.HasAny(plan.Keys(vs)...) {
+		return batchDelay
+	}
+	return unrelatedDelay
+}
+
+func selectsPods(vs *v1alpha1.VirtualServer) bool {
+	return vs.Spec.PodSelector != nil || vs.Spec.ServiceName != ""
 }
 
 // signalSource calls enqueue for each value that it receives from signal.

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -43,4 +45,19 @@ func TestDeferredWatchStartsOnceWhenNeeded(t *testing.T) {
 	startErr = nil
 	expect(2, nil)
 	expect(2, nil)
+}
+
+func TestOnlyUnrelatedVirtualServersWait(t *testing.T) {
+	at := func(service string, addresses ...v1alpha1.IPAddress) *v1alpha1.VirtualServer {
+		return &v1alpha1.VirtualServer{Spec: v1alpha1.VirtualServerSpec{Addresses: addresses, ServiceName: service}}
+	}
+	var inUse vipSet
+	inUse.update([]plan.Snapshot{{VirtualServers: []v1alpha1.VirtualServer{*at("web", "192.0.2.1"), *at("", "192.0.2.1", "192.0.2.2")}}})
+	for vs, want := range map[*v1alpha1.VirtualServer]time.Duration{
+		at("", "192.0.2.3"): unrelatedDelay, at("shop", "192.0.2.3"): batchDelay, at("", "192.0.2.3", "192.0.2.2"): batchDelay,
+	} {
+		if got := inUse.delayFor(vs); got != want {
+			t.Errorf("delay for %+v = %s, want %s", vs.Spec, got, want)
+		}
+	}
 }

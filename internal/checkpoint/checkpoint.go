@@ -107,6 +107,7 @@ type Policy struct {
 	Sorry        netip.Addr          `json:"sorry,omitzero"`
 	Proxied      bool                `json:"proxied,omitempty"`
 	Overrule     bool                `json:"overrule,omitempty"`
+	NoEjection   bool                `json:"noEjection,omitempty"`
 }
 
 // Unready is a destination that must receive no new connections, with the reason.

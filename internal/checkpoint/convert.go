@@ -104,7 +104,7 @@ func KeyOf(d plan.Desired) Key {
 	}
 	for service, p := range d.Policies {
 		key.Policies = append(key.Policies, Policy{
-			Service: service, Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart,
+			Service: service, Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
 			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
 		})
 	}
@@ -153,7 +153,7 @@ func (k Key) Plan() plan.Desired {
 	}
 	for _, p := range k.Policies {
 		d.Policies[p.Service] = &plan.Policy{
-			Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart,
+			Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
 			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
 		}
 	}

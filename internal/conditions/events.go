@@ -21,10 +21,11 @@ const (
 
 // Reasons of events that do not correspond to a condition.
 const (
-	EventRealServersDown = "RealServersDown"
-	EventRealServersUp   = "RealServersUp"
-	EventQuorumRegained  = "QuorumRegained"
-	EventDirectorChanged = "DirectorChanged"
+	EventRealServersDown   = "RealServersDown"
+	EventRealServersUp     = "RealServersUp"
+	EventRealServerEjected = "RealServerEjected"
+	EventQuorumRegained    = "QuorumRegained"
+	EventDirectorChanged   = "DirectorChanged"
 )
 
 // maxNoteLength is the API server's limit for an event's note.
@@ -38,7 +39,7 @@ type Event struct {
 }
 
 // Events returns the events for a change of a VirtualServer's status: at most one for each
-// condition, one for the real servers and one for the addresses.
+// condition, two for the real servers and one for the addresses.
 func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 	var events []Event
 	accepted, acceptedChanged := changed(old, desired, v1alpha1.ConditionAccepted)
@@ -51,7 +52,7 @@ func Events(old, desired v1alpha1.VirtualServerStatus) []Event {
 		events = append(events, conditionEvent(programmed))
 	}
 	servers := serversChanged(old, desired)
-	events = append(events, servers...)
+	events = slices.Concat(events, serversEjected(old, desired), servers)
 	switch {
 	case !readyChanged || ready.Reason == v1alpha1.ReasonNotAccepted || ready.Reason == v1alpha1.ReasonNotProgrammed:
 	case ready.Status == metav1.ConditionTrue && hadLostQuorum(old):

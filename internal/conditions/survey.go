@@ -96,7 +96,8 @@ func expandPods(in Outcome, address Address) Address {
 	up := func(key netstate.DestinationKey) bool {
 		_, unready := address.Desired.Unready[key]
 		status, _ := healthOf(in, address.Desired.Checks[key])
-		return !unready && status == health.Up
+		_, ejected := address.Ejected[key]
+		return !unready && !ejected && status == health.Up
 	}
 	if in.Report != nil {
 		address.Desired = address.Desired.WithReportedWeights(func(probe health.Probe) health.Feedback { return in.Report(probe).Feedback })
@@ -166,6 +167,9 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	}
 	found.weight = address.State.Destinations[key].Weight
 	found.health, found.detail = healthOf(in, address.Desired.Checks[key])
+	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
+		found.health, found.detail = health.Down, observation{reason: EjectedReason(e.Cause), since: e.Since}
+	}
 	if why, unready := address.Desired.Unready[key]; unready {
 		found.health, found.detail = health.Down, observation{reason: cmp.Or(why, "its pod is not ready")}
 	}

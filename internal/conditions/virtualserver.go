@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 // Outcome is the input for a VirtualServer's status, from the reporting director.
@@ -54,6 +55,8 @@ type Address struct {
 	QuorumLost map[netstate.ServiceKey]struct{}
 	// Overruled is the set of services whose failed health checks are being ignored.
 	Overruled map[netstate.ServiceKey]struct{}
+	// Ejected are the servers that passive failure detection has taken out of service.
+	Ejected ejection.Set
 }
 
 // VirtualServer returns the complete status, always with all three conditions. ReporterApply and

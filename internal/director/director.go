@@ -54,6 +54,8 @@ type shared struct {
 	checks  checks.Checks
 	store   *checkpoint.Store
 	metrics *metrics
+	// Urgent is held during first announcements. Bulk work waits for it.
+	Urgent wakeup.Gate
 }
 
 // needsMarks reports whether IPVS services need firewall marks, so that kube-proxy does not delete them.
@@ -98,6 +100,7 @@ func New(cfg Config) *Director {
 		PeerHealth: d.peerHealth, Changed: d.vipChanged, LinksChanged: d.recheckNode, Persist: d.store.Changed,
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})
+	d.Plans.Worker.SetUrgent(&d.Urgent)
 	return d
 }
 
@@ -171,6 +174,7 @@ func (d *Director) restore() bool {
 
 // snapshot returns the checkpoint to save.
 func (d *Director) snapshot() checkpoint.Checkpoint {
+	d.Urgent.Wait(context.Background())
 	d.mu.Lock()
 	pool, s, list := d.pool, d.session, d.peers.Snapshot().List
 	d.mu.Unlock()

@@ -75,7 +75,7 @@ func (s *session) runLinks(ctx context.Context) {
 		name, err = uplink.Choose(ctx, s.cfg.Kernel, pool)
 	}
 	announcer, err := s.cfg.Network.Announcer(announce.Config{
-		Interface: name, Fence: s.elections.Fence(), Refresh: pool.Refresh,
+		Interface: name, Fence: s.elections.Fence(), Refresh: pool.Refresh, Urgent: &s.Urgent,
 		Report: func(err error) { s.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
 	})
 	if err != nil {

@@ -73,7 +73,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 	s.health = peerhealth.New(s.env, s.gossip, worker)
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
 		Kernel: cfg.Kernel, Worker: worker, Plans: sh.Plans, ServerLinks: restored.ServerLinks(),
-		Sloppy: s.relay.Sloppy, NeedsMarks: sh.needsMarks, SiteChanged: cfg.SiteChanged,
+		Sloppy: s.relay.Sloppy, NeedsMarks: sh.needsMarks, SiteChanged: cfg.SiteChanged, Urgent: &sh.Urgent,
 	})
 	s.elections = roles.New(s.env, roles.Config{
 		Leases: cfg.Leases, Namespace: cfg.Namespace, Instance: cfg.Instance, Restored: restored.GroupsOf(pool), Gossip: s.gossip,
@@ -142,8 +142,6 @@ func (s *session) forwardGossip() {
 // evaluateLoop passes the director's candidacy and state to the elections, gossip and the advertisers. It
 // makes no kernel request, so a busy kernel cannot delay a handover.
 func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
-	ticker := time.NewTicker(evaluateInterval)
-	defer ticker.Stop()
 	var dead []string
 	for {
 		result, changed := s.candidacy.evaluate()
@@ -168,7 +166,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 			if !loop.Sleep(ctx, loop.Debounce) {
 				return
 			}
-		case <-ticker.C:
+		case <-time.After(wakeup.NextTick(evaluateInterval)):
 		}
 	}
 }
@@ -197,6 +195,7 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 			return
 		case <-evaluated:
 		}
+		s.Urgent.Wait(ctx)
 		if answers := l2.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
 			worker.SetAnswers(answers)
 		}

@@ -9,6 +9,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // tick is the maximum time between two decisions.
@@ -46,9 +48,9 @@ func (l *loop) run(ctx context.Context) {
 		if d.ProbeProcess != "" && !l.probing {
 			l.probeProcess(ctx, d.ProbeProcess)
 		}
-		wait := tick
+		wait := wakeup.NextTick(tick)
 		if !d.NextAt.IsZero() {
-			wait = max(0, min(tick, d.NextAt.Sub(l.options.Now())))
+			wait = max(0, min(wait, d.NextAt.Sub(l.options.Now())))
 		}
 		timer.Reset(wait)
 		select {

@@ -113,8 +113,8 @@ type Gossip struct {
 	sentAt       time.Time
 	// tickAt is the time of the last tick, or zero outside Run. See View.ResumedAt for resumedAt.
 	tickAt, resumedAt time.Time
-	// summary is the liveness of all members when Changed was last considered.
-	summary string
+	// checked is the view of the last call of checkLiveness.
+	checked View
 }
 
 // New validates the configuration and returns a Gossip that does nothing until Run.
@@ -219,19 +219,21 @@ func (g *Gossip) Run(ctx context.Context) error {
 
 // sendLoop sends messages and watches for silent members until ctx ends.
 func (g *Gossip) sendLoop(ctx context.Context, list *memberlist.Memberlist, keyring *memberlist.Keyring) {
+	wakeup.AlignTicks()
 	ticker := time.NewTicker(activeInterval)
 	defer ticker.Stop()
-	silence := time.NewTimer(activeInterval)
-	defer silence.Stop()
 	g.tick(list, keyring)
 	for {
-		silence.Reset(g.checkLiveness())
+		var silence <-chan time.Time
+		if left := g.checkLiveness(); left < activeInterval {
+			silence = time.After(left)
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-g.sendNow:
 		case <-ticker.C:
-		case <-silence.C:
+		case <-silence:
 			continue
 		}
 		g.tick(list, keyring)
@@ -265,12 +267,11 @@ func (g *Gossip) tick(list *memberlist.Memberlist, keyring *memberlist.Keyring) 
 func (g *Gossip) checkLiveness() time.Duration {
 	g.mu.Lock()
 	now := g.now()
-	summary := fmt.Sprint(g.resumedAt)
-	for _, m := range g.members.list(now, g.resumedAt) {
-		summary += fmt.Sprint(m.Node, m.Alive, m.Dead, m.Left, m.Silent)
-	}
-	changed := summary != g.summary
-	g.summary = summary
+	view := View{Members: g.members.list(now, g.resumedAt), ResumedAt: g.resumedAt}
+	changed := !view.ResumedAt.Equal(g.checked.ResumedAt) || !slices.EqualFunc(view.Members, g.checked.Members, func(a, b Member) bool {
+		return a.Node == b.Node && a.Alive == b.Alive && a.Dead == b.Dead && a.Left == b.Left && a.Silent == b.Silent
+	})
+	g.checked = view
 	next := activeInterval
 	if at := g.members.nextSilence(now, g.resumedAt); !at.IsZero() {
 		next = min(next, at.Sub(now))

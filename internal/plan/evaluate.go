@@ -6,6 +6,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -24,6 +25,8 @@ type Memory struct {
 	QuorumLost map[netstate.ServiceKey]bool
 	// Overruled is the set of services whose failed health checks are being ignored.
 	Overruled map[netstate.ServiceKey]struct{}
+	// Ejected is the part of Desired.Ejected that is in effect.
+	Ejected ejection.Set
 }
 
 // Evaluate returns the state to program for one VIP, the Memory for the next call, and the delay
@@ -31,7 +34,7 @@ type Memory struct {
 //
 // Each destination's weight follows its CombinedHealth. A desired weight of 0 always holds.
 //
-//   - Up: the full weight, limited by slow start.
+//   - Up: the full weight, limited by slow start, or 0 while the server is ejected.
 //   - Down: removed, or weight 0 if the Policy says Quiesce. This does not depend on the kernel's
 //     state, so all directors agree. If all servers are down, the Policy may overrule their checks.
 //   - Unknown: the weight in the kernel, so that a restart takes no server out of service. A new
@@ -63,6 +66,7 @@ func Evaluate(
 	conditions := e.conditions(statusOf)
 	e.overrule(conditions, statusOf)
 	e.later.QuorumLost = e.quorums(conditions)
+	e.eject(conditions)
 	for key, condition := range conditions {
 		e.setWeight(key, condition)
 	}
@@ -109,6 +113,8 @@ const (
 	assumedUp
 	down
 	up
+	// ejected is up according to its checks, but its new connections fail.
+	ejected
 )
 
 func (e *evaluation) conditions(statusOf func(health.Probe) health.Status) map[netstate.DestinationKey]condition {
@@ -140,6 +146,8 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 		destination.Weight = e.rampWeight(key, destination.Weight)
 	case adopted:
 		destination.Weight = e.adoptedWeight(key, destination.Weight)
+	case ejected:
+		destination.Weight = 0
 	case down:
 		if !e.desired.Policy(key.Service).Quiesce && !e.keepsPlace(key.Service) {
 			return

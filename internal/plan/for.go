@@ -96,6 +96,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 		servers, weights := d.addDestinations(key, p, vs, candidates, res)
 		policy := resolvePolicy(&vs.Policy, weights)
 		policy.Sorry, policy.SorryProblem, policy.Proxied = sorry, problem, vs.Proxied()
+		policy.NoEjection = !s.ejects(vs)
 		if vs.HostMethod != forwarding.Direct {
 			policy.SorryMethod = vs.HostMethod.Kernel
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
@@ -23,6 +24,8 @@ type AgentView struct {
 	Health    func(health.Probe) health.Status
 	// Answer returns the last successful response to a check. It may be nil.
 	Answer func(health.Probe) health.Feedback
+	// Ejected returns the ejected pods of a VIP. It may be nil.
+	Ejected func(netstate.Key) ejection.Set
 	// InServiceSince is that of the previous nodeplan.Plan, or nil after a restart.
 	InServiceSince map[netstate.DestinationKey]time.Time
 	Now            time.Time
@@ -48,7 +51,7 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 			s.Key = netstate.Key{Addr: vip}
 			pods := slices.DeleteFunc(newResolver(&s, admitter).candidates(vs), func(c *candidate) bool { return !c.method.ViaNode })
 			if len(pods) > 0 {
-				view.addServices(&result, &s, vs, pods)
+				view.addServices(&result, &s, vs, obj.UID, pods)
 			}
 		}
 	}
@@ -56,10 +59,13 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 }
 
 // addServices adds the VirtualServer's ports on the snapshot's VIP. pods are sorted by address.
-func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.VirtualServer, pods []*candidate) {
+func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.VirtualServer, uid types.UID, pods []*candidate) {
 	service := nodeplan.Service{
-		VirtualServer: vs, Refused: s.refusedClients(vs),
+		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs),
 		Tunneled: len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
+	}
+	if v.Ejected != nil {
+		service.Ejected = v.Ejected(s.Key)
 	}
 	for _, c := range pods {
 		result.Pods[c.uid] = struct{}{}
@@ -79,14 +85,14 @@ func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.V
 				continue
 			}
 			key := netstate.DestinationKey{Service: service.Key, Addr: c.addr, Port: port}
-			result.Endpoints[key] = nodeplan.Endpoint{VirtualServer: vs.Name, Service: vs.Selection.Service, Pod: c.pod.Name.Name}
+			result.Endpoints[key] = nodeplan.Endpoint{VirtualServer: vs.Name, VirtualServerUID: uid, Service: vs.Selection.Service, Pod: c.pod.Name.Name}
 			if c.rank() == nodeplan.Excluded {
 				continue
 			}
 			checks := checksOf(vs.Checks, key, false)
 			pod := nodeplan.Pod{
-				Backend: netstate.Backend{Addr: c.addr, Port: port, Weight: 1},
-				Rank:    c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
+				Backend: netstate.Backend{Addr: c.addr, Port: port, Weight: 1}, Checks: probesOf(checks),
+				Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
 				KeepsOpen: c.keepsOpen || c.weight == 0 || c.state == v1alpha1.RealServerDrained,
 			}
 			if !equalWeights {

@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 // Snapshot is the complete input for the plan of one VIP.
@@ -110,6 +111,8 @@ type Desired struct {
 	// memory it omits servers that are in State exactly as the spec lists them; use the Server
 	// method. It does not affect forwarding, and is nil in a plan restored from the checkpoint.
 	Servers map[netstate.DestinationKey]Server
+	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
+	Ejected ejection.Set
 }
 
 // Policy controls how a service treats real servers that fail, recover or are removed.
@@ -136,6 +139,8 @@ type Policy struct {
 	Proxied bool `json:",omitempty"`
 	// Overrule ignores failed health checks while all servers are down.
 	Overrule bool `json:",omitempty"`
+	// NoEjection disables passive failure detection.
+	NoEjection bool `json:",omitempty"`
 }
 
 // Server describes a real server of one service for the status.

@@ -35,10 +35,12 @@ func (w *Worker) audit(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
+		w.urgent.Wait(ctx)
 		start := time.Now()
 		suspects := w.findDrift(ctx)
 		pause := AuditPause(time.Since(start))
 		for keys := range slices.Chunk(suspects, auditBatch) {
+			w.urgent.Wait(ctx)
 			select {
 			case <-w.batchDone: // Discard the signal of an earlier batch.
 			default:

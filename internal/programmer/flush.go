@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // watchInterval is how often the worker looks up one service to detect a flush of IPVS. It is short enough
@@ -16,16 +17,9 @@ const watchInterval = 200 * time.Millisecond
 
 // watchForFlush reconciles all keys as soon as another program has deleted a service.
 func (w *Worker) watchForFlush(ctx context.Context) {
-	ticker := time.NewTicker(watchInterval)
-	defer ticker.Stop()
 	var cursor serviceCursor
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			w.probeService(ctx, &cursor)
-		}
+	for wakeup.Sleep(ctx, watchInterval) {
+		w.probeService(ctx, &cursor)
 	}
 }
 

@@ -53,6 +53,9 @@ func (s *Store) Leaving() bool { return s.exists(isLeaving) }
 // HasMarked reports whether any planned service uses a firewall mark.
 func (s *Store) HasMarked() bool { return s.exists(hasMarked) }
 
+// Ejects reports whether any programmed service uses passive failure detection.
+func (s *Store) Ejects() bool { return s.exists(hasEjectable) }
+
 // Plan returns the plan of a key, or false if the key has none or is withdrawn.
 func (s *Store) Plan(key netstate.Key) (plan.Desired, bool) {
 	serial, desired := s.numberedPlan(key)

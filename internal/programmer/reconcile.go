@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 const (
@@ -80,6 +81,7 @@ type reconciler struct {
 	statusOf func(health.Probe) health.Status
 	// feedbackOf returns the feedback in a health check's response. It is unrelated to Answers.
 	feedbackOf func(health.Probe) health.Feedback
+	ejected    func(netstate.Key) ejection.Set
 	metrics    *Metrics
 	log        *slog.Logger
 
@@ -129,6 +131,7 @@ func (r *reconciler) plan(j *job, have netstate.Observation) {
 	want, j.withheld = j.limits.apply(j.key, want)
 	j.outcome = Outcome{
 		State: have.State, Draining: memory.Draining, Ramping: memory.Ramping, QuorumLost: lostQuorums(memory), Overruled: memory.Overruled,
+		Ejected: memory.Ejected,
 	}
 	if !r.directorsKnown.Load() {
 		for service := range want.Services {
@@ -158,6 +161,9 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 	}
 	if r.feedbackOf != nil {
 		desired = desired.WithReportedWeights(r.feedbackOf)
+	}
+	if r.ejected != nil {
+		desired.Ejected = r.ejected(j.key)
 	}
 	want, memory, next := plan.Evaluate(desired, have, r.statusOf, j.memory, time.Now())
 	if j.phase == planned {

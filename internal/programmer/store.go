@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 const (
@@ -40,6 +41,8 @@ type Outcome struct {
 	Draining, Ramping map[netstate.DestinationKey]time.Time
 	// QuorumLost and Overruled are the services that lost their quorum or ignore failed checks.
 	QuorumLost, Overruled map[netstate.ServiceKey]struct{}
+	// Ejected are the servers that passive failure detection keeps at weight 0.
+	Ejected ejection.Set
 }
 
 // notProgrammed keeps only the observed state. err is nil if the reconcile is still pending.

@@ -35,6 +35,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -71,6 +72,7 @@ type Worker struct {
 	log        *slog.Logger
 	queue      workqueue.TypedRateLimitingInterface[netstate.Key]
 	batchDone  wakeup.Signal
+	urgent     *wakeup.Gate
 
 	// busy is held while a batch runs. The lock order is busy, mu, then Store.mu or drift.mu.
 	busy sync.Mutex
@@ -302,6 +304,13 @@ func (w *Worker) SetPeerHealth(source func(plan.Desired) PeerStatuses) {
 func (w *Worker) SetReportedWeights(answerOf func(health.Probe) health.Feedback) {
 	w.reconciler.feedbackOf = answerOf
 }
+
+// SetUrgent makes audits wait for a gate. Call it before Run.
+func (w *Worker) SetUrgent(gate *wakeup.Gate) { w.urgent = gate }
+
+// SetEjected sets the source of ejected servers. Call it before the first plan, and call Enqueue
+// when its result changes.
+func (w *Worker) SetEjected(source func(netstate.Key) ejection.Set) { w.reconciler.ejected = source }
 
 // Forget drops all keys without changing the kernel, and returns them. It waits for the running
 // batch, so the caller can then change the kernel itself.

@@ -663,6 +663,15 @@ spec:
                 required:
                 - url
                 type: object
+              passiveDetection:
+                description: |-
+                  passiveDetection applies to the pool's VirtualServers that do not set their own. With Enabled,
+                  the default, a real server whose new TCP connections fail is taken out of service within about
+                  a second, before its health checks fail. It requires the guard.
+                enum:
+                - Enabled
+                - Disabled
+                type: string
             required:
             - nodeSelector
             type: object

@@ -26,6 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
+	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -108,8 +109,9 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 		LastHop: hop, Tunnels: tunnels, Replies: replies, Connections: counters, Health: checks,
 		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
 	}}
+	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
 	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
-	return c.runAll(ctx, addresses.Run, agent.Run, c.run, func(ctx context.Context) { watchTable(ctx, hop, changed, log) })
+	return c.runAll(ctx, addresses.Run, agent.Run, c.run, c.ejector.Run, func(ctx context.Context) { watchTable(ctx, hop, changed, log) })
 }
 
 var podCounters = lasthop.Counters{Timeout: netns.DefaultTimeout}
@@ -119,7 +121,12 @@ func (c *cluster) runAll(ctx context.Context, loops ...func(context.Context)) er
 	group, ctx := errgroup.WithContext(ctx)
 	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(c.options.sysctls, vip) })
 	traffic := &export.Collector{Source: meter, Agent: true, MaxSeries: int(c.options.maxSeries), Log: c.log}
-	c.forwarder.OnApplied = meter.Update
+	c.ejector.Register(metrics.Registry, "lvs_realserver")
+	c.forwarder.Ejected = c.ejector.Ejected
+	c.forwarder.OnApplied = func(applied nodeplan.Plan) {
+		meter.Update(applied.Endpoints)
+		c.ejector.applied.Store(&applied)
+	}
 	group.Go(func() error { meter.Run(ctx, slog.New(logging.WithoutRepeats(c.log.Handler()))); return nil })
 	for _, loop := range loops {
 		group.Go(func() error { loop(ctx); return nil })

@@ -25,6 +25,7 @@ type cluster struct {
 	pods controller.Agent
 	// forwarder is a template. Each controller gets a copy, and so starts without state.
 	forwarder controller.Forwarder
+	ejector   *podEjector
 	addresses func() []netip.Prefix
 	changed   wakeup.Signal
 
@@ -49,6 +50,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		Reserved: reserved, Addresses: c.addresses, Changed: c.changed, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
 		OnSynced: func() { c.synced.Store(true) },
 	}
+	c.ejector.events.Store(&reconciler.Events)
 	return reconciler.SetupWithManager(mgr)
 }
 

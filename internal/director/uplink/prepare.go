@@ -77,6 +77,8 @@ type PreparerConfig struct {
 	NeedsMarks func(kernel.Facts) bool
 	// SiteChanged is called when plans that depend on the node's facts are out of date.
 	SiteChanged func()
+	// Urgent postpones the periodic audit. It may be nil.
+	Urgent *wakeup.Gate
 }
 
 // Preparer keeps the node configured for VIPs, and blocks the worker while it is not. Recheck and
@@ -150,6 +152,7 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration, guard *<-chan 
 		case <-ctx.Done():
 			return false
 		case <-timeout:
+			p.cfg.Urgent.Wait(ctx)
 			return false
 		case _, open := <-*guard:
 			if !open {

@@ -41,6 +41,9 @@ type Announcer struct {
 	// socketsOutdated is set when different sockets or multicast groups may be needed.
 	socketsOutdated bool
 	stats           Stats
+	// release is set while cfg.Urgent is held, and running while Run can release it.
+	release func()
+	running bool
 }
 
 // New returns an Announcer. It sends nothing until Advertise, LinkChanged and Run have been called.
@@ -101,6 +104,7 @@ func (a *Announcer) setRoleBatch(to role, vips []netip.Addr) {
 			a.socketsOutdated = true
 		}
 	}
+	a.setUrgent(a.schedule.nextIsFirst())
 	if to == absent {
 		a.neighbors.retain(a.vips.holds)
 		a.conflicts.retain(a.vips.holds)

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 func TestActiveAnswersAndStandbyIsSilent(t *testing.T) {
@@ -352,6 +353,23 @@ func TestAllVIPsAreAnnouncedDespiteFullQueue(t *testing.T) {
 		}
 		if len(announced) < len(vips) {
 			t.Errorf("after 60 ms %d of %d VIPs are announced", len(announced), len(vips))
+		}
+	})
+}
+
+func TestBulkWorkWaitsOnlyForFirstAnnouncements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var urgent wakeup.Gate
+		b := startFixture(t, func(cfg *Config) { cfg.Urgent = &urgent })
+		vips := []netip.Addr{netip.MustParseAddr("198.51.100.0")}
+		for len(vips) < 1000 {
+			vips = append(vips, vips[len(vips)-1].Next())
+		}
+		start := time.Now()
+		b.Advertise(vips...)
+		urgent.Wait(t.Context())
+		if got := b.Stats().Announced; got != 1000 || time.Since(start) != 0 {
+			t.Errorf("the gate opened after %s and %d announcements, want 1000 without a delay", time.Since(start), got)
 		}
 	})
 }

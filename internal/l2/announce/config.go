@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // Neighbors is the kernel's neighbor table for the announcement interface.
@@ -32,6 +33,8 @@ type Config struct {
 	// Neighbors provides the gateways' MAC addresses. If it is nil or has no entry, the
 	// announcement for a gateway is broadcast.
 	Neighbors Neighbors
+	// Urgent, if not nil, is held while VIPs wait for their first announcement.
+	Urgent *wakeup.Gate
 	// Report, if not nil, is called from Run with socket errors. Run retries after a second.
 	Report func(error)
 	// Now is the wall clock. Nil means time.Now.

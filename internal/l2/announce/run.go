@@ -27,6 +27,8 @@ func (a *Announcer) Run(ctx context.Context) error {
 	if a.started.Swap(true) {
 		return fmt.Errorf("announcing on %s: Run was already called", a.cfg.Interface)
 	}
+	a.setRunning(true)
+	defer a.setRunning(false)
 	sockets := newSocketManager(a.network, a, a.wake)
 	defer func() { a.report(sockets.close()) }()
 	pacer, directed := &pacer{spacing: a.cfg.Spacing}, newDirectedQueue(a.cfg.Neighbors)
@@ -51,6 +53,24 @@ func (a *Announcer) Run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (a *Announcer) setRunning(running bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.running = running
+	a.setUrgent(false)
+}
+
+// setUrgent holds or releases Config.Urgent. The caller holds mu.
+func (a *Announcer) setUrgent(urgent bool) {
+	switch urgent = urgent && a.running && a.link.ready(); {
+	case urgent && a.release == nil:
+		a.release = a.cfg.Urgent.Hold()
+	case !urgent && a.release != nil:
+		a.release()
+		a.release = nil
+	}
 }
 
 func (a *Announcer) report(err error) {
@@ -109,6 +129,7 @@ func (a *Announcer) nextDue(now time.Time) (delay time.Duration, first, ok bool)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	ok = a.mayAnnounce()
+	a.setUrgent(a.schedule.nextIsFirst())
 	due, scheduled := a.schedule.next()
 	if !ok || !scheduled {
 		return untilEvent, false, ok

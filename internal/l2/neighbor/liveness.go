@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 
 // livenessTable is the state of the monitored hosts.
 type livenessTable struct {
+	// added is notified for each new host.
+	added wakeup.Signal
+
 	mu    sync.Mutex
 	hosts map[netip.Addr]*host
 }
@@ -62,10 +66,17 @@ func (p *Prober) MonitorLiveness(ctx context.Context) {
 	var current *session
 	defer func() { current.close() }()
 	for due := p.clock() + livenessInterval; ; due += livenessInterval {
+		next, added := ticker.C, wakeup.Signal(nil)
+		if p.liveness.isEmpty() {
+			next, added = nil, p.liveness.added
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-next:
+		case <-added:
+			ticker.Reset(livenessInterval)
+			due = p.clock()
 		}
 		now := p.clock()
 		late := now-due > maxStall
@@ -102,9 +113,16 @@ func (t *livenessTable) query(addr netip.Addr, now time.Duration) (alive, known 
 	if h == nil {
 		h = &host{}
 		t.hosts[addr] = h
+		t.added.Notify()
 	}
 	h.lastQueried = now
 	return !h.dead, h.dead || !h.mac.IsZero()
+}
+
+func (t *livenessTable) isEmpty() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.hosts) == 0
 }
 
 // reset makes all hosts unknown. Missing replies mean nothing while no request can be sent.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -68,7 +69,7 @@ type Prober struct {
 func New(name string, clock func() time.Duration) *Prober {
 	return &Prober{
 		name: name, clock: clock, listen: packetsocket.Network{}.Listen,
-		slots: make(chan struct{}, maxConcurrentProbes), liveness: livenessTable{hosts: map[netip.Addr]*host{}},
+		slots: make(chan struct{}, maxConcurrentProbes), liveness: livenessTable{added: wakeup.NewSignal(), hosts: map[netip.Addr]*host{}},
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 	"github.com/lvs-operator/lvs-operator/internal/plan/slowstart"
 )
@@ -33,14 +34,17 @@ type Plan struct {
 	Probes map[health.Probe]string
 	// InServiceSince holds the time at which each serving pod first got new connections.
 	InServiceSince map[netstate.DestinationKey]time.Time
+	// Ejectable lists, for the address and port of a pod, the services that can eject it.
+	Ejectable map[netip.AddrPort][]ejection.Service
 	// Next is the delay until the next slow start step, or 0.
 	Next time.Duration
 }
 
 // Endpoint names a pod and the objects that select it.
 type Endpoint struct {
-	VirtualServer types.NamespacedName
-	Service, Pod  string
+	VirtualServer    types.NamespacedName
+	VirtualServerUID types.UID
+	Service, Pod     string
 }
 
 // New returns an empty Plan.
@@ -52,6 +56,7 @@ func New() Plan {
 		Endpoints:      map[netstate.DestinationKey]Endpoint{},
 		Tunneled:       map[netip.Addr]struct{}{},
 		Probes:         map[health.Probe]string{},
+		Ejectable:      map[netip.AddrPort][]ejection.Service{},
 		InServiceSince: map[netstate.DestinationKey]time.Time{},
 	}
 }
@@ -65,6 +70,9 @@ func (p *Plan) Add(other Plan) {
 	maps.Copy(p.Tunneled, other.Tunneled)
 	maps.Copy(p.Probes, other.Probes)
 	maps.Copy(p.InServiceSince, other.InServiceSince)
+	for pod, services := range other.Ejectable {
+		p.Ejectable[pod] = append(p.Ejectable[pod], services...)
+	}
 	p.replanAfter(other.Next)
 }
 
@@ -93,6 +101,7 @@ type Pod struct {
 	// Rank ignores health checks and must be better than Excluded.
 	Rank   Rank
 	Health health.Status
+	Checks []health.Probe
 	// Unready and Terminating are the pod's Kubernetes state.
 	Unready, Terminating bool
 	// KeepsOpen means that an unready pod keeps its open connections.
@@ -108,6 +117,9 @@ type Service struct {
 	Refused     []netstate.ClientRange
 	Masqueraded []netip.Addr
 	Tunneled    bool
+	// Ejects enables passive failure detection, and Ejected is its result.
+	Ejects  bool
+	Ejected ejection.Set
 	// Remote returns the ready endpoints on other nodes. It is called only if they may be needed.
 	Remote func() []netstate.Backend
 }
@@ -127,12 +139,12 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 		Persistence: vs.Service.Persistence, PersistencePrefix: vs.PersistencePrefix(s.Key.Key.Addr),
 		Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best),
 	}
+	ejected := p.addEjectable(&s)
 	for _, pod := range s.Pods {
-		switch {
-		case pod.effectiveRank() != best:
+		switch key := s.keyOf(pod); {
+		case pod.effectiveRank() != best, slices.Contains(ejected, key):
 			continue
 		case best == Serving:
-			key := netstate.DestinationKey{Service: s.Key, Addr: pod.Addr, Port: pod.Port}
 			since, ok := previous[key]
 			if !ok && previous != nil {
 				since = now

@@ -33,6 +33,8 @@ type Policy struct {
 	Hysteresis uint64
 	Sorry      netip.Addr
 	Overrule   bool
+	// PassiveDetection is empty if the pool decides.
+	PassiveDetection v1alpha1.PassiveDetection
 	// MaxReportedWeight is the largest weight that a health check response may report.
 	MaxReportedWeight uint32
 }
@@ -56,7 +58,7 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	default:
 		return fmt.Errorf("unknown whenAllFail %q", spec.WhenAllFail)
 	}
-	p.DrainTimeout = DefaultDrainTimeout
+	p.DrainTimeout, p.PassiveDetection = DefaultDrainTimeout, spec.PassiveDetection
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
 		p.DrainTimeout = spec.Drain.Timeout.Duration
 	}

@@ -1,0 +1,33 @@
+package conditions
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+const ejectedPrefix = "ejected: new connections and a probe failed: "
+
+// EjectedReason returns the reason of a real server that passive failure detection has ejected.
+func EjectedReason(cause string) string { return ejectedPrefix + cause }
+
+func isEjected(server v1alpha1.RealServerStatus) bool {
+	return strings.HasPrefix(server.Reason, ejectedPrefix)
+}
+
+// serversEjected returns one event for the newly ejected servers, if there are any.
+func serversEjected(old, desired v1alpha1.VirtualServerStatus) []Event {
+	var messages []string
+	down := downIn(desired)
+	for i, label := range labels(down) {
+		before := slices.IndexFunc(old.RealServers, sameServer(down[i]))
+		if isEjected(down[i]) && (before < 0 || !isEjected(old.RealServers[before])) {
+			messages = append(messages, label+" is "+down[i].Reason)
+		}
+	}
+	if len(messages) == 0 {
+		return nil
+	}
+	return []Event{{Warning, EventRealServerEjected, shorten(firstFew(messages), maxNoteLength)}}
+}

@@ -1,0 +1,27 @@
+package plans
+
+import (
+	"net/netip"
+
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+)
+
+// NewDetector returns the passive failure detection for the Manager's plans. Call it before the
+// first plan. own lists the addresses of the director's node.
+func (m *Manager) NewDetector(kernel passive.Kernel, own func() []netip.Addr) *passive.Detector {
+	detector := passive.New(passive.Config{
+		Kernel: kernel, Enabled: m.Worker.Ejects, Report: m.Health.Report, Probe: passive.Probe, Log: m.cfg.Log,
+		Changed: func(server netstate.DestinationKey, _ error) { m.Worker.Enqueue(server.Service.Key) },
+		Services: func(to netip.AddrPort) []ejection.Service {
+			desired, _ := m.Worker.Plan(netstate.Key{Addr: to.Addr()})
+			if servers := desired.Ejectable(to.Port(), m.healthStatus, own()); ejection.Max(len(servers)) > 0 {
+				return []ejection.Service{servers}
+			}
+			return nil
+		},
+	})
+	m.Worker.SetEjected(detector.Ejected)
+	return detector
+}

@@ -1,0 +1,248 @@
+// Package passive takes a real server out of service as soon as its new TCP connections fail,
+// without waiting for a health check. This is called an ejection.
+//
+// Client traffic only raises a suspicion, because any client can abandon a handshake. A server is
+// ejected if a probe of it fails while a probe of another server of the same service passes.
+// Directors and agents use the same Detector. Start with Detector.poll; ejections.go has the life
+// cycle of an ejection, and probes.go decides whose probes are meaningful.
+package passive
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+const (
+	// maxHandshake is how long a server may complete no handshake before it is probed. A client with
+	// a longer round trip causes a needless probe at worst.
+	maxHandshake = 150 * time.Millisecond
+	// busyInterval is the time between polls while there is traffic. slowInterval applies otherwise,
+	// and is the minimum time between two probes of a server.
+	busyInterval, slowInterval = 100 * time.Millisecond, time.Second
+	// busyPeriod is how long a handshake counts as traffic.
+	busyPeriod = 5 * time.Second
+	// readBackoff multiplies the duration of a read to get the minimum time until the next one.
+	readBackoff = 10
+	// retryInterval is the time between polls while they fail repeatedly.
+	retryInterval = 10 * time.Second
+	// maxTasks limits the concurrent probes of each purpose. Each blocks a thread.
+	maxTasks = 8
+)
+
+// Kernel reports the handshakes of forwarded connections. See handshakes.Observer.
+type Kernel interface {
+	Waiting() (map[netstate.Path]time.Duration, error)
+	Completed() (map[netstate.Path]time.Duration, error)
+	Stop() error
+	Close()
+}
+
+// Config configures a Detector. All fields are required, and only Probe may block.
+type Config struct {
+	Kernel Kernel
+	// Enabled reports whether any service can eject a server.
+	Enabled func() bool
+	// Services returns the services that can eject a server, among those with a netstate.Path to an address.
+	Services func(to netip.AddrPort) []ejection.Service
+	// Report returns the state of a health check.
+	Report func(health.Probe) health.Report
+	// Probe is normally the function Probe.
+	Probe func(netip.AddrPort) error
+	// Changed is called when a server has been ejected, or with a nil cause when it has returned.
+	Changed func(server netstate.DestinationKey, cause error)
+	Log     *slog.Logger
+}
+
+// Detector ejects servers and lets them return. Only Ejected may be called concurrently with Run.
+type Detector struct {
+	cfg Config
+	ejections
+	probes                        probeHistory
+	suspects, rechecks, baselines errgroup.Group
+
+	// The remaining fields belong to Run.
+	completed map[netstate.Path]time.Duration
+	// suspectedAt is when each waiting path was last investigated.
+	suspectedAt map[netstate.Path]time.Time
+	// services caches Config.Services during one poll.
+	services              map[netip.AddrPort][]ejection.Service
+	busyUntil, nextSurvey time.Time
+}
+
+// New returns a Detector.
+func New(cfg Config) *Detector {
+	d := &Detector{cfg: cfg, suspectedAt: map[netstate.Path]time.Time{}, services: map[netip.AddrPort][]ejection.Service{}}
+	for _, tasks := range d.taskGroups() {
+		tasks.SetLimit(maxTasks)
+	}
+	return d
+}
+
+func (d *Detector) taskGroups() []*errgroup.Group {
+	return []*errgroup.Group{&d.suspects, &d.rechecks, &d.baselines}
+}
+
+// Run polls until ctx ends.
+func (d *Detector) Run(ctx context.Context) {
+	defer d.cfg.Kernel.Close()
+	var recheckedAt time.Time
+	retryLog := slog.New(logging.WithoutRepeats(d.cfg.Log.Handler()))
+	observing, failures := false, 0
+	for delay := slowInterval; wakeup.Sleep(ctx, delay); {
+		delay = slowInterval
+		clear(d.services)
+		if time.Since(recheckedAt) > slowInterval-busyInterval {
+			recheckedAt = time.Now()
+			d.recheckAll()
+		}
+		var err error
+		if enabled := d.cfg.Enabled(); enabled {
+			observing = true
+			delay, err = d.poll()
+		} else if observing {
+			observing, err = false, d.cfg.Kernel.Stop()
+		}
+		// One failure is normal when the table has been replaced.
+		if failures++; err == nil {
+			failures = 0
+		} else if failures > 2 {
+			retryLog.Warn("Passive failure detection is unavailable", "error", err)
+			delay = retryInterval
+		}
+	}
+	for _, tasks := range d.taskGroups() {
+		_ = tasks.Wait() // No task returns an error.
+	}
+}
+
+// poll investigates the paths that have waited too long, and returns the time until the next poll.
+func (d *Detector) poll() (time.Duration, error) {
+	if err := d.survey(); err != nil || len(d.completed) == 0 {
+		return slowInterval, err
+	}
+	start := time.Now()
+	waiting, err := d.cfg.Kernel.Waiting()
+	if err != nil {
+		return slowInterval, err
+	}
+	pause := max(busyInterval, (readBackoff * time.Since(start)).Truncate(busyInterval))
+	maps.DeleteFunc(waiting, func(_ netstate.Path, age time.Duration) bool { return age < maxHandshake })
+	maps.DeleteFunc(d.suspectedAt, func(_ netstate.Path, at time.Time) bool { return start.Sub(at) >= slowInterval })
+	for path := range waiting {
+		if _, recent := d.suspectedAt[path]; !recent && d.investigate(path, waiting) {
+			d.suspectedAt[path] = start
+		}
+	}
+	if start.After(d.busyUntil) {
+		return slowInterval, nil
+	}
+	return min(pause, slowInterval), nil
+}
+
+// survey finds the paths that have traffic, and verifies that their servers answer probes.
+func (d *Detector) survey() (err error) {
+	start := time.Now()
+	if start.Before(d.nextSurvey) {
+		return nil
+	}
+	if d.completed, err = d.cfg.Kernel.Completed(); err != nil {
+		return err
+	}
+	d.probes.expire(start)
+	for path, age := range d.completed {
+		if age > busyPeriod {
+			continue
+		}
+		d.busyUntil = start.Add(busyPeriod)
+		if d.probes.noteCompletion(path, start.Add(-age)) {
+			d.verify(path)
+		}
+	}
+	d.nextSurvey = start.Add(max(slowInterval-busyInterval/2, readBackoff*time.Since(start)))
+	return nil
+}
+
+func (d *Detector) servicesTo(to netip.AddrPort) []ejection.Service {
+	services, cached := d.services[to]
+	if !cached {
+		services = d.cfg.Services(to)
+		d.services[to] = services
+	}
+	return services
+}
+
+// verify probes the servers of a path that completes handshakes, unless too many probes are running.
+func (d *Detector) verify(path netstate.Path) {
+	var servers []ejection.Server
+	for _, service := range d.servicesTo(path.To) {
+		servers = append(servers, service.On(path)...)
+	}
+	d.baselines.TryGo(func() error {
+		d.probes.record(path, slices.ContainsFunc(servers, func(s ejection.Server) bool { return d.cfg.Probe(s.Address()) == nil }))
+		return nil
+	})
+}
+
+// investigate starts the probes for a waiting path. It returns false if too many are running.
+func (d *Detector) investigate(path netstate.Path, waiting map[netstate.Path]time.Duration) bool {
+	trust := d.probes.trust(path)
+	if trust == unreachable {
+		return true
+	}
+	for _, service := range d.servicesTo(path.To) {
+		control, found := d.control(service, waiting)
+		for _, server := range service.On(path) {
+			if !found || !d.hasRoom(service, server) {
+				continue
+			}
+			if !d.suspects.TryGo(func() error { d.confirm(service, server, control, trust); return nil }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// control returns the server of a service that most recently completed a handshake, among those
+// that are not under suspicion and answer probes.
+func (d *Detector) control(service ejection.Service, waiting map[netstate.Path]time.Duration) (best ejection.Server, found bool) {
+	ejected := d.Ejected(service[0].Key.Service.Key)
+	// The pods of a node share a path, and one of them may be dead. A random order finds another.
+	for _, i := range rand.Perm(len(service)) {
+		server := service[i]
+		age, completes := d.completed[server.Path]
+		_, suspected := waiting[server.Path]
+		_, out := ejected[server.Key]
+		if completes && !suspected && !out && d.probes.trust(server.Path) != unreachable && (!found || age < d.completed[best.Path]) {
+			best, found = server, true
+		}
+	}
+	return best, found
+}
+
+// confirm ejects a server if its probe fails and that of the control passes. If both fail, the cause
+// is more likely this node, or an overload that an ejection would make worse.
+func (d *Detector) confirm(service ejection.Service, server, control ejection.Server, trust trust) {
+	cause := d.cfg.Probe(server.Address())
+	if cause == nil || errors.Is(cause, health.ErrInconclusive) || d.cfg.Probe(control.Address()) != nil {
+		return
+	}
+	if d.add(service, ejected{server, ejection.Ejection{Since: time.Now(), Cause: cause.Error()}, trust}) {
+		d.cfg.Log.Warn("Ejected a real server whose new connections fail", "server", server.Key.String(), "probe", cause)
+		d.cfg.Changed(server.Key, cause)
+	}
+}

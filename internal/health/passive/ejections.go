@@ -1,0 +1,154 @@
+package passive
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+)
+
+// unverifiedTimeout ends the ejection of a server that has never answered a probe. It may be
+// healthy, and admit only clients.
+const unverifiedTimeout = 30 * time.Second
+
+// ejected is a server that is out of service.
+type ejected struct {
+	ejection.Server
+	ejection.Ejection
+	trust trust
+}
+
+// ejections is the set of ejected servers. The zero value is empty, and is safe for concurrent use.
+type ejections struct {
+	total atomic.Uint64
+
+	mu    sync.Mutex
+	byVIP map[netstate.Key]map[netstate.DestinationKey]ejected
+}
+
+// Ejected returns the ejected servers of a VIP.
+func (e *ejections) Ejected(vip netstate.Key) (set ejection.Set) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, server := range e.byVIP[vip] {
+		if set == nil {
+			set = ejection.Set{}
+		}
+		set[key] = server.Ejection
+	}
+	return set
+}
+
+func (e *ejections) list() (all []ejected) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, servers := range e.byVIP {
+		all = slices.AppendSeq(all, maps.Values(servers))
+	}
+	return all
+}
+
+// hasRoom reports whether add would eject a server.
+func (e *ejections) hasRoom(service ejection.Service, server ejection.Server) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.hasRoomLocked(service, server.Key)
+}
+
+func (e *ejections) hasRoomLocked(service ejection.Service, key netstate.DestinationKey) bool {
+	servers, count := e.byVIP[key.Service.Key], 0
+	for _, other := range service {
+		if _, out := servers[other.Key]; out {
+			count++
+		}
+	}
+	_, out := servers[key]
+	return !out && count < ejection.Max(len(service))
+}
+
+// add ejects a server, unless it is ejected already or its service has reached the limit.
+func (e *ejections) add(service ejection.Service, server ejected) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.hasRoomLocked(service, server.Key) {
+		return false
+	}
+	vip := server.Key.Service.Key
+	if e.byVIP == nil {
+		e.byVIP = map[netstate.Key]map[netstate.DestinationKey]ejected{}
+	}
+	if e.byVIP[vip] == nil {
+		e.byVIP[vip] = map[netstate.DestinationKey]ejected{}
+	}
+	e.byVIP[vip][server.Key] = server
+	e.total.Add(1)
+	return true
+}
+
+func (e *ejections) remove(key netstate.DestinationKey) (found bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	servers := e.byVIP[key.Service.Key]
+	_, found = servers[key]
+	if delete(servers, key); len(servers) == 0 {
+		delete(e.byVIP, key.Service.Key)
+	}
+	return found
+}
+
+// recheckAll ends the ejections that are no longer needed. A host that several services have ejected
+// is probed once.
+func (d *Detector) recheckAll() {
+	candidates := map[netip.AddrPort][]netstate.DestinationKey{}
+	for _, e := range d.list() {
+		switch server, listed := d.current(e.Server); {
+		case !listed:
+			d.restore(e.Key, "it is down, drained or removed, or its service no longer ejects servers")
+		case !d.checksPassedSince(server, e.Since):
+		case e.trust != verified && time.Since(e.Since) >= unverifiedTimeout:
+			d.restore(e.Key, "it has never answered a probe")
+		default:
+			candidates[server.Address()] = append(candidates[server.Address()], e.Key)
+		}
+	}
+	for address, keys := range candidates {
+		d.rechecks.TryGo(func() error {
+			if d.cfg.Probe(address) == nil {
+				for _, key := range keys {
+					d.restore(key, "it answers again")
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// current returns a server as its service lists it now.
+func (d *Detector) current(server ejection.Server) (ejection.Server, bool) {
+	for _, service := range d.servicesTo(server.Path.To) {
+		if i := slices.IndexFunc(service, func(s ejection.Server) bool { return s.Key == server.Key }); i >= 0 {
+			return service[i], true
+		}
+	}
+	return server, false
+}
+
+func (d *Detector) checksPassedSince(server ejection.Server, since time.Time) bool {
+	return !slices.ContainsFunc(server.Checks, func(check health.Probe) bool {
+		report := d.cfg.Report(check)
+		return report.LastError != "" || !report.LastAttempt.After(since)
+	})
+}
+
+func (d *Detector) restore(key netstate.DestinationKey, reason string) {
+	if d.remove(key) {
+		d.cfg.Log.Info("Ended the ejection of a real server", "server", key.String(), "reason", reason)
+		d.cfg.Changed(key, nil)
+	}
+}

@@ -1,0 +1,93 @@
+package passive
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// A healthy server may not answer probes: it listens only on the VIP, or a firewall or a
+// NetworkPolicy admits only clients. A single abandoned handshake would then eject it. So each path
+// is also probed now and then while it completes handshakes.
+
+const (
+	// verifyInterval is the time between those probes, and reverifyInterval after one has failed.
+	verifyInterval, reverifyInterval = time.Minute, 10 * time.Second
+	// historyTimeout is how long the result lasts without traffic.
+	historyTimeout = time.Hour
+)
+
+// trust is what a failed probe of a path means.
+type trust int
+
+const (
+	// unverified paths have not been probed while they worked.
+	unverified trust = iota
+	// verified paths have answered a probe, so a failure is meaningful.
+	verified
+	// unreachable paths have completed handshakes after a failed probe.
+	unreachable
+)
+
+type probeResult struct {
+	at     time.Time
+	passed bool
+	trust  trust
+}
+
+// probeHistory holds the last result for each path. The zero value is empty, and is safe for
+// concurrent use.
+type probeHistory struct {
+	mu        sync.Mutex
+	results   map[netstate.Path]probeResult
+	expiredAt time.Time
+}
+
+func (h *probeHistory) trust(path netstate.Path) trust {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.results[path].trust
+}
+
+// record stores the result of a probe. A failure leaves the trust unchanged, because the server may
+// just have died.
+func (h *probeHistory) record(path netstate.Path, passed bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	result := probeResult{time.Now(), passed, h.results[path].trust}
+	if passed {
+		result.trust = verified
+	}
+	if h.results == nil {
+		h.results = map[netstate.Path]probeResult{}
+	}
+	h.results[path] = result
+}
+
+// noteCompletion records the time of a path's latest handshake, and reports whether a probe is due.
+func (h *probeHistory) noteCompletion(path netstate.Path, at time.Time) (due bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	result, known := h.results[path]
+	switch {
+	case !known || result.passed:
+		return at.Sub(result.at) >= verifyInterval
+	case result.trust != unreachable && at.After(result.at):
+		result.trust = unreachable
+		h.results[path] = result
+		return true // The server may merely have restarted.
+	default:
+		return at.Sub(result.at) >= reverifyInterval
+	}
+}
+
+func (h *probeHistory) expire(now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if now.Sub(h.expiredAt) >= verifyInterval {
+		h.expiredAt = now
+		maps.DeleteFunc(h.results, func(_ netstate.Path, r probeResult) bool { return now.Sub(r.at) > historyTimeout })
+	}
+}

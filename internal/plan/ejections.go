@@ -1,0 +1,95 @@
+package plan
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+)
+
+// ejects reports whether a VirtualServer uses passive failure detection.
+func (s *Snapshot) ejects(vs *parsed.VirtualServer) bool {
+	return s.Pool == nil || cmp.Or(vs.Policy.PassiveDetection, s.Pool.Spec.PassiveDetection) != v1alpha1.PassiveDetectionDisabled
+}
+
+// ejects reports whether a service can eject servers. The guard observes the handshakes, and the
+// scheduler must choose another server for the clients of one at weight 0.
+func (d Desired) ejects(key netstate.ServiceKey) bool {
+	service, planned := d.State.Services[key]
+	return planned && key.Protocol == netstate.TCP && len(d.State.Guard) > 0 && !d.Policy(key).NoEjection && !refusesAtZero(service)
+}
+
+// Ejects reports whether any service of the plan can eject a server.
+func (d Desired) Ejects() bool {
+	seen := map[netstate.ServiceKey]bool{}
+	for key := range d.State.Destinations {
+		if seen[key.Service] && d.ejects(key.Service) {
+			return true
+		}
+		seen[key.Service] = true
+	}
+	return false
+}
+
+// Ejectable returns the servers that passive failure detection watches on a TCP port, if any. own
+// lists the addresses of the director's node.
+func (d Desired) Ejectable(port uint16, statusOf func(health.Probe) health.Status, own []netip.Addr) (servers ejection.Service) {
+	expanded, _ := d.ExpandPods(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
+	for key, destination := range expanded.State.Destinations {
+		if key.Service.Port != port || destination.Weight == 0 || !d.ejects(key.Service) {
+			continue
+		}
+		if status, _ := expanded.CombinedHealth(key, statusOf); status == health.Up {
+			path := netstate.Path{To: netip.AddrPortFrom(d.Key.Addr, port), Via: d.nextHop(key, own)}
+			servers = append(servers, ejection.Server{Key: key, Path: path, Checks: probesOf(d.Checks[key])})
+		}
+	}
+	return servers
+}
+
+// nextHop returns netstate.Path.Via for a server.
+func (d Desired) nextHop(key netstate.DestinationKey, own []netip.Addr) netip.Addr {
+	pod, delivered := d.Delivered[key]
+	switch to := cmp.Or(d.Nodes[pod.By], pod.By, key.Addr); {
+	case !slices.Contains(own, to):
+		return to
+	case !delivered:
+		return d.Key.Addr
+	case to.Is4():
+		return netstate.OwnPodsGateway4
+	default:
+		return netstate.OwnPodsGateway6
+	}
+}
+
+func probesOf(checks []Check) (probes []health.Probe) {
+	for _, check := range checks {
+		probes = append(probes, check.Probe)
+	}
+	return probes
+}
+
+// eject marks the ejected servers within the limit of each service. It must follow the quorum and
+// whenAllFail, for which these servers count as up.
+func (e *evaluation) eject(conditions map[netstate.DestinationKey]condition) {
+	if len(e.desired.Ejected) == 0 {
+		return
+	}
+	serving := map[netstate.ServiceKey][]netstate.DestinationKey{}
+	for key, condition := range conditions {
+		if condition == up && e.desired.State.Destinations[key].Weight > 0 && e.desired.ejects(key.Service) {
+			serving[key.Service] = append(serving[key.Service], key)
+		}
+	}
+	e.later.Ejected = ejection.Set{}
+	for _, servers := range serving {
+		for _, key := range e.desired.Ejected.Limit(servers) {
+			conditions[key], e.later.Ejected[key] = ejected, e.desired.Ejected[key]
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package plan
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
+)
+
+func guardedPair() Desired {
+	desired := desiredOf(weights{testWeb1: 2, testWeb2: 1})
+	desired.Key = testWeb.Key
+	desired.State.Guard[netstate.GuardKey{VIP: testWeb.Key.Addr}] = netstate.Present{}
+	return desired
+}
+
+func TestEjectedServersGetWeightZero(t *testing.T) {
+	out, in := weights{testWeb1: 0, testWeb2: 1}, weights{testWeb1: 2, testWeb2: 1}
+	for name, tc := range map[string]struct {
+		change func(*Desired)
+		want   weights
+	}{
+		"it stays in the table for its connections": {func(*Desired) {}, out},
+		"it counts for the quorum": {func(d *Desired) {
+			d.Policies[testWeb] = &Policy{Quorum: 3, Sorry: netip.MustParseAddr("192.0.2.99")}
+		}, out},
+		"only the first half is ejected": {func(d *Desired) { d.Ejected[testWeb2] = ejection.Ejection{Since: noon.Add(1)} }, out},
+		"the last server returns":        {func(d *Desired) { d.Unready[testWeb2] = "not ready" }, weights{testWeb1: 2}},
+		"detection is disabled":          {func(d *Desired) { d.Policies[testWeb] = &Policy{NoEjection: true} }, in},
+		"sh would refuse its clients":    {func(d *Desired) { d.State.Services[testWeb] = netstate.Service{Scheduler: "sh"} }, in},
+	} {
+		t.Run(name, func(t *testing.T) {
+			desired := guardedPair()
+			desired.Ejected = ejection.Set{testWeb1: {Since: noon}}
+			tc.change(&desired)
+			got, memory, _ := Evaluate(desired, netstate.Observation{State: netstate.New()}, byPort(nil), Memory{}, noon)
+			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
+				t.Errorf("weights (-want +got):\n%s", diff)
+			}
+			if _, reported := memory.Ejected[testWeb1]; reported != (tc.want[testWeb1] == 0) || memory.QuorumLost[testWeb] {
+				t.Errorf("Memory has the ejections %v and the lost quorums %v", memory.Ejected, memory.QuorumLost)
+			}
+		})
+	}
+}
+
+func TestNextHopsOfEjectableServers(t *testing.T) {
+	node := netip.MustParseAddr("192.0.2.31")
+	delivery := netstate.DeliveryAddress(node)
+	for name, tc := range map[string]struct{ by, own, want netip.Addr }{
+		"a host":                       {want: testWeb1.Addr},
+		"the director itself":          {own: testWeb1.Addr, want: testWeb.Key.Addr},
+		"a pod on another node":        {by: delivery, want: node},
+		"a pod behind a tunnel":        {by: node, want: node},
+		"a pod on the director's node": {by: delivery, own: node, want: netstate.OwnPodsGateway4},
+	} {
+		desired := guardedPair()
+		if desired.Nodes = map[netip.Addr]netip.Addr{delivery: node}; tc.by.IsValid() {
+			desired.Delivered = map[netstate.DestinationKey]Delivered{testWeb1: {By: tc.by, Destination: netstate.Destination{Weight: 1}}}
+		}
+		servers := desired.Ejectable(testWeb.Port, byPort(nil), []netip.Addr{tc.own})
+		if on := servers.On(netstate.Path{To: netip.AddrPortFrom(testWeb.Key.Addr, testWeb.Port), Via: tc.want}); len(on) != 1 || on[0].Key != testWeb1 {
+			t.Errorf("%s: got %v, want the first server via %s", name, servers, tc.want)
+		}
+	}
+}

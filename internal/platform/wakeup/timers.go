@@ -1,0 +1,33 @@
+package wakeup
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// Waking an idle process costs more than most of its periodic work. Loops whose intervals are
+// multiples of each other therefore wake at the same instants.
+
+// phase is the time of one tick, in nanoseconds of the wall clock.
+var phase atomic.Int64
+
+// AlignTicks makes this instant a tick of every interval, for a library that has just started
+// tickers of its own.
+func AlignTicks() { phase.Store(time.Now().UnixNano()) }
+
+// NextTick returns the time until the next tick of an interval. The result is positive and at most
+// the interval, even if the clock is set.
+func NextTick(interval time.Duration) time.Duration {
+	return interval - (time.Duration(time.Now().UnixNano()-phase.Load())%interval+interval)%interval
+}
+
+// Sleep waits for NextTick. It returns false if ctx ends first.
+func Sleep(ctx context.Context, interval time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(NextTick(interval)):
+		return true
+	}
+}
