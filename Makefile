@@ -155,6 +155,19 @@ bench-takeover: ## Compare takeovers with keepalived's (an hour) and MetalLB's (
 bench-scale: ## Measure directors with up to 10,000 virtual servers, about 50 minutes; resumes an interrupted run. FRESH=1 starts over.
 	@$(GO) run ./hack/bench/scale --docs docs/reference/benchmarks.md $(if $(FRESH),--fresh)
 
+.PHONY: bench-rest
+bench-rest: ## Compare the cost of idle directors with that of an earlier commit (BASELINE), in 8 minutes.
+	@rm -rf out/baseline && git clone -qn . out/baseline && git -C out/baseline checkout -q $(or $(BASELINE),0305ef6)
+	@$(GO) run ./hack/bench/scale --rest out/baseline,. --docs docs/reference/benchmarks.md
+
+.PHONY: bench-bulk
+bench-bulk: ## Apply and delete 500 VirtualServers at once on a cluster, beside ipvsadm.
+	@$(GO) run ./hack/bench/bulk --docs docs/reference/benchmarks.md
+
+.PHONY: bench-services
+bench-services: ## Compare the time until a new Service responds with MetalLB's.
+	@$(GO) run ./hack/bench/services --first-response --docs docs/reference/benchmarks.md
+
 .PHONY: bench-checks
 bench-checks: ## Compare the CPU time of 5,000 health checks a minute with keepalived's, in 4 minutes.
 	@$(GO) run ./hack/bench/scale --checks --docs docs/reference/benchmarks.md

@@ -31,7 +31,7 @@ To find out where a director spends its instructions:
 
 const (
 	// syncConnections and profilePackets are the loads for the sync daemons and for a profile.
-	syncConnections, profilePackets = "2000", "30000"
+	syncConnections, profilePackets = "2000", "20000"
 	// syncPath has a standby that receives its connections.
 	syncPath = "dr"
 	logFile  = "out/bench/datapath.log"
@@ -50,14 +50,11 @@ func main() { harness.Command[options]{Name: "datapath", Parse: parse, Measure: 
 
 func parse(args []string, help io.Writer) (options, error) {
 	var o options
-	var names []string
-	for _, path := range plan.Paths() {
-		names = append(names, path.Name)
-	}
+	names := namesOf(plan.Paths())
 	flags := harness.NewFlags(usage, help)
 	flags.IntSliceVar(&o.vips, "vips", []int{1, 2000}, "numbers of VIPs")
 	flags.StringSliceVar(&o.paths, "paths", names, "paths to measure; "+plan.Bare+" is always included")
-	flags.IntVar(&o.rounds, "rounds", 5, "rounds per path and workload")
+	flags.IntVar(&o.rounds, "rounds", 3, "rounds per path and workload")
 	flags.BoolVar(&o.profile, "profile", false, "print the kernel functions in which each path spends a UDP packet's instructions")
 	flags.StringVar(&o.source, "source", "", "checkout whose director and agent are measured (default: the current one)")
 	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the tables into")
@@ -73,6 +70,9 @@ func parse(args []string, help io.Writer) (options, error) {
 	// Each table is built by adding objects to the previous one.
 	slices.Sort(o.vips)
 	o.paths, err = harness.Select("paths", append(o.paths, plan.Bare), names)
+	if inCluster := len(plan.Select(o.selected(), true)); err == nil && o.profile && inCluster > 0 && inCluster < len(o.paths)-1 {
+		err = errors.New("--profile: select only paths in the cluster, or only others, with --paths")
+	}
 	return o, err
 }
 
@@ -90,7 +90,7 @@ func (o options) rigConfig(ctx context.Context, out io.Writer) (harness.Config, 
 	if o.profile {
 		config.Debian = append(config.Debian, programs.Perf)
 	}
-	if !slices.ContainsFunc(o.selected(), func(p plan.Path) bool { return p.Via.Name == plan.Proxy.Name }) {
+	if len(plan.Select(o.selected(), true)) == 0 {
 		return config, nil
 	}
 	tools, err := toolchain.New(out)
@@ -138,8 +138,8 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 		if err := rig.Step(ctx, nil, append([]string{"up", strconv.Itoa(vips)}, o.paths...)...); err != nil {
 			return "", err
 		}
-		var measured samples
-		if err := rig.Step(ctx, &measured, append([]string{"measure", strconv.Itoa(o.rounds)}, o.paths...)...); err != nil {
+		measured, err := samplePaths(ctx, rig, o)
+		if err != nil {
 			return "", err
 		}
 		parts = append(parts, measured.table(vips, o.selected()))
@@ -155,11 +155,36 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 	return strings.Join(parts, "\n"), nil
 }
 
+// samplePaths measures the paths without kube-proxy, and then those in the cluster.
+func samplePaths(ctx context.Context, rig *harness.Rig, o options) (samples, error) {
+	var alone, inCluster samples
+	step := []string{"measure", strconv.Itoa(o.rounds)}
+	if err := rig.Step(ctx, &alone, slices.Concat(step, namesOf(plan.Select(o.selected(), false)))...); err != nil {
+		return nil, err
+	}
+	names := namesOf(plan.Select(o.selected(), true))
+	if len(names) == 0 {
+		return alone, nil
+	}
+	if err := rig.Step(ctx, nil, "join"); err != nil {
+		return nil, err
+	}
+	err := rig.Step(ctx, &inCluster, slices.Concat(step, names)...)
+	return append(alone, inCluster...), err
+}
+
+func namesOf(paths []plan.Path) (names []string) {
+	for _, path := range paths {
+		names = append(names, path.Name)
+	}
+	return names
+}
+
 // profile prints perf's report for each path. With one sample per profilePackets instructions, a
 // function's number of samples equals its instructions per packet.
 func profile(ctx context.Context, rig *harness.Rig, paths []plan.Path, out io.Writer) error {
-	script := fmt.Sprintf(`cd /run && $%s record -qBN -e cpu-clock -c %s %s flood %[2]s "$0" &&
-		$%[1]s report -q --stdio -F sample,sym | head -n 40`, programs.Perf.Env(), profilePackets, programs.Runner)
+	script := fmt.Sprintf(`cd /run && $%s record -o perf.data -qBN -e cpu-clock -c %s %s flood %[2]s "$0" &&
+		$%[1]s report -i perf.data -q --stdio -F sample,sym | head -n 40`, programs.Perf.Env(), profilePackets, programs.Runner)
 	for _, path := range slices.DeleteFunc(paths, func(p plan.Path) bool { return p.TCPOnly }) {
 		report, err := rig.Output(ctx, "sh", "-c", script, path.Name)
 		if err != nil {

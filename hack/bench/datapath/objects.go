@@ -27,10 +27,10 @@ func named(name string) metav1.ObjectMeta {
 
 func podLabels(node network.Host) map[string]string { return map[string]string{"app": node.Name} }
 
-func podOn(node network.Host) *corev1.Pod {
-	pod := objects.Pod(metav1.NamespaceDefault, plan.PodOf(node), node, plan.PodAddress(node, plan.IPv4))
+func podOn(node network.Host, i int) *corev1.Pod {
+	pod := objects.Pod(metav1.NamespaceDefault, fmt.Sprint(plan.PodOf(node), "-", i), node, plan.PodAddresses(node, plan.IPv4)[i])
 	pod.Labels = podLabels(node)
-	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}, {IP: plan.PodAddress(node, plan.IPv6)}}
+	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}, {IP: plan.PodAddresses(node, plan.IPv6)[i]}}
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 	return pod
 }
@@ -39,7 +39,8 @@ func podOn(node network.Host) *corev1.Pod {
 func createObjects(ctx context.Context, api objects.Client) error {
 	return errors.Join(
 		api.AddNode(ctx, plan.Worker, nil), api.AddNode(ctx, plan.Proxy, nil),
-		api.AddPod(ctx, podOn(plan.Worker)), api.AddPod(ctx, podOn(plan.DirectorWithAgent)),
+		api.AddPod(ctx, podOn(plan.Worker, 0)), api.AddPod(ctx, podOn(plan.Worker, 1)),
+		api.AddPod(ctx, podOn(plan.DirectorWithAgent, 0)), api.AddPod(ctx, podOn(plan.DirectorWithAgent, 1)),
 		createVirtualServers(ctx, api, plan.HostVIP, plan.PodVIP, plan.OwnPodVIP),
 		createService(ctx, api, clusterService, corev1.ServiceExternalTrafficPolicyCluster, plan.ProxyWorker),
 		createService(ctx, api, "local", corev1.ServiceExternalTrafficPolicyLocal, plan.Proxy), setIngress(ctx, api, "local", plan.LocalVIP))
@@ -59,12 +60,7 @@ func createVirtualServers(ctx context.Context, api objects.Client, numbers ...in
 
 // virtualServer returns the object of a VIP. One in ten idle VIPs selects a pod.
 func virtualServer(number int, f plan.Family) *v1alpha1.VirtualServer {
-	vs := &v1alpha1.VirtualServer{ObjectMeta: named(fmt.Sprintf("vs-%d-%d", number, f)), Spec: v1alpha1.VirtualServerSpec{
-		Addresses:   []v1alpha1.IPAddress{v1alpha1.IPAddress(plan.VIP(number, f).String())},
-		Ports:       []v1alpha1.Port{{Name: "tcp", Port: plan.Port, Protocol: v1alpha1.ProtocolTCP}},
-		RealServers: []v1alpha1.RealServer{{Address: v1alpha1.IPAddress(plan.Address(plan.Server, f).String())}},
-		Scheduler:   v1alpha1.SchedulerWeightedRoundRobin,
-	}}
+	vs := harness.VirtualServer(fmt.Sprintf("vs-%d-%d", number, f), plan.VIP(number, f), plan.ServerAddresses(f))
 	if number <= plan.OwnPodVIP {
 		vs.Spec.Ports = append(vs.Spec.Ports, v1alpha1.Port{Name: "udp", Port: plan.Port, Protocol: v1alpha1.ProtocolUDP})
 	}
@@ -75,7 +71,7 @@ func virtualServer(number int, f plan.Family) *v1alpha1.VirtualServer {
 	return vs
 }
 
-// createService creates a Service for kube-proxy, with the pod of one node as its endpoint.
+// createService creates a Service for kube-proxy, with the pods of one node as its endpoints.
 func createService(ctx context.Context, api objects.Client, name string, policy corev1.ServiceExternalTrafficPolicy, node network.Host) error {
 	service := &corev1.Service{ObjectMeta: named(name), Spec: corev1.ServiceSpec{
 		Type: corev1.ServiceTypeLoadBalancer, ExternalTrafficPolicy: policy, IPFamilyPolicy: new(corev1.IPFamilyPolicyRequireDualStack),
@@ -89,7 +85,9 @@ func createService(ctx context.Context, api objects.Client, name string, policy 
 	for _, f := range plan.Families() {
 		slice := &discoveryv1.EndpointSlice{
 			ObjectMeta: named(name + "-" + strings.ToLower(f.String())), AddressType: discoveryv1.AddressType(f.String()), Ports: ports,
-			Endpoints: []discoveryv1.Endpoint{{Addresses: []string{plan.PodAddress(node, f)}, NodeName: &node.Name}},
+		}
+		for _, pod := range plan.PodAddresses(node, f) {
+			slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{Addresses: []string{pod}, NodeName: &node.Name})
 		}
 		slice.Labels = map[string]string{discoveryv1.LabelServiceName: name}
 		err = errors.Join(err, api.Create(ctx, slice))

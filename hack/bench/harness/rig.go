@@ -80,8 +80,10 @@ func WithRig(ctx context.Context, config Config, progress io.Writer, measure fun
 		return err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	if _, err := r.Output(ctx, "sh", "-c", copyToMemory, network.BinDir); err != nil {
-		return err
+	if !config.CountInstructions {
+		if _, err := r.Output(ctx, "sh", "-c", copyToMemory, network.BinDir); err != nil {
+			return err
+		}
 	}
 	if r.machine, err = r.describe(ctx); err != nil {
 		return err
@@ -98,6 +100,9 @@ func (c Config) rigConfig(ctx context.Context, tools *toolchain.Toolchain) (rig.
 		MemoryMiB: c.MemoryMiB, CountInstructions: c.CountInstructions, Progress: tools.Progress,
 	}
 	maps.Copy(config.Files, c.Files)
+	if c.CountInstructions {
+		config.Env = rig.EmulationEnv() // Only the kernel is measured.
+	}
 	if c.Director == "" {
 		config.Commands = append([]string{"director"}, c.Commands...)
 	} else {
@@ -166,7 +171,7 @@ func describe(hostInfo string, cores int, guestInfo, release string) string {
 	if models := cpuModels(hostInfo); len(models) > 0 {
 		model = models[0]
 	}
-	return fmt.Sprintf("%s, %d cores; guest with %d processors by %s, kernel %s", model, cores, len(guestModels), accelerator, release)
+	return fmt.Sprintf("%s, %d cores; %d-CPU guest by %s, kernel %s", model, cores, len(guestModels), accelerator, release)
 }
 
 func cpuModels(cpuinfo string) []string {

@@ -71,6 +71,11 @@ func KeepalivedCommand(host, config string, flags ...string) ([]string, error) {
 	}), os.WriteFile(file("keepalived.conf"), []byte(config), 0o600)
 }
 
+// SetSyncThresholds gives a host's connection sync the thresholds of a director.
+func SetSyncThresholds(host string) error {
+	return network.Sysctl(host, "net.ipv4.vs.sync_threshold=0 0", "net.ipv4.vs.sync_refresh_period=10")
+}
+
 // PrepareCrash returns a function that crashes a node: the node falls silent, and no link goes down.
 // Finding its processes is slow, so that happens in advance, outside the measurement.
 func PrepareCrash(ctx context.Context, host string) (crash func() error, err error) {

@@ -1,25 +1,30 @@
 package programs
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 )
 
-// Usage is what a thread or a process has used since it started.
+// Usage is what the running threads of a process have used.
 type Usage struct {
 	CPU time.Duration
-	// Switches counts how often the scheduler has switched to it.
+	// Switches counts how often the scheduler has switched to one of them.
 	Switches int64
 }
 
-// ThreadUsage reads the usage of the thread with this directory in /proc.
-func ThreadUsage(dir string) (used Usage, err error) {
-	stat, err := os.ReadFile(dir + "/schedstat")
-	if err != nil {
-		return used, err
+// ProcessUsage reads the scheduler's statistics of a process.
+func ProcessUsage(pid int) (total Usage, err error) {
+	tasks := fmt.Sprintf("/proc/%d/task", pid)
+	threads, err := os.ReadDir(tasks)
+	for _, thread := range threads {
+		var used Usage
+		var waited int64
+		stat, readErr := os.ReadFile(filepath.Join(tasks, thread.Name(), "schedstat"))
+		_, scanErr := fmt.Sscan(string(stat), &used.CPU, &waited, &used.Switches)
+		total, err = Usage{total.CPU + used.CPU, total.Switches + used.Switches}, cmp.Or(err, readErr, scanErr)
 	}
-	var waited int64
-	_, err = fmt.Sscan(string(stat), &used.CPU, &waited, &used.Switches)
-	return used, err
+	return total, err
 }

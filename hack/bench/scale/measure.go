@@ -20,6 +20,9 @@ const maxRepeated = 2000
 
 // measureAll runs the remaining rounds and reports all results, even if it is interrupted.
 func measureAll(ctx context.Context, o options, out io.Writer) error {
+	if len(o.rest) > 0 {
+		return compareRest(ctx, o, out)
+	}
 	if o.checks {
 		return withRig(ctx, o, out, func(rig *harness.Rig) error { return measureChecks(ctx, rig, o.docs, out) })
 	}

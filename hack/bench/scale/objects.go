@@ -22,20 +22,8 @@ func healthCheck(kind v1alpha1.HealthCheckType, interval time.Duration) []v1alph
 }
 
 func virtualServer(number int, checks []v1alpha1.HealthCheck) *v1alpha1.VirtualServer {
-	vs := &v1alpha1.VirtualServer{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceDefault, Name: plan.Name(number)},
-		Spec: v1alpha1.VirtualServerSpec{
-			Addresses:    []v1alpha1.IPAddress{v1alpha1.IPAddress(plan.VIP(number).String())},
-			Ports:        []v1alpha1.Port{{Name: "http", Port: plan.Port, Protocol: v1alpha1.ProtocolTCP}},
-			Scheduler:    v1alpha1.SchedulerWeightedRoundRobin,
-			HealthChecks: slices.Clone(checks),
-		},
-	}
-	for _, server := range plan.ServersOf(number) {
-		vs.Spec.RealServers = append(vs.Spec.RealServers, v1alpha1.RealServer{
-			Address: v1alpha1.IPAddress(server.String()), Weight: new(int32(1)),
-		})
-	}
+	vs := harness.VirtualServer(plan.Name(number), plan.VIP(number), plan.ServersOf(number))
+	vs.Spec.HealthChecks = slices.Clone(checks)
 	return vs
 }
 

@@ -2,15 +2,11 @@ package main
 
 import (
 	"context"
-	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
-	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 // The keys of the load balancers in the result file.
@@ -46,19 +42,6 @@ func operatorBalancer(d *deploy.Deployment, api client.Client) balancer {
 		name: ours, announcer: types.NamespacedName{Namespace: deploy.Namespace, Name: deploy.DaemonSet},
 		install:   func(ctx context.Context) error { return d.Install(ctx, "range="+addresses) },
 		uninstall: d.Uninstall,
-		settle: func(ctx context.Context) error {
-			return waiting.Until(ctx, 3*time.Minute, "directors to synchronize connections", func() (bool, error) {
-				var all v1alpha1.DirectorList
-				if err := api.List(ctx, &all); err != nil {
-					return false, err
-				}
-				for i := range all.Items {
-					if !meta.IsStatusConditionTrue(all.Items[i].Status.Conditions, v1alpha1.ConditionConnectionsSynced) {
-						return false, nil
-					}
-				}
-				return len(all.Items) > 1, nil
-			})
-		},
+		settle:    func(ctx context.Context) error { return deploy.AwaitConnectionSync(ctx, api) },
 	}
 }

@@ -9,12 +9,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/api"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 const usage = `services compares lvs-operator with MetalLB in layer 2 mode, on a cluster of three nodes. It takes about
@@ -25,10 +28,10 @@ Usage:
 `
 
 type options struct {
-	keep      bool
-	name      string
-	only      string
-	out, docs string
+	keep, firstResponse bool
+	name                string
+	only                string
+	out, docs           string
 }
 
 func main() { harness.Command[options]{Name: "services", Parse: parse, Measure: compare}.Main() }
@@ -37,6 +40,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	var o options
 	flags := harness.NewFlags(usage, help)
 	flags.StringVar(&o.only, "only", "", "measure only metallb or ours, and keep the other's earlier results")
+	flags.BoolVar(&o.firstResponse, "first-response", false, "only measure the time until a new Service responds")
 	flags.BoolVar(&o.keep, "keep", false, "keep the cluster running for the next run")
 	flags.StringVar(&o.name, "name", "services", "name of the lab")
 	flags.StringVar(&o.out, "out", "out/bench/services.json", "file for the results")
@@ -49,10 +53,6 @@ func parse(args []string, help io.Writer) (options, error) {
 }
 
 func compare(ctx context.Context, o options, out io.Writer) (err error) {
-	all := results{}
-	if err := harness.ReadResults(o.out, &all); err != nil {
-		return err
-	}
 	config := cluster.Defaults(o.name)
 	config.Directors, config.Workers, config.Pods = 2, 1, []cluster.PodNetwork{cluster.PodsRouted}
 	lab, err := cluster.Up(ctx, config, out)
@@ -77,10 +77,46 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	balancers = slices.DeleteFunc(balancers, func(lb balancer) bool { return o.only != "" && o.only != lb.name })
+	if o.firstResponse {
+		return b.compareFirstResponses(ctx, balancers, commit, o.docs)
+	}
+	return b.compareEvents(ctx, balancers, commit, o)
+}
+
+func (b *bench) compareFirstResponses(ctx context.Context, balancers []balancer, commit, page string) error {
+	var table strings.Builder
+	out := io.MultiWriter(b.out, &table)
+	fmt.Fprintf(out, "Measured on %s at commit %s.\n\n| system | first response of each new Service |\n|---|---|\n", time.Now().Format(time.DateOnly), commit)
 	for _, lb := range balancers {
-		if o.only != "" && o.only != lb.name {
-			continue
+		if err := errors.Join(b.deployPods(ctx), lb.install(ctx), lb.settle(ctx)); err != nil {
+			return err
 		}
+		var times []string
+		for number := range serviceCount {
+			took, err := b.createService(ctx, number)
+			if err := errors.Join(err, waiting.For(ctx, connectionAge)); err != nil {
+				return err
+			}
+			times = append(times, fmt.Sprintf("%.2f s", took.Seconds()))
+		}
+		fmt.Fprintf(out, "| %s | %s |\n", lb.name, strings.Join(times, ", "))
+		if err := errors.Join(b.deleteServices(ctx), lb.uninstall(ctx)); err != nil {
+			return err
+		}
+	}
+	if page == "" {
+		return nil
+	}
+	return harness.BenchmarkSection("first-response", "bench-services").Write(page, table.String())
+}
+
+func (b *bench) compareEvents(ctx context.Context, balancers []balancer, commit string, o options) error {
+	all := results{}
+	if err := harness.ReadResults(o.out, &all); err != nil {
+		return err
+	}
+	for _, lb := range balancers {
 		result, err := b.measure(ctx, lb)
 		if err != nil {
 			return fmt.Errorf("measuring %s: %w", lb.name, err)
@@ -91,7 +127,7 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 			return err
 		}
 	}
-	fmt.Fprint(out, "\n", all.table())
+	fmt.Fprint(b.out, "\n", all.table())
 	if o.docs == "" {
 		return nil
 	}

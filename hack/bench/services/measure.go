@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +31,7 @@ const (
 	// shareRequests is the number of connections that show the distribution among pods.
 	shareRequests = 200
 	// serviceCount is the number of Services whose first response is timed.
-	serviceCount = 3
+	serviceCount = 5
 )
 
 var podsPerNode = map[string]int32{"director1": 1, "director2": 1, "worker1": 2}
@@ -53,8 +52,8 @@ func (b *bench) measure(ctx context.Context, lb balancer) (result, error) {
 	if err := errors.Join(b.deployPods(ctx), lb.install(ctx)); err != nil {
 		return r, err
 	}
-	var err error
-	if r.FirstAnswerMs, err = b.timeFirstResponse(ctx); err != nil {
+	_, err := b.createService(ctx, 0)
+	if err != nil {
 		return r, err
 	}
 	// Give the load balancer time to add all pods.
@@ -92,37 +91,25 @@ func (b *bench) deployPods(ctx context.Context) error {
 	return b.awaitPods(ctx, 4)
 }
 
-// timeFirstResponse creates Services and returns the median time until one responds, in milliseconds.
-// It keeps the last Service.
-func (b *bench) timeFirstResponse(ctx context.Context) (int64, error) {
-	var durations []int64
-	for number := range serviceCount {
-		if err := b.deleteServices(ctx); err != nil {
-			return 0, err
-		}
-		began := time.Now()
-		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("web-%d", number)}, Spec: corev1.ServiceSpec{
-			Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"tier": "web"},
-			Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(80)}},
-		}}
-		if err := b.api.Create(ctx, service); err != nil {
-			return 0, fmt.Errorf("creating a Service: %w", err)
-		}
-		err := waiting.Until(ctx, startTimeout, "the Service to answer", func() (bool, error) {
-			err := b.api.Get(ctx, client.ObjectKeyFromObject(service), service)
-			if err != nil || len(service.Status.LoadBalancer.Ingress) == 0 {
-				return false, err
-			}
-			b.vip = service.Status.LoadBalancer.Ingress[0].IP
-			return b.sendRequests(ctx, 1).Failed == 0, nil
-		})
-		if err != nil {
-			return 0, err
-		}
-		durations = append(durations, time.Since(began).Milliseconds())
+// createService creates a Service, and returns the time until it has an address and responds.
+func (b *bench) createService(ctx context.Context, number int) (time.Duration, error) {
+	began := time.Now()
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprintf("web-%d", number)}, Spec: corev1.ServiceSpec{
+		Type: corev1.ServiceTypeLoadBalancer, Selector: map[string]string{"tier": "web"},
+		Ports: []corev1.ServicePort{{Name: "http", Port: 80, TargetPort: intstr.FromInt32(80)}},
+	}}
+	if err := b.api.Create(ctx, service); err != nil {
+		return 0, fmt.Errorf("creating a Service: %w", err)
 	}
-	slices.Sort(durations)
-	return durations[len(durations)/2], nil
+	err := waiting.Until(ctx, startTimeout, "the Service to answer", func() (bool, error) {
+		err := b.api.Get(ctx, client.ObjectKeyFromObject(service), service)
+		if err != nil || len(service.Status.LoadBalancer.Ingress) == 0 {
+			return false, err
+		}
+		b.vip = service.Status.LoadBalancer.Ingress[0].IP
+		return b.sendRequests(ctx, 1).Failed == 0, nil
+	})
+	return time.Since(began), err
 }
 
 func (b *bench) deleteServices(ctx context.Context) error {

@@ -23,11 +23,10 @@ type row struct {
 type result struct {
 	Commit string `json:"commit"`
 	// At is the date of the measurement.
-	At            string `json:"at"`
-	FirstAnswerMs int64  `json:"firstAnswerMs"`
-	PodShares     string `json:"podShares"`
-	ClientSeen    string `json:"clientSeen"`
-	Events        []row  `json:"events"`
+	At         string `json:"at"`
+	PodShares  string `json:"podShares"`
+	ClientSeen string `json:"clientSeen"`
+	Events     []row  `json:"events"`
 }
 
 type results map[string]result
@@ -48,7 +47,6 @@ func (r results) table() string {
 	}
 	fmt.Fprintf(&text, "MetalLB was measured on %s, and lvs-operator at commit %s on %s.\n\n| | MetalLB | lvs-operator |\n|---|---|---|\n",
 		r[metalLB].At, r[ours].Commit, r[ours].At)
-	line("first response of a new Service", func(res result) string { return fmt.Sprintf("%.1f s", float64(res.FirstAnswerMs)/1000) })
 	line("source address seen by pods", func(res result) string { return res.ClientSeen })
 	line("connections per pod (4 pods)", func(res result) string { return res.PodShares })
 	for i, event := range r[ours].Events {

@@ -97,6 +97,8 @@ func variants(o options, event plan.Event, system plan.System, number int) []str
 	switch {
 	case event == plan.SteadyLoad && (number > 0 || system != plan.Ours):
 		return nil
+	case event.Backend() && system != plan.Ours && system != plan.KeepalivedClassic:
+		return nil // All configurations of keepalived have the same health check.
 	case system != plan.Ours:
 		return []string{""}
 	case event.Backend():

@@ -34,7 +34,7 @@ var (
 	Director          = network.Director(1)
 	DirectorWithAgent = network.Director(2)
 	Worker            = network.Worker(1)
-	// Proxy runs kube-proxy. ProxyWorker only routes to its pod.
+	// Proxy runs kube-proxy. The other nodes get a copy of its rules.
 	Proxy       = network.Worker(2)
 	ProxyWorker = network.Worker(3)
 )
@@ -82,10 +82,19 @@ func Address(host network.Host, f Family) netip.Addr {
 	return netip.MustParsePrefix(host.Addresses[f]).Addr()
 }
 
-// PodOf returns the name of a node's only pod.
+// Each VIP has two real servers, so that passive failure detection is active. They are two addresses
+// of one network namespace.
+
+// ServerAddresses returns the addresses of Server.
+func ServerAddresses(f Family) []netip.Addr {
+	return []netip.Addr{Address(Server, f), Address(Server, f).Next()}
+}
+
+// PodOf returns the network namespace of a node's pods.
 func PodOf(node network.Host) string { return "pod-" + node.Name }
 
-// PodAddress returns the address of a node's only pod.
-func PodAddress(node network.Host, f Family) string {
-	return fmt.Sprintf([...]string{"10.244.0.%d", "fd00:244::%d"}[f], Address(node, IPv4).As4()[3])
+// PodAddresses returns the addresses of a node's pods.
+func PodAddresses(node network.Host, f Family) []string {
+	format, number := [...]string{"10.244.%d.%d", "fd00:244::%d:%d"}[f], Address(node, IPv4).As4()[3]
+	return []string{fmt.Sprintf(format, number, 1), fmt.Sprintf(format, number, 2)}
 }

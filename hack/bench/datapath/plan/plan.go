@@ -2,7 +2,11 @@
 // and workloads (plan.go), and the hosts and addresses (hosts.go).
 package plan
 
-import "github.com/lvs-operator/lvs-operator/hack/rig/network"
+import (
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+)
 
 // Path leads from the client through a load balancer to a server.
 type Path struct {
@@ -16,6 +20,8 @@ type Path struct {
 	Server string
 	// TCPOnly is set if the load balancer cannot forward UDP.
 	TCPOnly bool
+	// InCluster is set if all nodes on the path also have kube-proxy's rules.
+	InCluster bool
 }
 
 // Bare is the name of the path to which the others are compared.
@@ -29,18 +35,28 @@ func Paths() []Path {
 	toHost := func(name, title string, via network.Host) Path {
 		return Path{Name: name, Title: title, Via: via, VIP: HostVIP, Server: Server.Name, TCPOnly: via.Name == HAProxy.Name}
 	}
+	inCluster := func(name, title string, via network.Host, vip int, server string) Path {
+		return Path{Name: name, Title: "cluster: " + title, Via: via, VIP: vip, Server: server, InCluster: true}
+	}
 	return []Path{
 		toHost(Bare, "bare IPVS, DR", IPVS),
 		toHost("ipvs-sync", "bare IPVS with connection sync", SyncingIPVS),
 		toHost("dr", "**ours, DR**", Director),
-		toHost("dr-agent", "**ours, DR, on a node that also forwards to its pods**", DirectorWithAgent),
 		toHost("keepalived", "keepalived with connection tracking", Keepalived),
 		toHost("haproxy", "HAProxy, TCP mode", HAProxy),
-		{Name: "node", Title: "**ours, Node, pod on another node**", Via: Director, VIP: PodVIP, Server: PodOf(Worker)},
-		{Name: "proxy-cluster", Title: "kube-proxy, pod on another node", Via: Proxy, VIP: ClusterVIP, Server: PodOf(ProxyWorker)},
-		{Name: "node-local", Title: "**ours, Node, pod on the same node**", Via: DirectorWithAgent, VIP: OwnPodVIP, Server: PodOf(DirectorWithAgent)},
-		{Name: "proxy-local", Title: "kube-proxy, pod on the same node", Via: Proxy, VIP: LocalVIP, Server: PodOf(Proxy)},
+		inCluster("cluster-dr", "**ours, DR**", Director, HostVIP, Server.Name),
+		inCluster("cluster-dr-agent", "**ours, DR, director has pods of its own**", DirectorWithAgent, HostVIP, Server.Name),
+		inCluster("cluster-keepalived", "keepalived", Keepalived, HostVIP, Server.Name),
+		inCluster("node", "**ours, Node, pod on another node**", Director, PodVIP, PodOf(Worker)),
+		inCluster("proxy", "kube-proxy, pod on another node", Proxy, ClusterVIP, PodOf(ProxyWorker)),
+		inCluster("node-local", "**ours, Node, pod on the same node**", DirectorWithAgent, OwnPodVIP, PodOf(DirectorWithAgent)),
+		inCluster("proxy-local", "kube-proxy, pod on the same node", Proxy, LocalVIP, PodOf(Proxy)),
 	}
+}
+
+// Select returns the paths whose InCluster has the given value.
+func Select(paths []Path, inCluster bool) []Path {
+	return slices.DeleteFunc(slices.Clone(paths), func(p Path) bool { return p.InCluster != inCluster })
 }
 
 // Workload is an operation whose cost is measured.

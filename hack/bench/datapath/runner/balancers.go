@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/moby/ipvs"
+
 	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
 	"github.com/lvs-operator/lvs-operator/hack/bench/programs"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -24,10 +26,10 @@ const readyTimeout = 2 * time.Minute
 // settleTime lets directors and agents add the rules that only observe traffic.
 const settleTime = 8 * time.Second
 
-// up programs the load balancers of the paths. It then stops all their processes except HAProxy,
+// up programs the load balancers of the paths, except kube-proxy. It then stops all their processes except HAProxy,
 // because only the kernel forwards.
 func up(ctx context.Context, vips int, paths []plan.Path) error {
-	if err := addHosts(ctx); err != nil {
+	if err := errors.Join(prioritizePackets(), addHosts(ctx)); err != nil {
 		return err
 	}
 	for _, balancer := range []struct {
@@ -35,7 +37,6 @@ func up(ctx context.Context, vips int, paths []plan.Path) error {
 		start func(ctx context.Context, vips int) error
 	}{
 		{[]network.Host{plan.Director, plan.DirectorWithAgent, plan.Worker}, startOperator},
-		{[]network.Host{plan.Proxy}, startKubeProxy},
 		{[]network.Host{plan.Keepalived}, startKeepalived},
 		{[]network.Host{plan.IPVS, plan.SyncingIPVS}, startIPVS},
 		{[]network.Host{plan.HAProxy}, startHAProxy},
@@ -71,27 +72,41 @@ func awaitPaths(ctx context.Context, paths []plan.Path) error {
 
 func stopControlPlane(hosts []network.Host) (errs error) {
 	for _, host := range hosts {
-		if host.Name != plan.HAProxy.Name {
-			pids, err := network.Processes(host.Name)
-			errs = errors.Join(errs, err, network.Signal(pids, syscall.SIGSTOP))
+		pids, err := network.Processes(host.Name)
+		if host.Name == plan.HAProxy.Name && len(pids) == 1 {
+			return setRealTime(pids[0], 1)
 		}
+		errs = errors.Join(errs, err, network.Signal(pids, syscall.SIGSTOP))
 	}
 	return errs
 }
 
-// awaitOutput waits until the output of a command contains a text at least count times.
-func awaitOutput(ctx context.Context, host network.Host, text string, count int, command ...string) error {
-	return programs.Poll(ctx, time.Second, readyTimeout, func(ctx context.Context) error {
-		out, err := network.Run(ctx, host.Name, "", command...)
-		if found := strings.Count(out, text); err == nil && found < count {
-			err = fmt.Errorf("%s on %s shows %q %d times, want %d", command, host.Name, text, found, count)
+// awaitServices waits until a host has at least count IPVS services.
+func awaitServices(ctx context.Context, host network.Host, count int) error {
+	// ipvsadm loads the module, without which the library could not be used again.
+	_, loadErr := network.Run(ctx, host.Name, "", "ipvsadm", "-L", "--timeout")
+	table, err := ipvs.New(network.Path(host.Name))
+	if err := errors.Join(loadErr, err); err != nil {
+		return err
+	}
+	defer table.Close()
+	return programs.Poll(ctx, time.Second, readyTimeout, func(context.Context) error {
+		services, err := table.GetServices()
+		if err == nil && len(services) < count {
+			err = fmt.Errorf("%s has %d services, want %d", host.Name, len(services), count)
 		}
 		return err
 	})
 }
 
-func awaitRealServers(ctx context.Context, host network.Host, count int) error {
-	return awaitOutput(ctx, host, "Route ", count, "cat", "/proc/self/net/ip_vs")
+func awaitSyncDaemons(ctx context.Context, host network.Host) error {
+	return programs.Poll(ctx, time.Second, readyTimeout, func(ctx context.Context) error {
+		out, err := network.Run(ctx, host.Name, "", "ipvsadm", "-L", "--daemon")
+		if err == nil && strings.Count(out, "sync daemon") < 2 {
+			err = fmt.Errorf("%s does not run both sync daemons", host.Name)
+		}
+		return err
+	})
 }
 
 func start(host network.Host, command ...string) error {
@@ -110,15 +125,25 @@ func startOperator(ctx context.Context, vips int) error {
 	services := 2 * (len(plan.IdleVIPs(vips)) + 6)
 	for _, host := range directors {
 		if err == nil {
-			err = errors.Join(awaitRealServers(ctx, host, services), awaitOutput(ctx, host, "sync daemon", 2, "ipvsadm", "-L", "--daemon"))
+			err = errors.Join(awaitServices(ctx, host, services), awaitSyncDaemons(ctx, host))
 		}
 	}
 	return errors.Join(err, waiting.For(ctx, settleTime))
 }
 
-func startKubeProxy(context.Context, int) error {
-	return start(plan.Proxy, network.BinDir+"/kube-proxy", "--proxy-mode=nftables", "--kubeconfig="+network.Kubeconfig("admin"),
+// joinCluster runs kube-proxy until it has written its rules, and copies them to the other nodes.
+func joinCluster(ctx context.Context) error {
+	err := start(plan.Proxy, network.BinDir+"/kube-proxy", "--proxy-mode=nftables", "--kubeconfig="+network.Kubeconfig("admin"),
 		"--hostname-override="+plan.Proxy.Name, "--cluster-cidr="+plan.Pods4+","+plan.Pods6, "--conntrack-max-per-core=0")
+	if err != nil {
+		return err
+	}
+	own := slices.DeleteFunc(plan.Paths(), func(p plan.Path) bool { return p.Via.Name != plan.Proxy.Name })
+	if err := errors.Join(awaitPaths(ctx, own), stopControlPlane([]network.Host{plan.Proxy})); err != nil {
+		return err
+	}
+	rules, err := network.Run(ctx, plan.Proxy.Name, "", "nft", "list", "ruleset")
+	return errors.Join(err, loadRules(ctx, "delete table inet node\n"+rules))
 }
 
 // protocols returns the protocols of a service. Idle VIPs have only TCP.
@@ -133,22 +158,25 @@ func startKeepalived(ctx context.Context, vips int) error {
 	var config []string
 	for _, s := range hostVIPs(vips) {
 		for _, protocol := range s.protocols() {
-			config = append(config, fmt.Sprintf("virtual_server %s %d {\nlb_algo wrr\nlb_kind DR\nprotocol %s\nreal_server %s %[2]d {\n}\n}\n",
-				s.vip.Addr(), plan.Port, strings.ToUpper(protocol), s.server.Addr()))
+			config = append(config, fmt.Sprintf("virtual_server %s %d {\nlb_algo wrr\nlb_kind DR\nprotocol %s\nreal_server %s %[2]d {\n}\nreal_server %[5]s %[2]d {\n}\n}\n",
+				s.vip.Addr(), plan.Port, strings.ToUpper(protocol), s.servers[0], s.servers[1]))
 		}
 	}
 	command, err := programs.KeepalivedCommand(plan.Keepalived.Name, strings.Join(config, ""))
 	if err := errors.Join(err, addLocalRoutes(ctx, plan.Keepalived, hostVIPs(vips)), start(plan.Keepalived, command...)); err != nil {
 		return err
 	}
-	return awaitRealServers(ctx, plan.Keepalived, len(config))
+	return awaitServices(ctx, plan.Keepalived, len(config))
 }
 
 func startIPVS(ctx context.Context, vips int) error {
 	var table strings.Builder
 	for _, s := range hostVIPs(vips) {
 		for _, protocol := range s.protocols() {
-			fmt.Fprintf(&table, "-A --%s-service %s -s wrr\n-a --%[1]s-service %[2]s -r %s -g\n", protocol, s.vip, s.server)
+			fmt.Fprintf(&table, "-A --%s-service %s -s wrr\n", protocol, s.vip)
+			for _, server := range s.servers {
+				fmt.Fprintf(&table, "-a --%s-service %s -r %s -g\n", protocol, s.vip, netip.AddrPortFrom(server, plan.Port))
+			}
 		}
 	}
 	for _, host := range []network.Host{plan.IPVS, plan.SyncingIPVS} {
@@ -157,19 +185,21 @@ func startIPVS(ctx context.Context, vips int) error {
 			return err
 		}
 	}
-	// The thresholds are those of a director. The port keeps the directors from receiving.
+	// The port keeps the directors from receiving.
 	_, err := network.Run(ctx, plan.SyncingIPVS.Name, "", "ipvsadm", "--start-daemon", "master", "--mcast-interface", "eth0", "--mcast-port", "9999")
-	return errors.Join(err, network.Sysctl(plan.SyncingIPVS.Name, "net.ipv4.vs.sync_threshold=0 0", "net.ipv4.vs.sync_refresh_period=10"))
+	return errors.Join(err, programs.SetSyncThresholds(plan.SyncingIPVS.Name))
 }
 
 func startHAProxy(ctx context.Context, vips int) error {
 	var config strings.Builder
 	config.WriteString("global\n maxconn 100\ndefaults\n mode tcp\n timeout connect 5s\n timeout client 1m\n timeout server 1m\n")
 	for _, f := range plan.Families() {
-		server := netip.AddrPortFrom(plan.Address(plan.Server, f), plan.Port)
-		fmt.Fprintf(&config, "listen %s\n server rs %s\n", f, server)
+		fmt.Fprintf(&config, "listen %s\n", f)
+		for i, server := range plan.ServerAddresses(f) {
+			fmt.Fprintf(&config, " server rs%d %s\n", i, netip.AddrPortFrom(server, plan.Port))
+		}
 		for _, s := range hostVIPs(vips) {
-			if s.server == server {
+			if s.vip.Addr().Is4() == (f == plan.IPv4) {
 				fmt.Fprintf(&config, " bind %s\n", s.vip)
 			}
 		}

@@ -13,15 +13,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-// trackingRules turn on connection tracking and the NAT hooks, as kube-proxy does on every node.
+// trackingRules turn on connection tracking and the NAT hooks, and do nothing else.
 const trackingRules = `table inet node {
 	chain forward { type filter hook forward priority filter; ct state invalid drop; }
 	chain services { type nat hook prerouting priority dstnat; }
 }`
 
+// nodes have trackingRules at first, and later the rules of kube-proxy.
+var nodes = []network.Host{plan.Keepalived, plan.Director, plan.DirectorWithAgent, plan.Worker, plan.ProxyWorker}
+
 // addHosts replaces all hosts.
 func addHosts(ctx context.Context) error {
-	nodes := []network.Host{plan.Keepalived, plan.Director, plan.DirectorWithAgent, plan.Worker, plan.ProxyWorker}
 	hosts := append([]network.Host{plan.Client, plan.Server, plan.IPVS, plan.SyncingIPVS, plan.HAProxy, plan.Proxy}, nodes...)
 	for i := range hosts {
 		hosts[i].Sysctls = []string{
@@ -33,18 +35,26 @@ func addHosts(ctx context.Context) error {
 	if err := errors.Join(network.Reset(ctx), network.Add(ctx, hosts...)); err != nil {
 		return err
 	}
+	var toPod, second []string
+	for _, f := range plan.Families() {
+		second = append(second, fmt.Sprintf("address add %s dev eth0", plan.ServerAddresses(f)[1]))
+		for _, pod := range plan.PodAddresses(plan.ProxyWorker, f) {
+			toPod = append(toPod, fmt.Sprintf("route add %s via %s", pod, plan.Address(plan.ProxyWorker, f)))
+		}
+	}
+	return errors.Join(
+		loadRules(ctx, trackingRules), addPod(ctx, plan.Worker), addPod(ctx, plan.DirectorWithAgent), addPod(ctx, plan.Proxy), addPod(ctx, plan.ProxyWorker),
+		network.Batch(ctx, "ip", toPod, "-n", plan.Proxy.Name), network.Batch(ctx, "ip", second, "-n", plan.Server.Name),
+		addLocalRoutes(ctx, plan.Server, hostVIPs(1)))
+}
+
+func loadRules(ctx context.Context, rules string) error {
 	for _, node := range nodes {
-		if _, err := network.Run(ctx, node.Name, trackingRules, "nft", "-f", "-"); err != nil {
+		if _, err := network.Run(ctx, node.Name, rules, "nft", "-f", "-"); err != nil {
 			return err
 		}
 	}
-	var toPod []string
-	for _, f := range plan.Families() {
-		toPod = append(toPod, fmt.Sprintf("route add %s via %s", plan.PodAddress(plan.ProxyWorker, f), plan.Address(plan.ProxyWorker, f)))
-	}
-	return errors.Join(
-		addPod(ctx, plan.Worker), addPod(ctx, plan.DirectorWithAgent), addPod(ctx, plan.Proxy), addPod(ctx, plan.ProxyWorker),
-		network.Batch(ctx, "ip", toPod, "-n", plan.Proxy.Name), addLocalRoutes(ctx, plan.Server, hostVIPs(1)))
+	return nil
 }
 
 // addPod creates a node's pod behind a veth pair.
@@ -52,17 +62,22 @@ func addPod(ctx context.Context, node network.Host) error {
 	pod := plan.PodOf(node)
 	outside, inside := []string{"link set pod up"}, []string{"link set lo up", "link set eth0 up"}
 	for f, gateway := range []string{"10.244.0.1", "fd00:244::1"} {
-		address := plan.PodAddress(node, plan.Family(f))
-		outside = append(outside, "address add "+gateway+" dev pod", "route add "+address+" dev pod")
-		inside = append(inside, "address add "+address+" dev eth0", "route add "+gateway+" dev eth0", "route add default via "+gateway)
+		outside = append(outside, "address add "+gateway+" dev pod")
+		for _, address := range plan.PodAddresses(node, plan.Family(f)) {
+			outside, inside = append(outside, "route add "+address+" dev pod"), append(inside, "address add "+address+" dev eth0")
+		}
+		inside = append(inside, "route add "+gateway+" dev eth0", "route add default via "+gateway)
 	}
 	return errors.Join(
 		network.Batch(ctx, "ip", []string{"netns add " + pod, "link add pod netns " + node.Name + " type veth peer name eth0 netns " + pod}),
 		network.Batch(ctx, "ip", outside, "-n", node.Name), network.Batch(ctx, "ip", inside, "-n", pod))
 }
 
-// service is a VIP and the real server of the same family.
-type service struct{ vip, server netip.AddrPort }
+// service is a VIP with its real servers.
+type service struct {
+	vip     netip.AddrPort
+	servers []netip.Addr
+}
 
 // hostVIPs returns the table of a load balancer that forwards to plan.Server.
 func hostVIPs(vips int) (table []service) {
@@ -70,7 +85,7 @@ func hostVIPs(vips int) (table []service) {
 	idle := plan.IdleVIPs(vips)
 	for _, number := range slices.Insert(idle, len(idle)/2, plan.HostVIP) {
 		for _, f := range plan.Families() {
-			table = append(table, service{netip.AddrPortFrom(plan.VIP(number, f), plan.Port), netip.AddrPortFrom(plan.Address(plan.Server, f), plan.Port)})
+			table = append(table, service{netip.AddrPortFrom(plan.VIP(number, f), plan.Port), plan.ServerAddresses(f)})
 		}
 	}
 	return table

@@ -15,6 +15,7 @@ import (
 )
 
 const usage = `usage: runner up VIPS PATH...         create the hosts and program the load balancers
+       runner join                    give all nodes the rules of kube-proxy
        runner measure ROUNDS PATH...  print the samples as JSON
        runner sync CONNECTIONS PATH   print the cost of the sync daemons as JSON
        runner flood PACKETS PATH      send datagrams, for a profile`
@@ -22,6 +23,9 @@ const usage = `usage: runner up VIPS PATH...         create the hosts and progra
 func main() { programs.Main(run) }
 
 func run(ctx context.Context, args []string) error {
+	if slices.Equal(args, []string{"join"}) {
+		return joinCluster(ctx)
+	}
 	if len(args) < 3 {
 		return errors.New(usage)
 	}

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"runtime"
+	"runtime/debug"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/hack/bench/datapath/plan"
@@ -26,6 +25,12 @@ const (
 
 // measure takes a sample of every path before it repeats one.
 func measure(rounds int, paths []plan.Path) (samples []plan.Sample, err error) {
+	// The Go runtime's own threads would interrupt most operations.
+	runtime.LockOSThread()
+	debug.SetGCPercent(-1)
+	if err := setRealTime(0, 1); err != nil {
+		return nil, err
+	}
 	for range rounds {
 		for _, workload := range plan.Workloads() {
 			for _, path := range append([]plan.Path{plan.Direct()}, paths...) {
@@ -46,7 +51,7 @@ func measure(rounds int, paths []plan.Path) (samples []plan.Sample, err error) {
 }
 
 // sample returns the median number of instructions for one of count operations. The median excludes
-// timer interrupts and other processes.
+// timer interrupts.
 func sample(path plan.Path, workload plan.Workload, f plan.Family, count int) (int64, error) {
 	e, err := listen(path, workload, f)
 	defer e.close()
@@ -94,12 +99,9 @@ func syncTotals(ctx context.Context) (total plan.SyncCost, err error) {
 	if err := waiting.For(ctx, syncFlushDelay); err != nil {
 		return total, err
 	}
-	processes, err := filepath.Glob("/proc/[0-9]*")
-	for _, dir := range processes {
-		name, _ := os.ReadFile(dir + "/comm") // The process may have exited.
-		role, _, _ := strings.Cut(string(name), ":")
-		if sum := map[string]*int64{"ipvs-m": &total.Sender, "ipvs-b": &total.Receiver}[role]; sum != nil {
-			used, usageErr := programs.ThreadUsage(dir)
+	for name, sum := range map[string]*int64{"ipvs-m:": &total.Sender, "ipvs-b:": &total.Receiver} {
+		for _, thread := range kernelThreads(name) {
+			used, usageErr := programs.ProcessUsage(thread)
 			*sum, err = *sum+used.CPU.Nanoseconds(), errors.Join(err, usageErr)
 		}
 	}

@@ -118,6 +118,9 @@ type IdleUsage struct {
 	RequestsPerMinute float64
 }
 
+// RestUsage is the cost of an idle director that has a peer. CPUShare is a fraction of one CPU.
+type RestUsage struct{ CPUShare, SwitchesPerSecond float64 }
+
 // Memory is the current and the peak resident memory, in MiB.
 type Memory struct{ Resident, Peak float64 }
 

@@ -20,8 +20,6 @@ const (
 	// frequent and the sample is three times as long.
 	samplePeriod = 30 * time.Second
 	manyVIPs     = 2000
-	// ticksPerSecond is the unit of CPU times in /proc on x86.
-	ticksPerSecond = 100
 	// requestsMetric counts a director's requests to the API server.
 	requestsMetric = "rest_client_requests_total"
 )
@@ -104,16 +102,29 @@ func processMemory(pid int) (plan.Memory, error) {
 
 // cpuSeconds returns the user and system time of a process.
 func cpuSeconds(pid int) (float64, error) {
-	const userField, systemField = 11, 12 // Counted from the field after the process name.
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
+	used, err := programs.ProcessUsage(pid)
+	return used.CPU.Seconds(), err
+}
+
+// pairUsage measures both directors during the same period, and returns the results by host.
+func pairUsage(ctx context.Context, _ int) (any, error) {
+	result, pids, before := map[string]plan.RestUsage{}, map[string]int{}, map[string]programs.Usage{}
+	var err error
+	for _, host := range plan.Directors() {
+		if pids[host.Name], err = findProcess(host.Name, programs.Director); err == nil {
+			before[host.Name], err = programs.ProcessUsage(pids[host.Name])
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-	if len(fields) <= systemField {
-		return 0, fmt.Errorf("/proc/%d/stat has too few fields", pid)
+	err = waiting.For(ctx, samplePeriod)
+	for host, pid := range pids {
+		after, usageErr := programs.ProcessUsage(pid)
+		result[host], err = plan.RestUsage{
+			CPUShare:          (after.CPU - before[host].CPU).Seconds() / samplePeriod.Seconds(),
+			SwitchesPerSecond: float64(after.Switches-before[host].Switches) / samplePeriod.Seconds(),
+		}, errors.Join(err, usageErr)
 	}
-	user, err := strconv.ParseFloat(fields[userField], 64)
-	system, systemErr := strconv.ParseFloat(fields[systemField], 64)
-	return (user + system) / ticksPerSecond, errors.Join(err, systemErr)
+	return result, err
 }

@@ -8,15 +8,17 @@ import "time"
 type System string
 
 // The systems. KeepalivedClassic uses VRRP version 2 with one advertisement per second.
-// KeepalivedTuned uses version 3 with ten per second, and is otherwise the same.
+// KeepalivedTuned uses version 3 with ten per second, and is otherwise the same. KeepalivedSync adds
+// the connection sync daemon to that, with the thresholds that directors use.
 const (
 	Ours              System = "ours"
 	KeepalivedClassic System = "keepalived-classic"
 	KeepalivedTuned   System = "keepalived-tuned"
+	KeepalivedSync    System = "keepalived-sync"
 )
 
 // Systems returns all systems in the order in which they are measured.
-func Systems() []System { return []System{KeepalivedClassic, KeepalivedTuned, Ours} }
+func Systems() []System { return []System{KeepalivedClassic, KeepalivedTuned, KeepalivedSync, Ours} }
 
 // Event is the failure that a round injects.
 type Event string

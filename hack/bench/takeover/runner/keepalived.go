@@ -15,15 +15,20 @@ func keepalivedConf(system plan.System, host string) string {
 		state, priority = "MASTER", 100
 	}
 	version, instance := "2", "    advert_int 1\n    authentication {\n        auth_type PASS\n        auth_pass 1111\n    }\n"
-	if system == plan.KeepalivedTuned {
+	if system != plan.KeepalivedClassic {
 		// Version 3 has no authentication.
 		version, instance = "3", "    advert_int 0.1\n"
+	}
+	sync := ""
+	if system == plan.KeepalivedSync {
+		// Without a VRRP instance, keepalived runs the daemon in both roles at all times.
+		sync = "    lvs_sync_daemon eth0 id 51\n"
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, `global_defs {
     router_id LVS_DEVEL
     vrrp_version %s
-}
+%s}
 vrrp_instance VI_1 {
     state %s
     interface eth0
@@ -38,7 +43,7 @@ virtual_server %s 80 {
     lb_algo wrr
     lb_kind DR
     protocol TCP
-`, version, state, priority, instance, plan.VIP, plan.VIP)
+`, version, sync, state, priority, instance, plan.VIP, plan.VIP)
 	for _, server := range plan.RealServers() {
 		fmt.Fprintf(&b, `    real_server %s 80 {
         weight %d

@@ -88,7 +88,7 @@ func checkReady(ctx context.Context, system plan.System) error {
 }
 
 // checkDirector verifies that a director's kernel has both real servers and, for lvs-operator, that
-// gossip has found the other director.
+// gossip has found the other director. It also tunes keepalived's sync, whose settings exist by then.
 func checkDirector(ctx context.Context, system plan.System, host string) error {
 	table, err := network.Run(ctx, host, "", "ipvsadm", "-Ln")
 	if err != nil {
@@ -98,6 +98,9 @@ func checkDirector(ctx context.Context, system plan.System, host string) error {
 		if !forwards(table, server) {
 			return fmt.Errorf("%s does not forward to %s", host, server.Name)
 		}
+	}
+	if system == plan.KeepalivedSync {
+		return programs.SetSyncThresholds(host)
 	}
 	if system != plan.Ours {
 		return nil
