@@ -16,7 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
-const usage = `bulk applies and deletes many VirtualServers at once, on a cluster with two directors. A round takes about
+const usage = `bulk applies and deletes many VirtualServers at once, on a cluster of three nodes. A round takes about
 three minutes.
 
 Usage:
@@ -49,7 +49,7 @@ func parse(args []string, help io.Writer) (options, error) {
 
 func compare(ctx context.Context, o options, out io.Writer) (err error) {
 	config := cluster.Defaults(o.name)
-	config.Directors, config.Workers, config.Pods = 2, 0, []cluster.PodNetwork{cluster.PodsRouted}
+	config.Directors, config.Workers, config.Pods = 2, 1, []cluster.PodNetwork{cluster.PodsRouted}
 	b := &bench{count: o.count}
 	if b.lab, err = cluster.Up(ctx, config, out); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -97,6 +98,8 @@ func outputRules() []nft.Rule {
 	var rules []nft.Rule
 	for _, f := range nft.Families {
 		rules = append(rules,
+			// A tunnel packet is a new one, and is tracked.
+			nft.NewRule("tunneled for a client, IPv"+f.Version, f.EncapsulatesVIP(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()),
 			f.Rule("to a VIP", f.IsVIP(f.Dest), toVIPOutChain.For(f).Goto()), f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack()))
 	}
 	// The packet is encapsulated by now, and its outer header must not be modified.

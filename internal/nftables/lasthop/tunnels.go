@@ -6,7 +6,6 @@ import (
 	"net/netip"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -108,7 +107,7 @@ func (r TunnelRules) describe() nft.Table {
 		inner.Rules = append(inner.Rules, nft.NewRule("no VIP inside, IPv"+f.Version, nft.InterfaceIn(exclusiveSet), f.Match(), f.IsNotVIP(f.Dest), nft.Drop()))
 	}
 	for _, f := range nft.Families {
-		outer.Rules = append(outer.Rules, nft.NewRule("a VIP inside from another sender, IPv"+f.Version, encapsulatesVIP(f), nft.Drop()))
+		outer.Rules = append(outer.Rules, nft.NewRule("a VIP inside from another sender, IPv"+f.Version, f.EncapsulatesVIP(), nft.Drop()))
 	}
 	t.Chains = []nft.Chain{outer, inner}
 	t.AssignSetIDs()
@@ -124,10 +123,4 @@ func addressSet(f nft.Family, name string, addresses []netip.Addr) nft.Set {
 		}
 	}
 	return s
-}
-
-// encapsulatesVIP matches outer packets of either family whose payload is a packet of this family for a VIP.
-func encapsulatesVIP(f nft.Family) []expr.Any {
-	innerDest := nft.LoadPayload(expr.PayloadBaseTransportHeader, f.Dest, f.AddressLen)
-	return nft.Concat(f.IsEncapsulated(), innerDest, nft.InSet("vips"+f.Version))
 }

@@ -68,6 +68,11 @@ func (f Family) IsEncapsulated() []expr.Any {
 	return append(LoadMeta(expr.MetaKeyL4PROTO), &expr.Range{Op: expr.CmpOpEq, Register: reg, FromData: protocol, ToData: protocol})
 }
 
+// EncapsulatesVIP matches outer packets of either family whose payload is a packet of this family for a VIP.
+func (f Family) EncapsulatesVIP() []expr.Any {
+	return Concat(f.IsEncapsulated(), LoadPayload(expr.PayloadBaseTransportHeader, f.Dest, f.AddressLen), InSet("vips"+f.Version))
+}
+
 // IsDNATed matches packets of connections whose destination was translated.
 func IsDNATed() []expr.Any { return ConntrackHasBits(expr.CtKeySTATUS, StatusDNAT) }
 
