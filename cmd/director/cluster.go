@@ -40,6 +40,7 @@ type cluster struct {
 	options  options
 	api      ctrlmanager.API
 	director *director.Director
+	leases   election.TimedLeases
 	// live reads from the API server, bypassing caches.
 	live client.Client
 	// notifications posts to the pool's spec.notify.url.
@@ -70,7 +71,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 	if c.live, err = api.NewClient(); err != nil {
 		return nil, err
 	}
-	leases, err := election.NewLeases(api.Config, o.namespace, state.DefaultLeaseDuration)
+	c.leases.Leases, err = election.NewLeases(api.Config, o.namespace, state.DefaultLeaseDuration)
 	if err != nil {
 		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}
@@ -80,7 +81,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		Namespace:             o.namespace,
 		Kernel:                kernelOf(k),
 		Network:               director.Network{Announcer: announcerFactory(k)},
-		Leases:                leases,
+		Leases:                &c.leases,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
 		Changed:               func(key netstate.Key) { c.changed.Add(key) },
@@ -173,7 +174,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		},
 		planner,
 		&virtualserver.Reporter{
-			Client: mgr.GetClient(), Director: forwarder{c}, Busy: c.director.Plans.Worker.Busy, Changed: servers,
+			Client: mgr.GetClient(), Director: forwarder{c}, Busy: c.busy, Changed: servers,
 			Shared: workloads, Events: recorder, Now: time.Now,
 		},
 	}
@@ -186,6 +187,9 @@ func (c *cluster) setup(mgr manager.Manager) error {
 	c.siteChanged.Notify()
 	return nil
 }
+
+// busy reports whether status writes must yield to programming or to a Lease renewal.
+func (c *cluster) busy() bool { return c.leases.Slow() || c.director.Plans.Busy() }
 
 func (c *cluster) installation(reader client.Reader) directorcontroller.Installation {
 	return directorcontroller.Installation{Reader: reader, Namespace: c.options.namespace, PodUID: types.UID(c.options.podUID)}

@@ -24,6 +24,7 @@ import (
 
 // serve runs the director until ctx ends.
 func serve(ctx context.Context, o options, stderr io.Writer) error {
+	reserveThreads()
 	go tuneGC(ctx)
 	log := logging.Start(stderr, o.logLevel)
 

@@ -56,7 +56,7 @@ type Reporter struct {
 	// Client writes statuses. SetupWithManager replaces it with a client that has no rate limit.
 	Client   client.Client
 	Director Observed
-	// Busy reports whether many VIPs are waiting to be programmed. It may be nil.
+	// Busy reports whether more urgent work needs the CPU or the API server. It may be nil.
 	Busy func() bool
 	// Changed delivers the key of each VIP whose outcome changed, and the zero Key when a group
 	// moved.

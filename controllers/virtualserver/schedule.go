@@ -132,7 +132,7 @@ const (
 	maxBusyWait = time.Second
 )
 
-// waitWhileBusy waits while the director has many VIPs to program. Status writes would take most of
+// waitWhileBusy waits while the director has more urgent work. Status writes would take most of
 // a small node's CPU from that work, and be outdated a moment later.
 func (r *Reporter) waitWhileBusy(ctx context.Context) {
 	for waited := time.Duration(0); waited < maxBusyWait && r.Busy != nil && r.Busy(); waited += busyPollInterval {

@@ -50,6 +50,13 @@ func (s *Store) Managed() []netstate.Key { return s.list(isManaged) }
 // Leaving reports whether any VIP is being withdrawn or any server is draining.
 func (s *Store) Leaving() bool { return s.exists(isLeaving) }
 
+// Pending returns the number of new keys that await their first reconcile.
+func (s *Store) Pending() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.index.with[isPending].keys)
+}
+
 // HasMarked reports whether any planned service uses a firewall mark.
 func (s *Store) HasMarked() bool { return s.exists(hasMarked) }
 

@@ -125,11 +125,17 @@ func (c *AddressCheck) Keys() []netstate.Key {
 }
 
 // Undecided reports whether any VIP still awaits its first result.
-func (c *AddressCheck) Undecided() bool {
+func (c *AddressCheck) Undecided() bool { return c.Backlog(1) }
+
+// Backlog reports whether at least n VIPs await their first result.
+func (c *AddressCheck) Backlog(n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, held := range c.held {
 		if held.owner.IsZero() {
+			n--
+		}
+		if n == 0 {
 			return true
 		}
 	}

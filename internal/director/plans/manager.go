@@ -242,6 +242,15 @@ func (m *Manager) Settled(pool string) bool {
 	return m.sourceOf(pool) == fromAPI && !m.Worker.Leaving()
 }
 
+// bulkSize is the number of new VIPs in progress that indicates a bulk change. It is small because
+// a loaded director receives only a few objects from its watch at a time.
+const bulkSize = 8
+
+// Busy reports whether many VIPs are waiting for the address check or the kernel.
+func (m *Manager) Busy() bool {
+	return m.Worker.Busy() || m.Worker.Pending() >= bulkSize || m.Addresses.Backlog(bulkSize)
+}
+
 // Keys lists the VIPs that are planned, held back or adopted, and are not being withdrawn.
 func (m *Manager) Keys() []netstate.Key { return append(m.Worker.Managed(), m.Addresses.Keys()...) }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -40,5 +41,17 @@ func tuneGC(ctx context.Context) {
 			return
 		case <-time.After(gcTuneInterval):
 		}
+	}
+}
+
+// minProcs is the minimum GOMAXPROCS. Go polls the network late while all of its threads are busy,
+// which on one or two CPUs delays Lease renewals and gossip behind bulk work. With spare threads the
+// kernel schedules instead, and it favors a thread that has just woken up.
+const minProcs = 4
+
+// reserveThreads raises GOMAXPROCS to minProcs, unless the environment sets it.
+func reserveThreads() {
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
+		runtime.GOMAXPROCS(minProcs)
 	}
 }

@@ -1,0 +1,38 @@
+package election
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// slowUpdate is a fifth of the default timeout of a renewal.
+const slowUpdate = 200 * time.Millisecond
+
+// TimedLeases tracks the updates in flight, so that other writers can back off before a renewal
+// times out. It is safe for concurrent use.
+type TimedLeases struct {
+	Leases
+	// started maps the name of a Lease to the start of its update. An Elector sends one at a time.
+	started sync.Map
+}
+
+// Update implements Leases.
+func (l *TimedLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+	l.started.Store(lease.Name, time.Now())
+	defer l.started.Delete(lease.Name)
+	return l.Leases.Update(ctx, lease, options) //nolint:wrapcheck // The wrapper is transparent.
+}
+
+// Slow reports whether an update has been waiting for the API server for 200 ms.
+func (l *TimedLeases) Slow() bool {
+	for _, value := range l.started.Range {
+		if started, _ := value.(time.Time); time.Since(started) >= slowUpdate {
+			return true
+		}
+	}
+	return false
+}
