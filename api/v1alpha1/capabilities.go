@@ -9,3 +9,6 @@ type Capability string
 // CapabilityServiceDNAT means that a Service's pods on the directors' network are reached through
 // their node if they use the host network or a different target port.
 const CapabilityServiceDNAT Capability = "ServiceDNAT"
+
+// CapabilityPortRanges means that ports with an endPort are forwarded as ranges.
+const CapabilityPortRanges Capability = "PortRanges"

@@ -125,7 +125,8 @@ const (
 	ReasonRealServerNotAllowed = "RealServerNotAllowed"
 
 	// ReasonRealServerIsDirector means that the real server is a director, and that packets could
-	// loop because the guard is disabled or the address is not on the announcement interface.
+	// loop because the guard is disabled, the method is NAT or TUN,
+	// or the address is not on the announcement interface.
 	ReasonRealServerIsDirector = "RealServerIsDirector"
 )
 
@@ -155,8 +156,8 @@ const (
 	// Deprecated: Only directors of earlier versions report this reason.
 	ReasonKubeProxyIPVS = "KubeProxyIPVS"
 
-	// ReasonGuardDisabled means that the DirectorPool disables the guard, although sourceRanges or
-	// kube-proxy's ipvs mode requires it.
+	// ReasonGuardDisabled means that the DirectorPool disables the guard, although sourceRanges, NAT,
+	// port ranges, persistence across ports or kube-proxy's ipvs mode requires it.
 	ReasonGuardDisabled = "GuardDisabled"
 
 	// ReasonKernelError means that a kernel operation failed.

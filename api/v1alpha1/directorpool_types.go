@@ -76,6 +76,9 @@ type DirectorPoolList struct {
 }
 
 // DirectorPoolSpec defines a pool's nodes, permissions and settings.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.gateways) || self.gateways.size() == 0 || self.election.groups == 1",message="gateways require election.groups 1, because replies must reach the director that has the VIP"
+// +kubebuilder:validation:XValidation:rule="!has(self.gateways) || self.gateways.size() == 0 || !has(self.guard) || self.guard != 'Disabled'",message="gateways require the guard"
 type DirectorPoolSpec struct {
 	// nodeSelector selects the pool's nodes among those that run a director. An empty selector
 	// selects all of them. A node that several pools select belongs to the oldest pool.
@@ -86,6 +89,15 @@ type DirectorPoolSpec struct {
 	// whose subnet contains the first allowed address.
 	// +optional
 	Interface *Interface `json:"interface,omitempty"`
+
+	// gateways are the addresses through which real servers reply with the forwarding method NAT.
+	// The active director announces each one on the interface whose network contains it. Without a
+	// gateway, NAT requires nat.clientAddress Masqueraded.
+	// +listType=map
+	// +listMapKey=address
+	// +kubebuilder:validation:MaxItems=16
+	// +optional
+	Gateways []Gateway `json:"gateways,omitempty"`
 
 	// allow grants VIPs and real servers to namespaces. Anything that no entry grants is rejected,
 	// so that users cannot take over arbitrary addresses on the network. With no entries, all

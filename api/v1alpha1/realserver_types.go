@@ -8,8 +8,8 @@ type RealServer struct {
 	// +required
 	Address IPAddress `json:"address,omitempty"`
 
-	// port is the real server's port, if it differs from the port that clients connect to. Only the
-	// default, 0, is allowed, because direct routing cannot change ports.
+	// port is the real server's port, if it differs from the port that clients connect to. Any value
+	// but the default, 0, requires the forwarding method NAT and a single port.
 	// +kubebuilder:default=0
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535

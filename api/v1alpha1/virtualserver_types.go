@@ -54,7 +54,12 @@ type VirtualServerList struct {
 // +kubebuilder:validation:XValidation:rule="has(self.realServers) || has(self.podSelector) || has(self.serviceName)",message="at least one of realServers, podSelector and serviceName is required"
 // +kubebuilder:validation:XValidation:rule="!has(self.internalClients) || self.internalClients != 'ClusterProxy' || has(self.serviceName)",message="internalClients ClusterProxy requires serviceName"
 // +kubebuilder:validation:XValidation:rule="!has(self.slowStart) || !(self.scheduler in ['fo', 'ovf'])",message="slowStart cannot be set with the schedulers fo and ovf, which do not distribute connections in proportion to weight"
-// +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.realServers.all(r, r.port == 0)",message="realServers[].port must be omitted or 0, because direct routing cannot change ports"
+// +kubebuilder:validation:XValidation:rule="(!has(self.realServers) || self.realServers.all(r, r.port == 0)) && (!has(self.sorryServer) || !has(self.sorryServer.port)) || has(self.forwardingMethod) && self.forwardingMethod == 'NAT' && self.ports.size() == 1 && !has(self.ports[0].endPort)",message="realServers[].port must be omitted or 0, and sorryServer.port omitted, except with forwardingMethod NAT and a single port"
+// +kubebuilder:validation:XValidation:rule="!has(self.nat) || has(self.forwardingMethod) && self.forwardingMethod == 'NAT'",message="nat requires forwardingMethod NAT"
+// +kubebuilder:validation:XValidation:rule="!(has(self.forwardingMethod) && self.forwardingMethod in ['NAT', 'TUN']) || !has(self.podSelector)",message="forwardingMethod NAT and TUN are for hosts; use Node with podSelector"
+// +kubebuilder:validation:XValidation:rule="!(has(self.forwardingMethod) && self.forwardingMethod == 'TUN' || has(self.persistence) && has(self.persistence.scope) && self.persistence.scope == 'VirtualServer') || self.ports.all(p, !has(p.targetPort))",message="targetPort cannot be combined with forwardingMethod TUN or persistence.scope VirtualServer, which cannot change ports"
+// +kubebuilder:validation:XValidation:rule="!(has(self.forwardingMethod) && self.forwardingMethod == 'ClusterProxy') || self.ports.all(p, !has(p.endPort)) && !(has(self.persistence) && has(self.persistence.scope) && self.persistence.scope == 'VirtualServer')",message="forwardingMethod ClusterProxy cannot be combined with endPort or persistence.scope VirtualServer"
+// +kubebuilder:validation:XValidation:rule="!has(self.healthChecks) || self.ports.all(p, !has(p.endPort)) || self.healthChecks.all(c, has(c.port) || c.type == 'ICMP')",message="with endPort, each health check except ICMP must have a port"
 // +kubebuilder:validation:XValidation:rule="!has(self.realServers) || self.addresses.all(a, self.realServers.all(r, a.contains(':') == r.address.contains(':')))",message="all realServers and addresses must have the same address family"
 // +kubebuilder:validation:XValidation:rule="!has(self.sorryServer) || self.addresses.all(a, a.contains(':') == self.sorryServer.address.contains(':'))",message="sorryServer and all addresses must have the same address family"
 // +kubebuilder:validation:XValidation:rule="!has(self.forwardingMethod) || self.forwardingMethod != 'DR' || self.ports.all(p, !has(p.targetPort))",message="targetPort cannot be combined with forwardingMethod DR, which cannot change ports"
@@ -143,12 +148,22 @@ type VirtualServerSpec struct {
 	// Node sends packets to a pod's node, which forwards them to the pod by DNAT. Hosts in
 	// realServers still use DR.
 	//
+	// NAT translates the destination to a host's address and port. The host needs no VIP, and its
+	// replies pass through the director: see nat. It requires the DirectorPool's guard.
+	//
+	// TUN sends packets through an IPIP tunnel to a host, which may be behind a router. The host
+	// must run realserver with --tunnel, and its network must accept replies from the VIP.
+	//
 	// ClusterProxy only announces the VIPs and delegates connections to kube-proxy, or its
 	// replacement, on the director's node. It reaches any endpoint of serviceName, but the
 	// scheduler, health checks and persistence have no effect, and servers may see a node's
 	// address. The Service must have the VIPs in its status or externalIPs.
 	// +optional
 	ForwardingMethod ForwardingMethod `json:"forwardingMethod,omitempty"`
+
+	// nat configures the forwarding method NAT. If omitted, the client's address is preserved.
+	// +optional
+	NAT *NAT `json:"nat,omitempty"`
 
 	// persistence sends all connections of a client to the same real server (session affinity). If
 	// omitted, each connection is scheduled independently.
@@ -291,9 +306,16 @@ type Quorum struct {
 // SorryServer is the fallback host that receives connections while the quorum is lost.
 type SorryServer struct {
 	// address is the sorry server's IP address. Like a real server, it must be allowed by the
-	// DirectorPool and must have the VIPs. It is not health checked.
+	// DirectorPool and be prepared for the forwarding method. It is not health checked.
 	// +required
 	Address IPAddress `json:"address,omitempty"`
+
+	// port is the sorry server's port. It requires the forwarding method NAT and a single port.
+	// Defaults to the port of a real server that sets none.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	Port int32 `json:"port,omitempty"`
 }
 
 // Drain configures connection draining.
@@ -326,7 +348,10 @@ type SlowStart struct {
 	Duration metav1.Duration `json:"duration,omitzero"`
 }
 
-// Port is a port exposed on every VIP of a VirtualServer.
+// Port is a port or a range of ports exposed on every VIP of a VirtualServer.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.endPort) || self.endPort >= self.port",message="endPort must not be less than port"
+// +kubebuilder:validation:XValidation:rule="!has(self.endPort) || !has(self.targetPort)",message="targetPort cannot be combined with endPort"
 type Port struct {
 	// name identifies the port. With serviceName, it selects the Service port of the same name.
 	// +kubebuilder:validation:MinLength=1
@@ -341,9 +366,18 @@ type Port struct {
 	// +required
 	Port int32 `json:"port,omitempty"`
 
+	// endPort makes this entry the range from port to endPort, inclusive; 1 to 65535 is all ports.
+	// Real servers see the port that the client used. A range shares its scheduler state, persistence
+	// and health, and requires the DirectorPool's guard. At most 64 entries can be ranges.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=65535
+	// +optional
+	EndPort int32 `json:"endPort,omitempty"`
+
 	// targetPort is the port that pods listen on, as a number or as the name of a container or
 	// Service port. Defaults to port, or to the Service's target port with serviceName. Pods with a
-	// different target port use the forwarding method Node. It does not apply to realServers.
+	// different target port use the forwarding method Node. It applies to realServers only with
+	// NAT.
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^([a-z0-9][-a-z0-9]*)?[a-z]([-a-z0-9]*[a-z0-9])?$`
@@ -408,7 +442,7 @@ const (
 
 // ForwardingMethod determines how connections reach real servers.
 //
-// +kubebuilder:validation:Enum=DR;Node;ClusterProxy
+// +kubebuilder:validation:Enum=DR;Node;ClusterProxy;NAT;TUN
 type ForwardingMethod string
 
 // Values of ForwardingMethod.
@@ -419,37 +453,11 @@ const (
 	ForwardingMethodNode ForwardingMethod = "Node"
 	// ForwardingMethodClusterProxy delegates connections to kube-proxy on the director's node.
 	ForwardingMethodClusterProxy ForwardingMethod = "ClusterProxy"
+	// ForwardingMethodNAT translates addresses on the director, keepalived's lvs_method NAT.
+	ForwardingMethodNAT ForwardingMethod = "NAT"
+	// ForwardingMethodTUN uses an IPIP tunnel, keepalived's lvs_method TUN.
+	ForwardingMethodTUN ForwardingMethod = "TUN"
 )
-
-// Persistence configures session affinity by client address.
-type Persistence struct {
-	// timeout is how long a client stays with its real server after its last connection ends, in
-	// whole seconds (keepalived: persistence_timeout). Defaults to 300s. The valid range is 1s to
-	// 744h.
-	// +kubebuilder:default="300s"
-	// +kubebuilder:validation:Type=string
-	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:Pattern=`^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$`
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('744h') && !self.contains('.') && !self.contains('ms')",message="must be whole seconds (no fraction, no ms), from 1s to 744h"
-	// +optional
-	Timeout metav1.Duration `json:"timeout,omitzero"`
-
-	// ipv4PrefixLength is the number of leading address bits that identify an IPv4 client. With 24,
-	// all clients in a /24 use the same real server. Defaults to 32.
-	// +kubebuilder:default=32
-	// +kubebuilder:validation:Minimum=1
-	// +kubebuilder:validation:Maximum=32
-	// +optional
-	IPv4PrefixLength int32 `json:"ipv4PrefixLength,omitempty"`
-
-	// ipv6PrefixLength is the number of leading address bits that identify an IPv6 client. Defaults
-	// to 128.
-	// +kubebuilder:default=128
-	// +kubebuilder:validation:Minimum=1
-	// +kubebuilder:validation:Maximum=128
-	// +optional
-	IPv6PrefixLength int32 `json:"ipv6PrefixLength,omitempty"`
-}
 
 // InternalClients determines what handles connections from clients on director nodes.
 //

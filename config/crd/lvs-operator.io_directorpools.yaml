@@ -490,6 +490,40 @@ spec:
                 - message: 'groups is immutable: create a new DirectorPool'
                   rule: '(has(self.groups) ? self.groups : 1) == (has(oldSelf.groups)
                     ? oldSelf.groups : 1)'
+              gateways:
+                description: |-
+                  gateways are the addresses through which real servers reply with the forwarding method NAT.
+                  The active director announces each one on the interface whose network contains it. Without a
+                  gateway, NAT requires nat.clientAddress Masqueraded.
+                items:
+                  description: Gateway is a router address for real servers, which
+                    moves with the VIPs.
+                  properties:
+                    address:
+                      description: |-
+                        address is an unused address on a network of the directors. It answers ping, but accepts no
+                        connections and cannot be a VIP.
+                      maxLength: 45
+                      minLength: 2
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an IPv4 or IPv6 address, without a zone and
+                          not IPv4-mapped
+                        rule: isIP(self)
+                      - message: 'must be in canonical form: lowercase, no leading
+                          zeros, and :: for the longest run of zero groups'
+                        rule: '!isIP(self) || ip.isCanonical(self)'
+                      - message: 'must be a unicast address: not unspecified, loopback,
+                          link-local, multicast or broadcast'
+                        rule: '!isIP(self) || ip(self).isGlobalUnicast()'
+                  required:
+                  - address
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - address
+                x-kubernetes-list-type: map
               gossip:
                 default: {}
                 description: gossip configures how directors monitor each other without
@@ -675,6 +709,14 @@ spec:
             required:
             - nodeSelector
             type: object
+            x-kubernetes-validations:
+            - message: gateways require election.groups 1, because replies must reach
+                the director that has the VIP
+              rule: '!has(self.gateways) || self.gateways.size() == 0 || self.election.groups
+                == 1'
+            - message: gateways require the guard
+              rule: '!has(self.gateways) || self.gateways.size() == 0 || !has(self.guard)
+                || self.guard != ''Disabled'''
           status:
             description: status reports how many addresses are assigned to Services.
               The manager writes it.

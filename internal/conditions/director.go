@@ -122,7 +122,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.connectionsSynced(in.Syncing)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode:       in.KubeProxyMode,
-		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT},
+		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges},
 		Conditions:          set.conditions,
 		Interface:           in.Interface,
 		MAC:                 in.MAC,

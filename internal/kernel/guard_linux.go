@@ -149,7 +149,7 @@ func missingNFT(module nft.Module) kmod.Missing {
 
 // settings converts the configuration for package guard, and resolves interface names.
 func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
-	s := guard.Settings{Uplink: config.node.Interface, Links: config.node.Links, Directors: config.directors, Features: config.features}
+	s := guard.Settings{Uplink: config.node.Interface, Secondary: config.node.Secondary, Links: config.node.Links, Directors: config.directors, Features: config.features}
 	if config.relay != nil {
 		relay := *config.relay
 		if len(relay.To) > 0 {

@@ -146,7 +146,8 @@ type Service struct {
 type DestinationKey struct {
 	Service ServiceKey
 	Addr    netip.Addr
-	Port    uint16
+	// Port is 0 in a service with several ports. IPVS then keeps the port that the client used.
+	Port uint16
 }
 
 // Destination holds the attributes of a destination.
@@ -170,7 +171,10 @@ type GuardKey struct {
 	VIP      netip.Addr
 	Protocol Protocol
 	Port     uint16
-	Marked   bool
+	// EndPort, if not 0, extends the entry to a range of ports. The service of a range is marked,
+	// and is named after its first port.
+	EndPort uint16
+	Marked  bool
 	// Refused, if not empty, is a range of clients whose packets to the service are dropped. The
 	// ranges of one service do not overlap.
 	Refused ClientRange
@@ -179,6 +183,11 @@ type GuardKey struct {
 	Proxied bool
 	// Internal is like Proxied, but only for the node's own pods and processes.
 	Internal bool
+	// Masqueraded gives the packets that IPVS translates the node's own address as their source.
+	Masqueraded bool
+	// Remote means that this node is not a real server of the marked service, so its packets must
+	// not reach a local socket. Unmarked services never have this node as a real server.
+	Remote bool
 	// For, if not zero, adds this port to that marked service of the same VIP, so that one service
 	// can have any set of ports. Such an entry is Marked, and also opens the port.
 	For ServicePort
@@ -233,6 +242,8 @@ const DummyLink = "dummy-lvs"
 type Node struct {
 	// Interface is the announcement interface.
 	Interface string
+	// Secondary are the other announcement interfaces, sorted. Missing interfaces are skipped.
+	Secondary []string `json:",omitempty"`
 	// Guard enables the nftables guard.
 	Guard bool
 	// Timeouts of IPVS connections; zero fields are left as they are.

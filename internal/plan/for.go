@@ -36,6 +36,7 @@ func For(s Snapshot) (Desired, []Rejection) {
 			desired.add(accepted, res)
 		}
 	}
+	desired.addGateway(&s)
 	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections

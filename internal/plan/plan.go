@@ -63,6 +63,8 @@ type LocalNode struct {
 	// node's own connections to an IPv4 VIP.
 	Interface string
 	Source    netip.Addr
+	// Connected are the networks of the node's interfaces.
+	Connected netstate.Networks
 	// Reach looks up the route to a real server, at most once for each address. If it is nil or
 	// returns false, the server is assumed to be adjacent.
 	Reach func(netip.Addr) (Reach, bool)
@@ -111,6 +113,8 @@ type Desired struct {
 	// memory it omits servers that are in State exactly as the spec lists them; use the Server
 	// method. It does not affect forwarding, and is nil in a plan restored from the checkpoint.
 	Servers map[netstate.DestinationKey]Server
+	// Gateway is valid if Key is one of the pool's gateways. It has the prefix length of its network.
+	Gateway netip.Prefix
 	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
 	Ejected ejection.Set
 }

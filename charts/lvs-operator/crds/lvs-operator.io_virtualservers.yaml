@@ -138,6 +138,12 @@ spec:
                   Node sends packets to a pod's node, which forwards them to the pod by DNAT. Hosts in
                   realServers still use DR.
 
+                  NAT translates the destination to a host's address and port. The host needs no VIP, and its
+                  replies pass through the director: see nat. It requires the DirectorPool's guard.
+
+                  TUN sends packets through an IPIP tunnel to a host, which may be behind a router. The host
+                  must run realserver with --tunnel, and its network must accept replies from the VIP.
+
                   ClusterProxy only announces the VIPs and delegates connections to kube-proxy, or its
                   replacement, on the director's node. It reaches any endpoint of serviceName, but the
                   scheduler, health checks and persistence have no effect, and servers may see a node's
@@ -146,6 +152,8 @@ spec:
                 - DR
                 - Node
                 - ClusterProxy
+                - NAT
+                - TUN
                 type: string
               healthChecks:
                 description: |-
@@ -591,6 +599,25 @@ spec:
                 - Directors
                 - ClusterProxy
                 type: string
+              nat:
+                description: nat configures the forwarding method NAT. If omitted,
+                  the client's address is preserved.
+                properties:
+                  clientAddress:
+                    description: |-
+                      clientAddress determines the source address that real servers see.
+
+                      With Preserved, the default, they see the client's address, and must route their replies
+                      through one of the DirectorPool's gateways. Open connections survive a takeover. Clients on
+                      the gateway's network or on a director are masqueraded, because replies would bypass IPVS.
+
+                      With Masqueraded, they see the active director's address. They need no gateway and may be
+                      behind a router, but open connections end when the VIP moves.
+                    enum:
+                    - Preserved
+                    - Masqueraded
+                    type: string
+                type: object
               onFailure:
                 default: Remove
                 description: |-
@@ -636,6 +663,16 @@ spec:
                     maximum: 128
                     minimum: 1
                     type: integer
+                  scope:
+                    description: |-
+                      scope determines which connections of a client share a real server. With Port, the default,
+                      each entry of ports chooses its own. With VirtualServer, all ports of a VIP share one, as FTP
+                      and SIP require. A server that fails any check is then out of service for all ports. It
+                      requires the DirectorPool's guard, and changing it ends open connections.
+                    enum:
+                    - Port
+                    - VirtualServer
+                    type: string
                   timeout:
                     default: 300s
                     description: |-
@@ -720,8 +757,18 @@ spec:
                   ports are the ports exposed on each VIP. Traffic to other ports is dropped. Port names must
                   be unique.
                 items:
-                  description: Port is a port exposed on every VIP of a VirtualServer.
+                  description: Port is a port or a range of ports exposed on every
+                    VIP of a VirtualServer.
                   properties:
+                    endPort:
+                      description: |-
+                        endPort makes this entry the range from port to endPort, inclusive; 1 to 65535 is all ports.
+                        Real servers see the port that the client used. A range shares its scheduler state, persistence
+                        and health, and requires the DirectorPool's guard. At most 64 entries can be ranges.
+                      format: int32
+                      maximum: 65535
+                      minimum: 1
+                      type: integer
                     name:
                       description: name identifies the port. With serviceName, it
                         selects the Service port of the same name.
@@ -752,7 +799,8 @@ spec:
                       description: |-
                         targetPort is the port that pods listen on, as a number or as the name of a container or
                         Service port. Defaults to port, or to the Service's target port with serviceName. Pods with a
-                        different target port use the forwarding method Node. It does not apply to realServers.
+                        different target port use the forwarding method Node. It applies to realServers only with
+                        NAT.
                       maxLength: 63
                       pattern: ^([a-z0-9][-a-z0-9]*)?[a-z]([-a-z0-9]*[a-z0-9])?$
                       x-kubernetes-int-or-string: true
@@ -764,6 +812,11 @@ spec:
                   required:
                   - port
                   type: object
+                  x-kubernetes-validations:
+                  - message: endPort must not be less than port
+                    rule: '!has(self.endPort) || self.endPort >= self.port'
+                  - message: targetPort cannot be combined with endPort
+                    rule: '!has(self.endPort) || !has(self.targetPort)'
                 maxItems: 1024
                 minItems: 1
                 type: array
@@ -842,8 +895,8 @@ spec:
                     port:
                       default: 0
                       description: |-
-                        port is the real server's port, if it differs from the port that clients connect to. Only the
-                        default, 0, is allowed, because direct routing cannot change ports.
+                        port is the real server's port, if it differs from the port that clients connect to. Any value
+                        but the default, 0, requires the forwarding method NAT and a single port.
                       format: int32
                       maximum: 65535
                       minimum: 0
@@ -959,7 +1012,7 @@ spec:
                   address:
                     description: |-
                       address is the sorry server's IP address. Like a real server, it must be allowed by the
-                      DirectorPool and must have the VIPs. It is not health checked.
+                      DirectorPool and be prepared for the forwarding method. It is not health checked.
                     maxLength: 45
                     minLength: 2
                     type: string
@@ -973,6 +1026,14 @@ spec:
                     - message: 'must be a unicast address: not unspecified, loopback,
                         link-local, multicast or broadcast'
                       rule: '!isIP(self) || ip(self).isGlobalUnicast()'
+                  port:
+                    description: |-
+                      port is the sorry server's port. It requires the forwarding method NAT and a single port.
+                      Defaults to the port of a real server that sets none.
+                    format: int32
+                    maximum: 65535
+                    minimum: 1
+                    type: integer
                 required:
                 - address
                 type: object
@@ -1045,9 +1106,30 @@ spec:
             - message: slowStart cannot be set with the schedulers fo and ovf, which
                 do not distribute connections in proportion to weight
               rule: '!has(self.slowStart) || !(self.scheduler in [''fo'', ''ovf''])'
-            - message: realServers[].port must be omitted or 0, because direct routing
-                cannot change ports
-              rule: '!has(self.realServers) || self.realServers.all(r, r.port == 0)'
+            - message: realServers[].port must be omitted or 0, and sorryServer.port
+                omitted, except with forwardingMethod NAT and a single port
+              rule: (!has(self.realServers) || self.realServers.all(r, r.port == 0))
+                && (!has(self.sorryServer) || !has(self.sorryServer.port)) || has(self.forwardingMethod)
+                && self.forwardingMethod == 'NAT' && self.ports.size() == 1 && !has(self.ports[0].endPort)
+            - message: nat requires forwardingMethod NAT
+              rule: '!has(self.nat) || has(self.forwardingMethod) && self.forwardingMethod
+                == ''NAT'''
+            - message: forwardingMethod NAT and TUN are for hosts; use Node with podSelector
+              rule: '!(has(self.forwardingMethod) && self.forwardingMethod in [''NAT'',
+                ''TUN'']) || !has(self.podSelector)'
+            - message: targetPort cannot be combined with forwardingMethod TUN or
+                persistence.scope VirtualServer, which cannot change ports
+              rule: '!(has(self.forwardingMethod) && self.forwardingMethod == ''TUN''
+                || has(self.persistence) && has(self.persistence.scope) && self.persistence.scope
+                == ''VirtualServer'') || self.ports.all(p, !has(p.targetPort))'
+            - message: forwardingMethod ClusterProxy cannot be combined with endPort
+                or persistence.scope VirtualServer
+              rule: '!(has(self.forwardingMethod) && self.forwardingMethod == ''ClusterProxy'')
+                || self.ports.all(p, !has(p.endPort)) && !(has(self.persistence) &&
+                has(self.persistence.scope) && self.persistence.scope == ''VirtualServer'')'
+            - message: with endPort, each health check except ICMP must have a port
+              rule: '!has(self.healthChecks) || self.ports.all(p, !has(p.endPort))
+                || self.healthChecks.all(c, has(c.port) || c.type == ''ICMP'')'
             - message: all realServers and addresses must have the same address family
               rule: '!has(self.realServers) || self.addresses.all(a, self.realServers.all(r,
                 a.contains('':'') == r.address.contains('':'')))'

@@ -46,6 +46,8 @@ type Settings struct {
 	// Uplink is the primary name of the announcement interface. nftables does not support
 	// alternative names.
 	Uplink string
+	// Secondary are the other announcement interfaces, by their primary names.
+	Secondary []string
 	// Links are the other interfaces on which packets from a VIP arrive.
 	Links []string
 	// Directors are the MAC addresses of the pool's other directors.

@@ -21,6 +21,12 @@ type Method struct {
 	KeepsVIP bool
 	// ViaNode means that the director sends to the pod's node, which applies DNAT.
 	ViaNode bool
+	// HostsOnly means that neither a pod nor a director can be a real server.
+	HostsOnly bool
+	// NeedsGateway means that the real server replies through one of the pool's gateways.
+	NeedsGateway bool
+	// Masquerades means that the real server sees the director's address.
+	Masquerades bool
 }
 
 var (
@@ -30,6 +36,12 @@ var (
 	Node = Method{Name: v1alpha1.ForwardingMethodNode, Kernel: netstate.DR, ChangesPorts: true, ViaNode: true}
 	// NodeTunnel reaches a pod through a node behind a router.
 	NodeTunnel = Method{Name: v1alpha1.ForwardingMethodNode, Kernel: netstate.TUN, ChangesPorts: true, ViaNode: true}
+	// NAT translates the destination.
+	NAT = Method{Name: v1alpha1.ForwardingMethodNAT, Kernel: netstate.NAT, ChangesPorts: true, HostsOnly: true, NeedsGateway: true}
+	// MasqueradedNAT translates the destination and the source.
+	MasqueradedNAT = Method{Name: v1alpha1.ForwardingMethodNAT, Kernel: netstate.NAT, ChangesPorts: true, HostsOnly: true, Masquerades: true}
+	// Tunnel encapsulates the unmodified packet.
+	Tunnel = Method{Name: v1alpha1.ForwardingMethodTUN, Kernel: netstate.TUN, KeepsVIP: true, HostsOnly: true}
 )
 
 // hostMethods has an entry for each value of spec.forwardingMethod. The empty value and Node
@@ -39,6 +51,8 @@ var hostMethods = map[v1alpha1.ForwardingMethod]Method{
 	v1alpha1.ForwardingMethodDR:           Direct,
 	v1alpha1.ForwardingMethodNode:         Direct,
 	v1alpha1.ForwardingMethodClusterProxy: Direct,
+	v1alpha1.ForwardingMethodNAT:          NAT,
+	v1alpha1.ForwardingMethodTUN:          Tunnel,
 }
 
 // ForHosts returns how a VirtualServer with the given spec.forwardingMethod reaches real servers

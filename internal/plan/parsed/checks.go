@@ -33,6 +33,9 @@ func readChecks(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		if err != nil {
 			return err
 		}
+		if check.Port == 0 && !check.Type.Portless() && vs.HasRanges() {
+			return fmt.Errorf("health check %q requires a port, because the VirtualServer has a port range", check.Name)
+		}
 		vs.Checks = append(vs.Checks, check)
 	}
 	if check, found := sortAndFindDuplicate(vs.Checks, func(a, b Check) int { return cmp.Compare(a.Name, b.Name) }); found {

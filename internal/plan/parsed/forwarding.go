@@ -11,10 +11,15 @@ import (
 func readForwarding(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	hosts, ok := forwarding.ForHosts(spec.ForwardingMethod)
 	vs.Method, vs.HostMethod, vs.ProxiesInternal = spec.ForwardingMethod, hosts, spec.InternalClients == v1alpha1.InternalClientsClusterProxy
+	if hosts == forwarding.NAT && spec.NAT != nil && spec.NAT.ClientAddress == v1alpha1.ClientAddressMasqueraded {
+		vs.HostMethod = forwarding.MasqueradedNAT
+	}
 	switch {
 	case !ok:
 		return fmt.Errorf("unknown forwarding method %q", vs.Method)
-	case vs.Method == v1alpha1.ForwardingMethodDR && vs.RemapsPorts():
+	case vs.Proxied() && vs.HasFixedPorts():
+		return fmt.Errorf("forwarding method %s does not support endPort or persistence.scope", vs.Method)
+	case vs.Method == hosts.Name && !hosts.ChangesPorts && vs.RemapsPorts():
 		return fmt.Errorf("forwarding method %s cannot change ports; remove targetPort or use forwardingMethod Node", vs.Method)
 	case vs.Method == v1alpha1.ForwardingMethodNode && vs.ChoosesServers():
 		return fmt.Errorf("scheduler %s chooses individual servers, but with forwarding method %s directors choose nodes; use another scheduler", vs.Service.Scheduler, vs.Method)

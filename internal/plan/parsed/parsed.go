@@ -54,9 +54,11 @@ type VirtualServer struct {
 	Service netstate.Service
 	// prefix4 and prefix6 are the persistence prefixes of each family.
 	prefix4, prefix6 uint8
-	Selection        Selection
-	Policy           Policy
-	Drained          DrainedServers
+	// sharesPersistence means that several ports form one IPVS service.
+	sharesPersistence bool
+	Selection         Selection
+	Policy            Policy
+	Drained           DrainedServers
 	// SourceRanges is empty if all clients may connect.
 	SourceRanges iprange.Ranges
 	// ProxiesInternal means that the cluster's service proxy handles clients on a director's node.
@@ -70,21 +72,6 @@ func (vs *VirtualServer) PersistencePrefix(vip netip.Addr) uint8 {
 	}
 	return vs.prefix6
 }
-
-// Port is one entry of spec.ports.
-type Port struct {
-	Protocol netstate.Protocol
-	Number   uint16
-	Name     string
-	// Target and TargetName are the numeric and named forms of targetPort.
-	Target     uint16
-	TargetName string
-	// reserved holds the names of all ports of a Service. It is nil in a user's VirtualServer.
-	reserved map[string]struct{}
-}
-
-// String returns the port in the form 80/TCP.
-func (p Port) String() string { return fmt.Sprintf("%d/%s", p.Number, p.Protocol) }
 
 // RealServer is one entry of spec.realServers.
 type RealServer struct {
@@ -146,38 +133,6 @@ func readClients(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		vs.SourceRanges = append(vs.SourceRanges, clients)
 	}
 	return nil
-}
-
-func readPorts(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
-	if len(spec.Ports) == 0 {
-		return errors.New("spec.ports is empty")
-	}
-	for _, p := range spec.Ports {
-		protocol, ok := protocols[p.Protocol]
-		if !ok {
-			return fmt.Errorf("unknown protocol %q", p.Protocol)
-		}
-		if p.Port < 1 || p.Port > maxPort {
-			return fmt.Errorf("port %d is out of range", p.Port)
-		}
-		if p.TargetPort.IntVal < 0 || p.TargetPort.IntVal > maxPort {
-			return fmt.Errorf("targetPort %d is out of range", p.TargetPort.IntVal)
-		}
-		vs.Ports = append(vs.Ports, Port{
-			Protocol: protocol, Number: uint16(p.Port), Name: p.Name, Target: uint16(p.TargetPort.IntVal), TargetName: p.TargetPort.StrVal,
-		})
-	}
-	compare := func(a, b Port) int {
-		return cmp.Or(cmp.Compare(a.Number, b.Number), cmp.Compare(a.Protocol, b.Protocol))
-	}
-	if port, found := sortAndFindDuplicate(vs.Ports, compare); found {
-		return fmt.Errorf("port %s is listed twice", port)
-	}
-	return nil
-}
-
-var protocols = map[v1alpha1.Protocol]netstate.Protocol{
-	"": netstate.TCP, v1alpha1.ProtocolTCP: netstate.TCP, v1alpha1.ProtocolUDP: netstate.UDP, v1alpha1.ProtocolSCTP: netstate.SCTP,
 }
 
 // sortAndFindDuplicate sorts list and returns its first repeated element.
@@ -251,6 +206,9 @@ func readRealServers(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error 
 		if err != nil {
 			return err
 		}
+		if server.Port != 0 && vs.HasFixedPorts() {
+			return fmt.Errorf("real server %s cannot have a port, because of endPort or persistence.scope", server.Addr)
+		}
 		vs.RealServers = append(vs.RealServers, server)
 	}
 	compare := func(a, b RealServer) int { return cmp.Or(a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port)) }
@@ -306,4 +264,17 @@ func Addresses(vs *v1alpha1.VirtualServer) []netip.Addr {
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	return slices.Compact(addresses)
+}
+
+// Gateways returns the valid gateway addresses of a pool, which may be nil.
+func Gateways(pool *v1alpha1.DirectorPool) (addresses []netip.Addr) {
+	if pool == nil {
+		return nil
+	}
+	for _, gateway := range pool.Spec.Gateways {
+		if addr, err := iprange.ParseAddr(string(gateway.Address)); err == nil {
+			addresses = append(addresses, addr)
+		}
+	}
+	return addresses
 }

@@ -32,7 +32,9 @@ type Policy struct {
 	Percent    bool
 	Hysteresis uint64
 	Sorry      netip.Addr
-	Overrule   bool
+	// SorryPort is 0 unless the spec sets one.
+	SorryPort uint16
+	Overrule  bool
 	// PassiveDetection is empty if the pool decides.
 	PassiveDetection v1alpha1.PassiveDetection
 	// MaxReportedWeight is the largest weight that a health check response may report.
@@ -136,6 +138,9 @@ func (p *Policy) readSorryServer(sorry *v1alpha1.SorryServer, realServers []Real
 	if slices.ContainsFunc(realServers, func(r RealServer) bool { return r.Addr == addr }) {
 		return fmt.Errorf("sorry server %s is also a real server", addr)
 	}
-	p.Sorry = addr
+	if sorry.Port < 0 || sorry.Port > maxPort {
+		return fmt.Errorf("port %d of the sorry server is out of range", sorry.Port)
+	}
+	p.Sorry, p.SorryPort = addr, uint16(sorry.Port)
 	return nil
 }

@@ -1,0 +1,60 @@
+package v1alpha1
+
+// NAT configures the forwarding method NAT.
+type NAT struct {
+	// clientAddress determines the source address that real servers see.
+	//
+	// With Preserved, the default, they see the client's address, and must route their replies
+	// through one of the DirectorPool's gateways. Open connections survive a takeover. Clients on
+	// the gateway's network or on a director are masqueraded, because replies would bypass IPVS.
+	//
+	// With Masqueraded, they see the active director's address. They need no gateway and may be
+	// behind a router, but open connections end when the VIP moves.
+	// +optional
+	ClientAddress ClientAddress `json:"clientAddress,omitempty"`
+}
+
+// ClientAddress determines the source address that real servers see with NAT.
+//
+// +kubebuilder:validation:Enum=Preserved;Masqueraded
+type ClientAddress string
+
+// Values of ClientAddress.
+const (
+	ClientAddressPreserved   ClientAddress = "Preserved"
+	ClientAddressMasqueraded ClientAddress = "Masqueraded"
+)
+
+// Gateway is a router address for real servers, which moves with the VIPs.
+type Gateway struct {
+	// address is an unused address on a network of the directors. It answers ping, but accepts no
+	// connections and cannot be a VIP.
+	// +required
+	Address IPAddress `json:"address,omitempty"`
+}
+
+// Reasons that concern the forwarding method NAT.
+const (
+	// ReasonNoGateway excludes a real server because the DirectorPool has no gateway on the
+	// interface that leads to it.
+	ReasonNoGateway = "NoGateway"
+
+	// ReasonPortNotTranslatable excludes a real server that has another port than the VIP. IPVS does
+	// not translate the port of a persistent service that uses a firewall mark.
+	ReasonPortNotTranslatable = "PortNotTranslatable"
+
+	// ReasonNoReply means that a real server receives connections, but none of its replies pass
+	// through the director.
+	ReasonNoReply = "NoReply"
+
+	// ReasonForwardingDisabled means that the director's node does not forward the packets of real
+	// servers.
+	ReasonForwardingDisabled = "ForwardingDisabled"
+
+	// ReasonRepliesDropped means that a firewall on the director's node drops the replies of real
+	// servers.
+	ReasonRepliesDropped = "RepliesDropped"
+
+	// ReasonFTPHelperLoaded means that the kernel module ip_vs_ftp breaks passive FTP through NAT.
+	ReasonFTPHelperLoaded = "FTPHelperLoaded"
+)

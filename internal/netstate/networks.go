@@ -1,0 +1,22 @@
+package netstate
+
+import "net/netip"
+
+// Network is an address of the node with its prefix length, and the interface that has it.
+type Network struct {
+	Link    string
+	Address netip.Prefix
+}
+
+// Networks are the networks to which a node is connected.
+type Networks []Network
+
+// Of returns the first network with the longest prefix that contains an address, or the zero Network.
+func (n Networks) Of(addr netip.Addr) (best Network) {
+	for _, network := range n {
+		if prefix := network.Address; !prefix.IsSingleIP() && prefix.Contains(addr) && prefix.Bits() > best.Address.Bits() {
+			best = network
+		}
+	}
+	return best
+}
