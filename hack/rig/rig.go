@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
@@ -37,6 +38,8 @@ type Config struct {
 	Tools []string
 	// Files maps names in the guest to files or directories on this machine.
 	Files map[string]string
+	// Kernel selects the guest's kernel. The default is that of Debian's stable release.
+	Kernel machine.Choice
 	// MemoryMiB is the guest's memory. The default is 2048.
 	MemoryMiB int
 	// CoarseTimers trades timer resolution for CPU time in an emulated guest. Benchmarks leave it off.

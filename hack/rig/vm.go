@@ -121,7 +121,7 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 		if err := machine.Install(preparing, tools.Progress, Needs()...); err != nil {
 			return err
 		}
-		if c.Kernel, err = machine.DebianKernel(preparing, tools.Cache, tools.Progress); err != nil {
+		if c.Kernel, err = machine.ChosenKernel(preparing, config.Kernel, tools.Cache, tools.Progress); err != nil {
 			return err
 		}
 		if c.Accelerator, err = guest.ChooseAccelerator(preparing, guest.Auto, tools.Cache, c.Kernel, tools.Progress); err != nil {

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 	"github.com/lvs-operator/lvs-operator/hack/rig"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
@@ -27,6 +28,7 @@ var (
 	all     = flag.Bool("all", false, "also run the long scenarios")
 	product = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
 	inGuest = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
+	kernel  = flag.String("kernel", string(machine.Stable), "guest kernel: stable (this host's Debian release) or new (Debian's newest)")
 )
 
 // All reports whether the long scenarios are selected.
@@ -58,7 +60,11 @@ func Main(m *testing.M) {
 
 func runInGuest(ctx context.Context) (code int, err error) {
 	began := time.Now()
-	files, err := monitoringFiles(ctx)
+	choice, err := machine.ParseChoice(*kernel)
+	if err != nil {
+		return 0, err
+	}
+	files, err := guestFiles(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -67,7 +73,7 @@ func runInGuest(ctx context.Context) (code int, err error) {
 	}
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
-		Files: files, MemoryMiB: 3072, CoarseTimers: true, Env: rig.EmulationEnv(), Progress: os.Stdout,
+		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, Env: rig.EmulationEnv(), Progress: os.Stdout,
 	})
 	if err != nil {
 		return 0, err

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
-	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
@@ -28,16 +26,6 @@ const (
 	prometheusAddress = "127.0.0.1:9090"
 )
 
-// monitoringFiles returns the files that StartPrometheus needs in the guest.
-func monitoringFiles(ctx context.Context) (map[string]string, error) {
-	tools, err := toolchain.New(os.Stdout)
-	if err != nil {
-		return nil, err
-	}
-	bundle, err := machine.UnpackProgram(ctx, tools.Cache, "prometheus", "/usr/bin/prometheus", os.Stdout)
-	return map[string]string{"prometheus": bundle.Dir, "monitoring": filepath.Join(tools.Root, "charts/lvs-operator/monitoring")}, err
-}
-
 // StartPrometheus runs Debian's Prometheus with the chart's alerts until the test ends. It returns
 // when it has scraped each daemon.
 func StartPrometheus(t *testing.T, daemons ...*Daemon) {
@@ -47,7 +35,7 @@ func StartPrometheus(t *testing.T, daemons ...*Daemon) {
 	for _, d := range daemons {
 		config += fmt.Sprintf("  - {targets: ['%s:%d'], labels: {node: %s}}\n", d.node.ManagementIP(), d.metricsPort, d.node)
 	}
-	command := append(machine.BundleCommand(network.BinDir+"/prometheus", "prometheus"),
+	command := Debian("prometheus",
 		"--config.file=config.yaml", "--storage.tsdb.path=data", "--web.listen-address="+prometheusAddress, "--log.level=error")
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	cmd.Dir, cmd.Stderr = t.TempDir(), t.Output()

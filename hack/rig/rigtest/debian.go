@@ -1,0 +1,55 @@
+package rigtest
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+)
+
+// Files of Debian's keepalived package in the guest.
+const (
+	// KeepalivedSample is /etc/keepalived/keepalived.conf.sample.
+	KeepalivedSample = network.BinDir + "/keepalived.conf.sample"
+	// KeepalivedSamples is the directory /usr/share/doc/keepalived/samples.
+	KeepalivedSamples = network.BinDir + "/keepalived-samples"
+)
+
+// debianPrograms maps Debian packages to the directory of the program with the same name.
+var debianPrograms = map[string]string{"keepalived": "/usr/sbin", "prometheus": "/usr/bin", "vsftpd": "/usr/sbin"}
+
+// Debian returns the command line that runs keepalived, prometheus or vsftpd in the guest.
+func Debian(program string, args ...string) []string {
+	return append(machine.BundleCommand(filepath.Join(network.BinDir, program), program), args...)
+}
+
+// guestFiles returns the files that tests need in the guest. Packages are unpacked rather than
+// installed, so none of their services start on this machine.
+func guestFiles(ctx context.Context) (map[string]string, error) {
+	tools, err := toolchain.New(os.Stdout)
+	if err != nil {
+		return nil, err
+	}
+	files := map[string]string{filepath.Base(MonitoringDir): filepath.Join(tools.Root, "charts/lvs-operator/monitoring")}
+	for name, dir := range debianPrograms {
+		bundle, err := machine.UnpackProgram(ctx, tools.Cache, name, filepath.Join(dir, name), os.Stdout)
+		if err != nil {
+			return nil, err
+		}
+		files[name] = bundle.Dir
+	}
+	tree, err := machine.UnpackTree(ctx, tools.Cache, "keepalived", os.Stdout)
+	if err != nil {
+		return nil, err
+	}
+	const samples = "usr/share/doc/keepalived/samples"
+	if _, err := os.Stat(filepath.Join(tree, samples)); err != nil {
+		tree = "/" // The package is installed, so nothing was downloaded.
+	}
+	files[filepath.Base(KeepalivedSamples)] = filepath.Join(tree, samples)
+	files[filepath.Base(KeepalivedSample)] = filepath.Join(tree, "etc/keepalived/keepalived.conf.sample")
+	return files, nil
+}
