@@ -2,6 +2,7 @@ package conditions
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -38,11 +39,20 @@ func Ports(address Address, report func(health.Probe) health.Report) []live.Port
 		ports = append(ports, live.Port{
 			Target: live.TargetOf(key), Owner: live.Owner{Namespace: owner.Namespace, VirtualServer: owner.Name},
 			Scheduler: address.State.Services[key].Scheduler, Marked: key.Marked, Proxied: address.Desired.Policy(key).Proxied,
-			QuorumLost: lost, Servers: servers[key],
+			Ranges: rangesOf(address.Desired, key), QuorumLost: lost, Servers: servers[key],
 		})
 	}
 	slices.SortFunc(ports, func(a, b live.Port) int { return a.Compare(b.Target) })
 	return ports
+}
+
+func rangesOf(desired plan.Desired, key netstate.ServiceKey) (ranges []live.PortRange) {
+	if desired.Policy(key).SeveralPorts {
+		for _, r := range desired.State.PortsOf(key) {
+			ranges = append(ranges, live.PortRange{Protocol: r.Protocol.String(), First: r.First, Last: r.Last})
+		}
+	}
+	return ranges
 }
 
 // unplannedServer describes a destination in the kernel that is not a real server of the plan: a
@@ -56,7 +66,7 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 		server.State = string(v1alpha1.ObservedUp)
 	}
 	switch _, planned := desired.Server(key); {
-	case netstate.IsNodeDestination(key, destination):
+	case desired.IsNode(key, destination):
 		server.Kind, server.Address = live.Node, netip.AddrPortFrom(cmp.Or(desired.Nodes[key.Addr], key.Addr), key.Port)
 	case key.Addr == desired.Policy(key.Service).Sorry:
 		server.Kind = live.SorryServer
@@ -88,6 +98,10 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) liv
 	for _, check := range address.Desired.Checks[key] {
 		if kind := check.Probe.Target.Type; kind == health.Node || kind == health.RemoteNode {
 			check.Name = nodeCheckName
+		}
+		// With several ports, a check without a port of its own runs once for each.
+		if slices.ContainsFunc(server.Checks, func(c live.Check) bool { return c.Name == check.Name }) {
+			check.Name += fmt.Sprintf(" (%d, %s)", check.Probe.Target.Port, check.Probe.Target.Type)
 		}
 		if report := in.Report(check.Probe); !report.LastAttempt.IsZero() {
 			server.Checks = append(server.Checks, live.Check{

@@ -47,7 +47,7 @@ func newServiceSummary(address Address, service netstate.ServiceKey) *serviceSum
 	policy := address.Desired.Policy(service)
 	_, lost := address.QuorumLost[service]
 	scale := uint64(max(1, policy.Scale))
-	sorry := address.State.Destinations[netstate.DestinationKey{Service: service, Addr: policy.Sorry, Port: service.Port}]
+	sorry := address.State.Destinations[address.Desired.SorryKey(service)]
 	return &serviceSummary{
 		service: service, excluded: map[string]int{},
 		lost: lost, quorum: (policy.Quorum + scale - 1) / scale,

@@ -25,6 +25,8 @@ type survey struct {
 	services map[netstate.ServiceKey]*serviceSummary
 	// order lists the keys of services, sorted.
 	order []netstate.ServiceKey
+	// broken is the first destinationState.broken.
+	broken Failure
 }
 
 // destinationState is the state of one real server in one service.
@@ -37,6 +39,8 @@ type destinationState struct {
 	detail observation
 	// weight is its weight in the kernel.
 	weight uint32
+	// broken is why the connections that it gets fail.
+	broken Failure
 }
 
 func (s destinationState) excluded() Failure { return Failure{s.server.Reason, s.server.Message} }
@@ -66,6 +70,7 @@ func newSurvey(in Outcome) survey {
 			if t := s.services[key.Service]; t != nil {
 				id := s.serverOf(key)
 				found := inspect(in, address, key, s.listed[id])
+				s.broken = cmp.Or(s.broken, found.broken)
 				t.count(key.Addr, found)
 				s.at(id).add(found, t)
 			}
@@ -126,7 +131,7 @@ func (s *survey) addDraining(address Address, now time.Time) {
 	for key, since := range address.Draining {
 		t := s.services[key.Service]
 		destination, present := address.State.Destinations[key]
-		if !present || t == nil || key.Addr == t.sorry || netstate.IsNodeDestination(key, destination) {
+		if !present || t == nil || key.Addr == t.sorry || address.Desired.IsNode(key, destination) {
 			continue
 		}
 		if p := s.at(s.serverOf(key)); p.draining.IsZero() || since.Before(p.draining) {
@@ -169,6 +174,9 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	found.health, found.detail = healthOf(in, address.Desired.Checks[key])
 	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
 		found.health, found.detail = health.Down, observation{reason: EjectedReason(e.Cause), since: e.Since}
+	}
+	if broken := address.Broken[key]; broken.isSet() && found.weight > 0 {
+		found.broken, found.health, found.detail = broken, health.Down, observation{reason: broken.String()}
 	}
 	if why, unready := address.Desired.Unready[key]; unready {
 		found.health, found.detail = health.Down, observation{reason: cmp.Or(why, "its pod is not ready")}
@@ -224,7 +232,7 @@ func (p *serverState) add(found destinationState, t *serviceSummary) {
 	}
 	p.mergeHealth(found.health, found.detail)
 	p.included++
-	if found.weight > 0 {
+	if found.weight > 0 && !found.broken.isSet() {
 		p.active++
 	} else if found.health == health.Up && found.enabled() && t.sorryActive() {
 		p.sorry = t.sorry

@@ -47,6 +47,10 @@ type Address struct {
 	Refused map[netstate.ServiceKey]Failure
 	// Dropped holds the services whose clients cannot reach the active director, by unmarked key.
 	Dropped map[netstate.ServiceKey]Failure
+	// Broken holds the NAT destinations whose connections fail although their checks may pass.
+	Broken map[netstate.DestinationKey]Failure
+	// Note is appended to the message of the condition Programmed while that is True.
+	Note string
 	// Desired is the plan, State the kernel's state, and Draining the start time of each drain.
 	Desired  plan.Desired
 	State    netstate.State
@@ -80,7 +84,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	if overruled := in.overruled(); overruled != "" && ready.status == metav1.ConditionTrue {
 		ready.reason, ready.message = v1alpha1.ReasonChecksOverruled, overruled
 	}
-	if dropped := in.dropped(); dropped.isSet() && ready.status == metav1.ConditionTrue {
+	if dropped := cmp.Or(in.dropped(), survey.broken); dropped.isSet() && ready.status == metav1.ConditionTrue {
 		ready = notReady(dropped.Reason, dropped.Message)
 	}
 	set.ready(accepted, programmed, ready)
@@ -135,8 +139,11 @@ func (s *conditionSet) programmed(in Outcome, accepted metav1.Condition) metav1.
 			return s.set(kind, metav1.ConditionUnknown, v1alpha1.ReasonNoDirector, fmt.Sprintf("no director is active for %s; check the pool's directors with kubectl get directors", addr))
 		}
 	}
-	return s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonProgrammed,
-		"all addresses are announced by "+joinLimited(directorsOf(in), ", "))
+	message := "all addresses are announced by " + joinLimited(directorsOf(in), ", ")
+	if i := slices.IndexFunc(addresses, func(addr netip.Addr) bool { return in.Addresses[addr].Note != "" }); i >= 0 {
+		message += "; " + in.Addresses[addresses[i]].Note
+	}
+	return s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonProgrammed, message)
 }
 
 // failure returns why the VirtualServer is not programmed on one of its VIPs. It ignores failures
@@ -249,7 +256,11 @@ func display(in Outcome, counts v1alpha1.RealServerCounts) *v1alpha1.VirtualServ
 		addresses = append(addresses, string(address))
 	}
 	for _, p := range spec.Ports {
-		ports = append(ports, fmt.Sprintf("%d/%s", p.Port, cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)))
+		numbers := fmt.Sprint(p.Port)
+		if p.EndPort > p.Port {
+			numbers += fmt.Sprint("-", p.EndPort)
+		}
+		ports = append(ports, numbers+"/"+string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)))
 	}
 	realServers := fmt.Sprintf("%d/%d", counts.Ready, counts.Total)
 	if proxied(spec) {
@@ -270,7 +281,10 @@ func methodsOf(in Outcome) []string {
 	used := map[string]struct{}{}
 	for _, address := range in.Addresses {
 		for key, destination := range address.Desired.State.Destinations {
-			if netstate.IsNodeDestination(key, destination) {
+			if owner, known := address.Desired.Owners[key.Service]; known && owner != nameOf(in.VirtualServer) {
+				continue
+			}
+			if address.Desired.IsNode(key, destination) {
 				used[string(v1alpha1.ForwardingMethodNode)] = struct{}{}
 			} else {
 				used[destination.Method.String()] = struct{}{}

@@ -51,6 +51,7 @@ type guardConfig struct {
 	relay     *guard.Relay
 	directors *[]net.HardwareAddr
 	sync      *ipvs.Sync
+	nat       *netstate.Translation
 	// features are those of all entries that this process has added.
 	features guard.Features
 }
@@ -149,7 +150,10 @@ func missingNFT(module nft.Module) kmod.Missing {
 
 // settings converts the configuration for package guard, and resolves interface names.
 func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
-	s := guard.Settings{Uplink: config.node.Interface, Secondary: config.node.Secondary, Links: config.node.Links, Directors: config.directors, Features: config.features}
+	s := guard.Settings{
+		Uplink: config.node.Interface, Secondary: config.node.Secondary, Links: config.node.Links, Directors: config.directors,
+		Features: config.features, NAT: config.nat,
+	}
 	if config.relay != nil {
 		relay := *config.relay
 		if len(relay.To) > 0 {
@@ -176,7 +180,7 @@ func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
 }
 
 // adoptable returns the entries that a rebuilt table starts with: those of the kernel's VIPs and
-// services, and the source ranges, extra ports and proxied services that the index remembers.
+// services, and the port ranges, extra ports and qualifying entries that the index remembers.
 func (g *Guard) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 	addresses, err := g.links.NodeAddresses(ctx)
 	if err != nil {
@@ -192,17 +196,20 @@ func (g *Guard) adoptable(ctx context.Context) ([]netstate.GuardKey, error) {
 	if err != nil {
 		return nil, err
 	}
+	for key := range ours {
+		for k := range g.index.get(key).guard {
+			if k.Qualifies() || k.IsExtraPort() || k.EndPort != 0 {
+				entries = append(entries, k)
+			}
+			if k.EndPort != 0 {
+				delete(services, netstate.ServiceKey{Key: key, Protocol: k.Protocol, Port: k.Port, Marked: true})
+			}
+		}
+	}
 	for k := range services {
 		entries = append(entries, netstate.GuardKey{VIP: k.Key.Addr, Protocol: k.Protocol, Port: k.Port})
 		if k.Marked {
 			entries = append(entries, netstate.GuardKey{VIP: k.Key.Addr, Protocol: k.Protocol, Port: k.Port, Marked: true})
-		}
-	}
-	for key := range ours {
-		for k := range g.index.get(key).guard {
-			if k.Refused != "" || k.Proxied || k.Internal || k.IsExtraPort() {
-				entries = append(entries, k)
-			}
 		}
 	}
 	return entries, nil

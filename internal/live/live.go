@@ -7,7 +7,9 @@ package live
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -74,7 +76,10 @@ type Owner struct {
 type Port struct {
 	Target
 	Owner
-	Scheduler string `json:"scheduler,omitempty"`
+	// Ranges lists all ports of an IPVS service that has several. Target then has the first, and the
+	// addresses of a director's Servers have port 0.
+	Ranges    []PortRange `json:"ranges,omitempty"`
+	Scheduler string      `json:"scheduler,omitempty"`
 	// Marked means that IPVS identifies the service by a firewall mark.
 	Marked bool `json:"marked,omitempty"`
 	// Proxied means that kube-proxy handles the connections, so there are no servers.
@@ -86,6 +91,35 @@ type Port struct {
 	Traffic *Traffic `json:"traffic,omitempty"`
 	// Servers is sorted by address.
 	Servers []Server `json:"servers,omitempty"`
+}
+
+// PortRange is an inclusive range of ports.
+type PortRange struct {
+	Protocol string `json:"protocol"`
+	First    uint16 `json:"first"`
+	Last     uint16 `json:"last"`
+}
+
+// String returns text such as "21/TCP" or "5000-5100/UDP".
+func (r PortRange) String() string {
+	return netstate.PortRange{Protocol: protocols[r.Protocol], First: r.First, Last: r.Last}.String()
+}
+
+// Name returns Target.String, with all ports if there are several.
+func (p *Port) Name() string {
+	if len(p.Ranges) == 0 {
+		return p.String()
+	}
+	ports := make([]string, len(p.Ranges))
+	for i, r := range p.Ranges {
+		ports[i] = r.String()
+	}
+	return net.JoinHostPort(p.VIP.String(), strings.Join(ports, ","))
+}
+
+// CanProbe reports whether a handshake can test the port. The first port of a range may be unused.
+func (p *Port) CanProbe() bool {
+	return p.IsTCP() && (len(p.Ranges) == 0 || slices.Contains(p.Ranges, PortRange{p.Protocol, p.Port, p.Port}))
 }
 
 // Kind distinguishes the entries of Port.Servers.
@@ -106,7 +140,7 @@ type Server struct {
 	Kind    Kind           `json:"kind"`
 	Address netip.AddrPort `json:"address"`
 	Pod     string         `json:"pod,omitempty"`
-	// Method is DR, TUN, or Node for a pod behind a node. It is empty for an excluded server.
+	// Method is DR, NAT, TUN, or Node for a pod behind a node. It is empty for an excluded server.
 	Method string `json:"method,omitempty"`
 	// Via is the address of the node through which a pod is reached.
 	Via netip.Addr `json:"via,omitzero"`

@@ -85,6 +85,7 @@ type phase uint8
 const (
 	kernelStopsAnswering phase = iota
 	guardDisabled
+	guardClosesRange
 	guardRemarks
 	guardAdmits
 	guardRefuses
@@ -125,6 +126,7 @@ type step struct {
 //   - Marking starts or stops after new services and destinations are added, and before a new
 //     service opens. So when a service becomes marked or unmarked, each packet finds one of the
 //     two.
+//   - The entries of a port range are deleted first, because a new range may overlap it.
 //   - After a ruleset flush, the guard opens existing services before it drops other traffic. A
 //     guard that is removed while its VIP stays stops dropping first. A working service has no gap.
 //   - A service that another program deleted is closed until it has its destinations again: see
@@ -229,9 +231,11 @@ func guardPhase(have, want State) func(Verb, GuardKey) phase {
 			return guardStopsDropping
 		case !k.isService():
 			return guardDrops
-		case k.qualifies() && verb == Del:
-			return pick(want.HasService(k), guardAdmits, guardStopsDropping)
-		case k.qualifies():
+		case k.EndPort != 0 && verb == Del:
+			return pick(k.Qualifies(), guardAdmits, guardClosesRange)
+		case k.Qualifies() && verb == Del:
+			return pick(want.hasPort(k), guardAdmits, guardStopsDropping)
+		case k.Qualifies():
 			return guardRefuses
 		case k.IsExtraPort():
 			return pick(verb == Del, guardCloses, guardOpens)

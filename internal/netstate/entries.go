@@ -70,14 +70,16 @@ func (k GuardKey) String() string {
 		return "guard " + k.VIP.String()
 	}
 	service := protocolName(k.Protocol) + " " + netip.AddrPortFrom(k.VIP, k.Port).String()
+	if k.EndPort != 0 {
+		service += " through " + strconv.Itoa(int(k.EndPort))
+	}
 	if k.Refused != "" {
 		return "guard refuses " + service + " to " + string(k.Refused)
 	}
-	if k.Proxied {
-		return "guard proxied " + service
-	}
-	if k.Internal {
-		return "guard internal " + service
+	for _, flag := range k.flags() {
+		if *flag.set {
+			return "guard " + flag.name + " " + service
+		}
 	}
 	if k.IsExtraPort() {
 		service += " for " + protocolName(k.For.Protocol) + " " + strconv.Itoa(int(k.For.Number))
@@ -85,16 +87,29 @@ func (k GuardKey) String() string {
 	return "guard " + markedName(k.Marked) + service
 }
 
-// qualifies reports whether the entry restricts or redirects a service. The service must not be
+// guardFlag is a field of a GuardKey with its name in the text form.
+type guardFlag struct {
+	name string
+	set  *bool
+}
+
+// flags returns the boolean fields that qualify a service. At most one is set.
+func (k *GuardKey) flags() [4]guardFlag {
+	return [...]guardFlag{{"proxied", &k.Proxied}, {"internal", &k.Internal}, {"masqueraded", &k.Masqueraded}, {"remote", &k.Remote}}
+}
+
+// Qualifies reports whether the entry restricts or redirects a service. The service must not be
 // opened without it.
-func (k GuardKey) qualifies() bool { return k.Refused != "" || k.Proxied || k.Internal }
+func (k GuardKey) Qualifies() bool {
+	return k.Refused != "" || k.Proxied || k.Internal || k.Masqueraded || k.Remote
+}
 
 // IsExtraPort reports whether the entry adds a port to a marked service: see GuardKey.For.
 func (k GuardKey) IsExtraPort() bool { return k.For != ServicePort{} }
 
 // opens reports whether the entry opens a port.
 func (k GuardKey) opens() bool {
-	return k.IsExtraPort() || k.isService() && !k.Marked && !k.qualifies()
+	return k.IsExtraPort() || k.isService() && !k.Marked && !k.Qualifies()
 }
 
 // service returns the service that the entry marks packets for, or the unmarked one that it opens.
@@ -120,7 +135,8 @@ func (s State) HasService(k GuardKey) bool {
 func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
 		compareBools(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareBools(a.Proxied, b.Proxied),
-		compareBools(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number))
+		compareBools(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number),
+		cmp.Compare(a.EndPort, b.EndPort), compareBools(a.Masqueraded, b.Masqueraded), compareBools(a.Remote, b.Remote))
 }
 
 // Keys returns the sorted keys that have an entry.

@@ -137,13 +137,12 @@ func (r *tokenReader) guard(s State) {
 		return
 	}
 	refuses := r.optional("refuses")
-	k := GuardKey{Proxied: !refuses && r.optional("proxied")}
-	k.Internal = !refuses && !k.Proxied && r.optional("internal")
-	k.Marked, k.Protocol = !k.qualifies() && r.optional("marked"), r.protocol()
-	k.VIP, k.Port = r.addrPort()
-	if !k.isService() {
-		r.fail("a service without protocol and port")
+	var k GuardKey
+	for _, flag := range k.flags() {
+		*flag.set = !refuses && !k.Qualifies() && r.optional(flag.name)
 	}
+	k.Marked, k.Protocol = !k.Qualifies() && r.optional("marked"), r.protocol()
+	r.ports(&k)
 	if k.Marked && !refuses && r.optional("for") {
 		k.For.Protocol = r.protocol()
 		number, err := strconv.ParseUint(r.next(), 10, 16)
@@ -160,6 +159,17 @@ func (r *tokenReader) guard(s State) {
 		}
 	}
 	put(r, s.Guard, k, Present{})
+}
+
+func (r *tokenReader) ports(k *GuardKey) {
+	if k.VIP, k.Port = r.addrPort(); !k.isService() {
+		r.fail("a service without protocol and port")
+	}
+	if r.optional("through") {
+		if k.EndPort = uint16(r.number(math.MaxUint16)); k.EndPort <= k.Port {
+			r.fail("the last port %d is not above the first", k.EndPort)
+		}
+	}
 }
 
 func (r *tokenReader) addressEntry(s State) {

@@ -10,7 +10,7 @@ var (
 
 // Path is what the packets of a forwarded TCP connection show of their real server.
 type Path struct {
-	// To is their destination: the VIP on a director, and the pod on the pod's node.
+	// To is their destination: the VIP, or the real server after NAT and on a pod's node.
 	To netip.AddrPort
 	// Via is their next hop or the end of their tunnel. It is the address of To if they do not
 	// leave the node.

@@ -3,6 +3,7 @@ package netstate
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 )
 
@@ -35,6 +36,11 @@ func (r PortRange) Compare(other PortRange) int {
 	return cmp.Or(cmp.Compare(r.Protocol, other.Protocol), cmp.Compare(r.First, other.First), cmp.Compare(r.Last, other.Last))
 }
 
+// Entry returns the guard entry that opens the ports on a VIP.
+func (r PortRange) Entry(vip netip.Addr) GuardKey {
+	return GuardKey{VIP: vip, Protocol: r.Protocol, Port: r.First, EndPort: pick(r.First == r.Last, 0, r.Last)}
+}
+
 // Ports returns the ports of an entry that concerns a service.
 func (k GuardKey) Ports() PortRange { return PortRange{k.Protocol, k.Port, max(k.Port, k.EndPort)} }
 
@@ -64,4 +70,18 @@ func (s State) ServiceAt(key Key, protocol Protocol, port uint16) (ServiceKey, b
 	service := ServiceKey{Key: key, Protocol: protocol, Port: port}
 	_, found := s.Services[service]
 	return service, found
+}
+
+// hasPort reports whether the entry's port names a service, or is an additional port of one.
+func (s State) hasPort(k GuardKey) bool {
+	if s.HasService(k) {
+		return true
+	}
+	for service := range s.Services {
+		extra := GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port, Marked: true, For: ServicePort{service.Protocol, service.Port}}
+		if _, found := s.Guard[extra]; found {
+			return true
+		}
+	}
+	return false
 }

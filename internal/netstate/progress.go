@@ -71,7 +71,7 @@ func (p *Progress) Failed(op Op, err error) {
 func (p *Progress) unguarded(op Op) bool {
 	change, isGuard := op.(GuardChange)
 	_, drops := p.State.Guard[GuardKey{VIP: change.Entry.VIP}]
-	return isGuard && !drops && !change.Entry.qualifies()
+	return isGuard && !drops && !change.Entry.Qualifies()
 }
 
 // Halt skips all remaining operations.

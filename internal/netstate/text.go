@@ -23,6 +23,7 @@ var ErrText = errors.New("invalid state text")
 //	guard refuses TCP 192.0.2.1:80 to 10.0.0.0-10.0.0.255
 //	guard proxied TCP 192.0.2.1:8080
 //	guard internal TCP 192.0.2.1:80
+//	guard masqueraded UDP 192.0.2.1:5000 through 5100
 //	address 192.0.2.1 dev dummy-lvs src 10.0.0.2
 //	service TCP 192.0.2.1:80 wrr persistence 300 prefix 24
 //	destination TCP 192.0.2.1:80 10.0.0.7:80 DR weight 1
@@ -139,12 +140,15 @@ func (w *textWriter) destination(k DestinationKey, v Destination) {
 
 func (w *textWriter) guard(k GuardKey) {
 	w.address(k.VIP)
-	proxied := k.Proxied || k.Internal
-	if (k.Marked || proxied) && !k.isService() {
-		w.fail("%s is marked or proxied, but is not a service", k)
+	kinds := pick(k.Marked, 1, 0) + pick(k.Refused != "", 1, 0)
+	for _, flag := range k.flags() {
+		kinds += pick(*flag.set, 1, 0)
 	}
-	if proxied && (k.Marked || k.Refused != "" || k.Proxied == k.Internal) {
-		w.fail("%s combines proxying with another attribute", k)
+	if kinds > pick(k.isService(), 1, 0) {
+		w.fail("%s combines attributes, or has one but is not a service", k)
+	}
+	if k.EndPort != 0 && (k.EndPort <= k.Port || !k.isService()) {
+		w.fail("%s has an invalid port range", k)
 	}
 	if k.Refused != "" && !k.refuses() {
 		w.fail("%s has an invalid address range, or combines it with another attribute", k)

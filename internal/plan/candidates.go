@@ -196,6 +196,8 @@ func (r *resolver) reach(addr netip.Addr) route {
 func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *admission.Denial {
 	reach := r.reach(addr)
 	switch {
+	case method.HostsOnly:
+		return r.checkHost(addr, method)
 	case !method.Adjacent, !reach.known, reach.Local && r.isDirector(addr):
 		return nil
 	case reach.Local:
@@ -218,7 +220,7 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 // would: over TCP, by direct routing on the announcement interface. Another director would schedule
 // the probe like a client's connection.
 func (r *resolver) canProbeVIP(c *candidate, p parsed.Port) bool {
-	if !c.method.KeepsVIP || !c.method.Adjacent || p.Protocol != netstate.TCP || r.isDirector(c.addr) {
+	if !c.method.KeepsVIP || !c.method.Adjacent || p.Protocol != netstate.TCP || p.End != 0 || r.isDirector(c.addr) {
 		return false
 	}
 	reach := r.reach(c.addr)

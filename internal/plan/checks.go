@@ -108,6 +108,25 @@ func Services(spec *v1alpha1.VirtualServerSpec) []string {
 	return names
 }
 
+// checksOfPorts returns the distinct health checks of a candidate for all ports of a service.
+func (r *resolver) checksOfPorts(vs *parsed.VirtualServer, c *candidate, key netstate.DestinationKey, ports []parsed.Port) []Check {
+	if !ports[0].Fixed {
+		return checksOf(vs.Checks, key, r.canProbeVIP(c, ports[0]))
+	}
+	var checks []Check
+	for i, check := range vs.Checks {
+		probed := ports
+		if check.Port != 0 || check.Type.Portless() {
+			probed = ports[:1]
+		}
+		for _, p := range probed {
+			key.Service.Port, key.Port = p.Number, p.Number
+			checks = append(checks, checksOf(vs.Checks[i:i+1], key, r.canProbeVIP(c, p))...)
+		}
+	}
+	return slices.Compact(checks)
+}
+
 // checksOf returns the health checks of a destination. Unless direct is set, a check of type VIP
 // falls back to a TCP check of the server's own address.
 func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) []Check {

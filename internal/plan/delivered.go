@@ -8,16 +8,20 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// node returns the destination of the pod's node.
-func (p Delivered) node(pod netstate.DestinationKey) netstate.DestinationKey {
-	return netstate.DestinationKey{Service: pod.Service, Addr: p.By, Port: pod.Service.Port}
+// Node returns the destination of the pod's node.
+func (p Delivered) Node(pod netstate.DestinationKey) netstate.DestinationKey {
+	node := netstate.DestinationKey{Service: pod.Service, Addr: p.By}
+	if pod.Port != 0 {
+		node.Port = pod.Service.Port
+	}
+	return node
 }
 
 // addNodeDestinations adds the nodes of those servers that are delivered pods.
 func (d *Desired) addNodeDestinations(service netstate.ServiceKey, servers []netstate.DestinationKey) {
 	for _, key := range servers {
 		if pod, ok := d.Delivered[key]; ok && key.Service == service {
-			addToNode(d.State, pod.node(key), pod.Destination)
+			addToNode(d.State, pod.Node(key), pod.Destination)
 		}
 	}
 }
@@ -27,7 +31,7 @@ func (d *Desired) collapsePods(want netstate.State) {
 	for key, pod := range d.Delivered {
 		if destination, present := want.Destinations[key]; present {
 			delete(want.Destinations, key)
-			addToNode(want, pod.node(key), destination)
+			addToNode(want, pod.Node(key), destination)
 		}
 	}
 }
@@ -63,7 +67,7 @@ func (d Desired) ExpandPods(have netstate.Observation, prefer func(netstate.Dest
 	})
 	for _, key := range pods {
 		pod := d.Delivered[key]
-		node := pod.node(key)
+		node := pod.Node(key)
 		expanded.State.Destinations[key] = pod.Destination
 		delete(expanded.State.Destinations, node)
 		delete(seen.Destinations, node)
@@ -71,7 +75,7 @@ func (d Desired) ExpandPods(have netstate.Observation, prefer func(netstate.Dest
 	remaining := map[netstate.DestinationKey]uint32{}
 	for _, key := range pods {
 		pod := d.Delivered[key]
-		node := pod.node(key)
+		node := pod.Node(key)
 		observed, present := have.Destinations[node]
 		if !present {
 			continue

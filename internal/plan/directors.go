@@ -20,6 +20,9 @@ func (r *resolver) marked(vs *parsed.VirtualServer) bool {
 	if !r.snapshot.guarded() || vs.Proxied() {
 		return false
 	}
+	if vs.HostMethod.HostsOnly {
+		return r.snapshot.Marked
+	}
 	if r.snapshot.Marked || r.isDirector(vs.Policy.Sorry) {
 		return true
 	}

@@ -46,10 +46,33 @@ func (d Desired) Ejectable(port uint16, statusOf func(health.Probe) health.Statu
 		}
 		if status, _ := expanded.CombinedHealth(key, statusOf); status == health.Up {
 			path := netstate.Path{To: netip.AddrPortFrom(d.Key.Addr, port), Via: d.nextHop(key, own)}
+			if destination.Method == netstate.NAT {
+				path = netstate.Path{To: netip.AddrPortFrom(key.Addr, key.Port), Via: cmp.Or(d.Routers[key.Addr], key.Addr)}
+			}
 			servers = append(servers, ejection.Server{Key: key, Path: path, Checks: probesOf(d.Checks[key])})
 		}
 	}
 	return servers
+}
+
+// EjectableAt returns the services that can eject a server, among those whose packets leave IPVS
+// with a destination: a port of the VIP or, with NAT, of a real server.
+func (d Desired) EjectableAt(to netip.AddrPort, statusOf func(health.Probe) health.Status, own []netip.Addr) (services []ejection.Service) {
+	var ports []uint16
+	if to.Addr() == d.Key.Addr {
+		ports = append(ports, to.Port())
+	}
+	for _, key := range d.Translated() {
+		if key.Service.Protocol == netstate.TCP && netip.AddrPortFrom(key.Addr, key.Port) == to {
+			ports = append(ports, key.Service.Port)
+		}
+	}
+	for _, port := range ports {
+		if servers := d.Ejectable(port, statusOf, own); ejection.Max(len(servers)) > 0 {
+			services = append(services, servers)
+		}
+	}
+	return services
 }
 
 // nextHop returns netstate.Path.Via for a server.

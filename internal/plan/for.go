@@ -10,7 +10,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
-	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 	"github.com/lvs-operator/lvs-operator/internal/plan/slowstart"
 )
@@ -37,6 +36,7 @@ func For(s Snapshot) (Desired, []Rejection) {
 		}
 	}
 	desired.addGateway(&s)
+	desired.addRouters(res)
 	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections
@@ -77,30 +77,20 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	keepLastPods(vs, candidates)
 	service.Scheduler, _ = schedulerFor(vs, candidates)
 	sorry, problem := res.sorryServer(vs)
-	refused := s.refusedClients(vs)
-	for _, p := range vs.Ports {
-		key := netstate.ServiceKey{Key: s.Key, Protocol: p.Protocol, Port: p.Number, Marked: marked}
+	qualifiers, local := s.qualifiers(vs), res.servesLocally(candidates, sorry)
+	for _, ports := range vs.PortGroups() {
+		first := ports[0]
+		key := netstate.ServiceKey{Key: s.Key, Protocol: first.Protocol, Port: first.Number, Marked: marked || first.Fixed}
 		d.State.Services[key] = service
 		d.Owners[key] = vs.Name
 		if guarded {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number}] = netstate.Present{}
+			d.addGuardEntries(key, ports, qualifiers, local)
 		}
-		if guarded && (vs.Proxied() || vs.ProxiesInternal) {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number, Proxied: vs.Proxied(), Internal: !vs.Proxied()}] = netstate.Present{}
-		}
-		for _, clients := range refused {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number, Refused: clients}] = netstate.Present{}
-		}
-		if marked {
-			d.State.Guard[netstate.GuardKey{VIP: vip, Protocol: p.Protocol, Port: p.Number, Marked: true}] = netstate.Present{}
-		}
-		servers, weights := d.addDestinations(key, p, vs, candidates, res)
+		servers, weights := d.addDestinations(key, ports, vs, candidates, res)
 		policy := resolvePolicy(&vs.Policy, weights)
 		policy.Sorry, policy.SorryProblem, policy.Proxied = sorry, problem, vs.Proxied()
-		policy.NoEjection = !s.ejects(vs)
-		if vs.HostMethod != forwarding.Direct {
-			policy.SorryMethod = vs.HostMethod.Kernel
-		}
+		policy.NoEjection, policy.SeveralPorts = !s.ejects(vs) || first.Fixed, first.Fixed
+		policy.setHostMethod(vs, key, first)
 		d.Policies[key] = &policy
 		d.scale(servers, policy.Scale)
 		d.addNodeDestinations(key, servers)
@@ -110,13 +100,12 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 // addDestinations adds the real servers of one service. It returns those that are destinations or
 // delivered pods, and the weights that count toward the quorum.
 func (d *Desired) addDestinations(
-	service netstate.ServiceKey, p parsed.Port, vs *parsed.VirtualServer, candidates []*candidate, res *resolver,
+	service netstate.ServiceKey, ports []parsed.Port, vs *parsed.VirtualServer, candidates []*candidate, res *resolver,
 ) (servers []netstate.DestinationKey, weights []uint32) {
-	only := vs.CountPorts(p.Protocol) == 1
+	only := vs.CountPorts(service.Protocol) == 1
 	_, equalWeights := schedulerFor(vs, candidates)
 	for _, candidate := range candidates {
-		targetPort, mismatch := candidate.targetPort(p, only)
-		key := netstate.DestinationKey{Service: service, Addr: candidate.addr, Port: cmp.Or(targetPort, service.Port)}
+		key, mismatch := candidate.destinationKey(vs, service, ports, only)
 		server := candidate.server()
 		leaves := candidate.keepsConnections() && service.Protocol != netstate.UDP
 		if candidate.out() && !leaves {
@@ -142,7 +131,7 @@ func (d *Desired) addDestinations(
 		if candidate.unready != "" {
 			d.Unready[key] = candidate.unready
 		}
-		if checks := append(checksOf(vs.Checks, key, res.canProbeVIP(candidate, p)), candidate.nodeChecks()...); len(checks) > 0 {
+		if checks := append(res.checksOfPorts(vs, candidate, key, ports), candidate.nodeChecks()...); len(checks) > 0 {
 			d.Checks[key] = checks
 		}
 	}

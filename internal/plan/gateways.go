@@ -48,8 +48,8 @@ func (d *Desired) addGateway(s *Snapshot) {
 	}
 }
 
-// gatewayOf returns the gateway through which a real server must reply, or why it has none.
-func (r *resolver) gatewayOf(server netip.Addr) (netip.Addr, *admission.Denial) {
+// checkGateway excludes a real server that has no gateway to reply through.
+func (r *resolver) checkGateway(server netip.Addr) *admission.Denial {
 	reach, problems := r.reach(server), ""
 	for _, addr := range parsed.Gateways(r.snapshot.Pool) {
 		switch network, problem := r.snapshot.gatewayNetwork(addr); {
@@ -57,9 +57,9 @@ func (r *resolver) gatewayOf(server netip.Addr) (netip.Addr, *admission.Denial) 
 		case problem != "":
 			problems = " (" + addr.String() + " " + problem + ")"
 		case !reach.known || reach.Link == network.Link:
-			return addr, nil
+			return nil
 		}
 	}
-	return netip.Addr{}, admission.Deny(v1alpha1.ReasonNoGateway,
+	return admission.Deny(v1alpha1.ReasonNoGateway,
 		"the DirectorPool has no gateway on the interface to %s%s; add one to its spec.gateways, or set nat.clientAddress to Masqueraded", server, problems)
 }

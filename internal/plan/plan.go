@@ -113,6 +113,8 @@ type Desired struct {
 	// memory it omits servers that are in State exactly as the spec lists them; use the Server
 	// method. It does not affect forwarding, and is nil in a plan restored from the checkpoint.
 	Servers map[netstate.DestinationKey]Server
+	// Routers maps the NAT destinations behind a router to that router. The checkpoint omits it.
+	Routers map[netip.Addr]netip.Addr
 	// Gateway is valid if Key is one of the pool's gateways. It has the prefix length of its network.
 	Gateway netip.Prefix
 	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
@@ -134,8 +136,12 @@ type Policy struct {
 	Quorum, Hysteresis uint64
 	// Sorry is the address of the sorry server, or the zero Addr. The server is not in State.
 	Sorry netip.Addr
-	// SorryMethod is the sorry server's forwarding method. Zero means direct routing.
-	SorryMethod netstate.Method `json:",omitempty"`
+	// SorryPort is the sorry server's port, if NAT changes it.
+	SorryPort uint16 `json:",omitempty"`
+	// HostMethod is the forwarding method of hosts and the sorry server. Zero means direct routing.
+	HostMethod netstate.Method `json:",omitempty"`
+	// SeveralPorts means that the service has a range or a list of ports, so its destinations have port 0.
+	SeveralPorts bool `json:",omitempty"`
 	// SorryProblem explains why the sorry server in the spec cannot be used.
 	SorryProblem string `json:",omitempty"`
 	// Proxied means that the cluster's service proxy handles the connections on the director's

@@ -60,6 +60,9 @@ func (r *resolver) addSelected(vs *parsed.VirtualServer, add func(*candidate)) {
 // EndpointSlices, if any.
 func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualServer, ports [][]EndpointPort) *candidate {
 	next := &candidate{addr: addr, source: fromPod, pod: pod, uid: pod.UID, adminState: newAdminState(), method: r.snapshot.methodForPod(vs, pod, addr, ports)}
+	if vs.HostMethod.HostsOnly {
+		next.method = vs.HostMethod // CheckPod excludes the pod, and its node must not forward to it.
+	}
 	if !next.method.ViaNode {
 		next.unready, next.quiesced = r.unreadyDirector(addr)
 	}

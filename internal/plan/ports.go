@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
@@ -15,7 +16,7 @@ import (
 // none. only means that p is the VirtualServer's only port of its protocol.
 func (c *candidate) targetPort(p parsed.Port, only bool) (uint16, *admission.Denial) {
 	switch {
-	case !c.method.ChangesPorts:
+	case !c.method.ChangesPorts || p.Fixed:
 		return cmp.Or(c.port, p.Number), c.checkSamePort(p)
 	case c.port != 0:
 		return c.port, nil
@@ -43,6 +44,22 @@ func (c *candidate) targetPort(p parsed.Port, only bool) (uint16, *admission.Den
 	}
 }
 
+// destinationKey returns the candidate's key in the service of a group of ports, and why it cannot
+// receive their connections, if it cannot.
+func (c *candidate) destinationKey(vs *parsed.VirtualServer, service netstate.ServiceKey, ports []parsed.Port, only bool) (netstate.DestinationKey, *admission.Denial) {
+	key := netstate.DestinationKey{Service: service, Addr: c.addr}
+	for _, p := range ports {
+		port, mismatch := c.targetPort(p, only)
+		if !p.Fixed {
+			key.Port = cmp.Or(port, service.Port)
+		}
+		if mismatch != nil {
+			return key, mismatch
+		}
+	}
+	return key, checkTranslatable(vs, service, key.Port)
+}
+
 // checkSamePort excludes a candidate that does not listen on the port that clients connect to.
 func (c *candidate) checkSamePort(p parsed.Port) *admission.Denial {
 	if c.pod != nil && p.Remapped() {
@@ -61,6 +78,9 @@ func (c *candidate) checkSamePort(p parsed.Port) *admission.Denial {
 		return nil
 	case len(ports) == 0:
 		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service has no %s port, but clients connect to %s", p.Protocol, p)
+	case p.Fixed:
+		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service targets port %s, but clients connect to %s, and endPort and persistence.scope cannot change ports",
+			describePorts(ports), p)
 	default:
 		return admission.Deny(v1alpha1.ReasonServicePortMismatch, "the Service targets port %s, but clients connect to %s and direct routing cannot change ports",
 			describePorts(ports), p)

@@ -89,13 +89,23 @@ func isLost(t weightSum, policy Policy, was, known bool) bool {
 	}
 }
 
+// SorryKey returns the destination of a service's sorry server. Its address is zero if there is none.
+func (d Desired) SorryKey(service netstate.ServiceKey) netstate.DestinationKey {
+	policy := d.Policy(service)
+	key := netstate.DestinationKey{Service: service, Addr: policy.Sorry}
+	if !policy.SeveralPorts {
+		key.Port = cmp.Or(policy.SorryPort, service.Port)
+	}
+	return key
+}
+
 // sorryServer returns the destination of a service's sorry server. It returns false if there is
 // none, or if the address is also a real server.
 func (d Desired) sorryServer(service netstate.ServiceKey) (netstate.DestinationKey, netstate.Destination, bool) {
 	policy := d.Policy(service)
-	key := netstate.DestinationKey{Service: service, Addr: policy.Sorry, Port: service.Port}
+	key := d.SorryKey(service)
 	_, isRealServer := d.State.Destinations[key]
-	destination := netstate.Destination{Method: cmp.Or(policy.SorryMethod, forwarding.Direct.Kernel), Weight: max(policy.Scale, 1)}
+	destination := netstate.Destination{Method: cmp.Or(policy.HostMethod, forwarding.Direct.Kernel), Weight: max(policy.Scale, 1)}
 	return key, destination, policy.Sorry.IsValid() && !isRealServer
 }
 

@@ -188,7 +188,7 @@ func TestSorryServer(t *testing.T) {
 func TestSorryServerUsesItsForwardingMethod(t *testing.T) {
 	for method, want := range map[netstate.Method]netstate.Method{0: netstate.DR, netstate.NAT: netstate.NAT} {
 		desired := desiredOf(nil)
-		desired.Policies[testWeb] = &Policy{Quorum: 1, Sorry: sorryAddr, SorryMethod: method}
+		desired.Policies[testWeb] = &Policy{Quorum: 1, Sorry: sorryAddr, HostMethod: method}
 		got, _, _ := Evaluate(desired, observed(nil, 0), byPort(nil), Memory{}, noon)
 		if method := got.Destinations[webSorry].Method; method != want {
 			t.Errorf("method = %s, want %s", method, want)

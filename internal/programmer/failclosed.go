@@ -97,6 +97,10 @@ func refusalsFirst(stages [][]netstate.Op) [][]netstate.Op {
 			refusals, restricted[serviceOf(change.Entry)] = append(refusals, op), true
 			continue
 		}
+		if isGuard && change.Verb == netstate.Del && change.Entry.EndPort != 0 {
+			refusals = append(refusals, op) // A port range must not outlast its source ranges.
+			continue
+		}
 		if isGuard && change.Verb != netstate.Del {
 			opened[serviceOf(change.Entry)] = true
 		}
@@ -161,6 +165,11 @@ func unenforced(want, have netstate.State, failures map[netstate.ServiceKey]erro
 			services[service] = notEnforced(cmp.Or(failures[service], cause))
 		}
 	}
+	for k := range want.Guard {
+		if err := services[serviceOf(k)]; err != nil && k.IsExtraPort() {
+			services[netstate.ServiceKey{Key: netstate.Key{Addr: k.VIP}, Protocol: k.For.Protocol, Port: k.For.Number}] = err
+		}
+	}
 	return services
 }
 
@@ -171,7 +180,7 @@ func (r *reconciler) close(ctx context.Context, state *netstate.State, services 
 	closed, drops := state.Clone(), false
 	maps.DeleteFunc(closed.Guard, func(k netstate.GuardKey, _ netstate.Present) bool {
 		drops = drops || k == netstate.GuardKey{VIP: k.VIP}
-		return services[serviceOf(k)] != nil && k.Refused == "" && !k.Marked
+		return services[serviceOf(k)] != nil && k.Refused == "" && (!k.Marked || k.IsExtraPort())
 	})
 	if drops && r.change(ctx, state, closed) {
 		return

@@ -27,6 +27,7 @@ const (
 	hasEjectable
 	hasLinks
 	hasNodes
+	hasTranslation
 	hasStatelessTCP
 	hasStatelessSCTP
 	hasOtherTCP
@@ -37,10 +38,14 @@ const (
 type summary struct {
 	has                                 [traits]bool
 	services, destinations, quorumsLost int
+	// translation is nil for a key that does not use NAT.
+	translation *netstate.Translation
 }
 
 func (e *entry) summarize() summary {
 	s := summary{services: len(e.outcome.State.Services), destinations: len(e.outcome.State.Destinations)}
+	s.translation = e.translation()
+	s.has[hasTranslation] = s.translation != nil
 	s.has[isAdopted] = e.phase == adopted
 	s.has[isManaged] = e.phase == adopted || e.phase == planned
 	s.has[isAnnounceable] = e.announceable()
@@ -82,6 +87,8 @@ func (e *entry) summarize() summary {
 type index struct {
 	with                                [traits]keySet
 	services, destinations, quorumsLost int
+	// translationTaken means that no key's translation has changed since Store.takeTranslation.
+	translationTaken bool
 }
 
 // update must be called after every change of an entry.
@@ -93,6 +100,7 @@ func (x *index) replace(key netstate.Key, e *entry, now summary) {
 			x.with[i].set(key, has)
 		}
 	}
+	x.translationTaken = x.translationTaken && sameTranslation(now.translation, e.indexed.translation)
 	x.services += now.services - e.indexed.services
 	x.destinations += now.destinations - e.indexed.destinations
 	x.quorumsLost += now.quorumsLost - e.indexed.quorumsLost

@@ -1,7 +1,10 @@
 package programmer
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -40,11 +43,14 @@ func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, w
 			}
 		}
 	}
+	untranslated := l.untranslatable(want)
+	untranslated.removeServices(want)
 	noGuard := l.lacks(kernel.GuardModule)
 	if noGuard == nil {
-		return want, nil
+		return want, untranslated
 	}
 	removed := needGuard(key, want, noGuard)
+	maps.Copy(removed, untranslated)
 	removed.removeServices(want)
 	// Without the guard, the cluster's proxy takes its ports on any VIP that reaches the node, and
 	// a VIP without services would only expose the node's own ports.
@@ -65,6 +71,24 @@ func needGuard(key netstate.Key, want netstate.State, cause error) withheld {
 			services[service] = notEnforced(cause)
 		case k.Marked && services[service] == nil:
 			services[service] = fmt.Errorf("%s needs firewall marks: %w", key, cause)
+		}
+	}
+	return services
+}
+
+// untranslatable returns the NAT services if the guard cannot untrack replies or masquerade.
+func (l *limits) untranslatable(want netstate.State) (services withheld) {
+	var cause error
+	for _, module := range kernel.NATModules {
+		cause = cmp.Or(cause, l.lacks(string(module)))
+	}
+	if cause == nil {
+		return nil
+	}
+	services, servers := withheld{}, want.Translation().Servers
+	for k, destination := range want.Destinations {
+		if destination.Method == netstate.NAT && slices.Contains(servers, k.Addr) {
+			services[k.Service.Unmarked()] = fmt.Errorf("%s uses NAT: %w", k.Service, cause)
 		}
 	}
 	return services

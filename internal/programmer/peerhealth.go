@@ -178,7 +178,7 @@ func podHealthByNode(
 	byNode := map[netstate.DestinationKey][]netstate.DestinationKey{}
 	for key, pod := range desired.Delivered {
 		if _, listed := reported[key]; !listed {
-			node := netstate.DestinationKey{Service: key.Service, Addr: pod.By, Port: key.Service.Port}
+			node := pod.Node(key)
 			byNode[node] = append(byNode[node], key)
 		}
 	}

@@ -191,7 +191,7 @@ func (j *job) diff(have netstate.Observation, want netstate.State) {
 	for _, op := range have.Diff(want) {
 		guard, isGuard := op.(netstate.GuardChange)
 		switch {
-		case j.phase != planned || j.confirmed || safeUnconfirmed(op, have.State):
+		case j.phase != planned || j.confirmed || safeUnconfirmed(op, have.State) || j.hasGateway(have.State):
 			ops = append(ops, op)
 		case isGuard && netstate.Pauses(have.State, want, guard.Entry):
 			// Without the API server, this entry is the only proof that the service may be restored.
@@ -206,6 +206,11 @@ func (j *job) diff(have netstate.Observation, want netstate.State) {
 	j.stages = refusalsFirst(netstate.Stages(ops))
 }
 
+// hasGateway reports whether the key is a gateway, which needs no service, and is in the kernel.
+func (j *job) hasGateway(have netstate.State) bool {
+	return j.desired.Gateway.IsValid() && len(have.Addresses) > 0
+}
+
 // safeUnconfirmed reports whether a plan from a checkpoint, which may be outdated, may perform op.
 // It must not add or remove services, or entries that depend on one. It may restore a service whose
 // guard entry still exists: that entry is added last and removed first, so another program must
@@ -213,6 +218,10 @@ func (j *job) diff(have netstate.Observation, want netstate.State) {
 func safeUnconfirmed(op netstate.Op, have netstate.State) bool {
 	guarded := func(k netstate.ServiceKey) bool {
 		_, present := have.Guard[netstate.GuardKey{VIP: k.Key.Addr, Protocol: k.Protocol, Port: k.Port, Marked: k.Marked}]
+		if !present && k.Marked {
+			ranged, _ := have.ServiceAt(k.Key, k.Protocol, k.Port)
+			return ranged == k
+		}
 		return present
 	}
 	switch change := op.(type) {
@@ -222,11 +231,17 @@ func safeUnconfirmed(op netstate.Op, have netstate.State) bool {
 		_, present := have.Services[change.Entry.Service]
 		return present || guarded(change.Entry.Service)
 	case netstate.GuardChange:
-		if change.Entry.Port != 0 {
-			return have.HasService(change.Entry)
+		if k := change.Entry; k.Port != 0 {
+			return have.HasService(k) || k.Qualifies() && isOpen(have, k)
 		}
 	}
 	return len(have.Services) > 0
+}
+
+// isOpen reports whether the port of an entry belongs to a service, which may be named after another.
+func isOpen(have netstate.State, k netstate.GuardKey) bool {
+	_, found := have.ServiceAt(netstate.Key{Addr: k.VIP}, k.Protocol, k.Port)
+	return found
 }
 
 // execute performs the stages of all jobs in lockstep, with one kernel call for each stage.
@@ -307,7 +322,7 @@ func (j *job) result() (outcome Outcome, next time.Duration) {
 	}
 	if !j.aborted {
 		err := cmp.Or(j.progress.Err(), j.unconfirmed)
-		outcome.State, outcome.ServiceErrors, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Usable()
+		outcome.State, outcome.ServiceErrors, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Usable() || j.hasGateway(j.progress.State)
 		outcome.Programmed, outcome.Err = err == nil, err
 		if err == nil || isWaiting(err) || len(outcome.ServiceErrors) > 0 {
 			next = j.nextReconcile(outcome.ServiceErrors)

@@ -25,6 +25,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -51,6 +52,10 @@ type Kernel interface {
 	// Intact reports in constant time whether a service exists. It may also return false if other
 	// services are missing.
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
+	// SetTranslation sets the NAT destinations and gateways of all keys.
+	SetTranslation(context.Context, netstate.Translation) error
+	// CheckForwarding returns an error if the node does not route the replies of a real server.
+	CheckForwarding(context.Context, netip.Addr) error
 	// Digests returns a hash of each key's state, without thresholds, scheduler flags and connections.
 	Digests(context.Context) (map[netstate.Key]uint64, error)
 	// DigestOf returns the hash that Digests would return for a state, or false if it is unpredictable.
@@ -140,11 +145,14 @@ func (w *Worker) runBatch(ctx context.Context, keys ...netstate.Key) {
 	jobs := w.startJobs(keys, w.settings)
 	w.mu.Unlock()
 
+	guardErr := w.syncTranslation(ctx)
 	w.reconciler.apply(ctx, jobs)
+	w.reconciler.checkTranslated(ctx, jobs, guardErr)
 	for _, j := range jobs {
 		w.reconciler.failClosed(ctx, j)
 		w.finish(ctx, j, start)
 	}
+	_ = w.syncTranslation(ctx) // It only removes unused entries, and the next batch retries.
 
 	w.mu.Lock()
 	w.batch = nil

@@ -28,7 +28,9 @@ const (
 
 	statsConnections    = 1
 	statsInPackets      = 2
+	statsOutPackets     = 3
 	statsInBytes        = 4
+	statsOutBytes       = 5
 	statsConnectionRate = 6
 	statsInPacketRate   = 7
 	statsInByteRate     = 9
@@ -141,10 +143,11 @@ func decodeDestination(attributes *netlink.AttributeDecoder, family uint16) (net
 	return netip.AddrPortFrom(addr, binary.BigEndian.Uint16(port[:])), traffic
 }
 
-// decodeCounters omits the counters of replies, which only NAT passes through IPVS.
+// decodeCounters sets Sent only if there are replies, which only NAT passes through IPVS.
 func decodeCounters(to *live.Traffic) func(*netlink.AttributeDecoder) error {
 	return func(attributes *netlink.AttributeDecoder) error {
 		to.Rate = &live.Rate{}
+		var sent live.Volume
 		for attributes.Next() {
 			switch attributes.Type() {
 			case statsConnections:
@@ -153,6 +156,12 @@ func decodeCounters(to *live.Traffic) func(*netlink.AttributeDecoder) error {
 				to.Received.Packets = attributes.Uint64()
 			case statsInBytes:
 				to.Received.Bytes = attributes.Uint64()
+			case statsOutPackets:
+				if sent.Packets = attributes.Uint64(); sent.Packets > 0 {
+					to.Sent = &sent
+				}
+			case statsOutBytes:
+				sent.Bytes = attributes.Uint64()
 			case statsConnectionRate:
 				to.Rate.Connections = float64(attributes.Uint64())
 			case statsInPacketRate:

@@ -34,6 +34,8 @@ type Kernel interface {
 	Intact(context.Context, netstate.ServiceKey) (bool, error)
 	Digests(context.Context) (map[netstate.Key]uint64, error)
 	DigestOf(netstate.Key, netstate.State) (uint64, bool)
+	SetTranslation(context.Context, netstate.Translation) error
+	CheckForwarding(context.Context, netip.Addr) error
 }
 
 // ContractNode is the node that Contract prepares. The kernel under test must have its interface.

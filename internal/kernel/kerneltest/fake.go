@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 
@@ -342,3 +343,9 @@ func (f *Fake) applyDestination(c netstate.DestinationChange) error {
 	}
 	return nil
 }
+
+// SetTranslation does nothing, because a Translation is not a part of the observable state.
+func (*Fake) SetTranslation(ctx context.Context, _ netstate.Translation) error { return ctx.Err() }
+
+// CheckForwarding behaves like a node that forwards on all interfaces.
+func (*Fake) CheckForwarding(ctx context.Context, _ netip.Addr) error { return ctx.Err() }

@@ -14,8 +14,12 @@ func (c Chain) String() string {
 }
 
 // Advice returns instructions, with a command, for allowing all traffic to the packet's VIP. That
-// is safe, because the guard drops packets for ports without a service.
+// is safe, because the guard drops packets for ports without a service. For a reply, it allows
+// forwarding for the real server.
 func (c Chain) Advice(p Packet) string {
+	if p.Reply {
+		return "allow them: " + c.replyCommand(p)
+	}
 	return fmt.Sprintf("allow traffic to the VIPs on interface %s: %s", p.Interface, c.command(p))
 }
 
@@ -36,6 +40,23 @@ func (c Chain) command(p Packet) string {
 		return fmt.Sprintf("%s -I INPUT -i %s -d %s -j ACCEPT", iptables, p.Interface, p.VIP)
 	default:
 		return fmt.Sprintf("nft insert rule %s %s %s iifname %s %s daddr %s accept", c.Family, c.Table, c.Name, p.Interface, ip, p.VIP)
+	}
+}
+
+func (c Chain) replyCommand(p Packet) string {
+	ip := "ip"
+	if p.VIP.Is6() {
+		ip = "ip6"
+	}
+	switch {
+	case c.Manager == "ufw":
+		return fmt.Sprintf("ufw route allow in on %s from %s", p.Interface, p.Source)
+	case c.Manager == "firewalld":
+		return fmt.Sprintf("firewall-cmd --permanent --zone=trusted --add-source=%s && firewall-cmd --reload", p.Source)
+	case c.Table == "filter" && c.Family == ip:
+		return fmt.Sprintf("%stables -I FORWARD -i %s -s %s -j ACCEPT", ip, p.Interface, p.Source)
+	default:
+		return fmt.Sprintf("nft insert rule %s %s %s iifname %s %s saddr %s accept", c.Family, c.Table, c.Name, p.Interface, ip, p.Source)
 	}
 }
 

@@ -127,6 +127,9 @@ func traverses(c *nftables.Chain, p Packet) bool {
 	if c.Table.Family != nftables.TableFamilyINet && byte(c.Table.Family) != p.family() {
 		return false
 	}
+	if p.Reply {
+		return *c.Hooknum == *nftables.ChainHookPrerouting || *c.Hooknum == *nftables.ChainHookForward
+	}
 	return *c.Hooknum == *nftables.ChainHookPrerouting || (*c.Hooknum == *nftables.ChainHookInput && *c.Priority < ipvsPriority)
 }
 

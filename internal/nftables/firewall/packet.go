@@ -24,6 +24,9 @@ type Packet struct {
 	// Tracked is true if conntrack sees the packet, which is the case in a pool without a guard.
 	Tracked bool
 
+	// Reply makes it the reply of a NAT destination instead. Source and Port are then the real
+	// server's, and the destination is unknown.
+	Reply bool
 	// index is the index of Interface, or 0 if unknown.
 	index int
 }
@@ -71,10 +74,13 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 	if p.Source.IsValid() {
 		source.value = p.Source.AsSlice()
 	}
+	port := field{expr.PayloadBaseTransportHeader, 2, binary.BigEndian.AppendUint16(nil, p.Port)}
+	if p.Reply {
+		dest.value, port.offset = nil, 0
+	}
 	for _, f := range []field{
-		source, dest,
+		source, dest, port,
 		{expr.PayloadBaseNetworkHeader, protocol, []byte{byte(p.Protocol)}},
-		{expr.PayloadBaseTransportHeader, 2, binary.BigEndian.AppendUint16(nil, p.Port)},
 	} {
 		// A prefix match loads only a part of an address.
 		if f.base == base && offset >= f.offset && offset+length <= f.offset+uint32(len(f.value)) {
@@ -86,6 +92,9 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 
 // state returns the conntrack state (enum ip_conntrack_info).
 func (p Packet) state() []byte {
+	if p.Tracked && p.Reply {
+		return nft.Uint32(expr.CtStateBitESTABLISHED)
+	}
 	if p.Tracked {
 		return nft.Uint32(expr.CtStateBitNEW)
 	}

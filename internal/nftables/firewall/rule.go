@@ -243,7 +243,7 @@ func (e *evaluation) match(info xt.InfoAny) matchResult {
 		if info.Source != 0 || info.Flags != 0 {
 			return unknown
 		}
-		return resultOf(info.Dest&local != 0)
+		return resultOf(info.Dest&local != 0 && !e.packet.Reply)
 	default:
 		return unknown
 	}
@@ -251,6 +251,9 @@ func (e *evaluation) match(info xt.InfoAny) matchResult {
 
 // ports evaluates a port match. Inverted matches and source ports are not supported.
 func (e *evaluation) ports(source, dest [2]uint16, inverted byte) matchResult {
+	if e.packet.Reply {
+		source, dest = dest, source
+	}
 	if inverted != 0 || source != [2]uint16{0, 0xffff} {
 		return unknown
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	mdnetlink "github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -36,7 +35,7 @@ type restriction struct {
 type restrictions map[netstate.GuardKey]restriction
 
 func serviceOf(k netstate.GuardKey) netstate.GuardKey {
-	return netstate.GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port}
+	return netstate.GuardKey{VIP: k.VIP, Protocol: k.Protocol, Port: k.Port, EndPort: k.EndPort}
 }
 
 // newRestriction returns the zero value if no client is refused. Tenants choose the ranges, so
@@ -88,23 +87,22 @@ func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 	written := map[string]bool{}
 	remove, add := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
 	for service, next := range after {
-		f := nft.FamilyOf(service.VIP)
+		f, name, element := nft.FamilyOf(service.VIP), setFor(restrictedSet, service), elementOf(service)
 		if r[service].chain != "" {
-			remove[f.Version] = append(remove[f.Version], nftables.SetElement{Key: elementKey(service)})
+			remove[name] = append(remove[name], element)
 		}
 		if next.chain == "" {
 			continue
 		}
-		add[f.Version] = append(add[f.Version], nftables.SetElement{
-			Key: elementKey(service), VerdictData: &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain},
-		})
+		element.VerdictData = &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain}
+		add[name] = append(add[name], element)
 		if !written[next.chain] {
 			written[next.chain] = true
 			nft.QueueChain(conn, &nftables.Chain{Table: inetTable(), Name: next.chain}, f.DropClients(next.clients))
 		}
 	}
-	for _, f := range nft.Families {
-		if err := nft.QueueElements(conn, entrySet(restrictedSet+f.Version), remove[f.Version], add[f.Version]); err != nil {
+	for _, s := range entrySets(Ranges) {
+		if err := nft.QueueElements(conn, s.Set, remove[s.Set.Name], add[s.Set.Name]); err != nil {
 			return err
 		}
 	}
@@ -146,11 +144,11 @@ func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey
 	}
 	defer conn.Close() //nolint:errcheck // nothing was written
 	for service := range found {
-		reply, err := g.getElement(ctx, conn, restrictedSet+nft.FamilyOf(service.VIP).Version, elementKey(service))
+		reply, err := g.getEntry(ctx, conn, setFor(restrictedSet, service), service)
 		if err != nil {
 			return nil, fmt.Errorf("reading the source ranges of %s: %w", service, err)
 		}
-		found[service] = restriction{chain: chainOfElement(reply)}
+		found[service] = restriction{chain: chainOfVerdict(elementField(reply, unix.NFTA_SET_ELEM_DATA, unix.NFTA_DATA_VERDICT))}
 	}
 	return found, g.readChains(found)
 }
@@ -159,7 +157,7 @@ func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey
 func (g Guard) listRestricted(elements []nftables.SetElement) ([]netstate.GuardKey, error) {
 	found := restrictions{}
 	for _, e := range elements {
-		if service, ok := parseElement(e.Key); ok {
+		if service, ok := parsePorts(e); ok {
 			found[service] = restriction{chain: chainOfVerdict(e.Val)}
 		}
 	}
@@ -208,21 +206,6 @@ func refusedBy(rules []*nftables.Rule) []netstate.ClientRange {
 	}
 	slices.Sort(clients)
 	return clients
-}
-
-// chainOfElement returns the target chain of the first element in a reply, or "".
-func chainOfElement(reply []mdnetlink.Message) (chain string) {
-	for _, message := range reply {
-		if len(message.Data) < 4 {
-			continue
-		}
-		data := message.Data[4:] // after struct nfgenmsg
-		for _, kind := range []uint16{unix.NFTA_SET_ELEM_LIST_ELEMENTS, unix.NFTA_LIST_ELEM, unix.NFTA_SET_ELEM_DATA, unix.NFTA_DATA_VERDICT} {
-			data = nft.Attribute(data, kind)
-		}
-		return chainOfVerdict(data)
-	}
-	return ""
 }
 
 func chainOfVerdict(verdict []byte) string {

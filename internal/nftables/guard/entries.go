@@ -104,10 +104,14 @@ func setName(k netstate.GuardKey) string {
 		name = "proxied"
 	case k.Internal:
 		name = "internal"
+	case k.Masqueraded:
+		name = "masqueraded"
+	case k.Remote:
+		name = "remote"
 	case k.Protocol != 0 || k.Port != 0:
 		name = "services"
 	}
-	return name + nft.FamilyOf(k.VIP).Version
+	return setFor(name, k)
 }
 
 // elementKey returns the set key of an entry: its VIP, or its service if it has one.
@@ -116,6 +120,23 @@ func elementKey(k netstate.GuardKey) []byte {
 		return k.VIP.AsSlice()
 	}
 	return nft.ServiceKey(k.VIP, k.Protocol, k.Port)
+}
+
+// elementOf returns the element of an entry, without its value.
+func elementOf(k netstate.GuardKey) nftables.SetElement {
+	element := nftables.SetElement{Key: elementKey(k)}
+	if k.EndPort != 0 {
+		element.KeyEnd = nft.ServiceKey(k.VIP, k.Protocol, k.EndPort)
+	}
+	return element
+}
+
+// parsePorts is the inverse of elementOf.
+func parsePorts(e nftables.SetElement) (netstate.GuardKey, bool) {
+	k, ok := parseElement(e.Key)
+	end, _ := parseElement(e.KeyEnd)
+	k.EndPort = end.Port
+	return k, ok
 }
 
 // extraPortComment is the comment on both elements of an additional port of a marked service. It is
@@ -129,7 +150,7 @@ func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetEleme
 		if k.Refused != "" {
 			return
 		}
-		element := nftables.SetElement{Key: elementKey(k)}
+		element := elementOf(k)
 		if k.Marked {
 			element.Val = nft.Uint32(g.Marks.Mark(k))
 		}
@@ -137,7 +158,8 @@ func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetEleme
 			element.Comment = fmt.Sprintf(extraPortComment, k.For.Protocol, k.For.Number)
 		}
 		if yield(setName(k), element) && k.IsExtraPort() {
-			yield("services"+nft.FamilyOf(k.VIP).Version, nftables.SetElement{Key: element.Key, Comment: element.Comment})
+			element.Val = nil
+			yield(setFor("services", k), element)
 		}
 	}
 }
@@ -178,8 +200,12 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 		return nil, err
 	}
 	var keys []netstate.GuardKey
-	for _, set := range entrySets() {
+	existing := setNames(conn)
+	for _, set := range entrySets(Ranges) {
 		s := set.Set
+		if s.Interval && existing != nil && !existing[s.Name] {
+			continue
+		}
 		// The library discards the errno of a failed dump, so check for the set first.
 		_, err := conn.GetSetByName(s.Table, s.Name)
 		if isNotFound(err) {
@@ -203,7 +229,7 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 
 // entriesOf returns the entries that the elements of a set represent.
 func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]netstate.GuardKey, error) {
-	if strings.HasPrefix(s.Name, restrictedSet) {
+	if strings.Contains(s.Name, restrictedSet) {
 		return g.listRestricted(elements)
 	}
 	var entries []netstate.GuardKey
@@ -217,8 +243,9 @@ func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]net
 
 // entryOf returns the entry that an element represents, if any.
 func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKey, bool) {
-	k, ok := parseElement(e.Key)
-	k.Proxied, k.Internal = strings.HasPrefix(s.Name, "proxied"), strings.HasPrefix(s.Name, "internal")
+	k, ok := parsePorts(e)
+	k.Masqueraded, k.Remote = strings.Contains(s.Name, "masqueraded"), strings.Contains(s.Name, "remote")
+	k.Proxied, k.Internal = strings.Contains(s.Name, "proxied"), strings.Contains(s.Name, "internal")
 	if k.For = parseExtraPort(e.Comment); k.IsExtraPort() && !s.IsMap {
 		return k, false // The element in the mark map represents both.
 	}
@@ -274,9 +301,9 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 
 // hasEntry reports whether all elements of an entry exist.
 func (g Guard) hasEntry(ctx context.Context, conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
-	reply, err := g.getElement(ctx, conn, setName(k), elementKey(k))
+	reply, err := g.getEntry(ctx, conn, setName(k), k)
 	if len(reply) > 0 && k.IsExtraPort() {
-		reply, err = g.getElement(ctx, conn, setName(serviceOf(k)), elementKey(k))
+		reply, err = g.getEntry(ctx, conn, setName(serviceOf(k)), k)
 	}
 	return len(reply) > 0, err
 }

@@ -28,20 +28,27 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 		if s.Features.Has(Proxied) {
 			checks.Rules = append(checks.Rules, acceptProxied(f))
 		}
+		if s.Features.Has(Masqueraded) {
+			checks.Rules = append(checks.Rules, tagMasqueraded(f))
+		}
 		comment, verdict := "accept", nft.Concat(nft.NoTrack(), nft.Accept())
 		if len(checks.Rules) > 0 {
 			checks.Rules = append(checks.Rules, nft.NewRule("untracked", verdict))
 			comment, verdict = "check", clientsChain.For(f).Goto()
 		}
-		match := nft.Concat(nft.InterfaceIs(s.Uplink), isService(f), isClient)
+		match := nft.Concat(s.uplinks().match(), isService(f), isClient)
 		if f == nft.IPv4 {
 			match = nft.Concat(match, nft.Not(nft.SourceIsLocal()))
 		}
 		t.Chains = append(t.Chains, checks)
-		prerouting.Rules = append(prerouting.Rules, f.Rule(comment+" clients on "+s.Uplink+", except "+senders, match, verdict))
+		prerouting.Rules = append(prerouting.Rules, f.Rule(comment+" clients on "+s.uplinks().String()+", except "+senders, match, verdict))
 	}
-	output.Rules = append(output.Rules,
-		nft.NewRule("forwarded for a client", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), handshakes.Chain.Goto()))
+	comment, next := "forwarded for a client", handshakes.Chain
+	if s.Features.Has(Translated) {
+		prerouting.Rules = append(prerouting.Rules, untrackReplies(nft.IPv4), untrackReplies(nft.IPv6))
+		comment, next = "forwarded or translated for a client", translatedChain
+	}
+	output.Rules = append(output.Rules, nft.NewRule(comment, nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), next.Goto()))
 }
 
 // senderIsClient matches packets that no other director sent, and describes the directors.
@@ -49,8 +56,12 @@ func senderIsClient(directors *[]net.HardwareAddr) (description string, match []
 	if directors == nil || len(*directors) > maxComparedDirectors {
 		return "directors", nft.Not(senderIsDirector())
 	}
-	for _, mac := range *directors {
+	return digestMACs(*directors), senderIsNoneOf(*directors)
+}
+
+func senderIsNoneOf(macs []net.HardwareAddr) (match []expr.Any) {
+	for _, mac := range macs {
 		match = nft.Concat(match, loadSourceMAC(), nft.Not(nft.Equals(mac)))
 	}
-	return digestMACs(*directors), match
+	return match
 }

@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"slices"
+
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -16,6 +18,10 @@ const (
 	Marked Features = 1 << iota
 	Restricted
 	Proxied
+	Ranges
+	Masqueraded
+	// Translated follows from Settings.NAT instead of from an entry.
+	Translated
 )
 
 // Has reports whether all of the other features are included.
@@ -31,6 +37,11 @@ func FeaturesOf(entries ...netstate.GuardKey) (features Features) {
 			features |= Marked
 		case k.Proxied:
 			features |= Proxied
+		case k.Masqueraded:
+			features |= Masqueraded
+		}
+		if k.EndPort != 0 {
+			features |= Ranges
 		}
 	}
 	return features
@@ -39,18 +50,55 @@ func FeaturesOf(entries ...netstate.GuardKey) (features Features) {
 // withExisting adds the features of the entries in the kernel. A set that cannot be read counts as
 // being in use, so that an error never opens a service.
 func (f Features) withExisting(conn *nftables.Conn) Features {
+	existing := setNames(conn)
 	for _, family := range nft.Families {
 		if !f.Has(Restricted) && nft.HasSet(conn, formerRefusedSet(family)) {
 			f |= Restricted
 		}
-		for feature, name := range map[Features]string{Marked: "marks", Restricted: restrictedSet, Proxied: "proxied"} {
-			if f.Has(feature) {
-				continue
-			}
-			if elements, err := conn.GetSetElements(entrySet(name + family.Version)); err != nil || len(elements) > 0 {
-				f |= feature
+		for _, used := range []struct {
+			set      string
+			features Features
+		}{
+			{"marks", Marked}, {restrictedSet, Restricted}, {"proxied", Proxied}, {"masqueraded", Masqueraded}, {serversSet, Translated},
+			{rangesPrefix + "marks", Ranges | Marked}, {rangesPrefix + restrictedSet, Ranges | Restricted}, {rangesPrefix + "masqueraded", Ranges | Masqueraded},
+		} {
+			if name := used.set + family.Version; !f.Has(used.features) && mayHaveElements(conn, existing, name) {
+				f |= used.features
 			}
 		}
 	}
 	return f
+}
+
+// setNames lists the sets of the inet table, or returns nil if it cannot.
+func setNames(conn *nftables.Conn) map[string]bool {
+	sets, err := conn.GetSets(inetTable())
+	if err != nil {
+		return nil
+	}
+	names := map[string]bool{}
+	for _, s := range sets {
+		names[s.Name] = true
+	}
+	return names
+}
+
+func mayHaveElements(conn *nftables.Conn, existing map[string]bool, name string) bool {
+	if existing != nil && !existing[name] {
+		return false
+	}
+	elements, err := conn.GetSetElements(entrySet(name))
+	return err != nil || len(elements) > 0
+}
+
+// featuresOfNAT returns the features that Settings.NAT needs.
+func featuresOfNAT(nat *netstate.Translation) Features {
+	switch {
+	case nat == nil || nat.Empty():
+		return 0
+	case slices.ContainsFunc(nat.Replies, func(from netstate.ServerPorts) bool { return from.First != from.Last }):
+		return Translated | Ranges
+	default:
+		return Translated
+	}
 }

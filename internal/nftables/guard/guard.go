@@ -54,6 +54,7 @@ type Settings struct {
 	Directors *[]net.HardwareAddr
 	Relay     *Relay
 	Sync      *Sync
+	NAT       *netstate.Translation
 	// Features must include those of the entries that are about to be added. Ensure adds those of
 	// the existing entries.
 	Features Features
@@ -101,7 +102,7 @@ func (g Guard) Ensure(
 	} else if added, err = entries(ctx); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
-	want.Features |= FeaturesOf(added...)
+	want.Features |= FeaturesOf(added...) | featuresOfNAT(want.NAT)
 	t := describe(want)
 	rules, elements := t.HasRules(conn), t.DiffSets(conn)
 	if rules && elements {

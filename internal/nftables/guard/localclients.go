@@ -17,6 +17,11 @@ import (
 // destination does not change the network for which the source is selected.
 const interfaceIDByte = 8
 
+// tracksLocalClients reports whether the kernel can track and translate packets after IPVS.
+func (s Settings) tracksLocalClients() bool {
+	return !s.Missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
+}
+
 // addLocalClientTracking adds the chains that local clients need in addition to those of
 // addTracking.
 func addLocalClientTracking(t *nft.Table) {

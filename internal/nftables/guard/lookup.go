@@ -1,13 +1,16 @@
 package guard
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/google/nftables"
 	mdnetlink "github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -47,6 +50,31 @@ func (g Guard) getElement(ctx context.Context, conn *mdnetlink.Conn, set string,
 		return nil, nil
 	}
 	return reply, err
+}
+
+// getEntry is getElement for an entry. An interval set returns any range that contains the key, so
+// the bounds are compared.
+func (g Guard) getEntry(ctx context.Context, conn *mdnetlink.Conn, set string, k netstate.GuardKey) ([]mdnetlink.Message, error) {
+	want := elementOf(k)
+	reply, err := g.getElement(ctx, conn, set, want.Key)
+	if k.EndPort == 0 || bytes.Equal(elementField(reply, unix.NFTA_SET_ELEM_KEY, unix.NFTA_DATA_VALUE), want.Key) &&
+		bytes.Equal(elementField(reply, nftables.NFTA_SET_ELEM_KEY_END, unix.NFTA_DATA_VALUE), want.KeyEnd) {
+		return reply, err
+	}
+	return nil, err
+}
+
+// elementField returns a nested attribute of the element in a reply, or nil.
+func elementField(reply []mdnetlink.Message, field, kind uint16) []byte {
+	const headerLen = 4 // struct nfgenmsg
+	if len(reply) == 0 || len(reply[0].Data) < headerLen {
+		return nil
+	}
+	data := reply[0].Data[headerLen:]
+	for _, next := range []uint16{unix.NFTA_SET_ELEM_LIST_ELEMENTS, unix.NFTA_LIST_ELEM, field, kind} {
+		data = nft.Attribute(data, next)
+	}
+	return data
 }
 
 // isNotFound reports whether a request failed because its object does not exist. A kernel without

@@ -26,20 +26,24 @@ func addDirectors(t *nft.Table, directors *[]net.HardwareAddr) {
 // them. Packets from the pool's other directors are not marked: they are already scheduled, and
 // this node is their real server. The mark is cleared when IPVS forwards the packet.
 //
-// If directors is nil, the rules of an earlier process are kept.
-func addMarking(t *nft.Table, directors *[]net.HardwareAddr) {
-	marks := markChain.In(inetTable())
+// If the directors are unknown, the rules of an earlier process are kept.
+func addMarking(t *nft.Table, s Settings) {
+	marks, directors := markChain.In(inetTable()), s.Directors
 	marks.KeepRules = directors == nil
 	if directors != nil {
-		marks.Rules = append(hidingRules(), nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
+		marks.Rules = append(append(acceptOwnReplies(s), hidingRules()...), nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
 		for _, f := range nft.Families {
 			marks.Rules = append(marks.Rules, f.Rule("marked services", setServiceMark(f)))
 		}
 	}
-	// Other programs, such as Calico, use the same mark bits, so only packets for VIPs are cleared.
+	// Other programs, such as Calico, use the same mark bits, so only packets from IPVS are cleared.
 	off := unmarkChain.In(inetTable())
 	for _, f := range nft.Families {
-		off.Rules = append(off.Rules, f.Rule("clear the mark of a service", markIsOurs(), f.IsVIP(f.Dest), setMark(0)))
+		off.Rules = append(off.Rules, f.Rule("clear the mark of a service", markIsOurs(), f.IsVIP(f.Dest), setMark(0)),
+			nft.NewRule("clear the mark of a tunnel, IPv"+f.Version, markIsOurs(), f.EncapsulatesVIP(), setMark(0)))
+		if s.Features.Has(Translated) {
+			off.Rules = append(off.Rules, f.Rule("clear the mark after NAT", markIsOurs(), isServer(f, f.Dest), setMark(0)))
+		}
 	}
 	t.Chains = append(t.Chains, marks, off)
 }

@@ -29,8 +29,8 @@ const (
 
 // addMissingServiceDrop adds the chains that drop packets for missing services. Without socket
 // lookups, these cannot be distinguished from packets for this node, so nothing is dropped.
-func addMissingServiceDrop(t *nft.Table, missing nft.Modules) {
-	waits, drops := waitingChain.In(inetTable()), missingChain.In(inetTable())
+func addMissingServiceDrop(t *nft.Table, s Settings) {
+	waits, drops := waitingChain.In(inetTable()), missingChain.In(inetTable(), acceptOwnReplies(s)...)
 	for _, f := range nft.Families {
 		drops.Rules = append(drops.Rules, f.Rule("not for a service", nft.Not(isService(f)), nft.Accept()))
 	}
@@ -38,7 +38,7 @@ func addMissingServiceDrop(t *nft.Table, missing nft.Modules) {
 	for _, f := range nft.Families {
 		seen, young := connectionSet(f, "unknown"), connectionSet(f, "young")
 		t.Sets = append(t.Sets, nft.Set{Set: seen}, nft.Set{Set: young})
-		if missing.HasAny(nft.ModuleSocket) {
+		if s.Missing.HasAny(nft.ModuleSocket) {
 			continue
 		}
 		waits.Rules = append(waits.Rules,
@@ -57,7 +57,10 @@ func addMissingServiceDrop(t *nft.Table, missing nft.Modules) {
 			f.Rule("no beginning", isService(f), nft.IsTCPWithoutSYN(), wait),
 			// A packet for which IPVS chose this node looks like any other for a local listener.
 			f.Rule("chosen by a director", isService(f), senderIsDirector(), nft.Accept()),
-			f.Rule("served here", isService(f), hasSocket(), nft.Accept()),
+			// IPVS also passes on all packets from source port 20 (ip_vs_schedule in ip_vs_core.c), so a
+			// listener is exposed only if this node is a real server.
+			f.Rule("not a real server", f.ServiceIn(entrySet("remote"+f.Version)), nft.Drop()),
+			f.Rule("marked and served here", markIsOurs(), hasSocket(), nft.Accept()),
 			f.Rule("service is missing", isService(f), nft.Drop()),
 		)
 	}

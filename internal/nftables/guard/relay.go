@@ -18,7 +18,7 @@ import (
 // had the VIP before, whose IPVS may know them. Connections thus survive a move of the VIP even
 // without connection sync. The zero Relay forwards nothing.
 type Relay struct {
-	// Interface is the announcement interface.
+	// Interface is the primary announcement interface. Packets from all uplinks leave through it.
 	Interface string
 	// Index is the index of Interface. With 0, nothing is relayed.
 	Index int
@@ -36,14 +36,15 @@ type Relay struct {
 }
 
 // addRelay adds the relay's chain and sets to the ip and ip6 tables, because only those support dup
-// (nft_dup_ipv4, nft_dup_ipv6). If r is nil, the existing rules are kept.
-func addRelay(t *nft.Table, r *Relay, missing nft.Modules) {
+// (nft_dup_ipv4, nft_dup_ipv6). If the relay is unknown, the existing rules are kept.
+func addRelay(t *nft.Table, s Settings) {
+	r := s.Relay
 	for _, f := range nft.Families {
 		unknown := relayChain.In(familyTable(f))
 		unknown.KeepRules = r == nil
 		if r != nil {
 			to, moving := r.sets(f)
-			unknown.Rules = r.rules(f, len(to.Elements) > 0, missing)
+			unknown.Rules = r.rules(f, len(to.Elements) > 0, s)
 			t.Sets = append(t.Sets, to, moving)
 		}
 		t.Chains = append(t.Chains, unknown)
@@ -68,18 +69,19 @@ func (r Relay) sets(f nft.Family) (to, moving nft.Set) {
 }
 
 // rules returns the rules that relay TCP packets without SYN, unless a director sent them.
-func (r Relay) rules(f nft.Family, hasVIPs bool, missing nft.Modules) []nft.Rule {
+func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
+	missing, on := s.Missing, append(uplinks{r.Interface}, s.Secondary...)
 	if !hasVIPs || r.Index == 0 || missing.HasAny(dupModule(f)) {
 		return nil
 	}
 	var rules []nft.Rule
 	for _, mac := range r.Directors {
-		rules = append(rules, nft.NewRule("relayed by "+mac.String(), loadSourceMAC(), nft.Equals(mac), nft.InterfaceIs(r.Interface), nft.Accept()))
+		rules = append(rules, nft.NewRule("relayed by "+mac.String(), loadSourceMAC(), nft.Equals(mac), on.match(), nft.Accept()))
 	}
 	// dup decrements the hop limit but does not check it, so without hasHopsLeft a packet could
 	// loop forever between two directors that do not know each other's MAC addresses.
 	forward := nft.Concat(hasHopsLeft(f), lookupRelayTarget(f), nft.Counter(), nft.DupTo(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
-	where := fmt.Sprintf("on %s (%d)", r.Interface, r.Index)
+	where := fmt.Sprintf("on %s (%d)", on, r.Index)
 	// IPVS also passes on packets for which it chose this node, and these look like unknown ones.
 	// So a marked service is not relayed if a local process listens on its port. Without socket
 	// lookups, no marked service is relayed.
@@ -89,10 +91,10 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, missing nft.Modules) []nft.Rule
 	}
 	return append(rules,
 		nft.NewRule("young connections of marked services with hops left "+where,
-			markIsOurs(), nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), forward,
+			markIsOurs(), on.match(), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), forward,
 		),
 		local,
-		nft.NewRule("relay what has hops left "+where, nft.InterfaceIs(r.Interface), nft.IsTCPWithoutSYN(), forward),
+		nft.NewRule("relay what has hops left "+where, on.match(), nft.IsTCPWithoutSYN(), forward),
 	)
 }
 

@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"strings"
+
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
@@ -38,11 +40,15 @@ var (
 	// The remaining packets are for this node or for a missing service.
 	missingChain = nft.ChainSpec{Name: "missing", Hook: nftables.ChainHookInput, Priority: 102}
 	waitingChain = nft.ChainSpec{Name: "waiting"} // Reached from missingChain.
+	// After IPVS has translated the replies that it knows.
+	replyRelayChain = nft.ChainSpec{Name: "forward", Hook: nftables.ChainHookForward, Priority: 101}
 	// Before other programs' chains at raw priority.
 	unmarkChain   = nft.ChainSpec{Name: "unmark", Hook: nftables.ChainHookOutput, Priority: -310}
 	outputChain   = nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: -300}
 	toVIPOutChain = nft.ChainSpec{Name: "to-vip-out"} // Reached from outputChain.
 	lostOutChain  = nft.ChainSpec{Name: "lost-out", Hook: nftables.ChainHookOutput, Priority: -199}
+	// Reached from outputChain, with NAT.
+	translatedChain, masqueradeChain, redirectChain = nft.ChainSpec{Name: "translated"}, nft.ChainSpec{Name: "masqueraded"}, nft.ChainSpec{Name: "redirects"}
 	// Reached from lostInChain and lostOutChain.
 	invalidInChain, invalidOutChain = nft.ChainSpec{Name: "invalid-in"}, nft.ChainSpec{Name: "invalid-out"}
 	// Before the rules of kube-proxy and for host ports.
@@ -61,29 +67,42 @@ var (
 
 // describe returns the desired table, without the rules that need a missing module.
 func describe(s Settings) nft.Table {
-	t := nft.Table{Sets: entrySets()}
+	t := nft.Table{Sets: entrySets(s.Features)}
+	s.uplinks().addSets(&t)
 	addTracking(&t, s)
 	addDirectors(&t, s.Directors)
 	if s.Features.Has(Marked) {
-		addMarking(&t, s.Directors)
+		addMarking(&t, s)
 		addRevealChain(&t, s.Directors != nil)
 	} else {
 		t.Omit(inetTable(), markChain, revealChain, unmarkChain)
 	}
+	if s.Features.Has(Translated) {
+		addNAT(&t, s)
+	} else {
+		t.Omit(familyTable(nft.IPv4), replyRelayChain)
+		t.Omit(familyTable(nft.IPv6), replyRelayChain)
+	}
 	t.Chains = append(t.Chains, handshakes.Placeholder(inetTable()))
-	addRelay(&t, s.Relay, s.Missing)
-	addMissingServiceDrop(&t, s.Missing)
+	addRelay(&t, s)
+	addMissingServiceDrop(&t, s)
 	addSyncFilter(&t, s.Sync)
+	if s.Features.Has(Ranges) {
+		extendToRanges(&t)
+	}
 	t.OmitUnsupported(s.Missing)
 	t.AssignSetIDs()
 	return t
 }
 
 // entrySets returns the sets that hold entries.
-func entrySets() (sets []nft.Set) {
+func entrySets(features Features) (sets []nft.Set) {
 	for _, f := range nft.Families {
-		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", restrictedSet} {
+		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", "masqueraded", "remote", restrictedSet} {
 			sets = append(sets, nft.Set{Set: entrySet(name + f.Version)})
+			if features.Has(Ranges) && hasRangeSet(name) {
+				sets = append(sets, nft.Set{Set: entrySet(rangesPrefix + name + f.Version)})
+			}
 		}
 	}
 	return sets
@@ -91,6 +110,9 @@ func entrySets() (sets []nft.Set) {
 
 // entrySet returns one of entrySets by its full name.
 func entrySet(name string) *nftables.Set {
+	if single, found := strings.CutPrefix(name, rangesPrefix); found {
+		return rangeSet(entrySet(single))
+	}
 	f, base := nft.IPv6, name[:len(name)-1]
 	if name == base+nft.IPv4.Version {
 		f = nft.IPv4

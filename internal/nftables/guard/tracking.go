@@ -19,25 +19,22 @@ func addTracking(t *nft.Table, s Settings) {
 	for _, p := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		protocols.Elements = append(protocols.Elements, nftables.SetElement{Key: []byte{byte(p)}})
 	}
-	links := append([]string{s.Uplink}, s.Links...)
-	linkSet := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "links", KeyType: nftables.TypeIFName}, Exclusive: true}
-	for _, link := range links {
-		linkSet.Elements = append(linkSet.Elements, nftables.SetElement{Key: nft.InterfaceName(link)})
-	}
-	t.Sets = append(t.Sets, protocols, linkSet)
+	links := append(s.uplinks(), s.Links...)
+	t.Sets = append(t.Sets, protocols, interfaceSet(inetTable(), "links", links))
+
 	in, out := preroutingChain.In(inetTable()), outputChain.In(inetTable())
-	localClients := !s.Missing.HasAny(nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains)
+	localClients := s.tracksLocalClients()
 	if localClients {
 		addLocalClientTracking(t)
 	}
 	if !s.Missing.HasAny(nft.ModuleConntrack) {
 		addFastPath(t, s, &in, &out)
 	}
-	in.Rules, out.Rules = append(in.Rules, preroutingRules(links, localClients)...), append(out.Rules, outputRules()...)
+	in.Rules, out.Rules = append(in.Rules, preroutingRules(links, localClients)...), append(out.Rules, outputRules(localClients && s.Features.Has(Translated))...)
 	t.Chains = append(t.Chains, in, out)
 	for _, f := range nft.Families {
 		t.Chains = append(t.Chains,
-			toVIPChain.For(f).In(inetTable(), toVIPRules(f, s.Uplink, localClients)...), toVIPOutChain.For(f).In(inetTable(), toVIPOutRules(f, localClients)...))
+			toVIPChain.For(f).In(inetTable(), toVIPRules(f, s.uplinks(), localClients)...), toVIPOutChain.For(f).In(inetTable(), toVIPOutRules(f, localClients)...))
 	}
 }
 
@@ -72,19 +69,19 @@ func preroutingRules(links []string, localClients bool) []nft.Rule {
 //   - Drop the remaining TCP, UDP and SCTP packets.
 //   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
 //     error about an untracked connection would be INVALID, and firewalls would drop it.
-func toVIPRules(f nft.Family, uplink string, localClients bool) []nft.Rule {
+func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 	laterFragment := laterFragment4()
 	if f == nft.IPv6 {
 		laterFragment = laterFragment6()
 	}
 	rules := []nft.Rule{
 		f.Rule("later fragments", laterFragment, nft.Accept()),
-		enforceSourceRanges(f), acceptProxied(f), acceptInternal(f, "not by "+uplink, nft.InterfaceIsNot(uplink)),
-		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
+		enforceSourceRanges(f), acceptProxied(f), acceptInternal(f, "not by "+on.String(), nft.Not(on.match())),
+		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)), tagMasqueraded(f),
 	}
 	if localClients {
-		rules = append(rules, f.Rule("services for own pods, not by "+uplink,
-			nft.InterfaceIsNot(uplink), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
+		rules = append(rules, f.Rule("services for own pods, not by "+on.String(),
+			nft.Not(on.match()), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
 		))
 	}
 	return append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
@@ -94,9 +91,12 @@ func toVIPRules(f nft.Family, uplink string, localClients bool) []nft.Rule {
 func enforceSourceRanges(f nft.Family) nft.Rule { return f.Rule("source ranges", checkSourceRanges(f)) }
 
 // outputRules untrack the host's packets from a VIP, and pass those for a VIP to toVIPOutRules.
-func outputRules() []nft.Rule {
+func outputRules(masquerades bool) []nft.Rule {
 	var rules []nft.Rule
 	for _, f := range nft.Families {
+		if masquerades {
+			rules = append(rules, masqueradeTagged(f))
+		}
 		rules = append(rules,
 			// A tunnel packet is a new one, and is tracked.
 			nft.NewRule("tunneled for a client, IPv"+f.Version, f.EncapsulatesVIP(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()),

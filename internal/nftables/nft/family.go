@@ -87,10 +87,15 @@ func (f Family) IsVIP(offset uint32) []expr.Any { return f.AddressIn(offset, "vi
 func (f Family) IsNotVIP(offset uint32) []expr.Any { return Not(f.IsVIP(offset)) }
 
 // LoadService loads the destination address, protocol and port into adjacent registers.
-func (f Family) LoadService() []expr.Any {
-	return append(f.LoadAddress(f.Dest),
+func (f Family) LoadService() []expr.Any { return f.loadPort(f.Dest, 2) }
+
+// LoadSourcePort is LoadService for the source.
+func (f Family) LoadSourcePort() []expr.Any { return f.loadPort(f.Source, 0) }
+
+func (f Family) loadPort(address, port uint32) []expr.Any {
+	return append(f.LoadAddress(address),
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: f.NextRegister},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: f.NextRegister + 1},
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: port, Len: 2, DestRegister: f.NextRegister + 1},
 	)
 }
 

@@ -21,6 +21,9 @@ const (
 	TagLocalClient Tag = MarkPrefix
 	// TagDirector is for packets that another director forwarded. Only directors set it.
 	TagDirector Tag = MarkPrefix + 1<<24
+	// TagMasquerade is for packets that IPVS has translated and that the guard must masquerade. It stays
+	// on the packet, because clearing it would take another base chain.
+	TagMasquerade Tag = MarkPrefix + 2<<24
 )
 
 // SetTag tags a packet, and keeps the lower bytes of its priority.
@@ -37,7 +40,10 @@ func IsFromLocalClient() []expr.Any { return hasTag(TagLocalClient) }
 // IsFromDirector matches packets with TagDirector.
 func IsFromDirector() []expr.Any { return hasTag(TagDirector) }
 
-// IsTagged matches packets with either tag. The tags differ in one bit.
+// IsMasqueraded matches packets with TagMasquerade.
+func IsMasqueraded() []expr.Any { return hasTag(TagMasquerade) }
+
+// IsTagged matches packets with TagLocalClient or TagDirector, which differ in one bit.
 func IsTagged() []expr.Any {
 	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Mask(Uint32(uint32(MarkMask&^(TagLocalClient^TagDirector)))), Equals(Uint32(MarkPrefix)))
 }

@@ -13,8 +13,11 @@ const (
 	TCPACK = 0x10
 )
 
-// StatusDNAT is IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h.
-const StatusDNAT = 1 << 5
+// IPS_SRC_NAT and IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h.
+const (
+	StatusSNAT = 1 << 4
+	StatusDNAT = 1 << 5
+)
 
 // MetaIs matches packets whose metadata equals data.
 func MetaIs(key expr.MetaKey, data []byte) []expr.Any { return Concat(LoadMeta(key), Equals(data)) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -24,6 +25,12 @@ func (t *Table) Omit(table *nftables.Table, chains ...ChainSpec) {
 	for _, c := range chains {
 		t.Unused = append(t.Unused, c.In(table).Chain)
 	}
+}
+
+// Append adds rules to the end of a chain that the table has.
+func (t *Table) Append(chain ChainSpec, rules ...Rule) {
+	i := slices.IndexFunc(t.Chains, func(c Chain) bool { return c.Chain.Name == chain.Name })
+	t.Chains[i].Rules = append(t.Chains[i].Rules, rules...)
 }
 
 // AssignSetIDs numbers the sets from 1 for use in one transaction. The library would otherwise

@@ -146,11 +146,11 @@ func (t *Table) DiffSets(conn *nftables.Conn) (same bool) {
 func Difference(a, b []nftables.SetElement) []nftables.SetElement {
 	values := make(map[string]string, len(b))
 	for _, e := range b {
-		values[string(e.Key)] = string(e.Val)
+		values[string(e.Key)+string(e.KeyEnd)] = string(e.Val)
 	}
 	return slices.DeleteFunc(slices.Clone(a), func(e nftables.SetElement) bool {
-		value, found := values[string(e.Key)]
-		values[string(e.Key)] = string(e.Val)
+		value, found := values[string(e.Key)+string(e.KeyEnd)]
+		values[string(e.Key)+string(e.KeyEnd)] = string(e.Val)
 		return found && value == string(e.Val)
 	})
 }

@@ -55,9 +55,9 @@ type Admitter struct {
 	allowed       map[string]allowance
 	directorNodes map[string]struct{}
 	incumbents    incumbents
-	// owners holds the oldest accepted VirtualServer of each VIP, and services that of each port.
-	owners   map[netip.Addr]*parsed.VirtualServer
-	services map[netstate.ServiceKey]*parsed.VirtualServer
+	// owners holds the oldest accepted VirtualServer of each VIP, and ports those that use it.
+	owners map[netip.Addr]*parsed.VirtualServer
+	ports  map[netip.Addr][]*parsed.VirtualServer
 }
 
 // New returns an Admitter that has accepted nothing yet.
@@ -67,7 +67,7 @@ func New(in Input) *Admitter {
 		allowed:       map[string]allowance{},
 		directorNodes: map[string]struct{}{},
 		owners:        map[netip.Addr]*parsed.VirtualServer{},
-		services:      map[netstate.ServiceKey]*parsed.VirtualServer{},
+		ports:         map[netip.Addr][]*parsed.VirtualServer{},
 	}
 	if len(in.VirtualServers) > 1 {
 		a.incumbents = incumbentsOf(in.VirtualServers)
@@ -92,9 +92,9 @@ func (a *Admitter) Admit(obj *v1alpha1.VirtualServer) (*parsed.VirtualServer, *D
 	if denial := cmp.Or(a.checkAddresses(&vs), checkSize(&vs)); denial != nil {
 		return nil, denial
 	}
-	if len(vs.SourceRanges) > 0 && !a.guarded() {
+	if field := needsGuard(&vs); field != "" && !a.guarded() {
 		return nil, Deny(v1alpha1.ReasonGuardDisabled,
-			"spec.sourceRanges requires the guard, which DirectorPool %q disables; enable the guard or remove sourceRanges", a.in.Pool.Name)
+			"spec.%s requires the guard, which DirectorPool %q disables; enable the guard or remove %[1]s", field, a.in.Pool.Name)
 	}
 	if denial := a.checkHosts(&vs); denial != nil {
 		return nil, denial
@@ -107,6 +107,21 @@ func (a *Admitter) Admit(obj *v1alpha1.VirtualServer) (*parsed.VirtualServer, *D
 }
 
 func (a *Admitter) guarded() bool { return a.in.Pool.Spec.Guard != v1alpha1.GuardDisabled }
+
+// needsGuard names a setting that requires the guard, or returns "".
+func needsGuard(vs *parsed.VirtualServer) string {
+	switch {
+	case len(vs.SourceRanges) > 0:
+		return "sourceRanges"
+	case vs.Method == v1alpha1.ForwardingMethodNAT:
+		return "forwardingMethod NAT"
+	case vs.HasRanges():
+		return "ports[].endPort"
+	case vs.HasFixedPorts():
+		return "persistence.scope"
+	}
+	return ""
+}
 
 // checkHosts validates every host address in the spec. Disabled real servers are included, so that
 // enabling one later cannot get the VirtualServer rejected.
@@ -154,6 +169,9 @@ func (a *Admitter) checkReserved(addr netip.Addr) *Denial {
 	if description, reserved := a.in.Reserved[addr]; reserved {
 		return Deny(v1alpha1.ReasonAddressReserved, "%s is %s; choose another address", addr, description)
 	}
+	if slices.Contains(parsed.Gateways(a.in.Pool), addr) {
+		return Deny(v1alpha1.ReasonAddressReserved, "%s is a gateway of DirectorPool %q; choose another address", addr, a.in.Pool.Name)
+	}
 	if director, reserved := a.in.Directors[addr]; reserved {
 		return Deny(v1alpha1.ReasonAddressReserved, "%s is the address of director %s; choose another address", addr, director)
 	}
@@ -185,6 +203,9 @@ func (a *Admitter) CheckRealServer(role string, addr netip.Addr, vs *parsed.Virt
 // CheckPod returns why directors may not send to an address of a pod, or nil. The pool's allow list
 // does not apply, because the pod is in the VirtualServer's own namespace.
 func (a *Admitter) CheckPod(addr netip.Addr, pod Pod, vs *parsed.VirtualServer, method forwarding.Method) *Denial {
+	if vs.HostMethod.HostsOnly {
+		return Deny(v1alpha1.ReasonPodNotUsable, "forwarding method %s is for hosts; use forwardingMethod Node to reach pod %s", vs.Method, pod.Name)
+	}
 	if !IsUnicast(addr) {
 		return Deny(v1alpha1.ReasonPodNotUsable, "pod address %s is not a global unicast address", addr)
 	}
@@ -268,13 +289,34 @@ func (a *Admitter) checkConflicts(vs *parsed.VirtualServer, obj *v1alpha1.Virtua
 			return denial
 		}
 	}
-	for _, key := range servicesOf(vs) {
-		if other, taken := a.services[key]; taken {
-			return Deny(v1alpha1.ReasonConflict, "%s/%s is already used by %s, which is older; choose another address or port",
-				netip.AddrPortFrom(key.Key.Addr, key.Port), key.Protocol, nameFor(other, vs))
+	return a.checkPorts(vs)
+}
+
+func (a *Admitter) checkPorts(vs *parsed.VirtualServer) *Denial {
+	for _, addr := range vs.Addresses {
+		for _, other := range a.ports[addr] {
+			if p, found := firstOverlap(vs.Ports, other.Ports); found {
+				return Deny(v1alpha1.ReasonConflict, "%s/%s is already used by %s, which is older; choose another address or port",
+					netip.AddrPortFrom(addr, p.Number), p.Protocol, nameFor(other, vs))
+			}
 		}
 	}
 	return nil
+}
+
+// firstOverlap merges two sorted lists, and returns the first port that begins inside another.
+func firstOverlap(a, b []parsed.Port) (parsed.Port, bool) {
+	last := map[netstate.Protocol]uint16{}
+	for len(a)+len(b) > 0 {
+		if len(a) == 0 || len(b) > 0 && b[0].Number < a[0].Number {
+			a, b = b, a
+		}
+		if a[0].Number <= last[a[0].Protocol] {
+			return a[0], true
+		}
+		last[a[0].Protocol], a = a[0].Range().Last, a[1:]
+	}
+	return parsed.Port{}, false
 }
 
 func (a *Admitter) reserve(vs *parsed.VirtualServer) {
@@ -282,21 +324,8 @@ func (a *Admitter) reserve(vs *parsed.VirtualServer) {
 		if _, taken := a.owners[addr]; !taken {
 			a.owners[addr] = vs
 		}
+		a.ports[addr] = append(a.ports[addr], vs)
 	}
-	for _, key := range servicesOf(vs) {
-		a.services[key] = vs
-	}
-}
-
-// servicesOf lists every combination of the VirtualServer's addresses and ports.
-func servicesOf(vs *parsed.VirtualServer) []netstate.ServiceKey {
-	keys := make([]netstate.ServiceKey, 0, len(vs.Addresses)*len(vs.Ports))
-	for _, addr := range vs.Addresses {
-		for _, p := range vs.Ports {
-			keys = append(keys, netstate.ServiceKey{Key: netstate.Key{Addr: addr}, Protocol: p.Protocol, Port: p.Number})
-		}
-	}
-	return keys
 }
 
 // checkSize rejects a VirtualServer that has no room for its listed real servers, or for one pod.

@@ -1,8 +1,11 @@
 package admission
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -56,11 +59,24 @@ func (a *Admitter) checkHeld(addr netip.Addr, vs *parsed.VirtualServer) *Denial 
 		return nil
 	}
 	for _, p := range vs.Ports {
-		if owner, taken := held[p.String()]; taken {
+		if owner := holderOf(p, held); owner != "" {
 			return Deny(v1alpha1.ReasonConflict, "port %s of %s is allocated to %s; choose another address or port", p, addr, owner)
 		}
 	}
 	return nil
+}
+
+// holderOf returns the holder of a port, or of any port in a range. held is keyed like 80/TCP.
+func holderOf(p parsed.Port, held map[string]string) string {
+	if p.End == 0 {
+		return held[p.String()]
+	}
+	for _, port := range slices.Sorted(maps.Keys(held)) {
+		if number, err := strconv.ParseUint(strings.TrimSuffix(port, "/"+p.Protocol.String()), 10, 16); err == nil && p.Range().Contains(p.Protocol, uint16(number)) {
+			return held[port]
+		}
+	}
+	return ""
 }
 
 // Acceptance is the only part of a VirtualServer's status that plans depend on. It is comparable.
