@@ -69,6 +69,9 @@ func parse(args []string, help io.Writer) (options, error) {
 	}
 	// Each table is built by adding objects to the previous one.
 	slices.Sort(o.vips)
+	for _, name := range o.paths {
+		o.paths = append(o.paths, plan.BaselineOf(name))
+	}
 	o.paths, err = harness.Select("paths", append(o.paths, plan.Bare), names)
 	if inCluster := len(plan.Select(o.selected(), true)); err == nil && o.profile && inCluster > 0 && inCluster < len(o.paths)-1 {
 		err = errors.New("--profile: select only paths in the cluster, or only others, with --paths")
@@ -131,6 +134,10 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 	origin, _ := harness.Summarize(rig.Origin())
 	parts := []string{origin + "\n"}
 	for _, vips := range o.vips {
+		if vips > 1 {
+			// The load balancers with NAT have no idle VIPs.
+			o.paths = slices.DeleteFunc(slices.Clone(o.paths), func(name string) bool { return plan.BaselineOf(name) == plan.BareNAT })
+		}
 		fmt.Fprintf(out, "programming %s\n", countVIPs(vips))
 		if err := errors.Join(rig.API.DeleteDirectorState(ctx), createIdleVIPs(ctx, rig.API, vips)); err != nil {
 			return "", err

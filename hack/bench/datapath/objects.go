@@ -41,9 +41,21 @@ func createObjects(ctx context.Context, api objects.Client) error {
 		api.AddNode(ctx, plan.Worker, nil), api.AddNode(ctx, plan.Proxy, nil),
 		api.AddPod(ctx, podOn(plan.Worker, 0)), api.AddPod(ctx, podOn(plan.Worker, 1)),
 		api.AddPod(ctx, podOn(plan.DirectorWithAgent, 0)), api.AddPod(ctx, podOn(plan.DirectorWithAgent, 1)),
-		createVirtualServers(ctx, api, plan.HostVIP, plan.PodVIP, plan.OwnPodVIP),
+		createVirtualServers(ctx, api, plan.HostVIP, plan.PodVIP, plan.OwnPodVIP, plan.NATVIP), createNATPool(ctx, api),
 		createService(ctx, api, clusterService, corev1.ServiceExternalTrafficPolicyCluster, plan.ProxyWorker),
 		createService(ctx, api, "local", corev1.ServiceExternalTrafficPolicyLocal, plan.Proxy), setIngress(ctx, api, "local", plan.LocalVIP))
+}
+
+const natPool = "nat"
+
+func createNATPool(ctx context.Context, api objects.Client) error {
+	labels := map[string]string{"pool": natPool}
+	pool := &v1alpha1.DirectorPool{ObjectMeta: metav1.ObjectMeta{Name: natPool}, Spec: v1alpha1.DirectorPoolSpec{
+		NodeSelector: metav1.LabelSelector{MatchLabels: labels}, Interface: &v1alpha1.Interface{Name: "eth0"},
+		Gateways: []v1alpha1.Gateway{{Address: "10.70.0.1"}, {Address: "fd00:70::1"}}, ConnectionSync: v1alpha1.ConnectionSync{Port: 9000},
+		Allow: []v1alpha1.AllowRule{{Addresses: []v1alpha1.AddressRange{plan.VIPs4, plan.VIPs6}, RealServers: []v1alpha1.AddressRange{"10.70.0.0/24", "fd00:70::/64"}}},
+	}}
+	return errors.Join(api.Create(ctx, pool), api.AddNode(ctx, plan.NATDirector, labels))
 }
 
 // createIdleVIPs fills the tables of the directors and of kube-proxy.
@@ -61,7 +73,11 @@ func createVirtualServers(ctx context.Context, api objects.Client, numbers ...in
 // virtualServer returns the object of a VIP. One in ten idle VIPs selects a pod.
 func virtualServer(number int, f plan.Family) *v1alpha1.VirtualServer {
 	vs := harness.VirtualServer(fmt.Sprintf("vs-%d-%d", number, f), plan.VIP(number, f), plan.ServerAddresses(f))
-	if number <= plan.OwnPodVIP {
+	if number == plan.NATVIP {
+		vs = harness.VirtualServer(vs.Name, plan.VIP(number, f), plan.NATAddresses(plan.NATDirector, f))
+		vs.Spec.DirectorPoolName, vs.Spec.ForwardingMethod = natPool, v1alpha1.ForwardingMethodNAT
+	}
+	if number <= plan.NATVIP {
 		vs.Spec.Ports = append(vs.Spec.Ports, v1alpha1.Port{Name: "udp", Port: plan.Port, Protocol: v1alpha1.ProtocolUDP})
 	}
 	if node, selects := map[int]network.Host{plan.PodVIP: plan.Worker, plan.OwnPodVIP: plan.DirectorWithAgent}[number%20]; selects {

@@ -34,10 +34,10 @@ func (s samples) cell(path string, workload plan.Workload) string {
 			return "not supported"
 		}
 		direct, _ := s.median(plan.Direct().Name, workload, f)
-		bare, _ := s.median(plan.Bare, workload, f)
+		bare, _ := s.median(plan.BaselineOf(path), workload, f)
 		text := strconv.FormatInt(total-direct, 10)
 		// Foreign traffic is not forwarded, so its baseline is close to zero.
-		if path != plan.Bare && workload != plan.Foreign {
+		if path != plan.BaselineOf(path) && workload != plan.Foreign {
 			text += fmt.Sprintf(" (%.2f×)", float64(total-direct)/float64(bare-direct))
 		}
 		families = append(families, text)

@@ -17,6 +17,7 @@ import (
 const (
 	lanBridge        = "lan"
 	remoteBridge     = "remote"
+	backBridge       = "back"
 	managementBridge = "management"
 	uplink           = "eth0"
 )
@@ -26,6 +27,7 @@ const (
 	hostPort       = "h-"
 	nodePort       = "n-"
 	managementPort = "m-"
+	backPort       = "k-"
 	routerPort     = "r-"
 )
 
@@ -45,7 +47,7 @@ func BootScript() string {
 		// New namespaces must not inherit the guest's settings, and the bridges must stay silent.
 		"sysctl -qw net.core.devconf_inherit_init_net=2 net.ipv6.conf.default.disable_ipv6=1 net.ipv6.conf.all.disable_ipv6=1",
 	}
-	for _, bridge := range []string{lanBridge, remoteBridge} {
+	for _, bridge := range []string{lanBridge, remoteBridge, backBridge} {
 		script = append(script, "ip link add "+bridge+" arp off up type bridge forward_delay 0 mcast_snooping 0")
 	}
 	return strings.Join(append(script,
@@ -97,6 +99,9 @@ func (h Host) cabling() []string {
 	default:
 		connect(hostPort, lanBridge, "eth0 address "+h.MAC)
 	}
+	if len(h.Back) > 0 {
+		connect(backPort, backBridge, "eth2 address "+h.BackMAC())
+	}
 	if h.Name == Router {
 		connect(routerPort, remoteBridge, "eth1")
 	}
@@ -108,6 +113,9 @@ func (h Host) configuration() []string {
 	commands := []string{"link set lo up", "link set eth0 up"}
 	for _, address := range h.Addresses {
 		commands = append(commands, "address add "+address+" dev eth0")
+	}
+	for _, address := range h.Back {
+		commands = append(commands, "link set eth2 up", "address add "+address+" dev eth2")
 	}
 	if h.Management != "" {
 		commands = append(commands, "link set eth1 up", "address add "+h.Management+" dev eth1", "route add default via "+ControlPlane)
@@ -157,7 +165,7 @@ func PowerOff(ctx context.Context, host string) error {
 	if err := Signal(pids, syscall.SIGKILL); err != nil {
 		return err
 	}
-	links, err := ports(host, hostPort, nodePort, managementPort, routerPort)
+	links, err := ports(host, hostPort, nodePort, managementPort, backPort, routerPort)
 	for _, link := range links {
 		err = errors.Join(err, netlink.LinkDel(link))
 	}

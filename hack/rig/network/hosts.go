@@ -57,6 +57,8 @@ type Host struct {
 	Addresses []string
 	// Management is the address of eth1 with its prefix length. It is empty unless the host is a node.
 	Management string
+	// Back are the addresses of eth2, which exists only if there are any. Its bridge has no router.
+	Back []string
 	// Remote attaches eth0 to the network behind the router instead of the LAN.
 	Remote bool
 	// Sysctls are set before the interfaces come up, as "net.ipv4.ip_forward=1".
@@ -83,6 +85,24 @@ func Plain(name string, n int) Host {
 		Addresses: []string{fmt.Sprintf("192.168.11.%d/24", n), fmt.Sprintf("fd00:11::%d/64", n)},
 		Setup:     []string{"route add 192.168.12.0/24 via 192.168.11.1", "route add fd00:12::/64 via fd00:11::1"},
 	}
+}
+
+// BackAddresses returns 10.70.0.N and fd00:70::N, for Host.Back.
+func BackAddresses(n int) []string {
+	return []string{fmt.Sprintf("10.70.0.%d/24", n), fmt.Sprintf("fd00:70::%d/64", n)}
+}
+
+// BackMAC returns the MAC address of eth2.
+func (h Host) BackMAC() string { return "52:54:00:70" + h.MAC[11:] }
+
+// BackServer returns a host whose only addresses are BackAddresses(n). Its default routes lead to
+// BackAddresses(gateway).
+func BackServer(name string, n, gateway int) Host {
+	host := Host{Name: name, MAC: fmt.Sprintf("52:54:00:11:01:%02x", n), Back: BackAddresses(n), Setup: []string{"link set eth0 down"}}
+	for _, address := range BackAddresses(gateway) {
+		host.Setup = append(host.Setup, "route add default via "+withoutPrefix(address))
+	}
+	return host
 }
 
 // Director returns the node directorN, for N from 1 to 9. Its addresses end in 20+N.

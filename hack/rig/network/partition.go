@@ -27,7 +27,7 @@ const (
 	LAN Partition = "lan"
 	// Cable unplugs eth0. The host sees the loss of carrier.
 	Cable Partition = "cable"
-	// All disconnects both interfaces without a loss of carrier.
+	// All disconnects all interfaces without a loss of carrier.
 	All Partition = "all"
 )
 
@@ -39,7 +39,7 @@ func Cut(ctx context.Context, host string, partition Partition) error {
 	case Cable:
 		return eachPort(host, netlink.LinkSetDown, hostPort, nodePort)
 	case All:
-		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort)
+		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort, backPort)
 	case API, Peers, Gossip:
 		if err := os.WriteFile(filterMarker(host), nil, 0o644); err != nil {
 			return err
@@ -64,6 +64,7 @@ func Heal(host string) error {
 	return errors.Join(
 		removeFilter(host),
 		eachPort(host, attach(lanBridge), hostPort, nodePort),
+		eachPort(host, attach(backBridge), backPort),
 		eachPort(host, attach(managementBridge), managementPort))
 }
 

@@ -56,6 +56,7 @@ const (
 	HostVIP = iota + 1
 	PodVIP
 	OwnPodVIP
+	NATVIP
 	ClusterVIP
 	LocalVIP
 )

@@ -27,6 +27,14 @@ type Path struct {
 // Bare is the name of the path to which the others are compared.
 const Bare = "ipvs"
 
+// BaselineOf returns the name of the path to which a path is compared.
+func BaselineOf(name string) string {
+	if name == "nat" || name == BareNAT {
+		return BareNAT
+	}
+	return Bare
+}
+
 // Direct is the path without a load balancer. Its cost is subtracted from that of the others.
 func Direct() Path { return Path{Name: "direct", Via: Server, VIP: HostVIP, Server: Server.Name} }
 
@@ -44,6 +52,8 @@ func Paths() []Path {
 		toHost("dr", "**ours, DR**", Director),
 		toHost("keepalived", "keepalived with connection tracking", Keepalived),
 		toHost("haproxy", "HAProxy, TCP mode", HAProxy),
+		{Name: BareNAT, Title: "bare IPVS, NAT", Via: NATIPVS, VIP: NATVIP, Server: NATServers[NATIPVS.Name].Name},
+		{Name: "nat", Title: "**ours, NAT**", Via: NATDirector, VIP: NATVIP, Server: NATServers[NATDirector.Name].Name},
 		inCluster("cluster-dr", "**ours, DR**", Director, HostVIP, Server.Name),
 		inCluster("cluster-dr-agent", "**ours, DR, director has pods of its own**", DirectorWithAgent, HostVIP, Server.Name),
 		inCluster("cluster-keepalived", "keepalived", Keepalived, HostVIP, Server.Name),

@@ -39,6 +39,7 @@ func up(ctx context.Context, vips int, paths []plan.Path) error {
 		{[]network.Host{plan.Director, plan.DirectorWithAgent, plan.Worker}, startOperator},
 		{[]network.Host{plan.Keepalived}, startKeepalived},
 		{[]network.Host{plan.IPVS, plan.SyncingIPVS}, startIPVS},
+		{[]network.Host{plan.NATDirector, plan.NATIPVS}, startNAT},
 		{[]network.Host{plan.HAProxy}, startHAProxy},
 	} {
 		own := slices.DeleteFunc(slices.Clone(paths), func(p plan.Path) bool {
@@ -188,6 +189,22 @@ func startIPVS(ctx context.Context, vips int) error {
 	// The port keeps the directors from receiving.
 	_, err := network.Run(ctx, plan.SyncingIPVS.Name, "", "ipvsadm", "--start-daemon", "master", "--mcast-interface", "eth0", "--mcast-port", "9999")
 	return errors.Join(err, programs.SetSyncThresholds(plan.SyncingIPVS.Name))
+}
+
+func startNAT(ctx context.Context, _ int) error {
+	var table strings.Builder
+	var vips []service
+	for _, f := range plan.Families() {
+		vip := netip.AddrPortFrom(plan.VIP(plan.NATVIP, f), plan.Port)
+		vips = append(vips, service{vip: vip})
+		fmt.Fprintf(&table, "-A -t %s -s wrr\n-A -u %[1]s -s wrr\n", vip)
+		for _, server := range plan.NATAddresses(plan.NATIPVS, f) {
+			fmt.Fprintf(&table, "-a -t %s -r %s -m\n-a -u %[1]s -r %[2]s -m\n", vip, netip.AddrPortFrom(server, plan.Port))
+		}
+	}
+	_, err := network.Run(ctx, plan.NATIPVS.Name, table.String(), "ipvsadm", "-R")
+	return errors.Join(err, addLocalRoutes(ctx, plan.NATIPVS, vips), start(plan.NATDirector, programs.DirectorCommand(plan.NATDirector.Name)...),
+		awaitServices(ctx, plan.NATDirector, 2*len(vips)), waiting.For(ctx, settleTime))
 }
 
 func startHAProxy(ctx context.Context, vips int) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -20,11 +21,12 @@ const trackingRules = `table inet node {
 }`
 
 // nodes have trackingRules at first, and later the rules of kube-proxy.
-var nodes = []network.Host{plan.Keepalived, plan.Director, plan.DirectorWithAgent, plan.Worker, plan.ProxyWorker}
+var nodes = []network.Host{plan.Keepalived, plan.Director, plan.DirectorWithAgent, plan.NATDirector, plan.Worker, plan.ProxyWorker}
 
 // addHosts replaces all hosts.
 func addHosts(ctx context.Context) error {
-	hosts := append([]network.Host{plan.Client, plan.Server, plan.IPVS, plan.SyncingIPVS, plan.HAProxy, plan.Proxy}, nodes...)
+	hosts := append([]network.Host{plan.Client, plan.Server, plan.IPVS, plan.SyncingIPVS, plan.NATIPVS, plan.HAProxy, plan.Proxy}, nodes...)
+	hosts = slices.AppendSeq(hosts, maps.Values(plan.NATServers))
 	for i := range hosts {
 		hosts[i].Sysctls = []string{
 			"net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", "net.ipv6.ip_nonlocal_bind=1",
