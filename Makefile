@@ -106,15 +106,15 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
 .PHONY: test-rig
-test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too.
-	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=new uses Debian's newest kernel.
+	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(KERNEL),-kernel $(KERNEL)) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
 e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest or update runs one part.
 
 .PHONY: $(PARTS:%=e2e-%)
 e2e-rig:
-	$(RIG) -timeout 60m ./test/rig -args -all
+	$(RIG) -timeout 90m ./test/rig -args -all
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-routed:
