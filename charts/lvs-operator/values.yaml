@@ -163,8 +163,10 @@ uninstall:
 # spec.guard, spec.ipvs, spec.passiveDetection and spec.announcement; edit the pool or create your own.
 pool:
   name: default
-  # Interface on which VIPs are announced. If empty, it is detected from the allowed addresses.
+  # Interface on which VIPs are announced. If empty, each VIP uses the interface of its network.
   interface: ""
+  # spec.gateways of the DirectorPool, for the forwarding method NAT. Example: [{address: 10.0.0.1}].
+  gateways: []
   # spec.election of the DirectorPool. Example:
   #
   #   election:

@@ -105,6 +105,11 @@ func (r PortRange) String() string {
 	return netstate.PortRange{Protocol: protocols[r.Protocol], First: r.First, Last: r.Last}.String()
 }
 
+// Compare orders ranges as directors do when they name a service after its first port.
+func (r PortRange) Compare(other PortRange) int {
+	return cmp.Or(cmp.Compare(r.First, other.First), cmp.Compare(protocols[r.Protocol], protocols[other.Protocol]))
+}
+
 // Name returns Target.String, with all ports if there are several.
 func (p *Port) Name() string {
 	if len(p.Ranges) == 0 {
@@ -152,6 +157,11 @@ type Server struct {
 	Checks []Check `json:"checks,omitempty"`
 	// Traffic is nil if the reporter does not count this server's packets.
 	Traffic *Traffic `json:"traffic,omitempty"`
+}
+
+// Is reports whether an agent's address for a pod means this server. Port 0 matches any port.
+func (s *Server) Is(address netip.AddrPort) bool {
+	return s.Address == address || s.Address == netip.AddrPortFrom(address.Addr(), 0)
 }
 
 // Check is the state of one health check of a server.

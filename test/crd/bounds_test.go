@@ -113,7 +113,7 @@ func names() []rule {
 		},
 		{
 			at: "VirtualServer.spec.forwardingMethod", message: "supported values",
-			accepts: patches(`{spec: {forwardingMethod: %s}}`, "DR", "Node"), rejects: patches(`{spec: {forwardingMethod: %s}}`, "NAT", "TUN"),
+			accepts: patches(`{spec: {forwardingMethod: %s}}`, "DR", "Node", "NAT", "TUN"), rejects: patches(`{spec: {forwardingMethod: %s}}`, "FULLNAT", "nat"),
 		},
 		{
 			at: "VirtualServer.spec.ports[].protocol", message: "supported values",

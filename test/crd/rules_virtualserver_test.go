@@ -122,12 +122,6 @@ func virtualServerRules() []rule {
 			rejects: append(patches(schedulerFlag, "rr", "wlc", "dh"), `{spec: {schedulerFlags: [Port]}}`),
 		},
 		{
-			at:      "VirtualServer.spec",
-			message: "realServers[].port must be omitted or 0, because direct routing cannot change ports",
-			accepts: []string{`{spec: {realServers: [{address: 192.168.11.135, port: 0}]}}`},
-			rejects: []string{`{spec: {realServers: [{address: 192.168.11.135, port: 80}]}}`},
-		},
-		{
 			at: "VirtualServer.spec", message: "all realServers and addresses must have the same address family",
 			accepts: []string{
 				`{spec: {addresses: ["fd00::1"], realServers: [{address: "fd00::2"}]}}`,

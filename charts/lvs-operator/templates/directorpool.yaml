@@ -14,6 +14,10 @@ spec:
   interface:
     name: {{ . | quote }}
   {{- end }}
+  {{- with .gateways }}
+  gateways:
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   {{- with .election }}
   election:
     {{- toYaml . | nindent 4 }}

@@ -52,7 +52,7 @@ func (s *session) overview(ctx context.Context, args ...string) (_ *overview.Ove
 	state.VirtualServers = slices.DeleteFunc(state.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return !q.Selects(&vs) })
 	now := time.Now()
 	ports, gaps := s.client.Ports(ctx, state, state.Reporters(state.VirtualServers...), q.Target.VIP)
-	o, other := overview.Build(state, ports, gaps, now), func(p overview.Port) bool { return !q.Covers(p.Target) }
+	o, other := overview.Build(state, ports, gaps, now), func(p overview.Port) bool { return !q.Covers(&p.Port) }
 	for i := range o.Directors {
 		o.Directors[i].Ports = slices.DeleteFunc(o.Directors[i].Ports, other)
 	}
@@ -105,7 +105,7 @@ func printPorts(out io.Writer, title string, ports []overview.Port) {
 			scheduler = string(v1alpha1.ForwardingMethodClusterProxy)
 		}
 		active, inactive := connections(port.Traffic)
-		rows = append(rows, []string{port.String(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director), scheduler, "", active, inactive, state})
+		rows = append(rows, []string{port.Name(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director), scheduler, "", active, inactive, state})
 		for _, server := range port.Servers {
 			active, inactive := connections(server.Traffic)
 			rows = append(rows, append(serverCells(&server),

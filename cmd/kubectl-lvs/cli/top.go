@@ -80,7 +80,7 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 	rows := [][]string{{"ADDRESS", "NAME", "NODE", "ACTIVE", "CONN/S", "PACKETS/S", "BYTES/S"}}
 	slices.SortStableFunc(o.Ports, func(a, b overview.Port) int { return cmp.Compare(packets(b.Traffic), packets(a.Traffic)) })
 	for _, port := range o.Ports {
-		rows = append(rows, append([]string{port.String(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director)}, rateCells(port.Traffic)...))
+		rows = append(rows, append([]string{port.Name(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director)}, rateCells(port.Traffic)...))
 		for _, server := range port.Servers {
 			if server.Kind != live.Node {
 				rows = append(rows, append(serverCells(&server), rateCells(server.Traffic)...))

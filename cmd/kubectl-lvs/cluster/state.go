@@ -161,22 +161,40 @@ func (s *State) Reporters(servers ...v1alpha1.VirtualServer) (reporters []Report
 	return reporters
 }
 
-// Targets returns each port of each VIP of a VirtualServer.
-func Targets(vs *v1alpha1.VirtualServer) (targets []live.Target) {
-	for _, address := range vs.Spec.Addresses {
-		vip, _ := netip.ParseAddr(string(address)) // The API server has validated it.
-		for _, port := range vs.Spec.Ports {
-			targets = append(targets, live.Target{VIP: vip, Port: uint16(port.Port), Protocol: string(cmp.Or(port.Protocol, v1alpha1.ProtocolTCP))})
-		}
+// portGroups returns the ports of each IPVS service of a VirtualServer. The first one names it.
+func portGroups(spec *v1alpha1.VirtualServerSpec) [][]live.PortRange {
+	ports := make([]live.PortRange, len(spec.Ports))
+	for i, p := range spec.Ports {
+		ports[i] = live.PortRange{Protocol: string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)), First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 	}
-	return targets
+	size := 1
+	if spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer {
+		slices.SortFunc(ports, live.PortRange.Compare)
+		size = max(len(ports), 1)
+	}
+	return slices.Collect(slices.Chunk(ports, size))
 }
 
-// FromStatus approximates a port from a VirtualServer's status, which combines all ports and lists
+// SpecPorts returns each IPVS service of each VIP of a VirtualServer, with only Target and Ranges set.
+func SpecPorts(vs *v1alpha1.VirtualServer) (ports []live.Port) {
+	for _, address := range vs.Spec.Addresses {
+		vip, _ := netip.ParseAddr(string(address)) // The API server has validated it.
+		for _, group := range portGroups(&vs.Spec) {
+			port := live.Port{Target: live.Target{VIP: vip, Port: group[0].First, Protocol: group[0].Protocol}}
+			if len(group) > 1 || group[0].Last != port.Port {
+				port.Ranges = group
+			}
+			ports = append(ports, port)
+		}
+	}
+	return ports
+}
+
+// FromStatus completes one of SpecPorts from a VirtualServer's status, which combines all ports and lists
 // at most 64 servers. It also returns the director that the status names, or "".
-func FromStatus(vs *v1alpha1.VirtualServer, target live.Target) (port live.Port, director string) {
+func FromStatus(vs *v1alpha1.VirtualServer, target *live.Port) (port live.Port, director string) {
 	port = live.Port{
-		Target: target, Owner: live.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
+		Target: target.Target, Ranges: target.Ranges, Owner: live.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
 		Scheduler: string(vs.Spec.Scheduler), Proxied: vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy,
 	}
 	for _, status := range vs.Status.RealServers {

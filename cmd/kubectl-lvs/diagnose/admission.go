@@ -52,6 +52,10 @@ func (e *evidence) remedy(f finding) finding {
 		return fix("Read the directors' logs", "kubectl -n %s logs -l app.kubernetes.io/component=director --prefix --tail=50", e.state.Operator)
 	case v1alpha1.ReasonNotPrepared:
 		return fix("Make sure that an agent runs on each pod's node", "kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
+	case v1alpha1.ReasonNoGateway:
+		return f.fix(sectionNAT, "Add a free address of the servers' network to spec.gateways", "kubectl edit directorpool %s", pool)
+	case v1alpha1.ReasonForwardingDisabled:
+		return withCommand(f.problem.Cause, f.observed[0])
 	case v1alpha1.ReasonOwnNetworkStack:
 		return fix("Reach the pods through their nodes", `%s --type=merge -p '{"spec":{"forwardingMethod":"Node"}}'`, e.kubectl("patch"))
 	default:

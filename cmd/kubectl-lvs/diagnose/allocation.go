@@ -52,8 +52,8 @@ func portNotExposed(q Query, vs *v1alpha1.VirtualServer) finding {
 		object = "service " + vs.Spec.ServiceName
 	}
 	var ports []string
-	for _, target := range cluster.Targets(vs) {
-		ports = append(ports, "it has "+target.String())
+	for _, target := range cluster.SpecPorts(vs) {
+		ports = append(ports, "it has "+target.Name())
 	}
 	return failure(CausePortNotExposed, "VirtualServer %s/%s has the address, but not this port", vs.Namespace, vs.Name).with(ports...).
 		fix(sectionToDirector, "Add the port",

@@ -3,7 +3,8 @@
 //
 // Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
 // and admission.go cover the API objects, director.go the way into IPVS, servers.go the real
-// servers, and lasthop.go the nodes and the replies. Live data takes precedence over a status,
+// servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN.
+// Live data takes precedence over a status,
 // which can be stale.
 package diagnose
 
@@ -73,9 +74,9 @@ func selectPorts(state *cluster.State, q Query) (selected []*evidence) {
 		if !q.Selects(vs) {
 			continue
 		}
-		for _, target := range cluster.Targets(vs) {
-			if q.Covers(target) {
-				selected = append(selected, &evidence{state: state, vs: vs, target: target, client: q.Client})
+		for _, port := range cluster.SpecPorts(vs) {
+			if q.Covers(&port) {
+				selected = append(selected, &evidence{state: state, vs: vs, target: port.Target, port: port, client: q.Client})
 			}
 		}
 	}
@@ -118,7 +119,7 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 // follow evaluates the steps in the order of a packet's path.
 func (e *evidence) follow() Path {
 	e.choosePort()
-	path := Path{Subject: e.target.String()}
+	path := Path{Subject: e.port.Name()}
 	for _, step := range []struct {
 		name     string
 		evaluate func() finding

@@ -62,7 +62,7 @@ func newWorld() *world {
 			ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app.kubernetes.io/component": "director"}},
 			Spec:       corev1.PodSpec{NodeName: node}, Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		})
-		port, _ := cluster.FromStatus(w.vs, cluster.Targets(w.vs)[0])
+		port, _ := cluster.FromStatus(w.vs, &cluster.SpecPorts(w.vs)[0])
 		port.Announced, port.Traffic = node == "a", &live.Traffic{}
 		w.ports[node] = &port
 		w.probes[node] = &live.Probe{Servers: []live.ServerProbe{{Address: port.Servers[0].Address, MAC: "mac-rs", VIP: live.Accepted, Direct: live.Accepted}}}
@@ -110,6 +110,9 @@ func TestRun(t *testing.T) {
 		"a lone director has a suspect chain": {func(w *world) { delete(w.ports, "b"); w.probes["a"].Firewall = &live.Chain{} }, "unknown"},
 		"a server routes the VIP back":        {func(w *world) { w.probes["a"].Servers[0].VIP = live.RoutedBack }, "VIPMissing"},
 		"a SYN flood beside real clients":     {func(w *world) { w.probes["a"].Servers[0].Routed = live.Handshakes{HalfOpen: 900, Completed: 1} }, "ok"},
+		"NAT with a wrong gateway":            {func(w *world) { w.vs.Spec.ForwardingMethod, w.ports["a"].Servers[0].Reason = "NAT", "NoReply: none" }, "NoReply"},
+		"NAT to a closed port":                {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["a"].Servers[0].Direct = "NAT", live.Refused }, "NotListening"},
+		"a tunnel without an end":             {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["b"].Through = "TUN", live.Silent }, "TunnelBroken"},
 		"kube-proxy refuses": {func(w *world) {
 			w.ports["a"].Proxied, w.ports["a"].Servers, w.probes["a"].Through, w.probes["b"].Through = true, nil, live.Refused, live.Refused
 		}, "NoReadyEndpoints"},

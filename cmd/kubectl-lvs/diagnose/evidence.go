@@ -38,7 +38,7 @@ func directorOn(node string) cluster.Reporter {
 // choosePort prefers the active director's view of the port, then a standby's, then the status.
 func (e *evidence) choosePort() {
 	e.pool = e.state.Pool(e.vs.Spec.DirectorPoolName)
-	e.port, e.active = cluster.FromStatus(e.vs, e.target)
+	e.port, e.active = cluster.FromStatus(e.vs, &e.port)
 	if e.ports.Find(directorOn(e.active), e.target) != nil {
 		e.active = "" // That director's own report decides.
 	}

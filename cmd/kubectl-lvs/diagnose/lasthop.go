@@ -1,6 +1,8 @@
 package diagnose
 
 import (
+	"cmp"
+	"net/netip"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -84,7 +86,7 @@ func (e *evidence) lastHop() finding {
 		return firstOf(problems)
 	case len(untested) > 0:
 		return found(Unknown, "%d of %d nodes reach their pods", len(hops)-len(untested), len(hops)).with(untested...)
-	case !e.target.IsTCP():
+	case !e.port.CanProbe():
 		return found(OK, "%d nodes have rules for their pods; only a health check can test a %s port", len(hops), e.target.Protocol)
 	default:
 		return found(OK, "%d of %[1]d nodes reach their pods", len(hops))
@@ -94,6 +96,9 @@ func (e *evidence) lastHop() finding {
 func (e *evidence) brokenHop(h *hop) (finding, bool) {
 	for i := range h.pods {
 		pod := &h.pods[i]
+		if e.port.CanProbe() {
+			pod.Address = netip.AddrPortFrom(pod.Address.Addr(), cmp.Or(pod.Address.Port(), e.target.Port))
+		}
 		// A network policy may admit clients and drop the node's own connections.
 		if reply := probeOf(h.fromAgent, pod.Address).Direct; reply == live.Refused || reply == live.Silent && h.fromDirector.VIP != live.Accepted {
 			return failure(CausePodNotListening, "%s on %s is Ready, but accepts no connection to port %d", nameOf(pod), h.name, pod.Address.Port()).
@@ -129,6 +134,9 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 
 func (e *evidence) returnPath() finding {
 	if f, lost := e.lostOnNode(); lost {
+		return f
+	}
+	if f, lost := e.remoteReplies(); lost && e.translatesOrTunnels() {
 		return f
 	}
 	replies, completed := 0, 0

@@ -70,7 +70,10 @@ func (q Query) Selects(vs *v1alpha1.VirtualServer) bool {
 }
 
 // Covers reports whether a port of a selected VirtualServer matches.
-func (q Query) Covers(t live.Target) bool {
-	return (!q.Target.VIP.IsValid() || q.Target.VIP == t.VIP) && (q.Target.Port == 0 || q.Target.Port == t.Port) &&
-		(q.Target.Protocol == "" || q.Target.Protocol == t.Protocol)
+func (q Query) Covers(p *live.Port) bool {
+	contains := func(r live.PortRange) bool {
+		return (q.Target.Port == 0 || r.First <= q.Target.Port && q.Target.Port <= r.Last) && (q.Target.Protocol == "" || q.Target.Protocol == r.Protocol)
+	}
+	return (!q.Target.VIP.IsValid() || q.Target.VIP == p.VIP) &&
+		(contains(live.PortRange{Protocol: p.Protocol, First: p.Port, Last: p.Port}) || slices.ContainsFunc(p.Ranges, contains))
 }

@@ -87,6 +87,7 @@ const (
 	CauseForwardingDisabled = "ForwardingDisabled"
 	CauseNotForwarded       = "NotForwarded"
 	CauseDroppedOnNode      = "DroppedOnNode"
+	CauseTunnelBroken       = "TunnelBroken"
 	CauseNoReturnRoute      = "NoReturnRoute"
 )
 
@@ -99,6 +100,7 @@ const (
 	sectionToDirector = "packets-do-not-reach-ipvs"
 	sectionServer     = "a-real-server-does-not-accept-connections"
 	sectionNode       = "a-node-does-not-forward-to-its-pods"
+	sectionNAT        = "nat-or-a-tunnel-does-not-work"
 	sectionReplies    = "replies-do-not-reach-the-client"
 )
 

@@ -18,6 +18,7 @@ const suppressARP = "sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.
 var exclusions = []string{
 	v1alpha1.ReasonNotPrepared, v1alpha1.ReasonOwnNetworkStack, v1alpha1.ReasonNotAdjacent, v1alpha1.ReasonServicePortMismatch,
 	v1alpha1.ReasonPodNotUsable, v1alpha1.ReasonRealServerNotAllowed, v1alpha1.ReasonRealServerIsDirector, v1alpha1.ReasonTooLarge,
+	v1alpha1.ReasonNoGateway, v1alpha1.ReasonPortNotTranslatable,
 }
 
 func (e *evidence) servers() finding {
@@ -125,6 +126,9 @@ func (e *evidence) proxied() finding {
 
 // directServers evaluates the servers that are reached by direct routing.
 func (e *evidence) directServers() finding {
+	if e.translatesOrTunnels() {
+		return e.remoteServers()
+	}
 	servers := slices.DeleteFunc(e.inService(live.RealServer), func(s live.Server) bool { return s.Via.IsValid() })
 	if len(servers) == 0 {
 		return found(Skipped, "no server uses direct routing")
@@ -138,7 +142,7 @@ func (e *evidence) directServers() finding {
 			problems = append(problems, f)
 		case probe.VIP == live.Accepted:
 			accepting++
-		case probe.Direct == live.Accepted, probe.OtherPort == live.Refused, e.isLive && !e.target.IsTCP() && servers[i].Pod != "":
+		case probe.Direct == live.Accepted, probe.OtherPort == live.Refused, e.isLive && !e.port.CanProbe() && servers[i].Pod != "":
 			plausible++
 		}
 	}
@@ -147,7 +151,7 @@ func (e *evidence) directServers() finding {
 		return firstOf(problems)
 	case accepting+plausible < min(len(servers), live.MaxProbedServers):
 		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting-plausible, len(servers))
-	case !e.target.IsTCP():
+	case !e.port.CanProbe():
 		return found(OK, "%d of %d servers have the VIP; only a health check can test their %s port", plausible, len(servers), e.target.Protocol)
 	default:
 		return found(OK, "%d of %d servers accept a connection, and none answers ARP or NDP for the VIP", accepting+plausible, len(servers))
@@ -164,10 +168,8 @@ func firstOf(problems []finding) finding {
 }
 
 func (e *evidence) brokenServer(server *live.Server, p live.ServerProbe) (finding, bool) {
-	name, addr := nameOf(server), server.Address.Addr()
-	drain := func(f finding, remedy string) (finding, bool) {
-		return f.fix(sectionServer, remedy+". Until then, drain it", "kubectl lvs drain -n %s --virtualserver %s %s", e.vs.Namespace, e.vs.Name, addr), true
-	}
+	name := nameOf(server)
+	drain := func(f finding, remedy string) (finding, bool) { return e.drain(server, f, remedy), true }
 	switch hasVIP := p.OtherPort == live.Refused || p.OtherPort == live.Accepted; {
 	case p.Absent:
 		return drain(failure(CauseServerUnreachable, "%s gets connections, but does not answer ARP or NDP", name), "Start the server, and add a health check")
@@ -188,6 +190,11 @@ func (e *evidence) brokenServer(server *live.Server, p live.ServerProbe) (findin
 	default:
 		return finding{}, false
 	}
+}
+
+// drain completes a failure that only the server's administrator can repair.
+func (e *evidence) drain(server *live.Server, f finding, remedy string) finding {
+	return f.fix(sectionServer, remedy+". Until then, drain it", "kubectl lvs drain -n %s --virtualserver %s %s", e.vs.Namespace, e.vs.Name, server.Address.Addr())
 }
 
 func (e *evidence) vipMissing(server *live.Server, f finding) finding {

@@ -75,8 +75,8 @@ func Build(state *cluster.State, ports cluster.Ports, gaps []string, now time.Ti
 	b := builder{state: state, ports: ports, nodes: map[netip.Addr]string{}}
 	for i := range state.VirtualServers {
 		vs := &state.VirtualServers[i]
-		for _, target := range cluster.Targets(vs) {
-			o.Ports = append(o.Ports, b.addPort(o.Directors, vs, target))
+		for _, target := range cluster.SpecPorts(vs) {
+			o.Ports = append(o.Ports, b.addPort(o.Directors, vs, &target))
 		}
 	}
 	return o
@@ -115,7 +115,7 @@ type builder struct {
 }
 
 // addPort adds a port to the table of each director that has it, and returns the combined view.
-func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, target live.Target) Port {
+func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, target *live.Port) Port {
 	fromStatus, active := cluster.FromStatus(vs, target)
 	shown, rate := b.convert(vs, &fromStatus), live.Rate{}
 	shown.Director = active
@@ -124,7 +124,7 @@ func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, targ
 		if d.Name == active && d.Role == Down && !shown.Live {
 			shown.Problem = v1alpha1.ReasonNoDirector
 		}
-		own := b.ports.Find(cluster.Reporter{Component: cluster.Director, Node: d.Name}, target)
+		own := b.ports.Find(cluster.Reporter{Component: cluster.Director, Node: d.Name}, target.Target)
 		// A rejected VirtualServer can name a port that belongs to another.
 		if own == nil || own.Namespace != vs.Namespace || own.VirtualServer != vs.Name {
 			continue
@@ -160,7 +160,7 @@ func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {
 	for _, s := range from.Servers {
 		server := Server{Server: s, Node: b.nodeName(cmp.Or(s.Via, s.Address.Addr()))}
 		if counted := b.ports.Find(cluster.Reporter{Component: cluster.Agent, Node: server.Node}, from.Target); counted != nil && s.Via.IsValid() {
-			if i := slices.IndexFunc(counted.Servers, func(pod live.Server) bool { return pod.Address == s.Address }); i >= 0 {
+			if i := slices.IndexFunc(counted.Servers, func(pod live.Server) bool { return s.Is(pod.Address) }); i >= 0 {
 				server.Traffic = counted.Servers[i].Traffic
 			}
 		}

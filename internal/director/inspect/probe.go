@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -33,7 +34,7 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 		return result, errors.New("the announcement interface is not ready")
 	}
 	servers := slices.DeleteFunc(slices.Clone(port.Servers), func(s live.Server) bool {
-		return s.Weight == 0 || s.Method != netstate.DR.String()
+		return s.Weight == 0 || s.Via.IsValid() || s.Kind == live.Node && s.Method != netstate.DR.String()
 	})
 	servers = servers[:min(len(servers), live.MaxProbedServers)]
 	if err := p.resolve(ctx, servers); err != nil {
@@ -79,7 +80,7 @@ func (p *prober) resolve(ctx context.Context, servers []live.Server) (err error)
 	pending := []netip.Addr{p.port.VIP}
 	for n := range servers {
 		addr := servers[n].Address.Addr()
-		if p.onLink(addr) && !slices.ContainsFunc(p.origin.Addresses, func(own netip.Prefix) bool { return own.Addr() == addr }) {
+		if servers[n].Method == netstate.DR.String() && p.onLink(addr) && !slices.ContainsFunc(p.origin.Addresses, func(own netip.Prefix) bool { return own.Addr() == addr }) {
 			pending = append(pending, addr)
 		}
 	}
@@ -100,7 +101,7 @@ func (p *prober) resolve(ctx context.Context, servers []live.Server) (err error)
 
 func (p *prober) through(ctx context.Context) live.Reply {
 	switch responders := p.macs[p.port.VIP]; {
-	case !p.port.IsTCP():
+	case !p.port.CanProbe():
 		return ""
 	case p.port.Announced && p.port.Proxied:
 		return live.Connect(ctx, netip.AddrPortFrom(p.port.VIP, p.port.Port))
@@ -115,8 +116,10 @@ func (p *prober) server(ctx context.Context, server *live.Server) live.ServerPro
 	macs, requested := p.macs[server.Address.Addr()]
 	result := live.ServerProbe{Address: server.Address, Absent: requested && len(macs) == 0}
 	var wg sync.WaitGroup
-	if p.port.IsTCP() && server.Kind != live.Node {
-		wg.Go(func() { result.Direct = live.Connect(ctx, server.Address) })
+	if p.port.CanProbe() && server.Kind != live.Node {
+		wg.Go(func() {
+			result.Direct = live.Connect(ctx, netip.AddrPortFrom(server.Address.Addr(), cmp.Or(server.Address.Port(), p.port.Port)))
+		})
 	}
 	if len(macs) > 0 {
 		result.MAC = macs[0].String()
@@ -130,7 +133,10 @@ func (p *prober) server(ctx context.Context, server *live.Server) live.ServerPro
 				result.OtherPort = p.send(other, to, netstate.ServiceKey{Key: p.port.Key().Key, Protocol: netstate.TCP, Port: discardPort})
 			})
 		}
-		if result.VIP = p.send(ctx, to, p.port.Key()); result.VIP == live.Accepted {
+		if p.port.CanProbe() {
+			result.VIP = p.send(ctx, to, p.port.Key())
+		}
+		if result.VIP == live.Accepted {
 			cancel()
 		}
 	}

@@ -50,9 +50,7 @@ type failures map[netstate.DestinationKey]conditions.Failure
 
 // Checker watches the NAT services of a director. Annotate may be called at any time.
 type Checker struct {
-	cfg          Config
-	findChains   func(context.Context, firewall.Packet) ([]firewall.Chain, error)
-	hasFTPHelper func() bool
+	cfg Config
 	// history belongs to Run.
 	history map[netstate.DestinationKey]history
 
@@ -61,11 +59,11 @@ type Checker struct {
 }
 
 // New returns a Checker for the network namespace of this process.
-func New(cfg Config) *Checker {
-	return &Checker{cfg: cfg, findChains: firewall.Find, hasFTPHelper: func() bool {
-		_, err := os.Stat("/sys/module/ip_vs_ftp")
-		return err == nil
-	}}
+func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
+
+func hasFTPHelper() bool {
+	_, err := os.Stat("/sys/module/ip_vs_ftp")
+	return err == nil
 }
 
 // Run polls until ctx ends. It does not read the kernel unless a plan uses NAT.
@@ -100,7 +98,7 @@ func (c *Checker) poll(ctx context.Context) {
 		broken := failures{}
 		for _, key := range servers {
 			seen[key] = c.history[key].next(statistics[key.Service].Destinations[netip.AddrPortFrom(key.Addr, key.Port)], time.Now())
-			if ftp, _ := desired.State.ServiceAt(desired.Key, netstate.TCP, ftpPort); ftp == key.Service && c.hasFTPHelper() {
+			if ftp, _ := desired.State.ServiceAt(desired.Key, netstate.TCP, ftpPort); ftp == key.Service && hasFTPHelper() {
 				broken[key] = conditions.Failure{
 					Reason:  v1alpha1.ReasonFTPHelperLoaded,
 					Message: fmt.Sprintf("the module ip_vs_ftp on node %s drops the reply to PASV; unload it: modprobe -r ip_vs_ftp", c.cfg.Node),
@@ -134,7 +132,7 @@ func (c *Checker) explain(ctx context.Context, key netstate.DestinationKey, masq
 		Reply: true, Interface: reach.Link, Source: key.Addr, VIP: key.Service.Key.Addr, Protocol: netstate.TCP, Port: key.Port, Tracked: masqueraded,
 	}
 	// Without a readable firewall, the gateway is still the likeliest cause.
-	if chains, _ := c.findChains(ctx, reply); len(chains) > 0 && !chains[0].Legacy && !c.othersReply(key, reach.Link) {
+	if chains, _ := firewall.Find(ctx, reply); len(chains) > 0 && !chains[0].Legacy && !c.othersReply(key, reach.Link) {
 		return conditions.Failure{
 			Reason:  v1alpha1.ReasonRepliesDropped,
 			Message: fmt.Sprintf("%s on node %s drops replies; %s", chains[0], c.cfg.Node, chains[0].Advice(reply)),

@@ -65,6 +65,7 @@ func Contract(t *testing.T, newClient func(t *testing.T) Kernel) {
 		"Intact detects deleted services":                 detectsDeletion,
 		"a change affects only the digest of its key":     digests,
 		"DigestOf predicts the digests of plain services": predictsDigests,
+		"a port range can replace an overlapping one":     changesRanges,
 		"mh destinations are in canonical order":          keepsOrder,
 		"invalid weights and thresholds are rejected":     rejectsInvalidNumbers,
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // DefaultMaxSeries is enough for about 500 ports with four checked servers each.
@@ -42,8 +43,8 @@ var (
 	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
 	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")
 	serverBytes       = describeServer("lvs_server_received_bytes_total", "Bytes forwarded to the real server.")
-	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the pod's replies. Absent with direct routing.")
-	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the pod's replies. Absent with direct routing.")
+	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the server's replies. Absent with DR and TUN.")
+	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the server's replies. Absent with DR and TUN.")
 	serverActive      = describeServer("lvs_server_active_connections", "Established connections of the real server.")
 	serverState       = describeServer("lvs_server_state", "1 for the real server's current state on the active director.", "state")
 	serverWeight      = describeServer("lvs_server_weight", "The real server's weight in the active director's kernel.")
@@ -110,6 +111,9 @@ func serverSeries(port *live.Port) (count int) {
 	for i := range port.Servers {
 		if server := &port.Servers[i]; server.Kind != live.Node {
 			count += seriesPerServer + seriesPerCheck*len(server.Checks)
+			if server.Method == netstate.NAT.String() {
+				count += 2 // The packets and bytes of its replies.
+			}
 		}
 	}
 	return count

@@ -135,7 +135,7 @@ func TestAdmitRejects(t *testing.T) {
 		"no port":                        {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.Ports = nil }), wantReason: "Invalid"},
 		"duplicate port":                 {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.Ports = append(s.Ports, s.Ports[0]) }), wantReason: "Invalid"},
 		"an unknown scheduler":           {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.Scheduler = "best" }), wantReason: "Invalid"},
-		"an unknown method":              {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.ForwardingMethod = "NAT" }), wantReason: "Invalid"},
+		"an unknown method":              {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.ForwardingMethod = "FULLNAT" }), wantReason: "Invalid"},
 		"scheduler flags with wrr":       {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.SchedulerFlags = []v1alpha1.SchedulerFlag{"Port"} }), wantReason: "Invalid"},
 		"a real server port with DR":     {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.RealServers[0].Port = 8080 }), wantReason: "Invalid"},
 		"a weight out of range":          {vs: makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) { s.RealServers[0].Weight = &tooHeavy }), wantReason: "Invalid"},

@@ -29,6 +29,8 @@ function replace(parent, nodes) {
 
 const targetOf = port => `${port.vip.includes(':') ? `[${port.vip}]` : port.vip}:${port.port}/${port.protocol}`;
 const serversOf = port => (port.servers ?? []).filter(server => server.kind !== 'Node');
+const rangeOf = r => `${r.first}${r.last > r.first ? `-${r.last}` : ''}/${r.protocol}`;
+const titleOf = port => port.ranges ? targetOf(port).replace(/[^:]*$/, port.ranges.map(rangeOf).join(', ')) : targetOf(port);
 const isFailing = card => Boolean(card.port.problem) || card.why.path?.status === 'failed';
 
 async function diagnose(card) {
@@ -59,7 +61,7 @@ function renderCard(card) {
   card.node.className = isFailing(card) ? 'failing' : '';
   replace(card.node, [
     view.el('div', 'title',
-      view.el('h2', '', targetOf(port)),
+      view.el('h2', '', titleOf(port)),
       isFailing(card) ? view.badge(port.problem ?? card.why.path.problem.cause, 'bad') : view.badge('Ready'),
       view.el('span', '', `${port.namespace}/${port.virtualServer}`),
       view.el('span', 'muted', details.filter(Boolean).join(' · ')), button),
@@ -70,7 +72,7 @@ function renderCard(card) {
 
 function matches({port}, text) {
   const names = serversOf(port).flatMap(server => [server.address, server.pod, server.node]);
-  return [targetOf(port), `${port.namespace}/${port.virtualServer}`, ...names].some(name => name?.toLowerCase().includes(text));
+  return [titleOf(port), `${port.namespace}/${port.virtualServer}`, ...names].some(name => name?.toLowerCase().includes(text));
 }
 
 function render() {

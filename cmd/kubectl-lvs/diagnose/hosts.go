@@ -1,0 +1,87 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// With NAT and TUN, a director cannot send a probe to one server the way that IPVS would. The evidence
+// is a connection to each server's own address, a standby's connection through the VIP, and clients' traffic.
+
+func (e *evidence) translatesOrTunnels() bool {
+	method := e.vs.Spec.ForwardingMethod
+	return method == v1alpha1.ForwardingMethodNAT || method == v1alpha1.ForwardingMethodTUN
+}
+
+// remoteServers replaces directServers.
+func (e *evidence) remoteServers() finding {
+	servers, accepting := e.inService(live.RealServer), 0
+	through, _ := e.through()
+	// Behind a tunnel, the application may listen only on the VIP.
+	decisive := through != live.Accepted || e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodNAT
+	for i := range servers {
+		server := &servers[i]
+		switch reply, port := e.probed(server.Address).Direct, cmp.Or(server.Address.Port(), e.target.Port); {
+		case reply == live.Accepted:
+			accepting++
+		case reply == live.Refused && decisive:
+			return e.drain(server, failure(CauseNotListening, "%s refuses connections to port %d", nameOf(server), port), "Start the application, and add a health check")
+		case reply == live.Silent && decisive:
+			return e.drain(server, failure(CauseServerUnreachable, "%s does not reply on port %d", nameOf(server), port), "Start the server, or open its firewall")
+		}
+	}
+	switch {
+	case !e.port.CanProbe():
+		return found(Skipped, "only a health check can test the servers of %s", e.port.Name())
+	case accepting < min(len(servers), live.MaxProbedServers):
+		return found(Unknown, "%d of %d servers could not be tested", len(servers)-accepting, len(servers))
+	default:
+		return found(OK, "%d of %d servers accept a connection to their own address", accepting, len(servers))
+	}
+}
+
+// remoteReplies detects lost replies: by a director's own diagnosis, or else by handshakes.
+func (e *evidence) remoteReplies() (finding, bool) {
+	for _, server := range e.port.Servers {
+		switch reason, message, _ := strings.Cut(server.Reason, ": "); reason {
+		case v1alpha1.ReasonNoReply:
+			return e.noReply(message), true
+		case v1alpha1.ReasonRepliesDropped, v1alpha1.ReasonFTPHelperLoaded:
+			return withCommand(reason, message), true
+		}
+	}
+	if i := slices.IndexFunc(e.port.Servers, func(s live.Server) bool {
+		routed := e.probed(s.Address).Routed
+		return routed.HalfOpen >= minHalfOpen && routed.Completed == 0
+	}); i >= 0 {
+		return e.noReply("clients' connections to " + nameOf(&e.port.Servers[i]) + " do not complete their handshakes"), true
+	}
+	chain := e.probes[directorOn(e.active)].Firewall
+	if reply, from := e.through(); failed(reply) && (chain == nil || chain.Unreadable) {
+		return e.noReply("a connection from " + from + " through " + e.active + " fails"), true
+	}
+	return finding{}, false
+}
+
+func (e *evidence) noReply(observed string) finding {
+	if e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN {
+		return failure(CauseTunnelBroken, "%s", observed).fix(sectionNAT,
+			"Allow IPIP to the servers and the VIP as a source from them, and set up the tunnel on each", "realserver run --vip %s --tunnel --tunnel-from DIRECTORS", e.target.VIP)
+	}
+	f := failure(v1alpha1.ReasonNoReply, "%s", observed)
+	if nat := e.vs.Spec.NAT; nat != nil && nat.ClientAddress == v1alpha1.ClientAddressMasqueraded {
+		return f.fix(sectionNAT, "Find the rule on "+e.active+" that drops forwarded replies", "nft list ruleset")
+	}
+	return f.fix(sectionNAT, "Route the server's replies through one of the pool's spec.gateways", "ip route replace default via GATEWAY")
+}
+
+// withCommand converts a director's message that ends with ": COMMAND".
+func withCommand(reason, message string) finding {
+	observed, _, _ := strings.Cut(message, "; ")
+	parts := strings.Split(message, ": ")
+	return failure(reason, "%s", observed).fix(sectionNAT, "Run this on each director's node", "%s", parts[len(parts)-1])
+}
