@@ -17,7 +17,7 @@ var (
 	vip2 = netstate.Key{Addr: netip.MustParseAddr("192.168.11.201")}
 	rs1  = netip.MustParseAddr("192.168.11.135")
 	rs2  = netip.MustParseAddr("192.168.11.138")
-	addr = cmpopts.EquateComparable(netip.Addr{})
+	addr = cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})
 )
 
 // defaultDrain is the drain timeout of a service without a policy.

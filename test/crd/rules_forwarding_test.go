@@ -14,7 +14,11 @@ func forwardingRules() []rule {
 		nat     = "forwardingMethod: NAT, "
 	)
 	spec := func(fields ...string) []string { return patches(`{spec: {%s}}`, fields...) }
+	addressRule := func(message, invalid string) rule {
+		return rule{"DirectorPool.spec.gateways[].address", message, spec(gateway), patches(`{spec: {gateways: [{address: "%s"}]}}`, invalid)}
+	}
 	return []rule{
+		addressRule(notAnAddress, "10.0.0.1/24"), addressRule(notCanonical, "fd00:0::1"), addressRule(notUnicast, "fe80::1"),
 		{
 			"VirtualServer.spec", "realServers[].port must be omitted or 0, and sorryServer.port omitted, except with forwardingMethod NAT and a single port",
 			spec("realServers: [{address: 10.0.0.7, port: 0}]", nat+server, nat+sorry),

@@ -3,6 +3,7 @@ package kerneltest
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
@@ -162,4 +163,14 @@ func (f *Faulty) DigestOf(key netstate.Key, state netstate.State) (uint64, bool)
 // Digests implements Kernel.
 func (f *Faulty) Digests(ctx context.Context) (map[netstate.Key]uint64, error) {
 	return inject(ctx, f, Call{Method: "Digests"}, func() (map[netstate.Key]uint64, error) { return f.Kernel.Digests(ctx) })
+}
+
+// SetTranslation implements Kernel, without faults.
+func (f *Faulty) SetTranslation(ctx context.Context, t netstate.Translation) error {
+	return f.Kernel.SetTranslation(ctx, t)
+}
+
+// CheckForwarding implements Kernel, without faults.
+func (f *Faulty) CheckForwarding(ctx context.Context, server netip.Addr) error {
+	return f.Kernel.CheckForwarding(ctx, server)
 }

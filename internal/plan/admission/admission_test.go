@@ -158,8 +158,8 @@ func TestAdmitRejects(t *testing.T) {
 			if message := rejections[0].Message; message == "" || !strings.Contains(message, tc.wantMessage) {
 				t.Errorf("message = %q, want it to contain %q", message, tc.wantMessage)
 			}
-			if len(a.owners)+len(a.services) > 0 {
-				t.Errorf("a rejected VirtualServer reserves %v and %v", a.owners, a.services)
+			if len(a.owners)+len(a.ports) > 0 {
+				t.Errorf("a rejected VirtualServer reserves %v and %v", a.owners, a.ports)
 			}
 		})
 	}

@@ -57,9 +57,12 @@ func admit(in Input) (*Admitter, []rejection) {
 
 // ownerOfPort80 returns the VirtualServer that has 192.168.11.200:80/TCP.
 func ownerOfPort80(a *Admitter) string {
-	key := netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr("192.168.11.200")}, Protocol: netstate.TCP, Port: 80}
-	if vs := a.services[key]; vs != nil {
-		return vs.Name.String()
+	for _, vs := range a.ports[netip.MustParseAddr("192.168.11.200")] {
+		for _, p := range vs.Ports {
+			if p.Range().Contains(netstate.TCP, 80) {
+				return vs.Name.String()
+			}
+		}
 	}
 	return ""
 }
