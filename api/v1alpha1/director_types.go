@@ -71,9 +71,9 @@ type DirectorSpec struct {
 // DirectorStatus is the observed state of a director.
 type DirectorStatus struct {
 	// conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
-	// KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive. The active
-	// director writes Alive for all directors. While Alive is False, the rest of the status is
-	// stale.
+	// KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
+	// InterfacesReady and GatewaysReady. The active director writes Alive for all directors. While
+	// Alive is False, the rest of the status is stale.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
@@ -104,7 +104,7 @@ type DirectorStatus struct {
 	// +optional
 	Addresses []string `json:"addresses,omitempty"`
 
-	// interface is the network interface on which VIPs are announced.
+	// interface is the primary announcement interface, which address, ipv6Address and mac describe.
 	// +kubebuilder:validation:MaxLength=15
 	// +optional
 	Interface string `json:"interface,omitempty"`
@@ -113,6 +113,12 @@ type DirectorStatus struct {
 	// +kubebuilder:validation:MaxLength=59
 	// +optional
 	MAC string `json:"mac,omitempty"`
+
+	// secondaryInterfaces are the other interfaces on which VIPs or gateways are announced.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +optional
+	SecondaryInterfaces []SecondaryInterface `json:"secondaryInterfaces,omitempty"`
 
 	// version is the version of the director's program, such as v0.1.0. Directors of earlier
 	// versions leave it empty.

@@ -128,6 +128,7 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, p.c.options.node, why.Advice),
 		}
 	}
+	addLocation(&address, p.c.director.Locate(addr), p.c.options.node)
 	switch role := p.c.director.Role(int(address.Group)); {
 	case p.c.director.Announces(addr):
 		address.Director = p.c.options.node
@@ -149,7 +150,7 @@ func (p forwarder) ServiceOf(name types.NamespacedName) string {
 func (p forwarder) Site() virtualserver.Site {
 	local := p.c.director.Local()
 	site := virtualserver.Site{
-		Node: p.c.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source,
+		Node: p.c.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
 		Reserved: map[netip.Addr]string{}, Reach: p.c.director.Routes.Lookup, NeedsMarks: local.NeedsMarks,
 	}
 	for _, addr := range local.Own {

@@ -237,6 +237,9 @@ func (c *cluster) forward(ctx context.Context, sites, servers, own, terms chan<-
 		}
 		for key := range keys {
 			send(servers, key)
+			if c.director.IsGateway(key.Addr) {
+				send(own, all)
+			}
 		}
 	}
 }

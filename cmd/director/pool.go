@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
 // Defaults of spec.election.preemption.delay. With connection sync, a director needs the longer one
@@ -27,6 +28,7 @@ func poolOf(pool v1alpha1.DirectorPool) state.Pool {
 	spec := pool.Spec
 	p := state.Pool{
 		Name:           pool.Name,
+		Gateways:       parsed.Gateways(&pool),
 		Refresh:        spec.Announcement.RefreshInterval.Duration,
 		Election:       election.Settings{LeaseDuration: spec.Election.LeaseDuration.Duration, Preemption: preemptionOf(spec)},
 		Gossip:         peers.GossipSettings{Port: uint16(spec.Gossip.Port), ProbeInterval: spec.Gossip.ProbeInterval.Duration},

@@ -22,7 +22,14 @@ import (
 )
 
 // Outcome implements directorcontroller.StatusSource.
-func (m member) Outcome() conditions.DirectorOutcome { return outcomeOf(m.c.director.Status()) }
+func (m member) Outcome() conditions.DirectorOutcome {
+	status := m.c.director.Status()
+	outcome := outcomeOf(status)
+	for _, gateway := range status.Gateways {
+		outcome.Gateways = append(outcome.Gateways, m.gatewayFailure(gateway))
+	}
+	return outcome
+}
 
 // outcomeOf converts a director's status to the input of package conditions.
 func outcomeOf(s director.Status) conditions.DirectorOutcome {
@@ -49,6 +56,7 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 
 		SyncAddress: s.Sync.Source,
 		Syncing:     syncingOf(s),
+		Interfaces:  interfacesOf(s),
 	}
 	if s.NeedsMarks {
 		outcome.KubeProxyMode = v1alpha1.KubeProxyIPVS

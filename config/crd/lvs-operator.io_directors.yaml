@@ -132,9 +132,9 @@ spec:
               conditions:
                 description: |-
                   conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
-                  KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive. The active
-                  director writes Alive for all directors. While Alive is False, the rest of the status is
-                  stale.
+                  KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
+                  InterfacesReady and GatewaysReady. The active director writes Alive for all directors. While
+                  Alive is False, the rest of the status is stale.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.
@@ -268,8 +268,8 @@ spec:
                 - group
                 x-kubernetes-list-type: map
               interface:
-                description: interface is the network interface on which VIPs are
-                  announced.
+                description: interface is the primary announcement interface, which
+                  address, ipv6Address and mac describe.
                 maxLength: 15
                 type: string
               ipv6Address:
@@ -366,6 +366,39 @@ spec:
                 maxItems: 32
                 type: array
                 x-kubernetes-list-type: set
+              secondaryInterfaces:
+                description: secondaryInterfaces are the other interfaces on which
+                  VIPs or gateways are announced.
+                items:
+                  description: SecondaryInterface is a further interface on which
+                    a director announces VIPs or gateways.
+                  properties:
+                    addresses:
+                      description: |-
+                        addresses are the node's addresses in the networks that the DirectorPool uses on this
+                        interface, with prefix lengths. They stay listed while the interface is down.
+                      items:
+                        maxLength: 49
+                        type: string
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    mac:
+                      description: mac is the MAC address of the interface. It is
+                        empty while the interface does not exist.
+                      maxLength: 59
+                      type: string
+                    name:
+                      description: name is the name of the interface.
+                      maxLength: 15
+                      minLength: 1
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               syncAddress:
                 description: |-
                   syncAddress is the source address of this director's connection sync messages. Peers accept

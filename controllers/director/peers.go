@@ -181,11 +181,30 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 		Address:       addr,
 		IPv6Address:   addr6,
 		MAC:           director.Status.MAC,
+		Secondary:     secondaryOf(director),
 		Candidate:     meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionCandidate),
-		Impaired:      meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionFullyProgrammed),
+		Impaired:      impaired(director),
 		KernelAnswers: meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionKernelAnswers),
 		Cold:          cold(director),
 	}
+}
+
+func secondaryOf(director *v1alpha1.Director) (all []peers.Interface) {
+	for _, reported := range director.Status.SecondaryInterfaces {
+		link := peers.Interface{MAC: reported.MAC}
+		for _, text := range reported.Addresses {
+			if prefix, err := netip.ParsePrefix(text); err == nil {
+				link.Addresses = append(link.Addresses, prefix)
+			}
+		}
+		all = append(all, link)
+	}
+	return all
+}
+
+func impaired(director *v1alpha1.Director) bool {
+	return meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionFullyProgrammed) ||
+		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionInterfacesReady)
 }
 
 // cold reports whether a director's connection sync is still catching up. A director whose sync has

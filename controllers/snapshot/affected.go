@@ -16,6 +16,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // Key identifies a VIP in one pool. Pools are planned independently.
@@ -110,8 +111,13 @@ func (c *Cluster) addForNodeChange(ctx context.Context, keys Keys, node string, 
 
 // addForAddresses adds the keys, in all pools, that depend on who may use addrs as VIPs.
 func (c *Cluster) addForAddresses(keys Keys, addrs []netip.Addr) {
-	for pool := range c.pools.all() {
-		c.Servers.addForAddresses(keys, pool, addrs)
+	for name, pool := range c.pools.all() {
+		c.Servers.addForAddresses(keys, name, addrs)
+		for _, gateway := range plan.GatewayKeys(pool) {
+			if slices.Contains(addrs, gateway.Addr) {
+				keys.add(Key{name, gateway})
+			}
+		}
 	}
 }
 

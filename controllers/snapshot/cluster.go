@@ -30,9 +30,11 @@ import (
 type Site struct {
 	// Node is the node's name. Pool is the DirectorPool of its director, or empty.
 	Node, Pool string
-	// Interface is the announcement interface, and Source the node's IPv4 address on it.
+	// Interface is the primary interface, and Source the node's IPv4 address on it.
 	Interface string
 	Source    netip.Addr
+	// Placement selects another interface for some VIPs. It may be nil.
+	Placement *netstate.Placement
 	// Reserved describes the addresses that cannot be VIPs: those of the node, its gateways and the
 	// API server.
 	Reserved map[netip.Addr]string
@@ -40,6 +42,23 @@ type Site struct {
 	NeedsMarks bool
 	// Reach returns the node's route to an address, or false if it is unknown. It may be nil.
 	Reach func(netip.Addr) (plan.Reach, bool)
+}
+
+// localNode returns the node's configuration for the interface of one VIP.
+func (s *Site) localNode(vip netip.Addr) plan.LocalNode {
+	local := plan.LocalNode{Interface: s.Interface, Source: s.Source, Reach: s.Reach}
+	if s.Placement == nil {
+		return local
+	}
+	local.Connected = s.Placement.Connected
+	if network := s.Placement.SecondaryOf(vip); network.Link != "" {
+		local.Interface = network.Link
+		// The kernel rejects a source that the node no longer has.
+		if vip.Is4() && !slices.Contains(s.Placement.Lost, network) {
+			local.Source = network.Address.Addr()
+		}
+	}
+	return local
 }
 
 // Cluster holds the objects that plans depend on. It is safe for concurrent use. Callers must not
@@ -98,7 +117,7 @@ func (c *Cluster) Snapshot(ctx context.Context, site Site, pool string, key nets
 // WithoutWorkloads is Snapshot without pods, endpoints, AddressClaims and prepared pods.
 func (c *Cluster) WithoutWorkloads(site Site, pool string, key netstate.Key) plan.Snapshot {
 	s := plan.Snapshot{Key: key, VirtualServers: c.Servers.component(pool, key), Pool: c.Pool(pool), NamespaceLabels: c.namespaceLabels.all()}
-	s.Interface, s.Source, s.Reach = site.Interface, site.Source, site.Reach
+	s.LocalNode = site.localNode(key.Addr)
 	c.Nodes.addTo(&s, &site, pool)
 	return s
 }

@@ -97,9 +97,10 @@ func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
 type directorInfo struct {
 	pool string
 	host hostAddresses
-	// addrs and subnets are those of the announcement interface.
-	addrs   []netip.Addr
-	subnets []netip.Prefix
+	// addrs are those of all announcement interfaces. subnets are the networks of the primary, and
+	// secondary those of the others.
+	addrs              []netip.Addr
+	subnets, secondary []netip.Prefix
 	// needsMarks is set if the director's IPVS services must use firewall marks.
 	needsMarks bool
 	// notReady is the reason why the director is not Ready, or empty.
@@ -116,6 +117,10 @@ func parseDirector(director *v1alpha1.Director) directorInfo {
 		if prefix, err := netip.ParsePrefix(cidr); err == nil && slices.Contains(info.addrs, prefix.Addr()) {
 			info.subnets = append(info.subnets, prefix.Masked())
 		}
+	}
+	for _, link := range status.SecondaryInterfaces {
+		on := parseHostAddresses(link.Addresses)
+		info.addrs, info.secondary = append(info.addrs, on.addrs...), append(info.secondary, on.networks...)
 	}
 	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady); ready == nil {
 		info.notReady = v1alpha1.ReasonStarting

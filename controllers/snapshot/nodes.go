@@ -37,10 +37,10 @@ type NodeStore struct {
 // poolDirectors summarizes the directors of one pool.
 type poolDirectors struct {
 	// byAddress has the directors' names, and notReady the reasons by name.
-	byAddress  map[netip.Addr]string
-	notReady   map[string]string
-	subnets    []netip.Prefix
-	needsMarks bool
+	byAddress          map[netip.Addr]string
+	notReady           map[string]string
+	subnets, secondary []netip.Prefix
+	needsMarks         bool
 }
 
 // nodeChange describes the effect of one event on a NodeStore. Its zero value means no effect.
@@ -182,7 +182,7 @@ func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nod
 		n.networks = nil
 	}
 	if existed == exists && old.pool == info.pool && old.notReady == info.notReady && slices.Equal(old.addrs, info.addrs) &&
-		slices.Equal(old.subnets, info.subnets) && old.needsMarks == info.needsMarks {
+		slices.Equal(old.subnets, info.subnets) && slices.Equal(old.secondary, info.secondary) && old.needsMarks == info.needsMarks {
 		return nodeChange{}
 	}
 	n.byPool = nil
@@ -253,11 +253,12 @@ func (n *NodeStore) directorsOf(pool string) poolDirectors {
 		if d.notReady != "" {
 			summary.notReady[name] = d.notReady
 		}
-		summary.subnets = append(summary.subnets, d.subnets...)
+		summary.subnets, summary.secondary = append(summary.subnets, d.subnets...), append(summary.secondary, d.secondary...)
 		summary.needsMarks = summary.needsMarks || d.needsMarks
 	}
 	slices.SortFunc(summary.subnets, netip.Prefix.Compare)
-	summary.subnets = slices.Compact(summary.subnets)
+	slices.SortFunc(summary.secondary, netip.Prefix.Compare)
+	summary.subnets, summary.secondary = slices.Compact(summary.subnets), slices.Compact(summary.secondary)
 	if n.byPool == nil {
 		n.byPool = map[string]poolDirectors{}
 	}

@@ -17,7 +17,7 @@ import (
 // livePageSize is the number of VirtualServers in one uncached list request.
 const livePageSize = 500
 
-// Confirm returns the VIPs of the director's pool that must stay, based on an uncached list of
+// Confirm returns the VIPs and gateways of the director's pool that must stay, based on an uncached list of
 // VirtualServers. A VIP that is absent from the result may be removed. After an error, none may be.
 func (p *Planner) Confirm(ctx context.Context) (map[netstate.Key]struct{}, error) {
 	site := p.Director.Site()
@@ -27,6 +27,9 @@ func (p *Planner) Confirm(ctx context.Context) (map[netstate.Key]struct{}, error
 	byVIP, err := serversByVIP(ctx, p.Live, site.Pool)
 	if err != nil {
 		return nil, err
+	}
+	for _, key := range plan.GatewayKeys(p.Shared.cluster.Pool(site.Pool)) {
+		byVIP[key] = nil // No VirtualServer may use it.
 	}
 	keep := map[netstate.Key]struct{}{}
 	for key, uids := range byVIP {
@@ -38,7 +41,7 @@ func (p *Planner) Confirm(ctx context.Context) (map[netstate.Key]struct{}, error
 			return nil, fmt.Errorf("DirectorPool %s does not exist", site.Pool)
 		}
 		desired, _ := plan.For(s)
-		if len(desired.State.Services) > 0 || missing != 0 || !containsAll(s.VirtualServers, uids) {
+		if !desired.Empty() || missing != 0 || !containsAll(s.VirtualServers, uids) {
 			keep[key] = struct{}{}
 		}
 	}

@@ -147,7 +147,7 @@ func (p *Planner) Reconcile(ctx context.Context, key netstate.Key) (reconcile.Re
 	return reconcile.Result{}, err
 }
 
-// planAll plans the VIPs of the pool's VirtualServers and those that the director has.
+// planAll plans the VIPs of the pool's VirtualServers, its gateways, and the keys that the director has.
 func (p *Planner) planAll(ctx context.Context, site Site) (reconcile.Result, error) {
 	p.Shared.plans.setSite(site)
 	p.complete, p.routes = false, map[netip.Addr]route{}
@@ -157,7 +157,7 @@ func (p *Planner) planAll(ctx context.Context, site Site) (reconcile.Result, err
 	cluster := p.Shared.cluster
 	// VirtualServers of a missing pool get no plan, but they need a status.
 	p.Shared.plans.notify(cluster.Servers.Names(func(pool string) bool { return cluster.Pool(pool) == nil }))
-	return p.planEach(ctx, site, append(cluster.Servers.VIPs(site.Pool), p.Director.Keys()...))
+	return p.planEach(ctx, site, slices.Concat(cluster.Servers.VIPs(site.Pool), plan.GatewayKeys(cluster.Pool(site.Pool)), p.Director.Keys()))
 }
 
 // planEach plans keys in address order. All other VIPs of the pool must have a current plan.
@@ -184,13 +184,13 @@ func (p *Planner) planEach(ctx context.Context, site Site, keys []netstate.Key) 
 // planSiteChange plans the keys that a change of the site affects.
 func (p *Planner) planSiteChange(ctx context.Context) (reconcile.Result, error) {
 	before, site := p.Shared.plans.currentSite(), p.Director.Site()
-	if !p.complete || site.Node != before.Node || site.Pool != before.Pool ||
+	if !p.complete || site.Node != before.Node || site.Pool != before.Pool || site.Placement != before.Placement ||
 		site.Interface != before.Interface || site.Source != before.Source || site.NeedsMarks != before.NeedsMarks || p.directorLostPlans() {
 		return p.planAll(ctx, site)
 	}
 	p.Shared.plans.setSite(site)
 	keys := p.Shared.cluster.Servers.AffectedVIPs(site.Pool, changedAddresses(before.Reserved, site.Reserved))
-	return p.planEach(ctx, site, append(keys, p.rerouted(site)...))
+	return p.planEach(ctx, site, slices.Concat(keys, p.rerouted(site), plan.GatewayKeys(p.Shared.cluster.Pool(site.Pool))))
 }
 
 // directorLostPlans reports whether the director lacks a planned VIP, which happens when it leaves
@@ -287,7 +287,7 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 	before, _ := p.Shared.plans.get(key)
 	// Store the plan first, so that the reporter finds it when the director signals the outcome.
 	p.Shared.plans.set(key, result)
-	if len(result.desired.State.Services) == 0 {
+	if result.desired.Empty() {
 		p.Director.Remove(key)
 	} else {
 		p.Director.Program(result.desired)

@@ -39,6 +39,12 @@ func (s *Shared) ServiceOf(name types.NamespacedName) string {
 	return s.cluster.Servers.ServiceOf(name)
 }
 
+// GatewayProblem returns why a gateway of the director's pool gets no plan, or "".
+func (s *Shared) GatewayProblem(gateway netip.Addr) string {
+	site := s.plans.currentSite()
+	return plan.GatewayProblem(s.cluster.WithoutWorkloads(site, site.Pool, netstate.Key{Addr: gateway}))
+}
+
 // planStore holds the latest plan of each VIP. It is safe for concurrent use.
 type planStore struct {
 	mu    sync.Mutex

@@ -31,9 +31,10 @@ const Version = 5
 type Checkpoint struct {
 	Pool     string `json:"pool"`
 	NodeName string `json:"nodeName"`
-	// Node holds the pool's node-wide settings. It and the next five fields make up a state.Pool.
+	// Node holds the pool's node-wide settings. It and the next six fields make up a state.Pool.
 	Node           netstate.Node        `json:"node"`
 	Within         []netip.Addr         `json:"within,omitempty"`
+	Gateways       []netip.Addr         `json:"gateways,omitempty"`
 	Refresh        time.Duration        `json:"refresh,omitempty"`
 	Election       Election             `json:"election"`
 	Gossip         peers.GossipSettings `json:"gossip"`
@@ -77,8 +78,9 @@ type Key struct {
 	Links    []string       `json:"links,omitempty"`
 	// Delivered and Nodes are omitted unless pods are reached through their nodes, because older
 	// versions reject unknown fields.
-	Delivered []Delivered `json:"delivered,omitempty"`
-	Nodes     []Node      `json:"nodes,omitempty"`
+	Delivered []Delivered  `json:"delivered,omitempty"`
+	Nodes     []Node       `json:"nodes,omitempty"`
+	Gateway   netip.Prefix `json:"gateway,omitzero"`
 }
 
 // Delivered is a pod that is reached through its node. By is that node's delivery address.

@@ -20,7 +20,7 @@ import (
 func New(node string, pool state.Pool, list []peers.Peer, plans iter.Seq2[uint64, plan.Desired]) Checkpoint {
 	c := Checkpoint{
 		Pool: pool.Name, NodeName: node, Within: pool.Within, Refresh: pool.Refresh, Gossip: pool.Gossip, ConnectionSync: pool.ConnectionSync,
-		Node: netstate.Node{Interface: pool.Interface, Guard: pool.Guard, Timeouts: pool.Timeouts},
+		Node: netstate.Node{Interface: pool.Interface, Guard: pool.Guard, Timeouts: pool.Timeouts}, Gateways: pool.Gateways,
 		Election: Election{
 			LeaseDuration: pool.Election.LeaseDuration, Groups: pool.GroupCount(),
 			NeverPreempt: pool.Election.Preemption.Never, PreemptionDelay: pool.Election.Preemption.Delay,
@@ -43,7 +43,7 @@ func New(node string, pool state.Pool, list []peers.Peer, plans iter.Seq2[uint64
 func (c *Checkpoint) Settings() state.Pool {
 	return state.Pool{
 		Name: c.Pool, Interface: c.Node.Interface, Within: c.Within, Refresh: c.Refresh, Guard: c.Node.Guard, Timeouts: c.Node.Timeouts,
-		Groups: c.Election.Groups, Gossip: c.Gossip, ConnectionSync: c.ConnectionSync,
+		Groups: c.Election.Groups, Gossip: c.Gossip, ConnectionSync: c.ConnectionSync, Gateways: c.Gateways,
 		Election: election.Settings{
 			LeaseDuration: c.Election.LeaseDuration,
 			Preemption:    election.Preemption{Never: c.Election.NeverPreempt, Delay: c.Election.PreemptionDelay},
@@ -83,7 +83,7 @@ func (c *Checkpoint) WithoutPlans() *Checkpoint {
 
 // KeyOf returns the stored form of a plan. It omits the fields that only the status needs.
 func KeyOf(d plan.Desired) Key {
-	key := Key{Key: d.Key, State: d.State, Links: d.Links}
+	key := Key{Key: d.Key, State: d.State, Links: d.Links, Gateway: d.Gateway}
 	total := 0
 	for _, checks := range d.Checks {
 		total += len(checks)
@@ -123,7 +123,7 @@ func KeyOf(d plan.Desired) Key {
 // Plan is the inverse of KeyOf.
 func (k Key) Plan() plan.Desired {
 	d := plan.Desired{
-		Key: k.Key, State: k.State, Links: k.Links,
+		Key: k.Key, State: k.State, Links: k.Links, Gateway: k.Gateway,
 		Checks:   map[netstate.DestinationKey][]plan.Check{},
 		Owners:   map[netstate.ServiceKey]types.NamespacedName{},
 		Policies: map[netstate.ServiceKey]*plan.Policy{},

@@ -66,8 +66,11 @@ type DirectorOutcome struct {
 	// Conflicts are the VIPs that other hosts answer for.
 	Conflicts []Conflict
 	// Unseen maps groups whose announcements do not arrive to their active director.
-	Unseen  map[int32]string
-	Syncing Syncing
+	Unseen     map[int32]string
+	Syncing    Syncing
+	Interfaces Interfaces
+	// Gateways has an entry for each gateway of the pool: why it cannot be announced, or the zero Failure.
+	Gateways []Failure
 }
 
 // IPVS is the availability of IPVS in the kernel.
@@ -120,12 +123,15 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.ipvsAvailable(in.IPVS, in.Lacking)
 	set.fullyProgrammed(ready, in.Refused)
 	set.connectionsSynced(in.Syncing)
+	set.interfacesReady(in.Interfaces)
+	set.gatewaysReady(in.Gateways)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode:       in.KubeProxyMode,
 		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges},
 		Conditions:          set.conditions,
 		Interface:           in.Interface,
 		MAC:                 in.MAC,
+		SecondaryInterfaces: in.Interfaces.Secondary,
 		Version:             shorten(in.Version, 64),
 		KernelVersion:       shorten(in.KernelVersion, 64),
 		Schedulers:          slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),

@@ -19,7 +19,8 @@ func DirectorEvent(before *metav1.Condition, now metav1.Condition) Event {
 			return Event{}
 		}
 		bad = false
-	case v1alpha1.ConditionReady, v1alpha1.ConditionIPVSAvailable, v1alpha1.ConditionAnnouncementsSeen:
+	case v1alpha1.ConditionReady, v1alpha1.ConditionIPVSAvailable, v1alpha1.ConditionAnnouncementsSeen,
+		v1alpha1.ConditionInterfacesReady, v1alpha1.ConditionGatewaysReady:
 	default:
 		return Event{}
 	}

@@ -104,7 +104,7 @@ func (c *candidacy) waiting(view *state.View, planned, programmed bool) Waiting 
 	if node := c.answeringPeer(); node != "" {
 		return Waiting{WaitingForPeer, "the kernel of " + node + " still answers for the VIPs"}
 	}
-	if node := handoff.UnawarePeer(c.env.Peers().Gossip, link.MAC); node != "" && c.plans.Worker.HasMarked() {
+	if node := handoff.UnawareOfLinks(c.env.Peers(), view.Links); node != "" && c.plans.Worker.HasMarked() {
 		return Waiting{WaitingForPeerGuard, "the guard on " + node + " does not know this director's MAC address yet"}
 	}
 	return Waiting{}

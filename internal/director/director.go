@@ -6,7 +6,7 @@
 //   - peers, peerhealth: the other directors, gossip and shared health results
 //   - roles: the elections, and the roles that result from them
 //   - advertise: which VIPs to advertise, through any number of Advertisers
-//   - uplink: the announcement interface and the preparation of the node
+//   - uplink: the announcement interfaces and the preparation of the node
 //   - l2, arpprobe, selfcheck, checks: ARP and NDP policy, and probes on a link
 //   - handoff: the relay and connection sync
 //   - inspect: traffic and probes for the metrics and kubectl lvs

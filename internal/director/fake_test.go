@@ -171,6 +171,9 @@ type fakeNode struct {
 	fake *kerneltest.Fake
 	mu   sync.Mutex
 	link netdev.Link
+	// secondary holds further interfaces by name, and watchers the channel of each that is watched.
+	secondary map[string]netdev.Link
+	watchers  map[string]chan netdev.Link
 	// linkUpdates delivers later states of the link.
 	linkUpdates chan netdev.Link
 	guard       chan struct{}
@@ -208,6 +211,7 @@ func newNode(number byte) *fakeNode {
 	fake := kerneltest.NewFake()
 	return &fakeNode{
 		Faulty: kerneltest.NewFaulty(fake, errBroken), fake: fake, ipvs: true,
+		secondary: map[string]netdev.Link{}, watchers: map[string]chan netdev.Link{},
 		linkUpdates: make(chan netdev.Link, 16), guard: make(chan struct{}, 1), routes: make(chan struct{}, 1),
 		link: netdev.Link{
 			Name: "eth0", Index: 424242, Up: true, Running: true, MAC: net.HardwareAddr{2, 0, 0, 0, 0, number},
@@ -243,10 +247,14 @@ func (n *fakeNode) Link(context.Context, string) (netdev.Link, error) {
 	return n.link, nil
 }
 
-func (n *fakeNode) WatchLink(ctx context.Context, _ string) (<-chan netdev.Link, error) {
+func (n *fakeNode) WatchLink(ctx context.Context, name string) (<-chan netdev.Link, error) {
 	out := make(chan netdev.Link)
 	n.mu.Lock()
-	link := n.link
+	link, updates := n.link, n.linkUpdates
+	if other, ok := n.secondary[name]; ok {
+		link, updates = other, make(chan netdev.Link, 16)
+		n.watchers[name] = updates
+	}
 	n.mu.Unlock()
 	go func() {
 		defer close(out)
@@ -259,7 +267,7 @@ func (n *fakeNode) WatchLink(ctx context.Context, _ string) (<-chan netdev.Link,
 			select {
 			case <-ctx.Done():
 				return
-			case link = <-n.linkUpdates:
+			case link = <-updates:
 			}
 		}
 	}()

@@ -81,11 +81,7 @@ func (s *session) measure() {
 	m.failing.Set(float64(s.Plans.Health.Failing()))
 	m.isolated.Set(gaugeValue(view.Any(func(g *state.Group) bool { return g.Decision.Isolated })))
 	m.connSync.Set(gaugeValue(s.connSync.Status().Running))
-	unseen := 0
-	for _, l := range *s.links.Load() {
-		unseen += len(l.monitor.Unseen())
-	}
-	m.unseen.Set(float64(unseen))
+	m.unseen.Set(float64(len(s.links.unseen())))
 	for number := range view.Groups {
 		seconds := 0.0
 		if at := s.elections.RenewedAt(number); !at.IsZero() {

@@ -2,6 +2,7 @@ package director
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -159,4 +161,15 @@ func (n *fakeNode) arrive(packets, taken uint64) {
 	defer n.mu.Unlock()
 	n.counts.Arrived += packets
 	n.counts.Accepted += taken
+}
+
+func (n *fakeNode) Networks(context.Context) (all netstate.Networks, _ error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, link := range slices.AppendSeq([]netdev.Link{n.link}, maps.Values(n.secondary)) {
+		for _, address := range link.Addresses {
+			all = append(all, netstate.Network{Link: link.Name, Address: address})
+		}
+	}
+	return all, nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
@@ -17,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -43,8 +43,8 @@ type session struct {
 	relay     *handoff.Relay
 	connSync  *handoff.ConnSync
 	health    *peerhealth.Exchange
-	// links holds the parts of each announcement interface, primary first.
-	links atomic.Pointer[[]*link]
+	firewall  *selfcheck.Checker
+	links     *linkSet
 	// evaluate triggers evaluateLoop, and relink restarts runLinks.
 	evaluate, relink wakeup.Signal
 	done             chan struct{}
@@ -53,12 +53,12 @@ type session struct {
 func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *session {
 	cfg, worker := &sh.cfg, sh.Plans.Worker
 	s := &session{shared: sh, name: pool.Name, evaluate: wakeup.NewSignal(), relink: wakeup.NewSignal(), done: make(chan struct{})}
-	s.links.Store(new([]*link))
 	s.env = &state.Env{
 		Node: cfg.Node, Clock: state.NewClock(cfg.Clock), Log: cfg.Log, RetryLog: slog.New(logging.WithoutRepeats(cfg.Log.Handler())),
 		Peers: s.peerSet, IsVIP: sh.Plans.IsVIP, Changed: cfg.Changed, Reevaluate: s.evaluate.Notify,
 	}
 	s.env.Init(pool)
+	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal()}
 	s.gossip = peers.NewGossip(gossip.Config{
 		Node: cfg.Node, Instance: cfg.Instance, Pool: pool.Name, Log: cfg.Log, Now: s.env.Clock.Now,
 		Changed: func() { s.forwardGossip(); s.evaluate.Notify() }, Count: sh.metrics.countGossip,
@@ -71,13 +71,18 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 	}
 	s.connSync = handoff.NewConnSync(s.env, cfg.Kernel)
 	s.health = peerhealth.New(s.env, s.gossip, worker)
+	check := selfcheck.Config{Firewall: cfg.Network.Firewall, Connect: cfg.Network.Connect, Worker: worker, Sample: s.vips.Sample}
+	if cfg.Gossip != nil {
+		check.Publish = s.gossip.Publish
+	}
+	s.firewall = selfcheck.New(s.env, check)
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
 		Kernel: cfg.Kernel, Worker: worker, Plans: sh.Plans, ServerLinks: restored.ServerLinks(),
-		Sloppy: s.relay.Sloppy, NeedsMarks: sh.needsMarks, SiteChanged: cfg.SiteChanged, Urgent: &sh.Urgent,
+		Sloppy: s.relay.Sloppy, NeedsMarks: sh.needsMarks, SiteChanged: s.siteChanged, Urgent: &sh.Urgent,
 	})
 	s.elections = roles.New(s.env, roles.Config{
 		Leases: cfg.Leases, Namespace: cfg.Namespace, Instance: cfg.Instance, Restored: restored.GroupsOf(pool), Gossip: s.gossip,
-		BeforeRole: s.relay.UpdateRole, SetLeader: s.vips.SetLeader, RequestProbe: s.requestProbe, Persist: sh.store.Changed,
+		BeforeRole: s.relay.UpdateRole, SetLeader: s.vips.SetLeader, RequestProbe: s.links.requestProbe, Persist: sh.store.Changed,
 		OnTransition: s.onTransition, OnDamping: s.onDamping,
 	})
 	s.candidacy = &candidacy{env: s.env, plans: sh.Plans, answeringPeer: s.elections.AnsweringPeer}
@@ -102,14 +107,14 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { loop.Restart(running, s.relink, s.runLinks) })
 	for _, newAdvertiser := range s.cfg.Advertisers {
-		wg.Go(func() { s.advertise(running, newAdvertiser()) })
+		wg.Go(func() { s.advertiserStopped(running, s.vips.Run(running, newAdvertiser())) })
 	}
 	<-ctx.Done()
 	return s.elections.Yield(running)
 }
 
-func (s *session) advertise(ctx context.Context, a advertise.Advertiser) {
-	if err := s.vips.Run(ctx, a); err != nil && ctx.Err() == nil {
+func (s *session) advertiserStopped(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
 		s.cfg.Log.Error("An advertiser stopped", "error", err)
 	}
 }
@@ -123,6 +128,7 @@ func (s *session) configure(pool state.Pool) {
 		s.relink.Notify()
 		return
 	}
+	s.links.outdated.Notify()
 	s.connSync.Recheck()
 	s.evaluate.Notify()
 }
@@ -144,10 +150,11 @@ func (s *session) forwardGossip() {
 func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	var dead []string
 	for {
+		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
 		s.elections.SetFitness(roles.Fitness{
 			Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold, Rejected: result.rejected,
-			Firewalled: slices.ContainsFunc(*s.links.Load(), func(l *link) bool { return len(l.firewall.Dropped()) > 0 }),
+			Firewalled: len(s.firewall.Dropped()) > 0,
 		})
 		s.forwardGossip()
 		view, set := s.env.View(), s.peerSet()

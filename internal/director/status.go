@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
@@ -25,11 +26,17 @@ const pendingTimeout = 3 * time.Second
 type Status struct {
 	// Pool is empty if the director is in none.
 	Pool string
-	// Link is the announcement interface. Address is the node's address on it, preferably IPv4.
+	// Link is the primary interface. Address is the node's address on it, preferably IPv4.
 	// IPv6Address may be link-local.
 	Link                 netdev.Link
 	Address, IPv6Address netip.Addr
 	Facts                kernel.Facts
+	// Secondary are the other announcement interfaces, with only the addresses that the pool uses.
+	Secondary []netdev.Link
+	// Fault is the most serious problem of a secondary network.
+	Fault state.Fault
+	// Gateways are the pool's gateways.
+	Gateways []netip.Addr
 	// NeedsMarks is true if IPVS services must use firewall marks on this node.
 	NeedsMarks bool
 	// Addresses lists the node's addresses on all interfaces, without VIPs.
@@ -98,9 +105,12 @@ func (d *Director) Status() Status {
 			status.IPv6Address = cmp.Or(status.IPv6Address, addr)
 		}
 	}
-	for _, l := range *s.links.Load() {
+	for _, l := range s.links.all() {
 		status.Conflicts = append(status.Conflicts, l.monitor.Conflicts()...)
-		status.Unseen = append(status.Unseen, l.monitor.Unseen()...)
+	}
+	status.Unseen, status.Fault, status.Gateways = s.links.unseen(), view.WorstFault(), view.Pool.Gateways
+	for _, name := range view.Placement.Secondary.Links() {
+		status.Secondary = append(status.Secondary, netdev.Link{Name: name, MAC: view.Link(name).MAC, Addresses: view.Placement.Secondary.On(name)})
 	}
 	s.describeRoles(view, &status)
 	return status
@@ -188,11 +198,9 @@ func (d *Director) Dropped(vip netip.Addr) map[netstate.ServiceKey]selfcheck.Dro
 		return nil
 	}
 	dropped := map[netstate.ServiceKey]selfcheck.Dropped{}
-	for _, l := range *s.links.Load() {
-		for service, why := range l.firewall.Dropped() {
-			if service.Key.Addr == vip {
-				dropped[service] = why
-			}
+	for service, why := range s.firewall.Dropped() {
+		if service.Key.Addr == vip {
+			dropped[service] = why
 		}
 	}
 	return dropped
@@ -225,8 +233,10 @@ func (d *Director) Ready() error {
 type Local struct {
 	Pool, Interface string
 	// Source is the node's IPv4 address on the interface.
-	Source netip.Addr
-	// Own lists the node's addresses without VIPs, and Gateways the next hops of its routes.
+	Source    netip.Addr
+	Placement *netstate.Placement
+	// Own lists the node's addresses without VIPs, and Gateways the next hops of its routes, except
+	// the pool's own gateways.
 	Own, Gateways []netip.Addr
 	// NeedsMarks is true if kube-proxy would delete IPVS services that have no firewall mark.
 	NeedsMarks bool
@@ -245,7 +255,8 @@ func (d *Director) Local() Local {
 	}
 	local := Local{
 		Pool: s.name, Interface: link.Name, Source: state.Source(s.env.WithoutVIPs(link.Addresses), netip.Addr.Is4),
-		Gateways: facts.Gateways, NeedsMarks: d.needsMarks(facts),
+		Placement: view.Placement, NeedsMarks: d.needsMarks(facts),
+		Gateways: slices.DeleteFunc(slices.Clone(facts.Gateways), func(addr netip.Addr) bool { return slices.Contains(view.Pool.Gateways, addr) }),
 	}
 	for _, prefix := range s.env.WithoutVIPs(facts.Addresses) {
 		local.Own = append(local.Own, prefix.Addr())

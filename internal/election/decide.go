@@ -174,7 +174,7 @@ func (v *View) decideHolder() Decision {
 	if v.Self.Terminating && !d.Announce {
 		d.Reason = reason
 	}
-	if at := v.Own.Moves.impairedHandoverAt(); v.Now.Before(at) && !d.NextAt.IsZero() {
+	if at := v.Own.Moves.impairedHandoverAt(v.Self); v.Now.Before(at) && !d.NextAt.IsZero() {
 		d.NextAt = earlier(d.NextAt, at)
 	}
 	return d

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -52,9 +53,9 @@ func (m *MoveLimiter) backingOff(now, since time.Time) bool {
 
 // impairedHandoverAt returns when an impaired holder may hand over, or zero if ImpairedSince
 // is zero.
-func (m *MoveLimiter) impairedHandoverAt() time.Time {
+func (m *MoveLimiter) impairedHandoverAt(self Self) time.Time {
 	if m.ImpairedSince.IsZero() {
 		return time.Time{}
 	}
-	return later(m.ImpairedSince.Add(impairedGrace), m.allowedAt())
+	return later(m.ImpairedSince.Add(cmp.Or(self.ImpairedGrace, impairedGrace)), m.allowedAt())
 }

@@ -62,7 +62,7 @@ func (p handoverPolicy) reason(candidates []Peer) Reason {
 	}
 	self, best := p.ranking.self, candidates[0]
 	switch {
-	case self.Impaired && !best.Impaired && !p.now.Before(p.moves.impairedHandoverAt()):
+	case self.Impaired && !best.Impaired && !p.now.Before(p.moves.impairedHandoverAt(p.self)):
 		return Impaired
 	case self.Cordoned && !best.Cordoned && self.Impaired == best.Impaired && self.Cold == best.Cold:
 		return Cordoned

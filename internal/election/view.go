@@ -47,9 +47,12 @@ type Candidacy struct {
 	// Unfit means that the director cannot forward any VIP: its link is down, or its kernel rejects
 	// changes. An unfit holder hands over to any candidate.
 	Unfit bool
-	// Impaired means that the kernel rejects some of the VIPs, or that the node's firewall drops
-	// clients. Like Cold, Cordoned and Excluded, it lowers the rank but does not prevent a takeover.
+	// Impaired means that the kernel rejects some of the VIPs, the node's firewall drops clients, or
+	// a secondary interface has failed. Like Cold, Cordoned and Excluded, it lowers the rank but does
+	// not prevent a takeover.
 	Impaired bool
+	// ImpairedGrace, if not zero, replaces the time for which an impaired holder keeps its group.
+	ImpairedGrace time.Duration
 	// Cold means that connection sync has not caught up, so a takeover would reset connections.
 	Cold bool
 	// Cordoned means that the node is about to be drained.

@@ -40,8 +40,8 @@ type Client struct {
 	sysctls sysctl.Tree
 	index   *index
 	seed    maphash.Seed
-	// uplink is the announcement interface, or nil until Prepare has run.
-	uplink atomic.Pointer[string]
+	// uplinks are the announcement interfaces, or nil until Prepare has run.
+	uplinks atomic.Pointer[[]string]
 }
 
 // New opens a namespace without changing it. IPVS need not be loaded yet.

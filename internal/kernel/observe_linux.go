@@ -47,7 +47,7 @@ func (c *Client) audit(ctx context.Context) (map[netstate.Key]*keyIndex, error) 
 	return keys, nil
 }
 
-// auditAddresses lists the VIPs on the dummy device and their copies on the announcement interface.
+// auditAddresses lists the VIPs on the dummy device and their copies on the announcement interfaces.
 func (c *Client) auditAddresses(ctx context.Context) ([]netstate.AddressKey, error) {
 	addresses, err := c.Links.NodeAddresses(ctx)
 	if err != nil {
@@ -57,28 +57,32 @@ func (c *Client) auditAddresses(ctx context.Context) ([]netstate.AddressKey, err
 	for addr := range addresses.VIPs {
 		all = append(all, netstate.AddressKey{Link: netstate.DummyLink, Addr: addr})
 	}
-	name, err := c.announcementInterface()
-	if err != nil || name == "" {
-		return all, err
-	}
-	link, err := c.Links.Resolve(name)
+	names, err := c.announcementInterfaces()
 	if err != nil {
 		return nil, err
 	}
-	for _, addr := range addresses.Copies[link.Index] {
-		all = append(all, netstate.AddressKey{Link: name, Addr: addr})
+	for _, name := range names {
+		link, err := c.Links.Resolve(name)
+		if err != nil {
+			return nil, err
+		}
+		for _, addr := range addresses.Copies[link.Index] {
+			all = append(all, netstate.AddressKey{Link: name, Addr: addr})
+		}
 	}
 	return all, nil
 }
 
-// announcementInterface returns the interface of the last Prepare, by this process or an earlier
-// one, or "".
-func (c *Client) announcementInterface() (string, error) {
-	if name := c.uplink.Load(); name != nil {
-		return *name, nil
+// announcementInterfaces returns the interfaces of the last Prepare, by this process or an earlier one.
+func (c *Client) announcementInterfaces() ([]string, error) {
+	if names := c.uplinks.Load(); names != nil {
+		return *names, nil
 	}
 	file, err := c.sysctls.Record.Read()
-	return file.Interface, err
+	if err != nil || file.Interface == "" {
+		return nil, err
+	}
+	return append(file.Secondary, file.Interface), nil
 }
 
 // Observe reads the state of one key, at a cost that does not depend on other keys. It finds only

@@ -35,12 +35,12 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.leaveInterface(ctx, node); err != nil {
 		return err
 	}
-	if err := c.sysctls.Record.SetInterface(link.Attrs().Index, node.Interface); err != nil {
+	if err := c.sysctls.Record.SetInterface(link.Attrs().Index, node.Interface, node.Secondary...); err != nil {
 		return err
 	}
-	c.uplink.Store(&node.Interface)
+	c.uplinks.Store(new(append([]string{node.Interface}, node.Secondary...)))
 	c.Guard.setNode(&node)
-	c.Delivery.SetUplink(node.Interface)
+	c.Delivery.SetUplinks(node.Interface, node.Secondary)
 
 	// The guard comes first: a VIP must never exist without it.
 	if err := c.Guard.reconcile(ctx); err != nil {
@@ -55,22 +55,26 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	_, noProxy := c.Links.ByName(kubeProxyLink)
 	resume := c.table.BlockDeletions()
 	defer resume()
-	s := c.sysctls
+	s, links := c.sysctls, slices.Compact(slices.Sorted(slices.Values(slices.Concat(node.Links, node.Secondary))))
 	if err := c.ns.Run(ctx, func() error {
-		return errors.Join(s.PrepareDirector(node.Interface, noProxy == nil), s.PrepareLinks(node.Interface, node.Links), s.PrepareSloppy(node.Sloppy))
+		return errors.Join(s.PrepareDirector(node.Interface, noProxy == nil), s.PrepareSecondary(node.Secondary),
+			s.PrepareLinks(node.Interface, links), s.PrepareSloppy(node.Sloppy))
 	}); err != nil {
 		return err
 	}
 	return c.table.SetTimeouts(ctx, node.Timeouts)
 }
 
-// leaveInterface cleans up the previous announcement interface, before the record forgets it. It
+// leaveInterface cleans up former announcement interfaces, before the record forgets them. It
 // removes the VIPs and restores the settings, unless node.Links needs them. The ARP settings stay
 // until Restore: both interfaces may be on one network, where the kernel would answer for the VIPs.
 func (c *Client) leaveInterface(ctx context.Context, node netstate.Node) error {
 	file, err := c.sysctls.Record.Read()
 	before := file.Interface
-	if err != nil || before == "" || before == node.Interface {
+	former := slices.DeleteFunc(append(file.Secondary, before), func(name string) bool {
+		return name == "" || name == node.Interface || slices.Contains(node.Secondary, name)
+	})
+	if err != nil || len(former) == 0 {
 		return err
 	}
 	vips, err := c.auditAddresses(ctx)
@@ -78,14 +82,15 @@ func (c *Client) leaveInterface(ctx context.Context, node netstate.Node) error {
 		return err
 	}
 	for _, k := range vips {
-		if k.Link != before {
+		if !slices.Contains(former, k.Link) {
 			continue
 		}
 		if err := c.Apply(ctx, netstate.AddressChange{Verb: netstate.Del, Entry: k}); err != nil {
 			return err
 		}
 	}
-	if slices.Contains(node.Links, before) {
+	// PrepareLinks restores the secondary interfaces.
+	if !slices.Contains(former, before) || slices.Contains(node.Links, before) {
 		return nil
 	}
 	return c.ns.Run(ctx, func() error { return c.sysctls.RevertLink(before) })
@@ -112,7 +117,7 @@ func (c *Client) Restore(ctx context.Context) error {
 	if err := c.Delivery.Remove(); err != nil {
 		return fmt.Errorf("deleting the routes to nodes: %w", err)
 	}
-	c.uplink.Store(nil)
+	c.uplinks.Store(nil)
 	if err := c.Guard.remove(ctx); err != nil {
 		return err
 	}

@@ -1,6 +1,10 @@
 package netstate
 
-import "net/netip"
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"net/netip"
+)
 
 // No host has an address in these networks: 240.0.0.0/4 is reserved (RFC 1112), and 100::/64 is the
 // discard prefix (RFC 6666).
@@ -22,6 +26,17 @@ func DeliveryAddress(node netip.Addr) netip.Addr {
 	addr, network := node.As16(), deliveries6.Addr().As16()
 	copy(addr[:8], network[:8])
 	return netip.AddrFrom16(addr)
+}
+
+// SecondaryDeliveryAddress is DeliveryAddress for the network of a secondary interface. It mixes in
+// a hash of an IPv6 prefix, because a node usually has the same last 64 bits in all its networks.
+func SecondaryDeliveryAddress(node netip.Addr) netip.Addr {
+	if node.Is4() {
+		return DeliveryAddress(node)
+	}
+	addr := node.As16()
+	binary.BigEndian.PutUint32(addr[8:], binary.BigEndian.Uint32(addr[8:])^crc32.ChecksumIEEE(addr[:8]))
+	return DeliveryAddress(netip.AddrFrom16(addr))
 }
 
 // IsDeliveryAddress reports whether addr is in one of the DeliveryNetworks.

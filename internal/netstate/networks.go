@@ -1,6 +1,9 @@
 package netstate
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 // Network is an address of the node with its prefix length, and the interface that has it.
 type Network struct {
@@ -19,4 +22,23 @@ func (n Networks) Of(addr netip.Addr) (best Network) {
 		}
 	}
 	return best
+}
+
+// Links returns the distinct interfaces, sorted.
+func (n Networks) Links() (links []string) {
+	for _, network := range n {
+		links = append(links, network.Link)
+	}
+	slices.Sort(links)
+	return slices.Compact(links)
+}
+
+// On returns the addresses of one interface.
+func (n Networks) On(link string) (addresses []netip.Prefix) {
+	for _, network := range n {
+		if network.Link == link {
+			addresses = append(addresses, network.Address)
+		}
+	}
+	return addresses
 }

@@ -83,3 +83,12 @@ func (s *Snapshot) refusedClients(vs *parsed.VirtualServer) []netstate.ClientRan
 	}
 	return refused
 }
+
+// GatewayProblem returns why the snapshot's key cannot be a gateway, as a predicate such as "requires
+// the guard". It returns "" if there is no problem or no pool.
+func GatewayProblem(s Snapshot) (problem string) {
+	if s.Pool != nil {
+		_, problem = s.gatewayNetwork(s.Key.Addr)
+	}
+	return problem
+}

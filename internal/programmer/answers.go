@@ -3,6 +3,8 @@ package programmer
 import (
 	"cmp"
 	"maps"
+	"net/netip"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -17,8 +19,24 @@ type KernelAnswers struct {
 	// Decided are the groups that this value covers; the others keep the kernel's current state. On
 	// is the subset for which the kernel answers.
 	Decided, On GroupSet
-	// Link is the announcement interface.
-	Link string
+	// Link is the primary interface. Placement, if not nil, selects another for some VIPs.
+	Link      string
+	Placement *netstate.Placement
+}
+
+// linkOf returns the interface on which the kernel must answer for a VIP, or "".
+func (a KernelAnswers) linkOf(vip netip.Addr) string {
+	if !a.On.Has(election.GroupOf(vip, a.Groups)) {
+		return ""
+	}
+	if a.Placement == nil {
+		return a.Link
+	}
+	network := a.Placement.SecondaryOf(vip)
+	if slices.Contains(a.Placement.Lost, network) {
+		return "" // The interface may no longer exist.
+	}
+	return cmp.Or(network.Link, a.Link)
 }
 
 // GroupSet is a set of groups.
@@ -37,9 +55,9 @@ func (a KernelAnswers) merge(before KernelAnswers) KernelAnswers {
 	}
 	a.On |= before.On &^ a.Decided
 	a.Decided |= before.Decided
-	a.Link = cmp.Or(a.Link, before.Link)
+	a.Link, a.Placement = cmp.Or(a.Link, before.Link), cmp.Or(a.Placement, before.Placement)
 	if a.On == 0 {
-		a.Link = ""
+		a.Link, a.Placement = "", nil
 	}
 	return a
 }
@@ -49,10 +67,11 @@ func (a KernelAnswers) satisfiedBy(key netstate.Key, e *entry) bool {
 	if e.phase != planned || !e.outcome.Programmed {
 		return false
 	}
-	if !a.On.Has(election.GroupOf(key.Addr, a.Groups)) {
+	link := a.linkOf(key.Addr)
+	if link == "" {
 		return !e.indexed.has[hasAnswers]
 	}
-	_, answers := e.outcome.State.Addresses[netstate.AddressKey{Link: a.Link, Addr: key.Addr}]
+	_, answers := e.outcome.State.Addresses[netstate.AddressKey{Link: link, Addr: key.Addr}]
 	return answers
 }
 
@@ -61,8 +80,8 @@ func (a KernelAnswers) satisfiedBy(key netstate.Key, e *entry) bool {
 func (a KernelAnswers) addTo(want, have netstate.State) netstate.State {
 	addresses := maps.Clone(want.Addresses)
 	for vip := range want.Addresses {
-		if a.On.Has(election.GroupOf(vip.Addr, a.Groups)) {
-			addresses[netstate.AddressKey{Link: a.Link, Addr: vip.Addr}] = netstate.Address{}
+		if link := a.linkOf(vip.Addr); link != "" {
+			addresses[netstate.AddressKey{Link: link, Addr: vip.Addr}] = netstate.Address{}
 		}
 	}
 	for address, value := range have.Addresses {

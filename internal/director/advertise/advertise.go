@@ -41,35 +41,50 @@ type Table struct {
 
 	mu sync.Mutex
 	// advertisers is replaced, never modified.
-	advertisers []*Advertiser
+	advertisers []*binding
 	groups      []group
+	placement   *netstate.Placement
 }
+
+// binding is an Advertiser for the VIPs of one interface, or of allLinks.
+type binding struct {
+	Advertiser
+	link string
+}
+
+const allLinks = ""
+
+func covers(scope, link string) bool { return scope == allLinks || scope == link }
 
 type group struct {
 	leader bool
-	vips   map[netip.Addr]struct{}
-	// representative is one of vips, or the zero Addr.
-	representative netip.Addr
+	// vips maps each VIP to its interface, and representatives each interface to one of its VIPs.
+	vips            map[netip.Addr]string
+	representatives map[string]netip.Addr
 }
 
 // NewTable returns an empty Table. The programmed function reports whether a VIP may be
 // advertised. The changed function is called without the lock for each newly advertised VIP, and
 // with the zero Key for the director as a whole.
 func NewTable(groups int, programmed func(netstate.Key) bool, changed func(netstate.Key)) *Table {
-	t := &Table{programmed: programmed, changed: changed, groups: make([]group, groups)}
+	t := &Table{programmed: programmed, changed: changed, groups: make([]group, groups), placement: &netstate.Placement{}}
 	for i := range t.groups {
-		t.groups[i].vips = map[netip.Addr]struct{}{}
+		t.groups[i] = group{vips: map[netip.Addr]string{}, representatives: map[string]netip.Addr{}}
 	}
 	return t
 }
 
 // Run passes the current VIPs to an Advertiser, and runs and updates it until ctx ends.
 func (t *Table) Run(ctx context.Context, a Advertiser) error {
+	return t.run(ctx, &binding{a, allLinks})
+}
+
+func (t *Table) run(ctx context.Context, a *binding) error {
 	var advertised []netip.Addr
 	t.mu.Lock()
-	t.advertisers = append(slices.Clip(t.advertisers), &a)
+	t.advertisers = append(slices.Clip(t.advertisers), a)
 	for _, g := range t.groups {
-		vips := g.list()
+		vips := g.list(a.link)
 		apply(a, g.leader, vips...)
 		if g.leader {
 			advertised = append(advertised, vips...)
@@ -79,7 +94,7 @@ func (t *Table) Run(ctx context.Context, a Advertiser) error {
 	defer func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.advertisers = slices.DeleteFunc(slices.Clone(t.advertisers), func(b *Advertiser) bool { return b == &a })
+		t.advertisers = slices.DeleteFunc(slices.Clone(t.advertisers), func(b *binding) bool { return b == a })
 	}()
 	t.report(advertised)
 	return a.Run(ctx)
@@ -91,7 +106,7 @@ func (t *Table) Update(view *state.View) {
 	advertisers := t.advertisers
 	t.mu.Unlock()
 	for _, a := range advertisers {
-		(*a).Update(view)
+		a.Update(view)
 	}
 }
 
@@ -111,19 +126,23 @@ func (t *Table) Sync(keys ...netstate.Key) {
 // sync rechecks one VIP, and reports whether it is newly advertised. The caller holds mu.
 func (t *Table) sync(key netstate.Key) bool {
 	g := t.groupOf(key.Addr)
-	_, before := g.vips[key.Addr]
+	link, before := g.vips[key.Addr]
 	switch now := t.programmed(key); {
 	case now && !before:
-		g.vips[key.Addr] = struct{}{}
-		g.representative = cmp.Or(g.representative, key.Addr)
+		link = t.placement.LinkOf(key.Addr)
+		g.add(key.Addr, link)
 		for _, a := range t.advertisers {
-			apply(*a, g.leader, key.Addr)
+			if covers(a.link, link) {
+				apply(a, g.leader, key.Addr)
+			}
 		}
 		return g.leader && len(t.advertisers) > 0
 	case before && !now:
 		g.remove(key.Addr)
 		for _, a := range t.advertisers {
-			(*a).Drop(key.Addr)
+			if covers(a.link, link) {
+				a.Drop(key.Addr)
+			}
 		}
 	}
 	return false
@@ -140,7 +159,7 @@ func (t *Table) SetLeader(number int, leader bool) {
 	}
 	g.leader = leader
 	for _, a := range t.advertisers {
-		apply(*a, leader, g.list()...)
+		apply(a, leader, g.list(a.link)...)
 	}
 	advertised := leader && len(t.advertisers) > 0
 	t.mu.Unlock()
@@ -205,29 +224,47 @@ func (t *Table) Sample(n int) []netip.Addr {
 	return vips
 }
 
-// Representative returns a programmed VIP of a group, or the zero Addr if it has none. The result
-// stays the same until that VIP is removed.
+// Representative returns a programmed VIP of a group, or the zero Addr if it has none. It prefers
+// the primary interface. The result is stable while the VIPs stay the same.
 func (t *Table) Representative(number int) netip.Addr {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.groups[number].representative
+	all := t.groups[number].representatives
+	if vip, ok := all[t.placement.Primary]; ok || len(all) == 0 {
+		return vip
+	}
+	return slices.MinFunc(slices.Collect(maps.Values(all)), netip.Addr.Compare)
 }
 
 func (t *Table) groupOf(vip netip.Addr) *group {
 	return &t.groups[election.GroupOf(vip, len(t.groups))]
 }
 
-func (g *group) list() []netip.Addr {
-	return slices.AppendSeq(make([]netip.Addr, 0, len(g.vips)), maps.Keys(g.vips))
+func (g *group) list(scope string) []netip.Addr {
+	vips := make([]netip.Addr, 0, len(g.vips))
+	for vip, link := range g.vips {
+		if covers(scope, link) {
+			vips = append(vips, vip)
+		}
+	}
+	return vips
+}
+
+func (g *group) add(vip netip.Addr, link string) {
+	g.vips[vip], g.representatives[link] = link, cmp.Or(g.representatives[link], vip)
 }
 
 func (g *group) remove(vip netip.Addr) {
+	link := g.vips[vip]
 	delete(g.vips, vip)
-	if g.representative != vip {
+	if g.representatives[link] != vip {
 		return
 	}
-	g.representative = netip.Addr{}
-	for g.representative = range g.vips {
-		break
+	delete(g.representatives, link)
+	for other, on := range g.vips {
+		if on == link {
+			g.representatives[link] = other
+			return
+		}
 	}
 }

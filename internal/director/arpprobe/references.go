@@ -2,6 +2,7 @@ package arpprobe
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 const (
@@ -111,10 +113,10 @@ func (p *Prober) candidates() []netip.Addr {
 	for _, peer := range p.env.Peers().List {
 		directors = append(directors, peer.Address)
 	}
-	for _, kind := range [][]netip.Addr{view.Host.Facts.Gateways, directors, p.realServers(own)} {
+	for _, kind := range [][]netip.Addr{view.Host.Facts.Gateways, directors, realServers(p.cfg.Plans(), own)} {
 		limit := len(hosts) + maxCandidates
 		for _, addr := range kind {
-			if len(hosts) < limit && isNeighbor(own, addr) && !slices.Contains(hosts, addr) {
+			if len(hosts) < limit && isNeighbor(own, addr) && !slices.Contains(view.Pool.Gateways, addr) && !slices.Contains(hosts, addr) {
 				hosts = append(hosts, addr)
 			}
 		}
@@ -125,9 +127,9 @@ func (p *Prober) candidates() []netip.Addr {
 // realServers returns sorted real servers on the link. It omits pods, since a pod on this node
 // answers even if the link is isolated. It stops reading plans once it has enough, allowing for
 // gateways and directors among them.
-func (p *Prober) realServers(own []netip.Prefix) []netip.Addr {
+func realServers(plans iter.Seq2[uint64, plan.Desired], own []netip.Prefix) []netip.Addr {
 	hosts := map[netip.Addr]struct{}{}
-	for _, desired := range p.cfg.Plans() {
+	for _, desired := range plans {
 		for key := range desired.State.Destinations {
 			if desired.Servers != nil && desired.Servers[key].Pod == "" && isNeighbor(own, key.Addr) {
 				hosts[key.Addr] = struct{}{}

@@ -37,10 +37,10 @@ type Link struct {
 	Firewall func(context.Context, netstate.ServiceKey) (*live.Chain, error)
 }
 
-// Checks runs the checks on the current link. They are inconclusive while there is none. The zero
+// Checks runs the checks on the link to each host. They are inconclusive without one. The zero
 // value is ready to use.
 type Checks struct {
-	link atomic.Pointer[Link]
+	links atomic.Pointer[func(netip.Addr) *Link]
 }
 
 // Checkers returns the standard checkers plus those that only a director has.
@@ -50,15 +50,18 @@ func (c *Checks) Checkers() map[health.Type]health.Checker {
 	return all
 }
 
-// Link returns the current link, or nil.
-func (c *Checks) Link() *Link { return c.link.Load() }
+// Use sets the function that returns the link to a host, or nil if there is none. It applies until
+// stop is called.
+func (c *Checks) Use(linkTo func(netip.Addr) *Link) (stop func()) {
+	c.links.Store(&linkTo)
+	return func() { c.links.Store(nil) }
+}
 
-// Run makes the checks use a link until ctx ends.
-func (c *Checks) Run(ctx context.Context, link Link) {
-	c.link.Store(&link)
-	defer c.link.Store(nil)
-	link.Network.MonitorLiveness(ctx)
-	<-ctx.Done()
+func (c *Checks) linkTo(host netip.Addr) *Link {
+	if linkTo := c.links.Load(); linkTo != nil {
+		return (*linkTo)(host)
+	}
+	return nil
 }
 
 // nodeCheck passes if a node answers ARP or NDP, which a host firewall does not block.
@@ -66,7 +69,7 @@ type nodeCheck struct{ *Checks }
 
 // Check implements health.Checker.
 func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedback, error) {
-	link := c.link.Load()
+	link := c.linkTo(target.Addr)
 	if link == nil {
 		return health.Feedback{}, errNoLink
 	}
@@ -86,7 +89,7 @@ type vipCheck struct{ *Checks }
 
 // Check implements health.Checker.
 func (c vipCheck) Check(ctx context.Context, target health.Target) (health.Feedback, error) {
-	link := c.link.Load()
+	link := c.linkTo(target.Server.Addr())
 	if link == nil {
 		return health.Feedback{}, errNoLink
 	}

@@ -59,7 +59,7 @@ func TestNodeAndVIPChecks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var c Checks
 			if tc.network != nil {
-				c.link.Store(&Link{
+				link := &Link{
 					Network: tc.network, Origin: func() (reachability.Prober, bool) { return reachability.Prober{}, true },
 					Connect: func(_ context.Context, _ reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
 						if to.MAC.String() != mac.String() || !to.IsServer || len(services) != 1 || services[0].Key.Addr != vip || services[0].Port != 80 {
@@ -67,7 +67,8 @@ func TestNodeAndVIPChecks(t *testing.T) {
 						}
 						return []reachability.Result{{State: tc.state}}, nil
 					},
-				})
+				}
+				c.Use(func(host netip.Addr) *Link { return map[netip.Addr]*Link{server: link}[host] })
 			}
 			_, err := c.Checkers()[tc.target.Type].Check(t.Context(), tc.target)
 			if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) || errors.Is(err, health.ErrInconclusive) != tc.inconclusive {

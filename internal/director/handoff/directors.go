@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -91,6 +92,21 @@ func UnawarePeer(view gossip.View, own net.HardwareAddr) string {
 	for _, m := range view.Members {
 		if m.Alive && !m.Relayed && m.State.Directors != nil && !slices.Contains(m.State.Directors, gossip.MAC(own)) {
 			return m.Node
+		}
+	}
+	return ""
+}
+
+// UnawareOfLinks is UnawarePeer for all links, primary first. The others matter only to peers that
+// have secondary interfaces themselves; an older version would never learn their addresses.
+func UnawareOfLinks(set peers.Set, links []state.Link) string {
+	view := set.Gossip
+	for i, link := range links {
+		if i == 1 {
+			view.Members = slices.DeleteFunc(slices.Clone(view.Members), func(m gossip.Member) bool { return len(set.ByNode(m.Node).Secondary) == 0 })
+		}
+		if node := UnawarePeer(view, link.MAC); node != "" {
+			return node
 		}
 	}
 	return ""

@@ -196,7 +196,7 @@ func (r *Relay) desiredRelay() (guard.Relay, bool) {
 		basis.groups = append(basis.groups, r.target(g.Role, set.ByNode(g.Previous)))
 	}
 	for _, peer := range set.List {
-		basis.directors = append(basis.directors, peer.MAC)
+		basis.directors = append(basis.directors, peer.MACs()...)
 	}
 	// Programming the relay costs as much for one new VIP as for all. A standby has nothing to
 	// relay, so it waits for the end of a bulk change.

@@ -38,6 +38,18 @@ const (
 	maxConcurrentProbes = 4
 )
 
+// ErrLinkFailed means that a VIP cannot be checked because its secondary interface has failed. The
+// VIP waits, but is not Undecided: the director must stay a candidate for its other networks.
+var ErrLinkFailed = fmt.Errorf("%w: it has failed", neighbor.ErrNotReady)
+
+// Links gives an AddressCheck access to the announcement interfaces.
+type Links interface {
+	// LinkOf returns the interface of a VIP, or an error that wraps neighbor.ErrNotReady.
+	LinkOf(vip netip.Addr) (string, error)
+	// Network returns the means to probe on an interface, or nil.
+	Network(link string) Network
+}
+
 // AddressClaimed is the error of a VIP whose address belongs to another host.
 type AddressClaimed struct {
 	VIP netip.Addr
@@ -80,6 +92,8 @@ type heldPlan struct {
 	failingSince time.Time
 	// owner is zero until another host has answered.
 	owner ethernet.MAC
+	// linkFailed means that the last attempt ended with ErrLinkFailed.
+	linkFailed bool
 }
 
 // NewAddressCheck returns an AddressCheck.
@@ -132,7 +146,7 @@ func (c *AddressCheck) Backlog(n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, held := range c.held {
-		if held.owner.IsZero() {
+		if held.owner.IsZero() && !held.linkFailed {
 			n--
 		}
 		if n == 0 {
@@ -173,7 +187,7 @@ func (c *AddressCheck) list(match func(*heldPlan) bool) []netip.Addr {
 
 // Run probes for the held VIPs until ctx ends. The fromPool function reports whether an answer
 // shows that the pool already announces the VIP.
-func (c *AddressCheck) Run(ctx context.Context, network Network, fromPool func(netip.Addr, ethernet.MAC) bool) {
+func (c *AddressCheck) Run(ctx context.Context, links Links, fromPool func(netip.Addr, ethernet.MAC) bool) {
 	for delay := time.Duration(0); ; delay = c.untilNextProbe() {
 		select {
 		case <-ctx.Done():
@@ -186,12 +200,30 @@ func (c *AddressCheck) Run(ctx context.Context, network Network, fromPool func(n
 		}
 		var probes errgroup.Group
 		probes.SetLimit(maxConcurrentProbes)
-		due := c.list(func(held *heldPlan) bool { return !held.nextProbe.After(time.Now()) })
-		for batch := range slices.Chunk(due, neighbor.MaxTargets) {
-			probes.Go(func() error { c.probe(ctx, network, fromPool, batch); return nil })
+		for link, due := range c.dueByLink(links) {
+			network := links.Network(link)
+			if network == nil {
+				continue // The placement has just changed.
+			}
+			for batch := range slices.Chunk(due, neighbor.MaxTargets) {
+				probes.Go(func() error { c.probe(ctx, network, fromPool, batch); return nil })
+			}
 		}
 		_ = probes.Wait() // No probe returns an error.
 	}
+}
+
+// dueByLink returns the VIPs to probe on each interface. It postpones those whose interface is not ready.
+func (c *AddressCheck) dueByLink(links Links) map[string][]netip.Addr {
+	due := map[string][]netip.Addr{}
+	for _, vip := range c.list(func(held *heldPlan) bool { return !held.nextProbe.After(time.Now()) }) {
+		if link, err := links.LinkOf(vip); err != nil {
+			c.record(netstate.Key{Addr: vip}, ethernet.MAC{}, err)
+		} else {
+			due[link] = append(due[link], vip)
+		}
+	}
+	return due
 }
 
 func (c *AddressCheck) untilNextProbe() time.Duration {
@@ -299,7 +331,7 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 
 // advance applies the result of a probe, and reports whether the address now counts as free.
 func (h *heldPlan) advance(owner ethernet.MAC, err error, now time.Time) (free bool) {
-	h.nextProbe = now.Add(RoundInterval)
+	h.nextProbe, h.linkFailed = now.Add(RoundInterval), errors.Is(err, ErrLinkFailed)
 	switch {
 	case errors.Is(err, neighbor.ErrNotReady):
 		// Wait indefinitely for a link that is down: nothing can be announced on it.

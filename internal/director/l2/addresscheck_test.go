@@ -2,6 +2,7 @@ package l2
 
 import (
 	"log/slog"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
+
+func (failing) LinkOf(netip.Addr) (string, error) { return "eth0", nil }
+func (f failing) Network(string) Network          { return f }
 
 // startCheck submits one VIP to an AddressCheck whose probes fail with err.
 func startCheck(t *testing.T, err error) (*AddressCheck, *atomic.Bool) {

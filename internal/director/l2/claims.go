@@ -47,7 +47,7 @@ func (m *Monitor) handleClaim(claim announce.Claim, announcer Announcer) {
 	m.cfg.OnClaim()
 	set := m.env.Peers()
 	from := set.ByMAC(claim.MAC)
-	m.recordSighting(claim)
+	m.recordSighting(claim, from.Node)
 	if from.Node != "" {
 		m.handlePeerClaim(claim, set)
 	}

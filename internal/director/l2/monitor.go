@@ -36,6 +36,7 @@ type Announcer interface {
 	LinkChanged(announce.LinkState) error
 	SetOwn([]netip.Prefix)
 	SetGateways([]netip.Addr)
+	MarkRouters([]netip.Addr)
 	Claims() <-chan announce.Claim
 	Repeat(vips ...netip.Addr)
 	Defend(vip netip.Addr) error
@@ -154,6 +155,7 @@ func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
 			answers.Decided = answers.Decided.With(number)
 		case set.Known && g.Leader && view.Host.Err == nil && link != "":
 			answers.Decided, answers.On, answers.Link = answers.Decided.With(number), answers.On.With(number), link
+			answers.Placement = view.Placement
 		}
 	}
 	return answers

@@ -89,10 +89,11 @@ func remoteLeader(view gossip.View, group int) (node, mac string) {
 
 // recordSighting counts only gratuitous announcements. A reply to this director does not show what
 // other hosts receive.
-func (m *Monitor) recordSighting(claim announce.Claim) {
+func (m *Monitor) recordSighting(claim announce.Claim, from string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s := &m.sightings[m.env.View().GroupOf(claim.VIP)]; claim.Kind == announce.Gratuitous && claim.MAC.String() == s.mac {
+	s := &m.sightings[m.env.View().GroupOf(claim.VIP)]
+	if claim.Kind == announce.Gratuitous && (claim.MAC.String() == s.mac || from != "" && from == s.node) {
 		s.seenAt = time.Now()
 	}
 }

@@ -21,18 +21,26 @@ type Peer struct {
 	SyncAddress netip.Addr `json:"syncAddr,omitzero"`
 	// MAC is the address of its announcement interface, or empty if unknown.
 	MAC string `json:"mac,omitempty"`
+	// Secondary are its other announcement interfaces.
+	Secondary []Interface `json:"secondary,omitempty"`
 	// Live is true if its pod and node are ready and it has not reported that it cannot forward.
 	Live bool `json:"live,omitempty"`
 
 	// Candidate is true if it could become active now.
 	Candidate bool `json:"candidate,omitempty"`
-	// Impaired is true if its kernel rejects some VIPs.
+	// Impaired is true if its kernel rejects some VIPs, or a secondary interface has failed.
 	Impaired bool `json:"impaired,omitempty"`
 	// Cold is true if it may not have received all connections of the other directors yet.
 	Cold bool `json:"cold,omitempty"`
 	// KernelAnswers is true if its kernel answers ARP and NDP for the VIPs.
 	KernelAnswers bool `json:"kernelAnswers,omitempty"`
 	Rank          Rank `json:"rank,omitzero"`
+}
+
+// Interface is a secondary interface of a peer.
+type Interface struct {
+	MAC       string         `json:"mac,omitempty"`
+	Addresses []netip.Prefix `json:"addresses,omitempty"`
 }
 
 // Rank holds the properties of a node that order the directors in an election.
@@ -45,12 +53,34 @@ type Rank struct {
 
 // Durable returns the peer without the fields that would be stale after a restart.
 func (p Peer) Durable() Peer {
-	return Peer{Node: p.Node, Address: p.Address, IPv6Address: p.IPv6Address, SyncAddress: p.SyncAddress, MAC: p.MAC, Live: p.Live}
+	return Peer{Node: p.Node, Address: p.Address, IPv6Address: p.IPv6Address, SyncAddress: p.SyncAddress, MAC: p.MAC, Secondary: p.Secondary, Live: p.Live}
 }
 
 // Addresses returns the peer's distinct, valid addresses on its announcement interface.
 func (p Peer) Addresses() []netip.Addr {
 	return slices.Compact(slices.DeleteFunc([]netip.Addr{p.Address, p.IPv6Address}, func(a netip.Addr) bool { return !a.IsValid() }))
+}
+
+// MACs returns the distinct MAC addresses of all its interfaces. VLANs usually share one.
+func (p Peer) MACs() []string {
+	macs := []string{p.MAC}
+	for _, link := range p.Secondary {
+		if !slices.Contains(macs, link.MAC) {
+			macs = append(macs, link.MAC)
+		}
+	}
+	return macs
+}
+
+// On returns the peer as it appears on a secondary network: with its MAC address and its address
+// there, or with neither.
+func (p Peer) On(network netip.Prefix) Peer {
+	for _, link := range p.Secondary {
+		if i := slices.IndexFunc(link.Addresses, network.Overlaps); i >= 0 {
+			return Peer{Node: p.Node, MAC: link.MAC, Address: link.Addresses[i].Addr()}
+		}
+	}
+	return Peer{Node: p.Node}
 }
 
 // ParsedMAC returns the peer's MAC address, or false if it has no Ethernet address.

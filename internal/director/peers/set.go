@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -32,7 +33,9 @@ func (s Set) ByNode(node string) Peer {
 
 // ByMAC returns the peer with a MAC address, or the zero Peer.
 func (s Set) ByMAC(mac ethernet.MAC) Peer {
-	return s.find(func(p Peer) bool { return strings.EqualFold(p.MAC, mac.String()) })
+	return s.find(func(p Peer) bool {
+		return slices.ContainsFunc(p.MACs(), func(text string) bool { return strings.EqualFold(text, mac.String()) })
+	})
 }
 
 func (s Set) find(match func(Peer) bool) Peer {
@@ -111,6 +114,9 @@ func (s Set) MACs() (macs []ethernet.MAC, complete bool) {
 		if !add(p.MAC) && p.Live && !gossiped[p.Node] {
 			complete = false
 		}
+		for _, link := range p.Secondary {
+			add(link.MAC)
+		}
 	}
 	slices.SortFunc(macs, func(a, b ethernet.MAC) int { return slices.Compare(a[:], b[:]) })
 	return slices.Compact(macs), complete
@@ -135,7 +141,7 @@ func (r *Registry) Snapshot() Set {
 func (r *Registry) SetList(own Rank, list []Peer) (changed, recovered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	changed = !r.set.Known || r.set.Rank != own || !slices.Equal(r.set.List, list)
+	changed = !r.set.Known || r.set.Rank != own || !slices.EqualFunc(r.set.List, list, func(a, b Peer) bool { return reflect.DeepEqual(a, b) })
 	recovered = slices.ContainsFunc(list, func(p Peer) bool { return !p.Impaired && r.set.ByNode(p.Node).Impaired })
 	r.set.Rank, r.set.List, r.set.Known = own, list, true
 	return changed, recovered

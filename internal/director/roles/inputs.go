@@ -3,6 +3,7 @@ package roles
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -10,6 +11,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
+
+// faultGrace lists the faults that impair a director, with the time for which it then keeps its
+// groups. If the network has failed for all directors, the peers report that within this time.
+var faultGrace = map[state.FaultKind]time.Duration{state.Down: 300 * time.Millisecond, state.Silent: 1500 * time.Millisecond}
 
 // Fitness is the director's assessment of itself, apart from the host and links in the View.
 type Fitness struct {
@@ -37,17 +42,18 @@ func (e *Elections) SetFitness(f Fitness) {
 		other.Held = spread.Held(p.Node)
 		others = append(others, other)
 	}
+	grace, faulty := faultGrace[view.WorstFault().Kind]
 	self := toElection(peers.Peer{
-		Node: e.env.Node, Candidate: f.Candidate, Impaired: f.Firewalled || len(f.Rejected) > 0, Cold: f.Cold, Rank: set.Rank,
+		Node: e.env.Node, Candidate: f.Candidate, Impaired: faulty || f.Firewalled || len(f.Rejected) > 0, Cold: f.Cold, Rank: set.Rank,
 	})
 	own := election.Candidacy{
-		Candidate: self.Candidate, Unfit: unfit(view), Impaired: self.Impaired, Cold: self.Cold,
+		Candidate: self.Candidate, Unfit: unfit(view), Impaired: self.Impaired, ImpairedGrace: grace, Cold: self.Cold,
 		Cordoned: self.Cordoned, Excluded: self.Excluded, Priority: self.Priority, Held: spread.Held(e.env.Node),
 	}
 	requested, ok := spread.GroupToRequest(self, others)
 	for number, elector := range e.electors {
 		standing := own
-		standing.Impaired, standing.Rebalance = f.Impairs(view, number), ok && requested == number
+		standing.Impaired, standing.Rebalance = faulty || f.Impairs(view, number), ok && requested == number
 		elector.SetPeers(others)
 		elector.SetCandidacy(standing)
 	}

@@ -38,7 +38,7 @@ const (
 	maxSearchedVIPs = 256
 )
 
-// Network finds the owners of addresses on one link.
+// Network finds the owners of addresses, each on its own link.
 type Network interface {
 	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
 }
@@ -62,11 +62,9 @@ type Worker interface {
 
 // Config configures a Checker.
 type Config struct {
-	// Interface names the link in the View.
-	Interface string
-	Firewall  Firewall
-	Connect   Connect
-	Worker    Worker
+	Firewall Firewall
+	Connect  Connect
+	Worker   Worker
 	// Sample returns up to n programmed VIPs.
 	Sample func(n int) []netip.Addr
 	// Publish changes this director's gossip state. If it is nil, peers are not probed.
@@ -79,7 +77,7 @@ type Dropped struct {
 	Chain, Advice string
 }
 
-// Checker checks the firewall for one link.
+// Checker checks the firewall for all links.
 type Checker struct {
 	env *state.Env
 	cfg Config
@@ -130,7 +128,7 @@ func (c *Checker) Dropped() map[netstate.ServiceKey]Dropped {
 // as real servers that lack the VIP, and the director is not impaired.
 func (c *Checker) searchFirewall(ctx context.Context) {
 	view, before := c.env.View(), c.Dropped()
-	link := view.Link(c.cfg.Interface)
+	link := view.Primary()
 	var dropped map[netstate.ServiceKey]Dropped
 	var searchedAt time.Time
 	if peersReportDrops(c.env.Peers().Gossip, link.MAC) || c.countersShowDrops() {
@@ -190,7 +188,7 @@ func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKe
 	view, packets := c.env.View(), make([]firewall.Packet, len(services))
 	for i, service := range services {
 		packets[i] = firewall.Packet{
-			Interface: view.Link(c.cfg.Interface).Name, VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port, Tracked: !view.Pool.Guard,
+			Interface: view.Placement.LinkOf(service.Key.Addr), VIP: service.Key.Addr, Protocol: service.Protocol, Port: service.Port, Tracked: !view.Pool.Guard,
 		}
 	}
 	all, err := c.cfg.Firewall.Drops(ctx, packets)

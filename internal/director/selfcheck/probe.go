@@ -1,6 +1,7 @@
 package selfcheck
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/netip"
@@ -45,14 +46,13 @@ func Origin(env *state.Env, name string) (reachability.Prober, bool) {
 
 // probePeers connects to some services on each assigned peer, and publishes the results.
 func (c *Checker) probePeers(ctx context.Context, network Network) {
-	origin, ready := Origin(c.env, c.cfg.Interface)
-	if !ready {
+	if _, ready := Origin(c.env, c.env.View().Placement.Primary); !ready {
 		return
 	}
 	// A service that is withdrawn or has no server will never answer again.
 	maps.DeleteFunc(c.probes, func(key probeKey, _ probeHistory) bool {
 		_, planned := c.cfg.Worker.Plan(netstate.Key{Addr: key.service.Key.Addr})
-		return !planned || !slices.Contains(c.usableServices(key.service.Key.Addr), key.service)
+		return !planned || !slices.Contains(c.answeringServices(key.service.Key.Addr), key.service)
 	})
 	assigned := assignedPeers(c.env.Node, c.env.Peers().List)
 	macs, results := make([]ethernet.MAC, len(assigned)), make([][]reachability.Result, len(assigned))
@@ -62,13 +62,9 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 		if !ok {
 			continue
 		}
-		from, services := origin, c.servicesToProbe(gossip.MAC(mac))
-		from.Present = func(ctx context.Context, _ reachability.Director) bool {
-			found, err := network.Probe(ctx, []netip.Addr{peer.Address, peer.IPv6Address})
-			return err == nil && len(found.Answers) > 0
-		}
+		services := c.servicesToProbe(gossip.MAC(mac))
 		wg.Go(func() {
-			found, err := c.cfg.Connect(ctx, from, reachability.Director{Node: peer.Node, MAC: mac[:]}, services)
+			found, err := c.connect(ctx, network, peer, services)
 			if err != nil {
 				c.warn(ctx, "Failed to probe the services of another director", "node", peer.Node, "error", err)
 				return
@@ -84,6 +80,51 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 	}
 	reports := c.reports()
 	c.cfg.Publish(func(s *gossip.State) { s.Reaches = reports })
+}
+
+// connect probes each service of a peer on the network of its VIP. It skips a network that either
+// director lacks.
+func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer, services []netstate.ServiceKey) (all []reachability.Result, err error) {
+	placement, byNetwork := c.env.View().Placement, map[netstate.Network][]netstate.ServiceKey{}
+	for _, service := range services {
+		on := placement.SecondaryOf(service.Key.Addr)
+		byNetwork[on] = append(byNetwork[on], service)
+	}
+	for on, services := range byNetwork {
+		to := peer
+		if on.Link != "" {
+			to = peer.On(on.Address)
+		}
+		from, ready := Origin(c.env, cmp.Or(on.Link, placement.Primary))
+		mac, ok := to.ParsedMAC()
+		if !ready || !ok {
+			continue
+		}
+		from.Present = func(ctx context.Context, _ reachability.Director) bool {
+			found, err := network.Probe(ctx, to.Addresses())
+			return err == nil && len(found.Answers) > 0
+		}
+		found, err := c.cfg.Connect(ctx, from, reachability.Director{Node: to.Node, MAC: mac[:]}, services)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// answeringServices returns the usable services whose silence would point to the probed director.
+// With NAT, a server replies through the active director, which does not know a standby's
+// connection. In a service with several ports, the servers may filter the one that names it.
+func (c *Checker) answeringServices(vip netip.Addr) []netstate.ServiceKey {
+	outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
+	skip := map[netstate.ServiceKey]bool{}
+	for key, destination := range outcome.State.Destinations {
+		if destination.Method == netstate.NAT || key.Port == 0 {
+			skip[key.Service] = true
+		}
+	}
+	return slices.DeleteFunc(c.usableServices(vip), func(service netstate.ServiceKey) bool { return skip[service] })
 }
 
 // assignedPeers returns the live peers whose names follow node cyclically, as many as fit in a
@@ -104,7 +145,7 @@ func (c *Checker) servicesToProbe(peer gossip.MAC) []netstate.ServiceKey {
 		}
 	}
 	for _, vip := range c.cfg.Sample(servicesPerPeer) {
-		for _, service := range c.usableServices(vip) {
+		for _, service := range c.answeringServices(vip) {
 			if service.Protocol == netstate.TCP && !slices.Contains(services, service) {
 				services = append(services, service)
 				break

@@ -38,7 +38,7 @@ type Env struct {
 
 // Init publishes the first View, in which every decision is pending and the node is unprepared.
 func (e *Env) Init(pool Pool) {
-	view := &View{Pool: pool, Host: Host{Err: ErrPending}}
+	view := &View{Pool: pool, Placement: &netstate.Placement{}, Host: Host{Err: ErrPending}}
 	for range pool.GroupCount() {
 		view.Groups = append(view.Groups, &Group{PendingSince: time.Now()})
 	}

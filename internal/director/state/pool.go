@@ -17,10 +17,12 @@ const DefaultLeaseDuration = 3 * time.Second
 // Pool holds the settings that a director takes from its DirectorPool.
 type Pool struct {
 	Name string
-	// Interface is the announcement interface. If it is empty, Within selects one.
+	// Interface is the primary interface. If it is empty, Within selects one.
 	Interface string
 	// Within holds the first address of each range that the pool allows, in the pool's order.
 	Within []netip.Addr
+	// Gateways are the addresses through which real servers reply with NAT.
+	Gateways []netip.Addr
 	// Refresh is the interval between announcements of a VIP.
 	Refresh  time.Duration
 	Election election.Settings
@@ -60,11 +62,11 @@ func (p Pool) Is(q Pool) bool { return p.Name == q.Name && p.GroupCount() == q.G
 // SameLinkSettings reports whether p and q agree on all settings that cannot change without
 // restarting the work on the announcement interface.
 func (p Pool) SameLinkSettings(q Pool) bool {
-	return p.Interface == q.Interface && slices.Equal(p.Within, q.Within) && p.Refresh == q.Refresh &&
-		p.Guard == q.Guard && p.Timeouts == q.Timeouts
+	return p.Interface == q.Interface && p.Refresh == q.Refresh && p.Guard == q.Guard && p.Timeouts == q.Timeouts
 }
 
 // Equal reports whether q is the same pool with the same settings.
 func (p Pool) Equal(q Pool) bool {
-	return p.Is(q) && p.SameLinkSettings(q) && p.Election == q.Election && p.Gossip == q.Gossip && p.ConnectionSync == q.ConnectionSync
+	return p.Is(q) && p.SameLinkSettings(q) && p.Election == q.Election && p.Gossip == q.Gossip && p.ConnectionSync == q.ConnectionSync &&
+		slices.Equal(p.Within, q.Within) && slices.Equal(p.Gateways, q.Gateways)
 }

@@ -28,10 +28,14 @@ type View struct {
 	// fields that differ between groups.
 	Groups   []*Group
 	Standing election.Candidacy
-	// Links and Host are written by package uplink. The first link is the primary, which carries
+	// Links, Placement and Host are written by package uplink. The first link is the primary, which carries
 	// gossip, connection sync and the election's probes.
 	Links []Link
-	Host  Host
+	// Placement is never nil, and is replaced only if it differs.
+	Placement *netstate.Placement
+	Host      Host
+	// Faults is written by package director.
+	Faults []Fault
 }
 
 // Role is this director's role in one group of VIPs.
@@ -83,8 +87,15 @@ type Host struct {
 	Err error
 	// Guarded is true once the guard matches the current settings and interface.
 	Guarded bool
+	// Secondary are the secondary interfaces that have been prepared.
+	Secondary []string
 	// Sloppy is the sloppy mode that this process last set in IPVS, or nil.
 	Sloppy *netstate.Sloppy
+}
+
+// Placed reports whether Placement reflects the pool's current ranges and gateways.
+func (v *View) Placed() bool {
+	return slices.Equal(v.Placement.Within, v.Pool.Within) && slices.Equal(v.Placement.Gateways, v.Pool.Gateways)
 }
 
 // GroupOf returns the number of a VIP's group.

@@ -1,5 +1,6 @@
-// Package uplink connects a director to its node's network. Choose selects the announcement
-// interface, and a Watcher follows its state. Preparer keeps the node configured for VIPs.
+// Package uplink connects a director to its node's network. Choose selects the primary
+// interface and Place the secondary ones. A Watcher follows the state of each, and Faults evaluates
+// it. Preparer keeps the node configured for VIPs.
 // RouteCache caches the routes to real servers. Watcher and Preparer publish their results in
 // state.View.
 package uplink
@@ -27,9 +28,11 @@ type LinkKernel interface {
 	Link(context.Context, string) (netdev.Link, error)
 	// WatchLink sends the state of an interface immediately and after each change.
 	WatchLink(context.Context, string) (<-chan netdev.Link, error)
+	// Networks lists the networks on which VIPs could be announced.
+	Networks(context.Context) (netstate.Networks, error)
 }
 
-// Choose returns the announcement interface: the one that the pool names, or else the one whose
+// Choose returns the primary interface: the one that the pool names, or else the one whose
 // network contains the first of the pool's ranges that is on any.
 func Choose(ctx context.Context, k LinkKernel, pool state.Pool) (string, error) {
 	name := pool.Interface
@@ -69,18 +72,22 @@ func onNetwork(link net.Interface, addr netip.Addr) bool {
 	})
 }
 
-// SetLinks publishes the announcement interfaces, primary first. An interface that was listed
-// before keeps its state. The guard counts as outdated until the node has been prepared again.
-func SetLinks(env *state.Env, names ...string) {
+// SetPlacement publishes a Placement and its interfaces, primary first. An interface that was listed
+// before keeps its state.
+func SetPlacement(env *state.Env, p *netstate.Placement) {
+	names := append([]string{p.Primary}, p.Secondary.Links()...)
 	env.Update(func(v *state.View) {
 		links := make([]state.Link, len(names))
 		for i, name := range names {
 			links[i] = v.Link(name)
 			links[i].Interface = name
 		}
-		v.Links, v.Host.Guarded = links, false
+		v.Links, v.Placement = links, p
 	})
 }
+
+// OutdateGuard marks the guard as outdated until the node has been prepared again.
+func OutdateGuard(env *state.Env) { env.Update(func(v *state.View) { v.Host.Guarded = false }) }
 
 // Watcher publishes the state of one announcement interface. All fields are required.
 type Watcher struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func TestOnlyGlitchesOnWorkingNodeAreTransient(t *testing.T) {
@@ -37,7 +38,8 @@ func TestOnlyGlitchesOnWorkingNodeAreTransient(t *testing.T) {
 
 func TestEachWatcherUpdatesOnlyItsLink(t *testing.T) {
 	env := statetest.NewEnv(1, &peers.Set{})
-	SetLinks(env, "eth0", "eth1")
+	OutdateGuard(env)
+	SetPlacement(env, &netstate.Placement{Primary: "eth0", Secondary: netstate.Networks{{Link: "eth1"}}})
 	errBond := errors.New("unsupported bond mode")
 	watcher := Watcher{Env: env, Interface: "eth1", Apply: func(netdev.Link) error { return errBond }, SiteChanged: func() {}}
 	watcher.update(netdev.Link{Name: "eth1", Index: 3})

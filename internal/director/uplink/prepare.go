@@ -89,6 +89,8 @@ type Preparer struct {
 	recheck, reset wakeup.Signal
 	// serverLinks lists the prepared interfaces other than the announcement interface.
 	serverLinks []string
+	// placement is that of the last attempt.
+	placement *netstate.Placement
 }
 
 // NewPreparer returns a Preparer.
@@ -96,13 +98,13 @@ func NewPreparer(env *state.Env, cfg PreparerConfig) *Preparer {
 	return &Preparer{env: env, cfg: cfg, recheck: wakeup.NewSignal(), reset: wakeup.NewSignal(), serverLinks: cfg.ServerLinks}
 }
 
-// Recheck prepares the node again if the sloppy mode or the interfaces to real servers changed.
+// Recheck prepares the node again if the sloppy mode, the placement or the interfaces to real servers changed.
 func (p *Preparer) Recheck() { p.recheck.Notify() }
 
 // Reset prepares the node again and audits all VIPs, because kernel state was lost.
 func (p *Preparer) Reset() { p.reset.Notify() }
 
-// Run prepares the node for the View's primary link until ctx ends. It passes each reading of the
+// Run prepares the node for the View's links until ctx ends. It passes each reading of the
 // node's gateways to setGateways.
 func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]netip.Addr)) {
 	guard, err := p.cfg.Kernel.WatchGuard(ctx)
@@ -166,7 +168,7 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration, guard *<-chan 
 			if !loop.Sleep(ctx, loop.Debounce) || !slices.Equal(p.serverLinks, p.desiredLinks(p.serverLinks)) {
 				return false
 			}
-			if _, applied := p.cfg.Sloppy(); !applied {
+			if _, applied := p.cfg.Sloppy(); !applied || p.placement != p.env.View().Placement {
 				return false
 			}
 		}
@@ -185,6 +187,7 @@ func (p *Preparer) desiredLinks(previous []string) []string {
 }
 
 func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, error) {
+	p.placement = p.env.View().Placement
 	facts, err := p.cfg.Kernel.Facts(ctx)
 	if err != nil {
 		return kernel.Facts{}, fmt.Errorf("inspecting the node: %w", err)
@@ -202,7 +205,10 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 	links := p.desiredLinks(slices.Concat(p.serverLinks, facts.Links))
 	sloppy, _ := p.cfg.Sloppy()
 	view := p.env.View()
-	node := netstate.Node{Interface: view.Primary().Interface, Guard: pool.Guard, Timeouts: pool.Timeouts, Links: links, Sloppy: sloppy}
+	node := netstate.Node{
+		Interface: view.Primary().Interface, Secondary: p.placement.Secondary.Links(),
+		Guard: pool.Guard, Timeouts: pool.Timeouts, Links: links, Sloppy: sloppy,
+	}
 	if err := p.cfg.Kernel.Prepare(ctx, node); err != nil {
 		return facts, fmt.Errorf("preparing the node: %w", err)
 	}
@@ -210,7 +216,9 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 		p.cfg.Plans.PruneRoutes(ctx)
 	}
 	p.serverLinks = links
-	p.env.Update(func(v *state.View) { v.Host.Guarded, v.Host.Sloppy = true, cmp.Or(sloppy, v.Host.Sloppy) })
+	p.env.Update(func(v *state.View) {
+		v.Host.Guarded, v.Host.Secondary, v.Host.Sloppy = true, node.Secondary, cmp.Or(sloppy, v.Host.Sloppy)
+	})
 	if sloppy != nil && *sloppy != *cmp.Or(view.Host.Sloppy, &netstate.Sloppy{}) {
 		p.env.Log.Info("Changed the IPVS sloppy mode", "tcp", sloppy.TCP, "sctp", sloppy.SCTP)
 	}

@@ -54,7 +54,7 @@ type Link struct {
 	Addresses []netip.Prefix
 	// Master is the name of the bridge, bond or VRF that the link belongs to.
 	Master string
-	// BondMode is set only for bonds, for example to "active-backup".
+	// BondMode is set only for a bond or a VLAN on one, for example to "active-backup".
 	BondMode string
 	// ActivePort is the index of a bond's active port, or 0 if its mode has none.
 	ActivePort int
@@ -82,7 +82,7 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 		MAC:     slices.Clone(attrs.HardwareAddr),
 		MTU:     attrs.MTU,
 	}
-	if bond, ok := link.(*netlink.Bond); ok {
+	if bond, ok := l.belowVLANs(link).(*netlink.Bond); ok {
 		// The library returns -1 for none.
 		state.BondMode, state.ActivePort = bond.Mode.String(), max(bond.ActiveSlave, 0)
 	}
@@ -99,6 +99,19 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 	state.Addresses = addresses.Own[attrs.Index]
 	slices.SortFunc(state.Addresses, ComparePrefixes)
 	return state, nil
+}
+
+// belowVLANs returns the device that carries a VLAN, or link itself if that is not a VLAN or its
+// parent is in another namespace.
+func (l *Links) belowVLANs(link netlink.Link) netlink.Link {
+	for link.Type() == "vlan" && link.Attrs().NetNsID < 0 {
+		parent, err := l.ns.Route.LinkByIndex(link.Attrs().ParentIndex)
+		if err != nil {
+			break // The parent is being deleted, and the VLAN with it.
+		}
+		link = parent
+	}
+	return link
 }
 
 // Resolve returns the primary name and the index of an interface, or index 0 if it does not exist.

@@ -131,6 +131,8 @@ type watchedLink struct {
 	name string
 	// index identifies the interface and master its bridge, bond or VRF; 0 means none.
 	index, master int
+	// stacked means that the interface has a parent, so there may be a bond below it.
+	stacked bool
 	// isVIP, if not nil, selects addresses to ignore.
 	isVIP func(netip.Addr) bool
 }
@@ -168,7 +170,7 @@ func (w *watchedLink) isOwnAddress(update netlink.AddrUpdate) bool {
 	return update.LinkIndex == w.index && (!prefix.IsSingleIP() || w.isVIP == nil || !w.isVIP(prefix.Addr()))
 }
 
-// concerns reports whether an update concerns the interface or its master. A deleted or renamed
+// concerns reports whether an update concerns the interface, its master or its bond. A deleted or renamed
 // interface stays watched until another takes its name. An early address of the new interface is
 // not missed, because the receiver rereads all addresses.
 func (w *watchedLink) concerns(update netlink.LinkUpdate) bool {
@@ -177,9 +179,9 @@ func (w *watchedLink) concerns(update netlink.LinkUpdate) bool {
 	if named && update.Header.Type == unix.RTM_NEWLINK {
 		w.follow(attrs)
 	}
-	return attrs.Index == w.index || attrs.Index == w.master
+	return attrs.Index == w.index || attrs.Index == w.master || w.stacked && update.Link.Type() == "bond"
 }
 
 func (w *watchedLink) follow(attrs *netlink.LinkAttrs) {
-	w.index, w.master = attrs.Index, attrs.MasterIndex
+	w.index, w.master, w.stacked = attrs.Index, attrs.MasterIndex, attrs.ParentIndex != 0
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"github.com/vishvananda/netlink"
@@ -41,8 +42,9 @@ type Delivery struct {
 	ns    *netns.Namespace
 	links *netdev.Links
 
-	mu     sync.Mutex
-	uplink string
+	mu        sync.Mutex
+	uplink    string
+	secondary []string
 	// nodes is nil until SetNodes is called. The routes of an earlier process stay until then.
 	nodes map[netip.Addr]netip.Addr
 }
@@ -52,14 +54,14 @@ func NewDelivery(ns *netns.Namespace, links *netdev.Links) *Delivery {
 	return &Delivery{ns: ns, links: links}
 }
 
-// SetUplink selects the announcement interface. It takes effect with the next Repair or SetNodes.
-func (d *Delivery) SetUplink(name string) {
+// SetUplinks selects the announcement interfaces. It takes effect with the next Repair or SetNodes.
+func (d *Delivery) SetUplinks(primary string, secondary []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.uplink = name
+	d.uplink, d.secondary = primary, secondary
 }
 
-// SetNodes routes each delivery address to a node's address on the uplink, and deletes the routes
+// SetNodes routes each delivery address to a node's address on an uplink, and deletes the routes
 // of all other delivery addresses.
 func (d *Delivery) SetNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr) error {
 	d.mu.Lock()
@@ -81,7 +83,7 @@ func (d *Delivery) Repair(ctx context.Context) error {
 		return err
 	}
 	d.mu.Lock()
-	nodes, uplink := d.nodes, d.uplink
+	nodes, uplink, secondary := d.nodes, d.uplink, d.secondary
 	d.mu.Unlock()
 	if nodes == nil || uplink == "" {
 		return nil
@@ -91,7 +93,7 @@ func (d *Delivery) Repair(ctx context.Context) error {
 		return err
 	}
 	if len(nodes) > 0 {
-		if err := d.addRoutes(ctx, uplink, nodes, have); err != nil {
+		if err := d.addRoutes(ctx, uplink, secondary, nodes, have); err != nil {
 			return err
 		}
 	}
@@ -107,7 +109,7 @@ func (d *Delivery) Repair(ctx context.Context) error {
 }
 
 // addRoutes adds or corrects the routes that differ from have.
-func (d *Delivery) addRoutes(ctx context.Context, uplink string, nodes map[netip.Addr]netip.Addr, have map[netip.Addr]netlink.Route) error {
+func (d *Delivery) addRoutes(ctx context.Context, uplink string, secondary []string, nodes map[netip.Addr]netip.Addr, have map[netip.Addr]netlink.Route) error {
 	link, err := d.links.ByName(uplink)
 	if err != nil {
 		return err
@@ -119,16 +121,26 @@ func (d *Delivery) addRoutes(ctx context.Context, uplink string, nodes map[netip
 	if err := d.addUnreachable(); err != nil {
 		return err
 	}
+	find := d.links.CachingFinder()
 	for to, via := range nodes {
 		desired := &netlink.Route{
 			Dst: netdev.HostNet(to), Gw: via.AsSlice(), LinkIndex: link.Attrs().Index, Flags: int(netlink.FLAG_ONLINK),
 			// systemd-networkd deletes routes of any other protocol.
 			Protocol: unix.RTPROT_KERNEL, Table: unix.RT_TABLE_MAIN,
 		}
-		if reach, err := lookUp(d.ns, via); err != nil {
+		switch reach, err := lookUp(d.ns, via); {
+		case err != nil:
 			return err
-		} else if reach.Local {
+		case reach.Local:
 			desired.Gw, desired.LinkIndex = ownPodsGateway[via.Is4()].AsSlice(), own
+		case !reach.Gateway.IsValid() && slices.Contains(secondary, reach.Link):
+			other, err := find(reach.Link)
+			if err != nil {
+				return err
+			}
+			desired.LinkIndex = other.Attrs().Index
+		case to != netstate.DeliveryAddress(via):
+			continue // The secondary interface is down, and IPv6 may reject its neighbors on the primary.
 		}
 		if before, ok := have[to]; ok && before.LinkIndex == desired.LinkIndex && before.Gw.Equal(desired.Gw) {
 			continue
@@ -249,6 +261,6 @@ func (d *Delivery) Remove() error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.uplink, d.nodes = "", nil
+	d.uplink, d.secondary, d.nodes = "", nil, nil
 	return nil
 }

@@ -88,6 +88,18 @@ func (s Tree) PrepareDirector(link string, besideKubeProxy bool) error {
 	return errors.Join(errs...)
 }
 
+// PrepareSecondary applies the ARP settings of PrepareDirector to further announcement interfaces,
+// which also need PrepareLinks. It skips an interface that does not exist.
+func (s Tree) PrepareSecondary(links []string) error {
+	var errs []error
+	for _, link := range links {
+		if err := errors.Join(s.silence(link, ARPIgnore), s.silence(link, ARPAnnounce)); !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // RevertLink restores the settings that PrepareLinks changes on an interface.
 func (s Tree) RevertLink(link string) error {
 	return s.Revert(ConfPath(link, "accept_local"), ConfPath(link, "rp_filter"))

@@ -36,13 +36,15 @@ type Record struct {
 	mu   sync.Mutex
 }
 
-// File is the stored format. Released versions read it, so the JSON must not change.
+// File is the stored format. Released versions read it, so fields may only be added.
 type File struct {
 	Version int `json:"version"`
 	// Interface is a director's announcement interface.
 	Interface string `json:"interface,omitempty"`
 	// Index identifies that interface after a rename.
 	Index int `json:"index,omitempty"`
+	// Secondary are its other announcement interfaces. Links includes them.
+	Secondary []string `json:"secondary,omitempty"`
 	// Links are the other interfaces that were prepared.
 	Links []string `json:"links,omitempty"`
 	// Settings are keyed by a path below /proc/sys/net, or by a prefixed name such as timeout/tcp.
@@ -194,11 +196,11 @@ func (r *Record) SetLinks(names []string) error {
 	})
 }
 
-// SetInterface records the announcement interface.
-func (r *Record) SetInterface(index int, name string) error {
+// SetInterface records the announcement interfaces.
+func (r *Record) SetInterface(index int, name string, secondary ...string) error {
 	return r.Update(func(file *File) bool {
-		changed := file.Interface != name || file.Index != index
-		file.Interface, file.Index = name, index
+		changed := file.Interface != name || file.Index != index || !slices.Equal(file.Secondary, secondary)
+		file.Interface, file.Index, file.Secondary = name, index, secondary
 		return changed
 	})
 }

@@ -116,6 +116,17 @@ func (a *Announcer) setRoleBatch(to role, vips []netip.Addr) {
 // family, even if they never requested the VIP.
 func (a *Announcer) SetGateways(gateways []netip.Addr) { a.neighbors.setGateways(gateways) }
 
+// MarkRouters sets the router flag in all further IPv6 advertisements of the addresses. The mark
+// outlasts Drop, because PointTo needs it too: a single advertisement without the flag makes hosts
+// discard a default router (RFC 4861, 7.2.5).
+func (a *Announcer) MarkRouters(addrs []netip.Addr) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, addr := range addrs {
+		a.vips.flags[addr] = ethernet.Router
+	}
+}
+
 // SetOwn sets the node's own addresses on the interface. Conflict probes are sent from one of them,
 // never from a VIP.
 func (a *Announcer) SetOwn(own []netip.Prefix) {
@@ -195,7 +206,7 @@ func (a *Announcer) PointTo(vip netip.Addr, owner ethernet.MAC) error {
 	case !a.link.checkFence(a.handleStaleFrame):
 		return ErrStale
 	default:
-		return a.link.send(vip, ethernet.GratuitousFor(a.link.state.MAC, owner, vip)...)
+		return a.link.send(vip, ethernet.GratuitousFor(a.link.state.MAC, owner, vip, a.vips.flags[vip])...)
 	}
 }
 

@@ -117,11 +117,12 @@ func (t *vipTable) onSolicitation(p ethernet.NDP, sender, mac ethernet.MAC) reac
 		return out
 	}
 	out.replyFor = p.Target
+	flags := ethernet.Override | t.flags[p.Target]
 	if isDAD {
 		// A host in duplicate address detection has no address to reply to (RFC 4861, 7.2.4).
-		out.reply = ethernet.Advertisement(mac, p.Target, ethernet.GroupMAC(ethernet.AllNodes), ethernet.AllNodes, ethernet.Override)
+		out.reply = ethernet.Advertisement(mac, p.Target, ethernet.GroupMAC(ethernet.AllNodes), ethernet.AllNodes, flags)
 	} else {
-		out.reply = ethernet.Advertisement(mac, p.Target, sender, p.From, ethernet.Solicited|ethernet.Override)
+		out.reply = ethernet.Advertisement(mac, p.Target, sender, p.From, ethernet.Solicited|flags)
 	}
 	return out
 }

@@ -163,7 +163,7 @@ func (a *Announcer) sendScheduled(now time.Time) (netip.Addr, error) {
 
 // sendGratuitous broadcasts a VIP's announcement. The caller holds mu.
 func (a *Announcer) sendGratuitous(vip netip.Addr) error {
-	err := a.link.send(vip, ethernet.Gratuitous(a.link.state.MAC, vip)...)
+	err := a.link.send(vip, ethernet.GratuitousFor(a.link.state.MAC, a.link.state.MAC, vip, a.vips.flags[vip])...)
 	if err == nil {
 		a.stats.Announced++
 	}

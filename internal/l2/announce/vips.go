@@ -22,10 +22,15 @@ type vipTable struct {
 	// announced is a subset of held.
 	held, announced map[netip.Addr]struct{}
 	count           map[ethernet.Family]int
+	// flags are added to all advertisements of an address.
+	flags map[netip.Addr]ethernet.NDPFlags
 }
 
 func newVIPTable() *vipTable {
-	return &vipTable{held: map[netip.Addr]struct{}{}, announced: map[netip.Addr]struct{}{}, count: map[ethernet.Family]int{}}
+	return &vipTable{
+		held: map[netip.Addr]struct{}{}, announced: map[netip.Addr]struct{}{},
+		count: map[ethernet.Family]int{}, flags: map[netip.Addr]ethernet.NDPFlags{},
+	}
 }
 
 func (t *vipTable) holds(addr netip.Addr) bool     { _, ok := t.held[addr]; return ok }

@@ -5,11 +5,11 @@ import "net/netip"
 // Gratuitous returns the frames that announce to all hosts that vip is at mac. For IPv4 it returns
 // a request and a reply, because some stacks accept only one of them (RFC 5227, 3). The reply
 // repeats the sender's MAC address as the target's, which Linux checks (RFC 5944, 4.6).
-func Gratuitous(mac MAC, vip netip.Addr) [][]byte { return GratuitousFor(mac, mac, vip) }
+func Gratuitous(mac MAC, vip netip.Addr) [][]byte { return GratuitousFor(mac, mac, vip, 0) }
 
 // GratuitousFor is like Gratuitous, but sends from source on behalf of mac. Neighbors update their
-// caches, while switches learn nothing about mac.
-func GratuitousFor(source, mac MAC, vip netip.Addr) [][]byte {
+// caches, while switches learn nothing about mac. An IPv6 advertisement also gets the given flags.
+func GratuitousFor(source, mac MAC, vip netip.Addr, flags NDPFlags) [][]byte {
 	if vip.Is4() {
 		p := ARP{
 			Destination: Broadcast, Source: source, Op: ARPRequest,
@@ -21,12 +21,11 @@ func GratuitousFor(source, mac MAC, vip netip.Addr) [][]byte {
 	}
 	return [][]byte{NDP{
 		Destination: GroupMAC(AllNodes), Source: source, From: vip, To: AllNodes,
-		Kind: NDPAdvertisement, Flags: Override, Target: vip, LinkLayer: mac,
+		Kind: NDPAdvertisement, Flags: Override | flags, Target: vip, LinkLayer: mac,
 	}.Encode()}
 }
 
-// Advertisement returns a neighbor advertisement for vip. It never sets the router flag, so that no
-// neighbor uses a director as its default router.
+// Advertisement returns a neighbor advertisement for vip.
 func Advertisement(mac MAC, vip netip.Addr, destination MAC, to netip.Addr, flags NDPFlags) []byte {
 	return NDP{
 		Destination: destination, Source: mac, From: vip, To: to,

@@ -26,7 +26,7 @@ func NewEnv(groups int, set *peers.Set) *state.Env {
 	}
 	env.Init(state.Pool{Name: "default", Groups: groups, Guard: true})
 	env.Update(func(v *state.View) {
-		v.Host = state.Host{Guarded: true}
+		v.Host, v.Placement = state.Host{Guarded: true}, &netstate.Placement{Primary: "eth0"}
 		v.Links = []state.Link{{Interface: "eth0", Observed: true, Link: netdev.Link{
 			Name: "eth0", Index: 2, Up: true, Running: true, MAC: net.HardwareAddr{2, 0, 0, 0, 0, 11},
 			Addresses: []netip.Prefix{netip.PrefixFrom(Host(11), 24)},

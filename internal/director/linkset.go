@@ -1,0 +1,128 @@
+package director
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+// linkSet directs each request to the link of its address. It is safe for concurrent use.
+type linkSet struct {
+	env *state.Env
+	// current lists the primary first.
+	current atomic.Pointer[[]link]
+	// outdated is notified when the pool or the node's networks may have changed.
+	outdated wakeup.Signal
+}
+
+func (s *linkSet) all() []link {
+	if links := s.current.Load(); links != nil {
+		return *links
+	}
+	return nil
+}
+
+// named returns the link of an interface, or the zero link.
+func (s *linkSet) named(name string) link {
+	for _, l := range s.all() {
+		if l.name == name {
+			return l
+		}
+	}
+	return link{}
+}
+
+func (s *linkSet) requestProbe() {
+	if links := s.all(); len(links) > 0 {
+		links[0].prober.Request()
+	}
+}
+
+func (s *linkSet) silence(name string) state.FaultKind {
+	if l := s.named(name); l.name != "" {
+		return l.silence.Fault()
+	}
+	return state.NoFault
+}
+
+// unseen returns the groups whose announcements are missing on any link, in order.
+func (s *linkSet) unseen() (all []l2.Unseen) {
+	for _, l := range s.all() {
+		all = append(all, l.monitor.Unseen()...)
+	}
+	slices.SortFunc(all, func(a, b l2.Unseen) int { return cmp.Compare(a.Group, b.Group) })
+	return slices.Compact(all)
+}
+
+// setNextHops passes each router of the node to the announcer of its link.
+func (s *linkSet) setNextHops(routers []netip.Addr) {
+	p := s.env.View().Placement
+	for _, l := range s.all() {
+		l.announcer.SetGateways(slices.DeleteFunc(slices.Clone(routers), func(addr netip.Addr) bool {
+			return p.LinkTo(addr) != l.name || slices.Contains(p.Gateways, addr)
+		}))
+	}
+}
+
+// LinkOf implements l2.Links. A secondary interface must be prepared first, or the kernel of a
+// standby would answer ARP there for the new VIP.
+func (s *linkSet) LinkOf(vip netip.Addr) (string, error) {
+	view := s.env.View()
+	switch name := view.Placement.LinkOf(vip); {
+	case view.FaultOf(vip).Kind == state.Down:
+		return "", l2.ErrLinkFailed
+	case !view.Placed(), name != view.Placement.Primary && !slices.Contains(view.Host.Secondary, name):
+		return "", neighbor.ErrNotReady
+	default:
+		return name, nil
+	}
+}
+
+// Network implements l2.Links.
+func (s *linkSet) Network(name string) l2.Network { return s.named(name).network }
+
+// Probe probes VIPs and hosts on their links at the same time. Targets on a secondary link that is
+// down count as silent, so that it cannot prevent a takeover.
+func (s *linkSet) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error) {
+	links, p := s.all(), s.env.View().Placement
+	if len(links) == 1 {
+		return links[0].network.Probe(ctx, targets)
+	}
+	byLink := map[string][]netip.Addr{}
+	for _, target := range targets {
+		name := p.LinkOf(target)
+		byLink[name] = append(byLink[name], target)
+	}
+	merged := neighbor.Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: s.env.Clock.Boot()}
+	results := make([]neighbor.Result, len(links))
+	var probes errgroup.Group
+	for i, l := range links {
+		if len(byLink[l.name]) == 0 {
+			continue
+		}
+		probes.Go(func() (err error) {
+			if results[i], err = l.network.Probe(ctx, byLink[l.name]); i > 0 && len(byLink) > 1 && errors.Is(err, neighbor.ErrNotReady) {
+				return nil
+			}
+			return err
+		})
+	}
+	err := probes.Wait()
+	for _, result := range results {
+		maps.Copy(merged.Answers, result.Answers)
+		merged.Ended = max(merged.Ended, result.Ended)
+	}
+	return merged, err
+}

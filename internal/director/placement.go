@@ -1,0 +1,179 @@
+package director
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// runningLinks holds the function that stops each link, by interface.
+type runningLinks map[string]func()
+
+// retain stops all links except the named ones.
+func (r runningLinks) retain(names ...string) {
+	for name, stop := range r {
+		if !slices.Contains(names, name) {
+			stop()
+			delete(r, name)
+		}
+	}
+}
+
+// runLinks chooses the announcement interfaces, and runs everything that depends on them until ctx ends.
+func (s *session) runLinks(ctx context.Context) {
+	running := runningLinks{}
+	defer running.retain()
+	// In this order, the relay is not programmed again until the guard is up to date.
+	uplink.OutdateGuard(s.env)
+	s.relay.Reset()
+	for err := s.place(ctx, running); err != nil; err = s.place(ctx, running) {
+		if ctx.Err() != nil {
+			return
+		}
+		s.links.current.Store(nil)
+		s.preparer.Record(kernel.Facts{}, err)
+		s.awaitChange(ctx, err)
+	}
+	defer s.checks.Use(func(host netip.Addr) *checks.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
+
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.preparer.Run(ctx, s.env.View().Pool, s.links.setNextHops) })
+	wg.Go(func() { s.connSync.Run(ctx) })
+	wg.Go(func() { s.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
+	wg.Go(func() { s.firewall.Run(ctx, s.links) })
+	var err error
+	for s.awaitChange(ctx, err) {
+		if err = s.place(ctx, running); err != nil && ctx.Err() == nil {
+			s.env.RetryLog.Warn("Failed to update the announcement interfaces; retrying", "error", err)
+		}
+	}
+}
+
+// awaitChange blocks until the placement may be out of date, or a failed attempt must be retried. It
+// returns false if ctx has ended.
+func (s *session) awaitChange(ctx context.Context, failure error) bool {
+	var retry <-chan time.Time
+	if failure != nil {
+		retry = time.After(uplink.RetryInterval)
+	}
+	select {
+	case <-ctx.Done():
+	case <-retry:
+	case <-s.links.outdated:
+		s.Urgent.Wait(ctx)
+	}
+	return ctx.Err() == nil
+}
+
+// siteChanged reports a change of the node's addresses or routes.
+func (s *session) siteChanged() {
+	s.links.outdated.Notify()
+	s.cfg.SiteChanged()
+}
+
+// place brings the placement up to date. If that takes another primary, it restarts runLinks instead.
+func (s *session) place(ctx context.Context, running runningLinks) error {
+	view, first := s.env.View(), len(running) == 0
+	primary := view.Placement.Primary
+	if first || !slices.Equal(view.Pool.Within, view.Placement.Within) {
+		chosen, err := uplink.Choose(ctx, s.cfg.Kernel, view.Pool)
+		if !first && chosen != primary {
+			s.relink.Notify()
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		primary = chosen
+	}
+	networks, err := s.cfg.Kernel.Networks(ctx)
+	if err != nil {
+		return fmt.Errorf("listing the node's networks: %w", err)
+	}
+	if next := uplink.Place(view.Pool, primary, networks, view.Placement); first || next != view.Placement {
+		return s.applyPlacement(ctx, next, running)
+	}
+	return nil
+}
+
+// applyPlacement starts and stops links as a placement requires. The others keep running.
+func (s *session) applyPlacement(ctx context.Context, p *netstate.Placement, running runningLinks) (err error) {
+	names := append([]string{p.Primary}, p.Secondary.Links()...)
+	links := make([]link, len(names))
+	for i, name := range names {
+		if running[name] != nil {
+			links[i] = s.links.named(name)
+		} else if links[i], err = s.newLink(name); err != nil {
+			return err
+		}
+		links[i].announcer.MarkRouters(p.Gateways)
+	}
+	running.retain(names...)
+	s.links.current.Store(&links)
+	s.vips.Place(p)
+	uplink.SetPlacement(s.env, p)
+	for i, l := range links {
+		if running[l.name] == nil {
+			running[l.name] = s.startLink(ctx, l, i == 0)
+		}
+	}
+	s.preparer.Recheck()
+	s.evaluate.Notify()
+	s.cfg.SiteChanged()
+	s.cfg.Changed(netstate.Key{})
+	return nil
+}
+
+// updateFaults publishes the faults of the secondary networks.
+func (s *session) updateFaults() {
+	view := s.env.View()
+	faults := uplink.Faults(view, s.peers.Snapshot().List, s.links.silence, s.Plans.Keys)
+	if slices.Equal(faults, view.Faults) {
+		return
+	}
+	s.env.Update(func(v *state.View) { v.Faults = faults })
+	for _, fault := range faults {
+		if !slices.Contains(view.Faults, fault) {
+			s.cfg.Log.Warn("A secondary network has a problem", "network", fault.Network, "problem", fault.Message)
+		}
+	}
+	s.cfg.Changed(netstate.Key{})
+	for _, key := range s.Plans.Keys() {
+		if view.FaultOf(key.Addr) != s.env.View().FaultOf(key.Addr) {
+			s.cfg.Changed(key)
+		}
+	}
+}
+
+// Location describes where a VIP or gateway is announced.
+type Location struct {
+	// Note is set if the address is not on a network of its interface.
+	Note  string
+	Fault state.Fault
+}
+
+// Locate returns the Location of an address, or the zero value without a pool.
+func (d *Director) Locate(vip netip.Addr) Location {
+	s := d.current()
+	if s == nil {
+		return Location{}
+	}
+	view := s.env.View()
+	return Location{uplink.Misplaced(view.Placement, vip), view.FaultOf(vip)}
+}
+
+// IsGateway reports whether an address is a gateway of the director's pool.
+func (d *Director) IsGateway(addr netip.Addr) bool {
+	s := d.current()
+	return s != nil && slices.Contains(s.env.View().Pool.Gateways, addr)
+}
