@@ -128,6 +128,7 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 			Reason: v1alpha1.ReasonDroppedBeforeIPVS, Message: fmt.Sprintf("%s on node %s drops client traffic; %s", why.Chain, p.c.options.node, why.Advice),
 		}
 	}
+	p.c.nat.Annotate(addr, &address)
 	addLocation(&address, p.c.director.Locate(addr), p.c.options.node)
 	switch role := p.c.director.Role(int(address.Group)); {
 	case p.c.director.Announces(addr):

@@ -24,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -40,6 +41,7 @@ type cluster struct {
 	options  options
 	api      ctrlmanager.API
 	director *director.Director
+	nat      *natcheck.Checker
 	leases   election.TimedLeases
 	// live reads from the API server, bypassing caches.
 	live client.Client
@@ -91,6 +93,10 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		KubeProxyExcludesVIPs: o.kubeProxyExcludesVIPs,
 		Metrics:               metrics.Registry,
 		Log:                   log,
+	})
+	c.nat = natcheck.New(natcheck.Config{
+		Node: o.node, Plans: c.director.Plans.Worker.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
+		Changed: func(key netstate.Key) { c.changed.Add(key) },
 	})
 	return c, nil
 }

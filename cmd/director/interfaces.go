@@ -35,8 +35,9 @@ func faultOf(fault state.Fault, prefix string) conditions.Failure {
 	}
 }
 
-// addLocation marks all services of a VIP as unreachable if its interface has failed.
+// addLocation adds the note on a VIP, and marks its services as unreachable if its interface has failed.
 func addLocation(address *conditions.Address, at director.Location, node string) {
+	address.Note = at.Note
 	if at.Fault.Kind < state.Silent {
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
@@ -200,6 +201,8 @@ func failureOf(err error) conditions.Failure {
 		return conditions.Failure{Reason: v1alpha1.ReasonIPVSUnavailable, Message: "the kernel has no IPVS (module ip_vs)"}
 	case errors.Is(err, uplink.ErrNeedsGuard):
 		return conditions.Failure{Reason: v1alpha1.ReasonGuardDisabled, Message: err.Error()}
+	case errors.Is(err, netstate.ErrForwardingDisabled):
+		return conditions.Failure{Reason: v1alpha1.ReasonForwardingDisabled, Message: err.Error()}
 	case errors.As(err, &claimed):
 		return conditions.Failure{Reason: v1alpha1.ReasonAddressClaimed, Message: err.Error()}
 	case errors.Is(err, programmer.ErrSourceRangesNotEnforced):

@@ -110,6 +110,9 @@ type Policy struct {
 	Proxied      bool                `json:"proxied,omitempty"`
 	Overrule     bool                `json:"overrule,omitempty"`
 	NoEjection   bool                `json:"noEjection,omitempty"`
+	HostMethod   netstate.Method     `json:"hostMethod,omitempty"`
+	SorryPort    uint16              `json:"sorryPort,omitempty"`
+	SeveralPorts bool                `json:"severalPorts,omitempty"`
 }
 
 // Unready is a destination that must receive no new connections, with the reason.

@@ -22,7 +22,7 @@ import (
 
 // alike treats nil and empty lists as equal.
 var alike = cmp.Options{
-	cmpopts.EquateComparable(netip.Addr{}, netip.AddrPort{}), cmpopts.EquateEmpty(),
+	cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}, netip.AddrPort{}), cmpopts.EquateEmpty(),
 }
 
 func save(path string, c Checkpoint) error { return (&saver{path: path}).save(c) }

@@ -106,6 +106,7 @@ func KeyOf(d plan.Desired) Key {
 		key.Policies = append(key.Policies, Policy{
 			Service: service, Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
 			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
+			HostMethod: p.HostMethod, SorryPort: p.SorryPort, SeveralPorts: p.SeveralPorts,
 		})
 	}
 	for destination, why := range d.Unready {
@@ -155,6 +156,7 @@ func (k Key) Plan() plan.Desired {
 		d.Policies[p.Service] = &plan.Policy{
 			Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
 			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
+			HostMethod: p.HostMethod, SorryPort: p.SorryPort, SeveralPorts: p.SeveralPorts,
 		}
 	}
 	for _, unready := range k.Unready {

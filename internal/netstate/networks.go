@@ -42,3 +42,7 @@ func (n Networks) On(link string) (addresses []netip.Prefix) {
 	}
 	return addresses
 }
+
+// ReplyLinkMask selects the mark bits that hold an interface's index in LastHop.Returning, next to
+// ReplyMark. They are used only on a node with several such interfaces.
+const ReplyLinkMask = 0xf

@@ -14,12 +14,11 @@ func (m *Manager) NewDetector(kernel passive.Kernel, own func() []netip.Addr) *p
 	detector := passive.New(passive.Config{
 		Kernel: kernel, Enabled: m.Worker.Ejects, Report: m.Health.Report, Probe: passive.Probe, Log: m.cfg.Log,
 		Changed: func(server netstate.DestinationKey, _ error) { m.Worker.Enqueue(server.Service.Key) },
-		Services: func(to netip.AddrPort) []ejection.Service {
-			desired, _ := m.Worker.Plan(netstate.Key{Addr: to.Addr()})
-			if servers := desired.Ejectable(to.Port(), m.healthStatus, own()); ejection.Max(len(servers)) > 0 {
-				return []ejection.Service{servers}
+		Services: func(to netip.AddrPort) (services []ejection.Service) {
+			for _, desired := range m.Worker.PlansTo(to.Addr()) {
+				services = append(services, desired.EjectableAt(to, m.healthStatus, own())...)
 			}
-			return nil
+			return services
 		},
 	})
 	m.Worker.SetEjected(detector.Ejected)

@@ -28,8 +28,9 @@ type Replies struct {
 	sysctls sysctl.Tree
 }
 
-// repliesTable holds the return route, and repliesRule is the priority of the rule that selects it.
-// The preceding rule selects the main table without its default route.
+// repliesTable holds the return route of the first interface, and the following tables those of the
+// others. repliesRule is the priority of the rules that select them. The preceding rule selects the
+// main table without its default route.
 const repliesTable, repliesRule = 7957, 7957
 
 // remoteAddrs are benchmarking addresses (RFC 2544, RFC 5180), which only a default route matches.
@@ -70,19 +71,24 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 	if err := r.loosenFilters(ctx, uplinks); err != nil {
 		return nil, fmt.Errorf("accepting packets from the VIP network: %w", err)
 	}
-	var links []string
+	routes, err := r.returnRoutes(uplinks)
+	if err != nil {
+		return nil, err
+	}
+	links := slices.Sorted(maps.Keys(routes))
+	links = links[:min(len(links), netstate.ReplyLinkMask+1)]
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
-		link, err := r.ensureRoute(family, uplinks)
+		var ofFamily []*netlink.Route
+		for _, link := range links {
+			ofFamily = append(ofFamily, routes[link][family])
+		}
+		err := r.setRoutes(family, ofFamily)
 		// The kernel may lack IPv6 or policy routing.
 		if err != nil && !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP) {
 			return nil, fmt.Errorf("adding the return route to clients: %w", err)
 		}
-		if link != "" {
-			links = append(links, link)
-		}
 	}
-	slices.Sort(links)
-	return slices.Compact(links), nil
+	return links, nil
 }
 
 // Restore undoes all changes.
@@ -159,30 +165,56 @@ func (r *Replies) loosenFilters(ctx context.Context, uplinks []uplink) error {
 	})
 }
 
-// ensureRoute adds the return route through the first uplink that has its own gateway, and returns
-// the uplink's name. If there is none, it deletes the route and the rules.
-func (r *Replies) ensureRoute(family int, uplinks []uplink) (string, error) {
+// returnRoutes returns a default route for each uplink that has its own gateway, by name and family.
+func (r *Replies) returnRoutes(uplinks []uplink) (map[string]map[int]*netlink.Route, error) {
+	routes := map[string]map[int]*netlink.Route{}
 	for _, u := range uplinks {
-		if netdev.Family(u.addr) != family {
-			continue
-		}
+		family := netdev.Family(u.addr)
 		own, err := r.defaultRoute(family, u.addr.AsSlice())
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if own == nil || own.LinkIndex != u.index || !gatewayOf(*own).IsValid() {
+		if own == nil || own.LinkIndex != u.index || !gatewayOf(*own).IsValid() || routes[u.name][family] != nil {
 			continue
 		}
-		// The rules are added first and deleted last, so there is never a route without them.
-		if err := r.ensureRules(family); err != nil {
-			return "", err
+		if routes[u.name] == nil {
+			routes[u.name] = map[int]*netlink.Route{}
 		}
 		everywhere := &net.IPNet{IP: make(net.IP, u.addr.BitLen()/8), Mask: net.CIDRMask(0, u.addr.BitLen())}
-		return u.name, r.ns.Route.RouteReplace(&netlink.Route{
-			Dst: everywhere, Gw: own.Gw, Via: own.Via, LinkIndex: u.index, Table: repliesTable, Protocol: unix.RTPROT_KERNEL,
-		})
+		routes[u.name][family] = &netlink.Route{Dst: everywhere, Gw: own.Gw, Via: own.Via, LinkIndex: u.index, Protocol: unix.RTPROT_KERNEL}
 	}
-	return "", r.deleteRoute(family)
+	return routes, nil
+}
+
+// setRoutes sets the return route of each interface, which may be nil, and deletes all others of the
+// family. Rules are added first and deleted last, so there is never a route without its rule.
+func (r *Replies) setRoutes(family int, routes []*netlink.Route) error {
+	have, err := r.rules(family)
+	if err != nil {
+		return err
+	}
+	want := replyRules(family, routes)
+	for _, rule := range rulesWithout(want, have) {
+		if err := r.ns.Route.RuleAdd(&rule); err != nil && !netns.IsErrno(err, unix.EEXIST) {
+			return fmt.Errorf("adding a routing rule: %w", err)
+		}
+	}
+	used := map[int]bool{unix.RT_TABLE_MAIN: true}
+	for i, route := range routes {
+		if route == nil {
+			continue
+		}
+		route.Table, used[repliesTable+i] = repliesTable+i, true
+		if err := r.ns.Route.RouteReplace(route); err != nil {
+			return err
+		}
+	}
+	for _, rule := range rulesWithout(have, want) {
+		if err := r.deleteRule(family, rule, used[rule.Table]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // defaultRoute returns the default route for a source address, which may be nil, or nil if there is
@@ -198,25 +230,21 @@ func (r *Replies) defaultRoute(family int, from net.IP) (*netlink.Route, error) 
 	return &routes[0], nil
 }
 
-// deleteRoute deletes the return route and the rules of a family.
-func (r *Replies) deleteRoute(family int) error {
-	rules, err := r.rules(family)
-	if err != nil || len(rules) == 0 {
-		return err
-	}
-	routes, err := r.ns.Route.RouteListFiltered(family, &netlink.Route{Table: repliesTable}, netlink.RT_FILTER_TABLE)
-	if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
-		return fmt.Errorf("listing routes: %w", err)
-	}
-	for _, route := range routes {
-		if err := r.ns.Route.RouteDel(&route); err != nil && !netns.IsErrno(err, unix.ESRCH) {
-			return fmt.Errorf("deleting a route: %w", err)
+// deleteRule deletes a rule and, unless keepTable is set, the routes that it selects.
+func (r *Replies) deleteRule(family int, rule netlink.Rule, keepTable bool) error {
+	if !keepTable {
+		routes, err := r.ns.Route.RouteListFiltered(family, &netlink.Route{Table: rule.Table}, netlink.RT_FILTER_TABLE)
+		if err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
+			return fmt.Errorf("listing routes: %w", err)
+		}
+		for _, route := range routes {
+			if err := r.ns.Route.RouteDel(&route); err != nil && !netns.IsErrno(err, unix.ESRCH) {
+				return fmt.Errorf("deleting a route: %w", err)
+			}
 		}
 	}
-	for _, rule := range rules {
-		if err := r.ns.Route.RuleDel(&rule); err != nil && !netns.IsErrno(err, unix.ENOENT) {
-			return fmt.Errorf("deleting a routing rule: %w", err)
-		}
+	if err := r.ns.Route.RuleDel(&rule); err != nil && !netns.IsErrno(err, unix.ENOENT) {
+		return fmt.Errorf("deleting a routing rule: %w", err)
 	}
 	return nil
 }
@@ -230,36 +258,45 @@ func (r *Replies) rules(family int) ([]netlink.Rule, error) {
 	return slices.DeleteFunc(all, func(rule netlink.Rule) bool { return !isReplyRule(rule) }), nil
 }
 
-// isReplyRule reports whether ensureRules added a rule. Other programs may use the same mark.
+// isReplyRule reports whether setRoutes added a rule. Other programs may use the same mark.
 func isReplyRule(rule netlink.Rule) bool {
-	marked := rule.Mark == netstate.ReplyMark && rule.Mask != nil && *rule.Mask == netstate.ReplyMark
+	marked := rule.Mark&^netstate.ReplyLinkMask == netstate.ReplyMark && rule.Mask != nil && *rule.Mask&^netstate.ReplyLinkMask == netstate.ReplyMark
 	if !marked || rule.Protocol != unix.RTPROT_KERNEL {
 		return false
 	}
-	return rule.Priority == repliesRule && rule.Table == repliesTable ||
+	return rule.Priority == repliesRule && rule.Table == repliesTable+int(rule.Mark&netstate.ReplyLinkMask) ||
 		rule.Priority == repliesRule-1 && rule.Table == unix.RT_TABLE_MAIN && rule.SuppressPrefixlen == 0
 }
 
-// ensureRules adds the missing rules. They replace only the default route, so all other routes of
-// the administrator still apply to replies.
-func (r *Replies) ensureRules(family int) error {
-	have, err := r.rules(family)
-	if err != nil {
-		return err
-	}
-	for priority, table := range map[int]int{repliesRule - 1: unix.RT_TABLE_MAIN, repliesRule: repliesTable} {
-		if slices.ContainsFunc(have, func(rule netlink.Rule) bool { return rule.Priority == priority && rule.Table == table }) {
-			continue
-		}
+// replyRules returns the rules for the arguments of setRoutes. They replace only the default route,
+// so all other routes of the administrator still apply to replies.
+func replyRules(family int, routes []*netlink.Route) (rules []netlink.Rule) {
+	newRule := func(priority, table int, mark, mask uint32) netlink.Rule {
 		rule := netlink.NewRule()
 		rule.Family, rule.Priority, rule.Table, rule.Protocol = family, priority, table, unix.RTPROT_KERNEL
-		rule.Mark, rule.Mask = netstate.ReplyMark, new(uint32(netstate.ReplyMark))
-		if table == unix.RT_TABLE_MAIN {
-			rule.SuppressPrefixlen = 0
-		}
-		if err := r.ns.Route.RuleAdd(rule); err != nil && !netns.IsErrno(err, unix.EEXIST) {
-			return fmt.Errorf("adding a routing rule: %w", err)
+		rule.Mark, rule.Mask = netstate.ReplyMark|mark, new(netstate.ReplyMark|mask)
+		return *rule
+	}
+	var mask uint32
+	if len(routes) > 1 {
+		mask = netstate.ReplyLinkMask
+	}
+	for i, route := range routes {
+		if route != nil {
+			rules = append(rules, newRule(repliesRule, repliesTable+i, uint32(i), mask))
 		}
 	}
-	return nil
+	if len(rules) == 0 {
+		return nil
+	}
+	specific := newRule(repliesRule-1, unix.RT_TABLE_MAIN, 0, 0)
+	specific.SuppressPrefixlen = 0
+	return append(rules, specific)
+}
+
+// rulesWithout returns those of our rules that are not among others.
+func rulesWithout(rules, others []netlink.Rule) []netlink.Rule {
+	return slices.DeleteFunc(slices.Clone(rules), func(a netlink.Rule) bool {
+		return slices.ContainsFunc(others, func(b netlink.Rule) bool { return a.Table == b.Table && *a.Mask == *b.Mask })
+	})
 }
