@@ -99,8 +99,8 @@ type RealServerNodeStatus struct {
 	// +optional
 	HandOnProblem string `json:"handOnProblem,omitempty"`
 
-	// capabilities are the behaviors that the agent has enabled because all directors support them.
-	// Directors use a behavior for this node only while it is listed here.
+	// capabilities are the behaviors that the agent has enabled. It enables ServiceDNAT only if
+	// all directors support it. New Services get port ranges only if all agents list PortRanges.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=16
 	// +optional

@@ -155,7 +155,7 @@ func (f *Forwarder) delayRemovals(ctx context.Context, next *nodeplan.Plan, plan
 	}
 	retained, wait, err := removed.retained(ctx, &f.guard, f.Now())
 	for _, service := range retained {
-		next.Services[service] = f.applied.Services[service]
+		next.CopyService(f.applied, service)
 		if _, tunneled := f.applied.Tunneled[service.Key.Addr]; tunneled {
 			next.Tunneled[service.Key.Addr] = struct{}{}
 		}

@@ -37,7 +37,7 @@ type inputs struct {
 	claims map[netip.Addr]*v1alpha1.AddressClaimSpec
 	// endpoints are the node's pods, and remote the ready pods of other nodes, by Service.
 	endpoints, remote map[types.NamespacedName][]plan.Endpoint
-	// capabilities are those that every live director supports.
+	// capabilities are those that the agent has enabled.
 	capabilities []v1alpha1.Capability
 	// snapshots is the result of buildSnapshots.
 	snapshots []plan.Snapshot
@@ -64,7 +64,8 @@ func (in *inputs) read(ctx context.Context, reader client.Reader, podFilter ...c
 		return fmt.Errorf("listing Directors: %w", err)
 	}
 	in.pods, in.servers, in.directors = pods.Items, servers.Items, directors.Items
-	in.capabilities = sharedCapabilities(in.directors)
+	// Forwarding a range is harmless if a director sends only its first port.
+	in.capabilities = append(sharedCapabilities(in.directors), v1alpha1.CapabilityPortRanges)
 	in.dropRemovedPools(ctx)
 	if err := in.readClaims(ctx, reader); err != nil {
 		return err

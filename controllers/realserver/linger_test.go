@@ -31,3 +31,24 @@ func TestRemovedServiceLingersWithItsTunnel(t *testing.T) {
 		}
 	}
 }
+
+func TestRangeLingersUntilAnotherServiceTakesOneOfItsPorts(t *testing.T) {
+	plan := func(first, last uint16) nodeplan.Plan {
+		p, key := nodeplan.New(), netstate.ServiceKey{Port: first}
+		if p.Services[key] = (netstate.Backends{}); first != last {
+			p.Ports[key] = []netstate.PortRange{{First: first, Last: last}}
+		}
+		return p
+	}
+	var tracker lingerTracker
+	applied := nodeplan.New()
+	for i, step := range []struct {
+		next             nodeplan.Plan
+		services, ranges int
+	}{{plan(100, 200), 1, 1}, {plan(80, 80), 2, 1}, {plan(80, 80), 2, 1}, {plan(200, 200), 2, 0}, {plan(1, 199), 2, 1}, {plan(150, 300), 1, 1}} {
+		hop, _, _ := tracker.update(applied, step.next, time.Time{})
+		if applied = step.next; len(hop.Delivered) != step.services || len(hop.Ports) != step.ranges {
+			t.Errorf("step %d: got %v with %v, want %d services and %d ranges", i, hop.Delivered, hop.Ports, step.services, step.ranges)
+		}
+	}
+}

@@ -15,6 +15,8 @@ type LastHop struct {
 	Delivered map[ServiceKey]Present
 	// Services are the delivered services that have a local pod.
 	Services map[ServiceKey]Backends
+	// Ports describes the delivered services with several ports. No two services share a port.
+	Ports ServicePorts
 	// Tunneled maps the VIPs that arrive through a tunnel, because the node is behind a router, to
 	// their TCP MSS.
 	Tunneled map[netip.Addr]uint16
@@ -25,6 +27,36 @@ type LastHop struct {
 	// arrive on the same interface as those from directors, so only the source address identifies
 	// them.
 	Bridged []netip.Addr
+}
+
+// ServicePorts holds the ports of the services that have more than one.
+type ServicePorts map[ServiceKey][]PortRange
+
+// Of returns the ports of any service.
+func (p ServicePorts) Of(service ServiceKey) []PortRange {
+	if ports := p[service]; len(ports) > 0 {
+		return ports
+	}
+	return []PortRange{{service.Protocol, service.Port, service.Port}}
+}
+
+// Set replaces the ports of a service. An empty list leaves it with the single port of its key.
+func (p ServicePorts) Set(service ServiceKey, ports []PortRange) {
+	if len(ports) == 0 {
+		delete(p, service)
+	} else {
+		p[service] = ports
+	}
+}
+
+// HasRanges reports whether any service has a range of ports.
+func (p ServicePorts) HasRanges() bool {
+	for _, ports := range p {
+		if slices.ContainsFunc(ports, func(r PortRange) bool { return r.First != r.Last }) {
+			return true
+		}
+	}
+	return false
 }
 
 // ReplyMark is the packet and connection mark bit that selects the return route. kube-proxy uses
@@ -56,6 +88,7 @@ type Backends struct {
 // Backend is a pod that receives new connections.
 type Backend struct {
 	Addr netip.Addr
+	// Port is 0 in a service with several ports. Connections then keep their port.
 	Port uint16
 	// Weight is its relative share of new connections, at least 1.
 	Weight uint32
@@ -77,6 +110,7 @@ func (b Backends) Preferred() []Backend {
 // Equal reports whether two configurations are the same.
 func (h LastHop) Equal(other LastHop) bool {
 	return maps.Equal(h.Delivered, other.Delivered) && maps.EqualFunc(h.Services, other.Services, Backends.Equal) &&
+		maps.EqualFunc(h.Ports, other.Ports, slices.Equal) &&
 		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged)
 }
 

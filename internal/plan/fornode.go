@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -49,9 +50,10 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 		}
 		for _, vip := range vs.Addresses {
 			s.Key = netstate.Key{Addr: vip}
-			pods := slices.DeleteFunc(newResolver(&s, admitter).candidates(vs), func(c *candidate) bool { return !c.method.ViaNode })
+			res := newResolver(&s, admitter)
+			pods := slices.DeleteFunc(res.candidates(vs), func(c *candidate) bool { return !c.method.ViaNode })
 			if len(pods) > 0 {
-				view.addServices(&result, &s, vs, obj.UID, pods)
+				view.addServices(&result, res, vs, obj.UID, pods)
 			}
 		}
 	}
@@ -59,7 +61,8 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 }
 
 // addServices adds the VirtualServer's ports on the snapshot's VIP. pods are sorted by address.
-func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.VirtualServer, uid types.UID, pods []*candidate) {
+func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed.VirtualServer, uid types.UID, pods []*candidate) {
+	s := res.snapshot
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs),
 		Tunneled: len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
@@ -74,34 +77,53 @@ func (v *AgentView) addServices(result *nodeplan.Plan, s *Snapshot, vs *parsed.V
 			service.Masqueraded = append(service.Masqueraded, c.addr)
 		}
 	}
-	_, equalWeights := schedulerFor(vs, pods)
-	for _, p := range vs.Ports {
-		only := vs.CountPorts(p.Protocol) == 1
-		service.Key, service.Pods = netstate.ServiceKey{Key: s.Key, Protocol: p.Protocol, Port: p.Number}, nil
-		service.Remote = func() []netstate.Backend { return v.remote(vs, p, s.Key.Addr) }
-		for _, c := range pods {
-			port, mismatch := c.targetPort(p, only)
-			if mismatch != nil {
-				continue
+	for _, ports := range vs.PortGroups() {
+		service.Key, service.Ports = netstate.ServiceKey{Key: s.Key, Protocol: ports[0].Protocol, Port: ports[0].Number}, nil
+		for _, p := range ports {
+			if p.Fixed {
+				service.Ports = append(service.Ports, p.Range())
 			}
-			key := netstate.DestinationKey{Service: service.Key, Addr: c.addr, Port: port}
-			result.Endpoints[key] = nodeplan.Endpoint{VirtualServer: vs.Name, VirtualServerUID: uid, Service: vs.Selection.Service, Pod: c.pod.Name.Name}
-			if c.rank() == nodeplan.Excluded {
-				continue
-			}
-			checks := checksOf(vs.Checks, key, false)
-			pod := nodeplan.Pod{
-				Backend: netstate.Backend{Addr: c.addr, Port: port, Weight: 1}, Checks: probesOf(checks),
-				Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
-				KeepsOpen: c.keepsOpen || c.weight == 0 || c.state == v1alpha1.RealServerDrained,
-			}
-			if !equalWeights {
-				pod.Weight = v.weight(c.weight, checks)
-			}
-			service.Pods = append(service.Pods, pod)
 		}
+		service.Remote = func() []netstate.Backend { return v.remote(vs, service.Key, ports) }
+		service.Pods = v.addPods(result, res, &service, uid, ports, pods)
 		result.AddService(service, v.InServiceSince, v.Now)
 	}
+}
+
+// addPods adds the endpoints and probes of one service to the plan, and returns its usable pods.
+func (v *AgentView) addPods(
+	result *nodeplan.Plan, res *resolver, service *nodeplan.Service, uid types.UID, ports []parsed.Port, pods []*candidate,
+) (usable []nodeplan.Pod) {
+	vs := service.VirtualServer
+	_, equalWeights := schedulerFor(vs, pods)
+	only := vs.CountPorts(service.Key.Protocol) == 1
+	for _, c := range pods {
+		key, mismatch := c.destinationKey(vs, service.Key, ports, only)
+		if mismatch != nil {
+			continue
+		}
+		for _, p := range ports {
+			entry := key
+			entry.Service.Protocol, entry.Service.Port, entry.Port = p.Protocol, p.Number, cmp.Or(key.Port, p.Number)
+			result.Endpoints[entry] = nodeplan.Endpoint{
+				VirtualServer: vs.Name, VirtualServerUID: uid, Service: vs.Selection.Service, Pod: c.pod.Name.Name, EndPort: p.End,
+			}
+		}
+		if c.rank() == nodeplan.Excluded {
+			continue
+		}
+		checks := res.checksOfPorts(vs, c, key, ports)
+		pod := nodeplan.Pod{
+			Backend: netstate.Backend{Addr: c.addr, Port: key.Port, Weight: 1}, Checks: probesOf(checks),
+			Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
+			KeepsOpen: c.keepsOpen || c.weight == 0 || c.state == v1alpha1.RealServerDrained,
+		}
+		if !equalWeights {
+			pod.Weight = v.weight(c.weight, checks)
+		}
+		usable = append(usable, pod)
+	}
+	return usable
 }
 
 // watch adds a pod's checks to the plan and returns their combined status. A terminating pod is
@@ -131,17 +153,17 @@ func (v *AgentView) weight(configured uint32, checks []Check) uint32 {
 	return configured
 }
 
-// remote returns the sorted ready endpoints on other nodes for one port of a VIP.
-func (v *AgentView) remote(vs *parsed.VirtualServer, p parsed.Port, vip netip.Addr) []netstate.Backend {
+// remote returns the sorted ready endpoints on other nodes for one service.
+func (v *AgentView) remote(vs *parsed.VirtualServer, service netstate.ServiceKey, ports []parsed.Port) []netstate.Backend {
 	var remote []netstate.Backend
-	only := vs.CountPorts(p.Protocol) == 1
+	vip, only := service.Key.Addr, vs.CountPorts(service.Protocol) == 1
 	for _, e := range v.Remote[types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Selection.Service}] {
 		if _, drained := vs.Drained.Addresses[e.Addr]; drained || e.Addr.BitLen() != vip.BitLen() || !admission.IsUnicast(e.Addr) {
 			continue
 		}
 		pod := candidate{method: forwarding.Node, ports: [][]EndpointPort{e.Ports}}
-		if port, mismatch := pod.targetPort(p, only); mismatch == nil {
-			remote = append(remote, netstate.Backend{Addr: e.Addr, Port: port, Weight: 1})
+		if key, mismatch := pod.destinationKey(vs, service, ports, only); mismatch == nil {
+			remote = append(remote, netstate.Backend{Addr: e.Addr, Port: key.Port, Weight: 1})
 		}
 	}
 	slices.SortFunc(remote, netstate.Backend.Compare)

@@ -76,6 +76,9 @@ func (w *writer) writeAffinity(service netstate.ServiceKey, backends netstate.Ba
 
 // translateTo is DNAT to one pod.
 func translateTo(f nft.Family, pod netstate.Backend) []expr.Any {
+	if pod.Port == 0 {
+		return append(nft.Load(pod.Addr.AsSlice()), &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1})
+	}
 	return []expr.Any{
 		&expr.Immediate{Register: unix.NFT_REG_1, Data: pod.Addr.AsSlice()},
 		&expr.Immediate{Register: unix.NFT_REG_2, Data: binaryutil.BigEndian.PutUint16(pod.Port)},

@@ -31,22 +31,31 @@ const (
 	sentSet        = "sent"
 )
 
+var counterNames = [...]string{connectionsSet, receivedSet, sentSet}
+
 // Counters counts the traffic of each service and pod. It has tables of its own, one per family, so
 // that the counts survive when a new agent rewrites the LastHop, and a kernel without counters in
 // sets (before Linux 5.7) still forwards.
 type Counters nft.Namespace
 
 // Set makes the kernel count exactly these destinations, and keeps their existing counters. A
-// family without any has no table.
-func (c Counters) Set(keys []netstate.DestinationKey) (err error) {
+// family without any has no table. A service that is in ports must have one range there, which is
+// counted as a whole.
+func (c Counters) Set(keys []netstate.DestinationKey, ports netstate.ServicePorts) (err error) {
 	for _, f := range nft.Families {
-		var elements []nftables.SetElement
+		var singles, ranges []nftables.SetElement
 		for _, key := range keys {
-			if f.Contains(key.Addr) {
-				elements = append(elements, nftables.SetElement{Key: counterKey(key)})
+			switch last := ports.Of(key.Service)[0].Last; {
+			case !f.Contains(key.Addr):
+			case last == key.Service.Port:
+				singles = append(singles, nftables.SetElement{Key: counterKey(key)})
+			default:
+				end := key
+				end.Service.Port, end.Port = last, last
+				ranges = append(ranges, nftables.SetElement{Key: counterKey(key), KeyEnd: counterKey(end)})
 			}
 		}
-		err = errors.Join(err, c.setFamily(f, elements))
+		err = errors.Join(err, c.setFamily(f, singles, ranges))
 	}
 	if err != nil {
 		return fmt.Errorf("writing the nftables table %s: %w", countersTableName, err)
@@ -55,27 +64,33 @@ func (c Counters) Set(keys []netstate.DestinationKey) (err error) {
 }
 
 // Remove deletes the tables, if they exist.
-func (c Counters) Remove(context.Context) error { return c.Set(nil) }
+func (c Counters) Remove(context.Context) error { return c.Set(nil, nil) }
 
-func (c Counters) setFamily(f nft.Family, elements []nftables.SetElement) error {
+func (c Counters) setFamily(f nft.Family, singles, ranges []nftables.SetElement) error {
 	conn, err := nft.Namespace(c).Connect()
 	if err != nil {
 		return err
 	}
-	if len(elements) == 0 {
+	if len(singles)+len(ranges) == 0 {
 		if nft.HasSet(conn, counterSet(f, sentSet)) {
 			conn.DelTable(countersTable(f))
 		}
 		return conn.Flush()
 	}
-	sets := counterSets(f, elements)
-	if sets.DiffSets(conn) {
+	hasRanges := nft.HasSet(conn, rangeSet(counterSet(f, sentSet)))
+	sets := counterSets(f, singles, ranges)
+	if sets.DiffSets(conn) && hasRanges == (len(ranges) > 0) {
 		return nil
 	}
-	// Elements are written last, so a table that has one of them is complete.
-	if len(sets.Sets[0].Elements) == len(elements) {
-		if err := c.create(conn, f); err != nil {
+	// Elements are written last, so a table that has one of each kind is complete.
+	if hasRanges != (len(ranges) > 0) || len(sets.Sets[0].Elements) == len(singles) || hasRanges && len(sets.Sets[len(counterNames)].Elements) == len(ranges) {
+		if err := c.create(conn, f, sets); err != nil {
 			return err
+		}
+	}
+	if hasRanges && len(ranges) == 0 {
+		for _, name := range counterNames {
+			conn.DelSet(rangeSet(counterSet(f, name)))
 		}
 	}
 	if err := sets.Queue(conn); err != nil {
@@ -113,6 +128,11 @@ func (c Counters) Read() (map[netstate.DestinationKey]live.Traffic, error) {
 
 func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.DestinationKey]*live.Volume, error) {
 	elements, err := conn.GetSetElements(counterSet(f, set))
+	if ranges := rangeSet(counterSet(f, set)); err == nil && nft.HasSet(conn, ranges) {
+		var more []nftables.SetElement
+		more, err = conn.GetSetElements(ranges)
+		elements = append(elements, more...)
+	}
 	volumes := make(map[netstate.DestinationKey]*live.Volume, len(elements))
 	for _, e := range elements {
 		if key, ok := parseCounterKey(f, e.Key); ok && e.Counter != nil {
@@ -122,10 +142,12 @@ func readVolumes(conn *nftables.Conn, f nft.Family, set string) (map[netstate.De
 	return volumes, err
 }
 
-// Connections counts the translated flows in conntrack by destination.
-func (c Counters) Connections() (map[netstate.DestinationKey]netstate.Connections, error) {
+// Connections counts the translated flows in conntrack by destination. ports is that of Set.
+func (c Counters) Connections(ports netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error) {
 	all := map[netstate.DestinationKey]netstate.Connections{}
+	ranges := indexRanges(ports)
 	err := eachFlow(c.NetNS, func(f flow, _ []byte) {
+		f = ranges.normalize(f)
 		key := netstate.DestinationKey{Service: f.service, Addr: f.replier, Port: f.replierPort}
 		count := all[key]
 		if f.established {
@@ -174,18 +196,27 @@ func countIn(f nft.Family, set string, addressOffset, portOffset uint32) []expr.
 	}, nft.InSet(counterSet(f, set).Name))
 }
 
-func counterSets(f nft.Family, elements []nftables.SetElement) (t nft.Table) {
-	for _, name := range []string{connectionsSet, receivedSet, sentSet} {
-		t.Sets = append(t.Sets, nft.Set{Set: counterSet(f, name), Elements: elements, Exclusive: len(elements) > 0})
+// counterSets returns the sets of single ports, followed by those of ranges if there are any.
+func counterSets(f nft.Family, singles, ranges []nftables.SetElement) (t nft.Table) {
+	for _, name := range counterNames {
+		t.Sets = append(t.Sets, nft.Set{Set: counterSet(f, name), Elements: singles, Exclusive: true})
+	}
+	if len(ranges) > 0 {
+		for _, name := range counterNames {
+			t.Sets = append(t.Sets, nft.Set{Set: rangeSet(counterSet(f, name)), Elements: ranges, Exclusive: true})
+		}
 	}
 	t.AssignSetIDs()
 	return t
 }
 
-// create writes the table, and leaves any elements as they are.
-func (c Counters) create(conn *nftables.Conn, f nft.Family) error {
+// create writes the table for the result of counterSets, and leaves any elements as they are.
+func (c Counters) create(conn *nftables.Conn, f nft.Family, sets nft.Table) error {
 	const sourcePort, destPort = 0, 2
-	table, t := countersTable(f), counterSets(f, nil)
+	table, t := countersTable(f), nft.Table{}
+	for _, s := range sets.Sets {
+		t.Sets = append(t.Sets, nft.Set{Set: s.Set})
+	}
 	countChain := nft.ChainSpec{Name: "count"}
 	count := countChain.In(table)
 	toCount := countChain.Goto()
@@ -202,7 +233,18 @@ func (c Counters) create(conn *nftables.Conn, f nft.Family) error {
 		return err
 	}
 	toPod, isFirst := nft.Not(isReply()), nft.Not(nft.ConntrackHasBits(expr.CtKeySTATUS, statusConfirmed))
-	return nft.Namespace(c).ReplaceRules(count.Chain,
-		nft.Concat(isReply(), countIn(f, sentSet, f.Source, sourcePort)),
-		nft.Concat(toPod, countIn(f, receivedSet, f.Dest, destPort), isFirst, countIn(f, connectionsSet, f.Dest, destPort)))
+	if len(t.Sets) == len(counterNames) {
+		return nft.Namespace(c).ReplaceRules(count.Chain,
+			nft.Concat(isReply(), countIn(f, sentSet, f.Source, sourcePort)),
+			nft.Concat(toPod, countIn(f, receivedSet, f.Dest, destPort), isFirst, countIn(f, connectionsSet, f.Dest, destPort)))
+	}
+	// Packets of single ports leave the chain before the slower lookups.
+	var rules [][]expr.Any
+	for _, prefix := range []string{"", rangesPrefix} {
+		rules = append(rules,
+			nft.Concat(isReply(), countIn(f, prefix+sentSet, f.Source, sourcePort), nft.Accept()),
+			nft.Concat(isFirst, countIn(f, prefix+connectionsSet, f.Dest, destPort)),
+			nft.Concat(toPod, countIn(f, prefix+receivedSet, f.Dest, destPort), nft.Accept()))
+	}
+	return nft.Namespace(c).ReplaceRules(count.Chain, rules...)
 }

@@ -41,17 +41,17 @@ func TestCountersCountEachPacketOnce(t *testing.T) {
 			key := func(port uint16) netstate.DestinationKey {
 				return netstate.DestinationKey{Service: service, Addr: pod.Addr(), Port: port}
 			}
-			must(counters.Set([]netstate.DestinationKey{key(5353), key(1)}))
+			must(counters.Set([]netstate.DestinationKey{key(5353), key(1)}, nil))
 			for _, host := range []*netlab.NS{client, node} {
 				for _, address := range []netip.AddrPort{vip, pod} {
 					_, err := host.Request("udp", "", address.String())
 					must(err)
 				}
 			}
-			must(counters.Set([]netstate.DestinationKey{key(5353), key(2)}))
+			must(counters.Set([]netstate.DestinationKey{key(5353), key(2)}, nil))
 			all, err := counters.Read()
 			must(err)
-			flows, err := counters.Connections()
+			flows, err := counters.Connections(nil)
 			must(err)
 			got := map[uint16][4]uint64{}
 			for key, traffic := range all {

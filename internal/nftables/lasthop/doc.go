@@ -3,6 +3,6 @@
 //
 // Start with LastHop.Set in lasthop.go. table.go lists the fixed chains and sets, and service.go
 // writes the chain of one service. affinity.go and divert.go add session affinity and the path of
-// the node's own clients. tunnels.go is a separate table that filters decapsulated packets, and
-// counters.go is another that counts the traffic of each pod.
+// the node's own clients, and ranges.go adds port ranges. tunnels.go is a separate table that filters
+// decapsulated packets, and counters.go is another that counts the traffic of each pod.
 package lasthop

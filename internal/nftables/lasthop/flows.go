@@ -7,7 +7,8 @@ import (
 )
 
 // staleFlows selects the conntrack entries to delete. Conntrack would otherwise keep a flow on its
-// pod for as long as the client sends.
+// pod for as long as the client sends. It has an entry for each single port, and for the first port of
+// each range.
 type staleFlows map[netstate.ServiceKey]staleFilter
 
 // staleFilter selects the stale flows of one service.
@@ -21,22 +22,27 @@ type staleFilter struct {
 func staleFlowsOf(hop netstate.LastHop) staleFlows {
 	all := staleFlows{}
 	for service := range hop.Delivered {
-		backends := hop.Services[service]
-		filter := staleFilter{inverted: service.Protocol == netstate.UDP, pods: map[netip.Addr]bool{}}
-		if filter.inverted {
-			for _, pod := range backends.Preferred() {
-				filter.pods[pod.Addr] = true
+		for _, ports := range hop.Ports.Of(service) {
+			if filter := newStaleFilter(ports.Protocol, hop.Services[service]); filter.inverted || len(filter.pods) > 0 {
+				all[netstate.ServiceKey{Key: service.Key, Protocol: ports.Protocol, Port: ports.First}] = filter
 			}
-		} else {
-			for _, pod := range backends.Failed {
-				filter.pods[pod] = true
-			}
-		}
-		if filter.inverted || len(filter.pods) > 0 {
-			all[service] = filter
 		}
 	}
 	return all
+}
+
+func newStaleFilter(protocol netstate.Protocol, backends netstate.Backends) staleFilter {
+	filter := staleFilter{inverted: protocol == netstate.UDP, pods: map[netip.Addr]bool{}}
+	if filter.inverted {
+		for _, pod := range backends.Preferred() {
+			filter.pods[pod.Addr] = true
+		}
+	} else {
+		for _, pod := range backends.Failed {
+			filter.pods[pod] = true
+		}
+	}
+	return filter
 }
 
 // grewSince reports whether flows may be stale that were not in the previous state, which is nil if

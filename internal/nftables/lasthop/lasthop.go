@@ -66,7 +66,8 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 		return err
 	}
 	if h.needsFlowCleanup {
-		if err := deleteFlows(h.NetNS, stale.matches); err != nil {
+		ranges := indexRanges(want.Ports)
+		if err := deleteFlows(h.NetNS, func(f flow) bool { return stale.matches(ranges.normalize(f)) }); err != nil {
 			return fmt.Errorf("deleting stale conntrack entries: %w", err)
 		}
 		h.needsFlowCleanup = false
@@ -93,7 +94,7 @@ func (h *LastHop) replace(want netstate.LastHop) error {
 	}
 	h.written = nil
 	first := nextStep(netstate.LastHop{}, want)
-	build := func(w *writer) error { return w.build(first, h.noReset, h.missing) }
+	build := func(w *writer) error { return w.build(first) }
 	err := h.write(build)
 	if !h.noReset && nft.IsUnsupported(err) {
 		h.noReset = true
@@ -168,7 +169,7 @@ func (h *LastHop) write(fill func(*writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err := fill(&writer{conn: conn}); err != nil {
+	if err := fill(&writer{conn: conn, noReset: h.noReset, missing: h.missing}); err != nil {
 		return err
 	}
 	return conn.Flush()

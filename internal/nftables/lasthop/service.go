@@ -52,16 +52,20 @@ func (w *writer) writeChoice(chain *nftables.Chain, f nft.Family, backends netst
 		Table: podsTable(), Name: "__map%d", ID: w.nextSetID(), Anonymous: true, Constant: true, IsMap: true,
 		KeyType: nftables.TypeInteger, DataType: nftables.MustConcatSetType(f.AddressType, nftables.TypeInetService),
 	}
+	dnat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: f.NextRegister}
+	if slices.ContainsFunc(slots, func(pod netstate.Backend) bool { return pod.Port == 0 }) {
+		pods.DataType, dnat.RegProtoMin = f.AddressType, 0
+	}
 	elements := make([]nftables.SetElement, len(slots))
 	for i, pod := range slots {
-		elements[i] = nftables.SetElement{Key: slotKey(i), Val: append(pod.Addr.AsSlice(), byte(pod.Port>>8), byte(pod.Port), 0, 0)}
+		elements[i] = nftables.SetElement{Key: slotKey(i), Val: append(pod.Addr.AsSlice(), byte(pod.Port>>8), byte(pod.Port), 0, 0)[:pods.DataType.Bytes]}
 	}
 	if err := w.conn.AddSet(pods, elements); err != nil {
 		return err
 	}
 	w.addRule(chain, loadSlot(f, backends, uint32(len(slots))), []expr.Any{
 		&expr.Lookup{SourceRegister: unix.NFT_REG_1, DestRegister: unix.NFT_REG_1, IsDestRegSet: true, SetName: pods.Name, SetID: pods.ID},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: f.NextRegister},
+		dnat,
 	})
 	return nil
 }

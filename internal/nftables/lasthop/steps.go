@@ -23,7 +23,7 @@ const maxStepBytes = 2 << 20
 func nextStep(have, want netstate.LastHop) netstate.LastHop {
 	sizes := map[netstate.ServiceKey]int{}
 	for service, backends := range difference(want, have).Services {
-		sizes[service] = sizeOf(backends)
+		sizes[service] = sizeOf(backends) + 4*elementBytes*len(want.Ports[service])
 	}
 	order := slices.SortedFunc(maps.Keys(sizes), func(a, b netstate.ServiceKey) int { return cmp.Compare(sizes[a], sizes[b]) })
 	count, total := 0, 0
@@ -34,8 +34,10 @@ func nextStep(have, want netstate.LastHop) netstate.LastHop {
 		return want
 	}
 	step := want
-	step.Services = maps.Clone(want.Services)
+	step.Services, step.Ports = maps.Clone(want.Services), netstate.ServicePorts{}
+	maps.Copy(step.Ports, want.Ports)
 	for _, service := range order[count:] {
+		step.Ports.Set(service, have.Ports[service])
 		if before, had := have.Services[service]; had {
 			step.Services[service] = before
 		} else {

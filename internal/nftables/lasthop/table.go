@@ -35,8 +35,8 @@ var (
 	mssChain = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
 )
 
-// firstServiceSetID is above the IDs of fixedSets.
-const firstServiceSetID = 100
+// The transaction IDs of fixedSets start at 1.
+const firstRangeSetID, firstServiceSetID = 50, 100
 
 func familySet(f nft.Family, name string, key nftables.SetDatatype) *nftables.Set {
 	return f.NewSet(podsTable(), name, key)
@@ -107,11 +107,11 @@ func layout(noReset bool) nft.Table {
 		nft.NewRule("not TCP", nft.Not(nft.ProtocolIs(unix.IPPROTO_TCP)), nft.Accept()))
 	for _, f := range nft.Families {
 		track.Rules = append(track.Rules,
-			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack()),
+			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()),
 			f.Rule("errors from a director", nft.IsFromDirector(), isICMP(f), f.IsVIP(f.Dest), nft.Counter(), nft.Retrack()),
-			f.Rule("own pods ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack()),
+			f.Rule("own pods ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()),
 		)
-		trackOut.Rules = append(trackOut.Rules, f.Rule("own processes ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack()))
+		trackOut.Rules = append(trackOut.Rules, f.Rule("own processes ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()))
 		// Conntrack treats a packet of an unknown connection as new. A director relays such packets
 		// to find the node that knows the connection, so kube-proxy must not translate them.
 		skipUnknown := f.Rule("no beginning", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())

@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -17,6 +16,9 @@ type writer struct {
 	conn *nftables.Conn
 	// sets counts the sets of services that the transaction creates.
 	sets uint32
+	// noReset and missing are those of the LastHop.
+	noReset bool
+	missing nft.Modules
 }
 
 // nextSetID returns an ID that no other set of the transaction has.
@@ -27,14 +29,12 @@ func (w *writer) nextSetID() uint32 {
 
 // build queues the whole table in place of the existing one. Clients with session affinity keep
 // their pods.
-func (w *writer) build(want netstate.LastHop, noReset bool, missing nft.Modules) error {
+func (w *writer) build(want netstate.LastHop) error {
 	clients := readAffinity(w.conn, want)
 	w.conn.AddTable(podsTable())
 	w.conn.DelTable(podsTable())
 	w.conn.AddTable(podsTable())
-	layout := layout(noReset)
-	layout.OmitUnsupported(missing)
-	if err := layout.Queue(w.conn); err != nil {
+	if err := w.writeLayout(nil); err != nil {
 		return err
 	}
 	if err := w.change(netstate.LastHop{}, want); err != nil {
@@ -43,13 +43,34 @@ func (w *writer) build(want netstate.LastHop, noReset bool, missing nft.Modules)
 	return clients.restore(w.conn)
 }
 
-// change queues the difference between two states. Only services that differ are written.
-func (w *writer) change(have, want netstate.LastHop) error {
-	outgoing, incoming := difference(have, want), difference(want, have)
+// writeLayout queues the fixed sets, and replaces the rules of the fixed chains.
+func (w *writer) writeLayout(ports netstate.ServicePorts) error {
+	t := layout(w.noReset)
+	if ports.HasRanges() {
+		addRanges(&t)
+	}
+	t.OmitUnsupported(w.missing)
+	return t.Queue(w.conn)
+}
+
+// changeLayout adds or removes the rules that only some states need. Unused interval sets stay.
+func (w *writer) changeLayout(have, want netstate.LastHop) error {
 	if needed := len(want.Returning) > 0; needed != (len(have.Returning) > 0) {
 		if err := replyMarking(needed).Queue(w.conn); err != nil {
 			return err
 		}
+	}
+	if have.Ports.HasRanges() == want.Ports.HasRanges() {
+		return nil
+	}
+	return w.writeLayout(want.Ports)
+}
+
+// change queues the difference between two states. Only services that differ are written.
+func (w *writer) change(have, want netstate.LastHop) error {
+	outgoing, incoming := difference(have, want), difference(want, have)
+	if err := w.changeLayout(have, want); err != nil {
+		return err
 	}
 	for service, backends := range incoming.Services {
 		if err := w.writeService(service, backends); err != nil {
@@ -77,14 +98,14 @@ func (w *writer) change(have, want netstate.LastHop) error {
 // is removed only if no service needs it.
 func (w *writer) changeElements(remove, add map[string]map[string]nftables.SetElement, want netstate.LastHop) error {
 	var desired map[string]map[string]nftables.SetElement
-	for _, s := range fixedSets() {
+	for _, s := range append(fixedSets(), rangeSets()...) {
 		name := s.Set.Name
 		removed := subtract(remove[name], add[name])
 		if len(removed) > 0 && desired == nil {
 			desired = setElements(want)
 		}
 		removed = slices.DeleteFunc(removed, func(e nftables.SetElement) bool {
-			_, needed := desired[name][string(e.Key)+string(e.Val)]
+			_, needed := desired[name][identity(e)]
 			return needed
 		})
 		if err := nft.QueueElements(w.conn, s.Set, removed, subtract(add[name], remove[name])); err != nil {
@@ -103,44 +124,43 @@ func (w *writer) deleteChain(chain *nftables.Chain) {
 func difference(one, other netstate.LastHop) netstate.LastHop {
 	part := netstate.LastHop{
 		Delivered: map[netstate.ServiceKey]netstate.Present{}, Services: map[netstate.ServiceKey]netstate.Backends{}, Tunneled: map[netip.Addr]uint16{},
+		Ports: one.Ports, Returning: without(one.Returning, other.Returning), Bridged: without(one.Bridged, other.Bridged),
 	}
 	for vip, size := range one.Tunneled {
 		if other.Tunneled[vip] != size {
 			part.Tunneled[vip] = size
 		}
 	}
-	for _, link := range one.Returning {
-		if !slices.Contains(other.Returning, link) {
-			part.Returning = append(part.Returning, link)
-		}
-	}
-	for _, pod := range one.Bridged {
-		if !slices.Contains(other.Bridged, pod) {
-			part.Bridged = append(part.Bridged, pod)
-		}
-	}
 	for service := range one.Delivered {
-		if _, both := other.Delivered[service]; !both {
+		if _, both := other.Delivered[service]; !both || !slices.Equal(one.Ports[service], other.Ports[service]) {
 			part.Delivered[service] = netstate.Present{}
 		}
 	}
 	for service, backends := range one.Services {
-		if also, both := other.Services[service]; !both || !also.Equal(backends) {
+		if also, both := other.Services[service]; !both || !also.Equal(backends) || !slices.Equal(one.Ports[service], other.Ports[service]) {
 			part.Services[service] = backends
 		}
 	}
 	return part
 }
 
-// setElements returns the elements of the fixed sets, indexed by set name and then by key and
-// value.
+func without[T comparable](list, other []T) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(item T) bool { return slices.Contains(other, item) })
+}
+
+// setElements returns the elements of the fixed sets, indexed by set name and then by identity.
 func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement {
 	all := map[string]map[string]nftables.SetElement{}
 	add := func(to *nftables.Set, element nftables.SetElement) {
 		if all[to.Name] == nil {
 			all[to.Name] = map[string]nftables.SetElement{}
 		}
-		all[to.Name][string(element.Key)+string(element.Val)] = element
+		all[to.Name][identity(element)] = element
+	}
+	addPorts := func(to *nftables.Set, service netstate.ServiceKey, chain *nftables.Chain) {
+		for _, ports := range of.Ports.Of(service) {
+			add(portElement(to, service.Key.Addr, ports, chain))
+		}
 	}
 	for _, link := range of.Returning {
 		add(returningSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
@@ -154,14 +174,14 @@ func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 	for service := range of.Delivered {
 		f := nft.FamilyOf(service.Key.Addr)
 		add(vipSet(f), nftables.SetElement{Key: service.Key.Addr.AsSlice()})
-		add(deliveredSet(f), nftables.SetElement{Key: serviceElement(service)})
+		addPorts(deliveredSet(f), service, nil)
 	}
 	for service, backends := range of.Services {
 		f := nft.FamilyOf(service.Key.Addr)
-		add(localSet(f), nftables.SetElement{Key: serviceElement(service)})
-		add(chainMap(f), chainElement(service, serviceChain(service)))
+		addPorts(localSet(f), service, nil)
+		addPorts(chainMap(f), service, serviceChain(service))
 		if backends.Diverted {
-			add(divertedMap(f), chainElement(service, divertChain(service)))
+			addPorts(divertedMap(f), service, divertChain(service))
 		}
 		for _, pod := range backends.Remote {
 			add(remoteSet(f), nftables.SetElement{Key: pod.Addr.AsSlice()})
@@ -190,7 +210,11 @@ func serviceElement(service netstate.ServiceKey) []byte {
 	return nft.ServiceKey(service.Key.Addr, service.Protocol, service.Port)
 }
 
-// chainElement returns the verdict map element that sends a service to a chain.
-func chainElement(service netstate.ServiceKey, chain *nftables.Chain) nftables.SetElement {
-	return nftables.SetElement{Key: serviceElement(service), VerdictData: &expr.Verdict{Kind: expr.VerdictGoto, Chain: chain.Name}}
+// identity includes an element's chain, because a port can move to another service.
+func identity(e nftables.SetElement) string {
+	id := string(e.Key) + string(e.KeyEnd) + string(e.Val)
+	if e.VerdictData != nil {
+		id += e.VerdictData.Chain
+	}
+	return id
 }

@@ -10,7 +10,7 @@ import (
 // ejectable returns the pods that passive failure detection watches, if it can eject any.
 func (s *Service) ejectable() (servers ejection.Service) {
 	for _, pod := range s.Pods {
-		if s.Ejects && s.Key.Protocol == netstate.TCP && pod.effectiveRank() == Serving {
+		if s.Ejects && len(s.Ports) == 0 && s.Key.Protocol == netstate.TCP && pod.effectiveRank() == Serving {
 			path := netstate.Path{To: netip.AddrPortFrom(pod.Addr, pod.Port), Via: pod.Addr}
 			servers = append(servers, ejection.Server{Key: s.keyOf(pod), Path: path, Checks: pod.Checks})
 		}

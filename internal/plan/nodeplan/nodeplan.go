@@ -1,7 +1,7 @@
 // Package nodeplan decides the last hop: which of a node's own pods receive the connections that
 // directors send to the node, with which weights, and whose connections are reset. It applies the
 // same health and slow start rules as the directors. Start with Plan.AddService, which
-// plan.ForNode calls for each port of each VIP.
+// plan.ForNode calls for each service of each VIP.
 package nodeplan
 
 import (
@@ -24,9 +24,11 @@ type Plan struct {
 	// Services are those with at least one usable pod on the node, and VirtualServers their owners.
 	Services       map[netstate.ServiceKey]netstate.Backends
 	VirtualServers map[types.NamespacedName]struct{}
+	// Ports describes the Services that have several ports.
+	Ports netstate.ServicePorts
 	// Pods is the set of pods that are reached through the node, even if they get no connections.
 	Pods map[types.UID]struct{}
-	// Endpoints describes each of those pods in each service, for the metrics.
+	// Endpoints describes each of those pods for each entry of spec.ports, for the metrics.
 	Endpoints map[netstate.DestinationKey]Endpoint
 	// Tunneled is the set of VIPs whose packets arrive through a tunnel.
 	Tunneled map[netip.Addr]struct{}
@@ -45,12 +47,15 @@ type Endpoint struct {
 	VirtualServer    types.NamespacedName
 	VirtualServerUID types.UID
 	Service, Pod     string
+	// EndPort is the last port of a range, or 0. The endpoint's key has the first.
+	EndPort uint16
 }
 
 // New returns an empty Plan.
 func New() Plan {
 	return Plan{
 		Services:       map[netstate.ServiceKey]netstate.Backends{},
+		Ports:          netstate.ServicePorts{},
 		VirtualServers: map[types.NamespacedName]struct{}{},
 		Pods:           map[types.UID]struct{}{},
 		Endpoints:      map[netstate.DestinationKey]Endpoint{},
@@ -63,7 +68,9 @@ func New() Plan {
 
 // Add merges the plan of other VirtualServers into p.
 func (p *Plan) Add(other Plan) {
-	maps.Copy(p.Services, other.Services)
+	for service := range other.Services {
+		p.CopyService(other, service)
+	}
 	maps.Copy(p.VirtualServers, other.VirtualServers)
 	maps.Copy(p.Pods, other.Pods)
 	maps.Copy(p.Endpoints, other.Endpoints)
@@ -74,6 +81,31 @@ func (p *Plan) Add(other Plan) {
 		p.Ejectable[pod] = append(p.Ejectable[pod], services...)
 	}
 	p.replanAfter(other.Next)
+}
+
+// CopyService adds a service of another plan, unless it Overlaps.
+func (p *Plan) CopyService(from Plan, service netstate.ServiceKey) {
+	if !p.Overlaps(service, from.Ports) {
+		p.Services[service] = from.Services[service]
+		p.Ports.Set(service, from.Ports[service])
+	}
+}
+
+// Overlaps reports whether a service, as described by ports, shares a port with another service of
+// the plan. The kernel would reject a table that has both.
+func (p *Plan) Overlaps(service netstate.ServiceKey, ports netstate.ServicePorts) bool {
+	others := maps.Keys(p.Ports)
+	if _, several := ports[service]; several {
+		others = maps.Keys(p.Services)
+	}
+	for other := range others {
+		if other.Key == service.Key && other != service && slices.ContainsFunc(p.Ports.Of(other), func(r netstate.PortRange) bool {
+			return slices.ContainsFunc(ports.Of(service), r.Overlaps)
+		}) {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *Plan) replanAfter(delay time.Duration) {
@@ -95,7 +127,7 @@ const (
 	Excluded                // never gets connections
 )
 
-// Pod is a pod of the node, for one port.
+// Pod is a pod of the node, for one service.
 type Pod struct {
 	netstate.Backend
 	// Rank ignores health checks and must be better than Excluded.
@@ -108,11 +140,13 @@ type Pod struct {
 	KeepsOpen bool
 }
 
-// Service is the input for one port of one VIP.
+// Service is the input for one IPVS service.
 type Service struct {
 	Key           netstate.ServiceKey
 	VirtualServer *parsed.VirtualServer
 	Pods          []Pod
+	// Ports is empty unless the service has several.
+	Ports []netstate.PortRange
 	// Refused and Masqueraded are copied to the netstate.Backends.
 	Refused     []netstate.ClientRange
 	Masqueraded []netip.Addr
@@ -159,6 +193,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	slices.SortFunc(backends.Pods, netstate.Backend.Compare)
 	backends.Diverted, backends.Remote = s.divert(best)
 	p.Services[s.Key] = backends
+	p.Ports.Set(s.Key, s.Ports)
 	p.VirtualServers[vs.Name] = struct{}{}
 	if s.Tunneled {
 		p.Tunneled[s.Key.Key.Addr] = struct{}{}
@@ -190,7 +225,7 @@ func (p *Plan) rampWeight(weight uint32, duration, elapsed time.Duration) uint32
 // failed returns the sorted pods whose open connections must be reset.
 func (s *Service) failed(best Rank) []netip.Addr {
 	vs := s.VirtualServer
-	if vs.Policy.Quiesce || vs.Service.Ordered() && s.Key.Protocol != netstate.UDP {
+	if vs.Policy.Quiesce || vs.Service.Ordered() && (s.Key.Protocol != netstate.UDP || len(s.Ports) > 0) {
 		return nil
 	}
 	var failed []netip.Addr

@@ -32,10 +32,10 @@ const (
 // Kernel counts traffic by service and pod.
 type Kernel interface {
 	// Set makes the kernel count exactly these destinations, and keeps their existing counters.
-	Set([]netstate.DestinationKey) error
+	Set([]netstate.DestinationKey, netstate.ServicePorts) error
 	Read() (map[netstate.DestinationKey]live.Traffic, error)
 	// Connections reads the whole conntrack table.
-	Connections() (map[netstate.DestinationKey]netstate.Connections, error)
+	Connections(netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error)
 }
 
 // Meter implements export.Source for an agent.
@@ -81,10 +81,20 @@ func (m *Meter) Run(ctx context.Context, log *slog.Logger) {
 		}
 		keys := sorted(endpoints)
 		applied, appliedAt = endpoints, time.Now()
-		if err := m.kernel.Set(keys[:min(len(keys), maxCounted)]); err != nil {
+		if err := m.kernel.Set(keys[:min(len(keys), maxCounted)], rangesOf(endpoints)); err != nil {
 			log.Warn("Failed to set up the traffic counters of pods", "error", err)
 		}
 	}
+}
+
+func rangesOf(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) netstate.ServicePorts {
+	ranges := netstate.ServicePorts{}
+	for key, e := range endpoints {
+		if e.EndPort != 0 {
+			ranges[key.Service] = []netstate.PortRange{{Protocol: key.Service.Protocol, First: key.Service.Port, Last: e.EndPort}}
+		}
+	}
+	return ranges
 }
 
 func sorted(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) []netstate.DestinationKey {
@@ -143,7 +153,7 @@ func (m *Meter) readConnections() (map[netstate.DestinationKey]netstate.Connecti
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if start := time.Now(); !start.Before(m.validUntil) {
-		connections, err := m.kernel.Connections()
+		connections, err := m.kernel.Connections(rangesOf(*m.endpoints.Load()))
 		if err != nil {
 			return nil, err
 		}
@@ -155,7 +165,8 @@ func (m *Meter) readConnections() (map[netstate.DestinationKey]netstate.Connecti
 // Probe implements export.Source. It connects to the pods' own addresses.
 func (m *Meter) Probe(ctx context.Context, port live.Port) (live.Probe, error) {
 	result := live.Probe{ForwardingDisabled: !m.forwards(port.VIP)}
-	if !port.IsTCP() {
+	// A pod need not listen on any particular port of a range.
+	if _, isRange := rangesOf(*m.endpoints.Load())[port.Key()]; isRange || !port.IsTCP() {
 		return result, nil
 	}
 	result.Servers = make([]live.ServerProbe, min(len(port.Servers), live.MaxProbedServers))

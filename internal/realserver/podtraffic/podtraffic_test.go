@@ -19,14 +19,14 @@ type slowKernel struct {
 	dumps int
 }
 
-func (k *slowKernel) Set(keys []netstate.DestinationKey) error {
+func (k *slowKernel) Set(keys []netstate.DestinationKey, _ netstate.ServicePorts) error {
 	k.sizes = append(k.sizes, len(keys))
 	return nil
 }
 
 func (*slowKernel) Read() (map[netstate.DestinationKey]live.Traffic, error) { return nil, nil }
 
-func (k *slowKernel) Connections() (map[netstate.DestinationKey]netstate.Connections, error) {
+func (k *slowKernel) Connections(netstate.ServicePorts) (map[netstate.DestinationKey]netstate.Connections, error) {
 	k.dumps++
 	time.Sleep(time.Second)
 	return nil, nil

@@ -1,0 +1,97 @@
+package lasthop
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// Each set of ports has an interval set for ranges. Its lookups are slower, so they come second,
+// and they exist only while the node has a range.
+
+const rangesPrefix = "ranges-"
+
+// rangeSet returns the interval set that belongs to a set of single ports.
+func rangeSet(single *nftables.Set) *nftables.Set {
+	s := *single
+	s.Name, s.Interval, s.Concatenation = rangesPrefix+s.Name, true, true
+	return &s
+}
+
+// rangeSets returns the interval sets of the table, with their transaction IDs.
+func rangeSets() (sets []nft.Set) {
+	for _, f := range nft.Families {
+		for _, single := range []*nftables.Set{deliveredSet(f), localSet(f), chainMap(f), divertedMap(f)} {
+			single.ID = firstRangeSetID + uint32(len(sets))
+			sets = append(sets, nft.Set{Set: rangeSet(single)})
+		}
+	}
+	return sets
+}
+
+// addRanges adds the interval sets to a layout, and repeats each rule that looks up a port for
+// them. No such lookup may be inverted. The copy keeps its comment, so readCounter includes it.
+func addRanges(t *nft.Table) {
+	sets := rangeSets()
+	t.Sets = append(t.Sets, sets...)
+	for i, chain := range t.Chains {
+		var rules []nft.Rule
+		for _, rule := range chain.Rules {
+			rules = append(rules, rule)
+			for at, e := range rule.Exprs {
+				lookup, ok := e.(*expr.Lookup)
+				if ok && slices.ContainsFunc(sets, func(s nft.Set) bool { return s.Set.Name == rangesPrefix+lookup.SetName }) {
+					second := *lookup
+					second.SetName = rangesPrefix + lookup.SetName
+					rules = append(rules, nft.NewRule(rule.Comment, rule.Exprs[:at], []expr.Any{&second}, rule.Exprs[at+1:]))
+				}
+			}
+		}
+		t.Chains[i].Rules = rules
+	}
+}
+
+// portElement returns the element for ports of a VIP, and the set that holds it: single, or its
+// interval set. In a verdict map, the element leads to chain.
+func portElement(single *nftables.Set, vip netip.Addr, ports netstate.PortRange, chain *nftables.Chain) (*nftables.Set, nftables.SetElement) {
+	element := nftables.SetElement{Key: nft.ServiceKey(vip, ports.Protocol, ports.First)}
+	if chain != nil {
+		element.VerdictData = &expr.Verdict{Kind: expr.VerdictGoto, Chain: chain.Name}
+	}
+	if ports.First == ports.Last {
+		return single, element
+	}
+	element.KeyEnd = nft.ServiceKey(vip, ports.Protocol, ports.Last)
+	return rangeSet(single), element
+}
+
+// rangeIndex holds the port ranges of each VIP.
+type rangeIndex map[netstate.Key][]netstate.PortRange
+
+func indexRanges(all netstate.ServicePorts) rangeIndex {
+	index := rangeIndex{}
+	for service, list := range all {
+		for _, ports := range list {
+			if ports.First != ports.Last {
+				index[service.Key] = append(index[service.Key], ports)
+			}
+		}
+	}
+	return index
+}
+
+// normalize gives a flow to any port of a range the first port of that range.
+func (index rangeIndex) normalize(f flow) flow {
+	for _, ports := range index[f.service.Key] {
+		if ports.Contains(f.service.Protocol, f.service.Port) {
+			f.service.Port, f.replierPort = ports.First, ports.First
+			break
+		}
+	}
+	return f
+}
