@@ -142,6 +142,8 @@ type serviceView struct {
 	proxyReason string
 	// proxyPools are the pools in which that proxy handles only the clients inside the cluster.
 	proxyPools map[string]bool
+	// unguardedPools cannot forward port ranges.
+	unguardedPools map[string]bool
 	// problems are the invalid parts of the Service's request.
 	problems []ipam.Problem
 }
@@ -157,6 +159,9 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 	if err == nil {
 		view.service = &service
 		if view.proxyPools, err = c.internalProxyPools(ctx, &service); err != nil {
+			return nil, err
+		}
+		if view.unguardedPools, err = c.unguardedPools(ctx); err != nil {
 			return nil, err
 		}
 		if view.proxyReason, err = c.whyProxied(ctx, &service); err != nil {
@@ -219,7 +224,7 @@ func (view *serviceView) state(c *Controller) ipam.State {
 	for addr, vs := range view.servers {
 		server := serverState(vs, addr)
 		if state.Service != nil {
-			server.Outdated = update(vs.DeepCopy(), view.desiredServer(addr, vs.Spec.DirectorPoolName, server.Ports))
+			server.Outdated = update(vs.DeepCopy(), view.desiredServer(addr, vs.Spec.DirectorPoolName, server.Ports, vs.Spec.Ports))
 		}
 		state.Servers[addr] = server
 	}

@@ -26,7 +26,8 @@ func serverName(service string, addr netip.Addr) string {
 }
 
 // desiredServer returns the VirtualServer of a Service for an address and a subset of its ports.
-func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipam.Port) *v1alpha1.VirtualServer {
+// It has no range that existing lacks.
+func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipam.Port, existing []v1alpha1.Port) *v1alpha1.VirtualServer {
 	service := view.service
 	vs := &v1alpha1.VirtualServer{
 		ObjectMeta: metav1.ObjectMeta{
@@ -61,6 +62,7 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 	} else if view.proxyPools[pool] {
 		vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
 	}
+	view.keepRanges(&vs.Spec, existing)
 	return vs
 }
 
@@ -91,7 +93,10 @@ func serverState(vs *v1alpha1.VirtualServer, addr netip.Addr) ipam.Server {
 		state.Owner = owner.UID
 	}
 	for _, port := range vs.Spec.Ports {
-		state.Ports = append(state.Ports, ipam.Port(fmt.Sprintf("%d/%s", port.Port, port.Protocol)))
+		// Tenants can edit ranges. One port above the limit is enough to have the list rewritten.
+		for number := port.Port; number <= max(port.Port, port.EndPort) && len(state.Ports) <= maxPorts; number++ {
+			state.Ports = append(state.Ports, ipam.Port(fmt.Sprintf("%d/%s", number, port.Protocol)))
+		}
 	}
 	slices.Sort(state.Ports)
 	return state

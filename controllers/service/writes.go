@@ -119,13 +119,15 @@ func (c *Controller) publish(ctx context.Context, view *serviceView, addrs []net
 
 // applyServer creates or updates the VirtualServer of an address.
 func (c *Controller) applyServer(ctx context.Context, view *serviceView, step decision) error {
-	pool := step.claim.Spec.DirectorPoolName
-	desired := view.desiredServer(step.Addr, pool, step.Ports)
 	before := view.servers[step.Addr]
 	if before == nil {
+		desired := view.desiredServer(step.Addr, step.claim.Spec.DirectorPoolName, step.Ports, nil)
+		if err := c.startRanges(ctx, view, &desired.Spec); err != nil {
+			return err
+		}
 		err := c.Client.Create(ctx, desired)
 		if apierrors.IsAlreadyExists(err) {
-			return c.adopt(ctx, view, step.Addr, desired)
+			return c.adopt(ctx, view, step, desired)
 		}
 		if err != nil {
 			return fmt.Errorf("creating VirtualServer %s/%s: %w", desired.Namespace, desired.Name, err)
@@ -141,21 +143,21 @@ func (c *Controller) applyServer(ctx context.Context, view *serviceView, step de
 	if changed.ResourceVersion != before.ResourceVersion {
 		return errStaleCache
 	}
-	return c.updateServer(ctx, view, step.Addr, changed, desired)
+	return c.updateServer(ctx, view, step, changed)
 }
 
-func (c *Controller) updateServer(ctx context.Context, view *serviceView, addr netip.Addr, live, desired *v1alpha1.VirtualServer) error {
-	update(live, desired)
+func (c *Controller) updateServer(ctx context.Context, view *serviceView, step decision, live *v1alpha1.VirtualServer) error {
+	update(live, view.desiredServer(step.Addr, live.Spec.DirectorPoolName, step.Ports, live.Spec.Ports))
 	if err := c.Client.Update(ctx, live); err != nil {
 		return fmt.Errorf("updating VirtualServer %s/%s: %w", live.Namespace, live.Name, err)
 	}
-	view.servers[addr] = live
+	view.servers[step.Addr] = live
 	return nil
 }
 
 // adopt handles a VirtualServer that exists although the cache lacks it. Either the cache is stale,
 // or the label was removed, or a user has created a VirtualServer of that name.
-func (c *Controller) adopt(ctx context.Context, view *serviceView, addr netip.Addr, desired *v1alpha1.VirtualServer) error {
+func (c *Controller) adopt(ctx context.Context, view *serviceView, step decision, desired *v1alpha1.VirtualServer) error {
 	var existing v1alpha1.VirtualServer
 	if err := c.Live.Get(ctx, client.ObjectKeyFromObject(desired), &existing); err != nil {
 		return fmt.Errorf("reading VirtualServer %s/%s: %w", desired.Namespace, desired.Name, err)
@@ -164,7 +166,7 @@ func (c *Controller) adopt(ctx context.Context, view *serviceView, addr netip.Ad
 		return errStaleCache
 	}
 	if metav1.IsControlledBy(&existing, view.service) {
-		return c.updateServer(ctx, view, addr, &existing, desired)
+		return c.updateServer(ctx, view, step, &existing)
 	}
 	return blockedError{ipam.Problem{Reason: reasonNameInUse, Message: fmt.Sprintf(
 		"VirtualServer %s already exists and does not belong to this Service: rename or delete it", desired.Name)}}
