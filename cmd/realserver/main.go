@@ -19,7 +19,8 @@ import (
 )
 
 const usage = `realserver configures this host as a real server for direct routing. It adds the VIPs
-to lo, and sets four sysctls that suppress ARP for them.
+to lo, and sets four sysctls that suppress ARP for them. With --tunnel, the host also
+accepts IPIP tunnels from directors, which may be behind a router.
 
 Usage:
   realserver run --vip ADDRESS [--vip ADDRESS ...]   configure, repair, and restore on SIGTERM

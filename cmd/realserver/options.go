@@ -26,7 +26,8 @@ type options struct {
 	command string
 
 	vips              []netip.Addr
-	once              bool
+	tunnelFrom        []netip.Prefix
+	once, tunnel      bool
 	sysctls, stateDir string
 	interval          time.Duration
 	version           bool
@@ -35,12 +36,14 @@ type options struct {
 
 func parse(args []string) (options, error) {
 	var o options
-	var vips []string
+	var vips, tunnelFrom []string
 	level := "info"
 	f := pflag.NewFlagSet("realserver", pflag.ContinueOnError)
 	f.SortFlags = false
 	f.Usage = func() {}
 	f.StringSliceVar(&vips, "vip", nil, "run: a virtual IP address; repeat the flag for several")
+	f.BoolVar(&o.tunnel, "tunnel", false, "run: also accept IPIP tunnels, for the forwarding method TUN; requires --tunnel-from")
+	f.StringSliceVar(&tunnelFrom, "tunnel-from", nil, "run: the directors' network as a CIDR, or a director's address; repeat the flag for several")
 	f.BoolVar(&o.once, "once", false, "run: configure the host and exit; undo with realserver stop")
 	f.DurationVar(&o.interval, "check-interval", 10*time.Second, "run: interval between checks, at least 100ms; a removed address is detected immediately")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
@@ -67,17 +70,17 @@ func parse(args []string) (options, error) {
 	if err := o.logLevel.UnmarshalText([]byte(level)); err != nil {
 		return o, fmt.Errorf("--log-level %q must be debug, info, warn or error", level)
 	}
-	return o, o.validate(vips)
+	return o, o.validate(vips, tunnelFrom)
 }
 
-func (o *options) validate(vips []string) error {
+func (o *options) validate(vips, tunnelFrom []string) error {
 	for _, path := range []struct{ flag, value string }{{"proc-sys-net", o.sysctls}, {"state-dir", o.stateDir}} {
 		if !filepath.IsAbs(path.value) {
 			return fmt.Errorf("--%s %q must be an absolute path", path.flag, path.value)
 		}
 	}
 	if o.command != "run" {
-		for _, flag := range []string{"vip", "once", "check-interval", "log-level"} {
+		for _, flag := range []string{"vip", "tunnel", "tunnel-from", "once", "check-interval", "log-level"} {
 			if o.flags.Changed(flag) {
 				return fmt.Errorf("--%s is for realserver run only", flag)
 			}
@@ -90,6 +93,13 @@ func (o *options) validate(vips []string) error {
 	var err error
 	if o.vips, err = realserver.ParseVIPs(vips); err != nil {
 		return fmt.Errorf("--vip: %w", err)
+	}
+	if o.tunnel {
+		if o.tunnelFrom, err = realserver.ParseTunnelSources(tunnelFrom, o.vips); err != nil {
+			return fmt.Errorf("--tunnel-from: %w", err)
+		}
+	} else if len(tunnelFrom) > 0 {
+		return errors.New("--tunnel-from requires --tunnel")
 	}
 	return nil
 }

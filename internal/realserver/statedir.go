@@ -104,15 +104,22 @@ func (d StateDir) LockHolder() (string, error) {
 
 // SaveVIPs stores the configured VIPs, including those that were on lo before.
 func (d StateDir) SaveVIPs(vips []netip.Addr) error {
-	var text strings.Builder
-	for _, vip := range vips {
-		fmt.Fprintln(&text, vip)
-	}
-	tmp := d.vipsFile() + ".new"
-	if err := os.WriteFile(tmp, []byte(text.String()), 0o644); err != nil {
+	if err := saveLines(d.vipsFile(), vips); err != nil {
 		return fmt.Errorf("saving the VIPs: %w", err)
 	}
-	return os.Rename(tmp, d.vipsFile())
+	return nil
+}
+
+// saveLines replaces a file atomically.
+func saveLines[T fmt.Stringer](file string, lines []T) error {
+	var text strings.Builder
+	for _, line := range lines {
+		fmt.Fprintln(&text, line)
+	}
+	if err := os.WriteFile(file+".new", []byte(text.String()), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
 }
 
 // VIPs returns the saved VIPs, or none if the host is not configured.
@@ -139,5 +146,29 @@ func (d StateDir) ClearVIPs() error {
 	return nil
 }
 
-func (d StateDir) lockFile() string { return filepath.Join(string(d), "lock") }
-func (d StateDir) vipsFile() string { return filepath.Join(string(d), "vips") }
+// SaveTunnelSources stores the networks from which the host accepts tunnels.
+func (d StateDir) SaveTunnelSources(sources []netip.Prefix) error {
+	if err := saveLines(d.tunnelFile(), sources); err != nil {
+		return fmt.Errorf("saving the tunnel sources: %w", err)
+	}
+	return nil
+}
+
+// TunnelSources returns the saved networks, or none if the host has no tunnel.
+func (d StateDir) TunnelSources() (sources []netip.Prefix, err error) {
+	text, err := os.ReadFile(d.tunnelFile())
+	if err == nil {
+		sources, err = ParseTunnelSources(strings.Fields(string(text)), nil)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("reading the tunnel sources from %s: %w", d.tunnelFile(), err)
+	}
+	return sources, nil
+}
+
+// ClearTunnelSources deletes the saved networks.
+func (d StateDir) ClearTunnelSources() error { return os.Remove(d.tunnelFile()) }
+
+func (d StateDir) tunnelFile() string { return filepath.Join(string(d), "tunnel-from") }
+func (d StateDir) lockFile() string   { return filepath.Join(string(d), "lock") }
+func (d StateDir) vipsFile() string   { return filepath.Join(string(d), "vips") }

@@ -15,6 +15,9 @@ type Status struct {
 	// Owner names the process that maintains the configuration, if any.
 	Owner string
 	State loopback.RealServerState
+	// TunnelSources and TunnelProblems are empty unless the host has a tunnel.
+	TunnelSources  []netip.Prefix
+	TunnelProblems []string
 }
 
 // Complete reports whether the host is configured and has no problems.
@@ -32,7 +35,7 @@ func (s Status) problems() []string {
 	for _, d := range Deviations(s.VIPs, s.State) {
 		problems = append(problems, d.String())
 	}
-	return problems
+	return append(problems, s.TunnelProblems...)
 }
 
 // String formats the status for a terminal.
@@ -53,6 +56,9 @@ func (s Status) String() string {
 		if label, found := onLoopback(vip, s.State); found {
 			fmt.Fprintf(&text, "  %s on %s\n", vip, label)
 		}
+	}
+	for _, source := range s.TunnelSources {
+		fmt.Fprintf(&text, "  tunnels from %s\n", source)
 	}
 	for _, setting := range s.State.Settings {
 		if original, recorded := s.State.Found[setting.Path()]; recorded {

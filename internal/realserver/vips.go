@@ -1,6 +1,6 @@
 // Package realserver configures a host as a real server for direct routing: the VIPs are on lo, and
 // the host does not answer ARP for them. Start with Reconciler. The functions in state.go decide
-// what to change, and a Host applies it.
+// what to change, and a Host applies it. MaintainTunnel adds the forwarding method TUN.
 package realserver
 
 import (

@@ -19,8 +19,8 @@ import (
 )
 
 // TunnelEnd lets a network namespace receive the IPv4-in-IPv4 and IPv6-in-IPv6 packets that
-// directors behind a router send to it. Package lasthop forwards them to pods. It is not safe for
-// concurrent use.
+// directors behind a router send to it. Package lasthop forwards them to pods; for hosts, see
+// HostTunnel. It is not safe for concurrent use.
 type TunnelEnd struct {
 	ns      *netns.Namespace
 	links   *netdev.Links
@@ -78,11 +78,28 @@ func (e *TunnelEnd) Close() error { return e.ns.Close() }
 // would steal a network plugin's traffic. Prepare therefore uses all existing devices, and brings
 // up the fallback device that comes with the module (tunl0, ip6tnl0).
 func (e *TunnelEnd) Prepare(ctx context.Context, vips, directors []netip.Addr) (map[netip.Addr]uint16, error) {
-	var failures error
+	opened, failures := e.prepare(ctx, lasthop.TunnelRules{VIPs: vips, Directors: directors})
+	sizes := map[netip.Addr]uint16{}
+	for _, kind := range opened {
+		familyVIPs := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return !kind.carries(vip) })
+		mtu, err := e.mtuTo(familyVIPs[0])
+		if err != nil {
+			failures = errors.Join(failures, fmt.Errorf("preparing for tunnels (%s): looking up the MTU to %s: %w", kind.kind, familyVIPs[0], err))
+			continue
+		}
+		for _, vip := range familyVIPs {
+			sizes[vip] = uint16(min(max(mtu-kind.overhead, 0), 1<<16-1))
+		}
+	}
+	return sizes, failures
+}
+
+// prepare writes the filter, opens the devices for its VIPs, and returns the families that work.
+func (e *TunnelEnd) prepare(ctx context.Context, rules lasthop.TunnelRules) (opened []tunnelKind, failures error) {
 	var devices [len(tunnelKinds)][]netlink.Link
 	for i, kind := range tunnelKinds {
 		var err error
-		if slices.ContainsFunc(vips, kind.carries) {
+		if slices.ContainsFunc(rules.VIPs, kind.carries) {
 			devices[i], err = e.create(kind)
 		} else if err = e.restore(ctx, kind); err != nil {
 			// The filter must stay while the device may be up.
@@ -93,40 +110,42 @@ func (e *TunnelEnd) Prepare(ctx context.Context, vips, directors []netip.Addr) (
 		}
 	}
 	// No device comes up before the filter covers it.
-	if err := e.filter(ctx, vips, directors, slices.Concat(devices[:]...)); err != nil {
+	if err := e.setFilter(ctx, rules, slices.Concat(devices[:]...)); err != nil {
 		return nil, errors.Join(failures, err)
 	}
-	sizes := map[netip.Addr]uint16{}
 	for i, kind := range tunnelKinds {
-		if len(devices[i]) == 0 {
-			continue
-		}
-		familyVIPs := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return !kind.carries(vip) })
-		size, err := e.openAll(ctx, kind, devices[i], familyVIPs[0])
-		if err != nil {
+		if err := e.openAll(ctx, kind, devices[i]); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("preparing for tunnels (%s): %w", kind.kind, err))
-			continue
-		}
-		for _, vip := range familyVIPs {
-			sizes[vip] = size
+		} else if len(devices[i]) > 0 {
+			opened = append(opened, kind)
 		}
 	}
-	return sizes, failures
+	return opened, failures
 }
 
 func (k tunnelKind) carries(vip netip.Addr) bool { return vip.Is4() == k.is4 }
 
-// filter updates the nftables rules that restrict the devices.
-func (e *TunnelEnd) filter(ctx context.Context, vips, directors []netip.Addr, devices []netlink.Link) error {
-	filter := lasthop.TunnelFilter{NetNS: e.ns.FD(), Timeout: e.ns.Timeout}
-	if len(vips) == 0 {
-		return filter.Remove(ctx)
+func (e *TunnelEnd) filter() lasthop.TunnelFilter {
+	return lasthop.TunnelFilter{NetNS: e.ns.FD(), Timeout: e.ns.Timeout}
+}
+
+// setFilter updates the nftables rules that restrict the devices.
+func (e *TunnelEnd) setFilter(ctx context.Context, rules lasthop.TunnelRules, devices []netlink.Link) (err error) {
+	if len(rules.VIPs) == 0 {
+		return e.filter().Remove(ctx)
 	}
-	file, err := e.sysctls.Record.Read()
-	if err != nil {
+	if rules.Exclusive, err = e.exclusive(devices); err != nil {
 		return err
 	}
-	rules := lasthop.TunnelRules{VIPs: vips, Directors: directors}
+	return e.filter().Set(ctx, rules)
+}
+
+// exclusive returns the names of the devices that no other program uses.
+func (e *TunnelEnd) exclusive(devices []netlink.Link) (names []string, err error) {
+	file, err := e.sysctls.Record.Read()
+	if err != nil {
+		return nil, err
+	}
 	for _, device := range devices {
 		name := device.Attrs().Name
 		_, recorded := file.Settings[linkPrefix+name]
@@ -136,13 +155,13 @@ func (e *TunnelEnd) filter(ctx context.Context, vips, directors []netip.Addr, de
 		}
 		shared, err := e.usedByOthers(device)
 		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		if !shared {
-			rules.Exclusive = append(rules.Exclusive, name)
+			names = append(names, name)
 		}
 	}
-	return filter.Set(ctx, rules)
+	return names, nil
 }
 
 // usedByOthers reports whether another program has given the device an address, as Calico does.
@@ -167,25 +186,21 @@ func (e *TunnelEnd) create(kind tunnelKind) ([]netlink.Link, error) {
 	}
 	// This loads the module. If the module creates its own fallback device, the kernel returns
 	// EEXIST.
-	module := kmod.Missing{Name: kind.module, Feature: "tunnels: the node's pods get no connections from directors behind a router"}
+	module := kmod.Missing{Name: kind.module, Feature: "tunnels: no connections arrive from directors behind a router"}
 	if err := e.links.Add(kind.device(), module); err != nil {
 		return nil, err
 	}
 	return e.devices(kind)
 }
 
-// openAll opens the devices of a family and returns the TCP MSS.
-func (e *TunnelEnd) openAll(ctx context.Context, kind tunnelKind, devices []netlink.Link, vip netip.Addr) (uint16, error) {
+// openAll opens the devices of a family.
+func (e *TunnelEnd) openAll(ctx context.Context, kind tunnelKind, devices []netlink.Link) error {
 	for _, device := range devices {
 		if err := e.open(ctx, kind, device); err != nil {
-			return 0, fmt.Errorf("%s: %w", device.Attrs().Name, err)
+			return fmt.Errorf("%s: %w", device.Attrs().Name, err)
 		}
 	}
-	mtu, err := e.mtuTo(vip)
-	if err != nil {
-		return 0, fmt.Errorf("looking up the MTU to %s: %w", vip, err)
-	}
-	return uint16(min(max(mtu-kind.overhead, 0), 1<<16-1)), nil
+	return nil
 }
 
 // open lets a device accept packets from clients that are routed through another interface.

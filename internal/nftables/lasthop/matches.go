@@ -48,6 +48,11 @@ func arrivedByTunnel(f nft.Family) []expr.Any {
 	return nft.MetaIs(expr.MetaKeyIIFTYPE, binaryutil.NativeEndian.PutUint16(device))
 }
 
+// arrivedDirectly excludes decapsulated packets, whose source no router has filtered.
+func arrivedDirectly() []expr.Any {
+	return nft.Concat(nft.Not(arrivedByTunnel(nft.IPv4)), nft.Not(arrivedByTunnel(nft.IPv6)))
+}
+
 // routesBackOut matches packets that would be routed out of the interface on which they arrived. It
 // excludes lo, which the kernel reports as the route of any packet from there (nft_fib4_eval in
 // nft_fib_ipv4.c). Other packets for a local address have no output interface.
@@ -56,13 +61,16 @@ func routesBackOut() []expr.Any {
 	return nft.Concat(nft.InterfaceIsNot("lo"), outputInterface, nft.Compare(expr.CmpOpNeq, nft.Uint32(0)))
 }
 
-// clampMSS lowers the TCP MSS option (RFC 9293) to the value for the source VIP. Linux never raises
-// it (nft_exthdr_tcp_set_eval in nft_exthdr.c).
+// clampMSS lowers the TCP MSS to the value for the source VIP.
 func clampMSS(f nft.Family) []expr.Any {
+	return nft.Concat(f.LoadAddress(f.Source), nft.MapLookup(mssMap(f).Name), storeMSS())
+}
+
+// storeMSS lowers the TCP MSS option (RFC 9293) to the loaded value. Linux never raises it
+// (nft_exthdr_tcp_set_eval in nft_exthdr.c).
+func storeMSS() []expr.Any {
 	const tcpOptionMSS = 2
-	return nft.Concat(f.LoadAddress(f.Source), nft.MapLookup(mssMap(f).Name), []expr.Any{
-		&expr.Exthdr{SourceRegister: unix.NFT_REG_1, Op: expr.ExthdrOpTcpopt, Type: tcpOptionMSS, Offset: 2, Len: 2},
-	})
+	return []expr.Any{&expr.Exthdr{SourceRegister: unix.NFT_REG_1, Op: expr.ExthdrOpTcpopt, Type: tcpOptionMSS, Offset: 2, Len: 2}}
 }
 
 // setConnectionMark sets bits in the connection's mark, and keeps the others.

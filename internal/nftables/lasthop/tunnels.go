@@ -11,7 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// tunnelTableName is the table of TunnelFilter. The agent writes it, on nodes that may have no guard.
+// tunnelTableName is the table of TunnelFilter. Its nodes and hosts may have no guard.
 const tunnelTableName = "lvs-operator-tunnels"
 
 var (
@@ -35,6 +35,10 @@ type TunnelRules struct {
 	Directors []netip.Addr
 	// Exclusive are the tunnel devices that no other program uses. They accept nothing but VIPs.
 	Exclusive []string
+	// Networks take the place of Directors on a host outside the cluster.
+	Networks []netip.Prefix
+	// MSS4 and MSS6 are the TCP MSS of such a host's VIPs, or 0 for a family without any.
+	MSS4, MSS6 uint16
 }
 
 func tunnelTable() *nftables.Table {
@@ -68,6 +72,18 @@ func (f TunnelFilter) Set(ctx context.Context, rules TunnelRules) error {
 	return nil
 }
 
+// Has reports whether the filter is readable and up to date.
+func (f TunnelFilter) Has(rules TunnelRules) bool {
+	conn, err := nft.Namespace(f).Connect()
+	t := rules.describe()
+	return err == nil && t.HasRules(conn) && t.DiffSets(conn)
+}
+
+// Watch signals when the filter is deleted. See nft.Namespace.WatchTable.
+func (f TunnelFilter) Watch(ctx context.Context) (<-chan struct{}, error) {
+	return nft.Namespace(f).WatchTable(ctx, tunnelTableName)
+}
+
 // Remove deletes the filter, if there is one.
 func (f TunnelFilter) Remove(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
@@ -96,20 +112,19 @@ func (r TunnelRules) describe() nft.Table {
 		exclusive.Elements = append(exclusive.Elements, nftables.SetElement{Key: nft.InterfaceName(device)})
 	}
 	t := nft.Table{Sets: []nft.Set{exclusive}}
-	outer, inner := tunnelOuter.In(tunnelTable()), tunnelInner.In(tunnelTable())
+	outer, inner := tunnelOuter.In(tunnelTable(), r.senderRules()...), tunnelInner.In(tunnelTable())
 	for _, f := range nft.Families {
 		directors := addressSet(f, "directors", r.Directors)
 		directors.Exclusive = len(r.Directors) > 0
 		t.Sets = append(t.Sets, addressSet(f, "vips", r.VIPs), directors)
-		// An outer packet that was itself decapsulated is not trusted: no router has filtered its source.
-		outer.Rules = append(outer.Rules, f.Rule("from a director",
-			nft.Not(arrivedByTunnel(nft.IPv4)), nft.Not(arrivedByTunnel(nft.IPv6)), f.AddressIn(f.Source, directors.Set.Name), nft.Accept()))
+		outer.Rules = append(outer.Rules, f.Rule("from a director", arrivedDirectly(), f.AddressIn(f.Source, directors.Set.Name), nft.Accept()))
 		inner.Rules = append(inner.Rules, nft.NewRule("no VIP inside, IPv"+f.Version, nft.InterfaceIn(exclusiveSet), f.Match(), f.IsNotVIP(f.Dest), nft.Drop()))
 	}
 	for _, f := range nft.Families {
 		outer.Rules = append(outer.Rules, nft.NewRule("a VIP inside from another sender, IPv"+f.Version, f.EncapsulatesVIP(), nft.Drop()))
 	}
 	t.Chains = []nft.Chain{outer, inner}
+	r.addMSS(&t)
 	t.AssignSetIDs()
 	return t
 }
