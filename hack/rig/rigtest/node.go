@@ -135,6 +135,27 @@ func (n *Node) Unlabel(t *testing.T, key string) {
 // has a route to it. The name is also its host name for Sh, and must have at most 13 characters.
 func (n *Node) AddPod(t *testing.T, name string, labels map[string]string) *corev1.Pod {
 	t.Helper()
+	pod := n.startPod(t, name, labels)
+	Must(t, n.api.AddPod(t.Context(), pod))
+	return pod
+}
+
+// AddDualStackPod is AddPod for a pod that also has an IPv6 address. It enables IPv6 forwarding.
+func (n *Node) AddDualStackPod(t *testing.T, name string, labels map[string]string) *corev1.Pod {
+	t.Helper()
+	pod := n.startPod(t, name, labels)
+	ip, link := "fd00::"+strings.ReplaceAll(pod.Status.PodIP, ".", ":"), fmt.Sprintf("veth%d", n.pods)
+	Must(t, network.Sysctl(n.Name, "net.ipv6.conf.all.forwarding=1"))
+	Must(t, network.Batch(t.Context(), "ip", []string{"address add fe80::1/64 dev " + link, "route add " + ip + " dev " + link}, "-n", n.Name))
+	Must(t, network.Batch(t.Context(), "ip", []string{"address add " + ip + " dev eth0 nodad", "route add default via fe80::1 dev eth0"}, "-n", name))
+	pod.Status.PodIPs = []corev1.PodIP{{IP: pod.Status.PodIP}, {IP: ip}}
+	Must(t, n.api.AddPod(t.Context(), pod))
+	return pod
+}
+
+// startPod starts a pod with IPv4, and returns its object without creating it.
+func (n *Node) startPod(t *testing.T, name string, labels map[string]string) *corev1.Pod {
+	t.Helper()
 	n.pods++
 	subnet := "10.244." + n.IP()[strings.LastIndex(n.IP(), ".")+1:]
 	ip, gateway, link := fmt.Sprintf("%s.%d", subnet, n.pods+1), subnet+".1", fmt.Sprintf("veth%d", n.pods)
@@ -153,7 +174,6 @@ func (n *Node) AddPod(t *testing.T, name string, labels map[string]string) *core
 	pod := objects.Pod(metav1.NamespaceDefault, name, n.Host, ip)
 	pod.Labels = labels
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
-	Must(t, n.api.AddPod(ctx, pod))
 	return pod
 }
 
