@@ -84,8 +84,8 @@ spec:
                 x-kubernetes-list-type: atomic
               capabilities:
                 description: |-
-                  capabilities are the behaviors that the agent has enabled because all directors support them.
-                  Directors use a behavior for this node only while it is listed here.
+                  capabilities are the behaviors that the agent has enabled. It enables ServiceDNAT only if
+                  all directors support it. New Services get port ranges only if all agents list PortRanges.
                 items:
                   description: |-
                     Capability names a behavior that requires support from both directors and agents. Each lists its
