@@ -77,7 +77,7 @@ probes need the permission to create pods/portforward in the operator's namespac
 	s.config.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().StringVar(&s.operator, "operator-namespace", "lvs-operator-system", "Namespace in which the operator is installed")
 	root.AddCommand(s.whyCommand(), s.statusCommand(), s.topCommand(), s.drainCommand(), s.enableCommand(),
-		s.handoverCommand(), s.dashboardCommand(), s.checkCommand(), s.bugReportCommand())
+		s.handoverCommand(), s.dashboardCommand(), s.checkCommand(), s.importCommand(), s.bugReportCommand())
 	s.completeFlags(root)
 	return root
 }

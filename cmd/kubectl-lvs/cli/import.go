@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+)
+
+const importHelp = `Convert the configuration of another load balancer to a DirectorPool and VirtualServers.
+The command writes YAML to standard output. It needs no cluster and changes nothing.
+
+The format of each file is detected, and "-" is standard input:
+  keepalived.conf   with its includes; name the files of all directors together
+  ldirectord.cf
+  ipvsadm -S -n     its output
+  MetalLB           IPAddressPools and L2Advertisements, as YAML or JSON
+
+The output follows what the old program does, even where the file seems to mean something
+else. Standard error lists those places, and everything that is left out, by file and line:
+  error     the output lacks something or needs a decision
+  warning   the output works, but perhaps not as you expect
+  note      the setting is not needed
+
+VirtualServers go into the namespace "default" unless you set --namespace. If the cluster
+already has the DirectorPool, merge the two: applying the output replaces its spec.allow.
+
+Exit status: 0 no errors; 1 the output needs manual work; 2 there is no output.`
+
+func (s *session) importCommand() *cobra.Command {
+	options := importer.Options{FS: source.HostFS{}, Options: model.Options{Marks: model.Marks{}}}
+	var marks []string
+	cmd := &cobra.Command{
+		Use: "import FILE...", Short: "Convert a keepalived, ldirectord, ipvsadm or MetalLB configuration", Long: importHelp,
+		Example: `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf > lvs.yaml
+  kubectl lvs import ldirectord.cf --fwmark 1=192.0.2.1:21,1=192.0.2.1:50000-50100
+  ssh lb1 ipvsadm -S -n | kubectl lvs import -
+  kubectl get ipaddresspools,l2advertisements,bgpadvertisements -A -o yaml | kubectl lvs import -`,
+		RunE: func(cmd *cobra.Command, files []string) error {
+			if len(files) == 0 {
+				return fmt.Errorf(`a file, or "-" for standard input, is required: %s`, cmd.UseLine())
+			}
+			for _, mark := range marks {
+				if err := options.Marks.Add(mark); err != nil {
+					return fmt.Errorf("--fwmark %w", err)
+				}
+			}
+			options.Namespace, options.Stdin = *s.config.Namespace, cmd.InOrStdin()
+			return s.runImport(cmd.Context(), files, options)
+		},
+	}
+	cmd.Flags().StringVar(&options.Pool, "pool", "default", "Name of the DirectorPool")
+	cmd.Flags().StringSliceVar(&marks, "fwmark", nil, "Traffic that the firewall marks, as MARK=ADDRESS:PORT[-PORT][/PROTOCOL]")
+	cmd.Flags().StringSliceVar(&options.ConfigIDs, "config-id", nil, "Hosts for which to evaluate keepalived's @ conditions (default: all that they name)")
+	return cmd
+}
+
+func (s *session) runImport(ctx context.Context, files []string, options importer.Options) (err error) {
+	// A read from a terminal or a pipe cannot be canceled, and Ctrl-C must still end the command.
+	var result importer.Result
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = importer.Import(files, options)
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		err = ctx.Err()
+	case err = <-done:
+	}
+	if err != nil {
+		return err
+	}
+	manifest, err := result.YAML()
+	if err != nil {
+		return err
+	}
+	if _, err := s.stdout.Write(manifest); err != nil {
+		return err
+	}
+	for _, line := range result.Messages() {
+		printLine(s.stderr, "%s", line)
+	}
+	if result.Pool == nil {
+		return errors.New("the input has no virtual server or address pool that can be imported")
+	}
+	failures := result.Report.Count(source.Error)
+	printLine(s.stderr, "VirtualServers: %d, errors: %d, warnings: %d. If DirectorPool %s exists, merge it with the output before you apply.",
+		len(result.VirtualServers), failures, result.Report.Count(source.Warning), result.Pool.Name)
+	if failures > 0 {
+		return exitNegative
+	}
+	return nil
+}

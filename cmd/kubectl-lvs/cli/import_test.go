@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestImport(t *testing.T) {
+	t.Chdir("../importer/importertest/testdata")
+	for _, tc := range []struct {
+		args           string
+		status         int
+		stdout, stderr string
+	}{
+		{"classic/master.conf classic/backup.conf -n shop", 0, "namespace: shop", "classic/master.conf:15"},
+		{"features/keepalived.conf --config-id lb1 --pool edge", 0, "directorPoolName: edge", "same priority"},
+		{"ipvsadm/rules --fwmark 2=192.0.2.7:5060/udp,2=192.0.2.7:10000-20000/udp", 1, "endPort: 20000", "errors: 1,"},
+		{"ipvsadm/rules --fwmark 2=192.0.2.7", 2, "", "is not MARK=ADDRESS:PORT"},
+		{"ipvsadm/rules --pool Edge", 2, "", "lowercase"},
+		{"classic/master.conf missing", 2, "", "open missing"},
+		{"", 2, "", "is required"},
+	} {
+		var stdout, stderr strings.Builder
+		status := Run(t.Context(), strings.Fields("import --kubeconfig=missing "+tc.args), &stdout, &stderr)
+		if status != tc.status || !strings.Contains(stdout.String(), tc.stdout) || !strings.Contains(stderr.String(), tc.stderr) || status == 2 && stdout.Len() > 0 {
+			t.Errorf("want %+v, got the status %d:\n%s%s", tc, status, &stdout, &stderr)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+// Package importer converts the configuration of other load balancers to a DirectorPool and
+// VirtualServers. It uses no cluster and no network. Start with Import.
+//
+// Package source reads the files, one package for each format parses them, and package model builds
+// the objects.
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/ipvsadm"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/keepalived"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/ldirectord"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/metallb"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+)
+
+// Options configure an import. The namespace and the pool default to "default".
+type Options struct {
+	model.Options
+	// ConfigIDs are the hosts for which keepalived's conditions are evaluated.
+	ConfigIDs []string
+	// FS holds the files. Stdin is the file "-".
+	FS    fs.FS
+	Stdin io.Reader
+}
+
+// Result holds the objects, and the diagnostics about everything that they do not reproduce.
+type Result struct {
+	model.Objects
+	Report source.Report
+}
+
+// Import converts files, which may have different formats. The result does not depend on their
+// order. An error means that a file is unreadable, has no known format or exceeds a limit.
+func Import(names []string, options Options) (Result, error) {
+	options.Namespace, options.Pool = cmp.Or(options.Namespace, "default"), cmp.Or(options.Pool, "default")
+	for _, name := range []string{options.Namespace, options.Pool} {
+		if len(validation.IsDNS1123Label(name)) > 0 {
+			return Result{}, fmt.Errorf("%q cannot name a namespace or a pool: use at most 63 lowercase letters, digits and hyphens", name)
+		}
+	}
+	r := reader{Options: options, loader: source.Loader{FS: options.FS}, report: source.Report{}}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if err := r.read(name); err != nil {
+			return Result{}, err
+		}
+	}
+	if len(r.manifests) > 0 {
+		if err := r.add(metallb.Read(r.manifests, r.report)); err != nil {
+			return Result{}, err
+		}
+	}
+	objects, err := model.Build(r.configs, options.Options, r.report)
+	return Result{objects, r.report}, err
+}
+
+type reader struct {
+	Options
+	loader  source.Loader
+	report  source.Report
+	configs []*model.Config
+	// manifests are read together, after the other files.
+	manifests []source.File
+}
+
+// The first line that matches one of these determines the format of a file.
+var (
+	keepalivedLine = regexp.MustCompile(`^(@\S+\s+)?((global_defs|vrrp_\w+|virtual_server\w*|static_\w+|include[rmwba]?)([\s{]|$)|\$\w+=|~SEQ|~LST)`)
+	ldirectordLine = regexp.MustCompile(`^virtual6?\s*=`)
+	ipvsadmLine    = regexp.MustCompile(`^(\S*ipvsadm\s+)?(-A|--add-service)\s`)
+	manifestLine   = regexp.MustCompile(`^(\{.*)?["']?(apiVersion|kind)["']?\s*:`)
+)
+
+func (r *reader) read(name string) (err error) {
+	var file source.File
+	if name == "-" {
+		file, err = r.loader.Read("stdin", r.Stdin)
+	} else {
+		file, err = r.loader.Load(name)
+	}
+	if err != nil {
+		return err
+	}
+	for at, line := range file.Lines() {
+		switch line = strings.TrimSpace(source.Plain(line)); {
+		case keepalivedLine.MatchString(line):
+			configs, err := keepalived.Read(file, r.ConfigIDs, &r.loader, r.report)
+			r.configs = append(r.configs, configs...)
+			return err
+		case ldirectordLine.MatchString(line):
+			return r.add(ldirectord.Read(file, r.report))
+		case ipvsadmLine.MatchString(line):
+			return r.add(ipvsadm.Read(file, r.report))
+		case manifestLine.MatchString(line):
+			r.manifests = append(r.manifests, file)
+			return nil
+		case strings.HasPrefix(line, "IP Virtual Server version"):
+			return fmt.Errorf("%s: this is the output of ipvsadm -L; use that of ipvsadm -S -n", at)
+		}
+	}
+	return fmt.Errorf("%s: not a keepalived.conf, an ldirectord.cf, the output of ipvsadm -S or a MetalLB manifest", file.Name)
+}
+
+func (r *reader) add(config *model.Config, err error) error {
+	r.configs = append(r.configs, config)
+	return err
+}

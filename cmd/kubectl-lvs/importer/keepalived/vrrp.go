@@ -1,0 +1,169 @@
+package keepalived
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
+)
+
+const (
+	defaultPriority = 100
+	maxRefresh      = 3600
+)
+
+// readRouters returns a copy of services for each director in the file. An instance that is defined
+// again belongs to the next director, because people paste the MASTER's and BACKUP's files together.
+func readRouters(root *node, services model.Config) (configs []*model.Config, err error) {
+	routers, seen := [][]*node{nil}, map[string]int{}
+	for _, n := range root.all("vrrp_instance") {
+		i := seen[n.arg(0)]
+		if seen[n.arg(0)]++; i == maxHosts {
+			return nil, fmt.Errorf("%s: the instance exceeds the limit of %d definitions", n.pos, maxHosts)
+		}
+		if i == len(routers) {
+			n.warnf("the instance is defined again, so this definition is imported as another director's")
+			routers = append(routers, nil)
+		}
+		routers[i] = append(routers[i], n)
+	}
+	for _, instances := range routers {
+		config := services
+		configs, err = append(configs, &config), cmp.Or(err, readVRRP(root, instances, &config))
+	}
+	return configs, err
+}
+
+// readVRRP reads global_defs and the VRRP instances. A pool has one election, which follows the
+// first instance by name, so that all files use the same one.
+func readVRRP(root *node, instances []*node, config *model.Config) error {
+	pool, refresh := &config.Pool, int32(0)
+	for _, n := range root.all("global_defs") {
+		readGlobals(n, pool)
+		refresh = n.integer("vrrp_garp_master_refresh", refresh, 0, maxRefresh)
+	}
+	for _, n := range root.all("vrrp_sync_group") {
+		n.arg(0) // Its name does not matter.
+	}
+	slices.SortStableFunc(instances, func(a, b *node) int { return cmp.Compare(a.arg(0), b.arg(0)) })
+	for i, n := range instances {
+		name, priority, preemption := n.arg(0), n.integer("priority", defaultPriority, 1, 255), readPreemption(n)
+		if i == 0 {
+			config.Priority, config.PriorityPos, pool.Election.Preemption = priority, n.pos, preemption
+		} else if priority != config.Priority || !reflect.DeepEqual(preemption, pool.Election.Preemption) {
+			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", name, config.PriorityPos)
+		}
+		refresh = n.integer("garp_master_refresh", refresh, 0, maxRefresh)
+		for _, child := range n.settings("lvs_sync_daemon_interface") {
+			readSyncInterface(child, &pool.ConnectionSync)
+		}
+		if config.Floating = append(config.Floating, readAddresses(n)...); len(config.Floating) > model.MaxServices {
+			return fmt.Errorf("%s: the input exceeds the limit of %d addresses", n.pos, model.MaxServices)
+		}
+	}
+	pool.Announcement.RefreshInterval = model.Seconds(int(refresh))
+	// The VIPs' interface is the default, whatever the nodes call it.
+	if sync := pool.ConnectionSync.Interface; sync != nil && len(instances) > 0 &&
+		slices.ContainsFunc(instances[0].children, func(n *node) bool { return n.name == "interface" && n.arg(0) == sync.Name }) {
+		pool.ConnectionSync.Interface = nil
+	}
+	return nil
+}
+
+func readPreemption(n *node) (preemption v1alpha1.Preemption) {
+	for _, child := range n.all("preempt", "nopreempt") {
+		if preemption.Policy = ""; child.name == "nopreempt" {
+			preemption.Policy = v1alpha1.PreemptNever
+		}
+	}
+	if delay := n.duration("preempt_delay", 0, 0); delay > 1000*time.Second {
+		n.warnf("preempt_delay is ignored: keepalived's maximum is 1000")
+	} else if delay > 0 {
+		preemption.Delay = &metav1.Duration{Duration: delay}
+	}
+	if n.text("state", "") == "MASTER" && preemption != (v1alpha1.Preemption{}) {
+		n.warnf(`keepalived ignores nopreempt and preempt_delay with "state MASTER"; write "state BACKUP" to import them`)
+		return v1alpha1.Preemption{}
+	}
+	return preemption
+}
+
+func readAddresses(instance *node) (addresses []model.Floating) {
+	for _, block := range instance.all("virtual_ipaddress", "virtual_ipaddress_excluded") {
+		for _, n := range block.entries {
+			prefix, _ := netip.ParsePrefix(n.name)
+			if addr, err := netip.ParseAddr(n.name); err == nil {
+				prefix = netip.PrefixFrom(addr, addr.BitLen())
+			}
+			if !prefix.IsValid() {
+				n.errorf("%.60q is not an IP address", n.name)
+				continue
+			}
+			if strings.ContainsAny(n.arg(0), ".:") {
+				n.errorf("%.60q is not imported: write one address per line", n.arg(0))
+			} else if len(n.args) > 0 {
+				n.report.Notef(n.pos, "the address's options are not imported: directors announce it on the interface whose network contains it")
+			}
+			addresses = append(addresses, model.Floating{Pos: n.pos, Prefix: prefix})
+		}
+	}
+	return addresses
+}
+
+func readGlobals(globals *node, pool *v1alpha1.DirectorPoolSpec) {
+	timeouts := map[string]*metav1.Duration{"tcp": &pool.IPVS.TCPTimeout, "tcpfin": &pool.IPVS.TCPFinTimeout, "udp": &pool.IPVS.UDPTimeout}
+	for _, n := range globals.all("lvs_timeouts") {
+		for i := 0; i < len(n.allArgs()); i += 2 {
+			if field := timeouts[n.arg(i)]; field == nil {
+				n.errorf("lvs_timeouts: %.40q is not tcp, tcpfin or udp", n.arg(i))
+			} else if seconds, ok := n.number(i+1, wholeInteger, 0, maxTimeout); ok {
+				*field = model.Seconds(int(seconds))
+			}
+		}
+	}
+	for _, n := range globals.settings("lvs_sync_daemon") {
+		readSyncInterface(n, &pool.ConnectionSync)
+		readSyncOptions(n, &pool.ConnectionSync)
+	}
+}
+
+func readSyncInterface(n *node, sync *v1alpha1.ConnectionSync) {
+	if model.IsInterface(n.arg(0)) {
+		sync.Interface = &v1alpha1.Interface{Name: n.arg(0)}
+	} else {
+		n.errorf("%.40q cannot be the interface for connection sync", n.arg(0))
+	}
+}
+
+func readSyncOptions(n *node, sync *v1alpha1.ConnectionSync) {
+	for i := 1; i < len(n.allArgs()); i += 2 {
+		switch option := n.arg(i); option {
+		case "id":
+			if id, ok := n.number(i+1, wholeInteger, 0, math.MaxUint8); ok {
+				sync.SyncID = new(int32(id))
+			}
+		case "port":
+			sync.Port, _ = n.port(i + 1)
+		case "group":
+			if group, _ := netip.ParseAddr(n.arg(i + 1)); group.Is4() && group.IsMulticast() {
+				sync.Group = group.String()
+			} else {
+				n.warnf("the group is not imported: connection sync needs an IPv4 multicast address")
+			}
+		default:
+			n.report.Notef(n.pos, "lvs_sync_daemon: %.40q is not imported: every director sends and receives, with the kernel's packet size and TTL", option)
+			if option != "inst" && option != "maxlen" && option != "ttl" {
+				i-- // The old syntax names the instance without a keyword.
+			}
+		}
+	}
+}

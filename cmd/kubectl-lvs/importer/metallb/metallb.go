@@ -1,0 +1,120 @@
+// Package metallb reads MetalLB's IPAddressPools and L2Advertisements.
+package metallb
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+)
+
+// advertisement is an L2Advertisement.
+type advertisement struct {
+	object
+	pools, interfaces    []string
+	poolSelectors, nodes selectors
+}
+
+func (a advertisement) selects(pool object) bool {
+	return len(a.pools)+len(a.poolSelectors) == 0 || slices.Contains(a.pools, pool.Metadata.Name) || a.poolSelectors.match(pool.Metadata.Labels)
+}
+
+type reader struct {
+	source.Report
+	pools          []pool
+	advertisements []advertisement
+	// hasAdvertisements includes those for BGP, and invalid ones.
+	hasAdvertisements bool
+}
+
+// Read parses one or more manifests, whose objects may refer to each other.
+func Read(files []source.File, report source.Report) (*model.Config, error) {
+	r := reader{Report: report}
+	for _, file := range files {
+		objects, err := decode(file)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file.Name, err)
+		}
+		for _, o := range objects {
+			r.add(o)
+		}
+	}
+	config := &model.Config{Pos: source.Pos{File: files[0].Name, Line: 1}}
+	slices.SortStableFunc(r.pools, func(a, b pool) int {
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
+	})
+	for _, p := range r.pools {
+		if !r.hasAdvertisements {
+			r.Warnf(p.pos, "the input has no advertisements; assuming that MetalLB announces this pool in layer 2 mode")
+		} else if !slices.ContainsFunc(r.advertisements, func(a advertisement) bool { return a.selects(p.object) }) {
+			r.Errorf(p.pos, "IPAddressPool %s is not imported: no L2Advertisement selects it", p.Metadata.Name)
+			continue
+		}
+		config.Pool.Allow = r.appendRules(config.Pool.Allow, p)
+	}
+	r.readPlacement(&config.Pool)
+	return config, nil
+}
+
+func (r *reader) add(o object) {
+	reason := "only MetalLB's IPAddressPools and L2Advertisements are read"
+	switch group, _, _ := strings.Cut(o.APIVersion, "/"); group + "/" + o.Kind {
+	case "metallb.io/IPAddressPool":
+		p := pool{object: o, autoAssign: true}
+		if o.readSpec(map[string]any{
+			"addresses": &p.addresses, "autoAssign": &p.autoAssign, "avoidBuggyIPs": &p.avoidBuggyIPs, "serviceAllocation": &p.allocation,
+		}, r.Report) {
+			r.pools = append(r.pools, p)
+		}
+		return
+	case "metallb.io/L2Advertisement":
+		a := advertisement{object: o}
+		if r.hasAdvertisements = true; o.readSpec(map[string]any{
+			"ipAddressPools": &a.pools, "ipAddressPoolSelectors": &a.poolSelectors, "nodeSelectors": &a.nodes, "interfaces": &a.interfaces,
+		}, r.Report) {
+			r.advertisements = append(r.advertisements, a)
+		}
+		return
+	case "metallb.io/BGPAdvertisement", "metallb.io/BGPPeer", "metallb.io/BFDProfile", "metallb.io/Community":
+		r.hasAdvertisements, reason = true, "BGP has no equivalent; directors announce by ARP and NDP"
+	case "metallb.io/AddressPool", "v1/ConfigMap":
+		reason = "convert MetalLB's old configuration to IPAddressPools first"
+	default:
+		if o.Kind != "" && group != "" && group != "metallb.io" {
+			r.Notef(o.pos, "%.40s %.60q is not imported: %s", o.Kind, o.Metadata.Name, reason)
+			return
+		}
+	}
+	r.Errorf(o.pos, "%.40s %.60q is not imported: %s", cmp.Or(o.Kind, "object"), o.Metadata.Name, reason)
+}
+
+// readPlacement sets the nodes and the interface, if all advertisements agree on them.
+func (r *reader) readPlacement(spec *v1alpha1.DirectorPoolSpec) {
+	sameNodes, sameInterfaces := true, true
+	for _, a := range r.advertisements {
+		sameNodes = sameNodes && reflect.DeepEqual(a.nodes.merged(), r.advertisements[0].nodes.merged())
+		sameInterfaces = sameInterfaces && slices.Equal(a.interfaces, r.advertisements[0].interfaces)
+		for _, name := range a.pools {
+			if !slices.ContainsFunc(r.pools, func(p pool) bool { return p.Metadata.Name == name }) {
+				r.Errorf(a.at("ipAddressPools"), "the input has no valid IPAddressPool %.60q", name)
+			}
+		}
+	}
+	for _, a := range r.advertisements {
+		if nodes := a.nodes.merged(); sameNodes && len(nodes) == 1 {
+			spec.NodeSelector = nodes[0]
+		} else if len(a.nodes) > 0 {
+			r.Errorf(a.at("nodeSelectors"), "nodeSelectors is not imported: a DirectorPool has one selector; create one pool for each set of nodes")
+		}
+		if sameInterfaces && len(a.interfaces) == 1 && model.IsInterface(a.interfaces[0]) {
+			spec.Interface = &v1alpha1.Interface{Name: a.interfaces[0]}
+		} else if len(a.interfaces) > 0 {
+			r.Warnf(a.at("interfaces"), "interfaces is not imported: each VIP is announced on the interface whose network contains it")
+		}
+	}
+}

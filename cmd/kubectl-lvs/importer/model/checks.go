@@ -1,0 +1,128 @@
+package model
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
+)
+
+const maxChecks = 8
+
+// sharedChecks returns the checks of a VirtualServer. The files configure checks for each server,
+// and one server's check could take another out of service, so only those of all servers are kept.
+func (b *builder) sharedChecks(servers []Server, spec *v1alpha1.VirtualServerSpec) (shared []v1alpha1.HealthCheck) {
+	lists, ports := make([][]Check, len(servers)), make([]int32, len(servers))
+	for i, server := range servers {
+		ports[i] = cmp.Or(spec.RealServers[i].Port, singlePort(spec))
+		lists[i] = b.validChecks(server, ports[i])
+	}
+	shared = b.takeCommon(lists, ports)
+	for _, list := range lists {
+		for i, check := range list {
+			if check.HTTP != nil && check.HTTP.Body != nil {
+				b.Errorf(check.Pos, "the expected body is not imported: checks apply to all real servers, and not all expect this one")
+				list[i].HTTP = new(*check.HTTP)
+				list[i].HTTP.Body = nil
+			}
+		}
+	}
+	shared = append(shared, b.takeCommon(lists, ports)...)
+	rest, instead := slices.Concat(lists...), ""
+	if len(shared) == 0 && len(rest) > 0 && singlePort(spec) != 0 && spec.Ports[0].Protocol == v1alpha1.ProtocolTCP {
+		shared, instead = append(shared, schedule(rest[0].HealthCheck)), "; a TCP check replaces it"
+	}
+	for _, check := range rest {
+		b.Errorf(check.Pos, "the check is not imported: checks apply to all real servers, and not all have this one%s", instead)
+	}
+	for i := range shared {
+		if shared[i].Name = strings.ToLower(string(shared[i].Type)); i > 0 {
+			shared[i].Name += "-" + strconv.Itoa(i+1)
+		}
+	}
+	return shared
+}
+
+// takeCommon removes and returns the checks that all lists have, either on each server's own port or
+// on one fixed port.
+func (b *builder) takeCommon(lists [][]Check, ports []int32) (shared []v1alpha1.HealthCheck) {
+	for _, check := range slices.Clone(lists[0]) {
+		switch {
+		case check.Port == ports[0] && b.take(lists, check, ports):
+			check.Port = 0
+		case !b.take(lists, check, slices.Repeat([]int32{check.Port}, len(lists))):
+			continue
+		}
+		shared = append(shared, check.HealthCheck)
+	}
+	return shared
+}
+
+// take removes a check from all lists, if each has it with the corresponding port.
+func (b *builder) take(lists [][]Check, check Check, ports []int32) bool {
+	found := make([]int, len(lists))
+	for i, list := range lists {
+		found[i] = slices.IndexFunc(list, func(c Check) bool { return c.Port == ports[i] && reflect.DeepEqual(request(c), request(check)) })
+		if found[i] < 0 {
+			return false
+		}
+	}
+	for i, j := range found {
+		if other := lists[i][j]; schedule(other.HealthCheck) != schedule(check.HealthCheck) {
+			b.Warnf(other.Pos, "checks apply to all real servers, so this one gets the timing of %s", check.Pos)
+		}
+		lists[i] = slices.Delete(lists[i], j, j+1)
+	}
+	return true
+}
+
+// request returns what a check sends and expects.
+func request(c Check) v1alpha1.HealthCheck {
+	return v1alpha1.HealthCheck{Type: c.Type, HTTP: c.HTTP, SMTP: c.SMTP, DNS: c.DNS, UDP: c.UDP, TLS: c.TLS}
+}
+
+// schedule returns a TCP check with the timing of c.
+func schedule(c v1alpha1.HealthCheck) v1alpha1.HealthCheck {
+	c.Type, c.Port, c.HTTP, c.SMTP, c.DNS, c.UDP, c.TLS = v1alpha1.HealthCheckTCP, 0, nil, nil, nil, nil, nil
+	return c
+}
+
+// validChecks returns the checks of a server that the API accepts, with explicit ports.
+func (b *builder) validChecks(server Server, defaultPort int32) (valid []Check) {
+	for _, c := range server.Checks {
+		err := validateRequest(&c.HealthCheck)
+		switch c.Port = cmp.Or(c.Port, server.Port, defaultPort); {
+		case len(valid) == maxChecks:
+			err = fmt.Errorf("a VirtualServer has at most %d", maxChecks)
+		case c.Type == v1alpha1.HealthCheckICMP:
+			c.Port = 0
+		case c.Port == 0:
+			err = errors.New("it needs a port")
+		}
+		if err != nil {
+			b.Errorf(c.Pos, "the check is not imported: %v", err)
+			continue
+		}
+		c.Interval.Duration = clamp(b, c.Pos, "interval", c.Interval.Duration, 100*time.Millisecond, time.Hour)
+		c.Timeout.Duration = clamp(b, c.Pos, "timeout", c.Timeout.Duration, 10*time.Millisecond, 5*time.Minute)
+		c.RetryInterval.Duration = clamp(b, c.Pos, "retryInterval", c.RetryInterval.Duration, 10*time.Millisecond, time.Hour)
+		c.FailureThreshold, c.SuccessThreshold = clamp(b, c.Pos, "failureThreshold", c.FailureThreshold, 1, 100), 1
+		valid = append(valid, c)
+	}
+	return valid
+}
+
+func clamp[T cmp.Ordered](b *builder, at source.Pos, field string, value, low, high T) T {
+	limited := min(max(value, low), high)
+	if limited != value {
+		b.Warnf(at, "the check's %s of %v is out of range; using %v", field, value, limited)
+	}
+	return limited
+}

@@ -1,0 +1,120 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// PriorityLabel is the node label that imported priorities select. The files do not name their hosts.
+const PriorityLabel = "vrrp-priority"
+
+// Limits of a DirectorPool.
+const (
+	MaxRules         = 32
+	MaxRuleAddresses = 64
+	maxGateways      = 16
+	maxPriorities    = 64
+)
+
+func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1alpha1.DirectorPool, error) {
+	spec := v1alpha1.DirectorPoolSpec{Gateways: b.poolGateways()}
+	for _, c := range configs {
+		spec.Allow = append(spec.Allow, c.Pool.Allow...)
+		adopt(b, c, "nodeSelector", &spec.NodeSelector, c.Pool.NodeSelector)
+		adopt(b, c, "interface", &spec.Interface, c.Pool.Interface)
+		adopt(b, c, "ipvs", &spec.IPVS, c.Pool.IPVS)
+		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
+		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
+	}
+	if spec.Allow = append(spec.Allow, b.allow(servers)...); len(spec.Allow) == 0 {
+		return nil, nil
+	}
+	spec.Election = b.election(configs)
+	if len(spec.Allow) > MaxRules || len(spec.Election.Priorities) > maxPriorities {
+		return nil, fmt.Errorf("the input exceeds a DirectorPool's limit of %d entries in spec.allow, with %d ranges each, or of %d priorities",
+			MaxRules, MaxRuleAddresses, maxPriorities)
+	}
+	return &v1alpha1.DirectorPool{
+		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "DirectorPool"},
+		ObjectMeta: metav1.ObjectMeta{Name: b.Pool}, Spec: spec,
+	}, nil
+}
+
+// adopt sets a field of the pool, unless an earlier configuration has set it.
+func adopt[T any](b *builder, c *Config, name string, field *T, value T) {
+	switch {
+	case reflect.ValueOf(*field).IsZero():
+		*field = value
+	case !reflect.ValueOf(value).IsZero() && !reflect.DeepEqual(*field, value):
+		b.Warnf(c.Pos, "the directors disagree on the settings for spec.%s; those of this file are ignored", name)
+	}
+}
+
+// election takes the preemption settings from the highest priority, whose director would preempt.
+func (b *builder) election(configs []*Config) v1alpha1.Election {
+	election := v1alpha1.Election{Preemption: configs[0].Pool.Election.Preemption}
+	ranked := slices.ContainsFunc(configs, func(c *Config) bool { return c.Priority != 0 && c.Priority != configs[0].Priority })
+	for i, c := range configs {
+		if c.Priority == 0 {
+			break
+		}
+		if own := c.Pool.Election.Preemption; own != (v1alpha1.Preemption{}) && !reflect.DeepEqual(own, election.Preemption) {
+			b.Warnf(c.PriorityPos, "this director's preemption settings are ignored; the pool uses those of %s", configs[0].PriorityPos)
+		}
+		if !ranked {
+			b.Notef(c.PriorityPos, "all directors get the same priority; to rank them, import their files together")
+			continue
+		}
+		b.Warnf(c.PriorityPos, "this priority applies once you label the director's node: kubectl label node NODE %s=%d", PriorityLabel, c.Priority)
+		if i == 0 || c.Priority != configs[i-1].Priority {
+			selector := metav1.LabelSelector{MatchLabels: map[string]string{PriorityLabel: strconv.Itoa(int(c.Priority))}}
+			election.Priorities = append(election.Priorities, v1alpha1.NodePriority{NodeSelector: selector, Priority: new(c.Priority)})
+		}
+	}
+	return election
+}
+
+// allow grants the namespace exactly the addresses that its VirtualServers use.
+func (b *builder) allow(servers []v1alpha1.VirtualServer) []v1alpha1.AllowRule {
+	var backends []netip.Addr
+	for i := range servers {
+		backends = append(backends, hosts(&servers[i].Spec)...)
+	}
+	vips, realServers := rangeLists(slices.Collect(maps.Keys(b.taken))), rangeLists(backends)
+	rules := make([]v1alpha1.AllowRule, max(len(vips), len(realServers)))
+	for i := range rules {
+		rules[i].NamespaceSelector.MatchLabels = map[string]string{corev1.LabelMetadataName: b.Namespace}
+		if i < len(vips) {
+			rules[i].Addresses = vips[i]
+		}
+		if i < len(realServers) {
+			rules[i].RealServers = realServers[i]
+		}
+	}
+	return rules
+}
+
+// rangeLists joins consecutive addresses, and returns as many lists as the ranges need rules.
+func rangeLists(addresses []netip.Addr) [][]v1alpha1.AddressRange {
+	slices.SortFunc(addresses, netip.Addr.Compare)
+	var ranges []v1alpha1.AddressRange
+	var first, last netip.Addr
+	for _, addr := range slices.Compact(addresses) {
+		if addr == last.Next() {
+			ranges[len(ranges)-1] = v1alpha1.AddressRange(first.String() + "-" + addr.String())
+		} else {
+			first, ranges = addr, append(ranges, v1alpha1.AddressRange(addr.String()))
+		}
+		last = addr
+	}
+	return slices.Collect(slices.Chunk(ranges, MaxRuleAddresses))
+}

@@ -1,0 +1,77 @@
+// Package source reads configuration files within limits, and collects diagnostics about their lines.
+package source
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Pos is a line of a file.
+type Pos struct {
+	File string
+	Line int
+}
+
+func (p Pos) String() string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
+
+// Compare orders positions by file and line.
+func (p Pos) Compare(q Pos) int {
+	return cmp.Or(cmp.Compare(p.File, q.File), cmp.Compare(p.Line, q.Line))
+}
+
+// Severity says what a diagnostic requires of the user.
+type Severity string
+
+const (
+	// Note marks a setting that directors do not need.
+	Note Severity = "note"
+	// Warning marks output that works, but perhaps not as the user expects.
+	Warning Severity = "warning"
+	// Error marks output that lacks something or needs a decision.
+	Error Severity = "error"
+)
+
+// Diagnostic is a message about a line.
+type Diagnostic struct {
+	Pos      Pos
+	Severity Severity
+	Message  string
+}
+
+func (d Diagnostic) String() string { return fmt.Sprintf("%s: %s: %s", d.Pos, d.Severity, d.Message) }
+
+// Report is a set of diagnostics, so a line that is read repeatedly is reported once.
+type Report map[Diagnostic]struct{}
+
+// Addf adds a diagnostic.
+func (r Report) Addf(at Pos, severity Severity, format string, args ...any) {
+	r[Diagnostic{at, severity, fmt.Sprintf(format, args...)}] = struct{}{}
+}
+
+// Notef adds a Note.
+func (r Report) Notef(at Pos, format string, args ...any) { r.Addf(at, Note, format, args...) }
+
+// Warnf adds a Warning.
+func (r Report) Warnf(at Pos, format string, args ...any) { r.Addf(at, Warning, format, args...) }
+
+// Errorf adds an Error.
+func (r Report) Errorf(at Pos, format string, args ...any) { r.Addf(at, Error, format, args...) }
+
+// Sorted returns the diagnostics by position.
+func (r Report) Sorted() []Diagnostic {
+	return slices.SortedFunc(maps.Keys(r), func(a, b Diagnostic) int {
+		return cmp.Or(a.Pos.Compare(b.Pos), cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Message, b.Message))
+	})
+}
+
+// Count returns the number of diagnostics with a severity.
+func (r Report) Count(severity Severity) (n int) {
+	for d := range r {
+		if d.Severity == severity {
+			n++
+		}
+	}
+	return n
+}
