@@ -18,7 +18,7 @@ func unmarked(d Desired) Desired {
 	plain := newDesired(d.Key)
 	plain.Links, plain.Local, plain.State.Addresses = d.Links, d.Local, d.State.Addresses
 	for k := range d.State.Guard {
-		k.Marked = false
+		k.Marked, k.Remote = false, false
 		plain.State.Guard[k] = netstate.Present{}
 	}
 	service := func(k netstate.ServiceKey) netstate.ServiceKey {

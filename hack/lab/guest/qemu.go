@@ -170,8 +170,9 @@ func (c Config) cpus() int {
 }
 
 func (c Config) kernelParameters() string {
-	// panic=-1 reboots on a panic, and -no-reboot turns that into an exit.
-	parameters := "console=ttyS0 panic=-1 quiet"
+	// panic=-1 reboots on a panic, and -no-reboot turns that into an exit. Log level 5 includes the
+	// stack traces of a lockup.
+	parameters := "console=ttyS0 panic=-1 loglevel=5"
 	if c.Accelerator != KVM {
 		// By default the kernel distrusts an emulated TSC and reads a slower emulated clock, and it
 		// mitigates flaws that an emulated CPU does not have. On a busy host its timer check would
