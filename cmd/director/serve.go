@@ -52,7 +52,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	group.Go(func() error { defer stopNotifying(); cluster.director.Run(ctx); return nil })
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
-	inspector := &inspect.Inspector{Node: o.node, Director: forwarder{cluster}, Kernel: client.IPVS(), Link: cluster.director.Link}
+	inspector := &inspect.Inspector{Node: o.node, Director: forwarder{cluster}, Kernel: client.IPVS(), Link: cluster.director.LinkOf}
 	traffic := &export.Collector{Source: inspector, MaxSeries: int(o.maxSeries), Log: log}
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))

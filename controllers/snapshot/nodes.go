@@ -106,7 +106,7 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	defer n.mu.Unlock()
 	directors := n.directorsOf(pool)
 	s.Directors, s.UnreadyDirectors, s.Networks = directors.byAddress, directors.notReady, directors.subnets
-	s.Marked = site.NeedsMarks || directors.needsMarks
+	s.SecondaryNetworks, s.Marked = directors.secondary, site.NeedsMarks || directors.needsMarks
 	s.Reserved, s.NodeStates, s.Nodes = n.reservedAt(site), n.nodeStates(), n.agentNodes()
 }
 

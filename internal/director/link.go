@@ -32,9 +32,6 @@ type link struct {
 	checks    *checks.Link
 }
 
-// Link returns the means to probe on the primary interface, or nil while there is none.
-func (d *Director) Link() *checks.Link { return d.LinkOf(netip.Addr{}) }
-
 // LinkOf returns the means to probe on the interface of a VIP, or nil while there is none.
 func (d *Director) LinkOf(vip netip.Addr) *checks.Link {
 	if s := d.current(); s != nil {

@@ -55,6 +55,8 @@ type candidate struct {
 	// method is how packets reach the candidate. node is set if they go through its node.
 	method forwarding.Method
 	node   netip.Addr
+	// delivery is the delivery address of a node that direct routing reaches.
+	delivery netip.Addr
 	// excluded is why the candidate cannot be used, or nil.
 	excluded *admission.Denial
 }
@@ -207,7 +209,7 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 			addr, reach.Gateway)
 	case reach.Link == "":
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "the director has no route to %s; direct routing requires a directly connected network", addr)
-	case r.isDirector(addr) && r.snapshot.Interface != "" && reach.Link != r.snapshot.Interface:
+	case r.isDirector(addr) && r.snapshot.Interface != "" && reach.Link != r.snapshot.Interface && reach.Link != r.snapshot.Connected.Of(addr).Link:
 		return admission.Deny(v1alpha1.ReasonNotAdjacent,
 			"the route to director %s uses interface %s, but directors must reach each other through the announcement interface %s",
 			r.snapshot.Directors[addr], reach.Link, r.snapshot.Interface)

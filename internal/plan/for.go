@@ -162,7 +162,7 @@ func (d *Desired) put(key netstate.DestinationKey, destination netstate.Destinat
 	}
 	via := c.node
 	if via.IsValid() && c.method.Kernel == netstate.DR {
-		via = netstate.DeliveryAddress(c.node)
+		via = c.delivery
 		d.Nodes[via] = c.node
 	}
 	d.Delivered[key] = Delivered{By: via, Destination: destination, Leaving: leaving}

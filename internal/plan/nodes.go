@@ -48,7 +48,7 @@ func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwa
 // routeToNode chooses direct routing for a node on the directors' network, and a tunnel otherwise.
 func (r *resolver) routeToNode(name string, node Node) (netip.Addr, forwarding.Method, *admission.Denial) {
 	if addr := r.snapshot.adjacentAddress(node.Addresses); addr.IsValid() {
-		if others := r.nodesAt(netstate.DeliveryAddress(addr)); len(others) > 1 {
+		if others := r.nodesAt(r.snapshot.deliveryAddress(addr)); len(others) > 1 {
 			return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotAdjacent,
 				"the addresses of nodes %s differ only in the first 4 bits, which directors ignore; renumber one node", strings.Join(others, " and "))
 		}
@@ -69,14 +69,31 @@ func (r *resolver) routeToNode(name string, node Node) (netip.Addr, forwarding.M
 	}
 }
 
-// adjacentAddress returns a node's first address of the VIP's family on the directors' network, or
-// the zero Addr. Directors and agents both use it to decide whether a tunnel is needed.
+// adjacentAddress returns a node's first address in the VIP's secondary network, or else of the VIP's
+// family on the primary network, or else the zero Addr. Directors and agents both use it to decide
+// whether a tunnel is needed.
 func (s *Snapshot) adjacentAddress(node []netip.Addr) netip.Addr {
-	at := slices.IndexFunc(node, func(addr netip.Addr) bool { return addr.BitLen() == s.Key.Addr.BitLen() && s.onNetwork(addr) })
+	at := slices.IndexFunc(node, s.besideVIP)
+	if at < 0 {
+		at = slices.IndexFunc(node, func(addr netip.Addr) bool { return addr.BitLen() == s.Key.Addr.BitLen() && s.onNetwork(addr) })
+	}
 	if at < 0 {
 		return netip.Addr{}
 	}
 	return node[at]
+}
+
+// besideVIP reports whether an address shares a secondary network with the VIP.
+func (s *Snapshot) besideVIP(addr netip.Addr) bool {
+	return slices.ContainsFunc(s.SecondaryNetworks, func(network netip.Prefix) bool { return network.Contains(addr) && network.Contains(s.Key.Addr) })
+}
+
+// deliveryAddress returns the IPVS destination for a result of adjacentAddress.
+func (s *Snapshot) deliveryAddress(node netip.Addr) netip.Addr {
+	if s.besideVIP(node) {
+		return netstate.SecondaryDeliveryAddress(node)
+	}
+	return netstate.DeliveryAddress(node)
 }
 
 // hasDirector reports whether a director of the pool runs on the node.
@@ -95,7 +112,7 @@ func (r *resolver) nodesAt(addr netip.Addr) []string {
 		r.nodeNames = map[netip.Addr][]string{}
 		for name, node := range r.snapshot.Nodes {
 			for _, own := range node.Addresses {
-				if to := netstate.DeliveryAddress(own); r.snapshot.onNetwork(own) && !slices.Contains(r.nodeNames[to], name) {
+				if to := r.snapshot.deliveryAddress(own); (r.snapshot.onNetwork(own) || r.snapshot.besideVIP(own)) && !slices.Contains(r.nodeNames[to], name) {
 					r.nodeNames[to] = append(r.nodeNames[to], name)
 				}
 			}

@@ -43,6 +43,8 @@ type Snapshot struct {
 	// Networks are the L2 networks on which the directors announce. Pods on them default to direct
 	// routing. If it is empty, all pods are assumed to be on them.
 	Networks []netip.Prefix
+	// SecondaryNetworks are those of the directors' secondary interfaces, which Networks omits.
+	SecondaryNetworks []netip.Prefix
 	// Marked requires firewall-mark services throughout. It is set if kube-proxy runs in ipvs mode
 	// on any director: kube-proxy deletes unmarked services, and connection sync needs the same
 	// services on all directors.

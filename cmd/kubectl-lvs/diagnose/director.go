@@ -84,7 +84,9 @@ func (e *evidence) conflict() (finding, bool) {
 	for i := range e.pool {
 		probe := e.probes[directorOn(e.pool[i].Name)]
 		for _, mac := range probe.Responders {
-			if !slices.ContainsFunc(e.pool, func(d v1alpha1.Director) bool { return d.Status.MAC == mac }) {
+			if !slices.ContainsFunc(e.pool, func(d v1alpha1.Director) bool {
+				return d.Status.MAC == mac || slices.ContainsFunc(d.Status.SecondaryInterfaces, func(i v1alpha1.SecondaryInterface) bool { return i.MAC == mac })
+			}) {
 				return e.foreignResponder(probe, mac), true
 			}
 		}

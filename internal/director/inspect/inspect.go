@@ -42,8 +42,8 @@ type Inspector struct {
 	Node     string
 	Director Director
 	Kernel   Kernel
-	// Link returns the announcement interface, or nil while there is none.
-	Link func() *checks.Link
+	// Link returns the interface of a VIP, or nil while there is none.
+	Link func(vip netip.Addr) *checks.Link
 }
 
 // Ports implements export.Source.
@@ -88,8 +88,11 @@ func (i *Inspector) Measure(ctx context.Context, ports []live.Port) error {
 		port.Traffic = &statistics.Total
 		for m := range port.Servers {
 			server := &port.Servers[m]
-			if traffic, found := statistics.Destinations[destinationOf(server)]; found && !server.Via.IsValid() {
-				server.Traffic = &traffic
+			for _, addr := range destinationsOf(server) {
+				if traffic, found := statistics.Destinations[netip.AddrPortFrom(addr, server.Address.Port())]; found && !server.Via.IsValid() {
+					server.Traffic = &traffic
+					break
+				}
 			}
 		}
 	}
@@ -102,10 +105,11 @@ func keyOf(port *live.Port) netstate.ServiceKey {
 	return key
 }
 
-// destinationOf returns the address by which IPVS knows a server.
-func destinationOf(server *live.Server) netip.AddrPort {
+// destinationsOf returns the addresses by which IPVS may know a server, the most specific first.
+func destinationsOf(server *live.Server) []netip.Addr {
+	addr := server.Address.Addr()
 	if server.Kind == live.Node && server.Method == netstate.DR.String() {
-		return netip.AddrPortFrom(netstate.DeliveryAddress(server.Address.Addr()), server.Address.Port())
+		return []netip.Addr{netstate.SecondaryDeliveryAddress(addr), netstate.DeliveryAddress(addr)}
 	}
-	return server.Address
+	return []netip.Addr{addr}
 }

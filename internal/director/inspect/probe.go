@@ -26,7 +26,7 @@ const (
 
 // Probe implements export.Source. It takes about 3 s if a server does not reply.
 func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Probe, err error) {
-	p, ready := prober{link: i.Link(), port: &port}, false
+	p, ready := prober{link: i.Link(port.VIP), port: &port}, false
 	if p.link != nil {
 		p.origin, ready = p.link.Origin()
 	}
@@ -57,7 +57,9 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 	}
 	wg.Wait()
 	for n := range servers {
-		result.Servers[n].Routed = handshakes[destinationOf(&servers[n]).Addr()]
+		for _, addr := range destinationsOf(&servers[n]) {
+			result.Servers[n].Routed = cmp.Or(result.Servers[n].Routed, handshakes[addr])
+		}
 	}
 	return result, errors.Join(err, ctx.Err())
 }
