@@ -207,7 +207,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		}
 		s := plan.Snapshot{
 			Key: keys[0], VirtualServers: group.VirtualServers, Pool: group.Pool, NamespaceLabels: group.NamespaceLabels,
-			Directors: group.Directors, Networks: group.Networks, Reserved: reserved, AddressClaims: in.claims,
+			Directors: group.Directors, Networks: group.Networks, SecondaryNetworks: group.SecondaryNetworks, Reserved: reserved, AddressClaims: in.claims,
 			ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT),
 		}
 		s.Pods, s.Endpoints = index.candidates(s.VirtualServers, in.endpoints), in.endpoints
@@ -219,7 +219,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 // directorNetworks returns the sorted networks of the directors that may send to this node.
 func (in *inputs) directorNetworks() (networks []netip.Prefix) {
 	for _, s := range in.snapshots {
-		networks = append(networks, s.Networks...)
+		networks = append(append(networks, s.Networks...), s.SecondaryNetworks...)
 	}
 	slices.SortFunc(networks, netip.Prefix.Compare)
 	return slices.Compact(networks)

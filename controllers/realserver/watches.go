@@ -68,7 +68,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
 		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return node.Status.Addresses }))).
 		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any {
-			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.Capabilities, dead(d)}
+			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.SecondaryInterfaces, d.Status.Capabilities, dead(d)}
 		}))).
 		Watches(&v1alpha1.RealServerNode{}, all).
 		WatchesRawSource(signalSource(c.Changed, enqueue)).

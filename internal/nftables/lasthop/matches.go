@@ -78,9 +78,15 @@ func setConnectionMark(bits uint32) []expr.Any {
 	return nft.Concat(nft.LoadConntrack(expr.CtKeyMARK), setBits(bits), nft.StoreConntrack(expr.CtKeyMARK))
 }
 
-// setReplyMark sets netstate.ReplyMark in the packet's mark.
-func setReplyMark() []expr.Any {
-	return nft.Concat(nft.LoadMeta(expr.MetaKeyMARK), setBits(netstate.ReplyMark), nft.StoreMeta(expr.MetaKeyMARK))
+// setPacketMark sets bits in the packet's mark, and keeps the others.
+func setPacketMark(bits uint32) []expr.Any {
+	return nft.Concat(nft.LoadMeta(expr.MetaKeyMARK), setBits(bits), nft.StoreMeta(expr.MetaKeyMARK))
+}
+
+// connectionReturnsOn matches connections that are marked for an index of netstate.LastHop.Returning.
+func connectionReturnsOn(index uint32) []expr.Any {
+	return nft.Concat(nft.LoadConntrack(expr.CtKeyMARK), nft.Bitwise(nft.Uint32(netstate.ReplyMark|netstate.ReplyLinkMask), nft.Uint32(0)),
+		nft.Compare(expr.CmpOpEq, nft.Uint32(netstate.ReplyMark|index)))
 }
 
 func setBits(bits uint32) []expr.Any { return nft.Bitwise(nft.Uint32(^bits), nft.Uint32(bits)) }

@@ -25,6 +25,8 @@ var (
 	deliverOutChain = nft.ChainSpec{Name: "deliver-out", Hook: nftables.ChainHookOutput, Priority: -111, Type: nftables.ChainTypeNAT}
 	// After connection tracking, before routing.
 	replyMarkChain = nft.ChainSpec{Name: "lead", Hook: nftables.ChainHookPrerouting, Priority: -150}
+	// After deliverChain has marked a connection.
+	replyLinkChain = nft.ChainSpec{Name: "reply-link", Hook: nftables.ChainHookPrerouting, Priority: -96}
 	// After all DNAT, which happens at -100.
 	returnChain    = nft.ChainSpec{Name: "return", Hook: nftables.ChainHookPrerouting, Priority: -95}
 	returnOutChain = nft.ChainSpec{Name: "return-out", Hook: nftables.ChainHookOutput, Priority: -95}
@@ -154,13 +156,26 @@ func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
 	}
 }
 
-// replyMarking returns the chain that marks replies, which exists only while the node has routes for them.
-func replyMarking(needed bool) (t nft.Table) {
-	if !needed {
+// replyMarking returns the chains that mark replies for netstate.LastHop.Returning. Each exists only
+// while it is needed. The first interface has index 0, which takes no bits.
+func replyMarking(links []string) (t nft.Table) {
+	if len(links) < 2 {
+		t.Omit(podsTable(), replyLinkChain)
+	}
+	if len(links) == 0 {
 		t.Omit(podsTable(), replyMarkChain)
 		return t
 	}
-	t.Chains = []nft.Chain{replyMarkChain.In(podsTable(), nft.NewRule("route replies through the incoming interface",
-		isReply(), nft.ConntrackHasBits(expr.CtKeyMARK, netstate.ReplyMark), setReplyMark()))}
+	returning := nft.ConntrackHasBits(expr.CtKeyMARK, netstate.ReplyMark)
+	replies := replyMarkChain.In(podsTable(), nft.NewRule("route replies through the incoming interface", isReply(), returning, setPacketMark(netstate.ReplyMark)))
+	requests := replyLinkChain.In(podsTable())
+	for index := uint32(1); int(index) < len(links); index++ {
+		requests.Rules = append(requests.Rules, nft.NewRule("arrives on "+links[index],
+			nft.InterfaceIs(links[index]), connectionReturnsOn(0), setConnectionMark(index)))
+		replies.Rules = append(replies.Rules, nft.NewRule("leaves on "+links[index], isReply(), connectionReturnsOn(index), setPacketMark(index)))
+	}
+	if t.Chains = []nft.Chain{replies}; len(links) > 1 {
+		t.Chains = append(t.Chains, requests)
+	}
 	return t
 }

@@ -55,8 +55,8 @@ func (w *writer) writeLayout(ports netstate.ServicePorts) error {
 
 // changeLayout adds or removes the rules that only some states need. Unused interval sets stay.
 func (w *writer) changeLayout(have, want netstate.LastHop) error {
-	if needed := len(want.Returning) > 0; needed != (len(have.Returning) > 0) {
-		if err := replyMarking(needed).Queue(w.conn); err != nil {
+	if !slices.Equal(have.Returning, want.Returning) {
+		if err := replyMarking(want.Returning).Queue(w.conn); err != nil {
 			return err
 		}
 	}
