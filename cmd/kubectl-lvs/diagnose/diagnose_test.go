@@ -113,6 +113,7 @@ func TestRun(t *testing.T) {
 		"NAT with a wrong gateway":            {func(w *world) { w.vs.Spec.ForwardingMethod, w.ports["a"].Servers[0].Reason = "NAT", "NoReply: none" }, "NoReply"},
 		"NAT to a closed port":                {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["a"].Servers[0].Direct = "NAT", live.Refused }, "NotListening"},
 		"a tunnel without an end":             {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["b"].Through = "TUN", live.Silent }, "TunnelBroken"},
+		"a secondary link is down":            {func(w *world) { notReady(w, "LinkDown") }, "LinkDown"},
 		"kube-proxy refuses": {func(w *world) {
 			w.ports["a"].Proxied, w.ports["a"].Servers, w.probes["a"].Through, w.probes["b"].Through = true, nil, live.Refused, live.Refused
 		}, "NoReadyEndpoints"},

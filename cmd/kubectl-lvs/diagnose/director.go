@@ -24,6 +24,9 @@ func (e *evidence) announced() finding {
 	case e.active == "":
 		return e.unannounced()
 	}
+	if ready := e.condition(v1alpha1.ConditionReady); ready.Reason == v1alpha1.ReasonLinkDown || ready.Reason == v1alpha1.ReasonNeighborsSilent {
+		return failure(ready.Reason, "%s", ready.Message).fix(sectionToDirector, "Repair the interface that the condition InterfacesReady names", "kubectl describe directors")
+	}
 	if f, conflict := e.conflict(); conflict {
 		return f
 	}
