@@ -88,10 +88,10 @@ func masqueradesClients(t *testing.T, p pool) {
 	var open []*load.Held
 	for _, conntrack := range []int{1, 0} {
 		rigtest.Must(t, network.Sysctl(active.Name, fmt.Sprint("net.ipv4.vs.conntrack=", conntrack)))
-		for _, f := range natFamilies {
+		for i, f := range natFamilies {
 			wantSource(t, network.Client, f.at(vip, "80"), f.lan+hostPart(active))
 			for _, client := range []string{network.Client, network.RS2} {
-				held, err := load.Hold(t.Context(), load.Options{Address: f.at(vip, "80"), Dial: network.DialFrom(client, func() int { return 1500 + conntrack })}, 1)
+				held, err := load.Hold(t.Context(), load.Options{Address: f.at(vip, "80"), Dial: network.DialFrom(client, func() int { return 1500 + 2*i + conntrack })}, 1)
 				rigtest.Must(t, err)
 				t.Cleanup(func() { _ = held.Close() })
 				open = append(open, held)

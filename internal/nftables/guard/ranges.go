@@ -76,5 +76,9 @@ func acceptOwnReplies(s Settings) []nft.Rule {
 	if !s.Features.Has(Ranges) || s.Missing.HasAny(nft.ModuleConntrack) {
 		return nil
 	}
-	return []nft.Rule{nft.IPv6.Rule("replies to local clients", nft.ConntrackHasBits(expr.CtKeySTATUS, nft.StatusSNAT), nft.Accept())}
+	return []nft.Rule{
+		nft.IPv6.Rule("replies to local clients", nft.ConntrackHasBits(expr.CtKeySTATUS, nft.StatusSNAT), nft.Accept()),
+		// IPVS untracks a reply when it translates it.
+		nft.IPv6.Rule("translated replies to local clients", nft.IPv6.IsVIP(nft.IPv6.Source), nft.Not(nft.IsTagged()), nft.Not(nft.SocketIsWildcard()), nft.Accept()),
+	}
 }

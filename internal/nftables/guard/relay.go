@@ -78,6 +78,10 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 	for _, mac := range r.Directors {
 		rules = append(rules, nft.NewRule("relayed by "+mac.String(), loadSourceMAC(), nft.Equals(mac), on.match(), nft.Accept()))
 	}
+	if f == nft.IPv6 {
+		// The node's own processes connect from the VIP, so their replies are addressed to it.
+		rules = append(rules, nft.NewRule("replies to local clients", nft.SourceIsLocal(), nft.Accept()))
+	}
 	// dup decrements the hop limit but does not check it, so without hasHopsLeft a packet could
 	// loop forever between two directors that do not know each other's MAC addresses.
 	forward := nft.Concat(hasHopsLeft(f), lookupRelayTarget(f), nft.Counter(), nft.DupTo(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
