@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/load"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
@@ -144,7 +145,7 @@ func translatesMarkedServices(t *testing.T, p pool) {
 	for _, node := range p.Directors {
 		rigtest.Sh(t, node.Name, "ip link add kube-ipvs0 type dummy")
 		rigtest.Must(t, network.Sysctl(node.Name, "net.ipv4.vs.conntrack=1"))
-		forbidPackets(t, node.Name, "postrouting", "meta mark != 0")
+		forbidPackets(t, node.Name, "postrouting", "meta mark & 0xff000000 == 0x4c000000")
 	}
 	persistent := natFamilies[0].natServer("206")
 	persistent.Spec.Persistence = &v1alpha1.Persistence{}
@@ -160,5 +161,7 @@ func translatesMarkedServices(t *testing.T, p pool) {
 		wantReplier(t, network.Client, "tcp", f.at("208", "80"), "")
 	}
 	awaitOutput(t, 0, network.RS2, "nft list table inet tunnels", "packets 0 ", false)
+	wantLVS(t, "why 192.168.11.208:80", 2, "tested the tunnels")
+	rigtest.Traffic(t, network.Far, load.Options{Address: "192.168.11.208:80", Rate: 5})
 	awaitLVS(t, "why 192.168.11.208:80", 1, "TunnelBroken")
 }

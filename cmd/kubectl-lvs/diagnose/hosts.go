@@ -67,6 +67,13 @@ func (e *evidence) remoteReplies() (finding, bool) {
 	return finding{}, false
 }
 
+// tunnelsUntested reports whether the method is TUN and no probe has reached a server. A director
+// answers a standby's probe of a marked service itself.
+func (e *evidence) tunnelsUntested() bool {
+	reply, _ := e.through()
+	return e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN && (reply != live.Accepted || e.port.Marked)
+}
+
 func (e *evidence) noReply(observed string) finding {
 	if e.vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodTUN {
 		return failure(CauseTunnelBroken, "%s", observed).fix(sectionNAT,

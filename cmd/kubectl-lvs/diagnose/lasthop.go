@@ -156,6 +156,8 @@ func (e *evidence) returnPath() finding {
 		return found(Unknown, "not tested")
 	case completed > 0:
 		return found(OK, "clients behind a router recently completed %d handshakes", completed)
+	case e.tunnelsUntested():
+		return found(Unknown, "no connection has tested the tunnels; connect from behind a router, and try again")
 	case replies > 0:
 		return found(OK, "replies reach the directors' network; no client behind a router has connected recently")
 	default:
