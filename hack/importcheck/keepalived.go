@@ -18,16 +18,21 @@ import (
 )
 
 // script runs keepalived and prints the IPVS table, "==" and the log. The checker process dumps
-// its configuration after it has programmed IPVS. It does not start without virtual servers.
-const script = `cd "$(mktemp -d)"
+// its configuration after it has programmed IPVS. It does not start without virtual servers. IPVS
+// refuses real servers until the namespace has an address.
+const script = `set -e
+cd "$(mktemp -d)"
 modprobe ip_vs
-ip link add eth0 up type dummy
-ip address add 198.18.0.1/24 dev eth0
-"$@" --dont-fork --dont-respawn --no-syslog --log-console --dump-conf --pid $PWD/1 --vrrp_pid $PWD/2 --checkers_pid $PWD/3 >log 2>&1 &
+ip netns add k$$
+ip -n k$$ link add eth0 up type dummy
+ip -n k$$ address add 198.18.0.1/24 dev eth0
+ip netns exec k$$ "$@" --dont-fork --dont-respawn --no-syslog --log-console --dump-conf \
+	--pid $PWD/1 --vrrp_pid $PWD/2 --checkers_pid $PWD/3 >log 2>&1 &
 for i in $(seq 50); do grep -q 'LVS Topology' log && break; sleep 0.1; done
 sleep 0.5
-ipvsadm -S -n || exit
-kill $!; wait
+ip netns exec k$$ ipvsadm -S -n
+kill $! && wait
+ip netns delete k$$
 echo ==; cat log`
 
 type checker struct {
@@ -41,7 +46,7 @@ func (c checker) runKeepalived(ctx context.Context, file string, flags ...string
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	out, err := c.rig.Output(ctx, slices.Concat(
-		[]string{"unshare", "--net", "sh", "-c", script, "sh"}, c.keepalived, flags, []string{"--use-file", path.Join(network.BinDir, file)})...)
+		[]string{"sh", "-c", script, "sh"}, c.keepalived, flags, []string{"--use-file", path.Join(network.BinDir, file)})...)
 	rules, log, _ := strings.Cut(out, "==\n")
 	for rule := range strings.Lines(strings.ReplaceAll(rules, "--tun-type ipip", "")) {
 		table = append(table, strings.Join(strings.Fields(rule), " "))
