@@ -151,6 +151,7 @@ func TestDiagnostics(t *testing.T) {
 		{web(one, "virtualhost ${_ENV HOST}"), `f:5: error: a variable`},
 		{web("~SEQ(A, 2) ~SEQ(B, 200) real_server 10.0.${A}.$B { }"), `f:4: error: .*at most 256`},
 		{"vrrp_instance a {\n@x priority 9\n}\n" + web("@x "+one, "@y "+server(6, "")), `f:4: error: .*differs .* in realServers.*-r 192.0.2.6:80`},
+		{"vrrp_instance a { state MASTER }\nvrrp_instance a { }\n" + web(one), `priority: 255.*priority: 100`},
 		{"vrrp_instance a { nopreempt }\n" + web(one), `f:2: warning: .*in no virtual_ipaddress.*policy: Never`},
 		{"vrrp_instance a { virtual_ipaddress { 192.0.2.9 } }", `f:1: error: 192.0.2.9 is not imported`},
 		{"vrrp_script a {\n" + web(one), `f:2: error: .*inside vrrp_script`},

@@ -18,6 +18,7 @@ import (
 
 const (
 	defaultPriority = 100
+	ownerPriority   = 255
 	maxRefresh      = 3600
 )
 
@@ -56,11 +57,11 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 	}
 	slices.SortStableFunc(instances, func(a, b *node) int { return cmp.Compare(a.arg(0), b.arg(0)) })
 	for i, n := range instances {
-		name, priority, preemption := n.arg(0), n.integer("priority", defaultPriority, 1, 255), readPreemption(n)
+		priority, preemption := readElection(n)
 		if i == 0 {
 			config.Priority, config.PriorityPos, pool.Election.Preemption = priority, n.pos, preemption
 		} else if priority != config.Priority || !reflect.DeepEqual(preemption, pool.Election.Preemption) {
-			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", name, config.PriorityPos)
+			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", n.arg(0), config.PriorityPos)
 		}
 		refresh = n.integer("garp_master_refresh", refresh, 0, maxRefresh)
 		for _, child := range n.settings("lvs_sync_daemon_interface") {
@@ -79,7 +80,12 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 	return nil
 }
 
-func readPreemption(n *node) (preemption v1alpha1.Preemption) {
+func readElection(n *node) (priority int32, preemption v1alpha1.Preemption) {
+	master := n.text("state", "") == "MASTER"
+	if priority = defaultPriority; master {
+		priority = ownerPriority
+	}
+	priority = n.integer("priority", priority, 1, ownerPriority)
 	for _, child := range n.all("preempt", "nopreempt") {
 		if preemption.Policy = ""; child.name == "nopreempt" {
 			preemption.Policy = v1alpha1.PreemptNever
@@ -90,11 +96,11 @@ func readPreemption(n *node) (preemption v1alpha1.Preemption) {
 	} else if delay > 0 {
 		preemption.Delay = &metav1.Duration{Duration: delay}
 	}
-	if n.text("state", "") == "MASTER" && preemption != (v1alpha1.Preemption{}) {
-		n.warnf(`keepalived ignores nopreempt and preempt_delay with "state MASTER"; write "state BACKUP" to import them`)
-		return v1alpha1.Preemption{}
+	if (master || priority == ownerPriority) && preemption != (v1alpha1.Preemption{}) {
+		n.warnf(`keepalived ignores nopreempt and preempt_delay with "state MASTER" or priority 255; they need "state BACKUP"`)
+		return priority, v1alpha1.Preemption{}
 	}
-	return preemption
+	return priority, preemption
 }
 
 func readAddresses(instance *node) (addresses []model.Floating) {
