@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,6 +27,8 @@ import (
 
 // nodeKernel is a kernel that the test never calls.
 type nodeKernel struct{ director.NodeKernel }
+
+func (nodeKernel) SetTranslation(context.Context, netstate.Translation) error { return nil }
 
 func TestHealthEndpoints(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)

@@ -14,12 +14,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot/snapshottest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-var addresses = cmpopts.EquateComparable(netip.Addr{})
+var addresses = cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})
 
 // fakeProgrammer records the Planner's calls.
 type fakeProgrammer struct {
@@ -145,5 +146,28 @@ func TestConfirm(t *testing.T) {
 				t.Errorf("confirmed (-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestGatewaysFollowNetworksOfNode(t *testing.T) {
+	objects, gateways := snapshottest.Cluster(), keys("10.0.0.1")
+	for _, object := range objects {
+		if pool, ok := object.(*v1alpha1.DirectorPool); ok {
+			pool.Spec.Gateways = []v1alpha1.Gateway{{Address: "10.0.0.1"}}
+		}
+	}
+	c, p := newClient(t, objects...), &fakeProgrammer{site: siteOfDefault()}
+	planner := &Planner{Live: c, Director: p, Shared: readShared(t, c, 0)}
+	for want, connected := range []netstate.Networks{nil, {{Link: "eth1", Address: netip.MustParsePrefix("10.0.0.2/24")}}} {
+		p.site.Placement = &netstate.Placement{Connected: connected}
+		_, planErr := planner.Reconcile(t.Context(), siteKey)
+		kept, err := planner.Confirm(t.Context())
+		if err := errors.Join(planErr, err); err != nil {
+			t.Fatal(err)
+		}
+		problem := planner.Shared.GatewayProblem(gateways[0].Addr)
+		if !slices.Equal(p.programmed(), gateways[:want]) || len(kept) != want || !slices.Equal(p.removed, gateways) || (problem == "") != (want == 1) {
+			t.Errorf("on %v: programmed %v, kept %v, removed %v, problem %q", connected, p.programmed(), kept, p.removed, problem)
+		}
 	}
 }

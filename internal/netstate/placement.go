@@ -11,7 +11,7 @@ import (
 type Placement struct {
 	// Primary is the interface of all addresses that are on no Secondary network.
 	Primary string
-	// Connected are the node's networks, those of Primary first.
+	// Connected are the node's networks, each on one interface.
 	Connected Networks
 	// Secondary is the subset of Connected that the pool uses on other interfaces.
 	Secondary Networks

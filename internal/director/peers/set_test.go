@@ -1,7 +1,7 @@
 package peers
 
 import (
-	"slices"
+	"reflect"
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
@@ -19,7 +19,7 @@ func TestOnlyLivePeersAreExpected(t *testing.T) {
 		"without keys":        {Set{List: list, Known: true}, nil},
 		"without a list":      {Set{Keys: keys}, nil},
 	} {
-		if got := tc.set.Expected(); !slices.Equal(got, tc.want) {
+		if got := tc.set.Expected(); !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
 		}
 	}
@@ -29,7 +29,7 @@ func TestRestoredListNeverReplacesKnownList(t *testing.T) {
 	restored := []Peer{{Node: "lb-4"}}
 	var r Registry
 	r.SetRestored(restored)
-	if r.UseRestored(); !r.Snapshot().Known || !slices.Equal(r.Snapshot().List, restored) {
+	if r.UseRestored(); !r.Snapshot().Known || !reflect.DeepEqual(r.Snapshot().List, restored) {
 		t.Errorf("without a list: %+v", r.Snapshot())
 	}
 	r.SetList(Rank{}, nil)

@@ -21,13 +21,20 @@ import (
 var web = netstate.ServiceKey{Key: netstate.Key{Addr: statetest.VIP(0, 1)}, Protocol: netstate.TCP, Port: 80}
 
 // fakeWorker has the service web, with one server, unless it is withdrawn.
-type fakeWorker struct{ withdrawn bool }
+type fakeWorker struct {
+	withdrawn, severalPorts bool
+	method                  netstate.Method
+}
 
 func (w *fakeWorker) Plan(netstate.Key) (plan.Desired, bool) { return plan.Desired{}, !w.withdrawn }
 
 func (w *fakeWorker) Outcome(netstate.Key) (programmer.Outcome, bool) {
 	outcome := programmer.Outcome{State: netstate.New()}
-	outcome.State.Destinations[netstate.DestinationKey{Service: web}] = netstate.Destination{Weight: 1}
+	key := netstate.DestinationKey{Service: web, Port: web.Port}
+	if w.severalPorts {
+		key.Port = 0
+	}
+	outcome.State.Destinations[key] = netstate.Destination{Weight: 1, Method: w.method}
 	return outcome, true
 }
 
@@ -44,7 +51,7 @@ func TestProbesFindPeerThatDrops(t *testing.T) {
 		var published gossip.State
 		set := peers.Set{List: []peers.Peer{{Node: "lb-2", MAC: mac2.String(), Live: true}, {Node: "lb-3", MAC: mac3.String(), Live: true}}}
 		c := New(statetest.NewEnv(1, &set), Config{
-			Interface: "eth0", Worker: worker, Sample: worker.sample, Publish: func(change func(*gossip.State)) { change(&published) },
+			Worker: worker, Sample: worker.sample, Publish: func(change func(*gossip.State)) { change(&published) },
 			Connect: func(_ context.Context, _ reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
 				var results []reachability.Result
 				for _, service := range services {
@@ -95,5 +102,14 @@ func TestAssignedPeersFollowTheNodeCyclically(t *testing.T) {
 	}
 	if want := []string{"d", "f", "g", "h", "i", "j", "k", "a"}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestServicesThatCannotAnswerAreOnlyCounted(t *testing.T) {
+	for worker, want := range map[fakeWorker]int{{method: netstate.DR}: 1, {method: netstate.TUN}: 1, {method: netstate.NAT}: 0, {severalPorts: true}: 0} {
+		c := New(statetest.NewEnv(1, &peers.Set{}), Config{Worker: &worker, Sample: worker.sample})
+		if probed, counted := c.servicesToProbe(gossip.MAC{}), c.servicesToCount(); len(probed) != want || len(counted) != 1 {
+			t.Errorf("%+v: probes %v and counts %v, want %d and 1", worker, probed, counted, want)
+		}
 	}
 }

@@ -27,13 +27,7 @@ func Place(pool state.Pool, primary string, networks netstate.Networks, before *
 		anchors = slices.Concat(anchors, pool.Within)
 	}
 
-	// Of two interfaces on one network the first wins, so the primary and those in use come first.
-	used := before.Secondary.Links()
-	p.Connected = slices.Concat(
-		filter(networks, func(n netstate.Network) bool { return n.Link == primary }),
-		filter(networks, func(n netstate.Network) bool { return n.Link != primary && slices.Contains(used, n.Link) }),
-		filter(networks, func(n netstate.Network) bool { return n.Link != primary && !slices.Contains(used, n.Link) }),
-	)
+	p.Connected = distinct(networks, primary, before.Secondary)
 	p.Lost = filter(before.Secondary, func(old netstate.Network) bool {
 		return old.Link != primary && slices.ContainsFunc(anchors, func(addr netip.Addr) bool {
 			now := p.Connected.Of(addr)
@@ -51,6 +45,17 @@ func Place(pool state.Pool, primary string, networks netstate.Networks, before *
 		return before
 	}
 	return p
+}
+
+// distinct keeps one interface for each network: the primary, or else the one in use, or else the first.
+func distinct(networks netstate.Networks, primary string, used netstate.Networks) netstate.Networks {
+	chosen := map[netip.Prefix]netstate.Network{}
+	for _, n := range networks {
+		if other, found := chosen[n.Address.Masked()]; !found || other.Link != primary && (n.Link == primary || slices.Contains(used, n)) {
+			chosen[n.Address.Masked()] = n
+		}
+	}
+	return filter(networks, func(n netstate.Network) bool { return chosen[n.Address.Masked()] == n })
 }
 
 func filter(networks netstate.Networks, keep func(netstate.Network) bool) (kept netstate.Networks) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -370,6 +371,28 @@ func TestBulkWorkWaitsOnlyForFirstAnnouncements(t *testing.T) {
 		urgent.Wait(t.Context())
 		if got := b.Stats().Announced; got != 1000 || time.Since(start) != 0 {
 			t.Errorf("the gate opened after %s and %d announcements, want 1000 without a delay", time.Since(start), got)
+		}
+	})
+}
+
+func TestAllAdvertisementsOfRouterHaveFlag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := startFixture(t, nil)
+		b.MarkRouters([]netip.Addr{vip6})
+		b.Advertise(vip6)
+		synctest.Wait()
+		port := b.net.open(ethernet.IPv6)
+		frames := slices.Concat(port.take(), b.exchange(ethernet.IPv6, ethernet.Request(client, client6, vip6), ethernet.Request(client, netip.Addr{}, vip6)))
+		b.Hold(vip6.Next()) // Keeps the socket open.
+		b.Drop(vip6)
+		err := b.PointTo(vip6, peer)
+		if frames = append(frames, port.take()...); err != nil || len(frames) != 4 {
+			t.Fatalf("sent %d frames, want 4: %v", len(frames), err)
+		}
+		for _, frame := range frames {
+			if p, err := ethernet.DecodeNDP(frame); err != nil || p.Flags&ethernet.Router == 0 {
+				t.Errorf("sent %+v (%v), want the router flag", p, err)
+			}
 		}
 	})
 }
