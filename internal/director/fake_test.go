@@ -208,7 +208,7 @@ type fakeNode struct {
 }
 
 func newNode(number byte) *fakeNode {
-	fake := kerneltest.NewFake()
+	fake := kerneltest.NewFake("eth1")
 	return &fakeNode{
 		Faulty: kerneltest.NewFaulty(fake, errBroken), fake: fake, ipvs: true,
 		secondary: map[string]netdev.Link{}, watchers: map[string]chan netdev.Link{},

@@ -1,8 +1,7 @@
 // Package uplink connects a director to its node's network. Choose selects the primary
 // interface and Place the secondary ones. A Watcher follows the state of each, and Faults evaluates
-// it. Preparer keeps the node configured for VIPs.
-// RouteCache caches the routes to real servers. Watcher and Preparer publish their results in
-// state.View.
+// it. Preparer keeps the node configured for VIPs. RouteCache caches the routes to real servers.
+// Watcher and Preparer publish their results in state.View.
 package uplink
 
 import (
