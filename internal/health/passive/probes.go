@@ -48,7 +48,10 @@ type probeHistory struct {
 func (h *probeHistory) trust(path netstate.Path) trust {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.results[path].trust
+	if result, known := h.results[path]; known {
+		return result.trust
+	}
+	return unverified
 }
 
 // record stores the result of a probe. A failure leaves the trust unchanged, because the server may

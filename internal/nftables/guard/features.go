@@ -59,8 +59,14 @@ func (f Features) withExisting(conn *nftables.Conn) Features {
 			set      string
 			features Features
 		}{
-			{"marks", Marked}, {restrictedSet, Restricted}, {"proxied", Proxied}, {"masqueraded", Masqueraded}, {serversSet, Translated},
-			{rangesPrefix + "marks", Ranges | Marked}, {rangesPrefix + restrictedSet, Ranges | Restricted}, {rangesPrefix + "masqueraded", Ranges | Masqueraded},
+			{"marks", Marked},
+			{restrictedSet, Restricted},
+			{"proxied", Proxied},
+			{"masqueraded", Masqueraded},
+			{serversSet, Translated},
+			{rangesPrefix + "marks", Ranges | Marked},
+			{rangesPrefix + restrictedSet, Ranges | Restricted},
+			{rangesPrefix + "masqueraded", Ranges | Masqueraded},
 		} {
 			if name := used.set + family.Version; !f.Has(used.features) && mayHaveElements(conn, existing, name) {
 				f |= used.features

@@ -39,6 +39,7 @@ var (
 	ProxyWorker = network.Worker(3)
 )
 
+// The ports and addresses of the benchmark.
 const (
 	// Port is the TCP and UDP port of all VIPs.
 	Port = 80
@@ -46,9 +47,11 @@ const (
 	MaxVIPs = 10000
 	// VIPs4 and VIPs6 hold the VIPs. They are outside the LAN, so a route on the client selects the
 	// load balancer.
-	VIPs4, VIPs6 = "10.80.0.0/16", "fd00:80::/64"
+	VIPs4 = "10.80.0.0/16"
+	VIPs6 = "fd00:80::/64"
 	// Pods4 and Pods6 hold the pods.
-	Pods4, Pods6 = "10.244.0.0/16", "fd00:244::/64"
+	Pods4 = "10.244.0.0/16"
+	Pods6 = "fd00:244::/64"
 )
 
 // The numbers of the VIPs that get traffic. Idle VIPs follow them.

@@ -31,19 +31,17 @@ func measure(rounds int, paths []plan.Path) (samples []plan.Sample, err error) {
 	if err := setRealTime(0, 1); err != nil {
 		return nil, err
 	}
-	for range rounds {
-		for _, workload := range plan.Workloads() {
-			for _, path := range append([]plan.Path{plan.Direct()}, paths...) {
-				if path.TCPOnly && workload == plan.Datagram {
-					continue
+	for _, workload := range slices.Repeat(plan.Workloads(), rounds) {
+		for _, path := range append([]plan.Path{plan.Direct()}, paths...) {
+			if path.TCPOnly && workload == plan.Datagram {
+				continue
+			}
+			for _, f := range plan.Families() {
+				instructions, err := sample(path, workload, f, operations)
+				if err != nil {
+					return nil, err
 				}
-				for _, f := range plan.Families() {
-					instructions, err := sample(path, workload, f, operations)
-					if err != nil {
-						return nil, err
-					}
-					samples = append(samples, plan.Sample{Path: path.Name, Workload: workload, Family: f, Instructions: instructions})
-				}
+				samples = append(samples, plan.Sample{Path: path.Name, Workload: workload, Family: f, Instructions: instructions})
 			}
 		}
 	}
