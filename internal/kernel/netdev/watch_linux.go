@@ -179,7 +179,7 @@ func (w *watchedLink) concerns(update netlink.LinkUpdate) bool {
 	if named && update.Header.Type == unix.RTM_NEWLINK {
 		w.follow(attrs)
 	}
-	return attrs.Index == w.index || attrs.Index == w.master || w.stacked && update.Link.Type() == "bond"
+	return attrs.Index == w.index || attrs.Index == w.master || w.stacked && update.Type() == "bond"
 }
 
 func (w *watchedLink) follow(attrs *netlink.LinkAttrs) {
