@@ -85,8 +85,9 @@ type DirectorPoolSpec struct {
 	// +required
 	NodeSelector metav1.LabelSelector `json:"nodeSelector"`
 
-	// interface is the network interface on which VIPs are announced. Defaults to the interface
-	// whose subnet contains the first allowed address.
+	// interface is the network interface on which all VIPs are announced. If omitted, each VIP is
+	// announced on the interface whose network contains it and the start of an allowed range. Other
+	// VIPs use the interface of the first such range.
 	// +optional
 	Interface *Interface `json:"interface,omitempty"`
 

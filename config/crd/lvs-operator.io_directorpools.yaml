@@ -568,8 +568,9 @@ spec:
                 type: string
               interface:
                 description: |-
-                  interface is the network interface on which VIPs are announced. Defaults to the interface
-                  whose subnet contains the first allowed address.
+                  interface is the network interface on which all VIPs are announced. If omitted, each VIP is
+                  announced on the interface whose network contains it and the start of an allowed range. Other
+                  VIPs use the interface of the first such range.
                 properties:
                   name:
                     description: name is the name of the interface. It must be the

@@ -71,6 +71,7 @@ type agentInfo struct {
 	// problem is why the node forwards nothing.
 	problem     string
 	serviceDNAT bool
+	portRanges  bool
 }
 
 func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
@@ -81,6 +82,7 @@ func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
 		pods:        make(map[types.UID]struct{}, len(status.HandedOnPods)),
 		problem:     status.HandOnProblem,
 		serviceDNAT: slices.Contains(status.Capabilities, v1alpha1.CapabilityServiceDNAT),
+		portRanges:  slices.Contains(status.Capabilities, v1alpha1.CapabilityPortRanges),
 	}
 	for _, text := range status.VirtualServers {
 		if namespace, name, ok := strings.Cut(text, "/"); ok {

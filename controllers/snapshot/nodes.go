@@ -159,9 +159,10 @@ func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) node
 	}
 	change := nodeChange{
 		// The node's addresses affect all workloads, because plans may identify nodes by address.
-		allWorkloads: !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || old.serviceDNAT != info.serviceDNAT,
-		forwarded:    symmetricDifference(old.forwarded, info.forwarded),
-		pods:         symmetricDifference(old.pods, info.pods),
+		allWorkloads: !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || old.serviceDNAT != info.serviceDNAT ||
+			old.portRanges != info.portRanges,
+		forwarded: symmetricDifference(old.forwarded, info.forwarded),
+		pods:      symmetricDifference(old.pods, info.pods),
 	}
 	if existed != exists || change.allWorkloads || len(change.forwarded)+len(change.pods) > 0 {
 		n.planNodes = nil
@@ -284,7 +285,7 @@ func (n *NodeStore) agentNodes() map[string]plan.Node {
 		for name, agent := range n.agents {
 			n.planNodes[name] = plan.Node{
 				Addresses: agent.host.addrs, Internal: n.nodes[name].internal,
-				Forwards: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT,
+				Forwards: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT, PortRanges: agent.portRanges,
 			}
 		}
 	}

@@ -43,6 +43,7 @@ func examplePlan() plan.Desired {
 		Policies: map[netstate.ServiceKey]*plan.Policy{service: {
 			Quiesce: true, DrainTimeout: time.Minute, SlowStart: 30 * time.Second, Scale: 100, Quorum: 200, Hysteresis: 50,
 			Sorry: netip.MustParseAddr("192.168.11.250"), Proxied: true, Overrule: true,
+			SorryPort: 81, HostMethod: netstate.NAT, SeveralPorts: true, NoEjection: true,
 		}},
 		Unready:   map[netstate.DestinationKey]string{destination: "its pod is not Ready"},
 		Delivered: map[netstate.DestinationKey]plan.Delivered{destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true}},

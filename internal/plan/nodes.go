@@ -36,6 +36,9 @@ func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwa
 	if node.Problem != "" {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "node %s: %s", pod.Node, node.Problem)
 	}
+	if !node.PortRanges && vs.HasFixedPorts() {
+		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s does not support endPort or persistence.scope; upgrade it", pod.Node)
+	}
 	if _, forwards := node.Forwards[vs.Name]; !forwards {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s is not forwarding connections for this VirtualServer yet", pod.Node)
 	}

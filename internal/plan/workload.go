@@ -39,6 +39,8 @@ type Node struct {
 	Problem string
 	// ServiceDNAT means that its agent has enabled v1alpha1.CapabilityServiceDNAT.
 	ServiceDNAT bool
+	// PortRanges means that its agent has v1alpha1.CapabilityPortRanges.
+	PortRanges bool
 }
 
 // Endpoint is one address of an EndpointSlice.

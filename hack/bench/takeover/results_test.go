@@ -80,7 +80,7 @@ func TestOpenResultsRejectsCorruptFile(t *testing.T) {
 }
 
 func TestScheduleAlternatesSystems(t *testing.T) {
-	o, err := parse([]string{"--rounds=2", "--events=backend-rst,node-crash", "--systems=ours,keepalived-tuned", "--schedulers=wrr,mh"}, io.Discard)
+	o, err := parse([]string{"--rounds=2", "--events=backend-rst,node-crash", "--systems=ours,keepalived-classic", "--schedulers=wrr,mh"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,10 +89,10 @@ func TestScheduleAlternatesSystems(t *testing.T) {
 		got = append(got, r.String())
 	}
 	want := []string{
-		"keepalived-tuned, node-crash, round 1", "ours wrr, node-crash, round 1", "ours mh, node-crash, round 1",
-		"keepalived-tuned, backend-rst, round 1", "ours wrr, backend-rst, round 1",
-		"keepalived-tuned, node-crash, round 2", "ours wrr, node-crash, round 2", "ours mh, node-crash, round 2",
-		"keepalived-tuned, backend-rst, round 2", "ours wrr, backend-rst, round 2",
+		"keepalived-classic, node-crash, round 1", "ours wrr, node-crash, round 1", "ours mh, node-crash, round 1",
+		"keepalived-classic, backend-rst, round 1", "ours wrr, backend-rst, round 1",
+		"keepalived-classic, node-crash, round 2", "ours wrr, node-crash, round 2", "ours mh, node-crash, round 2",
+		"keepalived-classic, backend-rst, round 2", "ours wrr, backend-rst, round 2",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("schedule (-want +got):\n%s", diff)
