@@ -64,18 +64,22 @@ type Forwarder struct {
 	// OnApplied receives the plan after each successful sync. It must not block.
 	OnApplied func(nodeplan.Plan)
 
-	// applied is the plan in the kernel, and capabilities are those that it was computed with.
-	// programmed is false until a plan has been applied.
-	applied      nodeplan.Plan
-	capabilities []v1alpha1.Capability
-	programmed   bool
-
+	lastSync
 	guard     removal.Guard
 	linger    lingerTracker
 	checks    podChecks
 	senders   tunnelSenders
 	cilium    ciliumMonitor
 	conntrack conntrackMonitor
+}
+
+// lastSync is the result of the last successful sync.
+type lastSync struct {
+	// applied is the plan in the kernel, and capabilities are those that it was computed with.
+	// programmed is false until a plan has been applied.
+	applied      nodeplan.Plan
+	capabilities []v1alpha1.Capability
+	programmed   bool
 }
 
 // sync plans and applies the last hop. It returns how soon to sync again, or 0.

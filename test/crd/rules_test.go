@@ -141,9 +141,9 @@ func TestReorderingAddressesIsNotAChange(t *testing.T) {
 // uses by default.
 func TestUnknownFieldsAreRejected(t *testing.T) {
 	for _, patch := range []string{
-		`{spec: {sorryServer: {address: 192.168.11.150, port: 8080}}}`,
+		`{spec: {sorryServer: {address: 192.168.11.150, weight: 2}}}`,
 		`{spec: {podSelector: {matchFields: []}}}`,
-		`{spec: {ports: [{port: 80, endPort: 8080}]}}`,
+		`{spec: {ports: [{port: 80, lastPort: 8080}]}}`,
 		`{spec: {realServers: [{address: 192.168.11.135, upperThreshold: 1}]}}`,
 		`{spec: {healthChecks: [{type: TCP, http2: {}}]}}`,
 	} {
