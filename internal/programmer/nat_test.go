@@ -71,7 +71,7 @@ func TestGuardKnowsEachNATDestinationThroughout(t *testing.T) {
 		for _, step := range []func(){
 			func() { b.Program(translated(vip1, rs1)) },
 			func() { b.Program(translated(vip2, rs2)) },
-			func() { b.Adopt(b.Forget()) }, // A restart.
+			func() { keys := b.Forget(); b.runBatch(t.Context(), keys...); b.Adopt(keys) }, // A restart.
 			func() { b.Program(translated(vip1, rs1)) },
 			func() { b.Program(translated(vip2, rs1)) },
 		} {

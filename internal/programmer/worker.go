@@ -145,6 +145,18 @@ func (w *Worker) runBatch(ctx context.Context, keys ...netstate.Key) {
 	jobs := w.startJobs(keys, w.settings)
 	w.mu.Unlock()
 
+	// After Forget the queue may still hold keys, and an empty Store says nothing about the kernel.
+	if len(jobs) > 0 {
+		w.runJobs(ctx, jobs, start)
+	}
+
+	w.mu.Lock()
+	w.batch = nil
+	w.mu.Unlock()
+	w.drift.setBatch(nil)
+}
+
+func (w *Worker) runJobs(ctx context.Context, jobs []*job, start time.Time) {
 	guardErr := w.syncTranslation(ctx)
 	w.reconciler.apply(ctx, jobs)
 	w.reconciler.checkTranslated(ctx, jobs, guardErr)
@@ -153,11 +165,6 @@ func (w *Worker) runBatch(ctx context.Context, keys ...netstate.Key) {
 		w.finish(ctx, j, start)
 	}
 	_ = w.syncTranslation(ctx) // It only removes unused entries, and the next batch retries.
-
-	w.mu.Lock()
-	w.batch = nil
-	w.mu.Unlock()
-	w.drift.setBatch(nil)
 }
 
 // finish stores the outcome of a job and schedules the key's next reconcile.
