@@ -62,6 +62,7 @@ func followsReadinessPage(t *testing.T, r *rigtest.Rig) {
 	rigtest.Respond(t, network.RS2, port)
 	r.Serve(t, rigtest.Web(name, vip, func(spec *v1alpha1.VirtualServerSpec) {
 		spec.Ports = []v1alpha1.Port{{Port: 82}}
+		spec.OnFailure = v1alpha1.OnFailureQuiesce // Remove would reset a request that is in progress.
 		spec.HealthChecks = []v1alpha1.HealthCheck{{
 			Name: "ready", Type: v1alpha1.HealthCheckHTTP, HTTP: &v1alpha1.HTTPCheck{Path: "/readyz"},
 			Interval: seconds(1), Timeout: seconds(5), FailureThreshold: 2,
