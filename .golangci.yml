@@ -135,6 +135,10 @@ linters:
             - {pkg: sigs.k8s.io/controller-runtime, desc: "no Kubernetes here"}
             - {pkg: github.com/lvs-operator/lvs-operator/internal/kernel, desc: "only internal/director combines these packages"}
             - {pkg: github.com/vishvananda/netlink, desc: "use internal/kernel"}
+        bgp:
+          files: ["**/*.go", "!**/internal/bgp/speaker/*.go"]
+          deny:
+            - {pkg: github.com/osrg/gobgp, desc: "use internal/bgp/speaker"}
         gossip:
           files: ["**/internal/gossip/**/*.go"]
           deny:

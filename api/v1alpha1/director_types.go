@@ -72,8 +72,8 @@ type DirectorSpec struct {
 type DirectorStatus struct {
 	// conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
 	// KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
-	// InterfacesReady and GatewaysReady. The active director writes Alive for all directors. While
-	// Alive is False, the rest of the status is stale.
+	// InterfacesReady, GatewaysReady, RoutesAdvertised and TablesMatch. The active director writes Alive
+	// for all directors. While Alive is False, the rest of the status is stale.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16
@@ -119,6 +119,12 @@ type DirectorStatus struct {
 	// +kubebuilder:validation:MaxItems=64
 	// +optional
 	SecondaryInterfaces []SecondaryInterface `json:"secondaryInterfaces,omitempty"`
+
+	// bgpPeers are the director's sessions with the peers that select its node.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	// +optional
+	BGPPeers []BGPPeerStatus `json:"bgpPeers,omitempty"`
 
 	// version is the version of the director's program, such as v0.1.0. Directors of earlier
 	// versions leave it empty.

@@ -100,6 +100,11 @@ type DirectorPoolSpec struct {
 	// +optional
 	Gateways []Gateway `json:"gateways,omitempty"`
 
+	// bgp makes the directors advertise each VIP to routers as a host route, in addition to ARP and
+	// NDP. VIPs may then be on any network, and all directors forward those whose scheduler is mh.
+	// +optional
+	BGP *BGP `json:"bgp,omitempty"`
+
 	// allow grants VIPs and real servers to namespaces. Anything that no entry grants is rejected,
 	// so that users cannot take over arbitrary addresses on the network. With no entries, all
 	// VirtualServers are rejected.

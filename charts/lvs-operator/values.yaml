@@ -167,6 +167,12 @@ pool:
   interface: ""
   # spec.gateways of the DirectorPool, for the forwarding method NAT. Example: [{address: 10.0.0.1}].
   gateways: []
+  # spec.bgp of the DirectorPool. Example:
+  #
+  #   bgp:
+  #     localASN: 64513
+  #     peers: [{name: router, address: 192.168.11.1, asn: 64512}]
+  bgp: {}
   # spec.election of the DirectorPool. Example:
   #
   #   election:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -30,13 +31,15 @@ import (
 type member struct{ c *cluster }
 
 // Join implements directorcontroller.Member.
-func (m member) Join(pool v1alpha1.DirectorPool) {
+func (m member) Join(pool v1alpha1.DirectorPool, nodeLabels map[string]string) {
 	url := ""
 	if pool.Spec.Notify != nil {
 		url = pool.Spec.Notify.URL
 	}
 	m.c.notifications.SetURL(url)
-	m.c.director.Join(poolOf(pool))
+	settings := poolOf(pool)
+	settings.BGP = bgpOf(pool.Spec.BGP, nodeLabels)
+	m.c.director.Join(settings)
 }
 
 // Leave implements directorcontroller.Member.
@@ -129,8 +132,13 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 		}
 	}
 	p.c.nat.Annotate(addr, &address)
-	addLocation(&address, p.c.director.Locate(addr), p.c.options.node)
+	location := p.c.director.Locate(addr)
+	addLocation(&address, location, p.c.options.node)
 	switch role := p.c.director.Role(int(address.Group)); {
+	case role.Leader && location.Unrouted:
+		address.Failure = cmp.Or(address.Failure, conditions.Failure{
+			Reason: v1alpha1.ReasonNoBGPSession, Message: "the active director " + p.c.options.node + " has no BGP session for the family of this address",
+		})
 	case p.c.director.Announces(addr):
 		address.Director = p.c.options.node
 	case !role.Leader && role.Holder != p.c.options.node:

@@ -23,9 +23,12 @@ import (
 	directorcontroller "github.com/lvs-operator/lvs-operator/controllers/director"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/controllers/virtualserver"
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
+	"github.com/lvs-operator/lvs-operator/internal/bgp/speaker"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
@@ -93,6 +96,9 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		KubeProxyExcludesVIPs: o.kubeProxyExcludesVIPs,
 		Metrics:               metrics.Registry,
 		Log:                   log,
+		BGP: func(ctx context.Context, id bgp.Identity, changed func()) (routes.Speaker, error) {
+			return speaker.Start(ctx, id, log, changed)
+		},
 	})
 	c.nat = natcheck.New(natcheck.Config{
 		Node: o.node, Plans: c.director.Plans.Worker.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
@@ -171,6 +177,9 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		},
 		&directorcontroller.GossipKeys{
 			Client: mgr.GetClient(), Namespace: c.options.namespace, Director: c.director, Events: recorder,
+		},
+		&directorcontroller.BGPPasswords{
+			Reader: mgr.GetClient(), Live: c.live, Namespace: c.options.namespace, Set: c.director.SetBGPPasswords,
 		},
 		&directorcontroller.Reporter{
 			Client: mgr.GetClient(), Live: c.live, Node: c.options.node, Director: member{c}, Changed: own, Events: recorder, Now: time.Now,

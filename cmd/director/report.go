@@ -58,6 +58,7 @@ func outcomeOf(s director.Status) conditions.DirectorOutcome {
 		SyncAddress: s.Sync.Source,
 		Syncing:     syncingOf(s),
 		Interfaces:  interfacesOf(s),
+		Routing:     routingOf(s),
 	}
 	if s.NeedsMarks {
 		outcome.KubeProxyMode = v1alpha1.KubeProxyIPVS

@@ -115,6 +115,66 @@ spec:
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
+              bgpPeers:
+                description: bgpPeers are the director's sessions with the peers that
+                  select its node.
+                items:
+                  description: BGPPeerStatus is the state of a director's session
+                    with one router.
+                  properties:
+                    address:
+                      description: address is the router's address, if it is known.
+                      maxLength: 45
+                      type: string
+                    bfd:
+                      description: bfd is Up, Down, or PortTaken if another program
+                        on the node uses BFD. It is empty without BFD.
+                      maxLength: 32
+                      type: string
+                    families:
+                      description: families are the families that both sides support
+                        and for which the director has a next hop.
+                      items:
+                        description: BGPFamily is an address family.
+                        enum:
+                        - IPv4
+                        - IPv6
+                        type: string
+                      maxItems: 2
+                      type: array
+                      x-kubernetes-list-type: set
+                    lastError:
+                      description: lastError is why the last session or attempt failed.
+                        It stays after the session has recovered.
+                      maxLength: 512
+                      type: string
+                    name:
+                      description: name is the peer's name in the DirectorPool.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    routes:
+                      description: routes is the number of VIPs that are advertised
+                        to the router. Its policy may reject them.
+                      format: int32
+                      minimum: 0
+                      type: integer
+                    since:
+                      description: since is when the session was established or lost,
+                        or when the director first tried to connect.
+                      format: date-time
+                      type: string
+                    state:
+                      description: state is Established, Connecting, or Idle if the
+                        director cannot attempt to connect.
+                      maxLength: 32
+                      type: string
+                  required:
+                  - name
+                  type: object
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               capabilities:
                 description: |-
                   capabilities are the behaviors that this director's version supports. Agents enable a
@@ -133,8 +193,8 @@ spec:
                 description: |-
                   conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
                   KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
-                  InterfacesReady and GatewaysReady. The active director writes Alive for all directors. While
-                  Alive is False, the rest of the status is stale.
+                  InterfacesReady, GatewaysReady, RoutesAdvertised and TablesMatch. The active director writes Alive
+                  for all directors. While Alive is False, the rest of the status is stale.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

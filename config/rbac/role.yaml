@@ -60,7 +60,7 @@ rules:
   resourceNames: [lvs-operator-director]
   verbs: [get]
 # The gossip keys. The first director creates the Secret, and resourceNames cannot restrict create
-# requests. Directors cannot read any other Secret.
+# requests.
 - apiGroups: [""]
   resources: [secrets]
   resourceNames: [lvs-gossip]
@@ -68,3 +68,8 @@ rules:
 - apiGroups: [""]
   resources: [secrets]
   verbs: [create]
+# The passwords of BGP peers. Directors cannot read any other Secret.
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [lvs-bgp]
+  verbs: [get]

@@ -58,7 +58,7 @@ type member struct {
 	decided bool
 }
 
-func (m *member) Join(pool v1alpha1.DirectorPool) {
+func (m *member) Join(pool v1alpha1.DirectorPool, _ map[string]string) {
 	m.pool, m.marked, m.decided, m.joined = pool.Name, true, true, append(m.joined, pool.Name)
 }
 

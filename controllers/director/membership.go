@@ -1,6 +1,6 @@
 // Package director holds the controllers that connect a director process to the API server. Start
 // with [Membership], which chooses the node's pool. [Peers] lists the other directors, [GossipKeys]
-// provides the gossip keys, [Reporter] maintains the node's Director object, and [Alive] maintains
+// and [BGPPasswords] provide secrets, [Reporter] maintains the node's Director object, and [Alive] maintains
 // the Alive condition of all Directors in the pool.
 package director
 
@@ -33,7 +33,7 @@ const missingPoolGrace = 30 * time.Second
 // Member is the local director.
 type Member interface {
 	// Join joins the pool, or applies its new settings.
-	Join(v1alpha1.DirectorPool)
+	Join(pool v1alpha1.DirectorPool, nodeLabels map[string]string)
 	// Leave stops forwarding and cleans up the node. It must be retried after an error.
 	Leave(ctx context.Context) error
 	// PoolName returns the current pool, or "".
@@ -86,7 +86,11 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 			return reconcile.Result{}, fmt.Errorf("leaving pool %q for %s: %w", current, pool.Name, err)
 		}
 	}
-	m.Member.Join(*pool)
+	var node corev1.Node
+	if err := m.Reader.Get(ctx, types.NamespacedName{Name: m.Node}, &node); err != nil {
+		return reconcile.Result{}, fmt.Errorf("reading node %s: %w", m.Node, err)
+	}
+	m.Member.Join(*pool, node.Labels)
 	return reconcile.Result{}, nil
 }
 

@@ -204,7 +204,8 @@ func secondaryOf(director *v1alpha1.Director) (all []peers.Interface) {
 
 func impaired(director *v1alpha1.Director) bool {
 	return meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionFullyProgrammed) ||
-		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionInterfacesReady)
+		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionInterfacesReady) ||
+		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionRoutesAdvertised)
 }
 
 // cold reports whether a director's connection sync is still catching up. A director whose sync has

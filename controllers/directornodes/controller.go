@@ -151,15 +151,34 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 			continue
 		}
 		ch.count = c.Count
-		anywhere = anywhere || pools.Items[i].Spec.Interface != nil
-		for _, rule := range pools.Items[i].Spec.Allow {
-			addresses = append(addresses, iprange.ParseAll(rule.Addresses)...)
-		}
+		needed, unrestricted := neededNetworks(&pools.Items[i].Spec, networks)
+		addresses, anywhere = append(addresses, needed...), anywhere || unrestricted
 	}
 	ch.canAnnounce = func(node string) bool {
 		return anywhere || len(networks) == 0 || slices.ContainsFunc(networks[node], func(network netip.Prefix) bool { return overlapsAny(network, addresses) })
 	}
 	return ch, nil
+}
+
+// neededNetworks returns the addresses on whose networks a pool's directors must be, unless they can
+// be anywhere. With BGP and no node beside the VIPs, the first peer that is beside a node decides.
+func neededNetworks(spec *v1alpha1.DirectorPoolSpec, networks map[string][]netip.Prefix) (addresses iprange.Ranges, anywhere bool) {
+	for _, rule := range spec.Allow {
+		addresses = append(addresses, iprange.ParseAll(rule.Addresses)...)
+	}
+	all := slices.Concat(slices.Collect(maps.Values(networks))...)
+	besideNode := func() bool {
+		return slices.ContainsFunc(all, func(network netip.Prefix) bool { return overlapsAny(network, addresses) })
+	}
+	if spec.BGP == nil || besideNode() {
+		return addresses, spec.Interface != nil
+	}
+	for _, peer := range spec.BGP.Peers {
+		if addresses = iprange.ParseAll([]v1alpha1.AddressRange{v1alpha1.AddressRange(peer.Address)}); besideNode() {
+			return addresses, false
+		}
+	}
+	return nil, true
 }
 
 // overlapsAny reports whether a network contains an address of one of the ranges.

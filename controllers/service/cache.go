@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -154,6 +155,9 @@ func trimService(service *corev1.Service) {
 func trimServer(vs *v1alpha1.VirtualServer) {
 	kept := identity(&vs.ObjectMeta)
 	kept.Labels = pick(vs.Labels, v1alpha1.LabelService)
+	if scheduler, found := vs.Annotations[annotationScheduler]; found {
+		kept.Annotations = map[string]string{annotationScheduler: strings.Clone(truncate(scheduler, 16))}
+	}
 	if owner := metav1.GetControllerOf(vs); owner != nil && owner.Kind == "Service" && len(owner.APIVersion)+len(owner.Name)+len(owner.UID) <= maxNameBytes {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}

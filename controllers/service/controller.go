@@ -144,6 +144,8 @@ type serviceView struct {
 	proxyPools map[string]bool
 	// unguardedPools cannot forward port ranges.
 	unguardedPools map[string]bool
+	// spreadingPools use the scheduler mh.
+	spreadingPools map[string]bool
 	// problems are the invalid parts of the Service's request.
 	problems []ipam.Problem
 }
@@ -158,13 +160,7 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 	}
 	if err == nil {
 		view.service = &service
-		if view.proxyPools, err = c.internalProxyPools(ctx, &service); err != nil {
-			return nil, err
-		}
-		if view.unguardedPools, err = c.unguardedPools(ctx); err != nil {
-			return nil, err
-		}
-		if view.proxyReason, err = c.whyProxied(ctx, &service); err != nil {
+		if err := c.readPools(ctx, view); err != nil {
 			return nil, err
 		}
 	}
@@ -178,6 +174,21 @@ func (c *Controller) read(ctx context.Context, reader client.Reader, name types.
 		}
 	}
 	return view, nil
+}
+
+// readPools adds how each pool would forward the view's Service.
+func (c *Controller) readPools(ctx context.Context, view *serviceView) (err error) {
+	if view.proxyPools, err = c.internalProxyPools(ctx, view.service); err != nil {
+		return err
+	}
+	if view.unguardedPools, err = unguardedPools(ctx, c.Client); err != nil {
+		return err
+	}
+	if view.spreadingPools, err = spreadingPools(ctx, c.Client); err != nil {
+		return err
+	}
+	view.proxyReason, err = c.whyProxied(ctx, view.service)
+	return err
 }
 
 // readLive is like read, but bypasses the cache, and refreshes the Service's AddressClaims too.

@@ -73,7 +73,7 @@ func kubeProxyUsesRules(directors []v1alpha1.Director) bool {
 }
 
 // proxyModeChanged returns all Services with an address when a director reports another mode of
-// kube-proxy.
+// kube-proxy, or gains or loses the scheduler mh.
 func (c *Controller) proxyModeChanged(before, after *v1alpha1.Director) []types.NamespacedName {
 	modeOf := func(director *v1alpha1.Director) v1alpha1.KubeProxyMode {
 		if director == nil {
@@ -81,7 +81,7 @@ func (c *Controller) proxyModeChanged(before, after *v1alpha1.Director) []types.
 		}
 		return director.Status.KubeProxyMode
 	}
-	if modeOf(before) == modeOf(after) {
+	if modeOf(before) == modeOf(after) && rulesOutMaglev(before) == rulesOutMaglev(after) {
 		return nil
 	}
 	return c.claims.holders()

@@ -27,9 +27,9 @@ const (
 )
 
 // unguardedPools returns the pools that disable the guard.
-func (c *Controller) unguardedPools(ctx context.Context) (map[string]bool, error) {
+func unguardedPools(ctx context.Context, reader client.Reader) (map[string]bool, error) {
 	var pools v1alpha1.DirectorPoolList
-	if err := c.Client.List(ctx, &pools, client.UnsafeDisableDeepCopy); err != nil {
+	if err := reader.List(ctx, &pools, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, fmt.Errorf("listing DirectorPools: %w", err)
 	}
 	unguarded := map[string]bool{}

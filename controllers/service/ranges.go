@@ -50,7 +50,7 @@ func (c *Controller) allocator(ctx context.Context) (ipam.Allocator, error) {
 			rule := &pools.Items[i].Spec.Allow[j]
 			if forServices(rule) {
 				source := c.source(ctx, pools.Items[i].Name, rule, namespaces)
-				if pools.Items[i].Spec.Interface == nil && len(nets) > 0 {
+				if pools.Items[i].Spec.Interface == nil && pools.Items[i].Spec.BGP == nil && len(nets) > 0 {
 					nets.restrict(&source, rule)
 				}
 				allocator.Sources = append(allocator.Sources, source)

@@ -62,6 +62,9 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 	} else if view.proxyPools[pool] {
 		vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
 	}
+	if view.spreadingPools[pool] {
+		spread(vs)
+	}
 	view.keepRanges(&vs.Spec, existing)
 	return vs
 }
@@ -83,6 +86,7 @@ func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	vs.Spec.Ports, vs.Spec.ServiceName, vs.Spec.Persistence = desired.Spec.Ports, desired.Spec.ServiceName, desired.Spec.Persistence
 	vs.Spec.SourceRanges = desired.Spec.SourceRanges
 	vs.Spec.ForwardingMethod, vs.Spec.InternalClients = desired.Spec.ForwardingMethod, desired.Spec.InternalClients
+	updateScheduler(vs, desired)
 	return !equality.Semantic.DeepEqual(before, vs)
 }
 

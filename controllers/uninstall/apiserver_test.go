@@ -40,7 +40,7 @@ type fakeMember struct {
 	pool   string
 }
 
-func (l *fakeMember) Join(pool v1alpha1.DirectorPool) {
+func (l *fakeMember) Join(pool v1alpha1.DirectorPool, _ map[string]string) {
 	l.pool = pool.Name
 	close(l.joined)
 }

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -31,7 +32,7 @@ const Version = 5
 type Checkpoint struct {
 	Pool     string `json:"pool"`
 	NodeName string `json:"nodeName"`
-	// Node holds the pool's node-wide settings. It and the next six fields make up a state.Pool.
+	// Node holds the pool's node-wide settings. It and the next seven fields make up a state.Pool.
 	Node           netstate.Node        `json:"node"`
 	Within         []netip.Addr         `json:"within,omitempty"`
 	Gateways       []netip.Addr         `json:"gateways,omitempty"`
@@ -39,6 +40,7 @@ type Checkpoint struct {
 	Election       Election             `json:"election"`
 	Gossip         peers.GossipSettings `json:"gossip"`
 	ConnectionSync state.ConnectionSync `json:"connectionSync,omitzero"`
+	BGP            *bgp.Settings        `json:"bgp,omitempty"`
 
 	Keys   []Key        `json:"keys,omitempty"`
 	Groups []Group      `json:"groups,omitempty"`

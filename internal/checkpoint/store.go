@@ -25,7 +25,7 @@ type Store struct {
 	dir    string
 	log    *slog.Logger
 	writer atomic.Pointer[Writer]
-	// keysMu serializes SaveKeys.
+	// keysMu serializes SaveKeys and SavePasswords.
 	keysMu sync.Mutex
 }
 

@@ -71,6 +71,8 @@ type DirectorOutcome struct {
 	Interfaces Interfaces
 	// Gateways has an entry for each gateway of the pool: why it cannot be announced, or the zero Failure.
 	Gateways []Failure
+	// Routing is nil if the pool does not use BGP.
+	Routing *Routing
 }
 
 // IPVS is the availability of IPVS in the kernel.
@@ -125,6 +127,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.connectionsSynced(in.Syncing)
 	set.interfacesReady(in.Interfaces)
 	set.gatewaysReady(in.Gateways)
+	bgpPeers := set.routing(in.Routing)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode:       in.KubeProxyMode,
 		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges},
@@ -132,6 +135,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		Interface:           in.Interface,
 		MAC:                 in.MAC,
 		SecondaryInterfaces: in.Interfaces.Secondary,
+		BGPPeers:            bgpPeers,
 		Version:             shorten(in.Version, 64),
 		KernelVersion:       shorten(in.KernelVersion, 64),
 		Schedulers:          slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),

@@ -8,13 +8,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/plans"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -63,9 +63,8 @@ type Config struct {
 	Node, Instance string
 	Kernel         NodeKernel
 	Network        Network
-	// Advertisers create optional advertisers that are not tied to a link, such as a routing
-	// protocol. Each runs for as long as the director is in one pool.
-	Advertisers []func() advertise.Advertiser
+	// BGP is called only for a pool that uses BGP.
+	BGP routes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
 	Leases    election.Leases
 	Namespace string

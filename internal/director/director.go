@@ -5,7 +5,7 @@
 //   - plans: the path of a VIP's plan into the kernel
 //   - peers, peerhealth: the other directors, gossip and shared health results
 //   - roles: the elections, and the roles that result from them
-//   - advertise: which VIPs to advertise, through any number of Advertisers
+//   - advertise, routes: which VIPs to advertise by ARP and NDP, and by BGP
 //   - uplink: the announcement interfaces and the preparation of the node
 //   - l2, arpprobe, selfcheck, checks: ARP and NDP policy, and probes on a link
 //   - handoff: the relay and connection sync
@@ -24,6 +24,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
@@ -31,6 +32,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/plans"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -54,6 +56,8 @@ type shared struct {
 	checks  checks.Checks
 	store   *checkpoint.Store
 	metrics *metrics
+	// passwords are those of BGP peers. They are nil until they are known.
+	passwords atomic.Pointer[map[string][]byte]
 	// Urgent is held during first announcements. Bulk work waits for it.
 	Urgent wakeup.Gate
 }
@@ -101,6 +105,12 @@ func New(cfg Config) *Director {
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})
 	d.Plans.Worker.SetUrgent(&d.Urgent)
+	cfg.Metrics.MustRegister(routes.Collector(func() (string, *routes.Status) {
+		if s := d.current(); s != nil {
+			return s.name, s.routes.Status()
+		}
+		return "", &routes.Status{}
+	}))
 	return d
 }
 
@@ -145,6 +155,7 @@ func (d *Director) load(ctx context.Context) {
 		// Without the API server, only gossip shows who announces the VIPs.
 		d.peers.SetKeys(d.store.LoadKeys(c.Pool))
 	}
+	d.passwords.CompareAndSwap(nil, new(d.store.LoadPasswords(c.Pool)))
 	if d.pool == nil {
 		// The election and the interface need not wait for the API server.
 		d.pool = new(c.Settings())
@@ -201,6 +212,7 @@ func (d *Director) runSessions(ctx context.Context) {
 		}
 		d.store.Open(s.name, d.snapshot)
 		d.saveKeys(s.name)
+		d.store.SavePasswords(s.name, d.bgpPasswords)
 		sessionCtx, cancel := context.WithCancel(ctx)
 		go func() {
 			defer close(s.done)
@@ -259,6 +271,7 @@ func (d *Director) current() *session {
 func (d *Director) vipChanged(key netstate.Key) {
 	if s := d.current(); s != nil {
 		s.vips.Sync(key)
+		s.routes.Recheck(key)
 		s.relay.UpdateVIP(key.Addr)
 		s.env.Reevaluate()
 	}

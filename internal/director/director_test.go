@@ -1,17 +1,13 @@
 package director
 
 import (
-	"context"
 	"maps"
 	"net/netip"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -414,49 +410,6 @@ func TestDeadDirectorsKernelIsOverriddenAndReported(t *testing.T) {
 		if got := p.Status().Conflicts; got != nil || p.changes() == changes {
 			t.Errorf("a minute later: conflicts = %+v, %d status changes", got, p.changes()-changes)
 		}
-	})
-}
-
-// recorder is an Advertiser that keeps the last call for each VIP, and the last View.
-type recorder struct {
-	calls sync.Map
-	view  atomic.Pointer[state.View]
-}
-
-func (r *recorder) record(call string, vips []netip.Addr) {
-	for _, vip := range vips {
-		r.calls.Store(vip, call)
-	}
-}
-
-func (r *recorder) Run(ctx context.Context) error { <-ctx.Done(); return nil }
-func (r *recorder) Advertise(vips ...netip.Addr)  { r.record("Advertise", vips) }
-func (r *recorder) Hold(vips ...netip.Addr)       { r.record("Hold", vips) }
-func (r *recorder) Drop(vips ...netip.Addr)       { r.record("Drop", vips) }
-func (r *recorder) Update(view *state.View)       { r.view.Store(view) }
-
-func TestInjectedAdvertiserFollowsRoleAndStanding(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l, r := &fakeLeases{}, &recorder{}
-		p := startAs(t, "lb-1", newNode(11), l, t.TempDir(), func(c *Config) {
-			c.Advertisers = []func() advertise.Advertiser{func() advertise.Advertiser { return r }}
-		})
-		want := func(call string, cordoned bool) {
-			t.Helper()
-			if got, _ := r.calls.Load(vip1.Addr); got != call || r.view.Load().Standing.Cordoned != cordoned {
-				t.Errorf("last call %v with %+v, want %s and cordoned %t", got, r.view.Load().Standing, call, cordoned)
-			}
-		}
-		p.Join(pool())
-		p.plan(vip1)
-		advance(5 * time.Second)
-		want("Advertise", false)
-		l.takeAs("lb-2", "10")
-		p.SetPeers(peers.Rank{Cordoned: true}, nil)
-		advance(time.Second)
-		want("Hold", true)
-		p.Plans.Worker.Leave(vip1)
-		want("Drop", true)
 	})
 }
 

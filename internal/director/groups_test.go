@@ -105,7 +105,7 @@ func TestGroupsMoveIndependently(t *testing.T) {
 		for number, want := range []string{"lb-1", "lb-2", "lb-1"} {
 			for name, p := range m.up {
 				role := p.Roles()[number]
-				if role.Holder != want || role.Leader != (name == want) || role.Advertising != role.Leader || (role.Term != 0) != (name == want) {
+				if role.Holder != want || role.Leader != (name == want) || (role.Term != 0) != (name == want) {
 					t.Errorf("%s reports %+v for group %d, want holder %s", name, role, number, want)
 				}
 			}

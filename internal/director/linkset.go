@@ -85,6 +85,8 @@ func (s *linkSet) LinkOf(vip netip.Addr) (string, error) {
 		return "", l2.ErrLinkFailed
 	case !view.Placed(), name != view.Placement.Primary && !slices.Contains(view.Host.Secondary, name):
 		return "", neighbor.ErrNotReady
+	case view.Routed(vip):
+		return "", l2.ErrRouted
 	default:
 		return name, nil
 	}

@@ -1,8 +1,10 @@
 package director
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
@@ -168,4 +170,21 @@ func (d *Director) SetGossipKeys(keys [][]byte) {
 
 func (d *Director) saveKeys(pool string) {
 	d.store.SaveKeys(pool, func() [][]byte { return d.peers.Snapshot().Keys })
+}
+
+// SetBGPPasswords sets the passwords of BGP peers by their keys. They are saved for a start without
+// the API server.
+func (d *Director) SetBGPPasswords(passwords map[string][]byte) {
+	before := d.passwords.Swap(&passwords)
+	if pool := d.PoolName(); pool != "" && (before == nil || !maps.EqualFunc(*before, passwords, bytes.Equal)) {
+		d.store.SavePasswords(pool, d.bgpPasswords)
+		d.reevaluate()
+	}
+}
+
+func (s *shared) bgpPasswords() map[string][]byte {
+	if passwords := s.passwords.Load(); passwords != nil {
+		return *passwords
+	}
+	return nil
 }

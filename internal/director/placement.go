@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
@@ -160,6 +161,8 @@ type Location struct {
 	// Note is set if the address is not on a network of its interface.
 	Note  string
 	Fault state.Fault
+	// Unrouted is true if clients need a route to the address, and no BGP peer receives one.
+	Unrouted bool
 }
 
 // Locate returns the Location of an address, or the zero value without a pool.
@@ -169,7 +172,10 @@ func (d *Director) Locate(vip netip.Addr) Location {
 		return Location{}
 	}
 	view := s.env.View()
-	return Location{uplink.Misplaced(view.Placement, vip), view.FaultOf(vip)}
+	if view.Routed(vip) {
+		return Location{Fault: view.FaultOf(vip), Unrouted: !s.routes.Status().Families.Has(bgp.FamilyOf(vip))}
+	}
+	return Location{Note: uplink.Misplaced(view.Placement, vip), Fault: view.FaultOf(vip)}
 }
 
 // IsGateway reports whether an address is a gateway of the director's pool.

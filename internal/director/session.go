@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
@@ -39,6 +40,7 @@ type session struct {
 	elections *roles.Elections
 	candidacy *candidacy
 	vips      *advertise.Table
+	routes    *routes.Advertiser
 	preparer  *uplink.Preparer
 	relay     *handoff.Relay
 	connSync  *handoff.ConnSync
@@ -65,6 +67,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 	}, cfg.Gossip)
 	s.vips = advertise.NewTable(pool.GroupCount(), worker.MayAnnounce, cfg.Changed)
 	s.vips.Sync(worker.Announceable()...)
+	s.routes = routes.New(s.env, routes.Config{Start: cfg.BGP, Worker: worker, Passwords: sh.bgpPasswords})
 	s.relay = handoff.NewRelay(s.env, cfg.Kernel, worker, func() bool { return sh.Plans.Planned(pool.Name) })
 	for _, key := range worker.Keys() {
 		s.relay.UpdateVIP(key.Addr)
@@ -106,11 +109,13 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.syncLoop(running, evaluated) })
 	wg.Go(func() { s.gossip.Run(running) })
 	wg.Go(func() { loop.Restart(running, s.relink, s.runLinks) })
-	for _, newAdvertiser := range s.cfg.Advertisers {
-		wg.Go(func() { s.advertiserStopped(running, s.vips.Run(running, newAdvertiser())) })
-	}
+	wg.Go(func() { s.routes.Run(running) })
+
 	<-ctx.Done()
-	return s.elections.Yield(running)
+	drained := make(chan bool, 1)
+	go func() { drained <- s.routes.Drain(running) }()
+	handedOver = s.elections.Yield(running)
+	return <-drained || handedOver
 }
 
 func (s *session) advertiserStopped(ctx context.Context, err error) {
@@ -154,8 +159,9 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		result, changed := s.candidacy.evaluate()
 		s.elections.SetFitness(roles.Fitness{
 			Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold, Rejected: result.rejected,
-			Firewalled: len(s.firewall.Dropped()) > 0,
+			Firewalled: len(s.firewall.Dropped()) > 0, Unrouted: s.routes.Status().Unrouted(),
 		})
+		s.routes.Recheck()
 		s.forwardGossip()
 		view, set := s.env.View(), s.peerSet()
 		s.gossip.Configure(state.PreferredSource(s.env.WithoutVIPs(view.Primary().Addresses)), view.Pool.Gossip, set)

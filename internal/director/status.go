@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -70,6 +71,9 @@ type Status struct {
 	Transitions []roles.Transition
 	Last        *roles.Transition
 	Sync        handoff.SyncStatus
+	Routes      routes.Status
+	// DifferingTables lists the VIPs whose hash tables differ from those of their leader.
+	DifferingTables []netip.Addr
 	// VIPs, Services and Destinations count the entries in the kernel.
 	VIPs, Services, Destinations int
 }
@@ -112,6 +116,7 @@ func (d *Director) Status() Status {
 	for _, name := range view.Placement.Secondary.Links() {
 		status.Secondary = append(status.Secondary, netdev.Link{Name: name, MAC: view.Link(name).MAC, Addresses: view.Placement.Secondary.On(name)})
 	}
+	status.Routes, status.DifferingTables = *s.routes.Status(), s.health.Differing()
 	s.describeRoles(view, &status)
 	return status
 }
@@ -121,7 +126,7 @@ func (s *session) describeRoles(view *state.View, status *Status) {
 	for number, g := range view.Groups {
 		pending := !g.PendingSince.IsZero() && time.Since(g.PendingSince) < pendingTimeout
 		status.RolePending = status.RolePending || pending || g.Leader && s.stale(view, g)
-		status.Announcing = status.Announcing || g.Advertising
+		status.Announcing = status.Announcing || g.Leader
 		if g.Leader {
 			status.Active = append(status.Active, ActiveGroup{number, g.Decision.Epoch, g.Since})
 		}
@@ -150,7 +155,7 @@ func (d *Director) Roles() []state.Role {
 	for number, g := range view.Groups {
 		role := g.Role
 		if s.stale(view, g) {
-			role.Leader, role.Advertising, role.Term, role.TermSince = false, false, 0, time.Time{}
+			role.Leader, role.Term, role.TermSince = false, 0, time.Time{}
 		}
 		all[number] = role
 	}

@@ -36,6 +36,8 @@ type HealthReport struct {
 	// earlier versions do. Down and PodsDown together have at most MaxServers bits.
 	Pods     uint64
 	PodsDown string
+	// Table is a hash of the destinations and weights in the sender's kernel. Earlier versions send none.
+	Table uint32
 }
 
 // ReceivedReport is a HealthReport with the time at which it last arrived.

@@ -39,6 +39,7 @@ const (
 	reportDown     protowire.Number = 6
 	reportPods     protowire.Number = 7
 	reportPodsDown protowire.Number = 8
+	reportTable    protowire.Number = 9
 )
 
 // kindOf returns a message's kind without validating the rest.
@@ -106,15 +107,16 @@ func (v HealthReport) encode() []byte {
 	buf = appendNumber(buf, reportServers, v.Servers)
 	buf = appendString(buf, reportDown, v.Down)
 	buf = appendNumber(buf, reportPods, v.Pods)
-	return appendString(buf, reportPodsDown, v.PodsDown)
+	buf = appendString(buf, reportPodsDown, v.PodsDown)
+	return appendNumber(buf, reportTable, uint64(v.Table))
 }
 
 // size is an upper bound for the report's size in a message.
 func (v HealthReport) size() int {
 	if v.Pods == 0 {
-		return 48 + len(v.Down)
+		return 54 + len(v.Down)
 	}
-	return 62 + len(v.Down) + len(v.PodsDown)
+	return 68 + len(v.Down) + len(v.PodsDown)
 }
 
 // decodeHealth parses and validates a health message. It ignores unknown fields.
@@ -169,6 +171,9 @@ func (v value) healthReport() (HealthReport, error) {
 			all.Down, err = v.octets(MaxServers / 8)
 		case reportPods:
 			all.Pods, err = v.number(math.MaxUint64)
+		case reportTable:
+			n, err = v.number(math.MaxUint32)
+			all.Table = uint32(n)
 		case reportPodsDown:
 			all.PodsDown, err = v.octets(MaxServers / 8)
 		default: // Added by a later version.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 )
 
 // kubeProxyLink is the device that kube-proxy creates in ipvs mode.
@@ -34,6 +35,8 @@ type Facts struct {
 	Addresses []netip.Prefix
 	// Gateways are the next hops of the node's routes.
 	Gateways []netip.Addr
+	// DefaultRoutes are the default routes of the main table: IPv4 first, then by metric.
+	DefaultRoutes []route.Reach
 	// Links is netstate.Node.Links of the last Prepare, by this process or an earlier one.
 	Links []string
 	// KubeProxyIPVS is true if kube-proxy runs or ran in ipvs mode, in which it deletes all unknown
@@ -91,6 +94,6 @@ func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
 		facts.Addresses = append(facts.Addresses, own...)
 	}
 	slices.SortFunc(facts.Addresses, netdev.ComparePrefixes)
-	facts.Gateways, err = c.Routes.Gateways(ctx)
+	facts.Gateways, facts.DefaultRoutes, err = c.Routes.Gateways(ctx)
 	return err
 }

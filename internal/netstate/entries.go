@@ -94,14 +94,14 @@ type guardFlag struct {
 }
 
 // flags returns the boolean fields that qualify a service. At most one is set.
-func (k *GuardKey) flags() [4]guardFlag {
-	return [...]guardFlag{{"proxied", &k.Proxied}, {"internal", &k.Internal}, {"masqueraded", &k.Masqueraded}, {"remote", &k.Remote}}
+func (k *GuardKey) flags() [5]guardFlag {
+	return [...]guardFlag{{"proxied", &k.Proxied}, {"internal", &k.Internal}, {"masqueraded", &k.Masqueraded}, {"remote", &k.Remote}, {"stateful", &k.Stateful}}
 }
 
 // Qualifies reports whether the entry restricts or redirects a service. The service must not be
 // opened without it.
 func (k GuardKey) Qualifies() bool {
-	return k.Refused != "" || k.Proxied || k.Internal || k.Masqueraded || k.Remote
+	return k.Refused != "" || k.Proxied || k.Internal || k.Masqueraded || k.Remote || k.Stateful
 }
 
 // IsExtraPort reports whether the entry adds a port to a marked service: see GuardKey.For.
@@ -136,7 +136,7 @@ func compareGuard(a, b GuardKey) int {
 	return cmp.Or(a.VIP.Compare(b.VIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port),
 		compareBools(a.Marked, b.Marked), cmp.Compare(a.Refused, b.Refused), compareBools(a.Proxied, b.Proxied),
 		compareBools(a.Internal, b.Internal), cmp.Compare(a.For.Protocol, b.For.Protocol), cmp.Compare(a.For.Number, b.For.Number),
-		cmp.Compare(a.EndPort, b.EndPort), compareBools(a.Masqueraded, b.Masqueraded), compareBools(a.Remote, b.Remote))
+		cmp.Compare(a.EndPort, b.EndPort), compareBools(a.Masqueraded, b.Masqueraded), compareBools(a.Remote, b.Remote), compareBools(a.Stateful, b.Stateful))
 }
 
 // Keys returns the sorted keys that have an entry.

@@ -83,6 +83,8 @@ type Backends struct {
 	PersistencePrefix uint8
 	// Refused are the sorted ranges of clients that get no new connection.
 	Refused []ClientRange
+	// Stateless means that directors schedule unknown connections instead of relaying them.
+	Stateless bool
 }
 
 // Backend is a pod that receives new connections.
@@ -116,7 +118,7 @@ func (h LastHop) Equal(other LastHop) bool {
 
 // Equal reports whether both have the same pods and settings.
 func (b Backends) Equal(other Backends) bool {
-	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix &&
+	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix && b.Stateless == other.Stateless &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
 		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused)
 }

@@ -188,6 +188,9 @@ type GuardKey struct {
 	// Remote means that this node is not a real server of the marked service, so its packets must
 	// not reach a local socket. Unmarked services never have this node as a real server.
 	Remote bool
+	// Stateful gives the mark of a TCP service only to SYN packets. IPVS still finds the connections
+	// that it knows, but cannot adopt others, even in sloppy mode.
+	Stateful bool
 	// For, if not zero, adds this port to that marked service of the same VIP, so that one service
 	// can have any set of ports. Such an entry is Marked, and also opens the port.
 	For ServicePort
@@ -259,6 +262,8 @@ type Node struct {
 // applies to every service of the network namespace.
 type Sloppy struct {
 	TCP, SCTP bool
+	// ICMP schedules errors about unknown connections of unmarked services.
+	ICMP bool `json:",omitempty"`
 }
 
 // Timeouts are the IPVS connection timeouts of a network namespace, in whole seconds.

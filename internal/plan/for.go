@@ -80,7 +80,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	qualifiers, local := s.qualifiers(vs), res.servesLocally(candidates, sorry)
 	for _, ports := range vs.PortGroups() {
 		first := ports[0]
-		key := netstate.ServiceKey{Key: s.Key, Protocol: first.Protocol, Port: first.Number, Marked: marked || first.Fixed}
+		key := netstate.ServiceKey{Key: s.Key, Protocol: first.Protocol, Port: first.Number, Marked: marked || first.Fixed || s.schedulesOnlySYN(vs, first.Protocol)}
 		d.State.Services[key] = service
 		d.Owners[key] = vs.Name
 		if guarded {

@@ -64,7 +64,7 @@ func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed.VirtualServer, uid types.UID, pods []*candidate) {
 	s := res.snapshot
 	service := nodeplan.Service{
-		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs),
+		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
 		Tunneled: len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
 	}
 	if v.Ejected != nil {

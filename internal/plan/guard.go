@@ -17,6 +17,9 @@ func (s *Snapshot) qualifiers(vs *parsed.VirtualServer) (entries []netstate.Guar
 	if vs.HostMethod.Masquerades {
 		entries = append(entries, netstate.GuardKey{Masqueraded: true})
 	}
+	if s.schedulesOnlySYN(vs, netstate.TCP) {
+		entries = append(entries, netstate.GuardKey{Stateful: true})
+	}
 	for _, clients := range s.refusedClients(vs) {
 		entries = append(entries, netstate.GuardKey{Refused: clients})
 	}
@@ -35,6 +38,9 @@ func (d *Desired) addGuardEntries(service netstate.ServiceKey, ports []parsed.Po
 			entries = append(entries, netstate.GuardKey{Remote: true})
 		}
 		for _, k := range append(entries, qualifiers...) {
+			if k.Stateful && p.Protocol != netstate.TCP {
+				continue
+			}
 			k.VIP, k.Protocol, k.Port, k.EndPort = d.Key.Addr, p.Protocol, p.Number, p.End
 			d.State.Guard[k] = netstate.Present{}
 		}

@@ -50,6 +50,16 @@ func (l serverList) hash() uint64 {
 	return h.Sum64()
 }
 
+// tableHash covers the servers and their weights in have. It is part of the gossip protocol.
+func (l serverList) tableHash(have netstate.State) uint32 {
+	h := fnv.New32a()
+	h.Write(binary.BigEndian.AppendUint64(nil, l.hash()))
+	for _, server := range l {
+		h.Write(binary.BigEndian.AppendUint32(nil, have.Destinations[server].Weight))
+	}
+	return h.Sum32()
+}
+
 // encode returns a bitmap of the servers that have no weight in have, without trailing zero bytes.
 func (l serverList) encode(have netstate.State) string {
 	down := make([]byte, (len(l)+7)/8)
@@ -103,13 +113,13 @@ func healthReports(desired plan.Desired, have netstate.State, memory plan.Memory
 		_, up := memory.FullWeight[pod]
 		return up
 	})
-	podLists := listsOf(desired, desired.Delivered)
+	podLists, inKernel := listsOf(desired, desired.Delivered), listsOf(desired, have.Destinations)
 	var reports []gossip.HealthReport
 	for service, servers := range listsOf(desired, desired.State.Destinations) {
 		if _, present := have.Services[service]; !present {
 			continue
 		}
-		report := gossip.HealthReport{Service: gossipService(service), Servers: servers.hash(), Down: servers.encode(have)}
+		report := gossip.HealthReport{Service: gossipService(service), Servers: servers.hash(), Down: servers.encode(have), Table: inKernel[service].tableHash(have)}
 		if pods := podLists[service]; len(pods) > 0 && len(report.Down)+(len(pods)+7)/8 <= gossip.MaxServers/8 {
 			report.Pods, report.PodsDown = pods.hash(), pods.encode(shares.State)
 		}

@@ -101,6 +101,7 @@ func bound(key string, role rbacv1.RoleRef, subjects []rbacv1.Subject) []string 
 var ownSecret = []string{
 	"Role/lvs-operator-director: get,list,watch secrets named " + director.KeysSecret,
 	"Role/lvs-operator-director: create secrets",
+	"Role/lvs-operator-director: get secrets named lvs-bgp",
 }
 
 // TestNoDangerousPermissions rejects wildcards and privilege escalation, regardless of the golden

@@ -281,6 +281,231 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('1h')
                 type: object
+              bgp:
+                description: |-
+                  bgp makes the directors advertise each VIP to routers as a host route, in addition to ARP and
+                  NDP. VIPs may then be on any network, and all directors forward those whose scheduler is mh.
+                properties:
+                  communities:
+                    description: |-
+                      communities are attached to every route: A:B, a large community A:B:C, no-export or
+                      no-advertise.
+                    items:
+                      description: BGPCommunity is a community (RFC 1997) or a large
+                        community (RFC 8092).
+                      maxLength: 32
+                      minLength: 3
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be A:B with numbers up to 65535, A:B:C with
+                          numbers up to 4294967295, no-export or no-advertise
+                        rule: 'self in [''no-export'', ''no-advertise''] || self.matches(''^[0-9]{1,10}(:[0-9]{1,10}){1,2}$'')
+                          && self.split('':'', 3).all(n, int(n) <= (self.indexOf('':'')
+                          == self.lastIndexOf('':'') ? 65535 : 4294967295))'
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: set
+                  localASN:
+                    description: |-
+                      localASN is the AS number of all directors. Changing it restarts all sessions. The valid range
+                      is 1 to 4294967294.
+                    format: int64
+                    maximum: 4294967294
+                    minimum: 1
+                    type: integer
+                  localPreference:
+                    default: 100
+                    description: |-
+                      localPreference is sent to peers in the directors' own AS. Defaults to 100. The valid range is
+                      1 to 4294967295.
+                    format: int64
+                    maximum: 4294967295
+                    minimum: 1
+                    type: integer
+                  peers:
+                    description: peers are the routers. Directors connect to them,
+                      and accept neither connections nor routes.
+                    items:
+                      description: |-
+                        BGPPeer is a router. Changing its address, asn, port, families, sourceNetwork, hops or password
+                        restarts its sessions.
+                      properties:
+                        address:
+                          description: |-
+                            address is the router's address. Defaults to the default gateway on each director's primary
+                            interface, preferably of IPv4.
+                          maxLength: 45
+                          minLength: 2
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be an IPv4 or IPv6 address, without a zone
+                              and not IPv4-mapped
+                            rule: isIP(self)
+                          - message: 'must be in canonical form: lowercase, no leading
+                              zeros, and :: for the longest run of zero groups'
+                            rule: '!isIP(self) || ip.isCanonical(self)'
+                          - message: 'must be a unicast address: not unspecified,
+                              loopback, link-local, multicast or broadcast'
+                            rule: '!isIP(self) || ip(self).isGlobalUnicast()'
+                        asn:
+                          description: asn is the router's AS number. The valid range
+                            is 1 to 4294967294.
+                          format: int64
+                          maximum: 4294967294
+                          minimum: 1
+                          type: integer
+                        bfd:
+                          description: |-
+                            bfd enables Bidirectional Forwarding Detection, which the router must enable too. It then
+                            detects a dead director after interval times multiplier.
+                          properties:
+                            interval:
+                              default: 300ms
+                              description: interval is the time between packets. Defaults
+                                to 300ms. The valid range is 50ms to 10s.
+                              maxLength: 32
+                              pattern: ^([0-9]{1,9}(\.[0-9]{1,9})?(ms|s|m|h))+$
+                              type: string
+                              x-kubernetes-validations:
+                              - message: must be from 50ms to 10s
+                                rule: duration(self) >= duration('50ms') && duration(self)
+                                  <= duration('10s')
+                            multiplier:
+                              default: 3
+                              description: |-
+                                multiplier is the number of lost packets that end the session. Defaults to 3. The valid range
+                                is 2 to 50.
+                              format: int32
+                              maximum: 50
+                              minimum: 2
+                              type: integer
+                          type: object
+                        families:
+                          description: |-
+                            families are the families of the VIPs that the peer receives. Defaults to the family of its
+                            address. The next hop is the director's address of that family on its primary interface.
+                          items:
+                            description: BGPFamily is an address family.
+                            enum:
+                            - IPv4
+                            - IPv6
+                            type: string
+                          maxItems: 2
+                          type: array
+                          x-kubernetes-list-type: set
+                        holdTime:
+                          default: 9s
+                          description: |-
+                            holdTime is how long the router keeps sending traffic to a dead director without BFD, in whole
+                            seconds. Defaults to 9s. A change applies to the next session. The valid range is 3s to 240s.
+                          maxLength: 32
+                          pattern: ^([0-9]{1,9}(s|m))+$
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be from 3s to 240s
+                            rule: duration(self) >= duration('3s') && duration(self)
+                              <= duration('240s')
+                        hops:
+                          description: |-
+                            hops is the TTL of a session with another AS. Defaults to 1, which reaches only a router on
+                            the director's own network. With bfd, a higher value selects multihop BFD and counts as 255.
+                            The valid range is 1 to 255.
+                          format: int32
+                          maximum: 255
+                          minimum: 1
+                          type: integer
+                        name:
+                          description: name identifies the peer in statuses and metrics.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        nodeSelector:
+                          description: nodeSelector selects the directors that connect
+                            to this peer. Defaults to all.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        passwordKey:
+                          description: |-
+                            passwordKey is a key of the Secret lvs-bgp in the operator's namespace. Its value, of at most
+                            80 bytes, is the TCP MD5 password. Directors do not connect while the key is missing.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[-._a-zA-Z0-9]+$
+                          type: string
+                        port:
+                          default: 179
+                          description: port is the router's TCP port. Defaults to
+                            179.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        sourceNetwork:
+                          description: |-
+                            sourceNetwork is a CIDR. Each director connects from its own address in that network. By
+                            default the kernel chooses the address.
+                          maxLength: 49
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a network in CIDR notation
+                            rule: isCIDR(self)
+                      required:
+                      - asn
+                      - name
+                      type: object
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                required:
+                - localASN
+                - peers
+                type: object
               connectionSync:
                 default: {}
                 description: |-

@@ -16,6 +16,20 @@ groups:
     annotations:
       summary: 'No director announces group {{ $labels.group }} of pool {{ $labels.pool }}.'
       runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#failover-is-slow-or-resets-connections
+  - alert: LVSNoRoutes
+    expr: max by (pool) (lvs_director_bgp_advertising) == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: 'No router receives the routes of pool {{ $labels.pool }}.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-bgp-session-is-down
+  - alert: LVSBGPSessionDown
+    expr: lvs_director_bgp_session_up == 0 or lvs_director_bgp_bfd_up == 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The BGP or BFD session from {{ $labels.instance }} to {{ $labels.peer }} is down.'
+      runbook_url: https://github.com/lvs-operator/lvs-operator/blob/main/docs/troubleshooting.md#a-bgp-session-is-down
   - alert: LVSSplitBrain
     expr: sum by (pool, group) (lvs_director_active) > 1
     for: 1m

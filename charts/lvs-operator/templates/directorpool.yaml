@@ -18,6 +18,10 @@ spec:
   gateways:
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  {{- with .bgp }}
+  bgp:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   {{- with .election }}
   election:
     {{- toYaml . | nindent 4 }}

@@ -1,6 +1,6 @@
 // Package advertise decides which VIPs to advertise: those that are programmed in the kernel and
-// belong to a group that this director leads. Table tracks both conditions and drives any number
-// of Advertisers, which implement the protocols.
+// belong to a group that this director leads. Table tracks both conditions and drives the
+// Advertiser of each interface. Package routes does the same for BGP.
 package advertise
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Advertiser attracts traffic for VIPs to this director, by ARP and NDP or by a routing protocol.
+// Advertiser attracts traffic for VIPs to this director, by ARP and NDP on one interface.
 // It receives changes only. The election waits for Advertise, Hold and Drop, so they must neither
 // block nor call the Table.
 type Advertiser interface {
@@ -24,8 +24,7 @@ type Advertiser interface {
 	Run(ctx context.Context) error
 	// Advertise attracts traffic for VIPs whose group this director leads.
 	Advertise(vips ...netip.Addr)
-	// Hold makes this director a standby for the VIPs. A protocol that allows only one owner must
-	// be silent about them when Hold returns.
+	// Hold makes this director a standby for the VIPs. It must be silent about them when Hold returns.
 	Hold(vips ...netip.Addr)
 	// Drop withdraws VIPs that this director no longer forwards.
 	Drop(vips ...netip.Addr)
@@ -46,15 +45,11 @@ type Table struct {
 	placement   *netstate.Placement
 }
 
-// binding is an Advertiser for the VIPs of one interface, or of allLinks.
+// binding is an Advertiser for the VIPs of one interface.
 type binding struct {
 	Advertiser
 	link string
 }
-
-const allLinks = ""
-
-func covers(scope, link string) bool { return scope == allLinks || scope == link }
 
 type group struct {
 	leader bool
@@ -72,11 +67,6 @@ func NewTable(groups int, programmed func(netstate.Key) bool, changed func(netst
 		t.groups[i] = group{vips: map[netip.Addr]string{}, representatives: map[string]netip.Addr{}}
 	}
 	return t
-}
-
-// Run passes the current VIPs to an Advertiser, and runs and updates it until ctx ends.
-func (t *Table) Run(ctx context.Context, a Advertiser) error {
-	return t.run(ctx, &binding{a, allLinks})
 }
 
 func (t *Table) run(ctx context.Context, a *binding) error {
@@ -132,7 +122,7 @@ func (t *Table) sync(key netstate.Key) bool {
 		link = t.placement.LinkOf(key.Addr)
 		g.add(key.Addr, link)
 		for _, a := range t.advertisers {
-			if covers(a.link, link) {
+			if a.link == link {
 				apply(a, g.leader, key.Addr)
 			}
 		}
@@ -140,7 +130,7 @@ func (t *Table) sync(key netstate.Key) bool {
 	case before && !now:
 		g.remove(key.Addr)
 		for _, a := range t.advertisers {
-			if covers(a.link, link) {
+			if a.link == link {
 				a.Drop(key.Addr)
 			}
 		}
@@ -243,7 +233,7 @@ func (t *Table) groupOf(vip netip.Addr) *group {
 func (g *group) list(scope string) []netip.Addr {
 	vips := make([]netip.Addr, 0, len(g.vips))
 	for vip, link := range g.vips {
-		if covers(scope, link) {
+		if scope == link {
 			vips = append(vips, vip)
 		}
 	}

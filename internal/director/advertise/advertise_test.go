@@ -35,8 +35,8 @@ func TestTableDrivesEachAdvertiserWhileItRuns(t *testing.T) {
 		}
 		var early, late callLog
 		ctx, stopEarly := context.WithCancel(t.Context())
-		go func() { _ = table.Run(ctx, &early) }()
-		go func() { _ = table.Run(t.Context(), &late) }()
+		go func() { _ = table.On("").Run(ctx, &early) }()
+		go func() { _ = table.On("").Run(t.Context(), &late) }()
 		synctest.Wait()
 		programmed[b] = true
 		table.Sync(a, b)

@@ -24,7 +24,7 @@ func (t *Table) Place(p *netstate.Placement) {
 			}
 		}
 		for _, a := range t.advertisers {
-			if a.link != allLinks && len(left[a.link]) > 0 {
+			if len(left[a.link]) > 0 {
 				a.Drop(left[a.link]...)
 			}
 			apply(a, g.leader, joined[a.link]...)
@@ -41,7 +41,7 @@ type Link struct {
 // On returns the part of the Table that is placed on an interface.
 func (t *Table) On(name string) Link { return Link{t, name} }
 
-// Run is Table.Run for the VIPs of the interface.
+// Run passes the interface's VIPs to an Advertiser, and runs and updates it until ctx ends.
 func (l Link) Run(ctx context.Context, a Advertiser) error {
 	return l.table.run(ctx, &binding{a, l.name})
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
@@ -69,11 +70,10 @@ func TestRelayEndsAfterSecondFailedProbeAndResumesWithLease(t *testing.T) {
 			time.Sleep(ProbeInterval)
 		}
 		want("on a standby", true)
-		// The relay follows Advertising, not Leader.
-		r.setRole(state.Role{Advertising: true, Holder: "lb-2", Previous: "lb-2"})
+		r.setRole(state.Role{Leader: true, Holder: "lb-2", Previous: "lb-2"})
 		want("after the first, possibly stale probe", true)
 		want("after the second probe", false)
-		r.setRole(state.Role{Leader: true, Advertising: true, Holder: "lb-2", Previous: "lb-2"})
+		r.setRole(state.Role{Leader: true, Holder: "lb-2", Previous: "lb-2"})
 		want("while the Lease is the old one", false)
 		r.setRole(state.Role{Holder: "lb-2", Previous: "lb-2"})
 		want("after lb-2 leads again", true)
@@ -121,5 +121,16 @@ func TestTooManyDirectorsAreNotPublished(t *testing.T) {
 	}
 	if toGossip(nil) == nil {
 		t.Error("an empty set is not published")
+	}
+}
+
+func TestSloppyModeStaysOnWithBGP(t *testing.T) {
+	env := &state.Env{}
+	env.Init(state.Pool{Guard: true, BGP: &bgp.Settings{}})
+	env.Peers = func() peers.Set { return peers.Set{} }
+	env.SetGroup(0, state.Group{Role: state.Role{Previous: "lb-2"}})
+	r := NewRelay(env, nil, fakeWorker{StatelessTCP: true, OtherTCP: true}, func() bool { return true })
+	if mode, _ := r.Sloppy(); mode == nil || !mode.TCP || !mode.ICMP {
+		t.Errorf("a standby with both kinds of service has the sloppy mode %+v, want TCP and ICMP", mode)
 	}
 }

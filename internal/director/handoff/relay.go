@@ -122,7 +122,7 @@ func (r *Relay) UpdateRole(current, next state.Role) {
 		delete(r.down, next.Holder)
 		r.env.Reevaluate()
 	}
-	if next.Advertising != current.Advertising {
+	if next.Leader != current.Leader {
 		r.unprobed[next.Previous], r.probedAt = true, time.Time{}
 	}
 }
@@ -200,7 +200,7 @@ func (r *Relay) desiredRelay() (guard.Relay, bool) {
 	}
 	// Programming the relay costs as much for one new VIP as for all. A standby has nothing to
 	// relay, so it waits for the end of a bulk change.
-	deferred := busy && !view.Any(func(g *state.Group) bool { return g.Advertising })
+	deferred := busy && !view.Any(func(g *state.Group) bool { return g.Leader })
 	if r.stale && !deferred || !reflect.DeepEqual(basis, r.basis) {
 		r.desired, r.basis, r.stale = buildRelay(basis, r.vips), basis, false
 	}
@@ -215,7 +215,7 @@ func (r *Relay) target(role state.Role, previous peers.Peer) relayTarget {
 	if previous.MAC == "" || r.down[previous.Node] {
 		return relayTarget{}
 	}
-	t := relayTarget{moving: !role.Advertising || time.Since(role.Since) < SyncDelay}
+	t := relayTarget{moving: !role.Leader || time.Since(role.Since) < SyncDelay}
 	for _, addr := range previous.Addresses() {
 		if addr.Is4() {
 			t.v4 = cmp.Or(t.v4, addr)
@@ -294,7 +294,7 @@ func (r *Relay) dueProbes() map[string]netip.Addr {
 	for vip, to := range r.applied.To {
 		g := view.Groups[view.GroupOf(vip)]
 		// Always pick the same address: the kernel returns the result of its previous probe.
-		if chosen, ok := due[g.Previous]; g.Advertising && (!ok || to.Less(chosen)) {
+		if chosen, ok := due[g.Previous]; g.Leader && (!ok || to.Less(chosen)) {
 			due[g.Previous] = to
 		}
 	}

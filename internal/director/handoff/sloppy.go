@@ -31,6 +31,12 @@ func (r *Relay) Sloppy() (mode *netstate.Sloppy, applied bool) {
 	}
 	view := r.env.View()
 	mode = sloppyMode(schedulers, r.state(desired, view.Pool.Guard && view.Any(hasPrevious)))
+	if view.Pool.BGP != nil {
+		// Standbys get traffic too, and a router sends an ICMP error to any of them. The guard hides
+		// the other TCP services from sloppy mode: see netstate.GuardKey.Stateful.
+		mode = sloppyMode(schedulers, relayOff)
+		mode.ICMP = mode.TCP || mode.SCTP
+	}
 	return mode, mode == nil || view.Host.Sloppy != nil && *view.Host.Sloppy == *mode
 }
 

@@ -42,9 +42,12 @@ const (
 // VIP waits, but is not Undecided: the director must stay a candidate for its other networks.
 var ErrLinkFailed = fmt.Errorf("%w: it has failed", neighbor.ErrNotReady)
 
+// ErrRouted means that a VIP needs no check: see state.View.Routed.
+var ErrRouted = errors.New("the VIP is on none of the node's networks")
+
 // Links gives an AddressCheck access to the announcement interfaces.
 type Links interface {
-	// LinkOf returns the interface of a VIP, or an error that wraps neighbor.ErrNotReady.
+	// LinkOf returns the interface of a VIP, ErrRouted, or an error that wraps neighbor.ErrNotReady.
 	LinkOf(vip netip.Addr) (string, error)
 	// Network returns the means to probe on an interface, or nil.
 	Network(link string) Network
@@ -314,7 +317,7 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 	}
 	c.mu.Unlock()
 	switch {
-	case free && err != nil:
+	case free && err != nil && !errors.Is(err, ErrRouted):
 		c.cfg.Log.Warn("Programming a VIP without checking for another owner of its address", "vip", key, "error", err)
 	case free && after != before:
 		c.cfg.Log.Info("The other host has released the address of a VIP", "vip", key, "mac", before.String())
@@ -333,6 +336,8 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 func (h *heldPlan) advance(owner ethernet.MAC, err error, now time.Time) (free bool) {
 	h.nextProbe, h.linkFailed = now.Add(RoundInterval), errors.Is(err, ErrLinkFailed)
 	switch {
+	case errors.Is(err, ErrRouted):
+		return true
 	case errors.Is(err, neighbor.ErrNotReady):
 		// Wait indefinitely for a link that is down: nothing can be announced on it.
 		return false

@@ -172,7 +172,7 @@ func (m *Monitor) recordConflict(claim announce.Claim, from peers.Peer) (conflic
 	defer m.mu.Unlock()
 	view := m.env.View()
 	number := view.GroupOf(claim.VIP)
-	if g := view.Groups[number]; !g.Leader || from.Node != "" && (!g.Decision.Confirmed || time.Since(g.Since) < takeoverGrace) {
+	if g := view.Groups[number]; !g.Leader || view.Routed(claim.VIP) || from.Node != "" && (!g.Decision.Confirmed || time.Since(g.Since) < takeoverGrace) {
 		return false, false
 	}
 	claims, key, next := m.claimsOf(view, number), claimant{claim.VIP, claim.MAC}, lastClaim{at: claim.When}

@@ -27,7 +27,7 @@ func (m *Monitor) withdraw(vips []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, vip := range vips {
-		if view.Groups[view.GroupOf(vip)].Leader {
+		if view.Groups[view.GroupOf(vip)].Leader && !view.Routed(vip) {
 			m.withdrawn[vip] = redirectRounds
 			m.withdrawal.Notify()
 		}

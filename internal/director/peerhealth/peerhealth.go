@@ -34,10 +34,13 @@ type Exchange struct {
 	env    *state.Env
 	gossip Gossip
 	worker Worker
+	// differences belongs to Sync.
+	differences differences
 
 	mu sync.Mutex
 	// reports is replaced, never modified.
-	reports map[gossip.Service]report
+	reports   map[gossip.Service]report
+	differing []netip.Addr
 }
 
 // report is a leader's last report on a service.
@@ -87,6 +90,27 @@ func (e *Exchange) Sync() {
 	for _, vip := range changedVIPs(before, next) {
 		e.worker.Enqueue(netstate.Key{Addr: vip})
 	}
+	if view.Pool.BGP != nil {
+		e.compareTables(next, now)
+	}
+}
+
+func (e *Exchange) compareTables(leaders map[gossip.Service]report, now time.Time) {
+	e.differences = e.differences.next(e.worker.HealthReports(), leaders, now)
+	if vips := e.differences.lasting(now); !slices.Equal(vips, e.Differing()) {
+		e.mu.Lock()
+		e.differing = vips
+		e.mu.Unlock()
+		e.env.Changed(netstate.Key{})
+	}
+}
+
+// Differing returns the sorted VIPs whose tables have differed from their leader's for some time.
+// It is maintained only with BGP.
+func (e *Exchange) Differing() []netip.Addr {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.differing
 }
 
 func (e *Exchange) current() map[gossip.Service]report {

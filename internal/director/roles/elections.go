@@ -178,7 +178,7 @@ func nextGroup(g state.Group, d election.Decision, leaseEpoch int64, self string
 	if d.Announce != g.Leader {
 		g.Since = now
 	}
-	g.Decision, g.Leader, g.Advertising = d, d.Announce, d.Announce
+	g.Decision, g.Leader = d, d.Announce
 	if !d.Announce || !d.Confirmed {
 		g.Term, g.TermSince = 0, time.Time{}
 	} else if g.Term != d.Epoch {

@@ -24,6 +24,8 @@ type Fitness struct {
 	Cold bool
 	// Firewalled is true if the node's firewall drops client traffic.
 	Firewalled bool
+	// Unrouted is true if the pool uses BGP and this director has no session.
+	Unrouted bool
 	// Rejected lists the VIPs that the kernel persistently rejects.
 	Rejected []programmer.Failure
 }
@@ -44,7 +46,7 @@ func (e *Elections) SetFitness(f Fitness) {
 	}
 	grace, faulty := faultGrace[view.WorstFault().Kind]
 	self := toElection(peers.Peer{
-		Node: e.env.Node, Candidate: f.Candidate, Impaired: faulty || f.Firewalled || len(f.Rejected) > 0, Cold: f.Cold, Rank: set.Rank,
+		Node: e.env.Node, Candidate: f.Candidate, Impaired: faulty || f.Firewalled || f.Unrouted || len(f.Rejected) > 0, Cold: f.Cold, Rank: set.Rank,
 	})
 	own := election.Candidacy{
 		Candidate: self.Candidate, Unfit: unfit(view), Impaired: self.Impaired, ImpairedGrace: grace, Cold: self.Cold,
@@ -65,7 +67,7 @@ func (e *Elections) SetFitness(f Fitness) {
 // rejected VIPs of that group. A standby is impaired by any, because its peers see a single flag
 // for all groups and would dismiss its requests.
 func (f Fitness) Impairs(view *state.View, group int) bool {
-	return f.Firewalled || slices.ContainsFunc(f.Rejected, func(r programmer.Failure) bool {
+	return f.Firewalled || f.Unrouted || slices.ContainsFunc(f.Rejected, func(r programmer.Failure) bool {
 		return !view.Groups[group].Leader || view.GroupOf(r.Key.Addr) == group
 	})
 }

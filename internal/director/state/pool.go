@@ -3,9 +3,11 @@ package state
 import (
 	"cmp"
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -32,6 +34,8 @@ type Pool struct {
 	Guard          bool
 	Timeouts       netstate.Timeouts
 	ConnectionSync ConnectionSync
+	// BGP is nil if the pool does not use it.
+	BGP *bgp.Settings
 }
 
 // ConnectionSync holds a pool's connection sync settings. The JSON keys are part of the checkpoint
@@ -68,5 +72,5 @@ func (p Pool) SameLinkSettings(q Pool) bool {
 // Equal reports whether q is the same pool with the same settings.
 func (p Pool) Equal(q Pool) bool {
 	return p.Is(q) && p.SameLinkSettings(q) && p.Election == q.Election && p.Gossip == q.Gossip && p.ConnectionSync == q.ConnectionSync &&
-		slices.Equal(p.Within, q.Within) && slices.Equal(p.Gateways, q.Gateways)
+		slices.Equal(p.Within, q.Within) && slices.Equal(p.Gateways, q.Gateways) && reflect.DeepEqual(p.BGP, q.BGP)
 }

@@ -44,9 +44,6 @@ type Role struct {
 	// provisionally. The leader does what only one director may do: it answers ARP and NDP, writes
 	// status and publishes health results.
 	Leader bool
-	// Advertising is true if this director attracts traffic for the group. With ARP and NDP only
-	// the leader does, but a routing protocol can spread traffic over all directors.
-	Advertising bool
 	// Since is when Leader last changed.
 	Since time.Time
 	// Term is the epoch in which this director is confirmed to hold the Lease, or 0.
@@ -96,6 +93,12 @@ type Host struct {
 // Placed reports whether Placement reflects the pool's current ranges and gateways.
 func (v *View) Placed() bool {
 	return slices.Equal(v.Placement.Within, v.Pool.Within) && slices.Equal(v.Placement.Gateways, v.Pool.Gateways)
+}
+
+// Routed reports whether a VIP is on none of the node's networks, and clients reach it by BGP alone.
+// A router may answer ARP for it by proxy, so an answer does not indicate another owner.
+func (v *View) Routed(vip netip.Addr) bool {
+	return v.Pool.BGP != nil && v.Placement.Connected.Of(vip).Link == ""
 }
 
 // GroupOf returns the number of a VIP's group.

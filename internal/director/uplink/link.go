@@ -6,6 +6,7 @@ package uplink
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -14,7 +15,9 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -27,17 +30,24 @@ type LinkKernel interface {
 	Link(context.Context, string) (netdev.Link, error)
 	// WatchLink sends the state of an interface immediately and after each change.
 	WatchLink(context.Context, string) (<-chan netdev.Link, error)
+	// Reach looks up the route to an address.
+	Reach(context.Context, netip.Addr) (route.Reach, error)
+	Facts(context.Context) (kernel.Facts, error)
 	// Networks lists the networks on which VIPs could be announced.
 	Networks(context.Context) (netstate.Networks, error)
 }
 
 // Choose returns the primary interface: the one that the pool names, or else the one whose
-// network contains the first of the pool's ranges that is on any.
+// network contains the first of the pool's ranges that is on any, or else the one that leads to the
+// first BGP peer.
 func Choose(ctx context.Context, k LinkKernel, pool state.Pool) (string, error) {
 	name := pool.Interface
 	if name == "" {
 		var err error
-		if name, err = byNetwork(pool); err != nil {
+		if name, err = byNetwork(pool); err != nil && pool.BGP != nil {
+			name, err = toward(ctx, k, pool.BGP.FirstPeer)
+		}
+		if err != nil {
 			return "", err
 		}
 	}
@@ -46,6 +56,21 @@ func Choose(ctx context.Context, k LinkKernel, pool state.Pool) (string, error) 
 		name = link.Name
 	}
 	return name, nil
+}
+
+// toward returns the interface that leads to a peer, or to the default gateway for the zero Addr.
+func toward(ctx context.Context, k LinkKernel, peer netip.Addr) (_ string, err error) {
+	var reach route.Reach
+	var facts kernel.Facts
+	if peer.IsValid() {
+		reach, err = k.Reach(ctx, peer)
+	} else if facts, err = k.Facts(ctx); len(facts.DefaultRoutes) > 0 {
+		reach = facts.DefaultRoutes[0]
+	}
+	if err == nil && (reach.Link == "" || reach.Local) {
+		err = errors.New("no interface leads to the first BGP peer; set spec.interface.name")
+	}
+	return reach.Link, err
 }
 
 func byNetwork(pool state.Pool) (string, error) {

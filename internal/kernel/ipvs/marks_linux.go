@@ -56,7 +56,7 @@ func (m *Marks) Learn(k netstate.GuardKey, mark uint32) { m.learn(markedService(
 
 func (m *Marks) taken(mark uint32) bool {
 	_, owned := m.owner[mark]
-	return owned || mark == guard.HiddenMark
+	return owned || mark == guard.HiddenMark || mark == guard.UnscheduledMark
 }
 
 // learn adopts a mark that an earlier process assigned, and reports whether it did. Assignments of

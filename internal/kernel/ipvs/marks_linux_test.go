@@ -86,7 +86,7 @@ func TestMarksFollowAModel(t *testing.T) {
 				}
 				model[k] = got
 			case 1:
-				mark := rapid.SampledFrom([]uint32{7, markPrefix | 1, markPrefix | 2, firstMark(markedPort(1))}).Draw(t, "mark")
+				mark := rapid.SampledFrom([]uint32{7, markPrefix | 3, markPrefix | 2, firstMark(markedPort(1))}).Draw(t, "mark")
 				m.learn(k, mark)
 				if !exists && !taken(mark) && isOurs(mark) {
 					model[k] = mark

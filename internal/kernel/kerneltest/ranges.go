@@ -14,6 +14,7 @@ guard TCP 192.0.2.1:FIRST LAST
 guard marked TCP 192.0.2.1:FIRST LAST
 guard masqueraded TCP 192.0.2.1:FIRST LAST
 guard remote TCP 192.0.2.1:FIRST LAST
+guard stateful TCP 192.0.2.1:FIRST LAST
 guard refuses TCP 192.0.2.1:FIRST LAST to 10.0.0.0-10.0.0.255
 guard marked UDP 192.0.2.1:FIRST LAST for TCP FIRST
 guard internal UDP 192.0.2.1:FIRST LAST

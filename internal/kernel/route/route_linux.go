@@ -106,25 +106,29 @@ func gatewayOf(route netlink.Route) netip.Addr {
 	return netdev.FromIP(route.Gw).Unmap()
 }
 
-// Gateways returns the sorted next hops of the main table.
-func (r *Resolver) Gateways(ctx context.Context) ([]netip.Addr, error) {
+// Gateways returns the sorted next hops of the main table, and its default routes in the kernel's order.
+func (r *Resolver) Gateways(ctx context.Context) (all []netip.Addr, defaults []Reach, err error) {
 	routes, err := netns.Dump(ctx, "listing routes", func() ([]netlink.Route, error) {
 		return r.ns.Dumps.RouteList(nil, netlink.FAMILY_ALL)
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	found := map[netip.Addr]bool{}
-	add := func(gw []byte) {
-		if addr, ok := netip.AddrFromSlice(gw); ok {
-			found[addr.Unmap()] = true
-		}
-	}
 	for _, route := range routes {
-		add(route.Gw)
-		for _, hop := range route.MultiPath {
-			add(hop.Gw)
+		for _, hop := range append(route.MultiPath, &netlink.NexthopInfo{LinkIndex: route.LinkIndex, Gw: route.Gw}) {
+			addr, ok := netip.AddrFromSlice(hop.Gw)
+			if !ok {
+				continue
+			}
+			if found[addr.Unmap()] = true; route.Dst != nil && slices.Max(route.Dst.Mask) != 0 {
+				continue
+			}
+			// The interface may have been deleted since the dump.
+			if link, err := r.ns.Lookups.LinkByIndex(hop.LinkIndex); err == nil {
+				defaults = append(defaults, Reach{Link: link.Attrs().Name, Gateway: addr.Unmap()})
+			}
 		}
 	}
-	return slices.SortedFunc(maps.Keys(found), netip.Addr.Compare), nil
+	return slices.SortedFunc(maps.Keys(found), netip.Addr.Compare), defaults, nil
 }

@@ -152,9 +152,10 @@ func (s Tree) PrepareRealServer() error {
 // The settings that let IPVS schedule a connection without having seen its first packet
 // (Documentation/networking/ipvs-sysctl.rst).
 const (
-	sloppyTCP  = "ipv4/vs/sloppy_tcp"
-	sloppySCTP = "ipv4/vs/sloppy_sctp"
-	dropEntry  = "ipv4/vs/drop_entry"
+	sloppyTCP    = "ipv4/vs/sloppy_tcp"
+	sloppySCTP   = "ipv4/vs/sloppy_sctp"
+	scheduleICMP = "ipv4/vs/schedule_icmp"
+	dropEntry    = "ipv4/vs/drop_entry"
 )
 
 // PrepareSloppy enables or restores the sloppy settings; nil changes nothing. In sloppy mode any
@@ -167,6 +168,7 @@ func (s Tree) PrepareSloppy(want *netstate.Sloppy) error {
 	return errors.Join(
 		s.toggle(sloppyTCP, want.TCP),
 		s.toggle(sloppySCTP, want.SCTP),
+		s.toggle(scheduleICMP, want.ICMP),
 		s.prepareDropEntry(want.TCP || want.SCTP),
 	)
 }

@@ -106,6 +106,8 @@ func setName(k netstate.GuardKey) string {
 		name = "internal"
 	case k.Masqueraded:
 		name = "masqueraded"
+	case k.Stateful:
+		name = "stateful"
 	case k.Remote:
 		name = "remote"
 	case k.Protocol != 0 || k.Port != 0:
@@ -245,6 +247,7 @@ func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]net
 func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKey, bool) {
 	k, ok := parsePorts(e)
 	k.Masqueraded, k.Remote = strings.Contains(s.Name, "masqueraded"), strings.Contains(s.Name, "remote")
+	k.Stateful = strings.Contains(s.Name, "stateful")
 	k.Proxied, k.Internal = strings.Contains(s.Name, "proxied"), strings.Contains(s.Name, "internal")
 	if k.For = parseExtraPort(e.Comment); k.IsExtraPort() && !s.IsMap {
 		return k, false // The element in the mark map represents both.

@@ -20,6 +20,7 @@ const (
 	Proxied
 	Ranges
 	Masqueraded
+	Stateful
 	// Translated follows from Settings.NAT instead of from an entry.
 	Translated
 )
@@ -37,6 +38,8 @@ func FeaturesOf(entries ...netstate.GuardKey) (features Features) {
 			features |= Marked
 		case k.Proxied:
 			features |= Proxied
+		case k.Stateful:
+			features |= Stateful
 		case k.Masqueraded:
 			features |= Masqueraded
 		}
@@ -63,6 +66,8 @@ func (f Features) withExisting(conn *nftables.Conn) Features {
 			{restrictedSet, Restricted},
 			{"proxied", Proxied},
 			{"masqueraded", Masqueraded},
+			{"stateful", Stateful},
+			{rangesPrefix + "stateful", Ranges | Stateful},
 			{serversSet, Translated},
 			{rangesPrefix + "marks", Ranges | Marked},
 			{rangesPrefix + restrictedSet, Ranges | Restricted},

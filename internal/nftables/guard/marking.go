@@ -11,6 +11,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
+// UnscheduledMark is the firewall mark of packets that may only continue a connection that IPVS
+// knows. No service uses it.
+const UnscheduledMark = nft.MarkPrefix + 1
+
 // addDirectors adds the set of the other directors. If directors is nil, its elements are kept.
 func addDirectors(t *nft.Table, directors *[]net.HardwareAddr) {
 	senders := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr}}
@@ -33,6 +37,10 @@ func addMarking(t *nft.Table, s Settings) {
 	if directors != nil {
 		marks.Rules = append(append(acceptOwnReplies(s), hidingRules()...), nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
 		for _, f := range nft.Families {
+			if s.Features.Has(Stateful) {
+				marks.Rules = append(marks.Rules, f.Rule("stateful services without SYN",
+					nft.IsTCPWithoutSYN(), f.ServiceIn(entrySet("stateful"+f.Version)), setMark(UnscheduledMark), nft.Accept()))
+			}
 			marks.Rules = append(marks.Rules, f.Rule("marked services", setServiceMark(f)))
 		}
 	}

@@ -20,7 +20,7 @@ const rangesPrefix = "range-"
 
 // hasRangeSet reports whether a set is keyed by address, protocol and port, and may need ranges.
 func hasRangeSet(name string) bool {
-	return slices.Contains([]string{"services", "marks", "internal", "masqueraded", "remote", restrictedSet, repliesSet}, strings.TrimRight(name, "46"))
+	return slices.Contains([]string{"services", "marks", "internal", "masqueraded", "remote", "stateful", restrictedSet, repliesSet}, strings.TrimRight(name, "46"))
 }
 
 // rangeSet returns the second set of a set of single ports.

@@ -98,7 +98,7 @@ func describe(s Settings) nft.Table {
 // entrySets returns the sets that hold entries.
 func entrySets(features Features) (sets []nft.Set) {
 	for _, f := range nft.Families {
-		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", "masqueraded", "remote", restrictedSet} {
+		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", "masqueraded", "remote", "stateful", restrictedSet} {
 			sets = append(sets, nft.Set{Set: entrySet(name + f.Version)})
 			if features.Has(Ranges) && hasRangeSet(name) {
 				sets = append(sets, nft.Set{Set: entrySet(rangesPrefix + name + f.Version)})

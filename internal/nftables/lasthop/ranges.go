@@ -26,7 +26,7 @@ func rangeSet(single *nftables.Set) *nftables.Set {
 // rangeSets returns the interval sets of the table, with their transaction IDs.
 func rangeSets() (sets []nft.Set) {
 	for _, f := range nft.Families {
-		for _, single := range []*nftables.Set{deliveredSet(f), localSet(f), chainMap(f), divertedMap(f)} {
+		for _, single := range []*nftables.Set{deliveredSet(f), localSet(f), chainMap(f), divertedMap(f), statelessSet(f)} {
 			single.ID = firstRangeSetID + uint32(len(sets))
 			sets = append(sets, nft.Set{Set: rangeSet(single)})
 		}

@@ -52,6 +52,9 @@ func deliveredSet(f nft.Family) *nftables.Set { return familySet(f, "delivered",
 // cannot test for a key in a verdict map.
 func localSet(f nft.Family) *nftables.Set { return familySet(f, "served", f.ServiceType()) }
 
+// statelessSet holds the services with netstate.Backends.Stateless.
+func statelessSet(f nft.Family) *nftables.Set { return familySet(f, "stateless", f.ServiceType()) }
+
 // chainMap maps services to their chains.
 func chainMap(f nft.Family) *nftables.Set {
 	return f.NewMap(podsTable(), "chains", f.ServiceType(), nftables.TypeVerdict)
@@ -78,7 +81,7 @@ func fixedSets() []nft.Set {
 	for _, f := range nft.Families {
 		for _, s := range []*nftables.Set{
 			vipSet(f), deliveredSet(f), localSet(f), chainMap(f), hairpinSet(f), mssMap(f),
-			divertedMap(f), remoteSet(f), bridgedSet(f), masqueradedSet(f),
+			divertedMap(f), remoteSet(f), bridgedSet(f), masqueradedSet(f), statelessSet(f),
 		} {
 			sets = append(sets, nft.Set{Set: s})
 		}
@@ -143,6 +146,8 @@ func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
 		// The local IPVS chose this node, so the packet must not return to it.
 		f.Rule("unknown connection by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),
 		f.Rule("no pod for this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.Drop()),
+		// The sender chose this node. If the local IPVS chose the sender's, the packet would loop.
+		f.Rule("unknown connection of a stateless service", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.ServiceIn(statelessSet(f)), reset),
 		// The local IPVS may know a connection that another director relayed.
 		f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
 		// Clients retransmit.

@@ -180,6 +180,9 @@ func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 		f := nft.FamilyOf(service.Key.Addr)
 		addPorts(localSet(f), service, nil)
 		addPorts(chainMap(f), service, serviceChain(service))
+		if backends.Stateless {
+			addPorts(statelessSet(f), service, nil)
+		}
 		if backends.Diverted {
 			addPorts(divertedMap(f), service, divertChain(service))
 		}

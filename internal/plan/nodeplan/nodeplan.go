@@ -147,7 +147,8 @@ type Service struct {
 	Pods          []Pod
 	// Ports is empty unless the service has several.
 	Ports []netstate.PortRange
-	// Refused and Masqueraded are copied to the netstate.Backends.
+	// Stateless, Refused and Masqueraded are copied to the netstate.Backends.
+	Stateless   bool
 	Refused     []netstate.ClientRange
 	Masqueraded []netip.Addr
 	Tunneled    bool
@@ -171,7 +172,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	}
 	backends := netstate.Backends{
 		Persistence: vs.Service.Persistence, PersistencePrefix: vs.PersistencePrefix(s.Key.Key.Addr),
-		Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best),
+		Stateless: s.Stateless, Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best),
 	}
 	ejected := p.addEjectable(&s)
 	for _, pod := range s.Pods {

@@ -1,5 +1,7 @@
 # One sample a minute, in promtool's notation.
 healthy:
+  'lvs_director_bgp_advertising{instance="a",pool="default"}': '1x20'
+  'lvs_director_bgp_session_up{instance="a",pool="default",peer="router"}': '1x20'
   'lvs_director_active{instance="a",pool="default",group="0"}': '1x20'
   'lvs_director_active{instance="b",pool="default",group="0"}': '0x20'
   'lvs_director_lease_renewed_timestamp_seconds{instance="a",pool="default",group="0"}': '0+60x20'
@@ -20,6 +22,10 @@ healthy:
   'lvs_metrics_read_failed{instance="a"}': '0x20'
 # Each fault replaces or adds series. It must fire the alert of its name, and no other.
 faults:
+  LVSNoRoutes:
+    'lvs_director_bgp_advertising{instance="a",pool="default"}': '0x20'
+  LVSBGPSessionDown:
+    'lvs_director_bgp_session_up{instance="a",pool="default",peer="router"}': '0x20'
   LVSDirectorsAbsent:
     'lvs_director_active{instance="a",pool="default",group="0"}': '_'
     'lvs_director_active{instance="b",pool="default",group="0"}': '_'

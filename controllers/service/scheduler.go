@@ -1,0 +1,66 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// annotationScheduler on a generated VirtualServer records the scheduler that the manager chose,
+// unless that is wrr. Any other scheduler in the spec is the user's choice.
+const annotationScheduler = "lvs-operator.io/default-scheduler"
+
+// spreadingPools returns the pools whose Services get mh, so that routers can use all directors.
+func spreadingPools(ctx context.Context, reader client.Reader) (map[string]bool, error) {
+	var pools v1alpha1.DirectorPoolList
+	var directors v1alpha1.DirectorList
+	for _, list := range []client.ObjectList{&pools, &directors} {
+		if err := reader.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+			return nil, fmt.Errorf("choosing a scheduler: %w", err)
+		}
+	}
+	spreading := map[string]bool{}
+	for i := range pools.Items {
+		spreading[pools.Items[i].Name] = pools.Items[i].Spec.BGP != nil
+	}
+	for i := range directors.Items {
+		if rulesOutMaglev(&directors.Items[i]) {
+			delete(spreading, directors.Items[i].Spec.DirectorPoolName)
+		}
+	}
+	return spreading, nil
+}
+
+// rulesOutMaglev reports whether a director lacks mh, or runs beside kube-proxy in ipvs mode, where
+// reordering the table ends connections.
+func rulesOutMaglev(director *v1alpha1.Director) bool {
+	return director != nil && (director.Status.KubeProxyMode == v1alpha1.KubeProxyIPVS ||
+		slices.ContainsFunc(director.Status.MissingModules, func(m v1alpha1.MissingModule) bool { return m.Name == "ip_vs_mh" }))
+}
+
+// spread gives a VirtualServer mh, unless a single director must forward it anyway.
+func spread(vs *v1alpha1.VirtualServer) {
+	if vs.Spec.Persistence == nil && vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodClusterProxy {
+		vs.Spec.Scheduler, vs.Spec.SchedulerFlags = v1alpha1.SchedulerMaglevHashing, []v1alpha1.SchedulerFlag{v1alpha1.SchedulerFlagPort}
+		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, annotationScheduler, string(vs.Spec.Scheduler))
+	}
+}
+
+// updateScheduler applies a change of the manager's choice, unless the user has set a scheduler.
+func updateScheduler(vs, desired *v1alpha1.VirtualServer) {
+	previous := cmp.Or(v1alpha1.Scheduler(vs.Annotations[annotationScheduler]), v1alpha1.SchedulerWeightedRoundRobin)
+	if previous == desired.Spec.Scheduler || vs.Spec.Scheduler != previous {
+		return
+	}
+	vs.Spec.Scheduler, vs.Spec.SchedulerFlags = desired.Spec.Scheduler, desired.Spec.SchedulerFlags
+	delete(vs.Annotations, annotationScheduler)
+	if chosen, found := desired.Annotations[annotationScheduler]; found {
+		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, annotationScheduler, chosen)
+	}
+}

@@ -1,0 +1,153 @@
+// Package speaker speaks BGP and BFD. It is the only package that imports GoBGP. A Speaker never
+// listens for BGP, so port 179 stays free for the network plugin, and it rejects all routes that it
+// receives. Start with Start.
+package speaker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/osrg/gobgp/v4/api"
+	"github.com/osrg/gobgp/v4/pkg/apiutil"
+	packet "github.com/osrg/gobgp/v4/pkg/packet/bgp"
+	"github.com/osrg/gobgp/v4/pkg/server"
+
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
+)
+
+// batchSize bounds the routes of one request, during which GoBGP processes no received message.
+const batchSize = 256
+
+// Speaker advertises host routes. It is not safe for concurrent use.
+type Speaker struct {
+	server    *server.BgpServer
+	history   *history
+	stopWatch context.CancelFunc
+	// neighbors are as GoBGP has them.
+	neighbors map[netip.Addr]bgp.Neighbor
+	// ownsBFD is true once the ports of BFD have been found free. withoutBFD holds the neighbors
+	// that wait for that.
+	ownsBFD    bool
+	withoutBFD map[netip.Addr]bool
+}
+
+// Start returns a Speaker without neighbors. It calls changed, which must not block, when a session
+// is established or fails.
+func Start(ctx context.Context, id bgp.Identity, log *slog.Logger, changed func()) (*Speaker, error) {
+	s := &Speaker{history: newHistory(log, changed), neighbors: map[netip.Addr]bgp.Neighbor{}}
+	s.server = server.NewBgpServer(server.LoggerOption(slog.New(handler{history: s.history}), nil))
+	go s.server.Serve()
+	ctx, s.stopWatch = context.WithCancel(ctx)
+	err := s.server.StartBgp(ctx, &api.StartBgpRequest{Global: &api.Global{Asn: id.ASN, RouterId: id.RouterID.String(), ListenPort: -1}})
+	if err == nil {
+		onPeer := func(*apiutil.WatchEventMessage_PeerEvent, time.Time) { changed() }
+		err = errors.Join(s.rejectReceived(ctx), s.server.WatchEvent(ctx, server.WatchEventMessageCallbacks{OnPeerUpdate: onPeer}, server.WatchPeer()))
+	}
+	if err != nil {
+		s.Close()
+		return nil, fmt.Errorf("starting BGP: %w", err)
+	}
+	return s, nil
+}
+
+// rejectReceived keeps the Speaker from passing one router's routes to another. GoBGP applies the
+// import policy to local routes too.
+func (s *Speaker) rejectReceived(ctx context.Context) error {
+	local := &api.Policy{Name: "local", Statements: []*api.Statement{{
+		Name:       "local",
+		Conditions: &api.Conditions{RouteType: api.Conditions_ROUTE_TYPE_LOCAL},
+		Actions:    &api.Actions{RouteAction: api.RouteAction_ROUTE_ACTION_ACCEPT},
+	}}}
+	if err := s.server.AddPolicy(ctx, &api.AddPolicyRequest{Policy: local}); err != nil {
+		return err
+	}
+	return s.server.SetPolicyAssignment(ctx, &api.SetPolicyAssignmentRequest{Assignment: &api.PolicyAssignment{
+		Name: "global", Direction: api.PolicyDirection_POLICY_DIRECTION_IMPORT,
+		Policies: []*api.Policy{local}, DefaultAction: api.RouteAction_ROUTE_ACTION_REJECT,
+	}})
+}
+
+// Close ends all sessions with a notification, so that routers remove the routes at once.
+func (s *Speaker) Close() {
+	s.stopWatch()
+	s.server.Stop()
+}
+
+// Advertise adds or replaces the routes to VIPs of the next hop's family.
+func (s *Speaker) Advertise(attributes bgp.Attributes, vips []netip.Addr) error {
+	for batch := range slices.Chunk(vips, batchSize) {
+		paths, err := pathsTo(batch)
+		for _, path := range paths {
+			hop, invalid := packet.NewPathAttributeMpReachNLRI(path.Family, []packet.PathNLRI{{NLRI: path.Nlri}}, attributes.NextHop)
+			path.Attrs, err = append(encode(attributes), hop), errors.Join(err, invalid)
+		}
+		if err == nil {
+			_, err = s.server.AddPath(apiutil.AddPathRequest{Paths: paths})
+		}
+		if err != nil {
+			return fmt.Errorf("advertising routes: %w", err)
+		}
+	}
+	return nil
+}
+
+// Withdraw removes the routes to VIPs, if there are any.
+func (s *Speaker) Withdraw(vips []netip.Addr) error {
+	for batch := range slices.Chunk(vips, batchSize) {
+		paths, err := pathsTo(batch)
+		for _, path := range paths {
+			path.Withdrawal = true
+		}
+		if err == nil {
+			err = s.server.DeletePath(apiutil.DeletePathRequest{Paths: paths})
+		}
+		if err != nil {
+			return fmt.Errorf("withdrawing routes: %w", err)
+		}
+	}
+	return nil
+}
+
+func pathsTo(vips []netip.Addr) ([]*apiutil.Path, error) {
+	paths := make([]*apiutil.Path, len(vips))
+	for i, vip := range vips {
+		prefix, err := packet.NewIPAddrPrefix(netip.PrefixFrom(vip, vip.BitLen()))
+		if err != nil {
+			return nil, err
+		}
+		if paths[i] = (&apiutil.Path{Family: packet.RF_IPv6_UC, Nlri: prefix}); vip.Is4() {
+			paths[i].Family = packet.RF_IPv4_UC
+		}
+	}
+	return paths, nil
+}
+
+// encode returns all attributes except the next hop. GoBGP removes the local preference for another AS.
+func encode(a bgp.Attributes) []packet.PathAttributeInterface {
+	all := []packet.PathAttributeInterface{
+		packet.NewPathAttributeOrigin(packet.BGP_ORIGIN_ATTR_TYPE_IGP),
+		packet.NewPathAttributeMultiExitDisc(a.Metric), packet.NewPathAttributeLocalPref(a.LocalPreference),
+	}
+	var small []uint32
+	var large []*packet.LargeCommunity
+	for _, c := range a.Communities {
+		switch len(c) {
+		case 2:
+			small = append(small, c[0]<<16|c[1])
+		case 3:
+			large = append(large, packet.NewLargeCommunity(c[0], c[1], c[2]))
+		}
+	}
+	if len(small) > 0 {
+		all = append(all, packet.NewPathAttributeCommunities(small))
+	}
+	if len(large) > 0 {
+		all = append(all, packet.NewPathAttributeLargeCommunities(large))
+	}
+	return all
+}

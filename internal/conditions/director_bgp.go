@@ -1,0 +1,74 @@
+package conditions
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// Routing is the state of a director's BGP.
+type Routing struct {
+	// Started is false until the director knows its addresses.
+	Started bool
+	Peers   []v1alpha1.BGPPeerStatus
+	// Handicap is why routers must prefer other directors, as in "the director is cordoned".
+	Handicap string
+	// RemoteLeader names the active director if it is on another L2 network.
+	RemoteLeader string
+	// Differing are the VIPs whose hash tables differ from the active director's, sorted.
+	Differing []netip.Addr
+}
+
+// routing sets the conditions of BGP, and returns the peers for the status. in may be nil.
+func (s *conditionSet) routing(in *Routing) (peers []v1alpha1.BGPPeerStatus) {
+	if in == nil {
+		return nil
+	}
+	s.routesAdvertised(in)
+	if len(in.Differing) > 0 {
+		s.set(v1alpha1.ConditionTablesMatch, metav1.ConditionFalse, v1alpha1.ReasonTablesDiffer,
+			"the active director has other real servers or weights for "+firstFew(texts(in.Differing, len(in.Differing)))+"; compare them with kubectl lvs status")
+	} else {
+		s.set(v1alpha1.ConditionTablesMatch, metav1.ConditionTrue, v1alpha1.ReasonTablesMatch, "no hash table differs from those that the active director reports")
+	}
+	for _, peer := range in.Peers {
+		peer.LastError = shorten(peer.LastError, 512)
+		peers = append(peers, peer)
+	}
+	return peers
+}
+
+func (s *conditionSet) routesAdvertised(in *Routing) {
+	const kind = v1alpha1.ConditionRoutesAdvertised
+	var problems []string
+	for _, peer := range in.Peers {
+		if peer.State != v1alpha1.BGPEstablished {
+			problems = append(problems, peer.Name+": "+cmp.Or(peer.LastError, "connecting"))
+		} else if len(peer.Families) == 0 {
+			problems = append(problems, peer.Name+": the router and the director's interface have none of the peer's families in common")
+		}
+	}
+	summary := fmt.Sprintf("%d of %d peers receive the routes", len(in.Peers)-len(problems), len(in.Peers))
+	switch {
+	case in.RemoteLeader != "":
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonDifferentNetwork,
+			"the active director "+in.RemoteLeader+" is on another network; all directors of a pool must share one L2 network")
+	case !in.Started:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStarting, "the director has found no address on its interface yet")
+	case len(in.Peers) == 0:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoBGPSession, "no peer's nodeSelector matches the node")
+	case !slices.ContainsFunc(in.Peers, func(p v1alpha1.BGPPeerStatus) bool { return p.State != v1alpha1.BGPConnecting || p.LastError != "" }):
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStarting, "the director is connecting to its peers")
+	case len(problems) == len(in.Peers):
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoBGPSession, firstFew(problems))
+	case in.Handicap != "":
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonLastResort, summary+", but prefer other directors because this one "+in.Handicap)
+	default:
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAdvertised, summary)
+	}
+}

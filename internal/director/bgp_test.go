@@ -1,0 +1,91 @@
+package director
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
+)
+
+// fakeSpeaker establishes the sessions that have the right password.
+type fakeSpeaker struct {
+	mu        sync.Mutex
+	running   bool
+	neighbors []bgp.Neighbor
+	// metric is that of the last advertisement. idle is the time from then until Close.
+	metric uint32
+	sentAt time.Time
+	idle   time.Duration
+}
+
+func (s *fakeSpeaker) locked(do func()) { s.mu.Lock(); defer s.mu.Unlock(); do() }
+
+func (s *fakeSpeaker) install(c *Config) {
+	c.BGP = func(context.Context, bgp.Identity, func()) (routes.Speaker, error) {
+		s.locked(func() { s.running = true })
+		return s, nil
+	}
+}
+
+func (s *fakeSpeaker) SetNeighbors(_ context.Context, all []bgp.Neighbor) error {
+	s.neighbors = all
+	return nil
+}
+
+func (s *fakeSpeaker) Advertise(a bgp.Attributes, vips []netip.Addr) error {
+	if len(vips) > 0 {
+		s.locked(func() { s.metric, s.sentAt = a.Metric, time.Now() })
+	}
+	return nil
+}
+
+func (s *fakeSpeaker) Withdraw([]netip.Addr) error { return nil }
+
+func (s *fakeSpeaker) Close() { s.locked(func() { s.running, s.idle = false, time.Since(s.sentAt) }) }
+
+func (s *fakeSpeaker) Sessions(context.Context) (map[netip.Addr]bgp.Session, error) {
+	sessions := map[netip.Addr]bgp.Session{}
+	for _, n := range s.neighbors {
+		if n.Password == "right" {
+			sessions[n.Address] = bgp.Session{Established: true, Families: n.Families}
+		}
+	}
+	return sessions, nil
+}
+
+func TestBGPFollowsTheDirectorsLifecycle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, dir, s := newNode(11), t.TempDir(), &fakeSpeaker{}
+		p := startAs(t, "lb-1", node, &fakeLeases{}, dir, s.install)
+		want := func(when string, running, impaired bool) {
+			t.Helper()
+			advance(5 * time.Second)
+			s.locked(func() {
+				if got := p.current().env.View().Standing.Impaired; s.running != running || got != impaired {
+					t.Errorf("%s: the speaker runs = %t, impaired = %t; %+v", when, s.running, got, p.Status().Routes)
+				}
+			})
+		}
+		settings := pool()
+		p.Join(settings)
+		p.plan(vip1)
+		want("without BGP", false, false)
+		settings.BGP = &bgp.Settings{ASN: 64513, Peers: []bgp.Peer{{Name: "router", Address: netip.MustParseAddr("192.0.2.1"), PasswordKey: "key"}}}
+		p.Join(settings)
+		want("without a session", true, true)
+		p.SetBGPPasswords(map[string][]byte{"key": []byte("right")})
+		want("with a session", true, false)
+
+		p.stop()
+		if s.running || s.metric < 3e9 || s.idle < time.Second {
+			t.Errorf("the sessions ended %s after the metric %d, want time for routers to apply a last-resort metric", s.idle, s.metric)
+		}
+		p = startAs(t, "lb-1", node, &fakeLeases{}, dir, s.install)
+		want("from the checkpoint", true, false)
+	})
+}

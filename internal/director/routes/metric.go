@@ -1,0 +1,88 @@
+package routes
+
+import (
+	"hash/fnv"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+)
+
+// Routers use the routes with the lowest metric, and share the traffic among equal ones. Directors
+// of different versions compete with these values, so they must not change.
+const (
+	preferred  = 1_000_000_000
+	standby    = 2_000_000_000
+	lastResort = 3_000_000_000
+	// step separates the kinds of handicap, and leaves room to order directors with the same one.
+	step = 10_000_000
+)
+
+// handicap is why a director should get no traffic. A higher one is worse.
+type handicap uint32
+
+const (
+	fit handicap = iota
+	excluded
+	cordoned
+	cold
+	impaired
+	unready
+	stopping
+)
+
+// String completes the sentence "the director ...".
+func (h handicap) String() string {
+	return [...]string{
+		"is fit", "is excluded from load balancers", "is cordoned", "has not received all connections yet", "is impaired", "is not ready", "is stopping",
+	}[h]
+}
+
+// handicapOf requires a director to be warm and to have health results before it attracts traffic.
+// It would otherwise choose the wrong server for a connection, and sync that choice to all others.
+func handicapOf(view *state.View, stops bool) handicap {
+	switch own := view.Standing; {
+	case stops:
+		return stopping
+	case !own.Candidate || own.Unfit || view.Any(func(g *state.Group) bool { return g.Decision.Isolated }):
+		return unready
+	case own.Impaired:
+		return impaired
+	case own.Cold:
+		return cold
+	case own.Cordoned:
+		return cordoned
+	case own.Excluded:
+		return excluded
+	default:
+		return fit
+	}
+}
+
+// spreadMetric is for VIPs that all directors forward. A handicapped director keeps its route, so
+// that a pool without a fit director still works.
+func spreadMetric(h handicap) uint32 {
+	if h == fit {
+		return preferred
+	}
+	return lastResort + uint32(h)*step
+}
+
+// singleMetric is for VIPs that one director forwards. Their traffic follows the election, which has
+// already considered the handicaps. A successor has a higher epoch, so it wins against the route of a
+// dead leader without waiting for the hold time. Standbys have distinct metrics, so that one of them
+// gets all traffic when the leader's process dies.
+func singleMetric(h handicap, g *state.Group, node string) uint32 {
+	switch {
+	case g.Leader:
+		return preferred - 1 - uint32(g.Decision.Epoch%(preferred-1))
+	case h == fit:
+		return standby + hash(node)%step
+	default:
+		return spreadMetric(h) + hash(node)%step
+	}
+}
+
+func hash(node string) uint32 {
+	h := fnv.New32a()
+	h.Write([]byte(node))
+	return h.Sum32()
+}

@@ -1,0 +1,25 @@
+//go:build envtest
+
+package crd
+
+func bgpRules() []rule {
+	const (
+		peer      = `{spec: {bgp: {localASN: 4294967294, peers: [{name: a, asn: 1, %s}]}}}`
+		community = `{spec: {bgp: {localASN: 1, peers: [{name: a, asn: 1}], communities: ["%s"]}}}`
+	)
+	peerRule := func(field, message, valid string, invalid ...string) rule {
+		return rule{"DirectorPool.spec.bgp.peers[]." + field, message, patches(peer, valid), patches(peer, invalid...)}
+	}
+	return []rule{
+		peerRule("address", notAnAddress, "address: 10.0.0.1", "address: router"),
+		peerRule("address", notCanonical, `address: "fd00::1"`, `address: "fd00:0::1"`),
+		peerRule("address", notUnicast, "address: 10.0.0.1", `address: "fe80::1"`),
+		peerRule("sourceNetwork", "must be a network in CIDR notation", "sourceNetwork: 10.0.0.0/8", "sourceNetwork: 10.0.0.1"),
+		peerRule("holdTime", "must be from 3s to 240s", "holdTime: 4m0s", "holdTime: 2s", "holdTime: 241s"),
+		peerRule("bfd.interval", "must be from 50ms to 10s", "bfd: {}", "bfd: {interval: 49ms}", "bfd: {interval: 11s}"),
+		{
+			"DirectorPool.spec.bgp.communities[]", "must be A:B with numbers up to 65535, A:B:C with numbers up to 4294967295, no-export or no-advertise",
+			patches(community, "65535:0", "4294967295:1:2", "no-export"), patches(community, "65536:0", "1:2:4294967296", "1:2:3:4", "local-as"),
+		},
+	}
+}
