@@ -19,7 +19,7 @@ The format of each file is detected, and "-" is standard input:
   keepalived.conf   with its includes; name the files of all directors together
   ldirectord.cf
   ipvsadm -S -n     its output
-  MetalLB           IPAddressPools and L2Advertisements, as YAML or JSON
+  MetalLB           address pools, advertisements and BGP peers, as YAML or JSON
 
 The output follows what the old program does, even where the file seems to mean something
 else. Standard error lists those places, and everything that is left out, by file and line:
@@ -40,7 +40,7 @@ func (s *session) importCommand() *cobra.Command {
 		Example: `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf > lvs.yaml
   kubectl lvs import ldirectord.cf --fwmark 1=192.0.2.1:21,1=192.0.2.1:50000-50100
   ssh lb1 ipvsadm -S -n | kubectl lvs import -
-  kubectl get ipaddresspools,l2advertisements,bgpadvertisements -A -o yaml | kubectl lvs import -`,
+  kubectl get ipaddresspools,l2advertisements,bgpadvertisements,bgppeers.metallb.io,bfdprofiles,communities -A -o yaml | kubectl lvs import -`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if len(files) == 0 {
 				return fmt.Errorf(`a file, or "-" for standard input, is required: %s`, cmd.UseLine())

@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/*.golden")
 
-var examples = []string{"classic", "features", "misread", "ldirectord", "ipvsadm", "metallb"}
+var examples = []string{"classic", "features", "misread", "ldirectord", "ipvsadm", "metallb", "metallb-bgp"}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -98,7 +98,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		},
 	} {
 		for _, name := range examples {
-			if name == "metallb" && strings.HasPrefix(variant, "layout") {
+			if strings.HasPrefix(name, "metallb") && strings.HasPrefix(variant, "layout") {
 				continue // Layout is part of YAML's syntax.
 			}
 			t.Run(variant+"/"+name, func(t *testing.T) {
@@ -207,10 +207,11 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func FuzzKeepalived(f *testing.F) { fuzz(f, "classic", "features", "misread") }
-func FuzzLdirectord(f *testing.F) { fuzz(f, "ldirectord") }
-func FuzzIPVSAdm(f *testing.F)    { fuzz(f, "ipvsadm") }
-func FuzzMetalLB(f *testing.F)    { fuzz(f, "metallb") }
+func FuzzKeepalived(f *testing.F)     { fuzz(f, "classic", "features", "misread") }
+func FuzzLdirectord(f *testing.F)     { fuzz(f, "ldirectord") }
+func FuzzIPVSAdm(f *testing.F)        { fuzz(f, "ipvsadm") }
+func FuzzMetalLBWithBGP(f *testing.F) { fuzz(f, "metallb-bgp") }
+func FuzzMetalLB(f *testing.F)        { fuzz(f, "metallb") }
 
 // fuzz checks that directors accept any output, that it is stable, and that diagnostics have positions.
 func fuzz(f *testing.F, seeds ...string) {

@@ -1,4 +1,4 @@
-// Package metallb reads MetalLB's IPAddressPools and L2Advertisements.
+// Package metallb reads MetalLB's address pools, advertisements and BGP peers.
 package metallb
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
-// advertisement is an L2Advertisement.
+// advertisement is an L2Advertisement, or the same fields of a BGPAdvertisement.
 type advertisement struct {
 	object
 	pools, interfaces    []string
@@ -28,13 +28,18 @@ type reader struct {
 	source.Report
 	pools          []pool
 	advertisements []advertisement
-	// hasAdvertisements includes those for BGP, and invalid ones.
+	routes         []routes
+	peers          []peer
+	// profiles and aliases are the BFDProfiles and communities, by name.
+	profiles map[string]*v1alpha1.BFD
+	aliases  map[string]string
+	// hasAdvertisements includes invalid ones.
 	hasAdvertisements bool
 }
 
 // Read parses one or more manifests, whose objects may refer to each other.
 func Read(files []source.File, report source.Report) (*model.Config, error) {
-	r := reader{Report: report}
+	r := reader{Report: report, profiles: map[string]*v1alpha1.BFD{}, aliases: map[string]string{}}
 	for _, file := range files {
 		objects, err := decode(file)
 		if err != nil {
@@ -48,21 +53,23 @@ func Read(files []source.File, report source.Report) (*model.Config, error) {
 	slices.SortStableFunc(r.pools, func(a, b pool) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
+	var advertised []pool
 	for _, p := range r.pools {
 		if !r.hasAdvertisements {
 			r.Warnf(p.pos, "the input has no advertisements; assuming that MetalLB announces this pool in layer 2 mode")
 		} else if !slices.ContainsFunc(r.advertisements, func(a advertisement) bool { return a.selects(p.object) }) {
-			r.Errorf(p.pos, "IPAddressPool %s is not imported: no L2Advertisement selects it", p.Metadata.Name)
+			r.Errorf(p.pos, "IPAddressPool %s is not imported: no advertisement selects it", p.Metadata.Name)
 			continue
 		}
-		config.Pool.Allow = r.appendRules(config.Pool.Allow, p)
+		config.Pool.Allow, advertised = r.appendRules(config.Pool.Allow, p), append(advertised, p)
 	}
+	config.Pool.BGP = r.readBGP(advertised)
 	r.readPlacement(&config.Pool)
 	return config, nil
 }
 
 func (r *reader) add(o object) {
-	reason := "only MetalLB's IPAddressPools and L2Advertisements are read"
+	reason := "only MetalLB's pools, advertisements and BGP settings are read"
 	switch group, _, _ := strings.Cut(o.APIVersion, "/"); group + "/" + o.Kind {
 	case "metallb.io/IPAddressPool":
 		p := pool{object: o, autoAssign: true}
@@ -80,8 +87,18 @@ func (r *reader) add(o object) {
 			r.advertisements = append(r.advertisements, a)
 		}
 		return
-	case "metallb.io/BGPAdvertisement", "metallb.io/BGPPeer", "metallb.io/BFDProfile", "metallb.io/Community":
-		r.hasAdvertisements, reason = true, "BGP has no equivalent; directors announce by ARP and NDP"
+	case "metallb.io/BGPAdvertisement":
+		r.addRoutes(o)
+		return
+	case "metallb.io/BGPPeer":
+		r.addPeer(o)
+		return
+	case "metallb.io/BFDProfile":
+		r.addProfile(o)
+		return
+	case "metallb.io/Community":
+		r.addAliases(o)
+		return
 	case "metallb.io/AddressPool", "v1/ConfigMap":
 		reason = "convert MetalLB's old configuration to IPAddressPools first"
 	default:

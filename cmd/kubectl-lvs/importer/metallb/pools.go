@@ -53,9 +53,12 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 		r.Errorf(p.pos, "IPAddressPool %s is not imported: it has no valid addresses, or spec.allow would exceed %d entries", p.Metadata.Name, model.MaxRules)
 		return rules
 	}
+	taken := func(name string) bool {
+		return slices.ContainsFunc(rules, func(r v1alpha1.AllowRule) bool { return r.Name == name })
+	}
 	for i := range count {
 		rule := v1alpha1.AllowRule{
-			Name: freeName(p.Metadata.Name, rules), Services: v1alpha1.ServicesOnRequest,
+			Name: freeName(p.Metadata.Name, taken), Services: v1alpha1.ServicesOnRequest,
 			Addresses: lists[i%len(lists)], NamespaceSelector: namespaces[i/len(lists)%len(namespaces)],
 		}
 		if p.autoAssign {
@@ -74,11 +77,11 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 
 var notInLabel = regexp.MustCompile(`[^-a-z0-9]`)
 
-// freeName returns a DNS label that no rule has.
-func freeName(name string, rules []v1alpha1.AllowRule) string {
+// freeName returns a DNS label that is not taken.
+func freeName(name string, taken func(string) bool) string {
 	base := cmp.Or(strings.Trim(fmt.Sprintf("%.63s", notInLabel.ReplaceAllString(strings.ToLower(name), "-")), "-"), "pool")
 	name = base
-	for i := 2; slices.ContainsFunc(rules, func(r v1alpha1.AllowRule) bool { return r.Name == name }); i++ {
+	for i := 2; taken(name); i++ {
 		name = fmt.Sprintf("%.60s-%d", base, i)
 	}
 	return name

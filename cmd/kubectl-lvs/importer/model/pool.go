@@ -31,6 +31,7 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1
 		spec.Allow = append(spec.Allow, c.Pool.Allow...)
 		adopt(b, c, "nodeSelector", &spec.NodeSelector, c.Pool.NodeSelector)
 		adopt(b, c, "interface", &spec.Interface, c.Pool.Interface)
+		adopt(b, c, "bgp", &spec.BGP, c.Pool.BGP)
 		adopt(b, c, "ipvs", &spec.IPVS, c.Pool.IPVS)
 		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
 		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
