@@ -79,10 +79,24 @@ func printStatus(out io.Writer, o *overview.Overview) {
 	if len(o.Directors) > 0 {
 		printTable(out, rows)
 	}
+	printPeers(out, o.Directors)
 	for _, d := range o.Directors {
 		printPorts(out, fmt.Sprintf("%s (%s)", d.Name, d.Role), d.Ports)
 	}
 	printPorts(out, "From the VirtualServers' status", slices.DeleteFunc(slices.Clone(o.Ports), func(p overview.Port) bool { return p.Live }))
+}
+
+func printPeers(out io.Writer, directors []overview.Director) {
+	rows := [][]string{{"DIRECTOR", "BGP PEER", "ADDRESS", "STATE", "BFD", "ROUTES", "LAST ERROR"}}
+	for _, d := range directors {
+		for _, peer := range d.BGPPeers {
+			rows = append(rows, []string{d.Name, peer.Name, orDash(peer.Address), peer.State, orDash(peer.BFD), fmt.Sprint(peer.Routes), peer.LastError})
+		}
+	}
+	if len(rows) > 1 {
+		fmt.Fprintln(out)
+		printTable(out, rows)
+	}
 }
 
 func printPorts(out io.Writer, title string, ports []overview.Port) {

@@ -2,7 +2,7 @@
 // server and back, and stops at the first step that fails.
 //
 // Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
-// and admission.go cover the API objects, director.go the way into IPVS, servers.go the real
+// and admission.go cover the API objects, director.go and routes.go the way into IPVS, servers.go the real
 // servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN.
 // Live data takes precedence over a status,
 // which can be stale.
@@ -127,6 +127,7 @@ func (e *evidence) follow() Path {
 		{"allocated", e.allocated},
 		{"accepted", e.accepted},
 		{"announced", e.announced},
+		{"routed", e.routed},
 		{"firewall", e.firewall},
 		{"programmed", e.programmed},
 		{"servers", e.servers},
@@ -134,6 +135,9 @@ func (e *evidence) follow() Path {
 		{"last hop", e.lastHop},
 		{"return path", e.returnPath},
 	} {
+		if step.name == "routed" && !e.usesBGP {
+			continue
+		}
 		if path.add(step.name, step.evaluate()); path.Status == Failed {
 			break
 		}

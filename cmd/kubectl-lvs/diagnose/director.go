@@ -27,6 +27,9 @@ func (e *evidence) announced() finding {
 	if ready := e.condition(v1alpha1.ConditionReady); ready.Reason == v1alpha1.ReasonLinkDown || ready.Reason == v1alpha1.ReasonNeighborsSilent {
 		return failure(ready.Reason, "%s", ready.Message).fix(sectionToDirector, "Repair the interface that the condition InterfacesReady names", "kubectl describe directors")
 	}
+	if e.usesBGP && !onLink(e.pool, e.target.VIP) {
+		return found(Skipped, "the VIP is on none of the directors' networks, so clients do not use ARP or NDP")
+	}
 	if f, conflict := e.conflict(); conflict {
 		return f
 	}

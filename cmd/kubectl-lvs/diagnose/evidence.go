@@ -24,9 +24,10 @@ type evidence struct {
 	probes             map[cluster.Reporter]live.Probe
 
 	// The remaining fields are set by choosePort. active is the announcing director, or "".
-	pool   []v1alpha1.Director
-	active string
-	port   live.Port
+	pool    []v1alpha1.Director
+	usesBGP bool
+	active  string
+	port    live.Port
 	// isLive means that port is from a director and not from the status.
 	isLive bool
 }
@@ -38,6 +39,7 @@ func directorOn(node string) cluster.Reporter {
 // choosePort prefers the active director's view of the port, then a standby's, then the status.
 func (e *evidence) choosePort() {
 	e.pool = e.state.Pool(e.vs.Spec.DirectorPoolName)
+	e.usesBGP = usesBGP(e.pool, e.condition(v1alpha1.ConditionProgrammed))
 	e.port, e.active = cluster.FromStatus(e.vs, &e.port)
 	if e.ports.Find(directorOn(e.active), e.target) != nil {
 		e.active = "" // That director's own report decides.

@@ -100,6 +100,7 @@ const (
 	sectionToDirector = "packets-do-not-reach-ipvs"
 	sectionServer     = "a-real-server-does-not-accept-connections"
 	sectionNode       = "a-node-does-not-forward-to-its-pods"
+	sectionBGP        = "a-bgp-session-is-down"
 	sectionNAT        = "nat-or-a-tunnel-does-not-work"
 	sectionReplies    = "replies-do-not-reach-the-client"
 )

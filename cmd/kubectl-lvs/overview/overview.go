@@ -44,6 +44,8 @@ type Director struct {
 	Problem string `json:"problem,omitempty"`
 	// Held means that kubectl lvs handover keeps it on standby.
 	Held bool `json:"held,omitempty"`
+	// BGPPeers is empty for a director that is down, whose status is stale.
+	BGPPeers []v1alpha1.BGPPeerStatus `json:"bgpPeers,omitempty"`
 	// Ports is its own table. It is empty without live data.
 	Ports []Port `json:"ports,omitempty"`
 }
@@ -90,7 +92,7 @@ func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
 	}
 	for _, kind := range []string{
 		v1alpha1.ConditionAlive, v1alpha1.ConditionReady, v1alpha1.ConditionCandidate, v1alpha1.ConditionFullyProgrammed, v1alpha1.ConditionAnnouncementsSeen,
-		v1alpha1.ConditionInterfacesReady, v1alpha1.ConditionGatewaysReady,
+		v1alpha1.ConditionInterfacesReady, v1alpha1.ConditionGatewaysReady, v1alpha1.ConditionRoutesAdvertised, v1alpha1.ConditionTablesMatch,
 	} {
 		if meta.IsStatusConditionFalse(status.Conditions, kind) {
 			c := meta.FindStatusCondition(status.Conditions, kind)
@@ -105,6 +107,9 @@ func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
 	case len(status.Groups) > 0:
 		d.Role = Active
 	}
+	if d.Role != Down {
+		d.BGPPeers = status.BGPPeers
+	}
 	return d
 }
 
@@ -118,7 +123,7 @@ type builder struct {
 // addPort adds a port to the table of each director that has it, and returns the combined view.
 func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, target *live.Port) Port {
 	fromStatus, active := cluster.FromStatus(vs, target)
-	shown, rate := b.convert(vs, &fromStatus), live.Rate{}
+	shown, rates := b.convert(vs, &fromStatus), rateSums{}
 	shown.Director = active
 	for i := range directors {
 		d := &directors[i]
@@ -136,16 +141,9 @@ func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, targ
 			shown = port
 		}
 		d.Ports = append(d.Ports, port)
-		if t := own.Traffic; t != nil && t.Rate != nil {
-			rate = live.Rate{Connections: rate.Connections + t.Rate.Connections, Packets: rate.Packets + t.Rate.Packets, Bytes: rate.Bytes + t.Rate.Bytes}
-		}
+		rates.add(own)
 	}
-	if shown.Traffic != nil {
-		// After a takeover one moving average decays as fast as the other rises.
-		shown.Traffic = new(*shown.Traffic)
-		shown.Traffic.Rate = &rate
-	}
-	return shown
+	return rates.applyTo(shown)
 }
 
 func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {

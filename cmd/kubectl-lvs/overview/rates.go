@@ -4,6 +4,7 @@ import (
 	"iter"
 	"maps"
 	"net/netip"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/live"
 )
@@ -52,4 +53,38 @@ func (o *Overview) AddRates(earlier *Overview) {
 			Bytes:       float64(now.Received.Bytes-then.Received.Bytes) / seconds,
 		}
 	}
+}
+
+// rateSums adds up the directors' rates of one port, by server. The zero key is for the port itself.
+// With BGP each director has a share, and after a takeover one moving average decays as another rises.
+type rateSums map[netip.AddrPort]live.Rate
+
+func (r rateSums) add(port *live.Port) {
+	add := func(key netip.AddrPort, t *live.Traffic) {
+		if sum := r[key]; t != nil && t.Rate != nil {
+			r[key] = live.Rate{Connections: sum.Connections + t.Rate.Connections, Packets: sum.Packets + t.Rate.Packets, Bytes: sum.Bytes + t.Rate.Bytes}
+		}
+	}
+	add(netip.AddrPort{}, port.Traffic)
+	for i := range port.Servers {
+		add(port.Servers[i].Address, port.Servers[i].Traffic)
+	}
+}
+
+// applyTo returns a copy of a port with the sums, except for the pods that agents count.
+func (r rateSums) applyTo(port Port) Port {
+	withSum := func(key netip.AddrPort, t *live.Traffic) *live.Traffic {
+		if t != nil {
+			t = new(*t)
+			t.Rate = new(r[key])
+		}
+		return t
+	}
+	port.Traffic, port.Servers = withSum(netip.AddrPort{}, port.Traffic), slices.Clone(port.Servers)
+	for i := range port.Servers {
+		if server := &port.Servers[i]; !server.Via.IsValid() {
+			server.Traffic = withSum(server.Address, server.Traffic)
+		}
+	}
+	return port
 }
