@@ -114,7 +114,7 @@ e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests,
 
 .PHONY: $(PARTS:%=e2e-%)
 e2e-rig:
-	$(RIG) -timeout 90m ./test/rig -args -all
+	$(RIG) -timeout 150m ./test/rig -args -all
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-routed:
@@ -167,6 +167,10 @@ bench-bulk: ## Apply and delete 500 VirtualServers at once on a cluster, beside 
 .PHONY: bench-services
 bench-services: ## Compare the time until a new Service responds with MetalLB's.
 	@$(GO) run ./hack/bench/services --first-response --docs docs/reference/benchmarks.md
+
+.PHONY: bench-bgp
+bench-bgp: ## Compare with MetalLB which connections survive when a router's set of nodes changes.
+	@$(GO) run ./hack/bench/services --bgp --docs docs/reference/benchmarks.md
 
 .PHONY: bench-checks
 bench-checks: ## Compare the CPU time of 5,000 health checks a minute with keepalived's, in 4 minutes.

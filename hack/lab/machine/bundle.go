@@ -29,10 +29,11 @@ func BundleCommand(at, program string) []string {
 
 // UnpackProgram returns a cached Bundle for a program of a Debian package. It does not install the
 // package, which might start a service. If the package is already installed, it uses those files.
-func UnpackProgram(ctx context.Context, dir cache.Dir, name, program string, progress io.Writer) (Bundle, error) {
+// siblings name further programs of the same directory, and must not vary for a package.
+func UnpackProgram(ctx context.Context, dir cache.Dir, name, program string, progress io.Writer, siblings ...string) (Bundle, error) {
 	root, err := dir.Fill(ctx, "program/"+name, func(draft string) error {
 		fmt.Fprintf(progress, "downloading %s\n", name)
-		return bundle(ctx, name, program, draft)
+		return bundle(ctx, name, program, draft, siblings)
 	})
 	if err != nil {
 		return Bundle{}, fmt.Errorf("getting %s: %w", name, err)
@@ -58,7 +59,7 @@ const (
 	multiarchDir = "x86_64-linux-gnu"
 )
 
-func bundle(ctx context.Context, name, program, draft string) error {
+func bundle(ctx context.Context, name, program, draft string, siblings []string) error {
 	tree, err := os.MkdirTemp("", "lvs-lab-program-")
 	if err != nil {
 		return fmt.Errorf("unpacking %s: %w", name, err)
@@ -72,11 +73,21 @@ func bundle(ctx context.Context, name, program, draft string) error {
 		file = program // The package is installed, so nothing was downloaded.
 	}
 	path := filepath.Join(tree, "lib", multiarchDir) + ":" + filepath.Join(tree, "usr/lib", multiarchDir)
-	listing, err := Run(ctx, "", "env", "LD_LIBRARY_PATH="+path, "ldd", file)
+	path += ":" + filepath.Join(tree, "usr/lib", multiarchDir, name)
+	for _, base := range append(siblings, filepath.Base(file)) {
+		if err := copyWithLibraries(ctx, filepath.Join(filepath.Dir(file), base), path, draft); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyWithLibraries(ctx context.Context, program, libraryPath, draft string) error {
+	listing, err := Run(ctx, "", "env", "LD_LIBRARY_PATH="+libraryPath, "ldd", program)
 	if err != nil {
 		return fmt.Errorf("listing the libraries of %s: %w", program, err)
 	}
-	for _, part := range append(parseLdd(listing), file) {
+	for _, part := range append(parseLdd(listing), program) {
 		content, err := os.ReadFile(part)
 		if err == nil {
 			err = os.WriteFile(filepath.Join(draft, filepath.Base(part)), content, 0o755)

@@ -18,10 +18,14 @@ const (
 	KeepalivedSamples = network.BinDir + "/keepalived-samples"
 )
 
-// debianPrograms maps Debian packages to the directory of the program with the same name.
-var debianPrograms = map[string]string{"keepalived": "/usr/sbin", "prometheus": "/usr/bin", "vsftpd": "/usr/sbin"}
+// debianPrograms maps Debian packages to a program, followed by others of its directory. The first
+// one names their directory in the guest.
+var debianPrograms = map[string][]string{
+	"keepalived": {"/usr/sbin/keepalived"}, "prometheus": {"/usr/bin/prometheus"}, "vsftpd": {"/usr/sbin/vsftpd"},
+	"bird2": {"/usr/sbin/bird", "birdc"}, "frr": {"/usr/lib/frr/zebra", "bgpd", "bfdd"},
+}
 
-// Debian returns the command line that runs keepalived, prometheus or vsftpd in the guest.
+// Debian returns the command line that runs bird, keepalived, prometheus or vsftpd in the guest.
 func Debian(program string, args ...string) []string {
 	return append(machine.BundleCommand(filepath.Join(network.BinDir, program), program), args...)
 }
@@ -34,12 +38,13 @@ func guestFiles(ctx context.Context) (map[string]string, error) {
 		return nil, err
 	}
 	files := map[string]string{filepath.Base(MonitoringDir): filepath.Join(tools.Root, "charts/lvs-operator/monitoring")}
-	for name, dir := range debianPrograms {
-		bundle, err := machine.UnpackProgram(ctx, tools.Cache, name, filepath.Join(dir, name), os.Stdout)
+	files[filepath.Base(bgpGuide)] = filepath.Join(tools.Root, "docs/guides/bgp.md")
+	for name, programs := range debianPrograms {
+		bundle, err := machine.UnpackProgram(ctx, tools.Cache, name, programs[0], os.Stdout, programs[1:]...)
 		if err != nil {
 			return nil, err
 		}
-		files[name] = bundle.Dir
+		files[filepath.Base(programs[0])] = bundle.Dir
 	}
 	tree, err := machine.UnpackTree(ctx, tools.Cache, "keepalived", os.Stdout)
 	if err != nil {

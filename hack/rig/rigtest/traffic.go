@@ -57,7 +57,13 @@ func (c *portCounter) next() int { return 2000 + int(c.used.Add(1)) }
 // Hold opens n connections from the client and keeps them open until the test ends.
 func (r *Rig) Hold(t *testing.T, address string, n int) *load.Held {
 	t.Helper()
-	held, err := load.Hold(t.Context(), load.Options{Address: address, Dial: network.DialFrom(network.Client, r.ports.next)}, n)
+	return r.HoldFrom(t, network.Client, address, n)
+}
+
+// HoldFrom is Hold for any host.
+func (r *Rig) HoldFrom(t *testing.T, host, address string, n int) *load.Held {
+	t.Helper()
+	held, err := load.Hold(t.Context(), load.Options{Address: address, Dial: network.DialFrom(host, r.ports.next)}, n)
 	Must(t, err)
 	t.Cleanup(func() { _ = held.Close() })
 	return held

@@ -1,0 +1,63 @@
+package rigtest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+)
+
+// bgpGuide is docs/guides/bgp.md in the guest.
+const bgpGuide = network.BinDir + "/bgp.md"
+
+// GuideExample returns the first code block of a language in the manual's page on BGP.
+func GuideExample(t *testing.T, language string) string {
+	t.Helper()
+	page, err := os.ReadFile(bgpGuide)
+	Must(t, err)
+	_, rest, _ := strings.Cut(string(page), "```"+language+"\n")
+	block, _, found := strings.Cut(rest, "```")
+	if !found {
+		t.Fatalf("the BGP guide has no code block for %s", language)
+	}
+	return block
+}
+
+// prepareRouter makes a host hash addresses and ports, and writes its configuration file. Policy 1
+// would use the random hash of the sender's socket, which survives a veth pair.
+func prepareRouter(t *testing.T, host, config string) (file string) {
+	t.Helper()
+	for _, family := range []string{"net.ipv4.", "net.ipv6."} {
+		Must(t, network.Sysctl(host, family+"fib_multipath_hash_fields=0x37", family+"fib_multipath_hash_policy=3"))
+	}
+	file = filepath.Join(network.StateDir(host), "router.conf")
+	Must(t, os.WriteFile(file, []byte(config), 0o644))
+	return file
+}
+
+func birdSocket(host string) string { return filepath.Join(network.StateDir(host), "bird.ctl") }
+
+// StartBIRD runs Debian's BIRD on a host until the test ends.
+func StartBIRD(t *testing.T, host, config string) *network.Process {
+	t.Helper()
+	return Start(t, host, Debian("bird", "-f", "-c", prepareRouter(t, host, "log stderr all;\n"+config), "-s", birdSocket(host))...)
+}
+
+// BIRDScript returns a shell script that sends a command to a host's BIRD.
+func BIRDScript(host, command string) string {
+	return strings.Join(append(machine.BundleCommand(filepath.Join(network.BinDir, "bird"), "birdc"), "-s", birdSocket(host), command, "|| true"), " ")
+}
+
+// StartFRR runs Debian's FRR on the router until the test ends. The configuration is that of bgpd.
+func StartFRR(t *testing.T, config string) {
+	t.Helper()
+	// The group's name is compiled in.
+	Sh(t, network.Router, "mkdir -p /var/run/frr /var/tmp; grep -qs frrvty /etc/group || echo frrvty:x:990:root >>/etc/group")
+	for daemon, file := range map[string]string{"zebra": os.DevNull, "bfdd": os.DevNull, "bgpd": prepareRouter(t, network.Router, config)} {
+		Start(t, network.Router, append(machine.BundleCommand(filepath.Join(network.BinDir, "zebra"), daemon),
+			"--user", "root", "--group", "root", "--vty_port", "0", "--log", "stdout", "--config_file", file)...)
+	}
+}
