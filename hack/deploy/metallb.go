@@ -18,7 +18,7 @@ import (
 // metallbModule is the Go module that contains MetalLB's manifests.
 const metallbModule = "go.universe.tf/metallb"
 
-// MetalLB is an installation of MetalLB in layer 2 mode, from its upstream manifest.
+// MetalLB is an installation of MetalLB from its upstream manifest.
 type MetalLB struct {
 	lab     *cluster.Lab
 	kubectl string
@@ -69,8 +69,20 @@ func NewMetalLB(ctx context.Context, lab *cluster.Lab, dir string, progress io.W
 	return m, nil
 }
 
-// Install installs MetalLB, waits until it runs, and gives it addresses to announce.
+// Install installs MetalLB, waits until it runs, and gives it addresses to announce in layer 2 mode.
 func (m *MetalLB) Install(ctx context.Context, addresses string) error {
+	return m.install(ctx, addresses, `{"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "all", "namespace": "metallb-system"}}`)
+}
+
+// InstallBGP is like Install, but advertises from AS 64513 to the lab's router in AS 64512, with the
+// shortest hold time.
+func (m *MetalLB) InstallBGP(ctx context.Context, addresses string) error {
+	return m.install(ctx, addresses, `{"apiVersion": "metallb.io/v1beta1", "kind": "BGPAdvertisement", "metadata": {"name": "all", "namespace": "metallb-system"}},
+		{"apiVersion": "metallb.io/v1beta2", "kind": "BGPPeer", "metadata": {"name": "router", "namespace": "metallb-system"},
+		"spec": {"myASN": 64513, "peerASN": 64512, "peerAddress": "192.168.11.1", "holdTime": "3s"}}`)
+}
+
+func (m *MetalLB) install(ctx context.Context, addresses, objects string) error {
 	if err := m.Kubectl(ctx, "", "apply", "-f", m.Manifest); err != nil {
 		return err
 	}
@@ -81,7 +93,7 @@ func (m *MetalLB) Install(ctx context.Context, addresses string) error {
 	}
 	return m.Kubectl(ctx, fmt.Sprintf(`{"apiVersion": "v1", "kind": "List", "items": [
 		{"apiVersion": "metallb.io/v1beta1", "kind": "IPAddressPool", "metadata": {"name": "all", "namespace": "metallb-system"}, "spec": {"addresses": [%q]}},
-		{"apiVersion": "metallb.io/v1beta1", "kind": "L2Advertisement", "metadata": {"name": "all", "namespace": "metallb-system"}}]}`, addresses),
+		%s]}`, addresses, objects),
 		"apply", "-f", "-")
 }
 

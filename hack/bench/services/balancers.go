@@ -22,8 +22,8 @@ const addresses = "192.168.11.230-192.168.11.239"
 type balancer struct {
 	name string
 	// announcer is the DaemonSet whose pods announce addresses.
-	announcer          types.NamespacedName
-	install, uninstall func(context.Context) error
+	announcer                      types.NamespacedName
+	install, installBGP, uninstall func(context.Context) error
 	// settle waits until the load balancer is ready for the next event.
 	settle func(context.Context) error
 }
@@ -31,16 +31,21 @@ type balancer struct {
 func metalLBBalancer(m *deploy.MetalLB) balancer {
 	return balancer{
 		name: metalLB, announcer: types.NamespacedName{Namespace: "metallb-system", Name: "speaker"},
-		install:   func(ctx context.Context) error { return m.Install(ctx, addresses) },
-		uninstall: func(ctx context.Context) error { return m.Kubectl(ctx, "", "delete", "-f", m.Manifest) },
-		settle:    func(context.Context) error { return nil },
+		install:    func(ctx context.Context) error { return m.Install(ctx, addresses) },
+		installBGP: func(ctx context.Context) error { return m.InstallBGP(ctx, routedAddresses) },
+		uninstall:  func(ctx context.Context) error { return m.Kubectl(ctx, "", "delete", "-f", m.Manifest) },
+		settle:     func(context.Context) error { return nil },
 	}
 }
 
 func operatorBalancer(d *deploy.Deployment, api client.Client) balancer {
 	return balancer{
 		name: ours, announcer: types.NamespacedName{Namespace: deploy.Namespace, Name: deploy.DaemonSet},
-		install:   func(ctx context.Context) error { return d.Install(ctx, "range="+addresses) },
+		install: func(ctx context.Context) error { return d.Install(ctx, "range="+addresses) },
+		installBGP: func(ctx context.Context) error {
+			const peer = "pool.bgp.peers[0]."
+			return d.Install(ctx, "range="+routedAddresses, "pool.bgp.localASN=64513", peer+"name=router", peer+"address=192.168.11.1", peer+"asn=64512", peer+"holdTime=3s")
+		},
 		uninstall: d.Uninstall,
 		settle:    func(ctx context.Context) error { return deploy.AwaitConnectionSync(ctx, api) },
 	}

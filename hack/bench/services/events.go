@@ -47,7 +47,7 @@ func (b *bench) events(lb balancer) []event {
 			},
 			inject: func(ctx context.Context) error { return b.lab.Kill(ctx, announcer) },
 			undo: func(ctx context.Context) error {
-				return errors.Join(b.start(ctx, lb, announcer), b.scale(ctx, announcer, podsPerNode[announcer]))
+				return errors.Join(b.start(ctx, lb, announcer), b.scale(ctx, announcer, b.pods[announcer]))
 			},
 		},
 		{
@@ -166,7 +166,7 @@ func (b *bench) scale(ctx context.Context, node string, replicas int32) error {
 		return fmt.Errorf("scaling the pods of %s: %w", node, err)
 	}
 	all := replicas
-	for other, count := range podsPerNode {
+	for other, count := range b.pods {
 		if other != node {
 			all += count
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
-const usage = `services compares lvs-operator with MetalLB in layer 2 mode, on a cluster of three nodes. It takes about
+const usage = `services compares lvs-operator with MetalLB, on a cluster of three nodes. It takes about
 20 minutes, or longer if Kubernetes has to be built first.
 
 Usage:
@@ -28,10 +28,10 @@ Usage:
 `
 
 type options struct {
-	keep, firstResponse bool
-	name                string
-	only                string
-	out, docs           string
+	keep, firstResponse, bgp bool
+	name                     string
+	only                     string
+	out, docs                string
 }
 
 func main() { harness.Command[options]{Name: "services", Parse: parse, Measure: compare}.Main() }
@@ -41,11 +41,15 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags := harness.NewFlags(usage, help)
 	flags.StringVar(&o.only, "only", "", "measure only metallb or ours, and keep the other's earlier results")
 	flags.BoolVar(&o.firstResponse, "first-response", false, "only measure the time until a new Service responds")
+	flags.BoolVar(&o.bgp, "bgp", false, "compare BGP instead of layer 2 mode")
 	flags.BoolVar(&o.keep, "keep", false, "keep the cluster running for the next run")
 	flags.StringVar(&o.name, "name", "services", "name of the lab")
 	flags.StringVar(&o.out, "out", "out/bench/services.json", "file for the results")
 	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the table into")
 	err := flags.Parse(args)
+	if err == nil && o.bgp && (o.keep || o.firstResponse) {
+		err = errors.New("--bgp cannot be combined with --keep or --first-response")
+	}
 	if err == nil && o.only != "" {
 		_, err = harness.Select("only", []string{o.only}, []string{metalLB, ours})
 	}
@@ -55,7 +59,11 @@ func parse(args []string, help io.Writer) (options, error) {
 func compare(ctx context.Context, o options, out io.Writer) (err error) {
 	config := cluster.Defaults(o.name)
 	config.Directors, config.Workers, config.Pods = 2, 1, []cluster.PodNetwork{cluster.PodsRouted}
-	lab, err := cluster.Up(ctx, config, out)
+	b := &bench{out: out, client: cluster.Client, pods: map[string]int32{"director1": 1, "director2": 1, "worker1": 2}, lastPort: 2000}
+	if o.bgp {
+		config.Directors, config.Workers, b.client, b.pods = 3, 0, cluster.Far, map[string]int32{"director1": 2, "director2": 2}
+	}
+	b.lab, err = cluster.Up(ctx, config, out)
 	if err != nil {
 		return err
 	}
@@ -69,8 +77,7 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 		return fmt.Errorf("creating a temporary directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	b := &bench{lab: lab, out: out}
-	if b.api, err = api.Connect(lab.Kubeconfig()); err != nil {
+	if b.api, err = api.Connect(b.lab.Kubeconfig()); err != nil {
 		return err
 	}
 	balancers, commit, err := b.balancers(ctx, dir)
@@ -78,6 +85,9 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 		return err
 	}
 	balancers = slices.DeleteFunc(balancers, func(lb balancer) bool { return o.only != "" && o.only != lb.name })
+	if o.bgp {
+		return b.compareBGP(ctx, balancers, commit, dir, o.docs)
+	}
 	if o.firstResponse {
 		return b.compareFirstResponses(ctx, balancers, commit, o.docs)
 	}

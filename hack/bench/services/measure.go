@@ -34,8 +34,6 @@ const (
 	serviceCount = 5
 )
 
-var podsPerNode = map[string]int32{"director1": 1, "director2": 1, "worker1": 2}
-
 // bench is the cluster, which runs one load balancer at a time.
 type bench struct {
 	lab *cluster.Lab
@@ -43,6 +41,11 @@ type bench struct {
 	out io.Writer
 	// vip is the address of the current Service.
 	vip string
+	// client is the host that sends requests. lastPort is the source port of its last held connection.
+	client   string
+	lastPort int
+	// pods is the number of pods on each node.
+	pods map[string]int32
 }
 
 // measure installs a load balancer, measures it and uninstalls it.
@@ -80,7 +83,7 @@ func (b *bench) measure(ctx context.Context, lb balancer) (result, error) {
 
 // deployPods starts the pods and waits until they are ready.
 func (b *bench) deployPods(ctx context.Context) error {
-	for node, replicas := range podsPerNode {
+	for node, replicas := range b.pods {
 		farm := deploy.Farm("web-"+node, node, replicas)
 		farm.Spec.Template.Labels["tier"] = "web"
 		farm.Spec.Template.Spec.ReadinessGates = nil // Only lvs-operator would set them.
@@ -107,7 +110,11 @@ func (b *bench) createService(ctx context.Context, number int) (time.Duration, e
 			return false, err
 		}
 		b.vip = service.Status.LoadBalancer.Ingress[0].IP
-		return b.sendRequests(ctx, 1).Failed == 0, nil
+		// MetalLB publishes an address before it works. An early attempt, or its unanswered ARP request,
+		// must not delay the next one.
+		_, err = b.lab.Output(ctx, b.client, "ip", "neigh", "flush", "to", b.vip)
+		attempt := load.SerialClient{Address: b.vip + ":80", Network: "tcp", Dial: b.lab.Dial(b.client), Timeout: 200 * time.Millisecond}
+		return attempt.Send(ctx, 1).Failed == 0, err
 	})
 	return time.Since(began), err
 }
@@ -130,7 +137,7 @@ func (b *bench) deleteServices(ctx context.Context) error {
 }
 
 func (b *bench) options() load.Options {
-	return load.Options{Address: b.vip + ":80", Network: "tcp", Rate: rate, Dial: b.lab.Dial(cluster.Client)}
+	return load.Options{Address: b.vip + ":80", Network: "tcp", Rate: rate, Dial: b.lab.Dial(b.client)}
 }
 
 func (b *bench) sendRequests(ctx context.Context, requests int) load.Summary {

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/hack/bench/harness"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/lab/machine"
+	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
+	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
+)
+
+const (
+	routedAddresses = "203.0.113.16/28"
+	// failingNode has no pods, so that all failures come from moving connections.
+	failingNode    = "director3"
+	bgpConnections = 60
+)
+
+const birdConfig = `router id 192.168.11.1;
+protocol device {}
+protocol kernel { ipv4 { export all; }; merge paths on; }
+template bgp node { local as 64512; passive; hold time 3; error wait time 1, 5; ipv4 { import all; export none; }; }
+`
+
+// startRouter runs BIRD on the lab's router until the returned function is called.
+func (b *bench) startRouter(ctx context.Context, dir string) (stop func(), err error) {
+	cached, err := cache.Default()
+	if err != nil {
+		return nil, err
+	}
+	bird, err := machine.UnpackProgram(ctx, cached, "bird2", "/usr/sbin/bird", b.out, "birdc")
+	if err != nil {
+		return nil, err
+	}
+	config, file := birdConfig, filepath.Join(dir, "bird.conf")
+	for _, n := range b.lab.Config().Nodes() {
+		config += fmt.Sprintf("protocol bgp from node { neighbor %s as 64513; }\n", n.LAN.Addr())
+	}
+	// The router hashes addresses and ports. Policy 1 would use the random hash of the client's socket.
+	_, err = b.lab.Output(ctx, cluster.Router, "sh", "-ec", "cd /proc/sys/net/ipv4; echo 0x37 >fib_multipath_hash_fields; echo 3 >fib_multipath_hash_policy")
+	if err := errors.Join(err, os.WriteFile(file, []byte(config), 0o644)); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	exited := make(chan struct{})
+	go func() {
+		defer close(exited)
+		command := append(bird.Command(bird.Dir), "-f", "-c", file, "-s", filepath.Join(dir, "bird.ctl"))
+		if code, err := b.lab.Exec(ctx, cluster.Router, command, wire.Streams{Stdout: b.out, Stderr: b.out}); ctx.Err() == nil {
+			fmt.Fprintln(b.out, "BIRD has exited:", code, err)
+		}
+	}()
+	return func() { cancel(); <-exited }, nil
+}
+
+func (b *bench) compareBGP(ctx context.Context, balancers []balancer, commit, dir, page string) error {
+	stop, err := b.startRouter(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	var table strings.Builder
+	out := io.MultiWriter(b.out, &table)
+	fmt.Fprintf(out, "Measured on %s at commit %s.\n\n", time.Now().Format(time.DateOnly), commit)
+	fmt.Fprint(out, "| system | event | connections that moved | connections that survived | failed requests | failing |\n|---|---|---|---|---|---|\n")
+	for i, lb := range balancers {
+		if err := errors.Join(b.deployPods(ctx), lb.installBGP(ctx)); err != nil {
+			return err
+		}
+		if _, err := b.createService(ctx, 0); err != nil {
+			return err
+		}
+		for _, e := range b.bgpEvents(lb) {
+			if err := b.runBGPEvent(ctx, lb, e, out); err != nil {
+				return fmt.Errorf("%s, %s: %w", lb.name, e.name, err)
+			}
+		}
+		if i+1 == len(balancers) {
+			break
+		}
+		if err := errors.Join(b.start(ctx, lb, failingNode), b.deleteServices(ctx), lb.uninstall(ctx)); err != nil {
+			return err
+		}
+	}
+	if page == "" {
+		return nil
+	}
+	return harness.BenchmarkSection("bgp", "bench-bgp").Write(page, table.String())
+}
+
+// bgpEvents end when the router has reacted.
+func (b *bench) bgpEvents(lb balancer) []event {
+	exclude := func(value string, remaining int) func(context.Context) error {
+		return func(ctx context.Context) error {
+			patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, corev1.LabelNodeExcludeBalancers, value)
+			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: failingNode}}
+			return errors.Join(b.api.Patch(ctx, node, client.RawPatch(types.MergePatchType, patch)), b.awaitNextHops(ctx, remaining))
+		}
+	}
+	all := func(ctx context.Context) error { return errors.Join(lb.settle(ctx), b.awaitNextHops(ctx, 3)) }
+	return []event{
+		{name: "a node is taken out", prepare: all, inject: exclude(`""`, 2)},
+		{name: "it is added again", prepare: lb.settle, inject: exclude("null", 3)},
+		{name: "it loses power", prepare: all, inject: func(ctx context.Context) error {
+			return errors.Join(b.lab.Kill(ctx, failingNode), b.awaitNextHops(ctx, 2))
+		}},
+	}
+}
+
+func (b *bench) runBGPEvent(ctx context.Context, lb balancer, e event, out io.Writer) error {
+	if err := errors.Join(e.prepare(ctx), waiting.For(ctx, connectionAge)); err != nil {
+		return err
+	}
+	options, ports := b.options(), []int(nil)
+	options.Dial = b.lab.DialFrom(b.client, func() int { b.lastPort++; ports = append(ports, b.lastPort); return b.lastPort })
+	held, err := load.Hold(ctx, options, bgpConnections)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = held.Close() }()
+	loading, stop := context.WithCancel(ctx)
+	defer stop()
+	recorder, wait := load.Start(loading, b.options())
+	before, err := b.nextHops(ctx, ports)
+	if err := errors.Join(err, waiting.For(ctx, connectionAge)); err != nil {
+		return err
+	}
+	from := time.Now()
+	if err := errors.Join(e.inject(ctx), waiting.For(ctx, connectionAge)); err != nil {
+		return err
+	}
+	to := time.Now()
+	stop()
+	wait()
+	after, err := b.nextHops(ctx, ports)
+	if err != nil {
+		return err
+	}
+	lost, sum, moved := held.Probe(10*time.Second), load.Summarize(recorder.Results(from, to)), 0
+	for i := range before {
+		if before[i] != after[i] {
+			moved++
+		}
+	}
+	fmt.Fprintf(out, "| %s | %s | %d | %d of %d | %d of %d | %.1f s |\n",
+		lb.name, e.name, moved, bgpConnections-len(lost), bgpConnections, sum.Failed, sum.Requests, sum.Failing.Seconds())
+	return nil
+}
+
+var nextHop = regexp.MustCompile(`via \S+`)
+
+// nextHops returns where the router sends the connection from each of the client's ports.
+func (b *bench) nextHops(ctx context.Context, ports []int) ([]string, error) {
+	hops := make([]string, len(ports))
+	for i, port := range ports {
+		lookup := fmt.Sprintf("ip route get %s from 192.168.12.10 iif eth1 ipproto tcp sport %d dport 80", b.vip, port)
+		route, err := b.lab.Output(ctx, cluster.Router, strings.Fields(lookup)...)
+		if err != nil {
+			return nil, err
+		}
+		hops[i] = nextHop.FindString(route)
+	}
+	return hops, nil
+}
+
+func (b *bench) awaitNextHops(ctx context.Context, n int) error {
+	return waiting.Until(ctx, startTimeout, fmt.Sprintf("the router to use %d nodes", n), func() (bool, error) {
+		route, err := b.lab.Output(ctx, cluster.Router, "ip", "route", "show", b.vip)
+		return len(nextHop.FindAllString(route, -1)) == n, err
+	})
+}
