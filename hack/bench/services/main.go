@@ -61,7 +61,8 @@ func compare(ctx context.Context, o options, out io.Writer) (err error) {
 	config.Directors, config.Workers, config.Pods = 2, 1, []cluster.PodNetwork{cluster.PodsRouted}
 	b := &bench{out: out, client: cluster.Client, pods: map[string]int32{"director1": 1, "director2": 1, "worker1": 2}, lastPort: 2000}
 	if o.bgp {
-		config.Directors, config.Workers, b.client, b.pods = 3, 0, cluster.Far, map[string]int32{"director1": 2, "director2": 2}
+		config.Directors, config.Workers, config.Pods = 3, 0, nil
+		b.client, b.pods = cluster.Far, map[string]int32{"director1": 2, "director2": 2}
 	}
 	b.lab, err = cluster.Up(ctx, config, out)
 	if err != nil {
