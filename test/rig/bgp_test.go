@@ -113,6 +113,34 @@ func (s bgpSite) staysQuiet(t *testing.T) {
 	}
 }
 
+// Both directors forward the VIP and are its real servers, so each receives packets from the router
+// and from the other.
+func TestBGPWithColocatedRealServers(t *testing.T) {
+	rigtest.Long(t)
+	s := newBGPSite(t, 2)
+	rigtest.StartBIRD(t, network.Router, rigtest.GuideExample(t, "bird"))
+	vs := rigtest.Web("spread", spreadVIP, withMaglev)
+	vs.Spec.RealServers = nil
+	for _, node := range s.Directors {
+		rigtest.Respond(t, node.Name, ":80")
+		vs.Spec.RealServers = append(vs.Spec.RealServers, v1alpha1.RealServer{Address: v1alpha1.IPAddress(node.IP())})
+	}
+	s.Serve(t, vs)
+	awaitNextHops(t, spreadVIP, s.Directors...)
+	read, node := s.countPackets(t, []string{spreadVIP}), s.Holder(t, 0)
+	sum := s.keepsConnections(t, spreadAddress, func() {
+		node.Director.Stop(t)
+		awaitNextHops(t, spreadVIP, s.except(node)...)
+		time.Sleep(4 * time.Second) // Each held connection sends a request.
+		node.Director.Start(t)
+		awaitNextHops(t, spreadVIP, s.Directors...)
+	})
+	wantNoFailures(t, sum)
+	if _, looping := read(); looping > 0 || len(sum.PerServer) != len(s.Directors) {
+		t.Errorf("%d packets looped, and answers came from %v; want no loop, and answers from both directors", looping, sum.PerServer)
+	}
+}
+
 // Without connection sync, each mechanism for the seconds before a connection is synced works alone.
 func TestBGPWithoutSync(t *testing.T) {
 	rigtest.Long(t)
