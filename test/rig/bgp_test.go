@@ -126,7 +126,7 @@ func TestBGPWithColocatedRealServers(t *testing.T) {
 		vs.Spec.RealServers = append(vs.Spec.RealServers, v1alpha1.RealServer{Address: v1alpha1.IPAddress(node.IP())})
 	}
 	s.Serve(t, vs)
-	awaitNextHops(t, spreadVIP, s.Directors...)
+	s.awaitSpread(t, spreadVIP)
 	read, node := s.countPackets(t, []string{spreadVIP}), s.Holder(t, 0)
 	sum := s.keepsConnections(t, spreadAddress, func() {
 		node.Director.Stop(t)
@@ -149,7 +149,6 @@ func TestBGPWithoutSync(t *testing.T) {
 	})
 	rigtest.StartBIRD(t, network.Router, rigtest.GuideExample(t, "bird"))
 	s.serveHosts(t)
-	s.AwaitCandidates(t)
 	for name, vip := range map[string]string{"mh adopts connections": spreadVIP, "wrr relays them": singleVIP} {
 		t.Run(name, func(t *testing.T) {
 			active, standby := s.roles(t)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
@@ -66,8 +67,25 @@ func (s bgpSite) serveHosts(t *testing.T) {
 		vs.Spec.HealthChecks[0].Interval = seconds(5)
 	}
 	s.Serve(t, servers...)
-	awaitNextHops(t, spreadVIP, s.Directors...)
-	awaitNextHops(t, spreadVIP6, s.Directors...)
+	s.awaitSpread(t, spreadVIP)
+	s.awaitSpread(t, spreadVIP6)
+}
+
+// awaitSpread waits until all directors are warm and share a VIP. Cold directors also share it, but
+// only until the first one is warm.
+func (s bgpSite) awaitSpread(t *testing.T, vip string) {
+	t.Helper()
+	s.AwaitCandidates(t)
+	rigtest.Eventually(t, time.Minute, func() error {
+		for _, node := range s.Directors {
+			synced := meta.FindStatusCondition(node.DirectorStatus(t).Conditions, v1alpha1.ConditionConnectionsSynced)
+			if synced != nil && (synced.Reason == v1alpha1.ReasonCold || synced.Reason == v1alpha1.ReasonStarting) {
+				return fmt.Errorf("%s is cold", node)
+			}
+		}
+		return nil
+	})
+	awaitNextHops(t, vip, s.Directors...)
 }
 
 func (s bgpSite) except(node *rigtest.Node) []*rigtest.Node {
