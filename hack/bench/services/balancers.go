@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -33,8 +34,12 @@ func metalLBBalancer(m *deploy.MetalLB) balancer {
 		name: metalLB, announcer: types.NamespacedName{Namespace: "metallb-system", Name: "speaker"},
 		install:    func(ctx context.Context) error { return m.Install(ctx, addresses) },
 		installBGP: func(ctx context.Context) error { return m.InstallBGP(ctx, routedAddresses) },
-		uninstall:  func(ctx context.Context) error { return m.Kubectl(ctx, "", "delete", "-f", m.Manifest) },
-		settle:     func(context.Context) error { return nil },
+		uninstall: func(ctx context.Context) error {
+			// A running controller would revoke the Services' addresses.
+			return errors.Join(m.Kubectl(ctx, "", "--namespace", "metallb-system", "scale", "deployment", "controller", "--replicas", "0"),
+				m.Kubectl(ctx, "", "delete", "-f", m.Manifest))
+		},
+		settle: func(context.Context) error { return nil },
 	}
 }
 

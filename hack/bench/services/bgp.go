@@ -30,6 +30,8 @@ const (
 	// failingNode has no pods, so that all failures come from moving connections.
 	failingNode    = "director3"
 	bgpConnections = 60
+	// bootTime lets kube-proxy write its rules on a node that MetalLB already advertises.
+	bootTime = 20 * time.Second
 )
 
 const birdConfig = `router id 192.168.11.1;
@@ -79,29 +81,39 @@ func (b *bench) compareBGP(ctx context.Context, balancers []balancer, commit, di
 	out := io.MultiWriter(b.out, &table)
 	fmt.Fprintf(out, "Measured on %s at commit %s.\n\n", time.Now().Format(time.DateOnly), commit)
 	fmt.Fprint(out, "| system | event | connections that moved | connections that survived | failed requests | failing |\n|---|---|---|---|---|---|\n")
+	if err := errors.Join(b.deployPods(ctx), balancers[0].installBGP(ctx)); err != nil {
+		return err
+	}
+	if _, err := b.createService(ctx, 0); err != nil {
+		return err
+	}
 	for i, lb := range balancers {
-		if err := errors.Join(b.deployPods(ctx), lb.installBGP(ctx)); err != nil {
-			return err
+		events := b.bgpEvents(lb)
+		if i > 0 {
+			events = append(b.migrationEvents(balancers[i-1], lb), events...)
 		}
-		if _, err := b.createService(ctx, 0); err != nil {
-			return err
-		}
-		for _, e := range b.bgpEvents(lb) {
+		for _, e := range events {
 			if err := b.runBGPEvent(ctx, lb, e, out); err != nil {
 				return fmt.Errorf("%s, %s: %w", lb.name, e.name, err)
 			}
-		}
-		if i+1 == len(balancers) {
-			break
-		}
-		if err := errors.Join(b.start(ctx, lb, failingNode), b.deleteServices(ctx), lb.uninstall(ctx)); err != nil {
-			return err
 		}
 	}
 	if page == "" {
 		return nil
 	}
 	return harness.BenchmarkSection("bgp", "bench-bgp").Write(page, table.String())
+}
+
+// migrationEvents follow the migration guide, after the power cut of bgpEvents.
+func (b *bench) migrationEvents(from, to balancer) []event {
+	return []event{
+		{name: "it is installed beside MetalLB", inject: to.installBGP, prepare: func(ctx context.Context) error {
+			return errors.Join(b.start(ctx, from, failingNode), b.awaitNextHops(ctx, 3), waiting.For(ctx, bootTime))
+		}},
+		{name: "MetalLB is deleted", prepare: to.settle, inject: func(ctx context.Context) error {
+			return errors.Join(from.uninstall(ctx), b.awaitNextHops(ctx, 3))
+		}},
+	}
 }
 
 // bgpEvents end when the router has reacted.
