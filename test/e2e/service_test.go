@@ -78,12 +78,13 @@ func allocatesServiceAddress(t *testing.T, s *suite) {
 	s.preservesPodSourceIP(t, service, vip)
 	s.leavesToProxy(t)
 	s.installsChart(t)
+
+	if err := s.deployment.Install(t.Context(), "range=192.168.11.250", "services.directors=1"); err != nil {
+		t.Fatal(err)
+	}
+	// helm test needs the new range, because the deleted Services have reserved the rest of the old one.
 	if err := s.deployment.Helm(t.Context(), "test", deploy.Release, "--namespace", deploy.Namespace, "--logs"); err != nil {
 		t.Error(err)
-	}
-
-	if err := s.deployment.Install(t.Context(), "range=192.168.11.231", "services.directors=1"); err != nil {
-		t.Fatal(err)
 	}
 	s.wantServiceAnswers(t, vip, routedName(director2))
 	if err := s.deployment.Install(t.Context(), "range="+rangeWithHost, "services.directors=1"); err != nil {
