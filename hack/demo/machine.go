@@ -31,7 +31,7 @@ type resources struct {
 	folder             string
 	diskMiB, memoryMiB uint64
 	cores              int
-	// built reports whether the API server is in the cache.
+	// built reports whether the API server is available without compiling it.
 	built bool
 }
 
@@ -86,7 +86,7 @@ func (r resources) check() error {
 	var problems []error
 	add := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	if !r.apt {
-		add("there is no apt-get: the demo takes a kernel from Debian or Ubuntu, so run it there, or in a container of one of them")
+		add("there is no apt-get: the demo takes a kernel from Debian; make demo runs it in a Debian container")
 	}
 	if packages := strings.Join(r.missing, " "); packages != "" && !r.root {
 		add("%s: not installed, and only root may install it; run sudo apt-get install %s, and then the demo again", packages, packages)

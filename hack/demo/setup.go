@@ -80,11 +80,11 @@ func runDemo(ctx context.Context, o options, out io.Writer) (err error) {
 
 // introduce prints what is about to happen, or returns what this machine lacks.
 func introduce(ctx context.Context, tools *toolchain.Toolchain, out io.Writer) error {
-	built, err := tools.Built(ctx, "kube-api")
+	compiles, err := tools.MustCompileAssets(ctx)
 	if err != nil {
 		return err
 	}
-	have, err := inspect(string(tools.Cache), built)
+	have, err := inspect(string(tools.Cache), !compiles)
 	if err != nil {
 		return err
 	}
@@ -92,8 +92,9 @@ func introduce(ctx context.Context, tools *toolchain.Toolchain, out io.Writer) e
 		return fmt.Errorf("the demo cannot run here:\n%w", err)
 	}
 	fmt.Fprint(out, introduction)
-	if !built {
+	if compiles {
 		fmt.Fprintf(out, "The first run builds the API server from source, which takes about 10 minutes on 2 cores. This machine has %d.\n", have.cores)
+		fmt.Fprintln(out, "To skip that, install micromamba, or set KUBEBUILDER_ASSETS to a directory with etcd, kube-apiserver and kubectl.")
 	}
 	return nil
 }

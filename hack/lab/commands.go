@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
-	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -12,7 +10,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
-	"github.com/lvs-operator/lvs-operator/hack/lab/toolchain"
 	"github.com/lvs-operator/lvs-operator/hack/lab/wire"
 )
 
@@ -199,46 +196,6 @@ func loadCommand(name *string) *cobra.Command {
 			return lab.Load(cmd.Context(), args[0], args[1:]...)
 		}),
 	}
-}
-
-func toolsCommand() *cobra.Command {
-	var assets bool
-	cmd := &cobra.Command{
-		Use: "tools NAME...", Short: "Build missing tools and print their paths",
-		Long: "Build missing tools at the versions pinned in hack/tools, and print their paths.\nAvailable tools:\n  " +
-			strings.Join(toolchain.Names(), " "),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if assets == (len(args) > 0) {
-				return usageError{fmt.Errorf("specify either tool names or --assets")}
-			}
-			for _, tool := range args {
-				if !slices.Contains(toolchain.Names(), tool) {
-					return usageError{fmt.Errorf("unknown tool %q; see lab tools --help", tool)}
-				}
-			}
-			tools, err := toolchain.New(os.Stderr)
-			if err != nil {
-				return err
-			}
-			if assets {
-				dir, err := tools.Assets(cmd.Context())
-				if err != nil {
-					return err
-				}
-				fmt.Fprintln(cmd.OutOrStdout(), dir)
-			}
-			for _, tool := range args {
-				path, err := tools.Ensure(cmd.Context(), tool)
-				if err != nil {
-					return err
-				}
-				fmt.Fprintln(cmd.OutOrStdout(), path)
-			}
-			return nil
-		},
-	}
-	cmd.Flags().BoolVar(&assets, "assets", false, "print the directory for KUBEBUILDER_ASSETS")
-	return cmd
 }
 
 func withLab(name *string, run func(*cobra.Command, *cluster.Lab, []string) error) func(*cobra.Command, []string) error {

@@ -38,7 +38,7 @@ type Config struct {
 	Tools []string
 	// Files maps names in the guest to files or directories on this machine.
 	Files map[string]string
-	// Kernel selects the guest's kernel. The default is that of Debian's stable release.
+	// Kernel selects the guest's kernel. The default is machine.DefaultChoice.
 	Kernel machine.Choice
 	// MemoryMiB is the guest's memory. The default is 2048.
 	MemoryMiB int

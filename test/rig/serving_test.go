@@ -61,8 +61,7 @@ func reportsConflict(t *testing.T, r *rigtest.Rig) {
 }
 
 func reportsMissingScheduler(t *testing.T, r *rigtest.Rig) {
-	// Debian's 6.1 kernel has every scheduler but this one.
-	r.Create(t, rigtest.Web("twos", "192.168.11.205", func(spec *v1alpha1.VirtualServerSpec) { spec.Scheduler = v1alpha1.SchedulerPowerOfTwoChoices }))
+	r.Create(t, rigtest.Web("twos", "192.168.11.205", func(spec *v1alpha1.VirtualServerSpec) { spec.Scheduler = rigtest.MissingScheduler }))
 	wantMentions(t, r.AwaitCondition(t, "twos", v1alpha1.ConditionProgrammed, v1alpha1.ReasonSchedulerUnavailable), "ip_vs_twos")
 	r.Serve(t, rigtest.Web("beside-twos", "192.168.11.206"))
 }

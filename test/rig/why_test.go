@@ -154,8 +154,7 @@ func (s site) configurationFaults() []fault {
 			step: "firewall", cause: "ClientNotAllowed", args: "VIP --from 192.168.11.10", fixOn: byKubectl,
 			change: func(spec *spec) { spec.SourceRanges = []v1alpha1.AddressRange{"192.168.12.0/24"} },
 		},
-		// Debian's kernel lacks this scheduler.
-		{step: "programmed", cause: "SchedulerUnavailable", change: func(spec *spec) { spec.Scheduler = "twos" }, fixOn: byKubectl, inCI: true},
+		{step: "programmed", cause: "SchedulerUnavailable", change: func(spec *spec) { spec.Scheduler = rigtest.MissingScheduler }, fixOn: byKubectl, inCI: true},
 		{step: "servers", cause: "NoRealServers", change: withPod("none", 80)},
 		{step: "servers", cause: "NotAdjacent", change: withServer("192.168.12.10")},
 		{step: "servers", cause: "AllRealServersDown", change: withFailingCheck, mentions: `"closed".*refused; check "open" passes`, inCI: true},

@@ -42,6 +42,9 @@ func (s *stage) deployFarm(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
+	if err := s.awaitRollout(ctx); err != nil {
+		return err
+	}
 	err := await(ctx, "all pods to receive connections", func() (bool, error) {
 		var now v1alpha1.VirtualServer
 		err := s.api.Get(ctx, client.ObjectKeyFromObject(farmServer()), &now)
@@ -82,12 +85,20 @@ func (s *stage) restartPods(ctx context.Context) (step, error) {
 		if err := s.api.Patch(ctx, d, client.RawPatch(types.MergePatchType, []byte(patch))); err != nil {
 			return fmt.Errorf("restarting the pods: %w", err)
 		}
-		return await(ctx, "the Deployment to be restarted", func() (bool, error) {
-			err := s.api.Get(ctx, client.ObjectKeyFromObject(d), d)
-			st := d.Status
-			return err == nil && st.ObservedGeneration == d.Generation && st.UpdatedReplicas == farmReplicas &&
-				st.AvailableReplicas == farmReplicas && st.Replicas == farmReplicas, err
-		})
+		return s.awaitRollout(ctx)
+	})
+}
+
+// awaitRollout waits for as long as the Deployment makes progress. A busy emulated node can take
+// minutes for each pod.
+func (s *stage) awaitRollout(ctx context.Context) error {
+	return waiting.WhileProgressing(ctx, s.out, awaitTimeout, "the rollout", func() (string, bool, error) {
+		d := farmDeployment()
+		err := s.api.Get(ctx, client.ObjectKeyFromObject(d), d)
+		st := d.Status
+		done := st.ObservedGeneration == d.Generation && st.UpdatedReplicas == farmReplicas &&
+			st.AvailableReplicas == farmReplicas && st.Replicas == farmReplicas
+		return fmt.Sprintf("%d pods, %d up to date, %d available", st.Replicas, st.UpdatedReplicas, st.AvailableReplicas), done, err
 	})
 }
 

@@ -205,7 +205,7 @@ func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFil
 	if err := machine.Install(ctx, tools.Progress, needs...); err != nil {
 		return guestFiles{}, err
 	}
-	kernel, err := machine.DebianKernel(ctx, tools.Cache, tools.Progress)
+	kernel, err := machine.ChosenKernel(ctx, machine.DefaultChoice(), tools.Cache, tools.Progress)
 	if err != nil {
 		return guestFiles{}, err
 	}
@@ -220,7 +220,7 @@ func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFil
 	if err != nil {
 		return guestFiles{}, err
 	}
-	kube, err := tools.Assets(ctx)
+	kube, err := tools.PinnedAssets(ctx)
 	return guestFiles{Kernel: kernel, Root: root, Accelerator: accelerator, Kube: kube}, err
 }
 
@@ -232,6 +232,9 @@ func (l *Lab) writePrograms(ctx context.Context, tools *toolchain.Toolchain) err
 		}
 	}
 	if err := l.writeImages(); err != nil {
+		return err
+	}
+	if err := l.storePlugin(); err != nil {
 		return err
 	}
 	return l.packImages(ctx)

@@ -72,7 +72,9 @@ func (l *Lab) setup(n Node) [][]string {
 	if n.Pods.onLAN() {
 		commands = append(commands, lanPodSettings()...)
 	}
-	commands = append(commands, masquerade()...)
+	if l.config.Plugin == nil {
+		commands = append(commands, masquerade()...)
+	}
 	commands = append(commands, n.lanLinkCommands()...)
 	commands = append(commands,
 		"ip address add "+n.LAN.String()+" dev "+n.lanLink(),
@@ -83,7 +85,7 @@ func (l *Lab) setup(n Node) [][]string {
 		"ip route add "+farNetwork+" via "+routerAddress,
 		"ip route add "+farNetwork6+" via "+routerAddress6)
 	for _, other := range l.config.Nodes() {
-		if other.Name != n.Name && other.Pods == PodsRouted {
+		if other.Name != n.Name && other.Pods == PodsRouted && l.config.Plugin == nil {
 			commands = append(commands, fmt.Sprintf("ip route add %s via %s", other.PodCIDR, l.config.InternalIP(other)))
 		}
 	}
@@ -108,19 +110,26 @@ func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 	for _, other := range l.config.Nodes() {
 		hosts += other.Management.Addr().String() + " " + other.Name + "\n"
 	}
-	return map[string][]byte{
+	files := map[string][]byte{
 		"/etc/hostname":                         []byte(n.Name + "\n"),
 		"/etc/hosts":                            []byte(hosts),
 		"/etc/machine-id":                       fmt.Appendf(nil, "%032x\n", n.Number),
 		"/etc/containerd/config.toml":           []byte(containerdConfig),
-		"/etc/cni/net.d/10-lab.conflist":        network,
+		cniConfigFile:                           network,
 		"/etc/kubernetes/ca.crt":                creds.ca,
 		"/etc/kubernetes/kubelet.yaml":          []byte(kubeletConfig + dns),
 		"/etc/kubernetes/kubelet.kubeconfig":    creds.kubeconfig(nodeUser(n.Name)),
 		"/etc/kubernetes/kube-proxy.kubeconfig": creds.kubeconfig(proxyUser),
 		proxyModeFile:                           []byte(ProxyIPTables + "\n"),
-	}, nil
+	}
+	if plugin := l.config.Plugin; plugin != nil {
+		files[cniConfigFile] = []byte(plugin.CNIConfig)
+		files[PluginKubeconfig] = creds.kubeconfig(adminUser)
+	}
+	return files, nil
 }
+
+const cniConfigFile = "/etc/cni/net.d/10-lab.conflist"
 
 // containerdConfig rarely collects container statistics. Nothing reads them, and the default of
 // once a second costs a tenth of an emulated CPU.

@@ -33,6 +33,10 @@ const (
 	DirectorLabel = "lvs-operator.io/director"
 	// DNSAddress is the address of the cluster's DNS server. See Config.DNS.
 	DNSAddress = controlAddress
+	// ControlAddress is where nodes reach the host Control.
+	ControlAddress = controlAddress
+	// PodCIDR contains the addresses of all routed pods.
+	PodCIDR = clusterCIDR
 
 	controlAddress = "10.99.0.1"
 	apiPort        = "6443"
@@ -59,6 +63,8 @@ type Config struct {
 	// OneNetwork gives nodes their InternalIP on the VIPs' network and routes pod traffic there, as
 	// on most clusters. Only the control plane then uses the management network.
 	OneNetwork bool `json:"oneNetwork,omitempty"`
+	// Plugin, if set, replaces the lab's own pod network.
+	Plugin *Plugin `json:"plugin,omitempty"`
 	// DNS makes pods resolve names at DNSAddress. The caller must run a DNS server there.
 	DNS bool `json:"dns,omitempty"`
 	// MemoryMiB is each node's memory.

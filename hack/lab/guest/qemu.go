@@ -106,7 +106,9 @@ func Packages() []machine.Need {
 // copies memory with string instructions, which QEMU emulates byte by byte: clearing a page takes
 // five times as long, and starting a program twice as long. LA57 adds a level to each page table
 // walk. With AES, Go uses it to hash map keys, which makes maps twice as slow.
-const emulatedCPU = "qemu64,+rdrand,+popcnt,+bmi1,+bmi2,+adx,model-id=QEMU TCG CPU"
+//
+// With BMI1, BMI2 and ADX, Linux 6.12 and later do not boot on QEMU 7.2.
+const emulatedCPU = "qemu64,+rdrand,+popcnt,model-id=QEMU TCG CPU"
 
 // Arguments returns the arguments for qemu-system-x86_64.
 func (c Config) Arguments() []string {

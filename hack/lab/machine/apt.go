@@ -1,5 +1,5 @@
 // Package machine obtains the lab's prerequisites on a Debian host: installed packages (Install),
-// guest kernels (DebianKernel), and programs with their libraries (UnpackProgram).
+// guest kernels (ChosenKernel), and programs with their libraries (UnpackProgram).
 package machine
 
 import (
@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
+	"github.com/lvs-operator/lvs-operator/hack/waiting"
 )
 
 // Need is a required file and the Debian package that provides it.
@@ -36,9 +37,10 @@ func Install(ctx context.Context, progress io.Writer, needs ...Need) error {
 		return nil
 	}
 	if os.Geteuid() != 0 {
-		return fmt.Errorf("installing %s requires root", strings.Join(packages, " "))
+		return fmt.Errorf("installing packages requires root: run sudo apt-get install %s, and try again", strings.Join(packages, " "))
 	}
 	fmt.Fprintf(progress, "installing %s\n", strings.Join(packages, " "))
+	defer waiting.Report(progress, "installing packages")()
 	if err := updateLists(ctx); err != nil {
 		return err
 	}

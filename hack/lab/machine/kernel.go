@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,10 +15,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
 )
 
-// kernelPackage is the metapackage of the newest kernel. The cloud flavor has IPVS and all virtio
-// drivers, at a tenth of the size of the full kernel.
-const kernelPackage = "linux-image-cloud-amd64"
-
 // Kernel is a Debian kernel that is unpacked but not installed.
 type Kernel struct {
 	// Release is the output of uname -r in a guest.
@@ -28,38 +25,14 @@ type Kernel struct {
 	Modules string
 }
 
-// Choice names one of the kernels that a guest can boot.
-type Choice string
-
-// Kernel choices.
-const (
-	// Stable is the kernel of this host's Debian release.
-	Stable Choice = "stable"
-	// New is Debian's newest kernel, which its next release and other distributions will soon have.
-	New Choice = "new"
-)
-
-// ParseChoice returns the Choice with this name.
-func ParseChoice(name string) (Choice, error) {
-	if choice := Choice(name); choice == Stable || choice == New {
-		return choice, nil
-	}
-	return "", fmt.Errorf("kernel %q: use %s or %s", name, Stable, New)
-}
-
-// DebianKernel returns the Stable kernel, unpacked in the cache. A cached kernel is used without
-// consulting apt, so that a lab works offline.
-func DebianKernel(ctx context.Context, dir cache.Dir, progress io.Writer) (Kernel, error) {
-	return ChosenKernel(ctx, Stable, dir, progress)
-}
-
-// ChosenKernel is DebianKernel for any choice.
+// ChosenKernel returns a kernel, unpacked in the cache. An empty choice means DefaultChoice. A cached
+// kernel is used without consulting apt, so that a lab works offline.
 func ChosenKernel(ctx context.Context, choice Choice, dir cache.Dir, progress io.Writer) (Kernel, error) {
-	entry, unpack := "kernel", unpackKernel
-	if choice == New {
-		entry, unpack = "kernel-new", unpackNewKernel
+	suite, err := cmp.Or(choice, DefaultChoice()).suite()
+	if err != nil {
+		return Kernel{}, err
 	}
-	root, err := dir.Fill(ctx, entry, func(draft string) error { return unpack(ctx, draft, progress) })
+	root, err := dir.Fill(ctx, "kernel-"+suite, func(draft string) error { return unpackKernel(ctx, suite, draft, progress) })
 	if err != nil {
 		return Kernel{}, fmt.Errorf("getting a kernel for the guests: %w", err)
 	}
@@ -73,72 +46,6 @@ func ChosenKernel(ctx context.Context, choice Choice, dir cache.Dir, progress io
 		Image:   images[0],
 		Modules: filepath.Join(root, "lib", "modules", release),
 	}, nil
-}
-
-func unpackKernel(ctx context.Context, dir string, progress io.Writer) error {
-	if err := updateLists(ctx); err != nil {
-		return err
-	}
-	depends, err := Run(ctx, "", "apt-cache", "depends", "--important", kernelPackage)
-	if err != nil {
-		return fmt.Errorf("listing the dependencies of %s: %w", kernelPackage, err)
-	}
-	real, err := imagePackage(depends)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(progress, "downloading the kernel %s\n", real)
-	if err := UnpackPackage(ctx, real, dir); err != nil {
-		return err
-	}
-	return runDepmod(ctx, dir, progress)
-}
-
-// imagePackage returns the versioned kernel package from the apt-cache depends output for
-// kernelPackage.
-func imagePackage(depends string) (string, error) {
-	for line := range strings.Lines(depends) {
-		name, found := strings.CutPrefix(strings.TrimSpace(line), "Depends: ")
-		if found && strings.HasPrefix(name, "linux-image-") {
-			return name, nil
-		}
-	}
-	return "", fmt.Errorf("apt offers no package %s", kernelPackage)
-}
-
-// runDepmod writes the dependency files of the unpacked modules.
-func runDepmod(ctx context.Context, dir string, progress io.Writer) error {
-	if err := Install(ctx, progress, Need{"depmod", "kmod"}); err != nil {
-		return err
-	}
-	modules, err := filepath.Glob(filepath.Join(dir, "lib", "modules", "*"))
-	if err != nil || len(modules) != 1 {
-		return errors.New("the kernel package contains no modules")
-	}
-	if _, err := Run(ctx, "", "depmod", "-b", dir, filepath.Base(modules[0])); err != nil {
-		return fmt.Errorf("running depmod: %w", err)
-	}
-	return nil
-}
-
-// UnpackPackage extracts a Debian package into dir without installing it.
-func UnpackPackage(ctx context.Context, name, dir string) error {
-	download, err := os.MkdirTemp("", "lvs-lab-deb-")
-	if err != nil {
-		return fmt.Errorf("downloading %s: %w", name, err)
-	}
-	defer os.RemoveAll(download)
-	if err := apt(ctx, download, "download", name); err != nil {
-		return fmt.Errorf("downloading %s: %w", name, err)
-	}
-	packages, err := filepath.Glob(filepath.Join(download, "*.deb"))
-	if err != nil || len(packages) != 1 {
-		return fmt.Errorf("apt downloaded no package %s", name)
-	}
-	if _, err := Run(ctx, "", "dpkg", "-x", packages[0], dir); err != nil {
-		return fmt.Errorf("unpacking %s: %w", name, err)
-	}
-	return nil
 }
 
 // ErrNoModule means that a kernel has no such module. The feature may be built in.

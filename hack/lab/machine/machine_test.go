@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/fstest"
 )
 
 func TestParseLdd(t *testing.T) {
@@ -56,5 +57,23 @@ func TestParseAptOutput(t *testing.T) {
 	got, err := imagePackage("linux-image-cloud-amd64\n  Depends: linux-base-cloud-amd64\n  Depends: linux-image-7.2.13-cloud-amd64\n")
 	if err != nil || got != "linux-image-7.2.13-cloud-amd64" {
 		t.Errorf("imagePackage() = %q, %v", got, err)
+	}
+}
+
+func TestArrangeAcceptsTheLayoutOfEachDebianRelease(t *testing.T) {
+	want := []string{"boot/vmlinuz-1", "lib/modules/1/ip_vs.ko"}
+	for release, files := range map[string][]string{
+		"12":  want,
+		"13":  {"boot/vmlinuz-1", "usr/lib/modules/1/ip_vs.ko"},
+		"sid": {"usr/lib/modules/1/vmlinuz", "usr/lib/modules/1/ip_vs.ko"},
+	} {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, fstest.MapFS{files[0]: {}, files[1]: {}}); err != nil {
+			t.Fatal(err)
+		}
+		err := arrange(dir)
+		if err != nil || !present(filepath.Join(dir, want[0])) || !present(filepath.Join(dir, want[1])) {
+			t.Errorf("Debian %s: arrange() = %v, want the files %q", release, err, want)
+		}
 	}
 }

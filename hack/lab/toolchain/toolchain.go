@@ -4,6 +4,7 @@ package toolchain
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -31,6 +32,8 @@ type Toolchain struct {
 	Root string
 	// Progress receives periodic messages during a build.
 	Progress io.Writer
+	// AssetsDir is the user's own directory for Assets, or "".
+	AssetsDir string
 }
 
 // New returns a Toolchain with the default cache, for the checkout that contains the working
@@ -44,7 +47,7 @@ func New(progress io.Writer) (*Toolchain, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Toolchain{Cache: dir, Root: root, Progress: progress}, nil
+	return &Toolchain{Cache: dir, Root: root, Progress: progress, AssetsDir: os.Getenv("KUBEBUILDER_ASSETS")}, nil
 }
 
 func findRoot() (string, error) {
@@ -93,14 +96,27 @@ func (t *Toolchain) Built(ctx context.Context, name string) (bool, error) {
 	return err == nil, nil
 }
 
-// Assets returns a directory with etcd, kube-apiserver and kubectl, as controller-runtime's envtest
-// expects. The other control plane programs appear there once Ensure has built one of them.
-func (t *Toolchain) Assets(ctx context.Context) (string, error) {
+// PinnedAssets is like Assets, but always has the pinned version, which the lab's nodes need. The
+// other control plane programs appear in the directory once Ensure has built one of them.
+func (t *Toolchain) PinnedAssets(ctx context.Context) (string, error) {
 	apiserver, err := t.Ensure(ctx, "kube-apiserver")
 	if err != nil {
 		return "", err
 	}
 	return filepath.Dir(apiserver), nil
+}
+
+// ModuleDir returns the read-only source directory of a Go module that a program is built from.
+func (t *Toolchain) ModuleDir(ctx context.Context, program, module string) (string, error) {
+	text, err := machine.Run(ctx, t.source(programs()[program]), "go", "mod", "download", "-json", module)
+	var downloaded struct{ Dir string }
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &downloaded)
+	}
+	if err != nil {
+		return "", fmt.Errorf("finding the source of %s: %w", module, err)
+	}
+	return downloaded.Dir, nil
 }
 
 // ensureDir returns a tool's cache directory, and builds the tool if it is missing.

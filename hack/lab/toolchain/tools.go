@@ -51,7 +51,12 @@ func programs() map[string]tool {
 }
 
 func tools() []tool {
+	// Cilium shares no dependency with the other tools. Optimizing only what its startup spends time
+	// in shortens the build.
+	ciliumFlags := []string{"-gcflags=all=-N -l -dwarf=false", "-gcflags=std=", "-gcflags=github.com/cilium/ebpf/...="}
 	list := []tool{
+		{name: "cilium-agent", module: "cilium", pkg: "github.com/cilium/cilium/daemon", flags: ciliumFlags, diskMiB: 4000},
+		{name: "cilium-cni", module: "cilium", pkg: "github.com/cilium/cilium/plugins/cilium-cni", flags: ciliumFlags},
 		// For the migration test and the benchmarks.
 		{name: "metallb-controller", module: "metallb", pkg: "go.universe.tf/metallb/controller"},
 		{name: "metallb-speaker", module: "metallb", pkg: "go.universe.tf/metallb/speaker"},
@@ -80,6 +85,12 @@ func tools() []tool {
 			},
 		},
 	}
+	return append(list, plainTools()...)
+}
+
+// plainTools returns the tools that need no options.
+func plainTools() []tool {
+	var list []tool
 	for module, packages := range map[string][]string{
 		"containers": {
 			"github.com/containerd/containerd/v2/cmd/containerd",

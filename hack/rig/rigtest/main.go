@@ -28,8 +28,11 @@ var (
 	all     = flag.Bool("all", false, "also run the long scenarios")
 	product = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
 	inGuest = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
-	kernel  = flag.String("kernel", string(machine.Stable), "guest kernel: stable (this host's Debian release) or new (Debian's newest)")
+	kernel  = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
 )
+
+// MissingScheduler is the IPVS scheduler whose module Main removes from the guest.
+const MissingScheduler = "twos"
 
 // All reports whether the long scenarios are selected.
 func All() bool { return *all }
@@ -82,6 +85,10 @@ func runInGuest(ctx context.Context) (code int, err error) {
 	// On a busy CPU the kernel leaves packets to ksoftirqd. Here it stands for the cables and the
 	// switch, which do not get slower when a host is busy.
 	if _, err := r.Output(ctx, "sh", "-c", `renice -n -20 -p $(grep -ls ^ksoftirqd /proc/[0-9]*/comm | cut -d/ -f3)`); err != nil {
+		return 0, err
+	}
+	// Directors load every scheduler when they start, so a test could not block one later.
+	if _, err := r.Output(ctx, "sh", "-c", "rm -f /lib/modules/*/kernel/net/netfilter/ipvs/ip_vs_"+MissingScheduler+".ko"); err != nil {
 		return 0, err
 	}
 	fmt.Fprintf(os.Stdout, "the rig started in %s\n", time.Since(began).Round(100*time.Millisecond))

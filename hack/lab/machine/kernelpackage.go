@@ -11,24 +11,25 @@ import (
 	"strings"
 )
 
-// newSuite is the Debian suite with the newest kernels.
-const newSuite = "sid"
+// kernelPackage is the metapackage of a suite's kernel. The cloud flavor has IPVS and all virtio
+// drivers, at a tenth of the size of the full kernel.
+const kernelPackage = "linux-image-cloud-amd64"
 
-// unpackNewKernel downloads the newest kernel with private apt sources and lists, so that the
-// host's apt never installs anything from that suite.
-func unpackNewKernel(ctx context.Context, dir string, progress io.Writer) error {
+// unpackKernel downloads the kernel of a Debian suite with private apt sources and lists, so that
+// the host's apt never installs anything from that suite.
+func unpackKernel(ctx context.Context, suite, dir string, progress io.Writer) error {
 	aptDir, err := os.MkdirTemp("", "lvs-lab-apt-")
 	if err != nil {
 		return fmt.Errorf("creating a directory for apt's lists: %w", err)
 	}
 	defer os.RemoveAll(aptDir)
-	options, err := privateSources(ctx, aptDir)
+	options, err := privateSources(ctx, suite, aptDir)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(progress, "finding Debian's newest kernel")
+	fmt.Fprintln(progress, "finding the kernel of Debian", suite)
 	if err := aptGet(ctx, "", append(options, "update")...); err != nil {
-		return fmt.Errorf("updating the package lists of %s: %w", newSuite, err)
+		return fmt.Errorf("updating the package lists of %s: %w", suite, err)
 	}
 	depends, err := Run(ctx, "", "apt-cache", append(options, "depends", "--important", kernelPackage)...)
 	if err != nil {
@@ -72,9 +73,12 @@ func unpackNewKernel(ctx context.Context, dir string, progress io.Writer) error 
 	return runDepmod(ctx, dir, progress)
 }
 
-// privateSources writes a source list for newSuite on the host's Debian mirror, and returns the
+// privateSources writes a source list for a suite on the host's Debian mirror, and returns the
 // options that make apt use only that list.
-func privateSources(ctx context.Context, dir string) ([]string, error) {
+func privateSources(ctx context.Context, suite, dir string) ([]string, error) {
+	if err := updateLists(ctx); err != nil {
+		return nil, err
+	}
 	targets, err := Run(ctx, "", "apt-get", "indextargets", "--format", "$(REPO_URI) $(ORIGIN) $(COMPONENT)", "Created-By: Packages")
 	if err != nil {
 		return nil, fmt.Errorf("listing apt's sources: %w", err)
@@ -87,7 +91,7 @@ func privateSources(ctx context.Context, dir string) ([]string, error) {
 	if err := os.MkdirAll(filepath.Join(lists, "partial"), 0o755); err != nil {
 		return nil, fmt.Errorf("creating a directory for apt's lists: %w", err)
 	}
-	if err := os.WriteFile(sources, []byte("deb "+archive+" "+newSuite+" main\n"), 0o644); err != nil {
+	if err := os.WriteFile(sources, []byte("deb "+archive+" "+suite+" main\n"), 0o644); err != nil {
 		return nil, fmt.Errorf("writing apt's sources: %w", err)
 	}
 	var options []string
@@ -114,6 +118,9 @@ func debianArchive(sources string) (string, error) {
 
 // arrange moves the image and the modules to the locations that older packages use.
 func arrange(dir string) error {
+	if present(filepath.Join(dir, "lib", "modules")) {
+		return nil
+	}
 	found, err := filepath.Glob(filepath.Join(dir, "usr", "lib", "modules", "*"))
 	if err != nil || len(found) != 1 {
 		return errors.New("the kernel packages contain no modules")
@@ -154,6 +161,33 @@ func decompressModules(ctx context.Context, dir string, progress io.Writer) erro
 	}
 	if _, err := Run(ctx, "", "xz", append([]string{"-d"}, packed...)...); err != nil {
 		return fmt.Errorf("unpacking modules: %w", err)
+	}
+	return nil
+}
+
+// imagePackage returns the versioned kernel package from the apt-cache depends output for
+// kernelPackage.
+func imagePackage(depends string) (string, error) {
+	for line := range strings.Lines(depends) {
+		name, found := strings.CutPrefix(strings.TrimSpace(line), "Depends: ")
+		if found && strings.HasPrefix(name, "linux-image-") {
+			return name, nil
+		}
+	}
+	return "", fmt.Errorf("apt offers no package %s", kernelPackage)
+}
+
+// runDepmod writes the dependency files of the unpacked modules.
+func runDepmod(ctx context.Context, dir string, progress io.Writer) error {
+	if err := Install(ctx, progress, Need{"depmod", "kmod"}); err != nil {
+		return err
+	}
+	modules, err := filepath.Glob(filepath.Join(dir, "lib", "modules", "*"))
+	if err != nil || len(modules) != 1 {
+		return errors.New("the kernel package contains no modules")
+	}
+	if _, err := Run(ctx, "", "depmod", "-b", dir, filepath.Base(modules[0])); err != nil {
+		return fmt.Errorf("running depmod: %w", err)
 	}
 	return nil
 }
