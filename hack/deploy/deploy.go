@@ -76,10 +76,10 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 		return nil, err
 	}
 	d := &Deployment{Lab: lab, Root: root, Progress: progress}
-	if d.helm, err = tools.Ensure(ctx, "helm"); err != nil {
+	if d.helm, err = tools.Helm(ctx); err != nil {
 		return nil, err
 	}
-	programs, err := assemble.Programs(ctx, assemble.Source{Dir: root, Packages: packagesIn(root), Architecture: runtime.GOARCH})
+	programs, err := assemble.Programs(ctx, assemble.Source{Dir: root, Packages: packagesIn(root), Architecture: runtime.GOARCH, KeepPaths: true})
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,8 @@
 // containerd and Docker can load, without either of them:
 //
 //	go run ./hack/image -o out/image.tar
+//
+// That format holds one architecture. -layout also writes an image for several.
 package main
 
 import (
@@ -17,6 +19,8 @@ import (
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"github.com/lvs-operator/lvs-operator/hack/image/assemble"
@@ -33,8 +37,9 @@ func main() {
 
 // options holds the command-line flags.
 type options struct {
-	out, tag string
-	source   assemble.Source
+	out, tag                    string
+	source                      assemble.Source
+	layout, layoutArchitectures string
 }
 
 func parse(arguments []string) (options, error) {
@@ -46,6 +51,8 @@ func parse(arguments []string) (options, error) {
 	flags.StringVar(&parsed.source.Dir, "C", ".", "root of the Go module to build")
 	flags.StringVar(&packages, "packages", strings.Join(assemble.Packages(), ","), "comma-separated main packages to build")
 	flags.StringVar(&parsed.source.Architecture, "arch", runtime.GOARCH, "target architecture (GOARCH)")
+	flags.StringVar(&parsed.layout, "layout", "", "also write a multi-platform OCI image layout into this `directory`")
+	flags.StringVar(&parsed.layoutArchitectures, "layout-arch", "amd64,arm64", "comma-separated architectures of the layout")
 	if err := flags.Parse(arguments); err != nil {
 		return parsed, err
 	}
@@ -84,5 +91,29 @@ func run(ctx context.Context, arguments []string, out io.Writer) error {
 		return fmt.Errorf("computing the digest: %w", err)
 	}
 	fmt.Fprintf(out, "%s\t%s\t%s\n", options.out, tag, digest)
+	if options.layout == "" {
+		return nil
+	}
+	return writeLayout(ctx, options, tag, out)
+}
+
+func writeLayout(ctx context.Context, o options, tag name.Tag, out io.Writer) error {
+	var index v1.ImageIndex = empty.Index
+	for architecture := range strings.SplitSeq(o.layoutArchitectures, ",") {
+		o.source.Architecture = architecture
+		programs, err := assemble.Programs(ctx, o.source)
+		if err != nil {
+			return err
+		}
+		image, err := assemble.OCIImage(programs, architecture, nil)
+		if err != nil {
+			return err
+		}
+		index = assemble.WithImage(index, image, architecture)
+	}
+	if err := assemble.WriteLayout(o.layout, index, tag); err != nil {
+		return fmt.Errorf("writing %s: %w", o.layout, err)
+	}
+	fmt.Fprintf(out, "%s\t%s\t%s\n", o.layout, tag, o.layoutArchitectures)
 	return nil
 }

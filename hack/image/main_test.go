@@ -1,7 +1,10 @@
 package main
 
 import (
+	"archive/tar"
 	"bytes"
+	"debug/elf"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-containerregistry/pkg/name"
+	"github.com/google/go-containerregistry/pkg/v1/layout"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
@@ -30,8 +35,12 @@ func TestFileCanBeLoaded(t *testing.T) {
 
 	var output bytes.Buffer
 	arguments := []string{"-C", module, "-packages", "./standin", "-o", out, "-arch", "arm64", "-tag", "example.local/standin:1"}
-	if err := run(t.Context(), arguments, &output); err != nil {
+	dir := t.TempDir()
+	if err := run(t.Context(), append(arguments, "-layout", dir), &output); err != nil {
 		t.Fatal(err)
+	}
+	if diff := cmp.Diff(map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64}, machinesIn(dir)); diff != "" {
+		t.Errorf("the layout's programs differ (-want +got):\n%s", diff)
 	}
 	tag, err := name.NewTag("example.local/standin:1")
 	if err != nil {
@@ -72,4 +81,27 @@ func TestInvalidArguments(t *testing.T) {
 			}
 		})
 	}
+}
+
+// machinesIn returns the machine type of the program of each platform in a layout.
+func machinesIn(dir string) map[string]elf.Machine {
+	outer := must(layout.ImageIndexFromPath(dir))
+	index := must(outer.ImageIndex(must(outer.IndexManifest()).Manifests[0].Digest))
+	machines := map[string]elf.Machine{}
+	for _, entry := range must(index.IndexManifest()).Manifests {
+		files := tar.NewReader(mutate.Extract(must(index.Image(entry.Digest))))
+		for header, err := files.Next(); err == nil; header, err = files.Next() {
+			if filepath.Base(header.Name) == "standin" {
+				machines[entry.Platform.Architecture] = must(elf.NewFile(bytes.NewReader(must(io.ReadAll(files))))).Machine
+			}
+		}
+	}
+	return machines
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }

@@ -5,10 +5,7 @@ import (
 	"path"
 	"path/filepath"
 
-	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
-	"github.com/google/go-containerregistry/pkg/v1/layout"
-	"github.com/google/go-containerregistry/pkg/v1/mutate"
 
 	"github.com/lvs-operator/lvs-operator/hack/image/assemble"
 )
@@ -29,12 +26,10 @@ func (r *release) buildImage(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		r.index = mutate.AppendManifests(r.index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}})
+		r.index = assemble.WithImage(r.index, image, arch)
 	}
-	// containerd takes the name of an imported image from the first annotation, and skopeo the tag from the second.
-	names := map[string]string{"io.containerd.image.name": r.image.String(), "org.opencontainers.image.ref.name": r.version}
 	dir := filepath.Join(r.work, "image")
-	if _, err := layout.Write(dir, mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: r.index, Descriptor: v1.Descriptor{Annotations: names}})); err != nil {
+	if err := assemble.WriteLayout(dir, r.index, r.image); err != nil {
 		return err
 	}
 	tree, err := readTree(dir, "")

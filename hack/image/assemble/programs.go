@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 )
 
 // Packages returns the main packages of the image, relative to the module root.
@@ -25,6 +26,8 @@ type Source struct {
 	Packages []string
 	// Architecture is a GOARCH.
 	Architecture string
+	// KeepPaths gives up reproducibility, so that the build shares Go's cache with the tests.
+	KeepPaths bool
 }
 
 // arguments returns the go command's arguments for a reproducible build.
@@ -45,7 +48,8 @@ func Programs(ctx context.Context, source Source) (map[string][]byte, error) {
 	for _, pkg := range source.Packages {
 		name := path.Base(pkg)
 		out := filepath.Join(temporary, name)
-		command := exec.CommandContext(ctx, "go", arguments(out, pkg)...)
+		args := slices.DeleteFunc(arguments(out, pkg), func(arg string) bool { return source.KeepPaths && arg == "-trimpath" })
+		command := exec.CommandContext(ctx, "go", args...)
 		command.Dir = source.Dir
 		command.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+source.Architecture)
 		if output, err := command.CombinedOutput(); err != nil {
