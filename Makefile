@@ -10,6 +10,8 @@ export CGO_ENABLED ?= 0
 export GOFLAGS     += -vet=off
 # Less frequent garbage collection makes a build about 10% faster.
 export GOGC        ?= 300
+# The kernel of all guests: 6.1, 6.12 or new. The default is that of the host's Debian release.
+export LVS_KERNEL  := $(KERNEL)
 
 GO      ?= go
 OUT     := out
@@ -27,6 +29,8 @@ FUZZTIME ?= 10s
 FROM ?= 00d803c
 # The oldest version that supports Services of type LoadBalancer.
 SERVICES_FROM ?= 0305ef6
+# The last released version, to which a rollback returns.
+ROLLBACK_TO ?= 2726f18
 
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
@@ -34,7 +38,7 @@ LAB ?= e2e
 RIG = $(GO) test -tags rig -count=1 -parallel 3
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
-PARTS         := rig network pods routed services kube-proxy rest update
+PARTS         := rig network pods routed services kube-proxy rest update cilium calico
 PART_network  := ^(serving|pair)$$
 PART_pods     := ^pods$$
 PART_routed   := ^routed-pods$$
@@ -49,6 +53,11 @@ help: ## Show this help.
 
 .PHONY: demo
 demo: ## Show forwarding, failures and takeovers in one virtual machine. KEEP=1 keeps it running.
+	@hack/on-debian.sh demo-native
+
+.PHONY: demo-native
+demo-native:
+	@hack/progress.sh "compiling the demo" $(GO) build ./hack/demo ./cmd/director ./cmd/realserver
 	@$(GO) run ./hack/demo $(if $(KEEP),--keep)
 
 .PHONY: demo-cluster
@@ -56,11 +65,18 @@ demo-cluster: ## Show the same on a Kubernetes cluster, with the chart and with 
 	@$(GO) run ./hack/demo/cluster $(if $(KEEP),--keep)
 
 .PHONY: test
-test: verify test-unit test-race test-api test-install test-programs test-kernel ## Run verify and all tests except the end-to-end ones. Builds and installs missing tools.
-	@echo "All tests passed. make e2e runs the end-to-end tests."
+test: ## Run all tests except the end-to-end ones and the race detector. Builds and installs missing tools.
+	@hack/on-debian.sh test-native
 
-.PHONY: e2e
+.PHONY: test-native
+test-native:
+	@for part in verify test-unit test-api test-install test-programs test-kernel; do hack/progress.sh $$part $(MAKE) $$part; done
+	@echo "All tests passed. CI also runs make test-race test-compat e2e."
+
+.PHONY: e2e e2e-cluster
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout.
+	@$(MAKE) e2e-cluster
+e2e-cluster:
 	$(E2E) -timeout 60m ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 ##@ Tests
@@ -74,16 +90,17 @@ test-unit: ## Run the tests that need nothing but Go.
 # it still finds races. test-unit runs the same property tests with more values.
 .PHONY: test-race
 test-race: ## Run the tests of internal/ with the race detector.
+	@command -v gcc >/dev/null || $(CLUSTER) install-gcc
 	RAPID_CHECKS=20 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m ./internal/...
 
 .PHONY: test-api
 test-api: ## Run the tests that need an API server.
-	KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags envtest ./test/crd/... ./test/released/... ./test/docs ./controllers/...
+	assets=$(call tool,--assets); KUBEBUILDER_ASSETS=$$assets $(GO) test -tags envtest ./test/crd/... ./test/released/... ./test/docs ./controllers/...
 
 .PHONY: test-install
 test-install: ## Compare the chart, the kustomization, the image and the Dockerfile.
-	HELM=$(call tool,helm) KUBECTL=$(call tool,kubectl) KUBEBUILDER_ASSETS=$$($(CLUSTER) tools --assets) $(GO) test -tags install,envtest ./test/install/...
-	HELM=$(call tool,helm) $(GO) test -tags install ./test/released
+	assets=$(call tool,--assets); HELM=$(call tool,--helm) KUBECTL=$$assets/kubectl KUBEBUILDER_ASSETS=$$assets $(GO) test -tags install,envtest ./test/install/...
+	HELM=$(call tool,--helm) $(GO) test -tags install ./test/released
 
 .PHONY: test-compat
 test-compat: ## Install the chart on the oldest supported Kubernetes with Helm 3 and 4. Needs micromamba, or the programs in COMPAT_BIN=DIR.
@@ -99,20 +116,21 @@ test-kernel: ## Run the tests that need a kernel with IPVS, in two guests at onc
 
 .PHONY: test-kernel-1 test-kernel-2
 test-kernel-1 test-kernel-2: test-kernel-%:
-	$(GO) run ./hack/kerneltest $(if $(KERNEL),-kernel $(KERNEL)) -timeout 50m $(KERNEL_PACKAGES_$*)
+	$(GO) run ./hack/kerneltest -timeout 50m $(KERNEL_PACKAGES_$*)
 
 .PHONY: test-new-kernel
 test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
 .PHONY: test-rig
-test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=new uses Debian's newest kernel.
-	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(KERNEL),-kernel $(KERNEL)) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=6.1, 6.12 or new selects the kernel.
+	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
-e2e-all: $(if $(PART),e2e-$(PART),$(PARTS:%=e2e-%)) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest or update runs one part.
+e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part.
+	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
 
-.PHONY: $(PARTS:%=e2e-%)
+.PHONY: $(PARTS:%=e2e-%) e2e-rollback
 e2e-rig:
 	$(RIG) -timeout 150m ./test/rig -args -all
 e2e-network e2e-pods: e2e-%:
@@ -126,7 +144,14 @@ e2e-kube-proxy:
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods bridge
 e2e-rest:
 	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args -lab $(LAB) -all -pods bridge
-e2e-update: ## Upgrade from an earlier version (FROM) under load.
+e2e-cilium:
+	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args -lab $(LAB) -product '$(PRODUCT)'
+e2e-calico:
+	$(E2E) -tags e2e,plugins -timeout 60m -v -run TestCalico ./test/e2e -args -lab $(LAB) -product '$(PRODUCT)' -calico '$(abspath $(CALICO))'
+e2e-rollback:
+	rm -rf out/from && mkdir -p out/from && git archive $(ROLLBACK_TO) | tar -x -C out/from
+	$(E2E) -tags e2e,rollback -timeout 60m -v -run TestRollback ./test/e2e -args -lab $(LAB) -from out/from
+e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (ROLLBACK_TO), under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
 	$(E2E) -timeout 60m -run 'TestE2E/^update$$' ./test/e2e -args -lab $(LAB) -from out/from
 	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
@@ -223,8 +248,9 @@ build: ## Build the programs into out/bin.
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT)/bin/ ./cmd/...
 
 .PHONY: image
-image: ## Build the image as out/image.tar.
-	$(GO) run ./hack/image -o $(OUT)/image.tar
+image: ## Build the image for amd64 and arm64 as out/image, and for this host as out/image.tar. ARCH=amd64 builds only one.
+	rm -rf $(OUT)/image
+	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH))
 
 .PHONY: release
 release: ## Build all artifacts of VERSION=v0.1.0 into out/release. REGISTRY=HOST/PATH also pushes the image.
