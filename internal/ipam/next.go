@@ -82,6 +82,9 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 		}
 		return s.releaseStep(slices.Concat(held, slices.Collect(maps.Keys(s.Servers)))), nil
 	}
+	if stale := a.staleAddresses(s.Service, held); len(stale) > 0 {
+		return s.releaseStep(stale), nil
+	}
 	desired, step, problems := a.desiredAddresses(s.Service, held, plan)
 	if step.Action != Nothing {
 		return step, problems
@@ -107,6 +110,16 @@ func (a Allocator) Next(s State, plan Plan) (Step, []Problem) {
 		return slices.Contains(desired, addr) || slices.Contains(published, addr)
 	})
 	return s.releaseStep(surplus), problems
+}
+
+// staleAddresses returns the addresses that a deleted Service of the same name still holds, and that
+// no range offers any longer. A Service keeps one that it requests, or that its backup lists.
+func (a Allocator) staleAddresses(s *Service, held []netip.Addr) []netip.Addr {
+	inherited := slices.DeleteFunc(slices.Clone(held), func(addr netip.Addr) bool {
+		holder, _ := a.Claims[addr].holder(s.Service)
+		return holder.UID == s.UID || s.mentions(addr)
+	})
+	return a.Outside(s.Service, inherited)
 }
 
 // desiredAddresses returns the addresses that a Service keeps, sorted, or else the step by which it
