@@ -154,6 +154,11 @@ func (g *Guard) settings(config guardConfig) (guard.Settings, error) {
 		Uplink: config.node.Interface, Secondary: config.node.Secondary, Links: config.node.Links, Directors: config.directors,
 		Features: config.features, NAT: config.nat,
 	}
+	cilium, err := g.links.Resolve(nft.CiliumLink)
+	if err != nil {
+		return s, err
+	}
+	s.Cilium = cilium.Exists()
 	if config.relay != nil {
 		relay := *config.relay
 		if len(relay.To) > 0 {

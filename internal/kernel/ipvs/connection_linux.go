@@ -195,6 +195,9 @@ func checkHandle(h handle) (*libipvs.Config, error) {
 	if errors.Is(err, unix.ENOENT) {
 		return nil, errStale
 	}
+	if errors.Is(err, unix.EPERM) {
+		return nil, fmt.Errorf("using IPVS, which requires NET_ADMIN in the initial user namespace: %w", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the IPVS timeouts: %w", err)
 	}

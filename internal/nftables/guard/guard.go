@@ -58,6 +58,8 @@ type Settings struct {
 	// Features must include those of the entries that are about to be added. Ensure adds those of
 	// the existing entries.
 	Features Features
+	// Cilium is set if the node runs that network plugin.
+	Cilium bool
 	// Missing are the modules that the kernel lacks. The table omits the rules that need them.
 	Missing nft.Modules
 }

@@ -60,8 +60,5 @@ func setMark(mark uint32) []expr.Any {
 func flipAddressBits(f nft.Family, offset uint32, index int, bits byte) []expr.Any {
 	xor := make([]byte, f.AddressLen)
 	xor[index] = bits
-	return nft.Concat(f.LoadAddress(offset), nft.Bitwise(bytes.Repeat([]byte{0xff}, len(xor)), xor), []expr.Any{&expr.Payload{
-		OperationType: expr.PayloadWrite, SourceRegister: unix.NFT_REG_1,
-		Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.AddressLen,
-	}})
+	return nft.Concat(f.LoadAddress(offset), nft.Bitwise(bytes.Repeat([]byte{0xff}, len(xor)), xor), f.StoreAddress(offset))
 }

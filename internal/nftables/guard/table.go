@@ -53,6 +53,8 @@ var (
 	invalidInChain, invalidOutChain = nft.ChainSpec{Name: "invalid-in"}, nft.ChainSpec{Name: "invalid-out"}
 	// Before the rules of kube-proxy and for host ports.
 	pinChain = nft.ChainSpec{Name: "pin", Hook: nftables.ChainHookOutput, Priority: -110, Type: nftables.ChainTypeNAT}
+	// After Cilium's rule in the filter table.
+	ciliumChain = nft.ChainSpec{Name: "cilium", Hook: nftables.ChainHookOutput, Priority: 10}
 	// Before and after the network plugin's masquerading.
 	sourceChain  = nft.ChainSpec{Name: "source", Hook: nftables.ChainHookPostrouting, Priority: 90, Type: nftables.ChainTypeNAT}
 	turnEndChain = nft.ChainSpec{Name: "turn-end", Hook: nftables.ChainHookPostrouting, Priority: 101}
@@ -84,6 +86,7 @@ func describe(s Settings) nft.Table {
 		t.Omit(familyTable(nft.IPv6), replyRelayChain)
 	}
 	t.Chains = append(t.Chains, handshakes.Placeholder(inetTable()))
+	addCilium(&t, s)
 	addRelay(&t, s)
 	addMissingServiceDrop(&t, s)
 	addSyncFilter(&t, s.Sync)

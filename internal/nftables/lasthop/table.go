@@ -106,7 +106,7 @@ func layout(noReset bool) nft.Table {
 		nft.NewRule("from a client to this node's IPVS", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Accept()),
 	), returnOutChain.In(podsTable(), clearTag)
 	translated := translatedChain.In(podsTable(), clearTag, nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto()))
-	untranslated, masquerade := untranslatedChain.In(podsTable()), masqueradeChain.In(podsTable())
+	untranslated, masquerade := untranslatedChain.In(podsTable()), masqueradeChain.In(podsTable(), masqueradeCiliumPods())
 	mss := mssChain.In(podsTable(),
 		nft.NewRule("TCP without SYN and RST", nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0), nft.Accept()),
 		nft.NewRule("not TCP", nft.Not(nft.ProtocolIs(unix.IPPROTO_TCP)), nft.Accept()))
@@ -122,7 +122,7 @@ func layout(noReset bool) nft.Table {
 		skipUnknown := f.Rule("no beginning", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
 		toPods := f.Rule("to the node's pods", f.ServiceVerdict(chainMap(f)))
 		markReturning := f.Rule("comes in where answers leave", nft.InterfaceIn(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark))
-		deliver.Rules = slices.Concat(deliver.Rules, []nft.Rule{skipUnknown}, divertPods(f), []nft.Rule{countConnections(f), markReturning, toPods})
+		deliver.Rules = slices.Concat(deliver.Rules, []nft.Rule{skipUnknown}, divertPods(f), []nft.Rule{countConnections(f), markReturning, markCiliumPods(f), toPods})
 		deliverOut.Rules = append(deliverOut.Rules, skipUnknown, divertProcesses(f), toPods)
 		returns.Rules = append(returns.Rules, f.Rule("still for a VIP", f.IsVIP(f.Dest), untranslatedChain.Goto()))
 		untranslated.Rules = append(untranslated.Rules, untranslatedRules(f, noReset)...)

@@ -75,6 +75,13 @@ func (f Family) LoadAddress(offset uint32) []expr.Any {
 	return LoadPayload(expr.PayloadBaseNetworkHeader, offset, f.AddressLen)
 }
 
+// StoreAddress writes the loaded address at an offset of the network header. It updates no checksum.
+func (f Family) StoreAddress(offset uint32) []expr.Any {
+	return []expr.Any{&expr.Payload{
+		OperationType: expr.PayloadWrite, SourceRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.AddressLen,
+	}}
+}
+
 // AddressIn matches if the address at the offset is in the named set.
 func (f Family) AddressIn(offset uint32, set string) []expr.Any {
 	return Concat(f.LoadAddress(offset), InSet(set))

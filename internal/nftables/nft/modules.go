@@ -28,6 +28,8 @@ const (
 	ModuleNumgen    Module = "nft_numgen"
 	ModuleHash      Module = "nft_hash"
 	ModuleReject    Module = "nft_reject_inet"
+	// ModuleHeaderWrites is built in, but Linux 7.2 denies it outside the initial user namespace.
+	ModuleHeaderWrites Module = "nft_payload_set"
 )
 
 // Modules is a set of modules.
@@ -98,6 +100,11 @@ func probes() []probe {
 		{
 			ModuleReject, ModuleNFTables, "resets: clients of a pod that is gone wait for a timeout",
 			probeRule(inet, []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}),
+		},
+		{
+			ModuleHeaderWrites, ModuleNFTables, "header changes, which are denied in a user namespace: clients on this node cannot connect " +
+				"to IPv6 VIPs reliably, connections of services with firewall marks may not survive a takeover, and tunnels do not clamp the MSS",
+			probeRule(inet, Concat(IPv6.LoadAddress(IPv6.Dest), IPv6.StoreAddress(IPv6.Dest))),
 		},
 	}
 }
@@ -193,26 +200,38 @@ func (n Namespace) try(probes ...probe) (bool, error) {
 	if err == nil || IsUnsupported(err) || IsErrno(err, unix.EINVAL) {
 		return err == nil, nil
 	}
+	// A process without privileges still gets an error, from the first single probe.
+	writesHeader := slices.ContainsFunc(probes, func(p probe) bool { return p.module == ModuleHeaderWrites })
+	if writesHeader && IsErrno(err, unix.EPERM) {
+		return false, nil
+	}
 	return false, fmt.Errorf("probing for nftables modules: %w", err)
 }
 
 // moduleOf returns the optional module that implements an expression, or "".
 func moduleOf(e expr.Any) Module {
-	switch e.(type) {
+	switch e := e.(type) {
 	case *expr.Fib:
 		return ModuleFib
 	case *expr.Masq:
 		return ModuleMasq
 	case *expr.Socket:
 		return ModuleSocket
-	default:
-		return ""
+	case *expr.Payload:
+		if e.OperationType == expr.PayloadWrite {
+			return ModuleHeaderWrites
+		}
+	case *expr.Exthdr:
+		if e.SourceRegister != 0 {
+			return ModuleHeaderWrites
+		}
 	}
+	return ""
 }
 
-// OmitUnsupported removes the rules that need a missing module for route lookups, socket lookups or
-// masquerading, and unsupported notrack statements. The caller must omit any rules that depend on
-// them.
+// OmitUnsupported removes the rules that need a missing module for route lookups, socket lookups, header
+// changes or masquerading, and unsupported notrack statements. The caller must omit any rules that
+// depend on them.
 func (t *Table) OmitUnsupported(missing Modules) {
 	unsupported := func(e expr.Any) bool { return missing.HasAny(moduleOf(e)) }
 	isNotrack := func(e expr.Any) bool { _, is := e.(*expr.Notrack); return is }
