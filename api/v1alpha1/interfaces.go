@@ -20,6 +20,14 @@ type SecondaryInterface struct {
 	// +kubebuilder:validation:items:MaxLength=49
 	// +optional
 	Addresses []string `json:"addresses,omitempty"`
+
+	// unnumberedNetworks are the networks that the DirectorPool uses on this interface, and to which
+	// the node has only a link route, such as 192.168.30.0/24.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=49
+	// +optional
+	UnnumberedNetworks []string `json:"unnumberedNetworks,omitempty"`
 }
 
 // Conditions that a Director has only if its pool uses the feature.

@@ -68,6 +68,14 @@ type RealServerNodeStatus struct {
 	// +optional
 	Addresses []string `json:"addresses,omitempty"`
 
+	// unnumberedNetworks are up to 64 networks to which the node has a link route, on an interface
+	// without an address of that family. Services can get addresses from them.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=49
+	// +optional
+	UnnumberedNetworks []string `json:"unnumberedNetworks,omitempty"`
+
 	// pods are the pods that need or have VIPs for direct routing, sorted by UID.
 	// +listType=map
 	// +listMapKey=uid

@@ -57,3 +57,7 @@ const LabelService = "lvs-operator.io/service"
 func AddressClaimName(addr netip.Addr) string {
 	return strings.ReplaceAll(addr.StringExpanded(), ":", "-")
 }
+
+// ReasonTrafficPolicyLocal means that a Service is delegated to the cluster's service proxy, and works
+// only while the active director's node has an endpoint.
+const ReasonTrafficPolicyLocal = "TrafficPolicyLocal"

@@ -1275,6 +1275,11 @@ func (in *RealServerNodeStatus) DeepCopyInto(out *RealServerNodeStatus) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.UnnumberedNetworks != nil {
+		in, out := &in.UnnumberedNetworks, &out.UnnumberedNetworks
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Pods != nil {
 		in, out := &in.Pods, &out.Pods
 		*out = make([]PreparedPod, len(*in))
@@ -1350,6 +1355,11 @@ func (in *SecondaryInterface) DeepCopyInto(out *SecondaryInterface) {
 	*out = *in
 	if in.Addresses != nil {
 		in, out := &in.Addresses, &out.Addresses
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
+	if in.UnnumberedNetworks != nil {
+		in, out := &in.UnnumberedNetworks, &out.UnnumberedNetworks
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}

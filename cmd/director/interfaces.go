@@ -15,8 +15,11 @@ func interfacesOf(s director.Status) conditions.Interfaces {
 	all := conditions.Interfaces{Failure: faultOf(s.Fault, ""), Unverified: s.Fault.Kind == state.Unverified}
 	for _, link := range s.Secondary {
 		reported := v1alpha1.SecondaryInterface{Name: link.Name, MAC: link.MAC.String()}
-		for _, address := range link.Addresses {
+		for _, address := range link.Networks.On(link.Name) {
 			reported.Addresses = append(reported.Addresses, address.String())
+		}
+		for _, network := range link.Networks.Unnumbered() {
+			reported.UnnumberedNetworks = append(reported.UnnumberedNetworks, network.Address.String())
 		}
 		all.Secondary = append(all.Secondary, reported)
 	}

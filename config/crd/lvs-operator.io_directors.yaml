@@ -453,6 +453,16 @@ spec:
                       maxLength: 15
                       minLength: 1
                       type: string
+                    unnumberedNetworks:
+                      description: |-
+                        unnumberedNetworks are the networks that the DirectorPool uses on this interface, and to which
+                        the node has only a link route, such as 192.168.30.0/24.
+                      items:
+                        maxLength: 49
+                        type: string
+                      maxItems: 64
+                      type: array
+                      x-kubernetes-list-type: atomic
                   required:
                   - name
                   type: object

@@ -264,6 +264,16 @@ spec:
                 x-kubernetes-list-map-keys:
                 - uid
                 x-kubernetes-list-type: map
+              unnumberedNetworks:
+                description: |-
+                  unnumberedNetworks are up to 64 networks to which the node has a link route, on an interface
+                  without an address of that family. Services can get addresses from them.
+                items:
+                  maxLength: 49
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               virtualServers:
                 description: |-
                   virtualServers are the VirtualServers, as sorted NAMESPACE/NAME strings, whose connections

@@ -191,15 +191,20 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 
 func secondaryOf(director *v1alpha1.Director) (all []peers.Interface) {
 	for _, reported := range director.Status.SecondaryInterfaces {
-		link := peers.Interface{MAC: reported.MAC}
-		for _, text := range reported.Addresses {
-			if prefix, err := netip.ParsePrefix(text); err == nil {
-				link.Addresses = append(link.Addresses, prefix)
-			}
-		}
-		all = append(all, link)
+		all = append(all, peers.Interface{
+			MAC: reported.MAC, Addresses: parsePrefixes(reported.Addresses), Unnumbered: parsePrefixes(reported.UnnumberedNetworks),
+		})
 	}
 	return all
+}
+
+func parsePrefixes(texts []string) (prefixes []netip.Prefix) {
+	for _, text := range texts {
+		if prefix, err := netip.ParsePrefix(text); err == nil {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
 }
 
 func impaired(director *v1alpha1.Director) bool {

@@ -44,6 +44,8 @@ type Replies interface {
 	// Prepare sets up routes for exactly these networks. It returns the sorted interfaces through
 	// which packets with netstate.ReplyMark leave.
 	Prepare(ctx context.Context, networks []netip.Prefix) ([]string, error)
+	// Unnumbered returns the networks to which the node has only a link route, as of the last Prepare.
+	Unnumbered() []netip.Prefix
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
@@ -208,7 +210,7 @@ func dropWithoutTunnel(next *nodeplan.Plan, hop netstate.LastHop, servers []v1al
 // accepted, because directors start sending as soon as they read it. Lingering VirtualServers are
 // included, so that an uninstallation waits for them.
 func (f *Forwarder) outcome() conditions.NodeOutcome {
-	outcome := conditions.NodeOutcome{Capabilities: f.capabilities, Tracking: f.conntrack.status(f.Now())}
+	outcome := conditions.NodeOutcome{Capabilities: f.capabilities, Tracking: f.conntrack.status(f.Now()), Unnumbered: f.Replies.Unnumbered()}
 	for name := range f.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}

@@ -253,6 +253,8 @@ type fakeReplies struct {
 	links    []string
 }
 
+func (*fakeReplies) Unnumbered() []netip.Prefix { return nil }
+
 func (f *fakeReplies) Prepare(_ context.Context, networks []netip.Prefix) ([]string, error) {
 	f.networks = networks
 	return f.links, nil

@@ -54,7 +54,7 @@ func (s *Site) localNode(vip netip.Addr) plan.LocalNode {
 	if network := s.Placement.SecondaryOf(vip); network.Link != "" {
 		local.Interface = network.Link
 		// The kernel rejects a source that the node no longer has.
-		if vip.Is4() && !slices.Contains(s.Placement.Lost, network) {
+		if vip.Is4() && !network.Unnumbered && !slices.Contains(s.Placement.Lost, network) {
 			local.Source = network.Address.Addr()
 		}
 	}

@@ -84,6 +84,7 @@ func parseAgent(node *v1alpha1.RealServerNode) agentInfo {
 		serviceDNAT: slices.Contains(status.Capabilities, v1alpha1.CapabilityServiceDNAT),
 		portRanges:  slices.Contains(status.Capabilities, v1alpha1.CapabilityPortRanges),
 	}
+	info.host.networks = append(info.host.networks, parseHostAddresses(status.UnnumberedNetworks).networks...)
 	for _, text := range status.VirtualServers {
 		if namespace, name, ok := strings.Cut(text, "/"); ok {
 			info.forwarded[types.NamespacedName{Namespace: namespace, Name: name}] = struct{}{}
@@ -122,7 +123,10 @@ func parseDirector(director *v1alpha1.Director) directorInfo {
 	}
 	for _, link := range status.SecondaryInterfaces {
 		on := parseHostAddresses(link.Addresses)
-		info.addrs, info.secondary = append(info.addrs, on.addrs...), append(info.secondary, on.networks...)
+		unnumbered := parseHostAddresses(link.UnnumberedNetworks).networks
+		info.addrs = append(info.addrs, on.addrs...)
+		info.secondary = slices.Concat(info.secondary, on.networks, unnumbered)
+		info.host.networks = append(info.host.networks, unnumbered...)
 	}
 	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady); ready == nil {
 		info.notReady = v1alpha1.ReasonStarting

@@ -47,6 +47,8 @@ type NodeOutcome struct {
 	CRI string
 	// Addresses are the node's own. If it is empty, the status keeps its current addresses.
 	Addresses []netip.Prefix
+	// Unnumbered are the networks to which the node has only a link route.
+	Unnumbered []netip.Prefix
 	// ForwardedVirtualServers are those whose connections the node forwards to its pods, as sorted
 	// NAMESPACE/NAME.
 	ForwardedVirtualServers []string
@@ -110,6 +112,7 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	if len(in.Addresses) > 0 {
 		status.Addresses = nodeAddresses(in.Addresses)
 	}
+	status.UnnumberedNetworks = nodeAddresses(in.Unnumbered)
 	var lacking []string
 	reason := v1alpha1.ReasonOwnNetworkStack
 	for _, report := range shown {

@@ -16,6 +16,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
+// unplacedPollInterval is long, because most such ranges are routed and never get a link route.
+const unplacedPollInterval = time.Minute
+
 // runningLinks holds the function that stops each link, by interface.
 type runningLinks map[string]func()
 
@@ -63,9 +66,13 @@ func (s *session) runLinks(ctx context.Context) {
 // awaitChange blocks until the placement may be out of date, or a failed attempt must be retried. It
 // returns false if ctx has ended.
 func (s *session) awaitChange(ctx context.Context, failure error) bool {
+	// No event reports the link route of an unnumbered network, so a pool that may use one is polled.
 	var retry <-chan time.Time
-	if failure != nil {
+	switch view := s.env.View(); {
+	case failure != nil, len(view.Placement.Secondary.Unnumbered()) > 0:
 		retry = time.After(uplink.RetryInterval)
+	case view.Placement.HasUnplacedRange():
+		retry = time.After(unplacedPollInterval)
 	}
 	select {
 	case <-ctx.Done():

@@ -3,6 +3,7 @@ package director
 import (
 	"cmp"
 	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -32,8 +33,8 @@ type Status struct {
 	Link                 netdev.Link
 	Address, IPv6Address netip.Addr
 	Facts                kernel.Facts
-	// Secondary are the other announcement interfaces, with only the addresses that the pool uses.
-	Secondary []netdev.Link
+	// Secondary are the other announcement interfaces.
+	Secondary []SecondaryLink
 	// Fault is the most serious problem of a secondary network.
 	Fault state.Fault
 	// Gateways are the pool's gateways.
@@ -85,6 +86,13 @@ type ActiveGroup struct {
 	Since time.Time
 }
 
+// SecondaryLink is a secondary interface, with the networks that the pool uses on it.
+type SecondaryLink struct {
+	Name     string
+	MAC      net.HardwareAddr
+	Networks netstate.Networks
+}
+
 // Status returns the director's current status.
 func (d *Director) Status() Status {
 	status := Status{
@@ -114,7 +122,8 @@ func (d *Director) Status() Status {
 	}
 	status.Unseen, status.Fault, status.Gateways = s.links.unseen(), view.WorstFault(), view.Pool.Gateways
 	for _, name := range view.Placement.Secondary.Links() {
-		status.Secondary = append(status.Secondary, netdev.Link{Name: name, MAC: view.Link(name).MAC, Addresses: view.Placement.Secondary.On(name)})
+		networks := slices.DeleteFunc(slices.Clone(view.Placement.Secondary), func(n netstate.Network) bool { return n.Link != name })
+		status.Secondary = append(status.Secondary, SecondaryLink{Name: name, MAC: view.Link(name).MAC, Networks: networks})
 	}
 	status.Routes, status.DifferingTables = *s.routes.Status(), s.health.Differing()
 	s.describeRoles(view, &status)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
@@ -61,12 +62,16 @@ func (c *Client) auditAddresses(ctx context.Context) ([]netstate.AddressKey, err
 	if err != nil {
 		return nil, err
 	}
+	proxies, err := c.Links.Proxies(ctx, addresses.VIPs)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
 		link, err := c.Links.Resolve(name)
 		if err != nil {
 			return nil, err
 		}
-		for _, addr := range addresses.Copies[link.Index] {
+		for _, addr := range slices.Concat(addresses.Copies[link.Index], proxies[link.Index]) {
 			all = append(all, netstate.AddressKey{Link: name, Addr: addr})
 		}
 	}

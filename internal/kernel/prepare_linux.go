@@ -49,6 +49,9 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.Links.EnsureDummy(); err != nil {
 		return fmt.Errorf("preparing %s: %w", netstate.DummyLink, err)
 	}
+	if err := c.convertVIPs(ctx, node); err != nil {
+		return err
+	}
 	if err := c.Delivery.Repair(ctx); err != nil {
 		return err
 	}
@@ -63,6 +66,23 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 		return err
 	}
 	return c.table.SetTimeouts(ctx, node.Timeouts)
+}
+
+// convertVIPs enables NDP proxy entries where they can work, and adapts the existing VIPs.
+func (c *Client) convertVIPs(ctx context.Context, node netstate.Node) error {
+	proxying := map[string]bool{}
+	err := c.ns.Run(ctx, func() (err error) {
+		for _, link := range append([]string{node.Interface}, node.Secondary...) {
+			if proxying[link], err = c.sysctls.PrepareProxyNDP(link); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return c.Links.ConvertVIPs(ctx, proxying)
 }
 
 // leaveInterface cleans up former announcement interfaces, before the record forgets them. It

@@ -9,6 +9,8 @@ import (
 type Network struct {
 	Link    string
 	Address netip.Prefix
+	// Unnumbered means that the node has only a link route there. Address is then the route's prefix.
+	Unnumbered bool
 }
 
 // Networks are the networks to which a node is connected.
@@ -36,11 +38,21 @@ func (n Networks) Links() (links []string) {
 // On returns the addresses of one interface.
 func (n Networks) On(link string) (addresses []netip.Prefix) {
 	for _, network := range n {
-		if network.Link == link {
+		if network.Link == link && !network.Unnumbered {
 			addresses = append(addresses, network.Address)
 		}
 	}
 	return addresses
+}
+
+// Unnumbered returns the networks in which the node has no address.
+func (n Networks) Unnumbered() (unnumbered Networks) {
+	for _, network := range n {
+		if network.Unnumbered {
+			unnumbered = append(unnumbered, network)
+		}
+	}
+	return unnumbered
 }
 
 // ReplyLinkMask selects the mark bits that hold an interface's index in LastHop.Returning, next to

@@ -26,6 +26,11 @@ type Placement struct {
 // Pins reports whether an address stays on Primary whatever its network.
 func (p *Placement) Pins(vip netip.Addr) bool { return p.Pinned && !slices.Contains(p.Gateways, vip) }
 
+// HasUnplacedRange reports whether a new network could become Secondary, because a range is on none.
+func (p *Placement) HasUnplacedRange() bool {
+	return !p.Pinned && slices.ContainsFunc(p.Within, func(addr netip.Addr) bool { return p.Connected.Of(addr).Link == "" })
+}
+
 // SecondaryOf returns the Secondary network on which a VIP or gateway is announced, or the zero Network.
 func (p *Placement) SecondaryOf(vip netip.Addr) Network {
 	if p.Pins(vip) {

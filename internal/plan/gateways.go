@@ -29,7 +29,7 @@ func (s *Snapshot) gatewayNetwork(addr netip.Addr) (network netstate.Network, pr
 		return network, "requires the guard"
 	case s.Reserved[addr] != "":
 		return network, "is " + s.Reserved[addr]
-	case network.Link == "":
+	case network.Link == "", network.Unnumbered:
 		return network, "is on none of the director's networks"
 	}
 	return network, ""

@@ -36,6 +36,9 @@ func (a KernelAnswers) linkOf(vip netip.Addr) string {
 	if slices.Contains(a.Placement.Lost, network) {
 		return "" // The interface may no longer exist.
 	}
+	if network.Unnumbered && vip.Is4() {
+		return "" // Deleting an interface's last IPv4 address would delete its link routes.
+	}
 	return cmp.Or(network.Link, a.Link)
 }
 

@@ -41,6 +41,8 @@ type Peer struct {
 type Interface struct {
 	MAC       string         `json:"mac,omitempty"`
 	Addresses []netip.Prefix `json:"addresses,omitempty"`
+	// Unnumbered are the networks in which the peer has no address. The checkpoint omits them.
+	Unnumbered []netip.Prefix `json:"-"`
 }
 
 // Rank holds the properties of a node that order the directors in an election.

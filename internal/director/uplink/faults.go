@@ -17,7 +17,8 @@ func Faults(view *state.View, others []peers.Peer, silence func(link string) sta
 	p := view.Placement
 	faults := missingNetworks(p, others)
 	for _, network := range p.Secondary {
-		if kind, problem := diagnose(view.Link(network.Link), network.Address, silence(network.Link)); kind != state.NoFault {
+		kind, problem := diagnose(view.Link(network.Link), network, slices.Contains(p.Lost, network), silence(network.Link))
+		if kind != state.NoFault {
 			faults = append(faults, state.Fault{Network: network.Address.Masked(), Kind: kind, Message: "interface " + network.Link + " " + problem})
 		}
 	}
@@ -33,7 +34,7 @@ func Faults(view *state.View, others []peers.Peer, silence func(link string) sta
 	})
 }
 
-func diagnose(link state.Link, network netip.Prefix, silence state.FaultKind) (state.FaultKind, string) {
+func diagnose(link state.Link, network netstate.Network, lost bool, silence state.FaultKind) (state.FaultKind, string) {
 	switch {
 	case !link.Observed:
 		return state.NoFault, ""
@@ -43,8 +44,10 @@ func diagnose(link state.Link, network netip.Prefix, silence state.FaultKind) (s
 		return state.Down, "is unusable: " + link.Err.Error()
 	case !link.Up || !link.Running:
 		return state.Down, "is down"
-	case !slices.ContainsFunc(link.Addresses, network.Overlaps):
-		return state.Down, "has no address in " + network.Masked().String()
+	case network.Unnumbered && lost:
+		return state.Down, "has no route to " + network.Address.String()
+	case !network.Unnumbered && !slices.ContainsFunc(link.Addresses, network.Address.Overlaps):
+		return state.Down, "has no address in " + network.Address.Masked().String()
 	case silence == state.Unverified:
 		return silence, "gets no answer from its only known neighbor; without a third host on that network, directors cannot tell which end has failed"
 	default:
@@ -55,7 +58,7 @@ func diagnose(link state.Link, network netip.Prefix, silence state.FaultKind) (s
 func missingNetworks(p *netstate.Placement, others []peers.Peer) (faults []state.Fault) {
 	for _, peer := range others {
 		for _, link := range peer.Secondary {
-			for _, address := range link.Addresses {
+			for _, address := range slices.Concat(link.Addresses, link.Unnumbered) {
 				if peer.Live && p.Primary != "" && p.Connected.Of(address.Addr()).Link == "" {
 					faults = append(faults, state.Fault{
 						Network: address.Masked(), Kind: state.Down,

@@ -39,7 +39,7 @@ type LinkKernel interface {
 
 // Choose returns the primary interface: the one that the pool names, or else the one whose
 // network contains the first of the pool's ranges that is on any, or else the one that leads to the
-// first BGP peer.
+// first BGP peer. For ranges in unnumbered networks, see besideUnnumbered.
 func Choose(ctx context.Context, k LinkKernel, pool state.Pool) (string, error) {
 	name := pool.Interface
 	if name == "" {
@@ -48,6 +48,9 @@ func Choose(ctx context.Context, k LinkKernel, pool state.Pool) (string, error) 
 			name, err = toward(ctx, k, pool.BGP.FirstPeer)
 		}
 		if err != nil {
+			name = besideUnnumbered(ctx, k, pool)
+		}
+		if err != nil && name == "" {
 			return "", err
 		}
 	}
@@ -56,6 +59,26 @@ func Choose(ctx context.Context, k LinkKernel, pool state.Pool) (string, error) 
 		name = link.Name
 	}
 	return name, nil
+}
+
+// besideUnnumbered returns the primary interface of a pool with a range in an unnumbered network, or
+// "". Gossip and forwarding to nodes need an address, so it is the VLAN's parent if that has one, and
+// otherwise the interface of the default route.
+func besideUnnumbered(ctx context.Context, k LinkKernel, pool state.Pool) string {
+	networks, err := k.Networks(ctx)
+	at := slices.IndexFunc(pool.Within, func(addr netip.Addr) bool { return networks.Of(addr).Unnumbered })
+	if err != nil || at < 0 {
+		return ""
+	}
+	link, err := k.Link(ctx, networks.Of(pool.Within[at]).Link)
+	if err == nil && len(networks.On(link.Parent)) > 0 {
+		return link.Parent
+	}
+	name, err := toward(ctx, k, netip.Addr{})
+	if err != nil {
+		return ""
+	}
+	return name
 }
 
 // toward returns the interface that leads to a peer, or to the default gateway for the zero Addr.

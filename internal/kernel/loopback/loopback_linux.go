@@ -177,6 +177,8 @@ func realServerAddress(vip netip.Addr) *netlink.Addr {
 	if vip.Is6() {
 		address.Flags = unix.IFA_F_NODAD
 		address.PreferedLft, address.ValidLft = 0, netdev.ForeverLifetime
+	} else {
+		address.Scope = netdev.VIPScope()
 	}
 	return address
 }

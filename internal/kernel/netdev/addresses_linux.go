@@ -22,6 +22,12 @@ const ForeverLifetime = math.MaxUint32
 
 // ApplyAddress adds, edits or deletes a VIP and its local route. It is idempotent.
 func (l *Links) ApplyAddress(ctx context.Context, op netstate.AddressChange) error {
+	l.convertMu.RLock()
+	defer l.convertMu.RUnlock()
+	return l.applyAddressLocked(ctx, op)
+}
+
+func (l *Links) applyAddressLocked(ctx context.Context, op netstate.AddressChange) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -41,6 +47,9 @@ func (l *Links) applyAddress(op netstate.AddressChange) error {
 	}
 	if op.Verb == netstate.Del {
 		return l.deleteAddress(link, op.Entry.Addr)
+	}
+	if l.usesProxy(op.Entry) {
+		return l.ns.Route.NeighSet(proxyEntry(link, op.Entry.Addr))
 	}
 	err = l.ns.Route.AddrAdd(link, vipAddress(op.Entry))
 	if err != nil && !errors.Is(err, unix.EEXIST) {
@@ -63,6 +72,8 @@ func vipAddress(k netstate.AddressKey) *netlink.Addr {
 	if k.Addr.Is6() {
 		a.Flags |= unix.IFA_F_NODAD
 		a.PreferedLft, a.ValidLft = 0, ForeverLifetime
+	} else {
+		a.Scope = VIPScope()
 	}
 	return a
 }
@@ -80,7 +91,7 @@ func (l *Links) deleteAddress(link netlink.Link, addr netip.Addr) error {
 		return err
 	}
 	if addr.Is6() {
-		return nil
+		return l.deleteProxy(link, addr)
 	}
 	for {
 		route, found, err := l.localRoute(link, addr)
@@ -175,6 +186,9 @@ func (l *Links) ReadAddress(k netstate.AddressKey, find Finder) (netstate.Addres
 	}
 	if k.Addr.Is6() {
 		found, err := l.hasIPv6(link, k.Addr)
+		if err == nil && !found && mayBeProxy(k) {
+			found, err = l.hasProxy(link, k.Addr)
+		}
 		return netstate.Address{}, found, err
 	}
 	route, found, err := l.localRoute(link, k.Addr)

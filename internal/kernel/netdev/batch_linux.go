@@ -17,6 +17,8 @@ import (
 // ApplyAddresses adds and deletes addresses in batches, and returns the error of each change. A change
 // that the kernel rejects, for example because the address exists, is retried with ApplyAddress.
 func (l *Links) ApplyAddresses(ctx context.Context, changes []netstate.AddressChange) []error {
+	l.convertMu.RLock()
+	defer l.convertMu.RUnlock()
 	if len(changes) > netns.BatchSize {
 		l.batchMu.Lock()
 		defer l.batchMu.Unlock()
@@ -27,7 +29,7 @@ func (l *Links) ApplyAddresses(ctx context.Context, changes []netstate.AddressCh
 	var owners []int // index of each message's change
 	for i, change := range changes {
 		link, err := find(change.Entry.Link)
-		if err != nil {
+		if err != nil || mayBeProxy(change.Entry) {
 			retry[i] = true
 			continue
 		}
@@ -53,7 +55,7 @@ func (l *Links) ApplyAddresses(ctx context.Context, changes []netstate.AddressCh
 	errs := make([]error, len(changes))
 	for i, change := range changes {
 		if retry[i] {
-			errs[i] = l.ApplyAddress(ctx, change)
+			errs[i] = l.applyAddressLocked(ctx, change)
 		}
 	}
 	return errs
@@ -94,6 +96,7 @@ func addressMessage(kind, flags int, k netstate.AddressKey, link int) []byte {
 	request := nl.NewNetlinkRequest(kind, flags)
 	header := nl.NewIfAddrmsg(Family(k.Addr))
 	header.Prefixlen, header.Index = uint8(k.Addr.BitLen()), uint32(link)
+	header.Scope = uint8(address.Scope)
 	request.AddData(header)
 	request.AddData(nl.NewRtAttr(unix.IFA_LOCAL, k.Addr.AsSlice()))
 	request.AddData(nl.NewRtAttr(unix.IFA_ADDRESS, k.Addr.AsSlice()))

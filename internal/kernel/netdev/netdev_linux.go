@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -32,6 +33,11 @@ type Links struct {
 	// batchMu is held for a large batch of address changes, and read-locked for an address dump.
 	// Otherwise each change would restart the dump and then wait behind it for the kernel's lock.
 	batchMu sync.RWMutex
+	// convertMu is held by ConvertVIPs, and read-locked for other address changes. It precedes batchMu.
+	convertMu sync.RWMutex
+	// uplinks is the argument of the last ConvertVIPs, and converted is set if that call succeeded.
+	uplinks   atomic.Pointer[map[string]bool]
+	converted atomic.Bool
 }
 
 // New returns the interfaces of ns. WatchLink ignores the addresses for which isVIP, which may be
@@ -54,6 +60,8 @@ type Link struct {
 	Addresses []netip.Prefix
 	// Master is the name of the bridge, bond or VRF that the link belongs to.
 	Master string
+	// Parent is the name of the interface that carries a VLAN.
+	Parent string
 	// BondMode is set only for a bond or a VLAN on one, for example to "active-backup".
 	BondMode string
 	// ActivePort is the index of a bond's active port, or 0 if its mode has none.
@@ -82,7 +90,11 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 		MAC:     slices.Clone(attrs.HardwareAddr),
 		MTU:     attrs.MTU,
 	}
-	if bond, ok := l.belowVLANs(link).(*netlink.Bond); ok {
+	carrier := l.belowVLANs(link)
+	if carrier != link {
+		state.Parent = carrier.Attrs().Name
+	}
+	if bond, ok := carrier.(*netlink.Bond); ok {
 		// The library returns -1 for none.
 		state.BondMode, state.ActivePort = bond.Mode.String(), max(bond.ActiveSlave, 0)
 	}

@@ -34,6 +34,10 @@ var (
 	ownPodsAddress = netip.MustParseAddr("169.254.78.1")
 )
 
+// ownPodsMTU is the maximum of a veth pair. IPVS drops packets that exceed it, so it must not be lower
+// than that of any interface on which clients' packets arrive.
+const ownPodsMTU = 65535
+
 var moduleVeth = kmod.Missing{Name: "veth", Feature: "the method Node: the director is not ready while a VirtualServer uses it"}
 
 // Delivery maintains a director's routes from delivery addresses to nodes: see
@@ -222,7 +226,7 @@ func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	for _, l := range []netlink.Link{link, end} {
-		if err := d.ns.Route.LinkSetUp(l); err != nil {
+		if err := errors.Join(d.ns.Route.LinkSetMTU(l, ownPodsMTU), d.ns.Route.LinkSetUp(l)); err != nil {
 			return 0, err
 		}
 	}

@@ -24,8 +24,9 @@ import (
 // ignore policy rules for the VIP and take the default route, where routers often drop it. It is
 // not safe for concurrent use.
 type Replies struct {
-	ns      *netns.Namespace
-	sysctls sysctl.Tree
+	ns         *netns.Namespace
+	sysctls    sysctl.Tree
+	unnumbered []netip.Prefix
 }
 
 // repliesTable holds the return route of the first interface, and the following tables those of the
@@ -61,14 +62,23 @@ type uplink struct {
 // interface uses, so that address needs a source rule, as on any multihomed host. Without one,
 // replies take the default route. Prepare is idempotent; without networks it restores everything.
 func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]string, error) {
-	uplinks, err := r.uplinks(networks)
+	if err := r.readUnnumbered(ctx); err != nil {
+		return nil, err
+	}
+	all, err := r.uplinks(networks)
 	if err != nil {
 		return nil, err
 	}
-	if uplinks, err = r.withoutDefault(uplinks); err != nil {
+	uplinks, err := r.withoutDefault(slices.Clone(all))
+	if err != nil {
 		return nil, err
 	}
-	if err := r.loosenFilters(ctx, uplinks); err != nil {
+	asymmetric := uplinks
+	if slices.ContainsFunc(r.unnumbered, func(n netip.Prefix) bool { return slices.ContainsFunc(networks, n.Overlaps) }) {
+		// Directors send the packets of that network's clients to an address on another interface.
+		asymmetric = all
+	}
+	if err := r.loosenFilters(ctx, asymmetric); err != nil {
 		return nil, fmt.Errorf("accepting packets from the VIP network: %w", err)
 	}
 	routes, err := r.returnRoutes(uplinks)
@@ -89,6 +99,21 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 		}
 	}
 	return links, nil
+}
+
+// Unnumbered returns the networks to which the node has only a link route, as of the last Prepare.
+func (r *Replies) Unnumbered() []netip.Prefix { return r.unnumbered }
+
+func (r *Replies) readUnnumbered(ctx context.Context) error {
+	networks, err := netdev.New(r.ns, nil).UnnumberedNetworks(ctx)
+	if err != nil {
+		return err
+	}
+	r.unnumbered = nil
+	for _, network := range networks {
+		r.unnumbered = append(r.unnumbered, network.Address)
+	}
+	return nil
 }
 
 // Restore undoes all changes.

@@ -71,6 +71,8 @@ func (s Tree) spread(name string, all int) error {
 //     occurs only with the conntrack setting, which is left alone.
 //   - pmtu_disc 0: packets too large for a tunnel are fragmented. An ICMP error would lose the
 //     packet, and firewalls often block it.
+//   - run_estimation (Linux 5.16): only the estimator sums the per-CPU counters, so without it all
+//     traffic metrics would stay constant.
 func (s Tree) PrepareDirector(link string, besideKubeProxy bool) error {
 	var errs []error
 	if !besideKubeProxy {
@@ -85,6 +87,9 @@ func (s Tree) PrepareDirector(link string, besideKubeProxy bool) error {
 		s.Set("ipv4/vs/conn_reuse_mode", "2"),
 		s.Set("ipv4/vs/pmtu_disc", "0"),
 	)
+	if err := s.Set("ipv4/vs/run_estimation", "1"); !errors.Is(err, fs.ErrNotExist) {
+		errs = append(errs, err)
+	}
 	return errors.Join(errs...)
 }
 
@@ -98,6 +103,19 @@ func (s Tree) PrepareSecondary(links []string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// PrepareProxyNDP enables NDP proxy entries on an interface, and reports whether they work. The kernel
+// uses them only where it forwards IPv6 (ndisc_recv_ns in ndisc.c).
+func (s Tree) PrepareProxyNDP(link string) (bool, error) {
+	forwarding, err := s.ReadInt(confPath6(link, "forwarding"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil || forwarding == 0 {
+		return false, err
+	}
+	return true, s.Set(confPath6(link, "proxy_ndp"), "1")
 }
 
 // RevertLink restores the settings that PrepareLinks changes on an interface.

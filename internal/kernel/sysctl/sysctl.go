@@ -43,6 +43,8 @@ type Tree struct {
 // ConfPath returns the name of an interface's IPv4 setting.
 func ConfPath(link, name string) string { return filepath.Join("ipv4/conf", link, name) }
 
+func confPath6(link, name string) string { return filepath.Join("ipv6/conf", link, name) }
+
 // Forwards reports whether the host routes packets of an address's family. It returns true if the
 // setting cannot be read.
 func Forwards(root string, addr netip.Addr) bool {
@@ -161,11 +163,10 @@ func (s Tree) RenameInterface(index int, name string) error {
 		if file.Index != index || file.Interface == name {
 			return false
 		}
-		prefix := ConfPath(file.Interface, "") + "/"
 		for path, was := range maps.Clone(file.Settings) {
-			if rest, ok := strings.CutPrefix(path, prefix); ok {
+			if family, rest, ok := strings.Cut(path, "/conf/"+file.Interface+"/"); ok {
 				delete(file.Settings, path)
-				file.Settings[ConfPath(name, rest)] = was
+				file.Settings[filepath.Join(family, "conf", name, rest)] = was
 			}
 		}
 		file.Interface = name

@@ -1,0 +1,136 @@
+//go:build kernel
+
+package kernel_test
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// These tests check that a VIP does not look like an address of the node to other programs.
+
+const (
+	standbyVIPs = "address 192.0.2.100 dev dummy-lvs src 192.0.2.2\naddress 2001:db8::100 dev dummy-lvs\n"
+	loneVIPs    = standbyVIPs + "address 192.0.2.100 dev eth0\naddress 2001:db8::100 dev eth0\n"
+)
+
+// wantHidden checks the VIPs of a lone director.
+func (l *lab) wantHidden() {
+	l.t.Helper()
+	for _, link := range []string{"eth0", netstate.DummyLink} {
+		var scopes []int
+		for _, a := range l.director.Addresses(link, netlink.FAMILY_ALL) {
+			if a.IP.String() == vip4 {
+				scopes = append(scopes, a.Scope)
+			}
+			if a.IP.String() == vip6 && link == "eth0" {
+				l.t.Errorf("eth0 has the address %s", vip6)
+			}
+		}
+		if !slices.Equal(scopes, []int{unix.RT_SCOPE_NOWHERE}) {
+			l.t.Errorf("%s has %s with the scopes %v, want only nowhere", link, vip4, scopes)
+		}
+	}
+	l.wantResolved(true)
+}
+
+// wantResolved checks whether the kernel answers a host that has no neighbor entries.
+func (l *lab) wantResolved(want bool) {
+	l.t.Helper()
+	for _, vip := range []string{vip4, vip6} {
+		_ = l.client.Links().NeighDel(&netlink.Neigh{LinkIndex: l.client.Link("eth0").Attrs().Index, IP: net.ParseIP(vip)})
+		check := l.client.Silent
+		if want {
+			check = l.client.Ping
+		}
+		if err := check(vip); err != nil {
+			l.t.Errorf("%s: %v", vip, err)
+		}
+	}
+}
+
+func TestKernelAnswersForHiddenVIPs(t *testing.T) {
+	l := newLab(t)
+	l.director.SetSysctl("ipv6/conf/all/forwarding", "1")
+	l.director.SetSysctl("ipv6/neigh/eth0/proxy_delay", "0") // A late answer would count as silence.
+	wantState(t, l.kernel, l.program(unguarded, loneVIPs))
+	l.wantHidden()
+
+	t.Log("proxy entries stop working with forwarding")
+	l.director.SetSysctl("ipv6/conf/all/forwarding", "0")
+	prepare(t, l.kernel, unguarded)
+	l.wantResolved(true)
+	l.director.SetSysctl("ipv6/conf/all/forwarding", "1")
+	prepare(t, l.kernel, unguarded)
+	l.wantHidden()
+
+	t.Log("a new process becomes a standby")
+	l.kernel = open(t, l.director)
+	l.program(unguarded, standbyVIPs)
+	l.wantResolved(false)
+}
+
+func TestGlobalVIPsAreConvertedWithoutLosingTheirRoute(t *testing.T) {
+	l := newLab(t)
+	l.director.SetSysctl("ipv6/conf/all/forwarding", "1")
+	l.director.Dummy(netstate.DummyLink)
+	l.director.Up(netstate.DummyLink)
+	for _, link := range []string{netstate.DummyLink, "eth0"} {
+		l.director.Address(link, vip4+"/32")
+		l.director.Address(link, vip6+"/128")
+	}
+	reconcile(t, l.kernel, kerneltest.Parse(t, standbyVIPs)) // This sets the source of the local route.
+	deleted := watchDeletedRoutes(t, l.director)
+
+	prepare(t, l.kernel, unguarded)
+	l.wantHidden()
+	if got := deleted(); slices.Contains(got, vip4+"/32") {
+		t.Errorf("the local routes %v were deleted, so packets were lost", got)
+	}
+	if _, err := l.kernel.Keys(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	wantState(t, l.kernel, kerneltest.Parse(t, loneVIPs))
+
+	reconcile(t, l.kernel, netstate.New())
+	if routes := l.director.LocalRoutes(netip.MustParseAddr(vip4)); len(routes) > 0 {
+		t.Errorf("the deleted VIP still has the routes %v", routes)
+	}
+}
+
+// watchDeletedRoutes returns a function that lists the destinations of the local routes deleted so far.
+func watchDeletedRoutes(t *testing.T, ns *netlab.NS) func() []string {
+	updates := make(chan netlink.RouteUpdate, 1000)
+	if err := ns.Do(func() error { return netlink.RouteSubscribe(updates, t.Context().Done()) }); err != nil {
+		t.Fatal(err)
+	}
+	return func() (deleted []string) {
+		const last = "198.51.100.1/32"
+		ns.Address("lo", last)
+		for update := range updates {
+			if update.Dst.String() == last {
+				break
+			}
+			if update.Type == unix.RTM_DELROUTE && update.Table == unix.RT_TABLE_LOCAL {
+				deleted = append(deleted, update.Dst.String())
+			}
+		}
+		return deleted
+	}
+}
+
+func TestRealServerHidesItsVIP(t *testing.T) {
+	addresses := newLab(t).servers[0].Addresses("lo", unix.AF_INET)
+	if !slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return a.IP.String() == vip4 && a.Scope == unix.RT_SCOPE_NOWHERE }) {
+		t.Errorf("lo has %#v, want %s with the scope nowhere", addresses, vip4)
+	}
+}
