@@ -24,6 +24,9 @@ services:
   # Additional loadBalancerClass values to handle, such as that of a previous load balancer.
   # The class of an existing Service is immutable.
   extraClasses: []
+  # What handles connections from pods and nodes to a Service's address. With ClusterProxy,
+  # NetworkPolicies treat client pods as they do behind MetalLB. See docs/guides/network-plugins.md.
+  internalClients: Directors
   # Number of nodes that the manager labels as directors if you have labeled none. 0 disables this.
   directors: 3
   # Load balancers whose Service annotations are honored. lvs-operator.io annotations take precedence.

@@ -21,6 +21,7 @@ import (
 type options struct {
 	flags                  *pflag.FlagSet
 	namespace, kubeconfig  string
+	internalClients        v1alpha1.InternalClients
 	withoutClass           bool
 	dialects, extraClasses []string
 	directors              int
@@ -43,6 +44,8 @@ func parse(args []string) (options, error) {
 		"additional loadBalancerClass values to handle, such as the class of a load balancer that this one replaces")
 	f.StringSliceVar(&o.dialects, "read-annotations", service.Dialects(),
 		"other load balancers whose Service annotations apply when the equivalent lvs-operator annotation is absent")
+	f.StringVar((*string)(&o.internalClients), "internal-clients", string(v1alpha1.InternalClientsDirectors),
+		"what handles connections from pods and nodes to Services: Directors, or ClusterProxy, with which network policies see the client pod")
 	f.IntVar(&o.directors, "directors", 0,
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
 	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels that mark director nodes")
@@ -74,6 +77,9 @@ func (o options) validate() error {
 		if !slices.Contains(service.Dialects(), name) {
 			return fmt.Errorf("--read-annotations: %q must be one of %s", name, strings.Join(service.Dialects(), ", "))
 		}
+	}
+	if o.internalClients != v1alpha1.InternalClientsDirectors && o.internalClients != v1alpha1.InternalClientsClusterProxy {
+		return fmt.Errorf("--internal-clients %q must be Directors or ClusterProxy", o.internalClients)
 	}
 	if o.directors < 0 {
 		return fmt.Errorf("--directors %d is negative", o.directors)

@@ -20,10 +20,6 @@ import (
 // Nodes can forward connections only to pods whose replies they see. Any other Service is left to
 // the cluster's service proxy, as other load balancers do with all Services.
 
-// reasonLocalOnly means that the Service works only while the active director's node has an
-// endpoint.
-const reasonLocalOnly = "TrafficPolicyLocal"
-
 // whyProxied returns why the connections of a Service are left to the cluster's service proxy, or
 // "".
 func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (string, error) {
@@ -43,6 +39,10 @@ func (c *Controller) whyProxied(ctx context.Context, service *corev1.Service) (s
 	}
 	if problem := cilium.Bypasses(settings); problem != "" {
 		return problem, nil
+	}
+	// Cilium handles either all clients of an address or none. A Local Service would stop working.
+	if c.ProxyInternalClients && cilium.ReplacesProxy(settings) && !isLocal(service) {
+		return "services.internalClients is ClusterProxy, and Cilium cannot handle only the clients inside the cluster", nil
 	}
 	var all discoveryv1.EndpointSliceList
 	if err := c.Client.List(ctx, &all, client.InNamespace(service.Namespace), client.MatchingFields{serviceIndex: service.Name}); err != nil {
@@ -110,8 +110,8 @@ func (view *serviceView) forwardingProblems() []ipam.Problem {
 	case !valid:
 		return []ipam.Problem{{Reason: v1alpha1.ReasonInvalid, Message: fmt.Sprintf(
 			"the annotation %s is %q, but must be DR, Node or ClusterProxy", v1alpha1.AnnotationForwardingMethod, view.service.Annotations[v1alpha1.AnnotationForwardingMethod])}}
-	case view.proxyReason != "" && view.service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal:
-		return []ipam.Problem{{Reason: reasonLocalOnly, Message: "connections are left to the cluster's service proxy because " + view.proxyReason +
+	case view.proxyReason != "" && isLocal(view.service):
+		return []ipam.Problem{{Reason: v1alpha1.ReasonTrafficPolicyLocal, Message: "connections are left to the cluster's service proxy because " + view.proxyReason +
 			"; with externalTrafficPolicy Local, that works only while the active director's node has an endpoint: use Cluster"}}
 	default:
 		return nil

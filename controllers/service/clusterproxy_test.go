@@ -91,7 +91,7 @@ func TestForwardingMethodForPods(t *testing.T) {
 		"on request":                       {service: web("web", withMethod(" clusterproxy")), want: proxy, reason: v1alpha1.ReasonAnnounced},
 		"invalid annotation":               {service: web("web", withMethod("NAT")), want: none, reason: v1alpha1.ReasonInvalid},
 		"Cilium hides the replies":         {service: web("web"), cilium: map[string]string{"install-no-conntrack-iptables-rules": "true"}, want: proxy, reason: v1alpha1.ReasonAnnounced},
-		"with externalTrafficPolicy Local": {service: web("web", withMethod("ClusterProxy"), policyLocal), want: proxy, reason: reasonLocalOnly},
+		"with externalTrafficPolicy Local": {service: web("web", withMethod("ClusterProxy"), policyLocal), want: proxy, reason: v1alpha1.ReasonTrafficPolicyLocal},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixture(t, "192.0.2.0/24")

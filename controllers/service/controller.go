@@ -36,6 +36,8 @@ type Controller struct {
 	WithoutClass bool
 	// ExtraClasses are additional values of loadBalancerClass that the controller handles.
 	ExtraClasses []string
+	// ProxyInternalClients leaves the clients inside the cluster to its service proxy for all Services.
+	ProxyInternalClients bool
 	// EnabledDialects lists the other load balancers whose annotations apply. See Dialects.
 	EnabledDialects []string
 	Events          events.EventRecorder

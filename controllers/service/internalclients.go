@@ -16,7 +16,8 @@ import (
 // A pod that reaches a VIP through a director is masqueraded by its network plugin, but
 // externalTrafficPolicy Local promises to preserve the pod's address, as kube-proxy does. So
 // kube-proxy handles the internal clients of such a Service, wherever it can know the VIP without
-// affecting external clients.
+// affecting external clients. With ProxyInternalClients it does so for every Service, so that network
+// policies see a connection from pod to pod.
 
 // ipMode returns VIP if the cluster's service proxy must handle an address, and Proxy if it must
 // ignore it.
@@ -35,7 +36,11 @@ func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Ser
 	method, _ := methodOf(service)
 	// With source ranges, kube-proxy drops the packets that directors relay after a takeover.
 	clients, _ := allowedClients(service)
-	if !c.manages(service) || service.Spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal || method != "" || len(clients) > 0 {
+	wanted := isLocal(service) && method == "" && len(clients) == 0
+	if c.ProxyInternalClients {
+		wanted = method != v1alpha1.ForwardingMethodDR
+	}
+	if !c.manages(service) || !wanted {
 		return proxyPools, nil
 	}
 	settings, err := cilium.Settings(ctx, c.Client)
@@ -56,6 +61,10 @@ func (c *Controller) internalProxyPools(ctx context.Context, service *corev1.Ser
 		}
 	}
 	return proxyPools, nil
+}
+
+func isLocal(service *corev1.Service) bool {
+	return service.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal
 }
 
 // kubeProxyUsesRules reports whether directors have found kube-proxy, and none has found it in ipvs

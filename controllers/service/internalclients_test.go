@@ -96,3 +96,34 @@ func TestForeignEntryWithSameIPModeIsNotReady(t *testing.T) {
 	s.settle("web")
 	s.wantCondition("web", metav1.ConditionTrue, v1alpha1.ReasonAnnounced)
 }
+
+func TestProxyInternalClients(t *testing.T) {
+	const vip, proxy = corev1.LoadBalancerIPModeVIP, corev1.LoadBalancerIPModeProxy
+	replaced := func() []client.Object {
+		return []client.Object{&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: cilium.Config.Namespace, Name: cilium.Config.Name},
+			Data:       map[string]string{"kube-proxy-replacement": "true"},
+		}}
+	}
+	direct := annotated(v1alpha1.AnnotationForwardingMethod, "DR")
+	for name, tc := range map[string]struct {
+		service *corev1.Service
+		others  []client.Object
+		method  v1alpha1.ForwardingMethod
+		mode    corev1.LoadBalancerIPMode
+	}{
+		"kube-proxy":            {web("web"), directorsWith(v1alpha1.KubeProxyIPTables), v1alpha1.ForwardingMethodNode, vip},
+		"kube-proxy with Local": {web("web", policyLocal), directorsWith(v1alpha1.KubeProxyIPTables), "", vip},
+		"direct routing":        {web("web", direct), directorsWith(v1alpha1.KubeProxyIPTables), v1alpha1.ForwardingMethodDR, proxy},
+		"ipvs mode":             {web("web"), directorsWith(v1alpha1.KubeProxyIPVS), "", proxy},
+		"Cilium":                {web("web"), replaced(), v1alpha1.ForwardingMethodClusterProxy, vip},
+		"Cilium with Local":     {web("web", policyLocal), replaced(), "", proxy},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFixture(t, "192.0.2.0/24")
+			s.controller.ProxyInternalClients = true
+			s.create(append(tc.others, tc.service)...)
+			s.wantMethod(tc.method, tc.mode)
+		})
+	}
+}

@@ -61,6 +61,10 @@ func (view *serviceView) desiredServer(addr netip.Addr, pool string, ports []ipa
 		vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodClusterProxy
 	} else if view.proxyPools[pool] {
 		vs.Spec.InternalClients = v1alpha1.InternalClientsClusterProxy
+		if !isLocal(service) {
+			// kube-proxy would divert a directly routed packet that passes a node's bridge to any pod.
+			vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNode
+		}
 	}
 	if view.spreadingPools[pool] {
 		spread(vs)

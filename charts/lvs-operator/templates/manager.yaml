@@ -66,6 +66,9 @@ spec:
         - --directors={{ .Values.services.directors }}
         - --director-labels={{ include "lvs-operator.directorLabels" . }}
         {{- end }}
+        {{- if eq (toString .Values.services.internalClients) "ClusterProxy" }}
+        - --internal-clients=ClusterProxy
+        {{- end }}
         {{- with .Values.services.extraClasses }}
         - --extra-classes={{ join "," . }}
         {{- end }}
