@@ -50,6 +50,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return 2
 	case options.command == "cleanup":
 		err = cleanup(ctx, options, stdout)
+	case options.command == "uninstall" && os.Getenv("HOOKS_IGNORED") != "":
+		fmt.Fprintln(stdout, "Nothing is uninstalled: this Job was applied with the rendered chart, not started by helm uninstall.")
 	case options.command == "uninstall":
 		err = uninstallAll(ctx, options, stdout)
 	default:

@@ -80,6 +80,9 @@ func testCommand(ctx context.Context, args []string, stdout, stderr io.Writer) i
 	case len(f.Args()) > 0 || self.Namespace == "" || self.Name == "" || *timeout <= 0:
 		fmt.Fprintln(stderr, "manager test: --namespace and --pod are required, --timeout must be positive, and no arguments are allowed; see --help")
 		return 2
+	case os.Getenv("HOOKS_IGNORED") != "":
+		fmt.Fprintln(stdout, "Nothing is tested: this pod was applied with the rendered chart, not started by helm test.")
+		return 0
 	}
 	ctx, cancel := context.WithTimeout(ctx, *timeout)
 	defer cancel()

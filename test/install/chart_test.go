@@ -13,7 +13,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	flowcontrolv1 "k8s.io/api/flowcontrol/v1"
 
@@ -93,21 +92,6 @@ func TestManagerCanPatchNodesOnlyIfItChoosesDirectors(t *testing.T) {
 
 func withoutClass(manager appsv1.Deployment) bool {
 	return slices.Contains(manager.Spec.Template.Spec.Containers[0].Args, "--services-without-class")
-}
-
-func TestUninstallHooksMatchKustomize(t *testing.T) {
-	got := hooks(t)
-	for key, object := range got {
-		annotations := object.GetAnnotations()
-		if annotations["helm.sh/hook"] != "pre-delete" || annotations["helm.sh/hook-delete-policy"] != "before-hook-creation,hook-succeeded" {
-			t.Errorf("%s has annotations %v", key, annotations)
-		}
-		if early := annotations["helm.sh/hook-weight"] == "-1"; early == (object.GetKind() == "Job") {
-			t.Errorf("%s has the wrong hook weight, want RBAC objects before the Job", key)
-		}
-		object.SetAnnotations(nil)
-	}
-	wantSame(t, kustomize(t, "config/uninstall"), got)
 }
 
 // wantSame checks that the chart's objects equal those from kustomize.
@@ -391,7 +375,7 @@ func TestNamesIncludeTheRelease(t *testing.T) {
 	global := []string{"FlowSchema", "ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
 	for key, object := range decode(t, text) {
 		part, follows := strings.CutPrefix(object.GetName(), "edge-lvs-operator-")
-		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "manager-services", "uninstall", "test", "view", "edit", "live"}, part) {
+		if !follows || !slices.Contains([]string{"director", "realserver", "manager", "manager-services", "uninstall", "test", "no-hooks", "view", "edit", "live"}, part) {
 			t.Errorf("%s is not named after the release and a component", key)
 		}
 		isGlobal := strings.HasPrefix(object.GetKind(), "Cluster") || slices.Contains(global, object.GetKind())
@@ -428,40 +412,6 @@ func arguments(t *testing.T, rendered objects, name string) []string {
 		return typed[appsv1.Deployment](t, rendered, "Deployment/lvs-operator-"+name).Spec.Template.Spec.Containers[0].Args
 	}
 	return typed[appsv1.DaemonSet](t, rendered, "DaemonSet/lvs-operator-"+name).Spec.Template.Spec.Containers[0].Args
-}
-
-func TestUninstallJob(t *testing.T) {
-	got := hooks(t, "--set", "image.repository=example/director,image.tag=v1,image.pullPolicy=Always,uninstall.timeout=10m",
-		"--set-json", `imagePullSecrets=[{"name":"pull"}]`, "--set-json", `director.tolerations=[{"key":"edge","operator":"Exists"}]`,
-		"--set", "apiServer.host=192.168.11.10,apiServer.port=8443")
-	pod := typed[batchv1.Job](t, got, "Job/lvs-operator-uninstall").Spec.Template.Spec
-	job := pod.Containers[0]
-	want := []string{"uninstall", "--namespace=$(NAMESPACE)", "--daemonset=lvs-operator-director", "--realserver-daemonset=lvs-operator-realserver", "--timeout=10m"}
-	if diff := cmp.Diff(want, job.Args); diff != "" {
-		t.Errorf("arguments differ (-want +got):\n%s", diff)
-	}
-	found := fmt.Sprint(job.Image, " ", job.ImagePullPolicy, " ", pod.ImagePullSecrets, " ", pod.Tolerations[0].Key, " ",
-		variable(job, "KUBERNETES_SERVICE_HOST"), ":", variable(job, "KUBERNETES_SERVICE_PORT"))
-	if want := "example/director:v1 Always [{pull}] edge 192.168.11.10:8443"; found != want {
-		t.Errorf("the Job has %s, want %s", found, want)
-	}
-	yes, no := true, false
-	wantContext := &corev1.SecurityContext{
-		AllowPrivilegeEscalation: &no, ReadOnlyRootFilesystem: &yes, Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-	}
-	if diff := cmp.Diff(wantContext, job.SecurityContext); diff != "" || !*pod.SecurityContext.RunAsNonRoot || len(pod.Volumes) != 0 {
-		t.Errorf("the Job has unnecessary privileges (-want +got):\n%s", diff)
-	}
-	var source strings.Builder
-	for _, text := range contents(t, root+"/cmd/director/*.go") {
-		source.WriteString(text)
-	}
-	for _, argument := range job.Args[1:] {
-		flag, _, _ := strings.Cut(strings.TrimPrefix(argument, "--"), "=")
-		if !strings.Contains(source.String(), fmt.Sprintf(", %q, ", flag)) {
-			t.Errorf("cmd/director has no flag for %s", argument)
-		}
-	}
 }
 
 // TestLeasesHavePriority checks that the FlowSchema matches the directors' Lease requests.

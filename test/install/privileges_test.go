@@ -140,6 +140,9 @@ func TestDirectorPod(t *testing.T) {
 	if diff := cmp.Diff(wantContext, pod.Containers[0].SecurityContext); diff != "" {
 		t.Errorf("security context differs (-want +got):\n%s", diff)
 	}
+	if options := pod.SecurityContext.SELinuxOptions; options == nil || options.Type != "spc_t" {
+		t.Errorf("SELinux options %v, want the type spc_t for the host's /run", options)
+	}
 	if profile := pod.SecurityContext.SeccompProfile; profile == nil || profile.Type != corev1.SeccompProfileTypeRuntimeDefault {
 		t.Errorf("seccomp profile %v, want RuntimeDefault", profile)
 	}
@@ -191,6 +194,9 @@ func TestAgentPod(t *testing.T) {
 	}
 	if diff := cmp.Diff(wantContext, pod.Containers[0].SecurityContext); diff != "" {
 		t.Errorf("security context differs (-want +got):\n%s", diff)
+	}
+	if options := pod.SecurityContext.SELinuxOptions; options == nil || options.Type != "spc_t" {
+		t.Errorf("SELinux options %v, want the type spc_t for the host's /run", options)
 	}
 	if profile := pod.SecurityContext.SeccompProfile; profile == nil || profile.Type != corev1.SeccompProfileTypeRuntimeDefault {
 		t.Errorf("seccomp profile %v, want RuntimeDefault", profile)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -90,6 +91,9 @@ func run(t *testing.T, variable string, arguments ...string) ([]byte, error) {
 	return text, nil
 }
 
+// specHash ends the names of the Job and the Pod. decode removes it.
+var specHash = regexp.MustCompile(`-[0-9a-f]{6}$`)
+
 func decode(t *testing.T, text []byte) objects {
 	t.Helper()
 	found := objects{}
@@ -106,6 +110,7 @@ func decode(t *testing.T, text []byte) objects {
 		if len(object.Object) == 0 {
 			continue
 		}
+		object.SetName(specHash.ReplaceAllString(object.GetName(), ""))
 		key := object.GetKind() + "/" + object.GetName()
 		if found[key] != nil {
 			t.Fatalf("%s is rendered twice", key)

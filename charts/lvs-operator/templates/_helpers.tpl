@@ -152,3 +152,13 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- define "lvs-operator.maxSeries" -}}
 {{- dig "maxSeries" 20000 (.Values.monitoring | default dict) | int64 -}}
 {{- end }}
+
+{{/* The name of the ConfigMap in hooks-ignored.yaml. */}}
+{{- define "lvs-operator.hooksIgnored" -}}
+{{- include "lvs-operator.director" . | trimSuffix "director" }}no-hooks
+{{- end }}
+
+{{/* A name that changes with .spec. kubectl apply cannot change the spec of a Job or a Pod. */}}
+{{- define "lvs-operator.nameForSpec" -}}
+{{- .name | trunc 56 | trimSuffix "-" }}-{{ .spec | sha256sum | trunc 6 }}
+{{- end }}

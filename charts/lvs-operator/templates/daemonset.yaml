@@ -47,6 +47,9 @@ spec:
       # Long enough to hand over all VIPs.
       terminationGracePeriodSeconds: 30
       securityContext:
+        # SELinux denies the default type, container_t, access to the host's /run.
+        seLinuxOptions:
+          type: spc_t
         seccompProfile:
           type: RuntimeDefault
       containers:

@@ -52,7 +52,7 @@ subjects:
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ $name }}
+  name: {{ include "lvs-operator.nameForSpec" (dict "name" $name "spec" (include "lvs-operator.testSpec" .)) }}
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
@@ -62,6 +62,10 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   serviceAccountName: {{ $name }}
+{{- include "lvs-operator.testSpec" . }}
+{{- end }}
+
+{{- define "lvs-operator.testSpec" }}
   {{- with .Values.imagePullSecrets }}
   imagePullSecrets:
   {{- toYaml . | nindent 2 }}
@@ -84,6 +88,10 @@ spec:
     imagePullPolicy: {{ .Values.image.pullPolicy }}
     command: [/manager]
     args: [test, --namespace=$(NAMESPACE), --pod=$(POD)]
+    envFrom:
+    - configMapRef:
+        name: {{ include "lvs-operator.hooksIgnored" . }}
+        optional: true
     env:
     - name: NAMESPACE
       valueFrom:

@@ -86,7 +86,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}
+  name: {{ include "lvs-operator.nameForSpec" (dict "name" $name "spec" (include "lvs-operator.uninstallSpec" .)) }}
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.uninstallLabels" . | nindent 4 }}
@@ -96,13 +96,16 @@ metadata:
     # A failed Job is kept for its log.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
+{{- include "lvs-operator.uninstallSpec" . }}
+
+{{- define "lvs-operator.uninstallSpec" }}
   backoffLimit: 0
   template:
     metadata:
       labels:
         {{- include "lvs-operator.uninstallLabels" . | nindent 8 }}
     spec:
-      serviceAccountName: {{ $name }}
+      serviceAccountName: {{ include "lvs-operator.uninstall" . }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
       {{- toYaml . | nindent 6 }}
@@ -132,6 +135,10 @@ spec:
         - --daemonset={{ include "lvs-operator.director" . }}
         - --realserver-daemonset={{ include "lvs-operator.realserver" . }}
         - --timeout={{ .Values.uninstall.timeout }}
+        envFrom:
+        - configMapRef:
+            name: {{ include "lvs-operator.hooksIgnored" . }}
+            optional: true
         env:
         - name: NAMESPACE
           valueFrom:
@@ -157,3 +164,4 @@ spec:
           readOnlyRootFilesystem: true
           capabilities:
             drop: [ALL]
+{{- end }}
