@@ -16,6 +16,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -72,6 +73,9 @@ func Connect(config *rest.Config, operator string) (*Client, error) {
 // Close ends the port-forward sessions.
 func (c *Client) Close() { c.tunnel.CloseIdleConnections() }
 
+// FelixConfiguration is the kind that holds Calico's settings.
+var FelixConfiguration = schema.GroupVersionKind{Group: "crd.projectcalico.org", Version: "v1", Kind: "FelixConfiguration"}
+
 // mapper lists the kinds that the plugin uses, which saves the requests of API discovery.
 func mapper() meta.RESTMapper {
 	m := meta.NewDefaultRESTMapper(nil)
@@ -85,6 +89,8 @@ func mapper() meta.RESTMapper {
 	add(meta.RESTScopeRoot, rbacv1.SchemeGroupVersion, "ClusterRoleBinding")
 	add(meta.RESTScopeNamespace, v1alpha1.GroupVersion, "VirtualServer")
 	add(meta.RESTScopeNamespace, corev1.SchemeGroupVersion, "Pod", "Service", "Event", "ConfigMap")
+	add(meta.RESTScopeRoot, FelixConfiguration.GroupVersion(), FelixConfiguration.Kind)
+	add(meta.RESTScopeNamespace, networkingv1.SchemeGroupVersion, "NetworkPolicy")
 	add(meta.RESTScopeNamespace, appsv1.SchemeGroupVersion, "DaemonSet")
 	add(meta.RESTScopeNamespace, coordinationv1.SchemeGroupVersion, "Lease")
 	add(meta.RESTScopeNamespace, discoveryv1.SchemeGroupVersion, "EndpointSlice")

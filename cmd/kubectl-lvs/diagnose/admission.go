@@ -51,6 +51,11 @@ func (e *evidence) remedy(f finding) finding {
 	case v1alpha1.ReasonKernelError:
 		return fix("Read the directors' logs", "kubectl -n %s logs -l app.kubernetes.io/component=director --prefix --tail=50", e.state.Operator)
 	case v1alpha1.ReasonNotPrepared:
+		for i := range e.state.RealServerNodes {
+			if node := &e.state.RealServerNodes[i]; node.Status.HandOnProblem != "" {
+				return fix(node.Status.HandOnProblem, "kubectl describe realservernode %s", node.Name)
+			}
+		}
 		return fix("Make sure that an agent runs on each pod's node", "kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
 	case v1alpha1.ReasonNoGateway:
 		return f.fix(sectionNAT, "Add a free address of the servers' network to spec.gateways", "kubectl edit directorpool %s", pool)

@@ -31,7 +31,7 @@ const (
 
 // Cluster is the part of cluster.Client that Run uses.
 type Cluster interface {
-	Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error
+	client.Reader
 	Ports(context.Context, *cluster.State, []cluster.Reporter, netip.Addr) (cluster.Ports, []string)
 	Probe(context.Context, *cluster.State, []cluster.Reporter, live.Target) (map[cluster.Reporter]live.Probe, []string)
 }
@@ -61,6 +61,8 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	}
 	report.Gaps = cluster.MergeGaps(report.Gaps, gather(ctx, c, state, selected)...)
 	for _, e := range selected {
+		e.choosePort()
+		e.readObjects(ctx, c)
 		path := e.follow()
 		report.Status, report.Paths = worse(report.Status, path.Status), append(report.Paths, path)
 	}
@@ -118,7 +120,6 @@ func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*ev
 
 // follow evaluates the steps in the order of a packet's path.
 func (e *evidence) follow() Path {
-	e.choosePort()
 	path := Path{Subject: e.port.Name()}
 	for _, step := range []struct {
 		name     string

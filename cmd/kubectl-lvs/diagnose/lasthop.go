@@ -63,6 +63,21 @@ func podPackets(port *live.Port) (received, sent uint64, counted bool) {
 // repliesLost reports whether the pods replied to a probe, and the director received nothing.
 func (h *hop) repliesLost() bool { return h.fromDirector.VIP == live.Silent && h.counted && h.sent > 0 }
 
+// dropped reports whether the node translated a probe for its pods, and they did not reply.
+func (h *hop) dropped() bool {
+	return failed(h.fromDirector.VIP) && !h.repliesLost() && h.counted && h.received > 0
+}
+
+// policyOf returns a NetworkPolicy that may admit clients to a node's pods, but not the director, or "".
+func (e *evidence) policyOf(h *hop) string {
+	for i := range h.pods {
+		if policy := e.policies[h.pods[i].Pod]; policy != "" {
+			return policy
+		}
+	}
+	return ""
+}
+
 func (e *evidence) lastHop() finding {
 	hops := e.hops()
 	switch {
@@ -75,9 +90,14 @@ func (e *evidence) lastHop() finding {
 	var untested []string
 	for i := range hops {
 		h := &hops[i]
-		if f, broken := e.brokenHop(h); broken {
+		f, broken := e.brokenHop(h)
+		switch policy := e.policyOf(h); {
+		case broken && f.problem.Cause == CauseDroppedOnNode && policy != "":
+			untested = append(untested, "the pods on "+h.name+" do not answer the director, but NetworkPolicy "+policy+
+				" admits only some addresses; test from one of them")
+		case broken:
 			problems = append(problems, f)
-		} else if h.fromDirector.VIP == "" && !h.counted && len(h.fromAgent.Servers) == 0 {
+		case h.fromDirector.VIP == "" && !h.counted && len(h.fromAgent.Servers) == 0:
 			untested = append(untested, h.name+" could not be tested")
 		}
 	}
@@ -105,9 +125,9 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 				fix(sectionNode, "Compare the targetPort with the port that the pod listens on", "kubectl -n %s describe pod %s", e.vs.Namespace, pod.Pod), true
 		}
 	}
-	setting, iptables := "net.ipv4.ip_forward", "iptables"
+	setting := "net.ipv4.ip_forward"
 	if e.target.VIP.Is6() {
-		setting, iptables = "net.ipv6.conf.all.forwarding", "ip6tables"
+		setting = "net.ipv6.conf.all.forwarding"
 	}
 	routes := slices.ContainsFunc(h.pods, func(pod live.Server) bool { return e.state.NodeOf(pod.Address.Addr()) == nil })
 	switch {
@@ -121,10 +141,11 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 	case h.tracking.Reason == v1alpha1.ReasonTrackingTableFull:
 		return failure(h.tracking.Reason, "%s: %s", h.name, h.tracking.Message).fix(sectionNode, "Enlarge the table on "+h.name,
 			"sysctl -w net.netfilter.nf_conntrack_max=$((2 * $(sysctl -n net.netfilter.nf_conntrack_max)))"), true
-	case h.counted && h.received > 0:
+	case h.dropped():
+		// The command is no firewall rule, because that could precede and disable Calico's policies.
 		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but a firewall or a NetworkPolicy keeps them from the pods", h.name).
-			fix(sectionNode, "Admit clients in the NetworkPolicies, or allow all clients of this port in the firewall of "+h.name,
-				"%s -I FORWARD -m conntrack --ctorigdst %s --ctorigdstport %d -j ACCEPT", iptables, e.target.VIP, e.target.Port), true
+			fix(sectionNode, "Admit clients in the network policies, or let the firewall of "+h.name+" forward to pods",
+				"kubectl -n %s describe networkpolicies", e.vs.Namespace), true
 	default:
 		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its pods", h.name).
 			fix(sectionNode, "Restart the agent, which rewrites its rules",

@@ -6,6 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
@@ -27,6 +28,8 @@ type Facts struct {
 	DaemonSets        Fact[appsv1.DaemonSetList]
 	KubeProxy         Fact[corev1.ConfigMap]
 	Cilium            Fact[map[string]string]
+	// CalicoBPF is true if Calico uses its eBPF data plane.
+	CalicoBPF Fact[bool]
 }
 
 // Gather reads the facts. It returns an error only if the API server does not respond.
@@ -45,5 +48,9 @@ func Gather(ctx context.Context, c *cluster.Client) (f *Facts, err error) {
 	f.KubeProxy.Gap = cluster.Gap(get(metav1.NamespaceSystem, "kube-proxy", &f.KubeProxy.Value), "get configmap kube-proxy in namespace kube-system")
 	f.Cilium.Value, err = cilium.Settings(ctx, c)
 	f.Cilium.Gap = cluster.Gap(err, "get clusterrolebinding cilium and configmap cilium-config")
+	var felix unstructured.Unstructured
+	felix.SetGroupVersionKind(cluster.FelixConfiguration)
+	f.CalicoBPF.Gap = cluster.Gap(get("", "default", &felix), "get felixconfiguration default")
+	f.CalicoBPF.Value, _, _ = unstructured.NestedBool(felix.Object, "spec", "bpfEnabled")
 	return f, nil
 }

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 	"sigs.k8s.io/yaml"
 
-	"github.com/lvs-operator/lvs-operator/internal/cilium"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
@@ -67,6 +66,12 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 	run("host ports", f.DaemonSets.Gap, f.hostPorts)
 	run("kube-proxy", f.KubeProxy.Gap, f.kubeProxy)
 	run("Cilium", f.Cilium.Gap, f.cilium)
+	if f.runsCalico() {
+		run("Calico", f.CalicoBPF.Gap, f.calico)
+	}
+	if slices.ContainsFunc(ranges, func(r iprange.Range) bool { return r.First().Is6() }) {
+		run("IPv6 VIPs", cmp.Or(f.Nodes.Gap, f.Cilium.Gap), f.ipv6VIPs)
+	}
 	if len(ranges) > 0 {
 		run("addresses", cmp.Or(f.Nodes.Gap, f.Services.Gap), func() (Status, string) { return f.addresses(ranges) })
 	}
@@ -190,19 +195,6 @@ func (f *Facts) kubeProxy() (Status, string) {
 		return Warning, "in ipvs mode, all nodes answer ARP for the addresses that it handles; set ipvs.strictARP: true in its ConfigMap"
 	default:
 		return OK, cmp.Or(config.Mode, "iptables") + " mode"
-	}
-}
-
-func (f *Facts) cilium() (Status, string) {
-	switch settings := f.Cilium.Value; {
-	case len(settings) == 0:
-		return OK, "not installed"
-	case cilium.Bypasses(settings) != "":
-		return Warning, cilium.Bypasses(settings)
-	case settings["enable-l2-announcements"] == "true":
-		return Warning, "its L2 announcements are enabled; its policies must not select the operator's Services"
-	default:
-		return OK, "no known conflict in its settings"
 	}
 }
 

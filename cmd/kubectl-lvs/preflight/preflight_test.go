@@ -20,7 +20,7 @@ func TestEvaluate(t *testing.T) {
 	kubeProxy := func(config string) func(*Facts) {
 		return func(f *Facts) { f.KubeProxy.Value.Data = map[string]string{"config.conf": config} }
 	}
-	ranges, err := ParseRanges([]string{"192.0.2.200 - 220"})
+	ranges, err := ParseRanges([]string{"192.0.2.200 - 220", "2001:db8::200/120"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,6 +44,9 @@ func TestEvaluate(t *testing.T) {
 			f.Namespace.Value.Labels = map[string]string{"pod-security.kubernetes.io/enforce": "baseline"}
 		}, "Pod Security failed"},
 		{func(f *Facts) { f.Cilium.Value = map[string]string{"install-no-conntrack-iptables-rules": "true"} }, "Cilium warning"},
+		{func(f *Facts) { f.Cilium.Value = map[string]string{"kube-proxy-replacement": "true"} }, "IPv6 VIPs warning"},
+		{func(f *Facts) { f.Nodes.Value.Items[0].Status.NodeInfo.OSImage = "Talos (v1.11.0)" }, "IPv6 VIPs warning"},
+		{func(f *Facts) { f.CalicoBPF.Value = true }, "Calico warning"},
 		{func(f *Facts) { f.DaemonSets.Gap = "forbidden" }, "load balancers unknown, host ports unknown"},
 	} {
 		ready := corev1.Node{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
