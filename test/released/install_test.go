@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func TestFlagsRemain(t *testing.T) {
 		words := strings.Fields(command)
 		_, help, _ := strings.Cut(output(t, filepath.Join(programs, words[0]), append(words[1:], "--help")...), "Flags:")
 		for flag := range strings.FieldsSeq(flags) {
-			listed := func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), flag+" ") }
+			listed := regexp.MustCompile(`^ +(-\w, )?` + flag + ` `).MatchString
 			if !slices.ContainsFunc(strings.Split(help, "\n"), listed) {
 				t.Errorf("%s no longer has %s", command, flag)
 			}
@@ -68,14 +69,35 @@ func TestValuesKeepTheirEffect(t *testing.T) {
 	}
 }
 
+func TestValuesOf2726f18KeepTheirEffect(t *testing.T) {
+	rendered := render(t, chart, "--values", "testdata/2726f18/every-value.yaml")
+	for _, want := range []string{
+		"--extra-classes=example.com/old", "replicas: 3", "role: control", "key: control", "topologyKey: rack", ":1005", ":1006", "memory: 3Gi",
+		"=777", "kind: PodMonitor", "kind: PrometheusRule", "grafana_dashboard", "team: ops", "aggregate-to-view", "address: 10.0.0.1", "64999",
+	} {
+		if !strings.Contains(rendered, want) {
+			t.Errorf("the rendered chart lacks %q", want)
+		}
+	}
+	if strings.Contains(rendered, "alert: LVSDirectorsAbsent\n") {
+		t.Error("monitoring.disabledAlerts has no effect")
+	}
+}
+
 // TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
 // chart's values.yaml with that of the installed release.
 func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
+	for _, release := range []string{"0305ef6", "2726f18"} {
+		t.Run(release, func(t *testing.T) { wantCurrentDefaults(t, release) })
+	}
+}
+
+func wantCurrentDefaults(t *testing.T, release string) {
 	reused := t.TempDir()
 	if err := os.CopyFS(reused, os.DirFS(chart)); err != nil {
 		t.Fatal(err)
 	}
-	values, err := os.ReadFile("testdata/0305ef6/values.yaml")
+	values, err := os.ReadFile(filepath.Join("testdata", release, "values.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}

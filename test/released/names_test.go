@@ -11,12 +11,20 @@ import (
 
 const root = "../.."
 
-// entries returns the lines of a file of 0305ef6, without comments.
+// entries returns the lines of a file of all releases that have it, without comments.
 func entries(t *testing.T, name string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata/0305ef6", name))
-	if err != nil {
-		t.Fatal(err)
+	files, err := filepath.Glob(filepath.Join("testdata/*", name))
+	if len(files) == 0 {
+		t.Fatalf("no release has %s: %v", name, err)
+	}
+	var text []byte
+	for _, file := range files {
+		content, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, content...)
 	}
 	var found []string
 	for line := range strings.Lines(string(text)) {

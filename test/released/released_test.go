@@ -23,14 +23,14 @@ var server *apiserver.Server
 
 func TestMain(m *testing.M) { apiserver.Main(m, func(s *apiserver.Server) { server = s }) }
 
-// TestManifestsApply applies the manifests from the README, docs and samples of both releases. It
+// TestManifestsApply applies the manifests from the README, docs and samples of all releases. It
 // uses dry runs, because some objects share a name.
 func TestManifestsApply(t *testing.T) {
 	files, err := filepath.Glob("manifests/*.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	later, err := filepath.Glob("testdata/0305ef6/manifests/*.yaml")
+	later, err := filepath.Glob("testdata/*/manifests/*.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
