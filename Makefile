@@ -70,8 +70,8 @@ test: ## Run all tests except the end-to-end ones and the race detector. Builds 
 
 .PHONY: test-native
 test-native:
-	@for part in verify test-unit test-api test-install test-programs test-kernel; do hack/progress.sh $$part $(MAKE) $$part; done
-	@echo "All tests passed. CI also runs make test-race test-compat e2e."
+	@for part in test-unit test-api test-install test-programs test-kernel; do hack/progress.sh $$part $(MAKE) $$part; done
+	@echo "All tests passed. CI also runs make verify test-race test-compat e2e."
 
 .PHONY: e2e e2e-cluster
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout.

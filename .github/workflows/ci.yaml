@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, test-race, test-rig KERNEL=6.12, e2e-cluster]
+        target: [test, verify test-race, test-rig KERNEL=6.12, e2e-cluster]
     env:
       RAPID_SEED: "1"
       # The checkout belongs to another user than the container's.
