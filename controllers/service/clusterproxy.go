@@ -111,8 +111,9 @@ func (view *serviceView) forwardingProblems() []ipam.Problem {
 		return []ipam.Problem{{Reason: v1alpha1.ReasonInvalid, Message: fmt.Sprintf(
 			"the annotation %s is %q, but must be DR, Node or ClusterProxy", v1alpha1.AnnotationForwardingMethod, view.service.Annotations[v1alpha1.AnnotationForwardingMethod])}}
 	case view.proxyReason != "" && isLocal(view.service):
-		return []ipam.Problem{{Reason: v1alpha1.ReasonTrafficPolicyLocal, Message: "connections are left to the cluster's service proxy because " + view.proxyReason +
-			"; with externalTrafficPolicy Local, that works only while the active director's node has an endpoint: use Cluster"}}
+		message := "connections are left to the cluster's service proxy because " + view.proxyReason +
+			"; with externalTrafficPolicy Local, that works only while the active director's node has an endpoint: use Cluster"
+		return []ipam.Problem{{Reason: v1alpha1.ReasonTrafficPolicyLocal, Message: message}}
 	default:
 		return nil
 	}

@@ -62,7 +62,7 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	report.Gaps = cluster.MergeGaps(report.Gaps, gather(ctx, c, state, selected)...)
 	for _, e := range selected {
 		e.choosePort()
-		e.readObjects(ctx, c)
+		e.objects = readObjects(ctx, c, e.vs, e.port.Proxied, e.hops())
 		path := e.follow()
 		report.Status, report.Paths = worse(report.Status, path.Status), append(report.Paths, path)
 	}

@@ -22,10 +22,7 @@ type evidence struct {
 	// ports was read before the probes, and afterProbes, from agents only, after them.
 	ports, afterProbes cluster.Ports
 	probes             map[cluster.Reporter]live.Probe
-	// policies names a NetworkPolicy for each pod whose ingress is restricted, and addressReady is the
-	// condition of a delegated Service. readObjects sets both.
-	policies     map[string]string
-	addressReady metav1.Condition
+	objects            objects
 
 	// The remaining fields are set by choosePort. active is the announcing director, or "".
 	pool    []v1alpha1.Director

@@ -68,16 +68,6 @@ func (h *hop) dropped() bool {
 	return failed(h.fromDirector.VIP) && !h.repliesLost() && h.counted && h.received > 0
 }
 
-// policyOf returns a NetworkPolicy that may admit clients to a node's pods, but not the director, or "".
-func (e *evidence) policyOf(h *hop) string {
-	for i := range h.pods {
-		if policy := e.policies[h.pods[i].Pod]; policy != "" {
-			return policy
-		}
-	}
-	return ""
-}
-
 func (e *evidence) lastHop() finding {
 	hops := e.hops()
 	switch {
@@ -91,7 +81,7 @@ func (e *evidence) lastHop() finding {
 	for i := range hops {
 		h := &hops[i]
 		f, broken := e.brokenHop(h)
-		switch policy := e.policyOf(h); {
+		switch policy := e.objects.policyOf(h); {
 		case broken && f.problem.Cause == CauseDroppedOnNode && policy != "":
 			untested = append(untested, "the pods on "+h.name+" do not answer the director, but NetworkPolicy "+policy+
 				" admits only some addresses; test from one of them")

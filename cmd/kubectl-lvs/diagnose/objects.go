@@ -13,24 +13,45 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
 
-// readObjects adds the objects that make a probe's result differ from a client's. If the user may not
-// read them, the probes alone decide.
-func (e *evidence) readObjects(ctx context.Context, api client.Reader) {
-	if name := e.vs.Spec.ServiceName; e.port.Proxied && name != "" {
+// objects holds the API objects that make a probe's result differ from a client's.
+type objects struct {
+	// policies is the result of ingressPolicies.
+	policies map[string]string
+	// addressReady is the condition of a delegated Service.
+	addressReady metav1.Condition
+}
+
+// readObjects reads only the objects that can change the diagnosis. If the user may not read them,
+// the probes alone decide.
+func readObjects(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualServer, proxied bool, hops []hop) (o objects) {
+	if proxied && vs.Spec.ServiceName != "" {
 		var service corev1.Service
-		if api.Get(ctx, client.ObjectKey{Namespace: e.vs.Namespace, Name: name}, &service) == nil {
-			e.addressReady = conditionOf(service.Status.Conditions, v1alpha1.ConditionAddressReady)
+		if api.Get(ctx, client.ObjectKey{Namespace: vs.Namespace, Name: vs.Spec.ServiceName}, &service) == nil {
+			o.addressReady = conditionOf(service.Status.Conditions, v1alpha1.ConditionAddressReady)
 		}
 	}
-	if !slices.ContainsFunc(e.hops(), func(h hop) bool { return h.dropped() }) {
-		return
+	if !slices.ContainsFunc(hops, func(h hop) bool { return h.dropped() }) {
+		return o
 	}
 	var policies networkingv1.NetworkPolicyList
-	var pods corev1.PodList
-	namespace := client.InNamespace(e.vs.Namespace)
-	if api.List(ctx, &policies, namespace) == nil && len(policies.Items) > 0 && api.List(ctx, &pods, namespace) == nil {
-		e.policies = ingressPolicies(policies.Items, pods.Items)
+	if err := api.List(ctx, &policies, client.InNamespace(vs.Namespace)); err != nil || len(policies.Items) == 0 {
+		return o
 	}
+	var pods corev1.PodList
+	if api.List(ctx, &pods, client.InNamespace(vs.Namespace)) == nil {
+		o.policies = ingressPolicies(policies.Items, pods.Items)
+	}
+	return o
+}
+
+// policyOf returns a NetworkPolicy that may admit clients to a node's pods, but not the director, or "".
+func (o objects) policyOf(h *hop) string {
+	for i := range h.pods {
+		if policy := o.policies[h.pods[i].Pod]; policy != "" {
+			return policy
+		}
+	}
+	return ""
 }
 
 // ingressPolicies maps the name of each pod to a policy that admits clients by their address. Other

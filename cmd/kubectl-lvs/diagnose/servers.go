@@ -114,9 +114,9 @@ func (e *evidence) enableCommand(server *live.Server) string {
 func (e *evidence) proxied() finding {
 	fromStandby, _ := e.through()
 	switch local := e.probes[directorOn(e.active)].Through; {
-	case e.addressReady.Reason == v1alpha1.ReasonTrafficPolicyLocal:
+	case e.objects.addressReady.Reason == v1alpha1.ReasonTrafficPolicyLocal:
 		// A probe proves nothing, because proxies exempt connections from nodes from the traffic policy.
-		return failure(e.addressReady.Reason, "%s", e.addressReady.Message).fix(sectionNotReady, "Change the traffic policy",
+		return failure(e.objects.addressReady.Reason, "%s", e.objects.addressReady.Message).fix(sectionNotReady, "Change the traffic policy",
 			`kubectl -n %s patch service %s -p '{"spec":{"externalTrafficPolicy":"Cluster"}}'`, e.vs.Namespace, e.vs.Spec.ServiceName)
 	case fromStandby == live.Accepted, local == live.Accepted:
 		return found(OK, "kube-proxy on %s accepts connections", e.active)

@@ -24,7 +24,8 @@ func (f *Facts) cilium() (Status, string) {
 }
 
 func (f *Facts) runsCalico() bool {
-	return f.CalicoBPF.Value || slices.ContainsFunc(f.DaemonSets.Value.Items, func(set appsv1.DaemonSet) bool { return set.Name == "calico-node" })
+	isCalico := func(set appsv1.DaemonSet) bool { return set.Name == "calico-node" }
+	return f.CalicoBPF.Value || slices.ContainsFunc(f.DaemonSets.Value.Items, isCalico)
 }
 
 func (f *Facts) calico() (Status, string) {
@@ -39,7 +40,8 @@ func (f *Facts) calico() (Status, string) {
 // VIP cannot have a narrower scope.
 func (f *Facts) ipv6VIPs() (Status, string) {
 	var problems []string
-	if slices.ContainsFunc(f.Nodes.Value.Items, func(node corev1.Node) bool { return strings.HasPrefix(node.Status.NodeInfo.OSImage, "Talos") }) {
+	isTalos := func(node corev1.Node) bool { return strings.HasPrefix(node.Status.NodeInfo.OSImage, "Talos") }
+	if slices.ContainsFunc(f.Nodes.Value.Items, isTalos) {
 		problems = append(problems, "Talos can take one for a node's address: exclude the range with !CIDR in "+
 			"machine.kubelet.nodeIP.validSubnets and cluster.etcd.advertisedSubnets")
 	}
