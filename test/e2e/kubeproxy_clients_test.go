@@ -5,14 +5,17 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
 // noAnswer stands for a request that was refused or timed out.
@@ -58,6 +61,45 @@ func (s *suite) request(ctx context.Context, from serviceClient, urls []string) 
 		}
 	}
 	return answers[:len(urls)], nil
+}
+
+// awaitAnswers waits until, in one round of requests, the answer from each URL starts with its text.
+func (s *suite) awaitAnswers(t *testing.T, from serviceClient, want map[string]string) {
+	t.Helper()
+	urls := slices.Sorted(maps.Keys(want))
+	await(t, 2*time.Minute, func() string {
+		answers, err := s.request(t.Context(), from, urls)
+		noError(t, err)
+		var wrong []string
+		for i, url := range urls {
+			if !strings.HasPrefix(answers[i], want[url]) {
+				wrong = append(wrong, fmt.Sprintf("%s gets %q from %s, want %q", from.name, answers[i], url, want[url]))
+			}
+		}
+		return strings.Join(wrong, "\n")
+	})
+}
+
+// holdAll opens connections from a host to each address. The returned function uses them, and fails
+// the test if one is lost.
+func (s *suite) holdAll(t *testing.T, host string, addresses ...string) (wantOpen func()) {
+	t.Helper()
+	dial := s.lab.DialFrom(host, sourcePorts())
+	open := map[string]*load.Held{}
+	for _, address := range addresses {
+		held, err := load.Hold(t.Context(), load.Options{Address: address, Dial: dial}, openConnections)
+		noError(t, err)
+		t.Cleanup(func() { _ = held.Close() })
+		open[address] = held
+	}
+	return func() {
+		t.Helper()
+		for address, held := range open {
+			if lost := held.Probe(slowResponse); len(lost) > 0 {
+				t.Errorf("%d of %d open connections to %s were lost: %v", len(lost), openConnections, address, lost[0])
+			}
+		}
+	}
 }
 
 // vipOf returns the Service's first port on its load balancer address.

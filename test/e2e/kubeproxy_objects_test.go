@@ -47,6 +47,14 @@ func gatedPod(kind, name, node string, port int32) *corev1.Pod {
 	}
 }
 
+// readyPod returns the pod KIND-NODE without a readiness gate. Its label "node" names its node.
+func readyPod(kind, node string) *corev1.Pod {
+	pod := gatedPod(kind, kind+"-"+node, node, cniPort)
+	pod.Labels["node"] = node
+	pod.Spec.ReadinessGates = nil
+	return pod
+}
+
 // comparedPods returns, for each node, a pod of the network plugin, a pod in the host network that
 // is bound to its pod IP, and a client.
 func comparedPods() []*corev1.Pod {
@@ -120,9 +128,11 @@ func manualSlice(service, address string, port int32, pod *corev1.ObjectReferenc
 // mustCreate creates an object that stays until the lab is taken down.
 func (s *suite) mustCreate(t *testing.T, object client.Object) {
 	t.Helper()
-	if err := s.api.Create(t.Context(), object); err != nil {
-		t.Fatal(err)
+	err := s.api.Create(t.Context(), object)
+	if *keep {
+		err = client.IgnoreAlreadyExists(err)
 	}
+	noError(t, err)
 }
 
 // startPods creates pods and waits until their containers are ready.

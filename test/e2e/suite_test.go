@@ -164,7 +164,9 @@ func newSuite(t *testing.T, nodes cluster.Config, values ...string) *suite {
 	if s.deployment, err = deploy.NewOf(ctx, cmp.Or(*from, *product), s.lab, os.Stdout); err != nil {
 		t.Fatal(err)
 	}
-	s.initialState = s.nodeStates(t)
+	if nodes.Plugin == nil { // A real plugin changes the nodes too.
+		s.initialState = s.nodeStates(t)
+	}
 	if err := s.deployment.Install(ctx, values...); err != nil {
 		s.dumpState(t)
 		t.Fatal(err)
@@ -271,6 +273,13 @@ func await(t *testing.T, timeout time.Duration, check func() string) {
 	}
 }
 
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // pause waits for d, and fails the test if it is interrupted.
 func pause(t *testing.T, d time.Duration) {
 	t.Helper()
@@ -365,13 +374,15 @@ func (s *suite) run(t *testing.T, where string, args ...string) string {
 	return out
 }
 
-// startTraffic sends requests from the client until the returned function is called or the test
-// ends.
+// startTraffic sends requests until the returned function is called or the test ends. The default
+// sender is the host client.
 func (s *suite) startTraffic(t *testing.T, options load.Options) (stop func() load.Summary) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	begin := time.Now()
-	options.Dial = s.lab.Dial(cluster.Client)
+	if options.Dial == nil {
+		options.Dial = s.lab.Dial(cluster.Client)
+	}
 	recorder, wait := load.Start(ctx, options)
 	stopped := false
 	stop = func() load.Summary {

@@ -1,0 +1,156 @@
+//go:build e2e && rollback
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/deploy"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/load"
+)
+
+const (
+	rollbackVIP, rollbackVIP6 = "192.168.11.200", "fd00:11::200"
+	natVIP, natGateway        = "192.168.11.201", "192.168.11.254"
+	// rollbackRate is the number of new connections per second to each VIP.
+	rollbackRate = 5
+)
+
+// TestRollback upgrades from the version of -from and returns to it, as docs/upgrade.md describes. No
+// request may fail, and the same connections must stay open throughout.
+func TestRollback(t *testing.T) {
+	if *from == "" {
+		t.Fatal("-from must name the source tree of an earlier version")
+	}
+	nodes := cluster.Defaults(*labName)
+	nodes.OneNetwork = true
+	values := []string{serviceRange, "pool.gateways[0].address=" + natGateway}
+	s := newSuite(t, nodes, values...)
+	s.labelDirector2(t, new("true"))
+	next, err := deploy.New(t.Context(), s.lab, os.Stdout)
+	noError(t, err)
+	addresses := s.serveEachMethod(t)
+	s.awaitPair(t)
+	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
+	wantOpen := s.holdAll(t, cluster.Far, addresses...)
+	earlier := s.awaitImage(t, func(string) bool { return true })
+
+	s.wantNoFailure(t, "upgrade", addresses, func() {
+		s.applyCRDs(t, next.Root)
+		noError(t, next.Install(t.Context(), values...))
+		s.awaitImage(t, func(image string) bool { return image != earlier })
+	})
+	wantOpen()
+	s.wantNoFailure(t, "rollback", addresses, func() {
+		noError(t, next.Helm(t.Context(), "rollback", deploy.Release, "--namespace", deploy.Namespace))
+		s.awaitImage(t, func(image string) bool { return image == earlier })
+	})
+	wantOpen()
+
+	// The earlier version must also be able to add VIPs, and to remove those that this one has changed.
+	added := loadBalancer("added", 80, intstr.FromInt32(cniPort), map[string]string{"kind": "web"})
+	s.mustCreate(t, added)
+	s.awaitAnswers(t, outsideClient(cluster.Far), map[string]string{httpAddress(s.awaitAddress(t, added)): "web-"})
+	noError(t, s.api.Delete(t.Context(), s.virtualServer(t, "direct")))
+	await(t, 3*time.Minute, func() string { return s.run(t, director1, "ip", "route", "show", "table", "local", rollbackVIP) })
+}
+
+// serveEachMethod creates VirtualServers with direct routing and NAT, and Services with both traffic
+// policies. It returns their addresses, once they preserve that of the client behind the router.
+func (s *suite) serveEachMethod(t *testing.T) []string {
+	servers := func(addresses ...v1alpha1.IPAddress) func(*v1alpha1.VirtualServerSpec) {
+		return func(spec *v1alpha1.VirtualServerSpec) {
+			spec.HealthChecks[0].Interval = duration(2 * time.Second)
+			spec.RealServers = nil
+			for _, address := range addresses {
+				spec.RealServers = append(spec.RealServers, v1alpha1.RealServer{Address: address})
+			}
+		}
+	}
+	s.createReady(t, newVirtualServer("direct", rollbackVIP, servers(rs1, rs2)))
+	s.createReady(t, newVirtualServer("ipv6", rollbackVIP6, servers("fd00:11::135", "fd00:11::138")))
+	for host, address := range map[string]string{cluster.RS1: rs1, cluster.RS2: rs2} {
+		// Replies from a VIP keep using the router.
+		s.run(t, host, "sh", "-c", "ip route add 192.168.12.0/24 via "+natGateway+" table 100 && ip rule add from "+address+" table 100")
+	}
+	nat := newVirtualServer("nat", natVIP, servers(rs1, rs2))
+	nat.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
+	s.create(t, nat)
+	addresses := []string{httpAddress(rollbackVIP), httpAddress(natVIP)}
+
+	s.startPods(t, readyPod("web", director1), readyPod("web", worker))
+	for _, policy := range []corev1.ServiceExternalTrafficPolicy{"Cluster", "Local"} {
+		service := loadBalancer(strings.ToLower(string(policy)), 80, intstr.FromInt32(cniPort), map[string]string{"kind": "web"})
+		service.Spec.ExternalTrafficPolicy = policy
+		s.mustCreate(t, service)
+		s.awaitPods(t, service.Name+"-"+strings.ReplaceAll(s.awaitAddress(t, service), ".", "-"), 2)
+		addresses = append(addresses, vipOf(service))
+	}
+	want := map[string]string{httpAddress(rollbackVIP6) + "/client": "fd00:12::10"}
+	for _, address := range addresses {
+		want[address+"/client"] = "192.168.12.10"
+	}
+	s.awaitAnswers(t, outsideClient(cluster.Far), want)
+	return append(addresses, httpAddress(rollbackVIP6))
+}
+
+// wantNoFailure sends requests from behind the router to each address during an event.
+func (s *suite) wantNoFailure(t *testing.T, name string, addresses []string, event func()) {
+	stops := map[string]func() load.Summary{}
+	for _, address := range addresses {
+		stops[address] = s.startTraffic(t, load.Options{
+			Address: address, Network: "tcp", Rate: rollbackRate, Timeout: slowResponse, Dial: s.lab.Dial(cluster.Far),
+		})
+	}
+	event()
+	s.awaitPair(t)
+	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
+	for address, stop := range stops {
+		sum := stop()
+		t.Logf("%s, %s: %d of %d requests failed", name, address, sum.Failed, sum.Requests)
+		if sum.Failed > 0 || len(sum.PerServer) != 2 {
+			t.Errorf("want no failure and answers from both servers: %v, %v", sum.Errors, sum.PerServer)
+		}
+	}
+	if t.Failed() {
+		s.dumpState(t)
+	}
+}
+
+// runningImages returns the distinct images of the operator's pods, with "" for a pod that is not ready.
+func (s *suite) runningImages(t *testing.T) (images []string) {
+	var pods corev1.PodList
+	noError(t, s.api.List(t.Context(), &pods, client.InNamespace(deploy.Namespace)))
+	for _, pod := range pods.Items {
+		images = append(images, pod.Spec.Containers[0].Image)
+		if len(pod.Status.ContainerStatuses) == 0 || !pod.Status.ContainerStatuses[0].Ready {
+			images = append(images, "")
+		}
+	}
+	slices.Sort(images)
+	return slices.Compact(images)
+}
+
+// awaitImage waits until all of the operator's pods are ready with one accepted image, and returns it.
+func (s *suite) awaitImage(t *testing.T, accept func(string) bool) string {
+	var images []string
+	await(t, 10*time.Minute, func() string {
+		images = s.runningImages(t)
+		if len(images) != 1 || !accept(images[0]) {
+			return fmt.Sprintf("the pods run %q", images)
+		}
+		return ""
+	})
+	return images[0]
+}
