@@ -298,6 +298,10 @@ const (
 	// ReasonAlone means that the pool has no standby, so the kernel answers for the VIPs.
 	ReasonAlone = "Alone"
 
+	// ReasonNodeAddressDetection means that the kernel never answers for the VIPs, because Talos or
+	// Cilium would take them for addresses of the node.
+	ReasonNodeAddressDetection = "NodeAddressDetection"
+
 	// ReasonPeerPresent means that another director could take over, so the kernel must not answer
 	// for the VIPs.
 	ReasonPeerPresent = "PeerPresent"

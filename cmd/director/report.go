@@ -145,6 +145,8 @@ func answeringOf(s director.Status) conditions.Answering {
 	switch {
 	case s.KernelAnswers:
 		return conditions.AnsweringAlone
+	case s.Announcing && s.Facts.AdoptsAddresses():
+		return conditions.AnsweringUnsafe
 	case s.Announcing:
 		return conditions.AnsweringPeer
 	default:

@@ -103,6 +103,7 @@ const (
 	AnsweringStandby Answering = iota // no: the director is not active
 	AnsweringPeer                     // no: a peer could take over
 	AnsweringAlone                    // yes: no peer could take over
+	AnsweringUnsafe                   // no: another program would take the VIPs for the node's addresses
 )
 
 // Conflict is a VIP that another host answers for.
@@ -300,6 +301,9 @@ func (s *conditionSet) kernelAnswers(answering Answering) {
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAlone, "no other director can take over, so the kernel answers for the VIPs even while the director restarts")
 	case AnsweringPeer:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonPeerPresent, "another director can take over, so only the director process answers for the VIPs")
+	case AnsweringUnsafe:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressDetection,
+			"Talos or Cilium would take the VIPs for addresses of the node, so only the director process answers for them")
 	case AnsweringStandby:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the director is a standby and does not answer for the VIPs")
 	}

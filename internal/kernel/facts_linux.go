@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // kubeProxyLink is the device that kube-proxy creates in ipvs mode.
@@ -44,6 +46,15 @@ type Facts struct {
 	KubeProxyIPVS bool
 	// KubeProxyRules is "iptables" or "nftables" if kube-proxy runs or ran in that mode.
 	KubeProxyRules string
+	// Cilium is true if the node runs that network plugin.
+	Cilium bool
+}
+
+// AdoptsAddresses reports whether a program on the node would use any global address of the
+// announcement interface: Talos for the kubelet and etcd, or Cilium, if it replaces kube-proxy, for
+// host ports and masquerading.
+func (f Facts) AdoptsAddresses() bool {
+	return strings.HasSuffix(f.Release, "-talos") || f.Cilium && !f.KubeProxyIPVS && f.KubeProxyRules == ""
 }
 
 // Facts inspects the node.
@@ -86,6 +97,11 @@ func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
 	if !facts.KubeProxyIPVS {
 		facts.KubeProxyRules = c.Guard.nft.KubeProxyRules()
 	}
+	cilium, err := c.Links.Resolve(nft.CiliumLink)
+	if err != nil {
+		return err
+	}
+	facts.Cilium = cilium.Exists()
 	addresses, err := c.Links.NodeAddresses(ctx)
 	if err != nil {
 		return err

@@ -26,19 +26,13 @@ const (
 // wantHidden checks the VIPs of a lone director.
 func (l *lab) wantHidden() {
 	l.t.Helper()
-	for _, link := range []string{"eth0", netstate.DummyLink} {
-		var scopes []int
-		for _, a := range l.director.Addresses(link, netlink.FAMILY_ALL) {
-			if a.IP.String() == vip4 {
-				scopes = append(scopes, a.Scope)
-			}
-			if a.IP.String() == vip6 && link == "eth0" {
-				l.t.Errorf("eth0 has the address %s", vip6)
-			}
+	for family, want := range map[int]string{unix.AF_INET: director4, unix.AF_INET6: "2001:db8::2"} {
+		if first := l.director.Addresses("eth0", family)[0].IP.String(); first != want {
+			l.t.Errorf("the first address of eth0 is %s, want the node's own", first)
 		}
-		if !slices.Equal(scopes, []int{unix.RT_SCOPE_NOWHERE}) {
-			l.t.Errorf("%s has %s with the scopes %v, want only nowhere", link, vip4, scopes)
-		}
+	}
+	if vips := l.director.Addresses(netstate.DummyLink, unix.AF_INET); len(vips) != 1 || vips[0].Scope != unix.RT_SCOPE_NOWHERE {
+		l.t.Errorf("%s has %#v, want one address with the scope nowhere", netstate.DummyLink, vips)
 	}
 	l.wantResolved(true)
 }
@@ -130,7 +124,7 @@ func watchDeletedRoutes(t *testing.T, ns *netlab.NS) func() []string {
 
 func TestRealServerHidesItsVIP(t *testing.T) {
 	addresses := newLab(t).servers[0].Addresses("lo", unix.AF_INET)
-	if !slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return a.IP.String() == vip4 && a.Scope == unix.RT_SCOPE_NOWHERE }) {
-		t.Errorf("lo has %#v, want %s with the scope nowhere", addresses, vip4)
+	if !slices.ContainsFunc(addresses, func(a netlink.Addr) bool { return a.IP.String() == vip4 && a.Scope == unix.RT_SCOPE_HOST }) {
+		t.Errorf("lo has %#v, want %s with host scope", addresses, vip4)
 	}
 }

@@ -133,8 +133,10 @@ func (p *pluginSite) keepsCalicoAddress(t *testing.T) {
 	pause(t, 4*plugins.CalicoPollInterval)
 	var node corev1.Node
 	noError(t, p.api.Get(t.Context(), client.ObjectKey{Name: director1}, &node))
-	if got := node.Annotations["projectcalico.org/IPv6Address"]; got != "fd00:11::21/64" {
-		t.Errorf("Calico has detected the address %q, want the node's own", got)
+	for annotation, want := range map[string]string{"IPv4Address": "192.168.11.21/24", "IPv6Address": "fd00:11::21/64"} {
+		if got := node.Annotations["projectcalico.org/"+annotation]; got != want {
+			t.Errorf("Calico has detected the address %q, want %s", got, want)
+		}
 	}
 }
 

@@ -178,7 +178,7 @@ func realServerAddress(vip netip.Addr) *netlink.Addr {
 		address.Flags = unix.IFA_F_NODAD
 		address.PreferedLft, address.ValidLft = 0, netdev.ForeverLifetime
 	} else {
-		address.Scope = netdev.VIPScope()
+		address.Scope = unix.RT_SCOPE_HOST // Talos would take a global address for the node's.
 	}
 	return address
 }

@@ -72,8 +72,8 @@ func vipAddress(k netstate.AddressKey) *netlink.Addr {
 	if k.Addr.Is6() {
 		a.Flags |= unix.IFA_F_NODAD
 		a.PreferedLft, a.ValidLft = 0, ForeverLifetime
-	} else {
-		a.Scope = VIPScope()
+	} else if k.Link == netstate.DummyLink {
+		a.Scope = hiddenScope
 	}
 	return a
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -15,21 +14,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// VIPScope returns the scope of IPv4 VIPs, which keeps other programs from taking them for the node's
-// addresses. Talos skips link scope and narrower ones. Cilium serves host ports and node ports on
-// addresses of every scope but "nowhere". Before Linux 5.3, the kernel answers no ARP request for an
-// address of that scope (confirm_addr_indev in devinet.c).
-var VIPScope = sync.OnceValue(func() int {
-	var name unix.Utsname
-	var major, minor int
-	if unix.Uname(&name) == nil {
-		_, _ = fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)
-	}
-	if major < 5 || major == 5 && minor < 3 {
-		return unix.RT_SCOPE_HOST
-	}
-	return unix.RT_SCOPE_NOWHERE
-})
+// hiddenScope keeps other programs from taking the IPv4 VIPs of netstate.DummyLink for the node's
+// addresses. Talos skips link scope and narrower ones, and Cilium only this one.
+//
+// A VIP on an announcement interface must stay global. The kernel lists narrower scopes first, and
+// Calico takes an interface's first address whatever its scope.
+const hiddenScope = unix.RT_SCOPE_NOWHERE
 
 // standInPeer distinguishes a temporary second instance of a VIP from the VIP itself.
 var standInPeer = netip.MustParseAddr("169.254.78.254")
@@ -59,7 +49,7 @@ func (l *Links) convertVIPs(ctx context.Context, uplinks []string) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range append(uplinks, netstate.DummyLink) {
+	for _, name := range uplinks {
 		link, err := l.ByName(name)
 		if errors.Is(err, ErrNoLink) {
 			continue
@@ -71,14 +61,15 @@ func (l *Links) convertVIPs(ctx context.Context, uplinks []string) error {
 		if err := l.convertProxies(link, addresses.Copies[index], proxies[index]); err != nil {
 			return err
 		}
-		if err := l.convertScopes(ctx, link, addresses.VIPs); err != nil {
-			return err
-		}
 	}
-	return nil
+	return l.convertScopes(ctx)
 }
 
-func (l *Links) convertScopes(ctx context.Context, link netlink.Link, vips map[netip.Addr]struct{}) error {
+func (l *Links) convertScopes(ctx context.Context) error {
+	link, err := l.ByName(netstate.DummyLink)
+	if err != nil {
+		return err
+	}
 	all, err := l.ListAddresses(ctx, link)
 	if err != nil {
 		return err
@@ -86,9 +77,8 @@ func (l *Links) convertScopes(ctx context.Context, link netlink.Link, vips map[n
 	// The kernel lists a leftover stand-in before the global addresses, so there is never a second one.
 	for _, a := range all {
 		prefix := prefixOf(a)
-		_, isVIP := vips[prefix.Addr()]
 		// An address with a peer is the stand-in of an interrupted conversion.
-		if !isVIP || !prefix.Addr().Is4() || !prefix.IsSingleIP() || a.Scope == VIPScope() && a.Peer == nil {
+		if !prefix.Addr().Is4() || !prefix.IsSingleIP() || a.Scope == hiddenScope && a.Peer == nil {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
