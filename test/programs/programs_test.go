@@ -251,7 +251,8 @@ func TestExim(t *testing.T) {
 	write(t, filepath.Join(dir, "passwd"), "root:x:0:0::/root:/bin/sh\nDebian-exim:x:65534:65534::/:/bin/false\n", 0o644)
 	write(t, filepath.Join(dir, "group"), "root:x:0:\nDebian-exim:x:65534:\nmail:x:8:\n", 0o644)
 	write(t, filepath.Join(dir, "exim.conf"), "spool_directory = "+dir+
-		"/spool\nlog_file_path = "+dir+"/%slog\nprimary_hostname = mx.example\ntls_advertise_hosts =\n", 0o644)
+		"/spool\nlog_file_path = "+dir+"/%slog\nprimary_hostname = mx.example\ntls_advertise_hosts =\n"+
+		"daemon_smtp_ports = 25\n", 0o644) // The default is a name, and a minimal host has no /etc/services.
 	port := start(t, "exim4-daemon-light", "/usr/sbin/exim4", dir, nil, "-bdf", "-C", "{dir}/exim.conf", "-oX", "127.0.0.1.{port}", "-oP", "{dir}/pid")
 	_, err := checkOnce(t, port, v1alpha1.HealthCheck{Type: "SMTP"}, netip.AddrPort{})
 	wantOutcome(t, err, "")

@@ -70,6 +70,9 @@ func bundle(ctx context.Context, name, program, draft string, siblings []string)
 	}
 	file := filepath.Join(tree, program)
 	if !present(file) {
+		file = filepath.Join(tree, "usr", program) // Since Debian 13, packages have no /bin or /sbin.
+	}
+	if !present(file) {
 		file = program // The package is installed, so nothing was downloaded.
 	}
 	path := filepath.Join(tree, "lib", multiarchDir) + ":" + filepath.Join(tree, "usr/lib", multiarchDir)
