@@ -51,10 +51,10 @@ type Facts struct {
 }
 
 // AdoptsAddresses reports whether a program on the node would use any global address of the
-// announcement interface: Talos for the kubelet and etcd, or Cilium, if it replaces kube-proxy, for
-// host ports and masquerading.
+// announcement interface: Talos for the kubelet and etcd, or Cilium for policies, host ports and
+// masquerading. Cilium's mode is not considered, because kube-proxy's rules outlast its replacement.
 func (f Facts) AdoptsAddresses() bool {
-	return strings.HasSuffix(f.Release, "-talos") || f.Cilium && !f.KubeProxyIPVS && f.KubeProxyRules == ""
+	return strings.HasSuffix(f.Release, "-talos") || f.Cilium
 }
 
 // Facts inspects the node.

@@ -22,9 +22,11 @@ const ciliumValues = "ipam.mode=kubernetes,cni.customConf=true,cgroup.autoMount.
 	"l7Proxy=false,envoy.enabled=false,hubble.enabled=false,healthChecking=false,endpointHealthChecking.enabled=false"
 
 // restartCilium starts the agent or makes it read its configuration again, and waits until it is ready.
+// The agent reports readiness before it has replaced the programs of the host, whose identity is 1.
 const restartCilium = `
 if [ -e /host ]; then
 	old=$(pidof cilium-agent) && kill $old && while kill -0 $old 2> /dev/null; do sleep 1; done
+	: > ` + Log + `
 else
 	ln -s / /host
 	ln -s ` + node.ImagesDir + `/cilium-cni ` + rootfs.CNIDir + `
@@ -33,7 +35,8 @@ else
 	export K8S_NODE_NAME=$(hostname) CILIUM_K8S_NAMESPACE=kube-system
 	supervise cilium-agent --config-dir=/etc/cilium --k8s-kubeconfig-path=` + cluster.PluginKubeconfig + `
 fi
-until curl -sf -H 'brief: true' http://127.0.0.1:9879/healthz; do sleep 5; done`
+until curl -sf -H 'brief: true' http://127.0.0.1:9879/healthz; do sleep 5; done
+until grep 'Reloaded endpoint BPF program' ` + Log + ` | grep -qw identity=1; do sleep 3; done`
 
 // Cilium is the version that hack/tools/cilium pins.
 type Cilium struct {

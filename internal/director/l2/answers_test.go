@@ -14,10 +14,9 @@ func TestLoneKernelIsSilentWhereVIPsWouldBecomeNodeAddresses(t *testing.T) {
 		facts kernel.Facts
 		want  bool
 	}{
-		"Debian":                    {kernel.Facts{Release: "6.1.0-50-amd64"}, true},
-		"Talos":                     {kernel.Facts{Release: "6.12.57-talos", KubeProxyRules: "nftables"}, false},
-		"Cilium with kube-proxy":    {kernel.Facts{Cilium: true, KubeProxyRules: "iptables"}, true},
-		"Cilium without kube-proxy": {kernel.Facts{Cilium: true}, false},
+		"Debian": {kernel.Facts{Release: "6.1.0-50-amd64"}, true},
+		"Talos":  {kernel.Facts{Release: "6.12.57-talos", KubeProxyRules: "nftables"}, false},
+		"Cilium": {kernel.Facts{Cilium: true, KubeProxyRules: "iptables"}, false},
 	} {
 		view := &state.View{Host: state.Host{Facts: tc.facts}, Links: []state.Link{{Link: netdev.Link{Name: "eth0"}}}, Groups: []*state.Group{{}}}
 		view.Groups[0].Leader = true
