@@ -73,10 +73,8 @@ test-native:
 	@for part in test-unit test-api test-install test-programs test-kernel; do hack/progress.sh $$part $(MAKE) $$part; done
 	@echo "All tests passed. CI also runs make verify test-race test-compat e2e."
 
-.PHONY: e2e e2e-cluster
+.PHONY: e2e
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout.
-	@$(MAKE) e2e-cluster
-e2e-cluster:
 	$(E2E) -timeout 60m ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 ##@ Tests

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, verify test-race, test-rig KERNEL=6.12, e2e-cluster]
+        target: [test KERNEL=6.12, verify test-race, e2e]
     env:
       RAPID_SEED: "1"
       # The checkout belongs to another user than the container's.
