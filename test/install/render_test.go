@@ -91,7 +91,7 @@ func run(t *testing.T, variable string, arguments ...string) ([]byte, error) {
 	return text, nil
 }
 
-// specHash ends the names of the Job and the Pod. decode removes it.
+// specHash ends the name of the Job. decode removes it.
 var specHash = regexp.MustCompile(`-[0-9a-f]{6}$`)
 
 func decode(t *testing.T, text []byte) objects {

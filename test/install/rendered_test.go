@@ -21,7 +21,7 @@ func TestRenderedChartUninstallsNothing(t *testing.T) {
 	c := newCluster(t)
 	c.run(t, "KUBECTL", "apply", "--server-side", "-f", root+"/config/default/namespace.yaml", "-f", root+"/charts/lvs-operator/crds")
 	c.run(t, "KUBECTL", "wait", "--for=condition=Established", "crd", "--all")
-	for _, values := range []string{"image.tag=first", "image.tag=second", "image.tag=second,apiServer.host=192.0.2.1"} {
+	for _, values := range []string{"image.tag=first", "image.tag=second", "image.tag=second,uninstall.timeout=10m"} {
 		text, err := template(t, "--set", "range=192.0.2.200-192.0.2.210,"+values)
 		if err != nil {
 			t.Fatal(err)

@@ -158,7 +158,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- include "lvs-operator.director" . | trimSuffix "director" }}no-hooks
 {{- end }}
 
-{{/* A name that changes with .spec. kubectl apply cannot change the spec of a Job or a Pod. */}}
+{{/* A name that changes with .spec. kubectl apply cannot change the spec of a Job. */}}
 {{- define "lvs-operator.nameForSpec" -}}
 {{- .name | trunc 56 | trimSuffix "-" }}-{{ .spec | sha256sum | trunc 6 }}
 {{- end }}

@@ -52,7 +52,7 @@ subjects:
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ include "lvs-operator.nameForSpec" (dict "name" $name "spec" (include "lvs-operator.testSpec" .)) }}
+  name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
@@ -62,10 +62,6 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   serviceAccountName: {{ $name }}
-{{- include "lvs-operator.testSpec" . }}
-{{- end }}
-
-{{- define "lvs-operator.testSpec" }}
   {{- with .Values.imagePullSecrets }}
   imagePullSecrets:
   {{- toYaml . | nindent 2 }}
