@@ -39,6 +39,8 @@ if ! running=$("$engine" container inspect --format '{{.State.Running}}' "$name"
   # With the host's network, a browser reaches the demo's dashboard. Relabeling the checkout for
   # SELinux would change the user's files.
   flags=(--platform linux/amd64 --init --network host --security-opt label=disable --volume "$PWD:/src" --workdir /src)
+  # The tests with mail servers create mount namespaces.
+  flags+=(--cap-add SYS_ADMIN --security-opt apparmor=unconfined)
   if [[ -w /dev/kvm ]]; then
     flags+=(--device /dev/kvm)
   fi
