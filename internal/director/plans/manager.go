@@ -60,6 +60,8 @@ type Manager struct {
 	cfg      Config
 	removals *removals
 	routes   *nodeRoutes
+	// pruning is read-locked while a plan has its routes but has not reached the worker. It precedes mu.
+	pruning sync.RWMutex
 
 	// mu is taken after the lock of Addresses, and before those of Worker and Health. No callback
 	// runs under it.
@@ -139,6 +141,8 @@ func (m *Manager) inUse(key netstate.Key) bool {
 }
 
 func (m *Manager) apply(desired plan.Desired) {
+	m.pruning.RLock()
+	defer m.pruning.RUnlock()
 	m.routes.add(desired.Nodes)
 	m.mu.Lock()
 	before, _ := m.Worker.Plan(desired.Key)
@@ -222,7 +226,11 @@ func (m *Manager) Reset() {
 }
 
 // PruneRoutes deletes the node routes that no plan needs.
-func (m *Manager) PruneRoutes(ctx context.Context) { m.routes.replace(ctx, m.Worker.Nodes()) }
+func (m *Manager) PruneRoutes(ctx context.Context) {
+	m.pruning.Lock()
+	defer m.pruning.Unlock()
+	m.routes.replace(ctx, m.Worker.Nodes())
+}
 
 func (m *Manager) sourceOf(pool string) source {
 	m.mu.Lock()

@@ -46,6 +46,7 @@ type Delivery struct {
 	ns    *netns.Namespace
 	links *netdev.Links
 
+	// mu is held throughout a Repair, which would otherwise delete the route of a newer node.
 	mu        sync.Mutex
 	uplink    string
 	secondary []string
@@ -87,8 +88,8 @@ func (d *Delivery) Repair(ctx context.Context) error {
 		return err
 	}
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	nodes, uplink, secondary := d.nodes, d.uplink, d.secondary
-	d.mu.Unlock()
 	if nodes == nil || uplink == "" {
 		return nil
 	}
