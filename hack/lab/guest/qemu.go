@@ -106,9 +106,14 @@ func Packages() []machine.Need {
 // copies memory with string instructions, which QEMU emulates byte by byte: clearing a page takes
 // five times as long, and starting a program twice as long. LA57 adds a level to each page table
 // walk. With AES, Go uses it to hash map keys, which makes maps twice as slow.
-//
-// With BMI1, BMI2 and ADX, Linux 6.12 and later do not boot on QEMU 7.2.
-const emulatedCPU = "qemu64,+rdrand,+popcnt,model-id=QEMU TCG CPU"
+func (c Config) emulatedCPU() string {
+	features := "+rdrand,+popcnt"
+	// These speed up TLS, but Linux 6.12 and later do not boot with them on QEMU 7.2.
+	if strings.HasPrefix(c.Kernel.Release, "6.1.") {
+		features += ",+bmi1,+bmi2,+adx"
+	}
+	return "qemu64," + features + ",model-id=QEMU TCG CPU"
+}
 
 // Arguments returns the arguments for qemu-system-x86_64.
 func (c Config) Arguments() []string {
@@ -124,9 +129,9 @@ func (c Config) Arguments() []string {
 	case c.Accelerator == KVM:
 		args = append(args, "-accel", "kvm", "-cpu", "host")
 	case c.CountInstructions:
-		args = append(args, "-accel", "tcg,thread=single", "-icount", "shift=0", "-cpu", emulatedCPU)
+		args = append(args, "-accel", "tcg,thread=single", "-icount", "shift=0", "-cpu", c.emulatedCPU())
 	default:
-		args = append(args, "-accel", "tcg,thread=multi", "-cpu", emulatedCPU)
+		args = append(args, "-accel", "tcg,thread=multi", "-cpu", c.emulatedCPU())
 	}
 	for i, disk := range c.Disks {
 		args = append(args,

@@ -71,7 +71,7 @@ func (c *Cilium) Install(ctx context.Context, lab *cluster.Lab) error {
 	if err := kubectl(ctx, c.tools, lab, commands...); err != nil {
 		return err
 	}
-	return compiler{cache: c.tools.Cache, library: filepath.Join(c.source, "bpf")}.start(ctx, lab)
+	return compiler{cache: c.tools.Cache, sourceDir: filepath.Join(c.source, "bpf")}.start(ctx, lab)
 }
 
 // Configure starts or restarts the agents with values of Cilium's chart, in the format of helm --set.

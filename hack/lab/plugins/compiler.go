@@ -43,8 +43,8 @@ chmod +x ` + rootfs.BinDir + `/clang`
 // compiler runs clang for Cilium's agents on this host, which is far faster than an emulated node.
 type compiler struct {
 	cache cache.Dir
-	// library is the directory with Cilium's BPF code on this host.
-	library string
+	// sourceDir is the directory with Cilium's BPF code on this host.
+	sourceDir string
 }
 
 // start serves the lab's nodes until ctx ends. Nothing outside the lab can connect.
@@ -88,9 +88,9 @@ func (c compiler) respond(r *http.Request) (string, error) {
 			return "", err
 		}
 	}
-	args := []string{"-I.", "-I" + c.library, "-I" + filepath.Join(c.library, "include")}
+	args := []string{"-I.", "-I" + c.sourceDir, "-I" + filepath.Join(c.sourceDir, "include")}
 	for _, arg := range r.PostForm["argument"] {
-		args = append(args, strings.Replace(arg, ciliumLibrary, c.library, 1))
+		args = append(args, strings.Replace(arg, ciliumLibrary, c.sourceDir, 1))
 	}
 	return c.compile(r.Context(), dir, args)
 }
