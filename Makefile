@@ -124,6 +124,11 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=6.1, 6.12 or new selects the kernel.
 	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
+.PHONY: robustness
+robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
+	cd test/robustness && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -replay '$(abspath $(REPLAY))' \
+	  $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part.
 	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
@@ -131,6 +136,7 @@ e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PA
 .PHONY: $(PARTS:%=e2e-%) e2e-rollback
 e2e-rig:
 	$(RIG) -timeout 150m ./test/rig -args -all
+	$(MAKE) robustness REPLAY=test/robustness/testdata
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-routed:

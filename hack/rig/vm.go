@@ -140,11 +140,16 @@ func prepare(ctx context.Context, tools *toolchain.Toolchain, config Config, dir
 	if err := group.Wait(); err != nil {
 		return c, err
 	}
-	if config.CountInstructions {
+	c.SkipIdleTime = config.VirtualTime && c.Accelerator != guest.KVM
+	if config.CountInstructions || c.SkipIdleTime {
 		c.CountInstructions, c.Accelerator, c.CPUs = true, guest.Emulation, 1
 	}
 	if config.CoarseTimers && c.Accelerator != guest.KVM {
 		c.Parameters = guest.CoarseTimers
+	}
+	if c.SkipIdleTime {
+		// Ticks keep the clock of an idle guest from racing while it waits for the API server.
+		c.Parameters += " nohz=off"
 	}
 	programs, err := packFiles(ctx, files, dir)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
-func TestMain(m *testing.M) { rigtest.Main(m) }
+func TestMain(m *testing.M) { rigtest.Main(m, rigtest.Options{}) }
 
 // wantNoFailures fails the test unless requests were sent and all were answered.
 func wantNoFailures(t *testing.T, sum load.Summary) {

@@ -42,6 +42,8 @@ type Config struct {
 	// CountInstructions makes the guest's clock advance by one nanosecond per instruction, whatever
 	// the host's load. It requires Emulation.
 	CountInstructions bool
+	// SkipIdleTime, with CountInstructions, advances the clock to the next timer instead of waiting for it.
+	SkipIdleTime bool
 	// Parameters is appended to the kernel command line.
 	Parameters string
 	// Console is the file that receives the output of the kernel and /init.
@@ -129,7 +131,11 @@ func (c Config) Arguments() []string {
 	case c.Accelerator == KVM:
 		args = append(args, "-accel", "kvm", "-cpu", "host")
 	case c.CountInstructions:
-		args = append(args, "-accel", "tcg,thread=single", "-icount", "shift=0", "-cpu", c.emulatedCPU())
+		icount := "shift=0"
+		if c.SkipIdleTime {
+			icount += ",sleep=off"
+		}
+		args = append(args, "-accel", "tcg,thread=single", "-icount", icount, "-cpu", c.emulatedCPU())
 	default:
 		args = append(args, "-accel", "tcg,thread=multi", "-cpu", c.emulatedCPU())
 	}

@@ -23,6 +23,9 @@ const (
 	Peers Partition = "peers"
 	// Gossip drops a node's gossip and nothing else, as a firewall would.
 	Gossip Partition = "gossip"
+	// Inbound and Outbound drop one direction of a host's traffic on the LAN.
+	Inbound  Partition = "inbound"
+	Outbound Partition = "outbound"
 	// LAN disconnects eth0 without a loss of carrier.
 	LAN Partition = "lan"
 	// Cable unplugs eth0. The host sees the loss of carrier.
@@ -40,7 +43,7 @@ func Cut(ctx context.Context, host string, partition Partition) error {
 		return eachPort(host, netlink.LinkSetDown, hostPort, nodePort)
 	case All:
 		return eachPort(host, netlink.LinkSetNoMaster, hostPort, nodePort, managementPort, backPort)
-	case API, Peers, Gossip:
+	case API, Peers, Gossip, Inbound, Outbound:
 		if err := os.WriteFile(filterMarker(host), nil, 0o644); err != nil {
 			return err
 		}
@@ -100,6 +103,10 @@ func filterRules(host string, partition Partition) string {
 		case Peers:
 			drop(fmt.Sprintf("%s %q", direction[1], nodePort+"*"))
 			drop(fmt.Sprintf("%s %q", direction[1], managementPort+"*"))
+		case Inbound, Outbound:
+			if (partition == Outbound) == (direction[0] == "iifname") {
+				rules = append(rules, fmt.Sprintf("%s { %q, %q } drop", direction[0], nodePort+host, hostPort+host))
+			}
 		default:
 			drop("meta l4proto { tcp, udp } th dport 7956")
 		}

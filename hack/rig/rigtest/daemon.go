@@ -43,7 +43,7 @@ func (d *Daemon) Start(t *testing.T) {
 		Must(t, d.node.api.AddPod(context.Background(), d.pod))
 	}
 	// The chart sets these, so that a program notices a silent API server.
-	env := []string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=2"}
+	env := []string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=5"}
 	command := slices.Concat(env, d.command(d.pod), []string{fmt.Sprintf("--metrics-bind-address=:%d", d.metricsPort)})
 	var err error
 	d.process, err = network.Start(d.node.Name, d.node.Name+"-"+d.component, command...)

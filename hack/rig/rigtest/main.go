@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -45,14 +46,22 @@ func Long(t *testing.T) {
 	}
 }
 
+// Options configure the rig of a test package.
+type Options struct {
+	// File, if set, appears in network.BinDir. It may be a directory.
+	File string
+	// VirtualTime is that of rig.Config.
+	VirtualTime bool
+}
+
 // Main runs the tests on a rig and exits.
-func Main(m *testing.M) {
+func Main(m *testing.M, options Options) {
 	flag.Parse()
 	if *inGuest || flag.Lookup("test.list").Value.String() != "" {
 		os.Exit(m.Run())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
-	code, err := runInGuest(ctx)
+	code, err := runInGuest(ctx, options)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "rig:", err)
@@ -61,7 +70,7 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-func runInGuest(ctx context.Context) (code int, err error) {
+func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	began := time.Now()
 	choice, err := machine.ParseChoice(*kernel)
 	if err != nil {
@@ -71,12 +80,15 @@ func runInGuest(ctx context.Context) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if options.File != "" {
+		files[filepath.Base(options.File)] = options.File
+	}
 	if files["test"], err = os.Executable(); err != nil {
 		return 0, err
 	}
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
-		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, Env: rig.EmulationEnv(), Progress: os.Stdout,
+		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime, Env: rig.EmulationEnv(), Progress: os.Stdout,
 	})
 	if err != nil {
 		return 0, err

@@ -53,12 +53,13 @@ func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string)
 		return []string{network.BinDir + "/manager", "--kubeconfig", network.Kubeconfig("manager"), "--services-without-class"}
 	}}
 	r.nodes = append(r.nodes, n)
-	n.boot(t)
+	n.Boot(t)
 	Must(t, r.API.AddNode(t.Context(), host, labels))
 	return n
 }
 
-func (n *Node) boot(t *testing.T) {
+// Boot is PowerOn without the daemons.
+func (n *Node) Boot(t *testing.T) {
 	t.Helper()
 	Must(t, network.Add(context.Background(), n.Host))
 	_, err := network.Run(context.Background(), n.Name, conntrackRules, "nft", "-f", "-")
@@ -87,7 +88,7 @@ func (n *Node) PowerOff(t *testing.T) {
 // PowerOn boots the node with an empty kernel and restarts the daemons that have a pod.
 func (n *Node) PowerOn(t *testing.T) {
 	t.Helper()
-	n.boot(t)
+	n.Boot(t)
 	for _, daemon := range n.daemons() {
 		if daemon.pod != nil {
 			daemon.Start(t)

@@ -48,15 +48,22 @@ type Rig struct {
 // after the logs have been printed if it failed.
 func New(t *testing.T, changes ...func(*v1alpha1.DirectorPoolSpec)) *Rig {
 	t.Helper()
+	r := NewEmpty(t, changes...)
+	for _, host := range []string{network.RS1, network.RS2} {
+		_, err := network.Start(host, host, responderCommand(host, ":80")...)
+		Must(t, err)
+	}
+	return r
+}
+
+// NewEmpty is New without a program on the real servers.
+func NewEmpty(t *testing.T, changes ...func(*v1alpha1.DirectorPoolSpec)) *Rig {
+	t.Helper()
 	connected, err := api.Connect(network.Kubeconfig("admin"))
 	Must(t, err)
 	r := &Rig{API: objects.Client{WithWatch: connected}}
 	t.Cleanup(func() { r.close(t) })
 	Must(t, network.Add(t.Context(), network.Outside()...))
-	for _, host := range []string{network.RS1, network.RS2} {
-		_, err := network.Start(host, host, responderCommand(host, ":80")...)
-		Must(t, err)
-	}
 	pool := objects.Pool()
 	for _, change := range changes {
 		change(&pool.Spec)

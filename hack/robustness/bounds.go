@@ -1,0 +1,158 @@
+package robustness
+
+import (
+	"slices"
+	"time"
+)
+
+// The bounds. docs/concepts/guarantees.md gives the reason for each one above 5 s.
+const (
+	// observableBound is for faults that a node can observe at once.
+	observableBound = time.Second
+	// FailStaticBound is how long a request may wait for a kernel to answer ARP or NDP.
+	FailStaticBound = 2 * time.Second
+	// bfdBound is for a router to notice a dead director.
+	bfdBound = 2 * time.Second
+	// nodeBound is for a node with pods.
+	nodeBound = 3 * time.Second
+	// silentBound is for faults that polling or a health check must find.
+	silentBound = 5 * time.Second
+	// electionBound is for a takeover that a second fault hinders.
+	electionBound = 10 * time.Second
+	// longElectionBound applies while the Lease is extended or takeovers are damped.
+	longElectionBound = 20 * time.Second
+	// sessionBound is for a BGP session to return.
+	sessionBound = 15 * time.Second
+	// reconnectBound is for watches to resume.
+	reconnectBound = 30 * time.Second
+	// statusBound is for the condition Ready of a dead VIP.
+	statusBound = 10 * time.Second
+	// syncDelay is the age at which other directors know a connection, and resyncDelay how long a
+	// returning director takes to learn it.
+	syncDelay, resyncDelay = 3 * time.Second, 13 * time.Second
+)
+
+// allowedOutages returns the periods in which requests for a service may fail.
+func (m *model) allowedOutages(s Service) periods {
+	var all periods
+	for _, gap := range m.when(func(t time.Duration) bool { return !m.hasPath(s, t) }) {
+		bound := silentBound
+		if s == BGP {
+			bound = sessionBound
+		}
+		all = append(all, period{gap.from, m.deadline(gap.to, bound, m.hasDirector)})
+	}
+	for _, r := range m.records {
+		if end := m.outageEnd(r, s); end > 0 {
+			all = append(all, period{r.Began, end})
+		}
+	}
+	return all
+}
+
+// outageEnd returns until when an event may make requests fail, or 0.
+func (m *model) outageEnd(r Record, s Service) time.Duration {
+	if r.is(Tamper) {
+		return m.repairEnd(r)
+	}
+	if s == Node && r.is(ServerDown, PodRollout) && r.hits(PodNodes...) {
+		// Only the API server reports the state of pods.
+		informed := func(t time.Duration) bool {
+			return m.hasAPI(t) && m.runs(Agent, r.Hosts[0], t) && !m.during(at(t), disturbsDirector)
+		}
+		if r.is(ServerDown) {
+			return min(m.deadline(r.Applied, silentBound, informed), r.Undone)
+		}
+		if !m.when(func(t time.Duration) bool { return !informed(t) }).overlap(period{r.Began, r.Undone}) {
+			return 0
+		}
+		return m.deadline(r.Undone, silentBound, informed)
+	}
+	bound := detectionBound(r.Event, s)
+	if bound == 0 {
+		return 0
+	}
+	return m.deadline(r.Applied, max(bound, m.hindrance(r, bound)), m.hasDirector)
+}
+
+// detectionBound returns the bound for a fault of a host or a network on its own, or 0.
+func detectionBound(e Event, s Service) time.Duration {
+	server := e.hits(s.Servers()...) && (e.disconnects() || e.is(ServerDown))
+	director := e.hits(Directors...) && e.disconnects()
+	switch {
+	case server && s != Node, director && e.is(LoseInbound, LoseOutbound):
+		return silentBound
+	case server:
+		return nodeBound
+	case director && s == BGP:
+		return bfdBound
+	case director:
+		return observableBound
+	default:
+		return 0
+	}
+}
+
+func disturbsDirector(r Record) bool {
+	return r.hits(Directors...) && (r.Stops(Director) || r.disconnects())
+}
+
+// hindrance returns the bound for a fault whose detection other events may delay, or 0.
+func (m *model) hindrance(fault Record, bound time.Duration) time.Duration {
+	near := period{fault.Began - electionBound, fault.Applied + bound}
+	other := func(matches func(Record) bool) bool {
+		return m.during(near, func(r Record) bool { return r.Began != fault.Began && matches(r) })
+	}
+	second := other(disturbsDirector)
+	switch {
+	case !second && !disturbsDirector(fault):
+		return 0
+	case other(func(r Record) bool { return r.is(SlowAPI) || r.is(Pause, Stall) && r.Stops(Director) }):
+		return longElectionBound
+	case second, other(func(r Record) bool { return r.is(BlockAPI, BlockGossip) }):
+		return electionBound
+	default:
+		return 0
+	}
+}
+
+// repairEnd returns when a tampering must have been repaired.
+func (m *model) repairEnd(r Record) time.Duration {
+	tampering := Tamperings[r.Detail]
+	return m.deadline(r.Applied, tampering.bound(), func(t time.Duration) bool {
+		return !m.during(at(t), func(other Record) bool {
+			return other.hits(r.Hosts...) && (other.Stops(tampering.Program) || tampering.Rules && other.Stops(Agent))
+		})
+	})
+}
+
+// mayEnd reports whether an event may have ended a long connection.
+func (m *model) mayEnd(c Connection) bool {
+	silence := period{c.LastResponse - silentBound, c.Ended}
+	// TCP's backoff doubles the time for which a connection is without a path.
+	if c.Ended-c.LastResponse >= HeldTimeout && m.allowedOutages(c.Service).overlap(at(c.LastResponse+HeldTimeout/2)) {
+		return true
+	}
+	return slices.ContainsFunc(m.records, func(r Record) bool {
+		switch {
+		case r.is(Tamper):
+			return silence.overlaps(period{r.Began, m.repairEnd(r)})
+		case !silence.overlaps(period{r.Began, r.Recovered}):
+			return false
+		case r.hits(c.Server) && (r.disconnects() || r.is(ServerDown, PodRollout)):
+			return true
+		default:
+			return r.hits(Directors...) && r.disconnects() && !m.synced(c, r)
+		}
+	})
+}
+
+// synced reports whether all other directors knew a connection when one of them was lost.
+func (m *model) synced(c Connection, loss Record) bool {
+	if c.Opened+syncDelay > loss.Began && c.Opened < m.outageEnd(loss, c.Service) {
+		return false
+	}
+	return !m.during(period{loss.Began - resyncDelay, c.Ended}, func(r Record) bool {
+		return r.Began != loss.Began && r.hits(Directors...) && (r.disconnects() || r.is(Tamper))
+	})
+}
