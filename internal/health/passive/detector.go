@@ -81,6 +81,7 @@ type Detector struct {
 	// services caches Config.Services during one poll.
 	services              map[netip.AddrPort][]ejection.Service
 	busyUntil, nextSurvey time.Time
+	lastSurvey            time.Duration
 }
 
 // New returns a Detector.
@@ -172,7 +173,10 @@ func (d *Detector) survey() (err error) {
 			d.verify(path)
 		}
 	}
-	d.nextSurvey = start.Add(max(slowInterval-busyInterval/2, readBackoff*time.Since(start)))
+	// One slow survey may only mean that the process stalled.
+	took := time.Since(start)
+	d.nextSurvey = start.Add(max(slowInterval-busyInterval/2, readBackoff*min(took, d.lastSurvey)))
+	d.lastSurvey = took
 	return nil
 }
 
@@ -190,6 +194,9 @@ func (d *Detector) verify(path netstate.Path) {
 	var servers []ejection.Server
 	for _, service := range d.servicesTo(path.To) {
 		servers = append(servers, service.On(path)...)
+	}
+	if len(servers) == 0 {
+		return // A server without a health check result has not failed a probe.
 	}
 	d.baselines.TryGo(func() error {
 		d.probes.record(path, slices.ContainsFunc(servers, func(s ejection.Server) bool { return d.cfg.Probe(s.Address()) == nil }))

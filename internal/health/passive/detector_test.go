@@ -44,6 +44,8 @@ type farm struct {
 	disabled bool
 	stopped  bool
 	probed   int
+	// stall delays the next survey.
+	stall time.Duration
 }
 
 // withFarm runs a test once the detector has watched the servers for some seconds.
@@ -104,6 +106,9 @@ func (f *farm) Waiting() (map[netstate.Path]time.Duration, error) {
 }
 
 func (f *farm) Completed() (map[netstate.Path]time.Duration, error) {
+	var stall time.Duration
+	f.locked(func() { stall, f.stall = f.stall, 0 })
+	time.Sleep(stall)
 	return f.ages(func(b behavior, age time.Duration) (time.Duration, bool) {
 		if !b.failsClients {
 			age = 0
@@ -232,4 +237,26 @@ func TestProbesAreRateLimited(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestDetectionWorksAfterTheNodeWasBusy(t *testing.T) {
+	for name, disturb := range map[string]func(*farm){
+		"late probes": func(f *farm) {
+			time.Sleep(verifyInterval - 5*time.Second)
+			f.set(behavior{probe: errTimedOut}, 0)
+			time.Sleep(3 * time.Second)
+		},
+		"a stall": func(f *farm) {
+			f.locked(func() { f.stall = 3 * time.Second })
+			time.Sleep(10 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFarm(t, make([]behavior, 2), func(f *farm) {
+				disturb(f)
+				f.set(dead, 0)
+				f.after(300*time.Millisecond, 0)
+			})
+		})
+	}
 }

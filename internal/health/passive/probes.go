@@ -13,10 +13,13 @@ import (
 // is also probed now and then while it completes handshakes.
 
 const (
-	// verifyInterval is the time between those probes, and reverifyInterval after one has failed.
+	// verifyInterval is the time between those probes, and reverifyInterval after several have failed.
 	verifyInterval, reverifyInterval = time.Minute, 10 * time.Second
 	// historyTimeout is how long the result lasts without traffic.
 	historyTimeout = time.Hour
+	// maxFailures is how many probes in a row a working path must fail to lose its trust, and to be
+	// probed less often. A busy node or server fails a few.
+	maxFailures = 5
 )
 
 // trust is what a failed probe of a path means.
@@ -32,9 +35,10 @@ const (
 )
 
 type probeResult struct {
-	at     time.Time
-	passed bool
-	trust  trust
+	at time.Time
+	// failures counts the failed probes since the last one that passed.
+	failures int
+	trust    trust
 }
 
 // probeHistory holds the last result for each path. The zero value is empty, and is safe for
@@ -59,9 +63,10 @@ func (h *probeHistory) trust(path netstate.Path) trust {
 func (h *probeHistory) record(path netstate.Path, passed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	result := probeResult{time.Now(), passed, h.results[path].trust}
+	result := probeResult{time.Now(), h.results[path].failures + 1, h.results[path].trust}
 	if passed {
 		result.trust = verified
+		result.failures = 0
 	}
 	if h.results == nil {
 		h.results = map[netstate.Path]probeResult{}
@@ -74,16 +79,17 @@ func (h *probeHistory) noteCompletion(path netstate.Path, at time.Time) (due boo
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	result, known := h.results[path]
-	switch {
-	case !known || result.passed:
+	if !known || result.failures == 0 {
 		return at.Sub(result.at) >= verifyInterval
-	case result.trust != unreachable && at.After(result.at):
+	}
+	if !at.After(result.at) {
+		return false
+	}
+	if result.trust == unverified || result.failures >= maxFailures {
 		result.trust = unreachable
 		h.results[path] = result
-		return true // The server may merely have restarted.
-	default:
-		return at.Sub(result.at) >= reverifyInterval
 	}
+	return result.failures < maxFailures || at.Sub(result.at) >= reverifyInterval
 }
 
 func (h *probeHistory) expire(now time.Time) {
