@@ -24,15 +24,16 @@ type Leases interface {
 // NewLeases returns a dedicated client for the namespace's Leases. It has no rate limit and shares
 // no connection with other clients, so their traffic cannot delay a renewal.
 //
-// It uses HTTP/1.1, where a request that times out closes its connection, so a dead connection
+// It uses HTTP/1.1, where a connection carries one request at a time, so a dead connection
 // costs one request. HTTP/2 would keep the connection until its pings fail, after 45 s in
 // client-go.
 func NewLeases(config *rest.Config, namespace string, leaseDuration time.Duration) (Leases, error) {
 	config = rest.CopyConfig(config)
 	dialer := &net.Dialer{
-		Timeout: leaseDuration / 3,
+		// A connection that is too late for its request serves a later one.
+		Timeout: maxRequestTime,
 		KeepAliveConfig: net.KeepAliveConfig{
-			Enable: true, Idle: leaseDuration, Interval: leaseDuration / 3, Count: 3,
+			Enable: true, Idle: leaseDuration, Interval: leaseDuration / 3, Count: 6,
 		},
 	}
 	// client-go shares transports between equal configurations. A custom dialer prevents that.

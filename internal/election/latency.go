@@ -13,18 +13,19 @@ import (
 const slowUpdate = 200 * time.Millisecond
 
 // TimedLeases tracks the updates in flight, so that other writers can back off before a renewal
-// times out. It is safe for concurrent use.
+// times out. It also implements Adaptive. It is safe for concurrent use.
 type TimedLeases struct {
 	Leases
 	// started maps the name of a Lease to the start of its update. An Elector sends one at a time.
 	started sync.Map
+	meter   latencyMeter
 }
 
 // Update implements Leases.
 func (l *TimedLeases) Update(ctx context.Context, lease *coordinationv1.Lease, options metav1.UpdateOptions) (*coordinationv1.Lease, error) {
 	l.started.Store(lease.Name, time.Now())
 	defer l.started.Delete(lease.Name)
-	return l.Leases.Update(ctx, lease, options) //nolint:wrapcheck // The wrapper is transparent.
+	return l.measure(ctx, lease.Name, func(ctx context.Context) (*coordinationv1.Lease, error) { return l.Leases.Update(ctx, lease, options) })
 }
 
 // Slow reports whether an update has been waiting for the API server for 200 ms.

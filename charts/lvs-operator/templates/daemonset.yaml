@@ -94,11 +94,11 @@ spec:
             resourceFieldRef:
               containerName: director
               resource: limits.memory
-        # Detects a dead API server connection after 7 s instead of 45 s.
+        # Detects a dead API server connection after 10 s instead of 45 s.
         - name: HTTP2_READ_IDLE_TIMEOUT_SECONDS
           value: "5"
         - name: HTTP2_PING_TIMEOUT_SECONDS
-          value: "2"
+          value: "5"
         {{- with .Values.apiServer }}
         {{- if .host }}
         - name: KUBERNETES_SERVICE_HOST

@@ -71,6 +71,11 @@ type Elections struct {
 	// never wait for it.
 	forwarding sync.Mutex
 
+	// configuring guards the two sources of the electors' settings.
+	configuring sync.Mutex
+	configured  election.Settings
+	minDuration time.Duration
+
 	mu     sync.Mutex
 	groups []progress
 }
@@ -88,7 +93,7 @@ type progress struct {
 // New returns the elections of the pool in env's View.
 func New(env *state.Env, cfg Config) *Elections {
 	view := env.View()
-	e := &Elections{env: env, cfg: cfg, fence: announce.NewFence(env.Clock.Boot), groups: make([]progress, len(view.Groups))}
+	e := &Elections{env: env, cfg: cfg, fence: announce.NewFence(env.Clock.Boot), groups: make([]progress, len(view.Groups)), configured: settings(view.Pool)}
 	for number, initial := range view.Groups {
 		var restored checkpoint.Group
 		if i := slices.IndexFunc(cfg.Restored, func(g checkpoint.Group) bool { return g.Group == number }); i >= 0 {
@@ -128,8 +133,37 @@ func (e *Elections) Fence() *announce.Fence { return e.fence }
 
 // Configure applies changed settings of the pool.
 func (e *Elections) Configure(pool state.Pool) {
+	e.configuring.Lock()
+	defer e.configuring.Unlock()
+	e.configured = settings(pool)
+	e.applySettings()
+}
+
+// adaptDuration extends the lease duration while the API server is too slow for the configured one.
+func (e *Elections) adaptDuration() {
+	leases, adaptive := e.cfg.Leases.(election.Adaptive)
+	if !adaptive {
+		return
+	}
+	e.configuring.Lock()
+	defer e.configuring.Unlock()
+	before := e.leaseDuration()
+	e.minDuration = leases.MinDuration()
+	if e.leaseDuration() != before {
+		e.env.Log.Warn("Adapting the Lease duration to the API server's latency", "duration", e.leaseDuration(), "configured", e.configured.LeaseDuration)
+		e.applySettings()
+	}
+}
+
+func (e *Elections) leaseDuration() time.Duration {
+	return max(e.configured.LeaseDuration, e.minDuration)
+}
+
+func (e *Elections) applySettings() {
+	s := e.configured
+	s.LeaseDuration = e.leaseDuration()
 	for _, elector := range e.electors {
-		elector.Configure(settings(pool))
+		elector.Configure(s)
 	}
 }
 

@@ -33,6 +33,7 @@ type Fitness struct {
 // SetFitness passes the standing of this director and its peers to the electors, and publishes
 // this director's.
 func (e *Elections) SetFitness(f Fitness) {
+	e.adaptDuration()
 	view, set := e.env.View(), e.env.Peers()
 	spread := election.Distribution{Pool: view.Pool.Name}
 	for _, g := range view.Groups {
