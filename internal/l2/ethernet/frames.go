@@ -1,6 +1,9 @@
 package ethernet
 
-import "net/netip"
+import (
+	"encoding/binary"
+	"net/netip"
+)
 
 // Gratuitous returns the frames that announce to all hosts that vip is at mac. For IPv4 it returns
 // a request and a reply, because some stacks accept only one of them (RFC 5227, 3). The reply
@@ -58,6 +61,13 @@ func Directed(mac MAC, vip, neighbor netip.Addr, neighborMAC MAC) []byte {
 	return p.Encode()
 }
 
+// ProbeMAC is the target hardware address of the ARP requests of Request. Hosts ignore that field.
+// Like ProbeFlowLabel, it keeps the kernel of a stopped director from answering, so it must not change.
+var ProbeMAC = MAC{0x02, 0x4c, 0x56, 0x53, 0, 2}
+
+// ProbeFlowLabel is the flow label of the solicitations of Request.
+const ProbeFlowLabel = 0x4c56
+
 // Request returns a broadcast ARP request or a multicast neighbor solicitation for target. If from
 // is the zero Addr, the request has no sender address and updates no cache.
 func Request(mac MAC, from, target netip.Addr) []byte {
@@ -67,7 +77,7 @@ func Request(mac MAC, from, target netip.Addr) []byte {
 		}
 		return ARP{
 			Destination: Broadcast, Source: mac, Op: ARPRequest,
-			SenderMAC: mac, SenderIP: from, TargetIP: target,
+			SenderMAC: mac, SenderIP: from, TargetMAC: ProbeMAC, TargetIP: target,
 		}.Encode()
 	}
 	group := SolicitedNode(target)
@@ -78,7 +88,9 @@ func Request(mac MAC, from, target netip.Addr) []byte {
 	if from.IsValid() {
 		p.From, p.LinkLayer = from, mac
 	}
-	return p.Encode()
+	frame := p.Encode()
+	binary.BigEndian.PutUint16(frame[HeaderLen+2:], ProbeFlowLabel)
+	return frame
 }
 
 // SourceFor selects the source address of a request for target: an address in the target's subnet,

@@ -33,9 +33,6 @@ var (
 // maxElements bounds each set. While a SYN flood fills the set of clients, only some SYNs are recorded.
 const maxElements = 1 << 15
 
-// dynsetDelete is NFT_DYNSET_OP_DELETE (Linux 5.4).
-const dynsetDelete = 2
-
 func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
 	key := []nftables.SetDatatype{f.AddressType, nftables.TypeInetService, f.AddressType}
 	if s == clients {
@@ -46,13 +43,10 @@ func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
 	return created
 }
 
-// contains matches if the loaded key is in the set.
-func (s set) contains(f nft.Family) []expr.Any { return nft.InSet(s.name + f.Version) }
+func (s set) of(f nft.Family) string { return s.name + f.Version }
 
-// change adds, renews or deletes the loaded key.
-func (s set) change(f nft.Family, operation uint32) []expr.Any {
-	return []expr.Any{&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: s.name + f.Version, Operation: operation}}
-}
+// contains matches if the loaded key is in the set.
+func (s set) contains(f nft.Family) []expr.Any { return nft.InSet(s.of(f)) }
 
 // Offsets in the TCP header.
 const sourcePort, destPort, tcpFlags = 0, 2, 13
@@ -109,12 +103,12 @@ func (p packet) loadRoutedPath() []expr.Any {
 }
 
 func recordSYN(f nft.Family, path []expr.Any) []expr.Any {
-	return nft.Concat(path, waiting.change(f, unix.NFT_DYNSET_OP_ADD))
+	return nft.Concat(path, nft.AddToSet(waiting.of(f)))
 }
 
 func recordCompletion(f nft.Family, path []expr.Any) []expr.Any {
 	return nft.Concat(
-		path, waiting.change(f, dynsetDelete), path, completed.change(f, unix.NFT_DYNSET_OP_UPDATE), path, skipped.change(f, unix.NFT_DYNSET_OP_ADD))
+		path, nft.DeleteFromSet(waiting.of(f)), path, nft.UpdateSet(completed.of(f)), path, nft.AddToSet(skipped.of(f)))
 }
 
 // afterIPVS returns the chains of a director. It sees no replies, so a handshake is complete when
@@ -135,9 +129,9 @@ func (p packet) clientRules() []nft.Rule {
 	f, client, path := p.Family, p.loadEndpoint(p.Source, sourcePort), p.loadRoutedPath()
 	return []nft.Rule{
 		f.Rule("SYN", p.flagsAre(nft.TCPSYN|nft.TCPACK, nft.TCPSYN),
-			path, nft.Not(skipped.contains(f)), client, clients.change(f, unix.NFT_DYNSET_OP_ADD), recordSYN(f, path)),
+			path, nft.Not(skipped.contains(f)), client, nft.AddToSet(clients.of(f)), recordSYN(f, path)),
 		f.Rule("ACK", p.flagsAre(nft.TCPSYN|nft.TCPRST|nft.TCPPSH, 0),
-			client, clients.contains(f), client, clients.change(f, dynsetDelete), recordCompletion(f, path)),
+			client, clients.contains(f), client, nft.DeleteFromSet(clients.of(f)), recordCompletion(f, path)),
 	}
 }
 

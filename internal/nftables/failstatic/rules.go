@@ -1,0 +1,122 @@
+package failstatic
+
+import (
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// Lifetime is the longest time for which a kernel answers without its director.
+const Lifetime = 4 * time.Hour
+
+// set is a kind of set whose elements the kernel expires.
+type set struct {
+	name    string
+	timeout time.Duration
+}
+
+var (
+	// armed holds the VIPs that this director was the last to announce.
+	armed = set{"armed", Lifetime}
+	// requested holds the VIP and the sender of each request. Most hosts retry after 1 or 2 s.
+	requested = set{"requested", 5 * time.Second}
+	// unanswered holds the VIPs with a repeated request, so that other hosts need not wait.
+	unanswered = set{"unanswered", time.Minute}
+)
+
+func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
+	key := f.AddressType
+	if s == requested {
+		key = nftables.MustConcatSetType(f.AddressType, nftables.TypeEtherAddr)
+	}
+	created := f.NewSet(table, s.name, key)
+	created.Dynamic = true
+	created.HasTimeout = true
+	created.Timeout = s.timeout
+	return created
+}
+
+func (s set) of(f nft.Family) string { return s.name + f.Version }
+
+var (
+	ingressChain = nft.ChainSpec{Name: "ingress", Hook: nftables.ChainHookIngress}
+	// Each family has one of these.
+	classifyChain = nft.ChainSpec{Name: "classify"}
+	requestChain  = nft.ChainSpec{Name: "request"}
+	replyChain    = nft.ChainSpec{Name: "reply"}
+)
+
+func describe(s Settings) nft.Table {
+	table := tableOf(s.Interface)
+	ingress := ingressChain.In(table,
+		nft.NewRule("IPv4", nft.MetaIs(expr.MetaKeyPROTOCOL, uint16Bytes(unix.ETH_P_IP)), nft.Accept()),
+		// The frame's own type excludes the interface's VLANs.
+		nft.NewRule("ICMPv6", nft.ProtocolIs(unix.IPPROTO_ICMPV6), etherType.Is(uint16Bytes(unix.ETH_P_IPV6)...), classifyChain.For(nft.IPv6).Goto()),
+		nft.NewRule("ARP", etherType.Is(uint16Bytes(unix.ETH_P_ARP)...), classifyChain.For(nft.IPv4).Goto()))
+	ingress.Chain.Device = s.Interface
+	// An existing chain may be attached to an earlier device of this name.
+	t := nft.Table{Unused: []*nftables.Chain{ingress.Chain}, Chains: []nft.Chain{
+		ingress,
+		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP()...)...),
+		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
+		requestChain.For(nft.IPv4).In(table, awaitRepetition(s, nft.IPv4, arpTargetIP)...),
+		requestChain.For(nft.IPv6).In(table, awaitRepetition(s, nft.IPv6, ndpTarget)...),
+		replyChain.For(nft.IPv4).In(table, replyByARP(s)...),
+		replyChain.For(nft.IPv6).In(table, replyByNDP(s)...),
+	}}
+	for _, f := range nft.Families {
+		for _, kind := range []set{armed, requested, unanswered} {
+			t.Sets = append(t.Sets, nft.Set{Set: kind.in(table, f)})
+		}
+	}
+	t.AssignSetIDs()
+	return t
+}
+
+func ignoreOthers(s Settings) []nft.Rule {
+	return []nft.Rule{
+		nft.NewRule("reflected by the network", etherSource.Is(s.MAC[:]...), nft.Accept()),
+		nft.NewRule("for another host", nft.MetaIs(expr.MetaKeyPKTTYPE, []byte{unix.PACKET_OTHERHOST}), nft.Accept()),
+	}
+}
+
+func classifyARP() []nft.Rule {
+	vips := armed.of(nft.IPv4)
+	return []nft.Rule{
+		nft.NewRule("not for an armed VIP", nft.Not(arpTargetIP.In(vips)), nft.Accept()),
+		nft.NewRule("announced by another host", arpSenderIP.In(vips), arpSenderIP.Load(), nft.DeleteFromSet(vips), nft.Accept()),
+		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]...), nft.Accept()),
+		nft.NewRule("request", arpOperation.Is(0, byte(ethernet.ARPRequest)), requestChain.For(nft.IPv4).Goto()),
+	}
+}
+
+func classifyNDP() []nft.Rule {
+	vips := armed.of(nft.IPv6)
+	request := requestChain.For(nft.IPv6).Goto()
+	return []nft.Rule{
+		nft.NewRule("from another network", nft.Not(hopLimit.Is(255)), nft.Accept()),
+		nft.NewRule("not for an armed VIP", nft.Not(ndpTarget.In(vips)), nft.Accept()),
+		nft.NewRule("announced by another host", ndpType.Is(byte(ethernet.NDPAdvertisement), 0), ndpTarget.Load(), nft.DeleteFromSet(vips), nft.Accept()),
+		nft.NewRule("no solicitation", nft.Not(ndpType.Is(byte(ethernet.NDPSolicitation), 0)), nft.Accept()),
+		nft.NewRule("probe of a director", flowLabel.Is(uint16Bytes(ethernet.ProbeFlowLabel)...), nft.Accept()),
+		nft.NewRule("duplicate address detection", ipSource.Is(ethernet.Unspecified6.AsSlice()...), nft.Accept()),
+		nft.NewRule("request without options", payloadLength.Is(0, ndpLength), request),
+		nft.NewRule("request with a MAC address", payloadLength.Is(0, ndpLength+optionLength), optionHeader.Is(sourceMACOption, 1), request),
+	}
+}
+
+func awaitRepetition(s Settings, f nft.Family, target nft.Field) (rules []nft.Rule) {
+	for _, mac := range s.Directors {
+		rules = append(rules, nft.NewRule("from a director", etherSource.Is(mac[:]...), nft.Accept()))
+	}
+	request := target.LoadWith(etherSource)
+	return append(rules,
+		nft.NewRule("repeated", request, nft.InSet(requested.of(f)), target.Load(), nft.AddToSet(unanswered.of(f))),
+		nft.NewRule("no process answers", target.In(unanswered.of(f)), nft.Counter(), replyChain.For(f).Goto()),
+		nft.NewRule("leave it to the processes", request, nft.UpdateSet(requested.of(f))))
+}

@@ -1,0 +1,136 @@
+// Package failstatic makes a director's kernel answer ARP and NDP for VIPs when no process does.
+//
+// A host repeats a request only if it got no reply, so the rules answer the second request. That
+// needs no heartbeat from the process, and keeps the kernel silent while any other director answers.
+// rules.go decides when to reply, and replies.go turns a request into its reply.
+package failstatic
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/nftables"
+
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// TablePrefix is followed by the name of the interface.
+const TablePrefix = "lvs-operator-failstatic-"
+
+// Settings describe an announcement interface.
+type Settings struct {
+	Interface string
+	Index     int
+	MAC       ethernet.MAC
+	// Routers are the addresses whose neighbor advertisements have the router flag.
+	Routers []netip.Addr
+	// Directors get no replies, because earlier versions do not mark their probes.
+	Directors []ethernet.MAC
+}
+
+// Tables manages the table of each announcement interface of a network namespace.
+type Tables nft.Namespace
+
+func tableOf(link string) *nftables.Table {
+	return &nftables.Table{Name: TablePrefix + link, Family: nftables.TableFamilyNetdev}
+}
+
+func (t Tables) write(link string, fill func(*nftables.Conn) error) error {
+	conn, err := nft.Namespace(t).Connect()
+	if err == nil {
+		err = fill(conn)
+	}
+	if err == nil {
+		err = conn.Flush()
+	}
+	if err != nil {
+		return fmt.Errorf("writing the nftables table %s: %w", tableOf(link).Name, nft.WrapUnsupported(err))
+	}
+	return nil
+}
+
+// Install creates the table or replaces its rules. Armed VIPs stay armed.
+func (t Tables) Install(s Settings) error {
+	return t.write(s.Interface, func(conn *nftables.Conn) error {
+		conn.AddTable(tableOf(s.Interface))
+		return describe(s).Queue(conn)
+	})
+}
+
+// Arm lets the kernel answer for VIPs until the lifetime has passed or another host announces them.
+// A lifetime of 0 disarms them.
+func (t Tables) Arm(link string, vips []netip.Addr, lifetime time.Duration) error {
+	return t.write(link, func(conn *nftables.Conn) error {
+		for _, f := range nft.Families {
+			var keys, renewed []nftables.SetElement
+			for _, vip := range vips {
+				if f.Contains(vip) {
+					keys = append(keys, nftables.SetElement{Key: vip.AsSlice()})
+				}
+				if f.Contains(vip) && lifetime > 0 {
+					renewed = append(renewed, nftables.SetElement{Key: vip.AsSlice(), Timeout: lifetime})
+				}
+			}
+			// Only a deletion resets a timeout, and it fails for an element that does not exist.
+			set := armed.in(tableOf(link), f)
+			if err := errors.Join(nft.QueueElements(conn, set, nil, keys), nft.QueueElements(conn, set, keys, renewed)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Armed lists the VIPs that are armed on an interface.
+func (t Tables) Armed(link string) (vips []netip.Addr, err error) {
+	conn, done, err := nft.Namespace(t).Session()
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	for _, f := range nft.Families {
+		set := armed.in(tableOf(link), f)
+		if !nft.HasSet(conn, set) {
+			continue
+		}
+		elements, err := conn.GetSetElements(set)
+		if err != nil {
+			return nil, fmt.Errorf("reading the nftables table %s: %w", set.Table.Name, err)
+		}
+		for _, element := range elements {
+			vips = append(vips, nft.ParseAddress(element.Key))
+		}
+	}
+	return vips, nil
+}
+
+// Interfaces lists the interfaces that have a table. A kernel without nftables has none.
+func (t Tables) Interfaces() (links []string) {
+	conn, err := nft.Namespace(t).Connect()
+	if err != nil {
+		return nil
+	}
+	tables, _ := conn.ListTablesOfFamily(nftables.TableFamilyNetdev)
+	for _, table := range tables {
+		if link, ours := strings.CutPrefix(table.Name, TablePrefix); ours {
+			links = append(links, link)
+		}
+	}
+	return links
+}
+
+// Remove deletes the table of an interface, if it exists.
+func (t Tables) Remove(link string) error {
+	if !slices.Contains(t.Interfaces(), link) {
+		return nil
+	}
+	return t.write(link, func(conn *nftables.Conn) error {
+		conn.DelTable(tableOf(link))
+		return nil
+	})
+}
