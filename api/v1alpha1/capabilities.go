@@ -12,3 +12,11 @@ const CapabilityServiceDNAT Capability = "ServiceDNAT"
 
 // CapabilityPortRanges means that ports with an endPort are forwarded as ranges.
 const CapabilityPortRanges Capability = "PortRanges"
+
+// CapabilityFailStatic means that a director's election ignores the ARP and NDP replies that the
+// kernel of a stopped director sends. No kernel sends them unless all directors of the pool list it.
+const CapabilityFailStatic Capability = "FailStatic"
+
+// CapabilityDeliveryProbe means that a node's forwarding rules answer the probe with which directors
+// verify that the rules exist.
+const CapabilityDeliveryProbe Capability = "DeliveryProbe"

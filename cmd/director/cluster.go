@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/features"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -26,6 +27,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/bgp/speaker"
 	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/natcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
@@ -46,6 +48,7 @@ type cluster struct {
 	director *director.Director
 	nat      *natcheck.Checker
 	leases   election.TimedLeases
+	repairs  *ctrlmanager.Repairs
 	// live reads from the API server, bypassing caches.
 	live client.Client
 	// notifications posts to the pool's spec.notify.url.
@@ -71,7 +74,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 	api.Config.QPS, api.Config.Burst = 50, 100
 	c := &cluster{
 		options: o, api: api, notifications: notify.New(log), apiServer: api.Addresses(o.apiServer),
-		changed: wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal(),
+		changed: wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal(), repairs: ctrlmanager.NewRepairs(log),
 	}
 	if c.live, err = api.NewClient(); err != nil {
 		return nil, err
@@ -85,7 +88,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		Instance:              o.podUID,
 		Namespace:             o.namespace,
 		Kernel:                kernelOf(k),
-		Network:               director.Network{Announcer: announcerFactory(k)},
+		Network:               director.Network{Announcer: announcerFactory(k), FailStatic: k.FailStatic(), Delivers: checks.ProbeDelivery},
 		Leases:                &c.leases,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
@@ -200,7 +203,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 	}
 	c.planner.Store(planner)
 	c.siteChanged.Notify()
-	return nil
+	return mgr.Add(c.repairs.Events(mgr.GetClient(), recorder, &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}))
 }
 
 // busy reports whether status writes must yield to programming or to a Lease renewal.

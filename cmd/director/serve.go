@@ -14,7 +14,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/inspect"
+	"github.com/lvs-operator/lvs-operator/internal/director/repair"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
@@ -44,7 +46,18 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	}
 	detector := cluster.director.Plans.NewDetector(client.Guard.Handshakes(), func() []netip.Addr { return cluster.director.Local().Own })
 	detector.Register(metrics.Registry, "lvs_director")
+	cluster.director.Plans.Worker.SetRepaired(cluster.repairs.Report)
+	repairer := &repair.Repairer{
+		Director: director.Repairs{Director: cluster.director}, Delivery: client.Delivery, Verify: cluster.director.MayTakeOver,
+		Node: client, Digests: client.IPVS().Digests, SyncStopped: client.Syncer.SyncStopped,
+		Report: cluster.repairs.Report, Log: slog.New(logging.WithoutRepeats(log.Handler())),
+	}
 	group, ctx := errgroup.WithContext(ctx)
+	changes := drift.Watch(ctx, 0, repair.Concerns)
+	group.Go(func() error {
+		repairer.Run(ctx, changes)
+		return nil
+	})
 	group.Go(func() error { detector.Run(ctx); return nil })
 	group.Go(func() error { cluster.nat.Run(ctx); return nil })
 	// The director reports its last role change after ctx has ended.

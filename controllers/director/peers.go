@@ -186,6 +186,8 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 		Impaired:      impaired(director),
 		KernelAnswers: meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionKernelAnswers),
 		Cold:          cold(director),
+		// A new Director has no status yet.
+		LacksFailStatic: director.Status.Version != "" && !slices.Contains(director.Status.Capabilities, v1alpha1.CapabilityFailStatic),
 	}
 }
 

@@ -83,7 +83,7 @@ func TestStatusListsPreparedPods(t *testing.T) {
 			{UID: "uid-web", Namespace: "shop", Name: "web", Sandbox: "sandbox-uid-web", Addresses: []string{"192.0.2.1"}},
 		},
 		Counts:       &v1alpha1.RealServerNodeCounts{Pods: 2, Prepared: 1},
-		Capabilities: []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges},
+		Capabilities: []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityDeliveryProbe},
 		Conditions: []metav1.Condition{{
 			Type: "Ready", Status: "False", Reason: "NotPrepared", LastTransitionTime: metav1.NewTime(f.now.Local()),
 			Message: "1 of 2 pods lack a VIP: shop/slow (it is ignored)",

@@ -65,7 +65,7 @@ func (in *inputs) read(ctx context.Context, reader client.Reader, podFilter ...c
 	}
 	in.pods, in.servers, in.directors = pods.Items, servers.Items, directors.Items
 	// Forwarding a range is harmless if a director sends only its first port.
-	in.capabilities = append(sharedCapabilities(in.directors), v1alpha1.CapabilityPortRanges)
+	in.capabilities = append(sharedCapabilities(in.directors), v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityDeliveryProbe)
 	in.dropRemovedPools(ctx)
 	if err := in.readClaims(ctx, reader); err != nil {
 		return err

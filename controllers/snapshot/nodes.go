@@ -160,7 +160,7 @@ func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) node
 	change := nodeChange{
 		// The node's addresses affect all workloads, because plans may identify nodes by address.
 		allWorkloads: !slices.Equal(old.host.addrs, info.host.addrs) || old.problem != info.problem || old.serviceDNAT != info.serviceDNAT ||
-			old.portRanges != info.portRanges,
+			old.portRanges != info.portRanges || old.deliveryProbe != info.deliveryProbe,
 		forwarded: symmetricDifference(old.forwarded, info.forwarded),
 		pods:      symmetricDifference(old.pods, info.pods),
 	}
@@ -286,6 +286,7 @@ func (n *NodeStore) agentNodes() map[string]plan.Node {
 			n.planNodes[name] = plan.Node{
 				Addresses: agent.host.addrs, Internal: n.nodes[name].internal,
 				Forwards: agent.forwarded, Pods: agent.pods, Problem: agent.problem, ServiceDNAT: agent.serviceDNAT, PortRanges: agent.portRanges,
+				DeliveryProbe: agent.deliveryProbe,
 			}
 		}
 	}

@@ -131,7 +131,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	bgpPeers := set.routing(in.Routing)
 	status := v1alpha1.DirectorStatus{
 		KubeProxyMode:       in.KubeProxyMode,
-		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges},
+		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic},
 		Conditions:          set.conditions,
 		Interface:           in.Interface,
 		MAC:                 in.MAC,

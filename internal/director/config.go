@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/arming"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
@@ -55,6 +56,10 @@ type Network struct {
 	Prober   func(link string, clock func() time.Duration) LinkProber
 	Connect  selfcheck.Connect
 	Firewall selfcheck.Firewall
+	// FailStatic lets the kernel answer ARP and NDP when no process does. Nil disables that.
+	FailStatic arming.Kernel
+	// Delivers probes a node's rules for its pods. Nil disables that.
+	Delivers checks.DeliveryProbe
 }
 
 // Config configures a Director. Its callbacks must not block.

@@ -60,6 +60,8 @@ type shared struct {
 	passwords atomic.Pointer[map[string][]byte]
 	// Urgent is held during first announcements. Bulk work waits for it.
 	Urgent wakeup.Gate
+	// MayTakeOver is notified when the director suspects the active one, and when it becomes active.
+	MayTakeOver wakeup.Signal
 }
 
 // needsMarks reports whether IPVS services need firewall marks, so that kube-proxy does not delete them.
@@ -94,7 +96,7 @@ type Director struct {
 func New(cfg Config) *Director {
 	cfg = withDefaults(cfg)
 	d := &Director{
-		shared:      shared{cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics)},
+		shared:      shared{cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics), MayTakeOver: wakeup.NewSignal()},
 		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),

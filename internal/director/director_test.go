@@ -312,7 +312,7 @@ func TestFlushedGuardIsRestoredImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
 		p.node.fake.FlushGuard()
-		p.node.guard <- struct{}{}
+		Repairs{p.Director}.RepairNode()
 		advance(time.Second)
 		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
 	})

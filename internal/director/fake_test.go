@@ -176,7 +176,6 @@ type fakeNode struct {
 	watchers  map[string]chan netdev.Link
 	// linkUpdates delivers later states of the link.
 	linkUpdates chan netdev.Link
-	guard       chan struct{}
 	ipvs        bool
 	// slow is how long Facts takes.
 	slow  time.Duration
@@ -212,7 +211,7 @@ func newNode(number byte) *fakeNode {
 	return &fakeNode{
 		Faulty: kerneltest.NewFaulty(fake, errBroken), fake: fake, ipvs: true,
 		secondary: map[string]netdev.Link{}, watchers: map[string]chan netdev.Link{},
-		linkUpdates: make(chan netdev.Link, 16), guard: make(chan struct{}, 1), routes: make(chan struct{}, 1),
+		linkUpdates: make(chan netdev.Link, 16), routes: make(chan struct{}, 1),
 		link: netdev.Link{
 			Name: "eth0", Index: 424242, Up: true, Running: true, MAC: net.HardwareAddr{2, 0, 0, 0, 0, number},
 			Addresses: []netip.Prefix{netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 168, 11, number}), 24)},
@@ -273,8 +272,6 @@ func (n *fakeNode) WatchLink(ctx context.Context, name string) (<-chan netdev.Li
 	}()
 	return out, nil
 }
-
-func (n *fakeNode) WatchGuard(context.Context) (<-chan struct{}, error) { return n.guard, nil }
 
 func (n *fakeNode) WatchRoutes(context.Context) (<-chan struct{}, error) { return n.routes, nil }
 

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/arming"
 	"github.com/lvs-operator/lvs-operator/internal/director/arpprobe"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
@@ -22,7 +23,8 @@ import (
 // link holds the parts that exist once for each announcement interface. It is immutable.
 type link struct {
 	name string
-	// monitor and prober keep their state when a change of the pool's settings restarts the link.
+	// armer, monitor and prober keep their state when a change of the pool's settings restarts the link.
+	armer   *arming.Armer
 	monitor *l2.Monitor
 	// prober runs only on the primary, and silence only on the others.
 	prober    *arpprobe.Prober
@@ -50,8 +52,14 @@ func (s *session) newLink(name string) (link, error) {
 	}
 	l := s.links.named(name)
 	if l.name == "" {
+		armer := arming.New(s.env, s.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
+		l.armer = armer
 		l.monitor = l2.NewMonitor(s.env, l2.Config{
-			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced, OnClaim: s.metrics.claims.Inc,
+			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced,
+			OnClaim: func(vip netip.Addr) {
+				s.metrics.claims.Inc()
+				armer.Claimed(vip)
+			},
 		})
 		l.prober = arpprobe.New(s.env, arpprobe.Config{
 			Interface: name, Representative: s.vips.Representative, Plans: s.Plans.Worker.Plans, Report: s.elections.SetProbeResult,
@@ -60,7 +68,7 @@ func (s *session) newLink(name string) (link, error) {
 	l.name, l.announcer, l.network = name, announcer, s.cfg.Network.Prober(name, s.env.Clock.Boot)
 	l.silence = &arpprobe.Silence{Env: s.env, Interface: name, Plans: s.Plans.Worker.Plans, Present: l.network.Present}
 	l.checks = &checks.Link{
-		Network: l.network, Connect: s.cfg.Network.Connect, Firewall: s.firewall.FindChain,
+		Network: l.network, Delivers: s.cfg.Network.Delivers, Connect: s.cfg.Network.Connect, Firewall: s.firewall.FindChain,
 		Origin: func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
 	}
 	return l, nil
@@ -84,6 +92,9 @@ func (s *session) startLink(ctx context.Context, l link, primary bool) (stop fun
 	wg.Go(func() {
 		s.advertiserStopped(ctx, s.vips.On(l.name).Run(ctx, l.monitor.Advertiser(l.announcer, l.network)))
 	})
+	if s.cfg.Network.FailStatic != nil {
+		wg.Go(func() { s.advertiserStopped(context.WithoutCancel(ctx), s.vips.On(l.name).Run(ctx, l.armer)) })
+	}
 	wg.Go(func() { watcher.Run(ctx) })
 	wg.Go(func() { l.network.MonitorLiveness(ctx) })
 	return func() {

@@ -132,8 +132,8 @@ func TestNodeIsPreparedForLocalPods(t *testing.T) {
 			node, _ := n.fake.Node()
 			return node.Links
 		}
-		prepareAgain := func() []string {
-			n.guard <- struct{}{} // This triggers Prepare.
+		prepareAgain := func(d *Director) []string {
+			Repairs{d}.RepairNode() // This triggers Prepare.
 			advance(time.Second)
 			return prepared()
 		}
@@ -159,19 +159,19 @@ func TestNodeIsPreparedForLocalPods(t *testing.T) {
 		second := start(t, "lb-1", n, l, dir)
 		second.Join(pool())
 		advance(time.Second)
-		if got := prepareAgain(); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
+		if got := prepareAgain(second.Director); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
 			t.Errorf("after a restart prepared %v", got)
 		}
 		// A draining server keeps its link until its connections have ended.
 		n.fake.SetConnections(destinationOf(vip1, rs2), netstate.Connections{Active: 1})
 		planWith(second, []netip.Addr{rs1}, "veth-b")
 		advance(time.Second)
-		if got := prepareAgain(); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
+		if got := prepareAgain(second.Director); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
 			t.Errorf("prepared %v while a server drains", got)
 		}
 		n.fake.SetConnections(destinationOf(vip1, rs2), netstate.Connections{})
 		advance(2 * time.Second)
-		if got := prepareAgain(); !slices.Equal(got, []string{"veth-b"}) {
+		if got := prepareAgain(second.Director); !slices.Equal(got, []string{"veth-b"}) {
 			t.Errorf("at the end prepared %v", got)
 		}
 	})

@@ -5,15 +5,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 func TestMissingModuleReachesWorkerAndStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
 		facts := p.Status().Facts
-		facts.Missing = []kmod.Missing{{Name: kernel.GuardModule}}
+		facts.Missing = []kmod.Missing{{Name: programmer.GuardModule}}
 		p.current().preparer.Record(facts, nil)
 		advance(time.Second)
 		if got := p.node.fake.State(); len(got.Guard) > 0 || len(got.Services) == 0 {
@@ -40,7 +40,7 @@ func TestIPVSLoadedDuringPrepareIsNoticed(t *testing.T) {
 			return kernelWorks
 		})
 		setIPVS(false)
-		p.node.guard <- struct{}{} // This makes the director read the facts.
+		Repairs{p.Director}.RepairNode() // This makes the director read the facts.
 		advance(3 * time.Second)
 		if status := p.Status(); !status.Facts.IPVS || status.Err != nil {
 			t.Errorf("IPVS is reported as available: %t, error %v", status.Facts.IPVS, status.Err)

@@ -173,3 +173,8 @@ func (n *fakeNode) Networks(context.Context) (all netstate.Networks, _ error) {
 	}
 	return all, nil
 }
+
+// AddNodes receives all routes that the process knows.
+func (n *fakeNode) AddNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr) error {
+	return n.SetNodes(ctx, nodes)
+}

@@ -32,7 +32,7 @@ func TestKernelTimeoutsMoveVIPsOnlyIfPersistent(t *testing.T) {
 					return kernelFails
 				})
 				if tc.guardDeleted {
-					first.node.guard <- struct{}{}
+					Repairs{first.Director}.RepairNode()
 				}
 				<-timedOut
 				advance(tc.lasts)

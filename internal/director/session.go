@@ -85,7 +85,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 	})
 	s.elections = roles.New(s.env, roles.Config{
 		Leases: cfg.Leases, Namespace: cfg.Namespace, Instance: cfg.Instance, Restored: restored.GroupsOf(pool), Gossip: s.gossip,
-		BeforeRole: s.relay.UpdateRole, SetLeader: s.vips.SetLeader, RequestProbe: s.links.requestProbe, Persist: sh.store.Changed,
+		BeforeRole: s.relay.UpdateRole, SetLeader: s.vips.SetLeader, RequestProbe: s.onSuspicion, Persist: sh.store.Changed,
 		OnTransition: s.onTransition, OnDamping: s.onDamping,
 	})
 	s.candidacy = &candidacy{env: s.env, plans: sh.Plans, answeringPeer: s.elections.AnsweringPeer}
@@ -235,7 +235,15 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 	}
 }
 
+func (s *session) onSuspicion() {
+	s.links.requestProbe()
+	s.MayTakeOver.Notify()
+}
+
 func (s *session) onTransition(t roles.Transition) {
+	if t.Active {
+		s.MayTakeOver.Notify()
+	}
 	s.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
 	s.metrics.transitions.WithLabelValues(t.Reason).Inc()
 	s.cfg.Log.Info("Changed role", "pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap)

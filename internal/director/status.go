@@ -126,6 +126,9 @@ func (d *Director) Status() Status {
 		status.Secondary = append(status.Secondary, SecondaryLink{Name: name, MAC: view.Link(name).MAC, Networks: networks})
 	}
 	status.Routes, status.DifferingTables = *s.routes.Status(), s.health.Differing()
+	// The node's addresses are still unknown. If all directors restarted and reported none, no node
+	// with pods would count as adjacent.
+	status.RolePending = errors.Is(view.Host.Err, state.ErrPending)
 	s.describeRoles(view, &status)
 	return status
 }

@@ -23,7 +23,7 @@ const (
 	UDP  Type = "UDP"
 	ICMP Type = "ICMP"
 	// Node checks that the node of a pod is reachable. Plans add it for pods that are reached
-	// through their nodes.
+	// through their nodes. Target.Server, if set, is where the node's rules answer a probe.
 	Node Type = "Node"
 	// RemoteNode is like Node, for a node behind a router.
 	RemoteNode Type = "RemoteNode"

@@ -15,6 +15,7 @@ package kernel
 
 import (
 	"hash/maphash"
+	"sync"
 	"sync/atomic"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -23,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/undo"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
@@ -42,6 +44,10 @@ type Client struct {
 	seed    maphash.Seed
 	// uplinks are the announcement interfaces, or nil until Prepare has run.
 	uplinks atomic.Pointer[[]string]
+
+	prepareMu sync.Mutex
+	// prepared is the argument of the last Prepare, if that succeeded.
+	prepared *netstate.Node
 }
 
 // New opens a namespace without changing it. IPVS need not be loaded yet.

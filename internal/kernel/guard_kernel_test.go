@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -259,18 +258,9 @@ func TestTheGuardIsRepairedAfterAFlush(t *testing.T) {
 	l := newLab(t)
 	want := l.program(guarded, web4)
 	l.director.ServeTCP("[::]:8080", "host port")
-	flushed, err := l.kernel.Guard.WatchGuard(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
 	conn := dialNFT(t, l.director)
 	conn.FlushRuleset()
 	flush(t, conn)
-	select {
-	case <-flushed:
-	case <-time.After(time.Minute):
-		t.Fatal("WatchGuard did not signal the flush")
-	}
 	wantCounts(t, count(t, l.client, "tcp", vip4+":8080", 1), map[string]int{"host port": 1})
 
 	// Prepare alone restores the complete guard.

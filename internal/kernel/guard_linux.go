@@ -19,9 +19,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// GuardModule is the module without which there is no guard.
-const GuardModule = string(nft.ModuleNFTables)
-
 var errNotPrepared = fmt.Errorf("%w: the guard was not prepared", netns.ErrUnsupported)
 
 // Guard keeps the director's nftables table (package guard) in line with the settings of several
@@ -293,11 +290,6 @@ func (g *Guard) applyAll(ctx context.Context, changes []netstate.GuardChange) []
 	}
 	return errs
 }
-
-// WatchGuard signals that the table was deleted, for example by `nft flush ruleset`. The caller
-// should then call Client.Prepare and reconcile every key. Signals are coalesced. The channel is
-// closed when ctx ends or the subscription fails, so audits remain necessary.
-func (g *Guard) WatchGuard(ctx context.Context) (<-chan struct{}, error) { return g.nft.Watch(ctx) }
 
 // Handshakes returns an observer of the TCP connections that IPVS forwards.
 func (g *Guard) Handshakes() *handshakes.Observer { return g.nft.Handshakes() }

@@ -7,11 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
-
-// NATModules are the modules that the guard needs for the forwarding method NAT.
-var NATModules = nft.Modules{nft.ModuleNFTables, nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains, nft.ModuleMasq}
 
 // SetTranslation passes the NAT destinations and gateways of all VIPs to the guard. While the guard
 // is disabled or unprepared, it only stores them. Until the first call, an earlier process's apply.

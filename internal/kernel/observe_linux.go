@@ -35,7 +35,8 @@ func (c *Client) audit(ctx context.Context) (map[netstate.Key]*keyIndex, error) 
 	if err != nil {
 		return nil, err
 	}
-	services, err := c.table.Services(ctx, func(k netstate.Key) bool { return keys[k] != nil })
+	// A known service stays ours when another program deletes its address.
+	services, err := c.table.Services(ctx, func(k netstate.Key) bool { return keys[k] != nil || len(c.index.get(k).services) > 0 })
 	if err != nil && !errors.Is(err, ipvs.ErrNoIPVS) {
 		return nil, err
 	}

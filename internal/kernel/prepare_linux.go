@@ -2,7 +2,6 @@ package kernel
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -16,6 +15,9 @@ import (
 //
 // A flushed guard is rebuilt with entries for the VIPs and services that the kernel has.
 func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
+	c.prepareMu.Lock()
+	defer c.prepareMu.Unlock()
+	c.prepared = nil
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -55,17 +57,14 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	if err := c.Delivery.Repair(ctx); err != nil {
 		return err
 	}
-	_, noProxy := c.Links.ByName(kubeProxyLink)
-	resume := c.table.BlockDeletions()
-	defer resume()
-	s, links := c.sysctls, slices.Compact(slices.Sorted(slices.Values(slices.Concat(node.Links, node.Secondary))))
-	if err := c.ns.Run(ctx, func() error {
-		return errors.Join(s.PrepareDirector(node.Interface, noProxy == nil), s.PrepareSecondary(node.Secondary),
-			s.PrepareLinks(node.Interface, links), s.PrepareSloppy(node.Sloppy))
-	}); err != nil {
+	if err := c.FailStatic().retain(*c.uplinks.Load()...); err != nil {
 		return err
 	}
-	return c.table.SetTimeouts(ctx, node.Timeouts)
+	if err := c.applySettings(ctx, node, nil); err != nil {
+		return err
+	}
+	c.prepared = &node
+	return nil
 }
 
 // convertVIPs enables NDP proxy entries where they can work, and adapts the existing VIPs.
@@ -120,6 +119,12 @@ func (c *Client) leaveInterface(ctx context.Context, node netstate.Node) error {
 // timeouts that still have our values. It stops at the first error and keeps the ownership
 // information, so it can be retried, also by a client that never called Prepare.
 func (c *Client) Restore(ctx context.Context) error {
+	c.prepareMu.Lock()
+	defer c.prepareMu.Unlock()
+	c.prepared = nil
+	if err := c.FailStatic().retain(); err != nil {
+		return err
+	}
 	if err := c.deleteAll(ctx); err != nil {
 		return err
 	}

@@ -52,3 +52,7 @@ func IsNodeDestination(key DestinationKey, destination Destination) bool {
 
 // DeliveryNetworks returns the networks of all delivery addresses.
 func DeliveryNetworks() [2]netip.Prefix { return [...]netip.Prefix{deliveries4, deliveries6} }
+
+// DeliveryProbePort is the port of the SYN that a director sends to a delivery address with a hop
+// limit of 1. The node's rules answer with a reset. A node without them tries to forward the packet.
+const DeliveryProbePort = 7960

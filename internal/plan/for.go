@@ -131,7 +131,7 @@ func (d *Desired) addDestinations(
 		if candidate.unready != "" {
 			d.Unready[key] = candidate.unready
 		}
-		if checks := append(res.checksOfPorts(vs, candidate, key, ports), candidate.nodeChecks()...); len(checks) > 0 {
+		if checks := append(res.checksOfPorts(vs, candidate, key, ports), res.nodeChecks(candidate)...); len(checks) > 0 {
 			d.Checks[key] = checks
 		}
 	}

@@ -176,11 +176,14 @@ const agentPort = 7960
 
 // nodeChecks returns the check of a delivered pod's node. The API server can take a minute to
 // notice a dead node, and may itself be unavailable.
-func (c *candidate) nodeChecks() []Check {
+func (r *resolver) nodeChecks(c *candidate) []Check {
 	if !c.node.IsValid() {
 		return nil
 	}
 	probe := health.Probe{Target: health.Target{Type: health.Node, Addr: c.node}, Schedule: nodeSchedule}
+	if r.snapshot.Nodes[c.pod.Node].DeliveryProbe {
+		probe.Target.Server = netip.AddrPortFrom(c.delivery, netstate.DeliveryProbePort)
+	}
 	if c.method.Kernel == netstate.TUN {
 		probe = health.Probe{Target: health.Target{Type: health.RemoteNode, Addr: c.node, Port: agentPort}, Schedule: remoteSchedule}
 	}

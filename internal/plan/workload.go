@@ -41,6 +41,8 @@ type Node struct {
 	ServiceDNAT bool
 	// PortRanges means that its agent has v1alpha1.CapabilityPortRanges.
 	PortRanges bool
+	// DeliveryProbe means that its agent has v1alpha1.CapabilityDeliveryProbe.
+	DeliveryProbe bool
 }
 
 // Endpoint is one address of an EndpointSlice.

@@ -2,6 +2,7 @@ package programmer
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -149,4 +150,29 @@ func (d *driftTracker) endDump(digests map[netstate.Key]uint64, states map[netst
 	n := min(auditSample, len(d.rotation))
 	sample, d.rotation = d.rotation[:n], d.rotation[n:]
 	return changed, sample
+}
+
+// Recheck reconciles a key that another program may have changed. It ignores unknown keys.
+func (w *Worker) Recheck(key netstate.Key) {
+	if _, known := w.Outcome(key); known {
+		w.enqueue(key)
+	}
+}
+
+// SetRepaired sets the function that receives a description of each change by another program that
+// the worker undoes. Call it before Run.
+func (w *Worker) SetRepaired(report func(what string)) { w.reconciler.repaired = report }
+
+// reportDrift reports the first difference between the kernel and the state in which the worker left it.
+func (r *reconciler) reportDrift(previous Outcome, have netstate.State) {
+	if r.repaired == nil || !previous.Programmed {
+		return
+	}
+	ops := slices.DeleteFunc(netstate.Diff(have, previous.State), func(op netstate.Op) bool {
+		change, isGuard := op.(netstate.GuardChange)
+		return isGuard && netstate.Pauses(have, previous.State, change.Entry)
+	})
+	if len(ops) > 0 {
+		r.repaired(fmt.Sprintf("the VIP %s (%s)", ops[0].Key(), ops[0]))
+	}
 }

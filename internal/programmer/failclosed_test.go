@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -69,7 +68,7 @@ func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 	for _, entry := range []netstate.GuardKey{refusesWeb, marksWeb} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newHarness(t, kerneltest.NewFake())
-			missing := kmod.Missing{Name: kernel.GuardModule}
+			missing := kmod.Missing{Name: GuardModule}
 			b.SetMissingModules([]kmod.Missing{missing})
 			b.run(t)
 			b.Program(withEntries(entry))

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // limits are the modules that the kernel lacks. Plans are the same for all directors of a pool,
@@ -45,7 +45,7 @@ func (l *limits) apply(key netstate.Key, want netstate.State) (netstate.State, w
 	}
 	untranslated := l.untranslatable(want)
 	untranslated.removeServices(want)
-	noGuard := l.lacks(kernel.GuardModule)
+	noGuard := l.lacks(GuardModule)
 	if noGuard == nil {
 		return want, untranslated
 	}
@@ -79,7 +79,7 @@ func needGuard(key netstate.Key, want netstate.State, cause error) withheld {
 // untranslatable returns the NAT services if the guard cannot untrack replies or masquerade.
 func (l *limits) untranslatable(want netstate.State) (services withheld) {
 	var cause error
-	for _, module := range kernel.NATModules {
+	for _, module := range natModules {
 		cause = cmp.Or(cause, l.lacks(string(module)))
 	}
 	if cause == nil {
@@ -93,3 +93,9 @@ func (l *limits) untranslatable(want netstate.State) (services withheld) {
 	}
 	return services
 }
+
+// GuardModule is the module without which there is no guard.
+const GuardModule = string(nft.ModuleNFTables)
+
+// natModules are the modules that the guard needs for the forwarding method NAT.
+var natModules = nft.Modules{nft.ModuleNFTables, nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains, nft.ModuleMasq}

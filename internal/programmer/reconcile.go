@@ -82,6 +82,7 @@ type reconciler struct {
 	// feedbackOf returns the feedback in a health check's response. It is unrelated to Answers.
 	feedbackOf func(health.Probe) health.Feedback
 	ejected    func(netstate.Key) ejection.Set
+	repaired   func(what string)
 	metrics    *Metrics
 	log        *slog.Logger
 
@@ -129,6 +130,7 @@ func (j *job) planBlocked() {
 func (r *reconciler) plan(j *job, have netstate.Observation) {
 	want, memory, nextStep := r.target(j, have)
 	want, j.withheld = j.limits.apply(j.key, want)
+	previous := j.outcome
 	j.outcome = Outcome{
 		State: have.State, Draining: memory.Draining, Ramping: memory.Ramping, QuorumLost: lostQuorums(memory), Overruled: memory.Overruled,
 		Ejected: memory.Ejected,
@@ -143,6 +145,9 @@ func (r *reconciler) plan(j *job, have netstate.Observation) {
 	}
 	j.memory, j.nextStep = memory, nextStep
 	j.diff(have, want)
+	if len(j.stages) > 0 {
+		r.reportDrift(previous, have.State)
+	}
 }
 
 // target returns the results of plan.Evaluate for the job's phase.

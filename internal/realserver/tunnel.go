@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 )
 
 // maxTunnelSources bounds the filter, which has one rule for each source.
@@ -18,8 +20,8 @@ type Tunnel interface {
 	// Problems lists what Prepare would have to repair.
 	Problems(context.Context) ([]string, error)
 	Prepare(context.Context) error
-	// Watch signals when the tunnel's filter is deleted, until ctx ends or the channel is closed.
-	Watch(context.Context) (<-chan struct{}, error)
+	// Watch reports the changes that may need a repair, until ctx ends.
+	Watch(context.Context) <-chan []drift.Change
 }
 
 // ParseTunnelSources parses networks and single addresses. Each VIP needs one of its family.
@@ -48,14 +50,10 @@ func ParseTunnelSources(texts []string, vips []netip.Addr) (sources []netip.Pref
 	return sources, nil
 }
 
-// MaintainTunnel repairs a tunnel at each interval until ctx ends. It restores a deleted filter
-// immediately, because the host accepts any sender's packets without it.
+// MaintainTunnel repairs a tunnel after each change and at each interval, until ctx ends.
 func MaintainTunnel(ctx context.Context, tunnel Tunnel, interval time.Duration, log *slog.Logger) {
-	var deleted <-chan struct{}
+	changes := tunnel.Watch(ctx)
 	for lastError := ""; ctx.Err() == nil; sleep(ctx, repairDelay) {
-		if deleted == nil {
-			deleted, _ = tunnel.Watch(ctx) // Periodic checks cover a failure.
-		}
 		if err := repairTunnel(ctx, tunnel, log); err == nil {
 			lastError = ""
 		} else if ctx.Err() == nil && err.Error() != lastError {
@@ -65,10 +63,7 @@ func MaintainTunnel(ctx context.Context, tunnel Tunnel, interval time.Duration, 
 		select {
 		case <-ctx.Done():
 		case <-time.After(interval - repairDelay):
-		case _, open := <-deleted:
-			if !open {
-				deleted = nil
-			}
+		case <-changes:
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
@@ -105,21 +104,24 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout}
 	counters := connections{LastHop: hop, sysctls: o.sysctls}
 	counters.register(metrics.Registry)
-	c := &cluster{api: api, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed, forwarder: controller.Forwarder{
-		LastHop: hop, Tunnels: tunnels, Replies: replies, Connections: counters, Health: checks,
+	repairs := ctrlmanager.NewRepairs(log)
+	node := &repairer{hop: hop, tunnels: tunnels, replies: replies, retry: changed.Notify, report: repairs.Report}
+	c := &cluster{api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed, forwarder: controller.Forwarder{
+		LastHop: node, Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters, Health: checks,
 		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
 	}}
 	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
 	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
-	return c.runAll(ctx, addresses.Run, agent.Run, c.run, c.ejector.Run, func(ctx context.Context) { watchTable(ctx, hop, changed, log) })
+	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run)
 }
 
 var podCounters = lasthop.Counters{Timeout: netns.DefaultTimeout}
 
 // runAll runs the loops, the traffic meter and the HTTP endpoints until ctx ends or an endpoint fails.
-func (c *cluster) runAll(ctx context.Context, loops ...func(context.Context)) error {
+func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(context.Context)) error {
 	group, ctx := errgroup.WithContext(ctx)
 	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(c.options.sysctls, vip) })
+	node.counters = meter.Rebuild
 	traffic := &export.Collector{Source: meter, Agent: true, MaxSeries: int(c.options.maxSeries), Log: c.log}
 	c.ejector.Register(metrics.Registry, "lvs_realserver")
 	c.forwarder.Ejected = c.ejector.Ejected
@@ -138,26 +140,4 @@ func (c *cluster) runAll(ctx context.Context, loops ...func(context.Context)) er
 		return listen.Serve(ctx, c.options.health, export.Handler(meter, listen.Health(c.alive, c.ready)))
 	})
 	return group.Wait()
-}
-
-const watchRetryInterval = 10 * time.Second
-
-// watchTable triggers a reconcile when the last hop's nftables table is deleted, for example by
-// "nft flush ruleset".
-func watchTable(ctx context.Context, hop *lasthop.LastHop, changed wakeup.Signal, log *slog.Logger) {
-	for ctx.Err() == nil {
-		deletions, err := hop.Watch(ctx)
-		changed.Notify() // The table may have been deleted before the watch started.
-		if err != nil {
-			log.Warn("Failed to watch nftables", "error", err)
-		} else {
-			for range deletions {
-				changed.Notify()
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(watchRetryInterval):
-		}
-	}
 }

@@ -8,9 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -25,6 +27,7 @@ type cluster struct {
 	pods controller.Agent
 	// forwarder is a template. Each controller gets a copy, and so starts without state.
 	forwarder controller.Forwarder
+	repairs   *ctrlmanager.Repairs
 	ejector   *podEjector
 	addresses func() []netip.Prefix
 	changed   wakeup.Signal
@@ -51,6 +54,10 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		OnSynced: func() { c.synced.Store(true) },
 	}
 	c.ejector.events.Store(&reconciler.Events)
+	own := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}
+	if err := mgr.Add(c.repairs.Events(mgr.GetClient(), reconciler.Events, own)); err != nil {
+		return err
+	}
 	return reconciler.SetupWithManager(mgr)
 }
 

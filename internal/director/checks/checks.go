@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -29,6 +30,8 @@ type Network interface {
 // Link is the link on which the checks run.
 type Link struct {
 	Network Network
+	// Delivers may be nil.
+	Delivers DeliveryProbe
 	// Origin returns the source for connections, and whether the link is ready.
 	Origin func() (reachability.Prober, bool)
 	// Connect connects to services on another host the way a client on the link does.
@@ -41,6 +44,7 @@ type Link struct {
 // value is ready to use.
 type Checks struct {
 	links atomic.Pointer[func(netip.Addr) *Link]
+	nodes nodeStates
 }
 
 // Checkers returns the standard checkers plus those that only a director has.
@@ -64,7 +68,8 @@ func (c *Checks) linkTo(host netip.Addr) *Link {
 	return nil
 }
 
-// nodeCheck passes if a node answers ARP or NDP, which a host firewall does not block.
+// nodeCheck passes if a node answers ARP or NDP, which a host firewall does not block. If the target
+// has a Server, the node must also have the rules that deliver connections to its pods.
 type nodeCheck struct{ *Checks }
 
 // Check implements health.Checker.
@@ -77,10 +82,15 @@ func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedba
 	case !known:
 		return health.Feedback{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)
 	case !up:
+		c.nodes.lost(target.Addr)
 		return health.Feedback{}, errors.New("it does not answer")
-	default:
+	case link.Delivers == nil || !target.Server.IsValid():
 		return health.Feedback{}, nil
 	}
+	return health.Feedback{}, c.nodes.verify(target.Addr, func() Delivery {
+		origin, _ := link.Origin()
+		return link.Delivers(target.Server, slices.ContainsFunc(origin.Addresses, func(own netip.Prefix) bool { return own.Addr() == target.Addr }))
+	})
 }
 
 // vipCheck connects to the VIP on one real server, with the frames that direct routing sends. It

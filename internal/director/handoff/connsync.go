@@ -45,9 +45,9 @@ type SyncStatus struct {
 
 // ConnSync keeps the kernel's sync daemons configured as the pool specifies.
 type ConnSync struct {
-	env     *state.Env
-	kernel  SyncKernel
-	recheck wakeup.Signal
+	env            *state.Env
+	kernel         SyncKernel
+	recheck, audit wakeup.Signal
 
 	// The following fields belong to Run. The last request was applied while the primary link was
 	// as binding describes.
@@ -62,11 +62,14 @@ type ConnSync struct {
 
 // NewConnSync returns a ConnSync.
 func NewConnSync(env *state.Env, k SyncKernel) *ConnSync {
-	return &ConnSync{env: env, kernel: k, recheck: wakeup.NewSignal()}
+	return &ConnSync{env: env, kernel: k, recheck: wakeup.NewSignal(), audit: wakeup.NewSignal()}
 }
 
 // Recheck reports that the settings, the link or the peers may have changed. It never blocks.
 func (c *ConnSync) Recheck() { c.recheck.Notify() }
+
+// Audit reports that another program has stopped a daemon. It never blocks.
+func (c *ConnSync) Audit() { c.audit.Notify() }
 
 // Run configures and audits the daemons until ctx ends. They keep running afterward.
 func (c *ConnSync) Run(ctx context.Context) {
@@ -99,6 +102,8 @@ func (c *ConnSync) Run(ctx context.Context) {
 			return
 		case <-time.After(delay):
 		case <-c.recheck:
+		case <-c.audit:
+			nextAudit = time.Time{}
 		case _, open := <-changes:
 			if open {
 				nextAudit = time.Time{}

@@ -44,7 +44,7 @@ type Conflict struct {
 // handleClaim passes a peer's claim to the election, and defends the VIP in a conflict. A host
 // that is not a director never changes a role.
 func (m *Monitor) handleClaim(claim announce.Claim, announcer Announcer) {
-	m.cfg.OnClaim()
+	m.cfg.OnClaim(claim.VIP)
 	set := m.env.Peers()
 	from := set.ByMAC(claim.MAC)
 	m.recordSighting(claim, from.Node)

@@ -35,7 +35,7 @@ func (fakeVIPs) Advertises(netip.Addr) bool          { return false }
 func (fakeVIPs) Representative(group int) netip.Addr { return statetest.VIP(group, 2) }
 
 func newMonitor(set *peers.Set) *Monitor {
-	return NewMonitor(statetest.NewEnv(2, set), Config{Interface: "eth0", VIPs: fakeVIPs{}, PeerAnnounced: func(int) {}, OnClaim: func() {}})
+	return NewMonitor(statetest.NewEnv(2, set), Config{Interface: "eth0", VIPs: fakeVIPs{}, PeerAnnounced: func(int) {}, OnClaim: func(netip.Addr) {}})
 }
 
 func (m *Monitor) decide(d election.Decision, since time.Time) {

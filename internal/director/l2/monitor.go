@@ -57,7 +57,7 @@ type Config struct {
 	// PeerAnnounced reports to a group's elector that another director announces it.
 	PeerAnnounced func(group int)
 	// OnClaim is called for each claim of a VIP by another host.
-	OnClaim func()
+	OnClaim func(vip netip.Addr)
 }
 
 // Monitor tracks who else claims the VIPs on one link. Its state outlives the link's announcers,

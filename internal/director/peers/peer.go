@@ -34,7 +34,9 @@ type Peer struct {
 	Cold bool `json:"cold,omitempty"`
 	// KernelAnswers is true if its kernel answers ARP and NDP for the VIPs.
 	KernelAnswers bool `json:"kernelAnswers,omitempty"`
-	Rank          Rank `json:"rank,omitzero"`
+	// LacksFailStatic is true if its version predates v1alpha1.CapabilityFailStatic.
+	LacksFailStatic bool `json:"-"`
+	Rank            Rank `json:"rank,omitzero"`
 }
 
 // Interface is a secondary interface of a peer.

@@ -16,6 +16,8 @@ const routeTimeout = 5 * time.Second
 type RoutesKernel interface {
 	// SetNodes routes each delivery address to its node's address.
 	SetNodes(context.Context, map[netip.Addr]netip.Addr) error
+	// AddNodes is like SetNodes, but keeps all other routes, including those of the previous process.
+	AddNodes(context.Context, map[netip.Addr]netip.Addr) error
 }
 
 // nodeRoutes maintains the routes to the nodes that forward to pods. A route is added before any
@@ -24,9 +26,10 @@ type nodeRoutes struct {
 	kernel RoutesKernel
 	log    *slog.Logger
 
-	mu sync.Mutex
-	// routes is nil while routes of the previous process may remain.
+	mu     sync.Mutex
 	routes map[netip.Addr]netip.Addr
+	// pruned is false while routes of the previous process may remain.
+	pruned bool
 }
 
 func (r *nodeRoutes) add(routes map[netip.Addr]netip.Addr) {
@@ -44,21 +47,22 @@ func (r *nodeRoutes) add(routes map[netip.Addr]netip.Addr) {
 	maps.Copy(all, routes)
 	ctx, cancel := context.WithTimeout(context.Background(), routeTimeout)
 	defer cancel()
-	r.apply(ctx, all)
+	r.apply(ctx, r.kernel.AddNodes, all)
 }
 
 func (r *nodeRoutes) replace(ctx context.Context, routes map[netip.Addr]netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.routes == nil || !maps.Equal(r.routes, routes) {
-		r.apply(ctx, routes)
+	if !r.pruned || !maps.Equal(r.routes, routes) {
+		r.pruned = true
+		r.apply(ctx, r.kernel.SetNodes, routes)
 	}
 }
 
 // apply programs the routes. The next preparation of the node repairs a failure. The caller holds mu.
-func (r *nodeRoutes) apply(ctx context.Context, routes map[netip.Addr]netip.Addr) {
+func (r *nodeRoutes) apply(ctx context.Context, program func(context.Context, map[netip.Addr]netip.Addr) error, routes map[netip.Addr]netip.Addr) {
 	r.routes = routes
-	if err := r.kernel.SetNodes(ctx, routes); err != nil && ctx.Err() == nil {
+	if err := program(ctx, routes); err != nil && ctx.Err() == nil {
 		r.log.Error("Failed to program the routes to the nodes of real servers", "error", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// slowRoutes calls during in the first request for routes.
+// slowRoutes calls during while it adds routes.
 type slowRoutes struct {
 	programmer.Kernel
 	during func()
@@ -24,15 +24,33 @@ type slowRoutes struct {
 }
 
 func (k *slowRoutes) SetNodes(_ context.Context, routes map[netip.Addr]netip.Addr) error {
-	if k.routes == nil {
-		k.during()
-	}
 	k.routes = routes
 	return nil
 }
 
+func (k *slowRoutes) AddNodes(_ context.Context, routes map[netip.Addr]netip.Addr) error {
+	k.during()
+	maps.Copy(k.routes, routes)
+	return nil
+}
+
+func TestFirstPlanKeepsRoutesOfPreviousProcess(t *testing.T) {
+	old, added := netip.MustParseAddr("2001:db8::31"), netip.MustParseAddr("192.0.2.31")
+	kernel := &slowRoutes{during: func() {}, routes: map[netip.Addr]netip.Addr{netstate.DeliveryAddress(old): old}}
+	routes := nodeRoutes{kernel: kernel}
+	planned := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(added): added}
+	routes.add(planned)
+	if len(kernel.routes) != 2 {
+		t.Errorf("routes after the first plan = %v, want both", kernel.routes)
+	}
+	routes.replace(t.Context(), planned)
+	if !maps.Equal(kernel.routes, planned) {
+		t.Errorf("routes after pruning = %v, want %v", kernel.routes, planned)
+	}
+}
+
 func TestPruningKeepsRouteOfPlanInProgress(t *testing.T) {
-	kernel := &slowRoutes{}
+	kernel := &slowRoutes{routes: map[netip.Addr]netip.Addr{}}
 	m := New(Config{Kernel: kernel, Persist: func() {}, Metrics: programmer.NewMetrics(prometheus.NewRegistry()), Log: slog.New(slog.DiscardHandler)})
 	defer m.Health.Close()
 	m.SetPool("default")

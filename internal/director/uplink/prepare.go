@@ -45,8 +45,6 @@ type NodeKernel interface {
 	Keys(context.Context) ([]netstate.Key, error)
 	// Prepare configures the node for VIPs, or repairs that configuration.
 	Prepare(context.Context, netstate.Node) error
-	// WatchGuard sends a value when the guard is deleted.
-	WatchGuard(context.Context) (<-chan struct{}, error)
 }
 
 // Worker is the part of programmer.Worker that a Preparer uses.
@@ -107,10 +105,6 @@ func (p *Preparer) Reset() { p.reset.Notify() }
 // Run prepares the node for the View's links until ctx ends. It passes each reading of the
 // node's gateways to setGateways.
 func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]netip.Addr)) {
-	guard, err := p.cfg.Kernel.WatchGuard(ctx)
-	if err != nil {
-		p.env.Log.Warn("Failed to watch the guard; relying on the periodic audit", "error", err)
-	}
 	deleted, failures := false, failureStreak{}
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -119,6 +113,9 @@ func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]
 			return
 		}
 		tolerated := failures.tolerate(err, deleted, time.Now()) && transient(err, p.env.View().Host)
+		if deleted && !p.env.View().Any(func(g *state.Group) bool { return g.Leader }) {
+			tolerated = false // A standby that could not repair itself must not take over.
+		}
 		if tolerated {
 			p.env.Log.Warn("Failed to prepare the node; retrying", "error", err)
 		} else {
@@ -141,13 +138,12 @@ func (p *Preparer) Run(ctx context.Context, pool state.Pool, setGateways func([]
 		case err != nil:
 			delay = RetryInterval
 		}
-		deleted = p.wait(ctx, delay, &guard) || deleted
+		deleted = p.wait(ctx, delay) || deleted
 	}
 }
 
 // wait blocks until the node must be prepared again, and reports whether kernel state was deleted.
-// It sets the guard watch to nil if that has been closed.
-func (p *Preparer) wait(ctx context.Context, delay time.Duration, guard *<-chan struct{}) (deleted bool) {
+func (p *Preparer) wait(ctx context.Context, delay time.Duration) (deleted bool) {
 	timeout := time.After(delay)
 	for {
 		select {
@@ -156,11 +152,6 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration, guard *<-chan 
 		case <-timeout:
 			p.cfg.Urgent.Wait(ctx)
 			return false
-		case _, open := <-*guard:
-			if !open {
-				*guard = nil
-			}
-			return open
 		case <-p.reset:
 			return true
 		case <-p.recheck:

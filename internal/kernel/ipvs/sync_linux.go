@@ -89,6 +89,14 @@ func (s *Syncer) SyncConnections(ctx context.Context, want Sync) (SyncState, err
 	return s.start(ctx, want)
 }
 
+// SyncStopped reports whether a daemon is known not to run.
+func (s *Syncer) SyncStopped(ctx context.Context) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	have, err := s.table.syncDaemons(ctx)
+	return err == nil && len(have) < 2
+}
+
 // Suspend stops the daemons that were started here, and blocks SyncConnections until resume is
 // called. The caller must call resume even after an error.
 func (s *Syncer) Suspend(ctx context.Context) (resume func(), err error) {

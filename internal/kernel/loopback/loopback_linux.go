@@ -270,12 +270,6 @@ func (r *RealServer) Configure(ctx context.Context, settings []Setting) error {
 	})
 }
 
-// Watch sends the state of lo immediately and after each change, like netdev.Links.WatchLink. It
-// does not report changes of settings, for which the kernel sends no events.
-func (r *RealServer) Watch(ctx context.Context) (<-chan netdev.Link, error) {
-	return r.links.WatchLink(ctx, loopback)
-}
-
 // readARP reads the ARP settings of all interfaces, and skips any that disappear meanwhile.
 func readARP(s sysctl.Tree) ([]Setting, error) {
 	links, err := os.ReadDir(filepath.Join(s.Root, "ipv4/conf"))

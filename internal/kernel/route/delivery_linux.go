@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
@@ -50,8 +52,9 @@ type Delivery struct {
 	mu        sync.Mutex
 	uplink    string
 	secondary []string
-	// nodes is nil until SetNodes is called. The routes of an earlier process stay until then.
-	nodes map[netip.Addr]netip.Addr
+	nodes     map[netip.Addr]netip.Addr
+	// complete is set by SetNodes. The routes of an earlier process stay until then.
+	complete bool
 }
 
 // NewDelivery returns a Delivery that changes nothing until it has both an uplink and nodes.
@@ -71,11 +74,19 @@ func (d *Delivery) SetUplinks(primary string, secondary []string) {
 func (d *Delivery) SetNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr) error {
 	d.mu.Lock()
 	d.nodes = maps.Clone(nodes)
-	prepared := d.uplink != ""
+	d.complete = true
 	d.mu.Unlock()
-	if !prepared {
-		return nil
+	return d.AddNodes(ctx, nil)
+}
+
+// AddNodes is SetNodes for a caller that may not know all nodes yet. It deletes no route.
+func (d *Delivery) AddNodes(ctx context.Context, nodes map[netip.Addr]netip.Addr) error {
+	d.mu.Lock()
+	if d.nodes == nil {
+		d.nodes = map[netip.Addr]netip.Addr{}
 	}
+	maps.Copy(d.nodes, nodes)
+	d.mu.Unlock()
 	if err := d.Repair(ctx); err != nil {
 		return fmt.Errorf("updating the routes to nodes: %w", err)
 	}
@@ -103,7 +114,7 @@ func (d *Delivery) Repair(ctx context.Context) error {
 		}
 	}
 	for to, route := range have {
-		if _, stays := nodes[to]; stays {
+		if _, stays := nodes[to]; stays || !d.complete {
 			continue
 		}
 		if err := d.ns.Route.RouteDel(&route); err != nil && !netns.IsErrno(err, unix.ESRCH) {
@@ -214,13 +225,7 @@ func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	s := sysctl.Tree{Root: d.ns.Sysctls}
-	if err := d.ns.Run(ctx, func() error {
-		return errors.Join(
-			s.Write(sysctl.ConfPath(netstate.OwnPodsEnd, "accept_local"), "1"), s.Write(sysctl.ConfPath(netstate.OwnPodsEnd, "rp_filter"), "2"),
-			s.Write(sysctl.ConfPath(netstate.OwnPodsEnd, "forwarding"), "1"),
-		)
-	}); err != nil {
+	if err := d.applySettings(ctx, nil); err != nil {
 		return 0, err
 	}
 	if err := d.ns.Route.AddrReplace(end, &netlink.Addr{IPNet: netdev.HostNet(ownPodsAddress)}); err != nil {
@@ -244,8 +249,44 @@ func (d *Delivery) prepareOwnPods(ctx context.Context) (int, error) {
 	return link.Attrs().Index, nil
 }
 
+// RepairSettings restores the sysctls of the veth pair, and passes each changed one to repaired.
+func (d *Delivery) RepairSettings(ctx context.Context, repaired func(what string)) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.nodes) == 0 {
+		return nil
+	}
+	return d.applySettings(ctx, repaired)
+}
+
+func (d *Delivery) applySettings(ctx context.Context, repaired func(string)) error {
+	s := sysctl.Tree{Root: d.ns.Sysctls, OnSet: repaired}
+	return d.ns.Run(ctx, func() error {
+		for name, value := range map[string]string{"accept_local": "1", "rp_filter": "2", "forwarding": "1"} {
+			if err := s.Set(sysctl.ConfPath(netstate.OwnPodsEnd, name), value); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Needs reports whether the object of a change that AffectsDelivery must exist.
+func (d *Delivery) Needs(c drift.Change) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.Kind == drift.Route && c.Prefix.IsSingleIP() {
+		return d.nodes[c.Prefix.Addr()].IsValid()
+	}
+	return len(d.nodes) > 0
+}
+
 // Remove deletes the routes and the veth pair, and forgets the uplink and the nodes.
 func (d *Delivery) Remove() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.uplink, d.secondary, d.nodes = "", nil, nil
+	d.complete = false
 	have, err := d.deliveryRoutes()
 	if err != nil {
 		return err
@@ -261,11 +302,5 @@ func (d *Delivery) Remove() error {
 			return err
 		}
 	}
-	if err := d.links.Delete(netstate.OwnPodsLink); err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.uplink, d.secondary, d.nodes = "", nil, nil
-	return nil
+	return d.links.Delete(netstate.OwnPodsLink)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
@@ -32,9 +33,9 @@ func (h HostTunnel) Prepare(ctx context.Context) error {
 	return err
 }
 
-// Watch signals when the filter is deleted.
-func (h HostTunnel) Watch(ctx context.Context) (<-chan struct{}, error) {
-	return h.End.filter().Watch(ctx)
+// Watch reports the changes that may need a repair.
+func (h HostTunnel) Watch(ctx context.Context) <-chan []drift.Change {
+	return drift.Watch(ctx, h.End.ns.FD(), AffectsTunnels)
 }
 
 // Problems lists what Prepare would have to repair.

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/undo"
@@ -36,8 +37,11 @@ const (
 // Tree reads and writes the settings below Root, and records original values in Record. It acts on
 // the network namespace of the calling thread: use it inside netns.Namespace.Run.
 type Tree struct {
-	Root   string
+	Root string
+	// Record may be nil for the settings of the operator's own devices.
 	Record *undo.Record
+	// OnSet is set during a repair. It receives a description of each setting that Set has changed.
+	OnSet func(what string)
 }
 
 // ConfPath returns the name of an interface's IPv4 setting.
@@ -106,10 +110,19 @@ func (s Tree) Set(name, value string) error {
 	if found == value {
 		return nil
 	}
-	if err := s.Record.Add(name, found, value); err != nil {
+	if s.Record != nil {
+		// A repair must not wait for free space.
+		if err := s.Record.Add(name, found, value); err != nil && (s.OnSet == nil || !errors.Is(err, syscall.ENOSPC)) {
+			return err
+		}
+	}
+	if err := s.Write(name, value); err != nil {
 		return err
 	}
-	return s.Write(name, value)
+	if s.OnSet != nil {
+		s.OnSet("the sysctl net." + strings.ReplaceAll(name, "/", "."))
+	}
+	return nil
 }
 
 // atLeast raises a setting to value if it is lower.

@@ -197,10 +197,11 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := g.namespace().Connect()
+	conn, done, err := g.namespace().Session()
 	if err != nil {
 		return nil, err
 	}
+	defer done()
 	var keys []netstate.GuardKey
 	existing := setNames(conn)
 	for _, set := range entrySets(Ranges) {

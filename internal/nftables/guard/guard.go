@@ -76,11 +76,6 @@ func (g Guard) Handshakes() *handshakes.Observer {
 	return handshakes.AfterIPVS(g.namespace(), inetTable())
 }
 
-// Watch signals when the table is deleted. See nft.Namespace.WatchTable.
-func (g Guard) Watch(ctx context.Context) (<-chan struct{}, error) {
-	return g.namespace().WatchTable(ctx, tableName)
-}
-
 // Ensure creates or updates the table. If any rule differs, it replaces all rules in one
 // transaction, so that the table of another version is adopted without a gap. It changes only the
 // set elements that differ.
@@ -94,10 +89,11 @@ func (g Guard) Ensure(
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := g.namespace().Connect()
+	conn, done, err := g.namespace().Session()
 	if err != nil {
 		return nil, err
 	}
+	defer done()
 	var added []netstate.GuardKey
 	if nft.HasSet(conn, entrySet("vips4")) {
 		want.Features = want.Features.withExisting(conn)
@@ -118,20 +114,24 @@ func (g Guard) Ensure(
 			addElement(&t, name, element)
 		}
 	}
+	if err := write(conn, t, added, !rules); err != nil {
+		return nil, fmt.Errorf("building the guard: %w", err)
+	}
+	return added, nil
+}
+
+func write(conn *nftables.Conn, t nft.Table, added []netstate.GuardKey, replacesRules bool) error {
 	conn.AddTable(inetTable())
 	for _, f := range nft.Families {
 		conn.AddTable(familyTable(f))
 	}
 	if err := t.Queue(conn); err != nil {
-		return nil, fmt.Errorf("building the guard: %w", err)
+		return err
 	}
-	if err := queueRestrictions(conn, added, !rules); err != nil {
-		return nil, fmt.Errorf("building the guard: %w", err)
+	if err := queueRestrictions(conn, added, replacesRules); err != nil {
+		return err
 	}
-	if err := conn.Flush(); err != nil {
-		return nil, fmt.Errorf("building the guard: %w", nft.WrapUnsupported(err))
-	}
-	return added, nil
+	return nft.WrapUnsupported(conn.Flush())
 }
 
 // queueRestrictions queues the refused clients among the entries of a new table. If the rules are
@@ -162,7 +162,7 @@ func (g Guard) Remove(ctx context.Context) error {
 		return err
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyINet, nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-		conn.DelTable(&nftables.Table{Name: tableName, Family: family})
+		conn.DelTable(&nftables.Table{Name: TableName, Family: family})
 		if err := conn.Flush(); err != nil && !nft.IsUnsupported(err) {
 			return fmt.Errorf("removing the guard: %w", err)
 		}

@@ -25,7 +25,7 @@ func (g Guard) getElement(ctx context.Context, conn *mdnetlink.Conn, set string,
 		return nil, fmt.Errorf("setting the nftables timeout: %w", err)
 	}
 	attributes := mdnetlink.NewAttributeEncoder()
-	attributes.String(unix.NFTA_SET_ELEM_LIST_TABLE, tableName)
+	attributes.String(unix.NFTA_SET_ELEM_LIST_TABLE, TableName)
 	attributes.String(unix.NFTA_SET_ELEM_LIST_SET, set)
 	attributes.Nested(unix.NFTA_SET_ELEM_LIST_ELEMENTS, func(list *mdnetlink.AttributeEncoder) error {
 		list.Nested(unix.NFTA_LIST_ELEM, func(element *mdnetlink.AttributeEncoder) error {

@@ -9,16 +9,16 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// tableName is the name of all three tables. Most rules are in the inet table; the ip and ip6
+// TableName is the name of all three tables. Most rules are in the inet table; the ip and ip6
 // tables hold the relay.
-const tableName = "lvs-operator"
+const TableName = "lvs-operator"
 
 func inetTable() *nftables.Table {
-	return &nftables.Table{Name: tableName, Family: nftables.TableFamilyINet}
+	return &nftables.Table{Name: TableName, Family: nftables.TableFamilyINet}
 }
 
 func familyTable(f nft.Family) *nftables.Table {
-	return &nftables.Table{Name: tableName, Family: f.TableFamily}
+	return &nftables.Table{Name: TableName, Family: f.TableFamily}
 }
 
 // The chains, in the order that a packet traverses them. Their names and the comments of their rules

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	countersTableName = "lvs-operator-traffic"
+	// CountersTableName is the name of both tables of Counters.
+	CountersTableName = "lvs-operator-traffic"
 	// countPriority is after DNAT, and before the reverse translation of replies. Packets in both
 	// directions then carry the pod's address.
 	countPriority = -90
@@ -58,7 +59,7 @@ func (c Counters) Set(keys []netstate.DestinationKey, ports netstate.ServicePort
 		err = errors.Join(err, c.setFamily(f, singles, ranges))
 	}
 	if err != nil {
-		return fmt.Errorf("writing the nftables table %s: %w", countersTableName, err)
+		return fmt.Errorf("writing the nftables table %s: %w", CountersTableName, err)
 	}
 	return nil
 }
@@ -114,7 +115,7 @@ func (c Counters) Read() (map[netstate.DestinationKey]live.Traffic, error) {
 		received, receivedErr := readVolumes(conn, f, receivedSet)
 		sent, sentErr := readVolumes(conn, f, sentSet)
 		if err := errors.Join(connectionsErr, receivedErr, sentErr); err != nil {
-			return nil, fmt.Errorf("reading the nftables table %s: %w", countersTableName, err)
+			return nil, fmt.Errorf("reading the nftables table %s: %w", CountersTableName, err)
 		}
 		for key, first := range connections {
 			// A dump can skip elements during a change. A 0 in their place would look like a reset.
@@ -161,7 +162,7 @@ func (c Counters) Connections(ports netstate.ServicePorts) (map[netstate.Destina
 }
 
 func countersTable(f nft.Family) *nftables.Table {
-	return &nftables.Table{Name: countersTableName, Family: f.TableFamily}
+	return &nftables.Table{Name: CountersTableName, Family: f.TableFamily}
 }
 
 func counterSet(f nft.Family, name string) *nftables.Set {

@@ -16,9 +16,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// tableName differs from the guard's, because a different process writes this table, also on nodes
+// TableName differs from the guard's, because a different process writes this table, also on nodes
 // that are not directors.
-const tableName = "lvs-operator-pods"
+const TableName = "lvs-operator-pods"
 
 // LastHop manages the nftables table that forwards packets from directors to the node's pods. It
 // caches the last written state and writes only differences. All methods are safe for concurrent
@@ -89,7 +89,7 @@ func (h *LastHop) recordUsedPods(want netstate.LastHop) {
 // replace updates the table, or rewrites it if that is not possible.
 func (h *LastHop) replace(want netstate.LastHop) error {
 	// The update fails if another program deleted a part of the table.
-	if h.written != nil && h.exists() && h.update(want) == nil {
+	if h.written != nil && h.Exists() && h.update(want) == nil {
 		return nil
 	}
 	h.written = nil
@@ -126,7 +126,8 @@ func (h *LastHop) update(want netstate.LastHop) error {
 
 func (h *LastHop) namespace() nft.Namespace { return nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout} }
 
-func (h *LastHop) exists() bool {
+// Exists reports whether the kernel has the table.
+func (h *LastHop) Exists() bool {
 	conn, err := h.namespace().Connect()
 	return err == nil && nft.HasSet(conn, vipSet(nft.IPv4))
 }
@@ -143,7 +144,7 @@ func (h *LastHop) Remove(ctx context.Context) error {
 
 func (h *LastHop) remove() error {
 	h.written = nil
-	if !h.exists() {
+	if !h.Exists() {
 		return nil
 	}
 	err := h.write(func(w *writer) error { w.conn.DelTable(podsTable()); return nil })
@@ -158,9 +159,11 @@ func (h *LastHop) Handshakes() *handshakes.Observer {
 	return handshakes.AfterDNAT(h.namespace(), podsTable(), func(f nft.Family, offset uint32) []expr.Any { return areSamePod(f, offset, offset) })
 }
 
-// Watch signals when the table is deleted. See nft.Namespace.WatchTable.
-func (h *LastHop) Watch(ctx context.Context) (<-chan struct{}, error) {
-	return h.namespace().WatchTable(ctx, tableName)
+// Invalidate makes the next Set rewrite the whole table, because another program has changed it.
+func (h *LastHop) Invalidate() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.written = nil
 }
 
 // write commits the commands that fill queues as one transaction.
@@ -176,5 +179,5 @@ func (h *LastHop) write(fill func(*writer) error) error {
 }
 
 func podsTable() *nftables.Table {
-	return &nftables.Table{Name: tableName, Family: nftables.TableFamilyINet}
+	return &nftables.Table{Name: TableName, Family: nftables.TableFamilyINet}
 }

@@ -1,6 +1,7 @@
 package lasthop
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/google/nftables"
@@ -123,7 +124,7 @@ func layout(noReset bool) nft.Table {
 		toPods := f.Rule("to the node's pods", f.ServiceVerdict(chainMap(f)))
 		markReturning := f.Rule("comes in where answers leave", nft.InterfaceIn(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark))
 		deliver.Rules = slices.Concat(deliver.Rules, []nft.Rule{skipUnknown}, divertPods(f))
-		deliver.Rules = append(deliver.Rules, countConnections(f), markReturning, markCiliumPods(f), toPods)
+		deliver.Rules = append(deliver.Rules, countConnections(f), markReturning, markCiliumPods(f), toPods, answerProbes(f, noReset))
 		deliverOut.Rules = append(deliverOut.Rules, skipUnknown, divertProcesses(f), toPods)
 		returns.Rules = append(returns.Rules, f.Rule("still for a VIP", f.IsVIP(f.Dest), untranslatedChain.Goto()))
 		untranslated.Rules = append(untranslated.Rules, untranslatedRules(f, noReset)...)
@@ -137,12 +138,23 @@ func layout(noReset bool) nft.Table {
 	return t
 }
 
+func resetOrDrop(noReset bool) []expr.Any {
+	if noReset {
+		return nft.Drop()
+	}
+	return []expr.Any{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
+}
+
+// answerProbes shows directors that the table exists. See netstate.DeliveryProbePort.
+func answerProbes(f nft.Family, noReset bool) nft.Rule {
+	const destPort = 2
+	toPort := nft.Concat(nft.LoadPayload(expr.PayloadBaseTransportHeader, destPort, 2), nft.Equals(binary.BigEndian.AppendUint16(nil, netstate.DeliveryProbePort)))
+	return f.Rule("probe of a director", nft.NetworkField(f.HopLimit, 1).Is(1), nft.ProtocolIs(unix.IPPROTO_TCP), toPort, resetOrDrop(noReset))
+}
+
 // untranslatedRules handle packets for a VIP that got no pod.
 func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
-	reset := []expr.Any{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
-	if noReset {
-		reset = nft.Drop()
-	}
+	reset := resetOrDrop(noReset)
 	return []nft.Rule{
 		// The local IPVS chose this node, so the packet must not return to it.
 		f.Rule("unknown connection by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),

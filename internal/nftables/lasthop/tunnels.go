@@ -11,8 +11,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// tunnelTableName is the table of TunnelFilter. Its nodes and hosts may have no guard.
-const tunnelTableName = "lvs-operator-tunnels"
+// TunnelTableName is the table of TunnelFilter. Its nodes and hosts may have no guard.
+const TunnelTableName = "lvs-operator-tunnels"
 
 var (
 	// After IPv4 has reassembled the outer packet, and before a tunnel device takes it. Connection
@@ -42,7 +42,7 @@ type TunnelRules struct {
 }
 
 func tunnelTable() *nftables.Table {
-	return &nftables.Table{Name: tunnelTableName, Family: nftables.TableFamilyINet}
+	return &nftables.Table{Name: TunnelTableName, Family: nftables.TableFamilyINet}
 }
 
 // Set applies the rules in one transaction. It writes nothing if the filter is up to date.
@@ -77,11 +77,6 @@ func (f TunnelFilter) Has(rules TunnelRules) bool {
 	conn, err := nft.Namespace(f).Connect()
 	t := rules.describe()
 	return err == nil && t.HasRules(conn) && t.DiffSets(conn)
-}
-
-// Watch signals when the filter is deleted. See nft.Namespace.WatchTable.
-func (f TunnelFilter) Watch(ctx context.Context) (<-chan struct{}, error) {
-	return nft.Namespace(f).WatchTable(ctx, tunnelTableName)
 }
 
 // Remove deletes the filter, if there is one.

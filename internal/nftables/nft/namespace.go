@@ -23,8 +23,23 @@ type Namespace struct {
 }
 
 // Connect opens a connection for one transaction.
-func (n Namespace) Connect() (*nftables.Conn, error) {
-	conn, err := nftables.New(
+func (n Namespace) Connect() (*nftables.Conn, error) { return n.connect() }
+
+// Session opens a connection for many reads and at most one transaction. Connect opens a socket for
+// each request, and closing one can wait for an RCU grace period.
+func (n Namespace) Session() (conn *nftables.Conn, done func(), err error) {
+	const timeouts = 3
+	n.Timeout *= timeouts
+	conn, err = n.connect(nftables.AsLasting())
+	if err != nil {
+		// Without netfilter, callers expect the error from their first request.
+		conn, err = n.connect()
+	}
+	return conn, func() { _ = conn.CloseLasting() }, err
+}
+
+func (n Namespace) connect(options ...nftables.ConnOption) (*nftables.Conn, error) {
+	options = append(options,
 		nftables.WithNetNSFd(n.NetNS),
 		nftables.WithSockOptions(func(conn *mdnetlink.Conn) error {
 			return errors.Join(
@@ -34,6 +49,7 @@ func (n Namespace) Connect() (*nftables.Conn, error) {
 			)
 		}),
 	)
+	conn, err := nftables.New(options...)
 	if err != nil {
 		return nil, fmt.Errorf("opening nftables: %w", err)
 	}

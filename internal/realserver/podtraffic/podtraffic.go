@@ -42,9 +42,9 @@ type Kernel interface {
 type Meter struct {
 	kernel Kernel
 	// forwards reports whether the node forwards packets of a VIP's family.
-	forwards  func(vip netip.Addr) bool
-	endpoints atomic.Pointer[map[netstate.DestinationKey]nodeplan.Endpoint]
-	changed   wakeup.Signal
+	forwards         func(vip netip.Addr) bool
+	endpoints        atomic.Pointer[map[netstate.DestinationKey]nodeplan.Endpoint]
+	changed, rebuild wakeup.Signal
 
 	mu          sync.Mutex
 	connections map[netstate.DestinationKey]netstate.Connections
@@ -53,7 +53,7 @@ type Meter struct {
 
 // New returns a Meter without pods. It leaves the kernel's counters alone until Update is called.
 func New(kernel Kernel, forwards func(vip netip.Addr) bool) *Meter {
-	m := &Meter{kernel: kernel, forwards: forwards, changed: wakeup.NewSignal()}
+	m := &Meter{kernel: kernel, forwards: forwards, changed: wakeup.NewSignal(), rebuild: wakeup.NewSignal()}
 	m.endpoints.Store(new(map[netstate.DestinationKey]nodeplan.Endpoint))
 	return m
 }
@@ -63,6 +63,9 @@ func (m *Meter) Update(endpoints map[netstate.DestinationKey]nodeplan.Endpoint) 
 	m.endpoints.Store(&endpoints)
 	m.changed.Notify()
 }
+
+// Rebuild replaces counters that another program has changed. It does not block.
+func (m *Meter) Rebuild() { m.rebuild.Notify() }
 
 // Run maintains the kernel's counters until ctx ends. A failure does not affect forwarding, and is
 // retried after a later Update.
@@ -74,6 +77,9 @@ func (m *Meter) Run(ctx context.Context, log *slog.Logger) {
 		case <-ctx.Done():
 			return
 		case <-m.changed:
+		case <-m.rebuild:
+			_ = m.kernel.Set(nil, nil) // The next call reports a failure.
+			appliedAt = time.Time{}
 		}
 		endpoints := *m.endpoints.Load()
 		if maps.Equal(endpoints, applied) && time.Since(appliedAt) < repairInterval {

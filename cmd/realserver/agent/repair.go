@@ -1,0 +1,123 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
+)
+
+// repairer passes the controller's requests to the kernel, and repeats the last ones when another
+// program undoes them. A reconcile would be too late, because it may be waiting for the API server.
+type repairer struct {
+	hop     *lasthop.LastHop
+	tunnels *route.TunnelEnd
+	replies *route.Replies
+	// counters restores the traffic counters, and retry requests a reconcile. Neither blocks.
+	counters, retry func()
+	report          func(what string)
+
+	// mu is held during each request. The other fields are the arguments of the last ones.
+	mu              sync.Mutex
+	rules           netstate.LastHop
+	vips, directors []netip.Addr
+	networks        []netip.Prefix
+}
+
+// Set implements controller.LastHop.
+func (r *repairer) Set(ctx context.Context, rules netstate.LastHop) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rules = rules
+	return r.hop.Set(ctx, rules)
+}
+
+type repairedTunnels struct{ *repairer }
+
+// Prepare implements controller.Tunnels.
+func (r repairedTunnels) Prepare(ctx context.Context, vips, directors []netip.Addr) (map[netip.Addr]uint16, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.vips, r.directors = vips, directors
+	return r.tunnels.Prepare(ctx, vips, directors)
+}
+
+type repairedReplies struct{ *repairer }
+
+// Prepare implements controller.Replies.
+func (r repairedReplies) Prepare(ctx context.Context, networks []netip.Prefix) ([]string, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.networks = networks
+	return r.replies.Prepare(ctx, networks)
+}
+
+// Unnumbered implements controller.Replies.
+func (r repairedReplies) Unnumbered() []netip.Prefix {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.replies.Unnumbered()
+}
+
+func affectsRules(c drift.Change) bool { return c.Kind == drift.Table && c.Name == lasthop.TableName }
+
+func affectsCounters(c drift.Change) bool {
+	return c.Kind == drift.Table && c.Name == lasthop.CountersTableName
+}
+
+func concernsAgent(c drift.Change) bool {
+	return affectsRules(c) || affectsCounters(c) || route.AffectsTunnels(c) || route.AffectsReplies(c)
+}
+
+func (r *repairer) run(ctx context.Context) {
+	for batch := range drift.Watch(ctx, 0, concernsAgent) {
+		// The reconcile reports an error that persists.
+		if err := r.repair(ctx, batch); err != nil || slices.Contains(batch, drift.Change{Kind: drift.Lost}) {
+			r.retry()
+		}
+	}
+}
+
+func (r *repairer) repair(ctx context.Context, batch []drift.Change) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.rules.Delivered)+len(r.rules.Services) == 0 {
+		return nil
+	}
+	var tunnelErr, rulesErr, repliesErr error
+	if len(r.vips) > 0 && r.reportAll(batch, route.AffectsTunnels) {
+		r.tunnels.ReportSettings(r.report)
+		_, tunnelErr = r.tunnels.Prepare(ctx, r.vips, r.directors)
+		r.tunnels.ReportSettings(nil)
+	}
+	if r.reportAll(batch, affectsRules) {
+		r.hop.Invalidate()
+		rulesErr = r.hop.Set(ctx, r.rules)
+	}
+	if len(r.rules.Returning) > 0 && r.reportAll(batch, route.AffectsReplies) || slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
+		r.replies.ReportSettings(r.report)
+		_, repliesErr = r.replies.Prepare(ctx, r.networks)
+		r.replies.ReportSettings(nil)
+	}
+	if r.reportAll(batch, affectsCounters) {
+		r.counters()
+	}
+	return errors.Join(tunnelErr, rulesErr, repliesErr)
+}
+
+// reportAll reports the matching changes, and returns whether there are any. Most changes of settings
+// concern other devices, so those are reported only when they are undone.
+func (r *repairer) reportAll(batch []drift.Change, matches func(drift.Change) bool) bool {
+	for _, c := range batch {
+		if matches(c) && c.Kind != drift.Setting {
+			r.report(c.String())
+		}
+	}
+	return slices.ContainsFunc(batch, matches)
+}

@@ -1,0 +1,82 @@
+package arming
+
+import (
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
+)
+
+// role is this director's role for a VIP.
+type role int
+
+const (
+	// unknown is the role of a VIP that an earlier process armed.
+	unknown role = iota
+	dropped
+	standby
+	active
+)
+
+type action int
+
+const (
+	keep action = iota
+	arm
+	disarm
+)
+
+// poolState is the part of the director's state that arming depends on.
+type poolState struct {
+	settings failstatic.Settings
+	// carrier matters because its loss ends the multicast memberships.
+	carrier bool
+	// enabled requires the guard, and support by every director.
+	enabled bool
+	// complete means that all plans are known.
+	complete bool
+	// taken holds the groups that a running peer announces.
+	taken programmer.GroupSet
+}
+
+func poolStateOf(view *state.View, set peers.Set, name string) poolState {
+	link := view.Link(name)
+	p := poolState{
+		settings: failstatic.Settings{Interface: name, Index: link.Index, Routers: view.Pool.Gateways},
+		carrier:  link.Running,
+		enabled:  view.Pool.Guard && link.Err == nil && !slices.ContainsFunc(set.List, func(p peers.Peer) bool { return p.LacksFailStatic }),
+		complete: view.Standing.Candidate,
+	}
+	p.settings.MAC, _ = ethernet.MACFrom(link.MAC)
+	p.settings.Directors, _ = set.MACs()
+	for _, member := range set.Gossip.Members {
+		for _, claim := range member.DirectClaims {
+			if member.Alive && !member.Silent && !claim.Yielding && supersedes(view, claim.Group, claim.Epoch) {
+				p.taken = p.taken.With(claim.Group)
+			}
+		}
+	}
+	return p
+}
+
+func supersedes(view *state.View, group int, epoch int64) bool {
+	return group >= 0 && group < len(view.Groups) && !view.Groups[group].Leader && epoch >= view.Groups[group].Decision.Epoch
+}
+
+// decide keeps a VIP armed when this director merely stops announcing it, as after a stall or a
+// restart. No other director may be able to take over.
+func (p poolState) decide(r role, group int) action {
+	switch {
+	case !p.enabled, r == dropped, r == unknown && p.complete:
+		return disarm
+	case r == active:
+		return arm
+	case p.taken.Has(group):
+		return disarm
+	default:
+		return keep
+	}
+}

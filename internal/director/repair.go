@@ -1,0 +1,41 @@
+package director
+
+import (
+	"net/netip"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// Repairs implements repair.Director.
+type Repairs struct{ Director *Director }
+
+// RepairNode implements repair.Director.
+func (r Repairs) RepairNode() bool {
+	s := r.Director.current()
+	if s == nil {
+		return false
+	}
+	s.preparer.Reset()
+	for _, l := range s.links.all() {
+		l.armer.Repair()
+	}
+	return true
+}
+
+// RepairSync implements repair.Director.
+func (r Repairs) RepairSync() bool {
+	s := r.Director.current()
+	if s == nil || !s.connSync.Status().Running {
+		return false
+	}
+	s.connSync.Audit()
+	return true
+}
+
+// RepairVIP implements repair.Director.
+func (r Repairs) RepairVIP(addr netip.Addr) {
+	r.Director.Plans.Worker.Recheck(netstate.Key{Addr: addr})
+}
+
+// RepairAllVIPs implements repair.Director.
+func (r Repairs) RepairAllVIPs() { r.Director.Plans.Worker.EnqueueAll() }

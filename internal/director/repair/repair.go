@@ -1,0 +1,184 @@
+// Package repair undoes other programs' changes to a director's node without waiting for the periodic
+// audits. It follows the kernel's notifications, and polls what has none. Start with Repairer.Run.
+package repair
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+const (
+	// tableBackoff multiplies the time to read the IPVS table to get the pause before the next read.
+	tableBackoff = 200
+	// maxRechecks bounds the VIPs that one read queues. A larger change is left to the worker's audit.
+	maxRechecks = 100
+	// minPollInterval limits the polls that Verify requests.
+	minPollInterval = time.Second
+)
+
+// Director performs the repairs that depend on the pool or on a plan. Its methods must not block.
+type Director interface {
+	// RepairNode prepares the node again and reconciles all VIPs. It returns false without a pool.
+	RepairNode() bool
+	// RepairSync restarts connection sync. It returns false unless that should be running.
+	RepairSync() bool
+	// RepairVIP reconciles a VIP. It ignores other addresses.
+	RepairVIP(netip.Addr)
+	RepairAllVIPs()
+}
+
+// Node has the methods of kernel.Client.
+type Node interface {
+	RepairSettings(ctx context.Context, repaired func(what string)) error
+	RepairGuardAndDevice(context.Context) error
+}
+
+// Delivery has the methods of route.Delivery.
+type Delivery interface {
+	Repair(context.Context) error
+	Needs(drift.Change) bool
+}
+
+// Repairer restores a director's kernel. All exported fields are required.
+type Repairer struct {
+	Director Director
+	Delivery Delivery
+	Node     Node
+	// Digests is ipvs.Table.Digests, and SyncStopped is ipvs.Syncer.SyncStopped.
+	Digests     func(context.Context) (map[netstate.Key]uint64, error)
+	SyncStopped func(context.Context) bool
+	// Verify requests a poll ahead of time.
+	Verify <-chan struct{}
+	// Report receives the name of each object that is being restored.
+	Report func(what string)
+	Log    *slog.Logger
+
+	polledAt, nextRead time.Time
+	lastRead           time.Duration
+	digests            map[netstate.Key]uint64
+	// changed lists the VIPs whose digests differed in the last read.
+	changed []netstate.Key
+}
+
+// Concerns is the filter for drift.Watch.
+func Concerns(c drift.Change) bool {
+	return c.Kind == drift.Setting || affectsNode(c) || route.AffectsDelivery(c) || mayAffectVIP(c)
+}
+
+func affectsNode(c drift.Change) bool {
+	if c.Kind == drift.Table {
+		return c.Name == guard.TableName || strings.HasPrefix(c.Name, failstatic.TablePrefix)
+	}
+	return c.Kind == drift.Link && c.Name == netstate.DummyLink && c.Removed
+}
+
+func mayAffectVIP(c drift.Change) bool {
+	return c.Kind == drift.Address || c.Kind == drift.Route && c.RoutingTable == unix.RT_TABLE_LOCAL
+}
+
+// Run handles changes until the channel is closed.
+func (r *Repairer) Run(ctx context.Context, changes <-chan []drift.Change) {
+	tick := time.NewTimer(wakeup.NextTick(drift.PollInterval))
+	defer tick.Stop()
+	for {
+		var err error
+		select {
+		case batch, open := <-changes:
+			if !open {
+				return
+			}
+			err = r.handle(ctx, batch)
+		case <-r.Verify:
+			if time.Since(r.polledAt) >= minPollInterval {
+				err = r.poll(ctx)
+			}
+		case <-tick.C:
+			err = r.poll(ctx)
+			tick.Reset(wakeup.NextTick(drift.PollInterval))
+		}
+		if err != nil && ctx.Err() == nil {
+			r.Log.Warn("Failed to repair the node; retrying", "error", err)
+		}
+	}
+}
+
+func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error) {
+	damaged := slices.ContainsFunc(batch, affectsNode)
+	if damaged {
+		r.Director.RepairAllVIPs() // This suffices for deleted set elements.
+		// RepairNode first inspects the node, which can take a second.
+		err = r.Node.RepairGuardAndDevice(ctx)
+		r.Director.RepairAllVIPs()
+	}
+	member := (damaged || slices.Contains(batch, drift.Change{Kind: drift.Lost})) && r.Director.RepairNode()
+	for _, c := range batch {
+		switch {
+		case affectsNode(c) && member, route.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c):
+			r.Report(c.String())
+		case mayAffectVIP(c):
+			r.Director.RepairVIP(c.Prefix.Addr())
+		}
+	}
+	if slices.ContainsFunc(batch, route.AffectsDelivery) {
+		err = errors.Join(err, r.Delivery.Repair(ctx))
+	}
+	if slices.Contains(batch, drift.Change{Kind: drift.Setting}) {
+		err = errors.Join(err, r.Node.RepairSettings(ctx, r.Report))
+	}
+	return err
+}
+
+func (r *Repairer) poll(ctx context.Context) error {
+	r.polledAt = time.Now()
+	if r.SyncStopped(ctx) && r.Director.RepairSync() {
+		r.Report("the IPVS sync daemons")
+	}
+	return errors.Join(r.Node.RepairSettings(ctx, r.Report), r.pollServices(ctx))
+}
+
+// pollServices reconciles each VIP whose IPVS services have changed, and once more after the next
+// read, in case the same change has been made again.
+func (r *Repairer) pollServices(ctx context.Context) error {
+	start := time.Now()
+	if start.Before(r.nextRead) {
+		return nil
+	}
+	digests, err := r.Digests(ctx)
+	if err != nil {
+		return err
+	}
+	// One slow read may only mean that the process stalled.
+	took := time.Since(start)
+	r.nextRead = start.Add(tableBackoff * min(took, r.lastRead))
+	r.lastRead = took
+
+	var changed []netstate.Key
+	for key, digest := range digests {
+		if digest != r.digests[key] {
+			changed = append(changed, key)
+		}
+		delete(r.digests, key)
+	}
+	changed = slices.AppendSeq(changed, maps.Keys(r.digests))
+	changed = changed[:min(len(changed), maxRechecks)]
+	for _, key := range slices.Concat(r.changed, changed) {
+		r.Director.RepairVIP(key.Addr)
+	}
+	r.digests, r.changed = digests, changed
+	return nil
+}

@@ -1,0 +1,77 @@
+//go:build rig
+
+package rig
+
+import (
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/hack/rig/network"
+	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
+	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
+)
+
+const armedVIPs = "nft list ruleset netdev"
+
+func wantAnnouncers(t *testing.T, vip string, macs ...string) {
+	t.Helper()
+	if diff := cmp.Diff(macs, rigtest.Announcers(t, network.Client, "eth0", vip)); diff != "" {
+		t.Errorf("hosts that answer ARP for %s (-want +got):\n%s", vip, diff)
+	}
+}
+
+// TestFailStatic requires exactly one answer for a VIP, whichever processes run.
+func TestFailStatic(t *testing.T) {
+	rigtest.Long(t)
+	const vip = "192.168.11.200"
+	p := newNATPair(t)
+	p.serveNAT(t, "200", nil)
+	p.AwaitCandidates(t)
+	first, second := p.roles(t)
+
+	t.Run("a flushed ruleset is armed again, with an event", func(t *testing.T) {
+		rigtest.Sh(t, first.Name, "nft flush ruleset")
+		awaitOutput(t, 5*time.Second, first.Name, armedVIPs, vip, true)
+		p.awaitRepairEvent(t, "the nftables table lvs-operator-failstatic-eth0")
+	})
+	t.Run("VIPs and gateways answer without any process", func(t *testing.T) {
+		second.Director.Kill(t)
+		first.Director.Kill(t)
+		for _, host := range []string{network.Client, back1, back2} {
+			rigtest.Sh(t, host, "ip neigh flush all")
+		}
+		for _, f := range natFamilies {
+			wantAnswers(t, f.at("200", "80"), map[string]int{back1: 1, back2: 2})
+		}
+		wantAnnouncers(t, vip, first.MAC)
+		awaitOutput(t, 0, first.Name, "ip address show dev eth0", vip, false)
+	})
+	t.Run("a standby without gossip and API server replaces the kernel", func(t *testing.T) {
+		second.Cut(t, network.Gossip, network.API)
+		second.Director.Start(t)
+		second.Director.AwaitMetric(t, time.Minute, rigtest.ActiveSeries, 1)
+		awaitOutput(t, 5*time.Second, second.Name, armedVIPs, vip, true)
+		wantAnnouncers(t, vip, second.MAC)
+	})
+	t.Run("a dead director that left the pool yields to a rebooted one", func(t *testing.T) {
+		second.Director.Kill(t)
+		second.Unlabel(t, objects.DirectorLabel)
+		rigtest.Must(t, p.API.Delete(t.Context(), &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: second.Name}}))
+		first.PowerOff(t)
+		wantAnnouncers(t, vip, second.MAC)
+		first.PowerOn(t)
+		awaitOutput(t, time.Minute, first.Name, armedVIPs, vip, true)
+		wantAnnouncers(t, vip, first.MAC)
+	})
+	t.Run("a director of an earlier version disarms the kernel", func(t *testing.T) {
+		old := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "old"}, Spec: v1alpha1.DirectorSpec{NodeName: "old", DirectorPoolName: "default"}}
+		p.Create(t, old)
+		rigtest.Must(t, p.API.Status().Patch(t.Context(), old, client.RawPatch("application/merge-patch+json", []byte(`{"status":{"version":"2726f18"}}`))))
+		awaitOutput(t, 10*time.Second, first.Name, armedVIPs, "table", false)
+	})
+}
