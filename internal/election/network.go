@@ -71,6 +71,9 @@ func (n *Network) record(p NetworkProbe, pausedAt time.Time) bool {
 	if p.Start.Sub(n.Probe.End) > maxProbeGap {
 		*s = Silence{}
 	}
+	if n.Probe.isolated() && !p.isolated() {
+		s.VIPSince = time.Time{} // The silence so far was this director's own fault.
+	}
 	if s.Node != p.Node {
 		s.Node, s.NodeSince = p.Node, time.Time{}
 	}

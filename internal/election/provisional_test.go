@@ -56,3 +56,21 @@ func TestProvisionalClaimSurvivesRestart(t *testing.T) {
 		t.Errorf("decision %+v although the holder is alive", d)
 	}
 }
+
+func TestIsolatedStandbyClaimsOnlyIfItMayBeTheLastDirector(t *testing.T) {
+	for hosts, want := range map[int]bool{1: true, 3: false} {
+		v := standby()
+		v.Now, v.Contact = at(20000), APIContact{Failed: at(19900)}
+		v.PeerReports = PeerReports{{Peer: Peer{Node: "b"}}, {Peer: Peer{Node: "c"}}}
+		for ms := 1000; ms < 20000; ms += 500 {
+			v.Network.record(NetworkProbe{Node: "b", Start: at(ms), End: at(ms + 100), HostsProbed: hosts}, at(0))
+		}
+		if d := Decide(v); d.Announce != want {
+			t.Errorf("with %d silent hosts, Decide() = %+v, want Announce %t", hosts, d, want)
+		}
+		v.Network.record(NetworkProbe{Node: "b", Start: at(19800), End: at(19900), HostsProbed: hosts, HostsReplied: 1}, at(0))
+		if d := Decide(v); d.Announce {
+			t.Errorf("just after the network has returned, Decide() = %+v, want no announcement", d)
+		}
+	}
+}

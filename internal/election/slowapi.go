@@ -108,9 +108,10 @@ func (l *TimedLeases) sample(ctx context.Context, name string) {
 	if l.meter.sampling.Swap(true) {
 		return
 	}
-	time.Sleep(l.MinDuration() / 3)
-	l.meter.sampling.Store(false)
-	_, _ = l.Get(ctx, name, metav1.GetOptions{})
+	time.AfterFunc(l.MinDuration()/3, func() {
+		l.meter.sampling.Store(false)
+		_, _ = l.Get(ctx, name, metav1.GetOptions{})
+	})
 }
 
 // timeRequest returns the latency without the time to connect.
