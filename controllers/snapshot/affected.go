@@ -94,6 +94,9 @@ func (c *Cluster) addForNodeChange(ctx context.Context, keys Keys, node string, 
 		c.Servers.addForAddresses(keys, director.pool, director.addrs)
 		c.Servers.addForRealServers(keys, director.pool, director.addrs)
 	}
+	for _, director := range change.directors {
+		c.Servers.addForSourceRanges(keys, director.pool)
+	}
 	if change.allWorkloads || len(change.directors) > 0 {
 		// Any pod may run in a director's host network.
 		c.Servers.addForWorkloads(keys, func(pool string) bool {

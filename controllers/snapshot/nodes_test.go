@@ -139,3 +139,11 @@ func TestNewNodeAddressAffectsItsVIP(t *testing.T) {
 	wantAffected(t, c.Set(t.Context(), agent.DeepCopy()).Keys)
 	wantAffected(t, c.Delete(t.Context(), agent).Keys, "192.168.11.50")
 }
+
+func TestDirectorAffectsServersWithSourceRanges(t *testing.T) {
+	restricted := snapshottest.Server("restricted", "192.168.11.202")
+	restricted.Spec.SourceRanges = append(restricted.Spec.SourceRanges, "10.0.0.0/8")
+	c := read(t, 0, snapshottest.Cluster(restricted, snapshottest.Server("open", "192.168.11.201"))...)
+	joining := snapshottest.Director("lb-2", "default", "192.168.11.2", "", metav1.ConditionTrue)
+	wantAffected(t, c.Set(t.Context(), joining).Keys, "192.168.11.202")
+}

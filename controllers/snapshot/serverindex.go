@@ -275,6 +275,18 @@ func (x *ServerIndex) addForServers(keys Keys, names []types.NamespacedName) {
 	}
 }
 
+// addForSourceRanges covers the VirtualServers of a pool that restrict their clients. These always
+// admit the pool's directors.
+func (x *ServerIndex) addForSourceRanges(keys Keys, pool string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, e := range x.byName {
+		if e.vs.Spec.DirectorPoolName == pool && len(e.vs.Spec.SourceRanges) > 0 {
+			keys.add(keysOf(e.vs)...)
+		}
+	}
+}
+
 // addForWorkloads covers all VirtualServers in the matching pools that select pods or refer to a Service.
 func (x *ServerIndex) addForWorkloads(keys Keys, match func(pool string) bool) {
 	x.mu.Lock()
