@@ -71,11 +71,11 @@ test: ## Run all tests except the end-to-end ones and the race detector. Builds 
 .PHONY: test-native
 test-native:
 	@for part in test-unit test-api test-install test-programs test-kernel; do hack/progress.sh $$part $(MAKE) $$part; done
-	@echo "All tests passed. CI also runs make verify test-race test-compat e2e."
+	@echo "All tests passed. CI also runs make verify test-race test-compat robustness e2e."
 
 .PHONY: e2e
-e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout.
-	$(E2E) -timeout 60m ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
+e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits cluster tests.
+	$(E2E) -timeout 60m $(if $(SKIP),-skip '$(SKIP)') ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 ##@ Tests
 .PHONY: test-unit
