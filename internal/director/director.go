@@ -96,7 +96,10 @@ type Director struct {
 func New(cfg Config) *Director {
 	cfg = withDefaults(cfg)
 	d := &Director{
-		shared:      shared{cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics), MayTakeOver: wakeup.NewSignal()},
+		shared: shared{
+			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
+			MayTakeOver: wakeup.NewSignal(),
+		},
 		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),

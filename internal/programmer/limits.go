@@ -98,4 +98,6 @@ func (l *limits) untranslatable(want netstate.State) (services withheld) {
 const GuardModule = string(nft.ModuleNFTables)
 
 // natModules are the modules that the guard needs for the forwarding method NAT.
-var natModules = nft.Modules{nft.ModuleNFTables, nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains, nft.ModuleMasq}
+var natModules = nft.Modules{
+	nft.ModuleNFTables, nft.ModuleConntrack, nft.ModuleZones, nft.ModuleFib, nft.ModuleNAT, nft.ModuleNATChains, nft.ModuleMasq,
+}

@@ -18,13 +18,6 @@ import (
 
 const armedVIPs = "nft list ruleset netdev"
 
-func wantAnnouncers(t *testing.T, vip string, macs ...string) {
-	t.Helper()
-	if diff := cmp.Diff(macs, rigtest.Announcers(t, network.Client, "eth0", vip)); diff != "" {
-		t.Errorf("hosts that answer ARP for %s (-want +got):\n%s", vip, diff)
-	}
-}
-
 // TestFailStatic requires exactly one answer for a VIP, whichever processes run.
 func TestFailStatic(t *testing.T) {
 	rigtest.Long(t)
@@ -33,6 +26,12 @@ func TestFailStatic(t *testing.T) {
 	p.serveNAT(t, "200", nil)
 	p.AwaitCandidates(t)
 	first, second := p.roles(t)
+	wantAnnouncer := func(t *testing.T, node *rigtest.Node) {
+		t.Helper()
+		if diff := cmp.Diff([]string{node.MAC}, rigtest.Announcers(t, network.Client, "eth0", vip)); diff != "" {
+			t.Errorf("hosts that answer ARP (-want +got):\n%s", diff)
+		}
+	}
 
 	t.Run("a flushed ruleset is armed again, with an event", func(t *testing.T) {
 		rigtest.Sh(t, first.Name, "nft flush ruleset")
@@ -48,7 +47,7 @@ func TestFailStatic(t *testing.T) {
 		for _, f := range natFamilies {
 			wantAnswers(t, f.at("200", "80"), map[string]int{back1: 1, back2: 2})
 		}
-		wantAnnouncers(t, vip, first.MAC)
+		wantAnnouncer(t, first)
 		awaitOutput(t, 0, first.Name, "ip address show dev eth0", vip, false)
 	})
 	t.Run("a standby without gossip and API server replaces the kernel", func(t *testing.T) {
@@ -56,17 +55,17 @@ func TestFailStatic(t *testing.T) {
 		second.Director.Start(t)
 		second.Director.AwaitMetric(t, time.Minute, rigtest.ActiveSeries, 1)
 		awaitOutput(t, 5*time.Second, second.Name, armedVIPs, vip, true)
-		wantAnnouncers(t, vip, second.MAC)
+		wantAnnouncer(t, second)
 	})
 	t.Run("a dead director that left the pool yields to a rebooted one", func(t *testing.T) {
 		second.Director.Kill(t)
 		second.Unlabel(t, objects.DirectorLabel)
 		rigtest.Must(t, p.API.Delete(t.Context(), &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: second.Name}}))
 		first.PowerOff(t)
-		wantAnnouncers(t, vip, second.MAC)
+		wantAnnouncer(t, second)
 		first.PowerOn(t)
 		awaitOutput(t, time.Minute, first.Name, armedVIPs, vip, true)
-		wantAnnouncers(t, vip, first.MAC)
+		wantAnnouncer(t, first)
 	})
 	t.Run("a director of an earlier version disarms the kernel", func(t *testing.T) {
 		old := &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: "old"}, Spec: v1alpha1.DirectorSpec{NodeName: "old", DirectorPoolName: "default"}}

@@ -63,7 +63,7 @@ func (s *server) accept(ctx context.Context, listener net.Listener) {
 }
 
 func (s *server) answer(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	for {
 		if _, err := conn.Read(make([]byte, 1)); err != nil {

@@ -106,10 +106,11 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	counters.register(metrics.Registry)
 	repairs := ctrlmanager.NewRepairs(log)
 	node := &repairer{hop: hop, tunnels: tunnels, replies: replies, retry: changed.Notify, report: repairs.Report}
-	c := &cluster{api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed, forwarder: controller.Forwarder{
+	c := &cluster{api: api, repairs: repairs, options: o, log: log, pods: agent, addresses: addresses.Addresses, changed: changed}
+	c.forwarder = controller.Forwarder{
 		LastHop: node, Tunnels: repairedTunnels{node}, Replies: repairedReplies{node}, Connections: counters, Health: checks,
 		TracksReplies: func(pod netip.Addr) bool { return route.TracksReplies(o.sysctls, pod) },
-	}}
+	}
 	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
 	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
 	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run)

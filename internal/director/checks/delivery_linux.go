@@ -46,7 +46,7 @@ func connectToNextHop(to netip.AddrPort) unix.Errno {
 	if err != nil {
 		return 0
 	}
-	defer unix.Close(fd)
+	defer func() { _ = unix.Close(fd) }()
 	if unix.SetsockoptInt(fd, level, option, 1) != nil {
 		return 0
 	}

@@ -59,8 +59,10 @@ func (r *nodeRoutes) replace(ctx context.Context, routes map[netip.Addr]netip.Ad
 	}
 }
 
+type routeWriter func(context.Context, map[netip.Addr]netip.Addr) error
+
 // apply programs the routes. The next preparation of the node repairs a failure. The caller holds mu.
-func (r *nodeRoutes) apply(ctx context.Context, program func(context.Context, map[netip.Addr]netip.Addr) error, routes map[netip.Addr]netip.Addr) {
+func (r *nodeRoutes) apply(ctx context.Context, program routeWriter, routes map[netip.Addr]netip.Addr) {
 	r.routes = routes
 	if err := program(ctx, routes); err != nil && ctx.Err() == nil {
 		r.log.Error("Failed to program the routes to the nodes of real servers", "error", err)

@@ -93,7 +93,8 @@ type progress struct {
 // New returns the elections of the pool in env's View.
 func New(env *state.Env, cfg Config) *Elections {
 	view := env.View()
-	e := &Elections{env: env, cfg: cfg, fence: announce.NewFence(env.Clock.Boot), groups: make([]progress, len(view.Groups)), configured: settings(view.Pool)}
+	e := &Elections{env: env, cfg: cfg, fence: announce.NewFence(env.Clock.Boot), groups: make([]progress, len(view.Groups))}
+	e.configured = settings(view.Pool)
 	for number, initial := range view.Groups {
 		var restored checkpoint.Group
 		if i := slices.IndexFunc(cfg.Restored, func(g checkpoint.Group) bool { return g.Group == number }); i >= 0 {
@@ -150,7 +151,8 @@ func (e *Elections) adaptDuration() {
 	before := e.leaseDuration()
 	e.minDuration = leases.MinDuration()
 	if e.leaseDuration() != before {
-		e.env.Log.Warn("Adapting the Lease duration to the API server's latency", "duration", e.leaseDuration(), "configured", e.configured.LeaseDuration)
+		e.env.Log.Warn("Adapting the Lease duration to the API server's latency",
+			"duration", e.leaseDuration(), "configured", e.configured.LeaseDuration)
 		e.applySettings()
 	}
 }

@@ -56,7 +56,8 @@ func replyByNDP(s Settings) []nft.Rule {
 		adjustChecksum(),
 		nft.NewRule("from the VIP", ipDestination.CopyFrom(ipSource), ipSource.CopyFrom(ndpTarget)),
 		nft.NewRule("advertisement", ndpType.Set(byte(ethernet.NDPAdvertisement), 0), ndpFlags.Set(byte(flags), 0, 0, 0)),
-		nft.NewRule("with a MAC address", payloadLength.Is(0, ndpLength+optionLength), optionHeader.Set(targetMACOption, 1), optionMAC.Set(s.MAC[:]...)),
+		nft.NewRule("with a MAC address", payloadLength.Is(0, ndpLength+optionLength),
+			optionHeader.Set(targetMACOption, 1), optionMAC.Set(s.MAC[:]...)),
 	}
 	for _, router := range s.Routers {
 		if router.Is6() {

@@ -56,7 +56,8 @@ func describe(s Settings) nft.Table {
 	ingress := ingressChain.In(table,
 		nft.NewRule("IPv4", nft.MetaIs(expr.MetaKeyPROTOCOL, uint16Bytes(unix.ETH_P_IP)), nft.Accept()),
 		// The frame's own type excludes the interface's VLANs.
-		nft.NewRule("ICMPv6", nft.ProtocolIs(unix.IPPROTO_ICMPV6), etherType.Is(uint16Bytes(unix.ETH_P_IPV6)...), classifyChain.For(nft.IPv6).Goto()),
+		nft.NewRule("ICMPv6", nft.ProtocolIs(unix.IPPROTO_ICMPV6), etherType.Is(uint16Bytes(unix.ETH_P_IPV6)...),
+			classifyChain.For(nft.IPv6).Goto()),
 		nft.NewRule("ARP", etherType.Is(uint16Bytes(unix.ETH_P_ARP)...), classifyChain.For(nft.IPv4).Goto()))
 	ingress.Chain.Device = s.Interface
 	// An existing chain may be attached to an earlier device of this name.
@@ -101,7 +102,8 @@ func classifyNDP() []nft.Rule {
 	return []nft.Rule{
 		nft.NewRule("from another network", nft.Not(hopLimit.Is(255)), nft.Accept()),
 		nft.NewRule("not for an armed VIP", nft.Not(ndpTarget.In(vips)), nft.Accept()),
-		nft.NewRule("announced by another host", ndpType.Is(byte(ethernet.NDPAdvertisement), 0), ndpTarget.Load(), nft.DeleteFromSet(vips), nft.Accept()),
+		nft.NewRule("announced by another host", ndpType.Is(byte(ethernet.NDPAdvertisement), 0),
+			ndpTarget.Load(), nft.DeleteFromSet(vips), nft.Accept()),
 		nft.NewRule("no solicitation", nft.Not(ndpType.Is(byte(ethernet.NDPSolicitation), 0)), nft.Accept()),
 		nft.NewRule("probe of a director", flowLabel.Is(uint16Bytes(ethernet.ProbeFlowLabel)...), nft.Accept()),
 		nft.NewRule("duplicate address detection", ipSource.Is(ethernet.Unspecified6.AsSlice()...), nft.Accept()),

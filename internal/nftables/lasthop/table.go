@@ -148,7 +148,8 @@ func resetOrDrop(noReset bool) []expr.Any {
 // answerProbes shows directors that the table exists. See netstate.DeliveryProbePort.
 func answerProbes(f nft.Family, noReset bool) nft.Rule {
 	const destPort = 2
-	toPort := nft.Concat(nft.LoadPayload(expr.PayloadBaseTransportHeader, destPort, 2), nft.Equals(binary.BigEndian.AppendUint16(nil, netstate.DeliveryProbePort)))
+	toPort := nft.Concat(nft.LoadPayload(expr.PayloadBaseTransportHeader, destPort, 2),
+		nft.Equals(binary.BigEndian.AppendUint16(nil, netstate.DeliveryProbePort)))
 	return f.Rule("probe of a director", nft.NetworkField(f.HopLimit, 1).Is(1), nft.ProtocolIs(unix.IPPROTO_TCP), toPort, resetOrDrop(noReset))
 }
 
