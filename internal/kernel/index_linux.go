@@ -188,3 +188,7 @@ func (i *index) learn(key netstate.Key, seen netstate.State) {
 		}
 	})
 }
+
+func (i *index) hasService(k netstate.ServiceKey) bool {
+	return slices.ContainsFunc(i.get(k.Key).services, func(s indexedService) bool { return s.ServiceKey == k })
+}

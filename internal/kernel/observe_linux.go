@@ -40,6 +40,9 @@ func (c *Client) audit(ctx context.Context) (map[netstate.Key]*keyIndex, error) 
 	if err != nil && !errors.Is(err, ipvs.ErrNoIPVS) {
 		return nil, err
 	}
+	maps.DeleteFunc(services, func(k netstate.ServiceKey, _ netstate.Service) bool {
+		return keys[k.Key] == nil && !c.index.hasService(k)
+	})
 	for k := range services {
 		ensureKey(keys, k.Key).service(k)
 	}
