@@ -10,16 +10,15 @@ import (
 type Repairs struct{ Director *Director }
 
 // RepairNode implements repair.Director.
-func (r Repairs) RepairNode() bool {
+func (r Repairs) RepairNode() {
 	s := r.Director.current()
 	if s == nil {
-		return false
+		return
 	}
 	s.preparer.Reset()
 	for _, l := range s.links.all() {
 		l.armer.Repair()
 	}
-	return true
 }
 
 // RepairSync implements repair.Director.
@@ -39,3 +38,6 @@ func (r Repairs) RepairVIP(addr netip.Addr) {
 
 // RepairAllVIPs implements repair.Director.
 func (r Repairs) RepairAllVIPs() { r.Director.Plans.Worker.EnqueueAll() }
+
+// InPool implements repair.Director.
+func (r Repairs) InPool() bool { return r.Director.PoolName() != "" }

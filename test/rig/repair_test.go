@@ -49,10 +49,13 @@ func TestRepair(t *testing.T) {
 	} {
 		t.Run(tc.change, func(t *testing.T) {
 			before := rigtest.Sh(t, node.Name, tc.read)
-			rigtest.Sh(t, node.Name, tc.change)
-			time.Sleep(time.Duration(tc.seconds) * time.Second)
-			if after := rigtest.Sh(t, node.Name, tc.read); after != before {
-				t.Errorf("after %d s, %s prints\n%swant\n%s", tc.seconds, tc.read, after, before)
+			// An audit may undo one of the changes first, without an event.
+			for range 2 {
+				rigtest.Sh(t, node.Name, tc.change)
+				time.Sleep(time.Duration(tc.seconds) * time.Second)
+				if after := rigtest.Sh(t, node.Name, tc.read); after != before {
+					t.Errorf("after %d s, %s prints\n%swant\n%s", tc.seconds, tc.read, after, before)
+				}
 			}
 			p.awaitRepairEvent(t, tc.event)
 			wantAnswers(t, vip+":8000", map[string]int{"web-a": 2, "web-b": 2})

@@ -33,8 +33,9 @@ const (
 
 // Director performs the repairs that depend on the pool or on a plan. Its methods must not block.
 type Director interface {
-	// RepairNode prepares the node again and reconciles all VIPs. It returns false without a pool.
-	RepairNode() bool
+	// RepairNode prepares the node again and reconciles all VIPs.
+	RepairNode()
+	InPool() bool
 	// RepairSync restarts connection sync. It returns false unless that should be running.
 	RepairSync() bool
 	// RepairVIP reconciles a VIP. It ignores other addresses.
@@ -118,6 +119,14 @@ func (r *Repairer) Run(ctx context.Context, changes <-chan []drift.Change) {
 }
 
 func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error) {
+	if !r.Director.InPool() {
+		return nil // The director is removing its own state.
+	}
+	for _, c := range batch {
+		if affectsNode(c) || route.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c) {
+			r.Report(c.String())
+		}
+	}
 	damaged := slices.ContainsFunc(batch, affectsNode)
 	if damaged {
 		r.Director.RepairAllVIPs() // This suffices for deleted set elements.
@@ -125,12 +134,11 @@ func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error)
 		err = r.Node.RepairGuardAndDevice(ctx)
 		r.Director.RepairAllVIPs()
 	}
-	member := (damaged || slices.Contains(batch, drift.Change{Kind: drift.Lost})) && r.Director.RepairNode()
+	if damaged || slices.Contains(batch, drift.Change{Kind: drift.Lost}) {
+		r.Director.RepairNode()
+	}
 	for _, c := range batch {
-		switch {
-		case affectsNode(c) && member, route.AffectsDelivery(c) && c.Removed && r.Delivery.Needs(c):
-			r.Report(c.String())
-		case mayAffectVIP(c):
+		if mayAffectVIP(c) {
 			r.Director.RepairVIP(c.Prefix.Addr())
 		}
 	}
