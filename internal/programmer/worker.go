@@ -330,13 +330,13 @@ func (w *Worker) SetEjected(source func(netstate.Key) ejection.Set) { w.reconcil
 // Forget drops all keys without changing the kernel, and returns them. It waits for the running
 // batch, so the caller can then change the kernel itself.
 func (w *Worker) Forget() []netstate.Key {
-	w.mu.Lock()
-	keys := w.reset()
-	w.settings.answers = KernelAnswers{}
-	w.mu.Unlock()
+	// A batch that saw the empty Store would remove all NAT destinations from the guard.
 	w.busy.Lock()
 	defer w.busy.Unlock()
-	return keys
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settings.answers = KernelAnswers{}
+	return w.reset()
 }
 
 // AnyUnready reports whether a planned key awaits its first reconcile, or has never been programmed
