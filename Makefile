@@ -22,7 +22,7 @@ tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/nftables/guard ./internal/nftables/lasthop
-KERNEL_PACKAGES_2 := ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
+KERNEL_PACKAGES_2 := ./internal/director/checks ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
 FUZZTIME ?= 10s
 
 # The oldest version whose directors can share a pool with the current ones.

@@ -56,3 +56,8 @@ func DeliveryNetworks() [2]netip.Prefix { return [...]netip.Prefix{deliveries4, 
 // DeliveryProbePort is the port of the SYN that a director sends to a delivery address with a hop
 // limit of 1. The node's rules answer with a reset. A node without them tries to forward the packet.
 const DeliveryProbePort = 7960
+
+// RemoteProbeMSS marks the probe of a node behind a router, which goes to DeliveryProbePort of the
+// node's own address. A node with rules replies "no route", and any other node with a reset. It is
+// below the values to which routers clamp the MSS.
+const RemoteProbeMSS = 796

@@ -181,11 +181,13 @@ func (r *resolver) nodeChecks(c *candidate) []Check {
 		return nil
 	}
 	probe := health.Probe{Target: health.Target{Type: health.Node, Addr: c.node}, Schedule: nodeSchedule}
-	if r.snapshot.Nodes[c.pod.Node].DeliveryProbe {
-		probe.Target.Server = netip.AddrPortFrom(c.delivery, netstate.DeliveryProbePort)
-	}
+	probed := c.delivery
 	if c.method.Kernel == netstate.TUN {
+		probed = c.node
 		probe = health.Probe{Target: health.Target{Type: health.RemoteNode, Addr: c.node, Port: agentPort}, Schedule: remoteSchedule}
+	}
+	if r.snapshot.Nodes[c.pod.Node].DeliveryProbe {
+		probe.Target.Server = netip.AddrPortFrom(probed, netstate.DeliveryProbePort)
 	}
 	return []Check{{Name: "node", InitiallyUp: true, Probe: probe}}
 }

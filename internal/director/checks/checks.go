@@ -50,7 +50,9 @@ type Checks struct {
 // Checkers returns the standard checkers plus those that only a director has.
 func (c *Checks) Checkers() map[health.Type]health.Checker {
 	all := health.Standard()
-	all[health.Node], all[health.RemoteNode], all[health.VIP] = nodeCheck{c}, &health.RemoteNodeCheck{}, vipCheck{c}
+	all[health.Node] = nodeCheck{c}
+	all[health.RemoteNode] = &remoteCheck{alive: &health.RemoteNodeCheck{}, probe: ProbeRemoteDelivery}
+	all[health.VIP] = vipCheck{c}
 	return all
 }
 

@@ -8,10 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 )
 
-// deliveryTimeout is for one round trip on the directors' network.
+// deliveryTimeout is for one round trip within a site.
 const deliveryTimeout = 200 * time.Millisecond
 
 // ProbeDelivery is the DeliveryProbe of this process's network namespace.
@@ -23,7 +24,11 @@ func ProbeDelivery(to netip.AddrPort, own bool) Delivery {
 		}
 		return RulesMissing
 	}
-	switch connectToNextHop(to) {
+	hopLimit := socketOption{unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, 1}
+	if to.Addr().Is4() {
+		hopLimit = socketOption{unix.IPPROTO_IP, unix.IP_TTL, 1}
+	}
+	switch connect(to, hopLimit) {
 	case unix.ECONNREFUSED:
 		return RulesPresent
 	case unix.EHOSTUNREACH, unix.ENETUNREACH:
@@ -33,13 +38,26 @@ func ProbeDelivery(to netip.AddrPort, own bool) Delivery {
 	}
 }
 
-// connectToNextHop sends a SYN with a hop limit of 1. It returns the error that the reply causes, and
-// 0 after a timeout or a local failure.
-func connectToNextHop(to netip.AddrPort) unix.Errno {
-	domain, level, option := unix.AF_INET6, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS
+// ProbeRemoteDelivery probes the rules of a node behind a router. See netstate.RemoteProbeMSS.
+func ProbeRemoteDelivery(to netip.AddrPort) Delivery {
+	switch connect(to, socketOption{unix.IPPROTO_TCP, unix.TCP_MAXSEG, netstate.RemoteProbeMSS}) {
+	case unix.ENETUNREACH:
+		return RulesPresent
+	case unix.ECONNREFUSED:
+		return RulesMissing
+	default:
+		return Unanswered
+	}
+}
+
+type socketOption struct{ level, name, value int }
+
+// connect sends a SYN. It returns the error that the reply causes, and 0 in all other cases.
+func connect(to netip.AddrPort, option socketOption) unix.Errno {
+	domain := unix.AF_INET6
 	var address unix.Sockaddr = &unix.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())}
 	if to.Addr().Is4() {
-		domain, level, option = unix.AF_INET, unix.IPPROTO_IP, unix.IP_TTL
+		domain = unix.AF_INET
 		address = &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
 	}
 	fd, err := unix.Socket(domain, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -47,7 +65,7 @@ func connectToNextHop(to netip.AddrPort) unix.Errno {
 		return 0
 	}
 	defer func() { _ = unix.Close(fd) }()
-	if unix.SetsockoptInt(fd, level, option, 1) != nil {
+	if unix.SetsockoptInt(fd, option.level, option.name, option.value) != nil {
 		return 0
 	}
 	if err := unix.Connect(fd, address); !errors.Is(err, unix.EINPROGRESS) {

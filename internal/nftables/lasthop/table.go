@@ -132,6 +132,9 @@ func layout(noReset bool) nft.Table {
 		masquerade.Rules = append(masquerade.Rules, f.Rule("a pod asks itself", isHairpin(f), nft.Masquerade()))
 		masquerade.Rules = append(masquerade.Rules, masquerades(f)...)
 	}
+	if !noReset {
+		deliver.Rules = append(deliver.Rules, answerRemoteProbes())
+	}
 	t.Chains = []nft.Chain{
 		track, trackOut, deliver, deliverOut, returns, translated, untranslated, handshakes.Placeholder(podsTable()), returnsOut, masquerade, mss,
 	}
@@ -151,6 +154,16 @@ func answerProbes(f nft.Family, noReset bool) nft.Rule {
 	toPort := nft.Concat(nft.LoadPayload(expr.PayloadBaseTransportHeader, destPort, 2),
 		nft.Equals(binary.BigEndian.AppendUint16(nil, netstate.DeliveryProbePort)))
 	return f.Rule("probe of a director", nft.NetworkField(f.HopLimit, 1).Is(1), nft.ProtocolIs(unix.IPPROTO_TCP), toPort, resetOrDrop(noReset))
+}
+
+// answerRemoteProbes does the same for directors behind a router. See netstate.RemoteProbeMSS.
+func answerRemoteProbes() nft.Rule {
+	toPort := nft.Concat(nft.LoadPayload(expr.PayloadBaseTransportHeader, 2, 2),
+		nft.Equals(binary.BigEndian.AppendUint16(nil, netstate.DeliveryProbePort)))
+	mss := []expr.Any{&expr.Exthdr{DestRegister: unix.NFT_REG_1, Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2}}
+	return nft.NewRule("probe of a remote director", nft.ProtocolIs(unix.IPPROTO_TCP), toPort,
+		mss, nft.Equals(binary.BigEndian.AppendUint16(nil, netstate.RemoteProbeMSS)),
+		[]expr.Any{&expr.Reject{Type: unix.NFT_REJECT_ICMPX_UNREACH, Code: unix.NFT_REJECT_ICMPX_NO_ROUTE}})
 }
 
 // untranslatedRules handle packets for a VIP that got no pod.
