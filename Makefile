@@ -22,7 +22,7 @@ tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/nftables/guard ./internal/nftables/lasthop
-KERNEL_PACKAGES_2 := ./internal/director/checks ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/modules
+KERNEL_PACKAGES_2 := ./internal/director/checks ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
 FUZZTIME ?= 10s
 
 # The oldest version whose directors can share a pool with the current ones.
@@ -227,6 +227,10 @@ generate: ## Generate deep copies, CRDs and the chart's copies of them.
 	$(call tool,controller-gen) crd paths=./api/... output:crd:dir=config/crd
 	cp config/crd/lvs-operator.io_*.yaml charts/lvs-operator/crds/
 	$(GO) run ./hack/apidocs
+
+.PHONY: rulesets
+rulesets: ## Rewrite the listings in test/rulesets/testdata. Needs root and the nft of Debian 12.
+	$(GO) test -tags kernel -count=1 ./test/rulesets -run TestListings -update
 
 .PHONY: lint
 lint: ## Run the linters.

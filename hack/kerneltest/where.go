@@ -42,6 +42,9 @@ func useHost(where string) bool {
 }
 
 func runOnHost(ctx context.Context, batch []int, results *results) error {
+	if _, err := nftFiles(ctx); err != nil {
+		return err
+	}
 	for _, i := range batch {
 		binary := results.binaries[i]
 		var out bytes.Buffer
@@ -145,7 +148,11 @@ func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scra
 		return guest.Config{}, fmt.Errorf("building the guest's init process: %w", err)
 	}
 	initrd := filepath.Join(scratch, "initrd")
-	if err := writeInitrd(initrd, runner, kernel, binaries); err != nil {
+	programs, err := nftFiles(ctx)
+	if err != nil {
+		return guest.Config{}, err
+	}
+	if err := writeInitrd(initrd, runner, kernel, binaries, programs); err != nil {
 		return guest.Config{}, err
 	}
 	return guest.Config{
@@ -157,7 +164,7 @@ func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scra
 
 const runnerPackage = "github.com/lvs-operator/lvs-operator/hack/kerneltest/runner"
 
-func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBinary) error {
+func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBinary, hostFiles []string) error {
 	out, err := os.Create(file)
 	if err != nil {
 		return fmt.Errorf("writing the guest's files: %w", err)
@@ -165,6 +172,9 @@ func writeInitrd(file, runner string, kernel machine.Kernel, binaries []testBina
 	archive := guest.NewArchive(out)
 	archive.File(runner, "/init")
 	archive.File("/bin/busybox", "/bin/busybox")
+	for _, name := range hostFiles {
+		archive.File(name, name)
+	}
 	archive.Link("/bin/busybox", "/sbin/modprobe")
 	archive.BootModules(kernel, "virtio_pci", "virtio_console", "virtio_rng")
 	archive.Tree(kernel.Modules, "/lib/modules/"+kernel.Release, guest.KeepModule)
