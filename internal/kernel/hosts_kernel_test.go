@@ -80,10 +80,10 @@ func TestForwardedPacketsLoseCiliumsHostMark(t *testing.T) {
 		t.Fatal(err)
 	}
 	table := conn.AddTable(&nftables.Table{Name: "cilium", Family: nftables.TableFamilyIPv4})
-	hostMark := nft.Uint32(0xc00)
+	const hostMark = 0xc00
 	for spec, rule := range map[nft.ChainSpec][]expr.Any{
-		{Name: "mark", Hook: nftables.ChainHookOutput}:      nft.Concat(nft.Load(hostMark), nft.StoreMeta(expr.MetaKeyMARK)),
-		{Name: "drop", Hook: nftables.ChainHookPostrouting}: nft.Concat(nft.MetaIs(expr.MetaKeyMARK, hostMark), nft.Drop()),
+		{Name: "mark", Hook: nftables.ChainHookOutput}:      nft.Mark.Set(hostMark),
+		{Name: "drop", Hook: nftables.ChainHookPostrouting}: nft.All(nft.Mark.Is(hostMark), nft.Drop()),
 	} {
 		conn.AddRule(&nftables.Rule{Table: table, Chain: conn.AddChain(spec.In(table).Chain), Exprs: rule})
 	}

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -37,7 +34,8 @@ func ReadCounts(ctx context.Context, services []netstate.ServiceKey) (map[netsta
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := nft.Namespace{Timeout: netlinkTimeout}.Connect()
+	namespace := nft.Namespace{Timeout: netlinkTimeout}
+	conn, err := namespace.Connect()
 	if err != nil {
 		return nil, err
 	}
@@ -50,10 +48,8 @@ func ReadCounts(ctx context.Context, services []netstate.ServiceKey) (map[netsta
 	if len(counts) == 0 {
 		return counts, removeCounters(conn)
 	}
-	if !hasCounters(conn) {
-		if err := addCounters(conn); err != nil {
-			return nil, fmt.Errorf("creating the counters: %w", err)
-		}
+	if err := namespace.Ensure(describeCounters()); err != nil {
+		return nil, fmt.Errorf("creating the counters: %w", err)
 	}
 	for _, chain := range counterChains {
 		for _, f := range nft.Families {
@@ -72,9 +68,10 @@ func syncSet(conn *nftables.Conn, chain nft.ChainSpec, f nft.Family, counts map[
 	if err != nil {
 		return err
 	}
-	counters := map[string]*expr.Counter{}
+	existing := map[string]nftables.SetElement{}
 	for i, element := range have {
-		counters[string(element.Key)], have[i] = element.Counter, nftables.SetElement{Key: element.Key}
+		existing[string(element.Key)] = element
+		have[i] = nftables.SetElement{Key: element.Key}
 	}
 	var want []nftables.SetElement
 	for service, c := range counts {
@@ -83,14 +80,14 @@ func syncSet(conn *nftables.Conn, chain nft.ChainSpec, f nft.Family, counts map[
 		}
 		key := nft.ServiceKey(service.Key.Addr, service.Protocol, service.Port)
 		want = append(want, nftables.SetElement{Key: key})
-		switch counter, found := counters[string(key)]; {
+		switch element, found := existing[string(key)]; {
 		case !found:
-		case counter == nil:
+		case element.Counter == nil:
 			return errors.New("the kernel does not support per-element counters")
 		case chain == arrivedChain:
-			c.Arrived = counter.Packets
+			c.Arrived = element.Counter.Packets
 		default:
-			c.Accepted = counter.Packets
+			c.Accepted = element.Counter.Packets
 		}
 		counts[service] = c
 	}
@@ -111,11 +108,6 @@ func counterSet(chain nft.ChainSpec, f nft.Family) *nftables.Set {
 	return set
 }
 
-// hasCounters checks only the chains, because one transaction creates them with their sets and rules.
-func hasCounters(conn *nftables.Conn) bool {
-	return !slices.ContainsFunc(counterChains, func(c nft.ChainSpec) bool { return !nft.HasChain(conn, c.In(counterTable()).Chain) })
-}
-
 func removeCounters(conn *nftables.Conn) error {
 	for _, spec := range counterChains {
 		if chain := spec.In(counterTable()).Chain; nft.HasChain(conn, chain) {
@@ -128,24 +120,17 @@ func removeCounters(conn *nftables.Conn) error {
 	return conn.Flush()
 }
 
-func addCounters(conn *nftables.Conn) error {
-	var t nft.Table
+func describeCounters() nft.Table {
+	t := nft.Table{Create: []*nftables.Table{counterTable()}}
 	for _, chain := range counterChains {
-		t.Sets = append(t.Sets, nft.Set{Set: counterSet(chain, nft.IPv4)}, nft.Set{Set: counterSet(chain, nft.IPv6)})
-	}
-	t.AssignSetIDs()
-	conn.AddTable(counterTable())
-	if err := t.Queue(conn); err != nil {
-		return err
-	}
-	isSYN, isNotTCP := nft.TCPFlagsAre(flagSYN|flagACK, flagSYN), nft.Not(nft.ProtocolIs(unix.IPPROTO_TCP))
-	for _, chain := range counterChains {
-		var rules [][]expr.Any
+		t.AddChain(counterTable(), chain)
 		for _, f := range nft.Families {
-			count := f.ServiceIn(counterSet(chain, f))
-			rules = append(rules, nft.Concat(f.Match(), isSYN, count), nft.Concat(f.Match(), isNotTCP, count))
+			set := counterSet(chain, f)
+			t.Sets = append(t.Sets, nft.Set{Set: set})
+			t.Append(chain,
+				nft.NewRule("", f.Match(), nft.TCPFlagsAre(flagSYN|flagACK, flagSYN), f.Service().In(set.Name)),
+				nft.NewRule("", f.Match(), nft.Not(nft.IsTCP()), f.Service().In(set.Name)))
 		}
-		nft.QueueChain(conn, chain.In(counterTable()).Chain, rules)
 	}
-	return conn.Flush()
+	return t
 }

@@ -1,51 +1,44 @@
 package failstatic
 
 import (
-	"encoding/binary"
-
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // The fields of Ethernet, ARP (RFC 826), IPv6 (RFC 8200) and NDP (RFC 4861, 4.3 and 4.4).
 var (
-	etherDestination = nft.LinkField(0, 6)
-	etherSource      = nft.LinkField(6, 6)
-	etherType        = nft.LinkField(12, 2)
+	etherDestination = nft.LinkHeader.MAC(0)
+	etherType        = nft.LinkHeader.Uint16(12)
 
-	arpOperation = nft.NetworkField(6, 2)
-	arpSenderMAC = nft.NetworkField(8, 6)
-	arpSenderIP  = nft.NetworkField(14, 4)
-	arpTargetMAC = nft.NetworkField(18, 6)
-	arpTargetIP  = nft.NetworkField(24, 4)
+	arpOperation = nft.NetworkHeader.Uint16(6)
+	arpSenderMAC = nft.NetworkHeader.MAC(8)
+	arpSenderIP  = nft.NetworkHeader.Address(nft.IPv4, 14)
+	arpTargetMAC = nft.NetworkHeader.MAC(18)
+	arpTargetIP  = nft.NetworkHeader.Address(nft.IPv4, 24)
 
-	flowLabel     = nft.NetworkField(2, 2) // Its lower 16 bits.
-	payloadLength = nft.NetworkField(4, 2)
-	hopLimit      = nft.NetworkField(7, 1)
-	ipSource      = nft.NetworkField(8, 16)
-	ipDestination = nft.NetworkField(24, 16)
+	flowLabel     = nft.NetworkHeader.Uint16(2) // Its lower 16 bits.
+	payloadLength = nft.NetworkHeader.Uint16(4)
 
-	ndpType      = nft.ICMPField(0, 2) // With the code.
-	ndpFlags     = nft.ICMPField(4, 4)
-	ndpTarget    = nft.ICMPField(8, 16)
-	optionHeader = nft.ICMPField(ndpLength, 2)
-	optionMAC    = nft.ICMPField(ndpLength+2, 6)
+	ndpType      = nft.ICMPHeader.Uint16(0) // With the code.
+	ndpFlags     = nft.ICMPHeader.Uint32(4)
+	ndpTarget    = nft.ICMPHeader.Address(nft.IPv6, 8)
+	optionHeader = nft.ICMPHeader.Uint16(ndpLength)
+	optionMAC    = nft.ICMPHeader.MAC(ndpLength + 2)
 )
 
 const (
-	ndpLength, optionLength          = 24, 8
-	sourceMACOption, targetMACOption = 1, 2
+	ndpLength, optionLength = 24, 8
+	// The type of an option, and its length in units of 8 bytes.
+	sourceMACOption, targetMACOption = 0x0101, 0x0201
 )
-
-func uint16Bytes(v uint16) []byte { return binary.BigEndian.AppendUint16(nil, v) }
 
 // replyByARP swaps the IP addresses by way of the target's MAC address, which a request does not use.
 // A swap through registers has no nft syntax.
 func replyByARP(s Settings) []nft.Rule {
-	spare := arpTargetMAC.Word(0)
+	spare := nft.NetworkHeader.Address(nft.IPv4, 18)
 	return []nft.Rule{
-		nft.NewRule("swap the IP addresses", spare.CopyFrom(arpTargetIP), arpTargetIP.CopyFrom(arpSenderIP), arpSenderIP.CopyFrom(spare)),
-		nft.NewRule("reply", arpTargetMAC.CopyFrom(arpSenderMAC), arpSenderMAC.Set(s.MAC[:]...), arpOperation.Set(0, byte(ethernet.ARPReply))),
+		nft.NewRule("swap the IP addresses", spare.SetTo(arpTargetIP), arpTargetIP.SetTo(arpSenderIP), arpSenderIP.SetTo(spare)),
+		nft.NewRule("reply", arpTargetMAC.SetTo(arpSenderMAC), arpSenderMAC.Set(s.MAC[:]), arpOperation.Set(uint16(ethernet.ARPReply))),
 		sendBack(s),
 	}
 }
@@ -54,14 +47,14 @@ func replyByNDP(s Settings) []nft.Rule {
 	const flags = ethernet.Solicited | ethernet.Override
 	rules := []nft.Rule{
 		adjustChecksum(),
-		nft.NewRule("from the VIP", ipDestination.CopyFrom(ipSource), ipSource.CopyFrom(ndpTarget)),
-		nft.NewRule("advertisement", ndpType.Set(byte(ethernet.NDPAdvertisement), 0), ndpFlags.Set(byte(flags), 0, 0, 0)),
-		nft.NewRule("with a MAC address", payloadLength.Is(0, ndpLength+optionLength),
-			optionHeader.Set(targetMACOption, 1), optionMAC.Set(s.MAC[:]...)),
+		nft.NewRule("from the VIP", nft.IPv6.Daddr().SetTo(nft.IPv6.Saddr()), nft.IPv6.Saddr().SetTo(ndpTarget)),
+		nft.NewRule("advertisement", ndpType.Set(uint16(ethernet.NDPAdvertisement)<<8), ndpFlags.Set(uint32(flags)<<24)),
+		nft.NewRule("with a MAC address", payloadLength.Is(ndpLength+optionLength),
+			optionHeader.Set(targetMACOption), optionMAC.Set(s.MAC[:])),
 	}
 	for _, router := range s.Routers {
 		if router.Is6() {
-			rules = append(rules, nft.NewRule("of a gateway", ndpTarget.Is(router.AsSlice()...), ndpFlags.Set(byte(flags|ethernet.Router), 0, 0, 0)))
+			rules = append(rules, nft.NewRule("of a gateway", ndpTarget.Is(router), ndpFlags.Set(uint32(flags|ethernet.Router)<<24)))
 		}
 	}
 	return append(rules, sendBack(s))
@@ -70,13 +63,15 @@ func replyByNDP(s Settings) []nft.Rule {
 // adjustChecksum accounts for the VIP replacing the destination in the pseudo-header, which the
 // nftables library cannot request. It repeats that replacement in the unused flags of the request.
 func adjustChecksum() nft.Rule {
-	steps := ndpFlags.Set(0, 0, 0, 0)
-	for i := range uint32(4) {
-		steps = nft.Concat(steps, ndpFlags.WithoutChecksum().CopyFrom(ipDestination.Word(i)), ndpFlags.CopyFrom(ndpTarget.Word(i)))
+	const destination, target = 24, 8
+	flagsWithoutChecksum := nft.TransportHeader.Uint32(4)
+	steps := ndpFlags.Set(0)
+	for i := uint32(0); i < nft.IPv6.AddressLen; i += 4 {
+		steps = nft.All(steps, flagsWithoutChecksum.SetTo(nft.NetworkHeader.Uint32(destination+i)), ndpFlags.SetTo(nft.ICMPHeader.Uint32(target+i)))
 	}
-	return nft.NewRule("checksum for the new addresses", steps, ndpFlags.WithoutChecksum().Set(0, 0, 0, 0))
+	return nft.NewRule("checksum for the new addresses", steps, flagsWithoutChecksum.Set(0))
 }
 
 func sendBack(s Settings) nft.Rule {
-	return nft.NewRule("send it back", etherDestination.CopyFrom(etherSource), etherSource.Set(s.MAC[:]...), nft.DupTo(s.Index), nft.Drop())
+	return nft.NewRule("send it back", etherDestination.SetTo(nft.EtherSaddr), nft.EtherSaddr.Set(s.MAC[:]), nft.DupToDevice(s.Index), nft.Drop())
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -54,14 +53,14 @@ var (
 func describe(s Settings) nft.Table {
 	table := tableOf(s.Interface)
 	ingress := ingressChain.In(table,
-		nft.NewRule("IPv4", nft.MetaIs(expr.MetaKeyPROTOCOL, uint16Bytes(unix.ETH_P_IP)), nft.Accept()),
+		nft.NewRule("IPv4", nft.Protocol.Is(unix.ETH_P_IP), nft.Accept()),
 		// The frame's own type excludes the interface's VLANs.
-		nft.NewRule("ICMPv6", nft.ProtocolIs(unix.IPPROTO_ICMPV6), etherType.Is(uint16Bytes(unix.ETH_P_IPV6)...),
+		nft.NewRule("ICMPv6", nft.IPv6.IsICMP(), etherType.Is(unix.ETH_P_IPV6),
 			classifyChain.For(nft.IPv6).Goto()),
-		nft.NewRule("ARP", etherType.Is(uint16Bytes(unix.ETH_P_ARP)...), classifyChain.For(nft.IPv4).Goto()))
+		nft.NewRule("ARP", etherType.Is(unix.ETH_P_ARP), classifyChain.For(nft.IPv4).Goto()))
 	ingress.Chain.Device = s.Interface
 	// An existing chain may be attached to an earlier device of this name.
-	t := nft.Table{Unused: []*nftables.Chain{ingress.Chain}, Chains: []nft.Chain{
+	t := nft.Table{Create: []*nftables.Table{table}, Unused: []*nftables.Chain{ingress.Chain}, Chains: []nft.Chain{
 		ingress,
 		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP()...)...),
 		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
@@ -75,14 +74,13 @@ func describe(s Settings) nft.Table {
 			t.Sets = append(t.Sets, nft.Set{Set: kind.in(table, f)})
 		}
 	}
-	t.AssignSetIDs()
 	return t
 }
 
 func ignoreOthers(s Settings) []nft.Rule {
 	return []nft.Rule{
-		nft.NewRule("reflected by the network", etherSource.Is(s.MAC[:]...), nft.Accept()),
-		nft.NewRule("for another host", nft.MetaIs(expr.MetaKeyPKTTYPE, []byte{unix.PACKET_OTHERHOST}), nft.Accept()),
+		nft.NewRule("reflected by the network", nft.EtherSaddr.Is(s.MAC[:]), nft.Accept()),
+		nft.NewRule("for another host", nft.PacketType.Is(unix.PACKET_OTHERHOST), nft.Accept()),
 	}
 }
 
@@ -90,9 +88,9 @@ func classifyARP() []nft.Rule {
 	vips := armed.of(nft.IPv4)
 	return []nft.Rule{
 		nft.NewRule("not for an armed VIP", nft.Not(arpTargetIP.In(vips)), nft.Accept()),
-		nft.NewRule("announced by another host", arpSenderIP.In(vips), arpSenderIP.Load(), nft.DeleteFromSet(vips), nft.Accept()),
-		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]...), nft.Accept()),
-		nft.NewRule("request", arpOperation.Is(0, byte(ethernet.ARPRequest)), requestChain.For(nft.IPv4).Goto()),
+		nft.NewRule("announced by another host", arpSenderIP.In(vips), arpSenderIP.DeleteFrom(vips), nft.Accept()),
+		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), nft.Accept()),
+		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), requestChain.For(nft.IPv4).Goto()),
 	}
 }
 
@@ -100,25 +98,25 @@ func classifyNDP() []nft.Rule {
 	vips := armed.of(nft.IPv6)
 	request := requestChain.For(nft.IPv6).Goto()
 	return []nft.Rule{
-		nft.NewRule("from another network", nft.Not(hopLimit.Is(255)), nft.Accept()),
+		nft.NewRule("from another network", nft.Not(nft.IPv6.HopLimit().Is(255)), nft.Accept()),
 		nft.NewRule("not for an armed VIP", nft.Not(ndpTarget.In(vips)), nft.Accept()),
-		nft.NewRule("announced by another host", ndpType.Is(byte(ethernet.NDPAdvertisement), 0),
-			ndpTarget.Load(), nft.DeleteFromSet(vips), nft.Accept()),
-		nft.NewRule("no solicitation", nft.Not(ndpType.Is(byte(ethernet.NDPSolicitation), 0)), nft.Accept()),
-		nft.NewRule("probe of a director", flowLabel.Is(uint16Bytes(ethernet.ProbeFlowLabel)...), nft.Accept()),
-		nft.NewRule("duplicate address detection", ipSource.Is(ethernet.Unspecified6.AsSlice()...), nft.Accept()),
-		nft.NewRule("request without options", payloadLength.Is(0, ndpLength), request),
-		nft.NewRule("request with a MAC address", payloadLength.Is(0, ndpLength+optionLength), optionHeader.Is(sourceMACOption, 1), request),
+		nft.NewRule("announced by another host", ndpType.Is(uint16(ethernet.NDPAdvertisement)<<8),
+			ndpTarget.DeleteFrom(vips), nft.Accept()),
+		nft.NewRule("no solicitation", nft.Not(ndpType.Is(uint16(ethernet.NDPSolicitation)<<8)), nft.Accept()),
+		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), nft.Accept()),
+		nft.NewRule("duplicate address detection", nft.IPv6.Saddr().Is(ethernet.Unspecified6), nft.Accept()),
+		nft.NewRule("request without options", payloadLength.Is(ndpLength), request),
+		nft.NewRule("request with a MAC address", payloadLength.Is(ndpLength+optionLength), optionHeader.Is(sourceMACOption), request),
 	}
 }
 
-func awaitRepetition(s Settings, f nft.Family, target nft.Field) (rules []nft.Rule) {
+func awaitRepetition(s Settings, f nft.Family, target nft.AddressField) (rules []nft.Rule) {
 	for _, mac := range s.Directors {
-		rules = append(rules, nft.NewRule("from a director", etherSource.Is(mac[:]...), nft.Accept()))
+		rules = append(rules, nft.NewRule("from a director", nft.EtherSaddr.Is(mac[:]), nft.Accept()))
 	}
-	request := target.LoadWith(etherSource)
+	request := nft.Key(target, nft.EtherSaddr)
 	return append(rules,
-		nft.NewRule("repeated", request, nft.InSet(requested.of(f)), target.Load(), nft.AddToSet(unanswered.of(f))),
+		nft.NewRule("repeated", request.In(requested.of(f)), target.AddTo(unanswered.of(f), nft.DefaultTimeout)),
 		nft.NewRule("no process answers", target.In(unanswered.of(f)), nft.Counter(), replyChain.For(f).Goto()),
-		nft.NewRule("leave it to the processes", request, nft.UpdateSet(requested.of(f))))
+		nft.NewRule("leave it to the processes", request.UpdateIn(requested.of(f), nft.DefaultTimeout)))
 }

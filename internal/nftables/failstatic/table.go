@@ -57,7 +57,6 @@ func (t Tables) write(link string, fill func(*nftables.Conn) error) error {
 // Install creates the table or replaces its rules. Armed VIPs stay armed.
 func (t Tables) Install(s Settings) error {
 	return t.write(s.Interface, func(conn *nftables.Conn) error {
-		conn.AddTable(tableOf(s.Interface))
 		return describe(s).Queue(conn)
 	})
 }

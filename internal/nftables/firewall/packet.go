@@ -31,7 +31,7 @@ type Packet struct {
 	index int
 }
 
-func (p Packet) family() byte { return nft.FamilyOf(p.VIP).NFProto }
+func (p Packet) family() byte { return byte(nft.FamilyOf(p.VIP).TableFamily) }
 
 // meta returns packet metadata in the form that rules compare, or nil if it is unknown.
 func (p Packet) meta(key expr.MetaKey) []byte {

@@ -10,12 +10,12 @@ func addCilium(t *nft.Table, s Settings) {
 		t.Omit(inetTable(), ciliumChain)
 		return
 	}
-	unmark := nft.Concat(nft.CiliumOriginIs(nft.CiliumHost), nft.Not(nft.SourceIsLocal()), nft.ClearCiliumOrigin())
+	unmark := nft.All(nft.CiliumOriginIs(nft.CiliumHost), nft.Not(nft.SourceIsLocal()), nft.ClearCiliumOrigin())
 	chain := ciliumChain.In(inetTable())
 	for _, f := range nft.Families {
-		chain.Rules = append(chain.Rules, f.Rule("forwarded to a VIP, not sent by the host", f.IsVIP(f.Dest), unmark))
+		chain.Add(f.Rule("forwarded to a VIP, not sent by the host", f.ToVIP(), unmark))
 		if s.Features.Has(Translated) {
-			chain.Rules = append(chain.Rules, f.Rule("translated, not sent by the host", isServer(f, f.Dest), unmark))
+			chain.Add(f.Rule("translated, not sent by the host", toServer(f), unmark))
 		}
 	}
 	t.Chains = append(t.Chains, chain)

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -84,6 +83,7 @@ func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
 // queue replaces the restrictions of the services in after. It also rewrites existing chains,
 // because another program may have flushed them.
 func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
+	var chains nft.Table
 	written := map[string]bool{}
 	remove, add := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
 	for service, next := range after {
@@ -94,12 +94,15 @@ func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 		if next.chain == "" {
 			continue
 		}
-		element.VerdictData = &expr.Verdict{Kind: expr.VerdictJump, Chain: next.chain}
+		element.VerdictData = nft.ChainSpec{Name: next.chain}.JumpVerdict()
 		add[name] = append(add[name], element)
 		if !written[next.chain] {
 			written[next.chain] = true
-			nft.QueueChain(conn, &nftables.Chain{Table: inetTable(), Name: next.chain}, f.DropClients(next.clients))
+			chains.AddChain(inetTable(), nft.ChainSpec{Name: next.chain}, f.DropClients(next.clients)...)
 		}
+	}
+	if err := chains.Queue(conn); err != nil {
+		return err
 	}
 	for _, s := range entrySets(Ranges) {
 		if err := nft.QueueElements(conn, s.Set, remove[s.Set.Name], add[s.Set.Name]); err != nil {
@@ -187,25 +190,11 @@ func (g Guard) readChains(found restrictions) error {
 			if err != nil {
 				return fmt.Errorf("reading the guard's chain %s: %w", name, err)
 			}
-			chains[name] = refusedBy(rules)
+			chains[name] = nft.DroppedClients(rules)
 		}
 		found[service] = restriction{name, chains[name]}
 	}
 	return nil
-}
-
-// refusedBy returns the sorted client ranges of rules made by nft.Family.DropClients.
-func refusedBy(rules []*nftables.Rule) []netstate.ClientRange {
-	var clients []netstate.ClientRange
-	for _, r := range rules {
-		for _, e := range r.Exprs {
-			if within, ok := e.(*expr.Range); ok {
-				clients = append(clients, netstate.NewClientRange(nft.ParseAddress(within.FromData), nft.ParseAddress(within.ToData)))
-			}
-		}
-	}
-	slices.Sort(clients)
-	return clients
 }
 
 func chainOfVerdict(verdict []byte) string {
@@ -213,6 +202,6 @@ func chainOfVerdict(verdict []byte) string {
 }
 
 // checkSourceRanges jumps to the chain of the packet's service, if it has source ranges.
-func checkSourceRanges(f nft.Family) []expr.Any {
-	return f.ServiceVerdict(entrySet(restrictedSet + f.Version))
+func checkSourceRanges(f nft.Family) nft.Expr {
+	return f.Service().VerdictMap(restrictedSet + f.Version)
 }

@@ -3,8 +3,6 @@ package guard
 import (
 	"net"
 
-	"github.com/google/nftables/expr"
-
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -23,45 +21,45 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 	for _, f := range nft.Families {
 		checks := clientsChain.For(f).In(inetTable())
 		if s.Features.Has(Restricted) {
-			checks.Rules = append(checks.Rules, enforceSourceRanges(f))
+			checks.Add(enforceSourceRanges(f))
 		}
 		if s.Features.Has(Proxied) {
-			checks.Rules = append(checks.Rules, acceptProxied(f))
+			checks.Add(acceptProxied(f))
 		}
 		if s.Features.Has(Masqueraded) {
-			checks.Rules = append(checks.Rules, tagMasqueraded(f))
+			checks.Add(tagMasqueraded(f))
 		}
-		comment, verdict := "accept", nft.Concat(nft.NoTrack(), nft.Accept())
+		comment, verdict := "accept", nft.All(nft.NoTrack(), nft.Accept())
 		if len(checks.Rules) > 0 {
-			checks.Rules = append(checks.Rules, nft.NewRule("untracked", verdict))
+			checks.Add(nft.NewRule("untracked", verdict))
 			comment, verdict = "check", clientsChain.For(f).Goto()
 		}
-		match := nft.Concat(s.uplinks().match(), isService(f), isClient)
+		match := nft.All(s.uplinks().match(), isService(f), isClient)
 		if f == nft.IPv4 {
-			match = nft.Concat(match, nft.Not(nft.SourceIsLocal()))
+			match = nft.All(match, nft.Not(nft.SourceIsLocal()))
 		}
 		t.Chains = append(t.Chains, checks)
-		prerouting.Rules = append(prerouting.Rules, f.Rule(comment+" clients on "+s.uplinks().String()+", except "+senders, match, verdict))
+		prerouting.Add(f.Rule(comment+" clients on "+s.uplinks().String()+", except "+senders, match, verdict))
 	}
 	comment, next := "forwarded for a client", handshakes.Chain
 	if s.Features.Has(Translated) {
-		prerouting.Rules = append(prerouting.Rules, untrackReplies(nft.IPv4), untrackReplies(nft.IPv6))
+		prerouting.Add(untrackReplies(nft.IPv4), untrackReplies(nft.IPv6))
 		comment, next = "forwarded or translated for a client", translatedChain
 	}
-	output.Rules = append(output.Rules, nft.NewRule(comment, nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), next.Goto()))
+	output.Add(nft.NewRule(comment, nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), next.Goto()))
 }
 
 // senderIsClient matches packets that no other director sent, and describes the directors.
-func senderIsClient(directors *[]net.HardwareAddr) (description string, match []expr.Any) {
+func senderIsClient(directors *[]net.HardwareAddr) (description string, match nft.Expr) {
 	if directors == nil || len(*directors) > maxComparedDirectors {
 		return "directors", nft.Not(senderIsDirector())
 	}
 	return digestMACs(*directors), senderIsNoneOf(*directors)
 }
 
-func senderIsNoneOf(macs []net.HardwareAddr) (match []expr.Any) {
+func senderIsNoneOf(macs []net.HardwareAddr) (match nft.Expr) {
 	for _, mac := range macs {
-		match = nft.Concat(match, loadSourceMAC(), nft.Not(nft.Equals(mac)))
+		match = nft.All(match, nft.EtherSaddr.IsNot(mac))
 	}
 	return match
 }

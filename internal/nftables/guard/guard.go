@@ -102,33 +102,25 @@ func (g Guard) Ensure(
 	}
 	want.Features |= FeaturesOf(added...) | featuresOfNAT(want.NAT)
 	t := describe(want)
-	rules, elements := t.HasRules(conn), t.DiffSets(conn)
-	if rules && elements {
+	if !t.Diff(conn) {
 		return nil, nil
-	}
-	if rules {
-		t.Chains, t.Unused = nil, nil
 	}
 	for _, k := range added {
 		for name, element := range g.elements(k) {
 			addElement(&t, name, element)
 		}
 	}
-	if err := write(conn, t, added, !rules); err != nil {
+	if err := write(conn, t, added); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
 	}
 	return added, nil
 }
 
-func write(conn *nftables.Conn, t nft.Table, added []netstate.GuardKey, replacesRules bool) error {
-	conn.AddTable(inetTable())
-	for _, f := range nft.Families {
-		conn.AddTable(familyTable(f))
-	}
+func write(conn *nftables.Conn, t nft.Table, added []netstate.GuardKey) error {
 	if err := t.Queue(conn); err != nil {
 		return err
 	}
-	if err := queueRestrictions(conn, added, replacesRules); err != nil {
+	if err := queueRestrictions(conn, added, len(t.Chains) > 0); err != nil {
 		return err
 	}
 	return nft.WrapUnsupported(conn.Flush())
@@ -161,8 +153,8 @@ func (g Guard) Remove(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, family := range []nftables.TableFamily{nftables.TableFamilyINet, nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
-		conn.DelTable(&nftables.Table{Name: TableName, Family: family})
+	for _, table := range tables() {
+		conn.DelTable(table)
 		if err := conn.Flush(); err != nil && !nft.IsUnsupported(err) {
 			return fmt.Errorf("removing the guard: %w", err)
 		}

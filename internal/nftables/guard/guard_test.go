@@ -26,17 +26,6 @@ func TestAddingRelayedVIPChangesNoRule(t *testing.T) {
 	}
 }
 
-// The sets share one transaction.
-func TestSetIDsAreUnique(t *testing.T) {
-	seen := map[uint32]string{}
-	for _, s := range describe(Settings{Relay: &Relay{}}).Sets {
-		if other, again := seen[s.Set.ID]; again || s.Set.ID == 0 {
-			t.Errorf("%s has ID %d, which is zero or also used by %s", s.Set.Name, s.Set.ID, other)
-		}
-		seen[s.Set.ID] = s.Set.Name
-	}
-}
-
 func TestHidingRulesAreKeptUntilDirectorsAreKnown(t *testing.T) {
 	for _, c := range describe(Settings{Features: Marked}).Chains {
 		if name := c.Chain.Name; (name == "mark" || name == "reveal") && (!c.KeepRules || len(c.Rules) > 0) {

@@ -27,8 +27,8 @@ func addRevealChain(t *nft.Table, directorsKnown bool) {
 	chain.KeepRules = !directorsKnown
 	if directorsKnown {
 		for _, f := range nft.Families {
-			chain.Rules = append(chain.Rules, f.Rule("destination revealed",
-				markIs(HiddenMark), flipAddressBits(f, f.Dest, 0, hideMask),
+			chain.Add(f.Rule("destination revealed",
+				nft.Mark.Is(HiddenMark), flipDestination(f, 0, hideMask),
 			))
 		}
 	}
@@ -43,7 +43,8 @@ func hidingRules() []nft.Rule {
 	rules := []nft.Rule{nft.NewRule("sent on by a director", senderIsDirector(), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}
 	for _, f := range nft.Families {
 		rules = append(rules, f.Rule("hidden from IPVS by its destination",
-			senderIsDirector(), isMarked(f), hasSocket(), nft.Counter(), setMark(HiddenMark), flipAddressBits(f, f.Dest, 0, hideMask), nft.Accept(),
+			senderIsDirector(), serviceMark(f).Exists(), nft.HasSocket(),
+			nft.Counter(), nft.Mark.Set(HiddenMark), flipDestination(f, 0, hideMask), nft.Accept(),
 		))
 	}
 	return rules

@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"github.com/google/nftables/expr"
-
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -25,7 +23,7 @@ func (s Settings) tracksLocalClients() bool {
 // addLocalClientTracking adds the chains that local clients need in addition to those of
 // addTracking.
 func addLocalClientTracking(t *nft.Table) {
-	invalid := nft.StateIs(expr.CtStateBitINVALID)
+	invalid := nft.CTState.Is(nft.StateInvalid)
 	t.Chains = append(t.Chains,
 		lostInChain.In(inetTable(), nft.NewRule("invalid", invalid, invalidInChain.Goto())),
 		lostOutChain.In(inetTable(), nft.NewRule("invalid", invalid, invalidOutChain.Goto())))
@@ -34,23 +32,24 @@ func addLocalClientTracking(t *nft.Table) {
 	for _, f := range nft.Families {
 		// Connections that predate the rules, or whose replies take another path, are untracked so
 		// that no firewall drops them as INVALID.
-		in.Rules = append(in.Rules, f.Rule("invalid from a VIP", f.IsVIP(f.Source), nft.NoTrack()))
-		out.Rules = append(out.Rules, f.Rule("invalid to a VIP", f.IsVIP(f.Dest), nft.NoTrack()))
-		pinned.Rules = append(pinned.Rules, acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()),
-			f.Rule("stays for the VIP", f.IsVIP(f.Dest), f.IdentityDNAT()))
+		in.Add(f.Rule("invalid from a VIP", f.FromVIP(), nft.NoTrack()))
+		out.Add(f.Rule("invalid to a VIP", f.ToVIP(), nft.NoTrack()))
+		pinned.Add(acceptProxied(f),
+			acceptInternal(f, "by lo", leavesByLoopback()),
+			f.Rule("stays for the VIP", f.ToVIP(), f.IdentityDNAT()))
 	}
 	// For IPv6, source selection prefers the destination itself if it is a local address (RFC 6724,
 	// rule 1), both for processes and for masquerading. So packets from processes are masqueraded,
 	// and during source selection the destination is changed to an address that is not local.
-	flipDest := flipAddressBits(nft.IPv6, nft.IPv6.Dest, interfaceIDByte, 0x80)
+	flipDest := flipDestination(nft.IPv6, interfaceIDByte, 0x80)
 	sources.Rules = []nft.Rule{
 		nft.IPv6.Rule("hide the VIP from source selection",
-			nft.StateIs(expr.CtStateBitNEW), nft.IPv6.IsVIP(nft.IPv6.Dest), flipDest, nft.SetTag(nft.TagLocalClient)),
-		nft.IPv6.Rule("masquerade connections from a VIP", nft.IPv6.IsVIP(nft.IPv6.Source), nft.Masquerade()),
+			nft.CTState.Is(nft.StateNew), nft.IPv6.ToVIP(), flipDest, nft.SetTag(nft.TagLocalClient)),
+		nft.IPv6.Rule("masquerade connections from a VIP", nft.IPv6.FromVIP(), nft.Masquerade()),
 	}
 	// In the ip6 table, this chain costs IPv4 packets nothing.
 	restore := turnEndChain.In(familyTable(nft.IPv6),
-		nft.NewRule("restore the VIP after source selection", nft.IsFromLocalClient(), nft.StateIs(expr.CtStateBitNEW), flipDest, nft.ClearTag()))
+		nft.NewRule("restore the VIP after source selection", nft.IsFromLocalClient(), nft.CTState.Is(nft.StateNew), flipDest, nft.ClearTag()))
 	t.Chains = append(t.Chains, in, out, pinned, sources, restore)
 	t.Omit(inetTable(), formerTurnChain, turnEndChain)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -35,22 +34,24 @@ func addMarking(t *nft.Table, s Settings) {
 	marks, directors := markChain.In(inetTable()), s.Directors
 	marks.KeepRules = directors == nil
 	if directors != nil {
-		marks.Rules = append(append(acceptOwnReplies(s), hidingRules()...), nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
+		marks.Add(acceptOwnReplies(s)...)
+		marks.Add(hidingRules()...)
+		marks.Add(nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
 		for _, f := range nft.Families {
 			if s.Features.Has(Stateful) {
-				marks.Rules = append(marks.Rules, f.Rule("stateful services without SYN",
-					nft.IsTCPWithoutSYN(), f.ServiceIn(entrySet("stateful"+f.Version)), setMark(UnscheduledMark), nft.Accept()))
+				marks.Add(f.Rule("stateful services without SYN",
+					nft.IsTCPWithoutSYN(), f.Service().In("stateful"+f.Version), nft.Mark.Set(UnscheduledMark), nft.Accept()))
 			}
-			marks.Rules = append(marks.Rules, f.Rule("marked services", setServiceMark(f)))
+			marks.Add(f.Rule("marked services", nft.Mark.SetTo(serviceMark(f).Counted())))
 		}
 	}
 	// Other programs, such as Calico, use the same mark bits, so only packets from IPVS are cleared.
 	off := unmarkChain.In(inetTable())
 	for _, f := range nft.Families {
-		off.Rules = append(off.Rules, f.Rule("clear the mark of a service", markIsOurs(), f.IsVIP(f.Dest), setMark(0)),
-			nft.NewRule("clear the mark of a tunnel, IPv"+f.Version, markIsOurs(), f.EncapsulatesVIP(), setMark(0)))
+		off.Add(f.Rule("clear the mark of a service", markIsOurs(), f.ToVIP(), nft.Mark.Set(0)),
+			nft.NewRule("clear the mark of a tunnel, IPv"+f.Version, markIsOurs(), f.EncapsulatesVIP(), nft.Mark.Set(0)))
 		if s.Features.Has(Translated) {
-			off.Rules = append(off.Rules, f.Rule("clear the mark after NAT", markIsOurs(), isServer(f, f.Dest), setMark(0)))
+			off.Add(f.Rule("clear the mark after NAT", markIsOurs(), toServer(f), nft.Mark.Set(0)))
 		}
 	}
 	t.Chains = append(t.Chains, marks, off)
@@ -66,12 +67,5 @@ func digestMACs(macs []net.HardwareAddr) string {
 	return fmt.Sprintf("%d directors (%s)", len(names), digest(names))
 }
 
-// isMarked matches packets of marked services and loads their mark.
-func isMarked(f nft.Family) []expr.Any {
-	return nft.Concat(f.LoadService(), nft.MapLookup("marks"+f.Version))
-}
-
-// setServiceMark sets the mark of packets for marked services.
-func setServiceMark(f nft.Family) []expr.Any {
-	return nft.Concat(isMarked(f), nft.Counter(), nft.StoreMeta(expr.MetaKeyMARK))
-}
+// serviceMark exists for the packets of marked services.
+func serviceMark(f nft.Family) nft.Value { return f.Service().Map("marks" + f.Version) }

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -32,35 +30,33 @@ const (
 func addMissingServiceDrop(t *nft.Table, s Settings) {
 	waits, drops := waitingChain.In(inetTable()), missingChain.In(inetTable(), acceptOwnReplies(s)...)
 	for _, f := range nft.Families {
-		drops.Rules = append(drops.Rules, f.Rule("not for a service", nft.Not(isService(f)), nft.Accept()))
+		drops.Add(f.Rule("not for a service", nft.Not(isService(f)), nft.Accept()))
 	}
-	drops.Rules = append(drops.Rules, nft.NewRule("this node is the real server", markIsOurs(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()))
+	drops.Add(nft.NewRule("this node is the real server", markIsOurs(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()))
 	for _, f := range nft.Families {
 		seen, young := connectionSet(f, "unknown"), connectionSet(f, "young")
 		t.Sets = append(t.Sets, nft.Set{Set: seen}, nft.Set{Set: young})
 		if s.Missing.HasAny(nft.ModuleSocket) {
 			continue
 		}
-		waits.Rules = append(waits.Rules,
-			f.Rule("unknown for long enough", loadConnection(f), nft.InSet(seen.Name), nft.Not(nft.InSet(young.Name)), nft.Accept()),
-			f.Rule("unknown since a moment", loadConnection(f), []expr.Any{
-				&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: seen.Name, Operation: unix.NFT_DYNSET_OP_ADD, Timeout: unknownTimeout},
-				&expr.Dynset{SrcRegKey: unix.NFT_REG_1, SetName: young.Name, Operation: unix.NFT_DYNSET_OP_ADD, Timeout: resetAfter},
-			}, nft.Drop()),
+		connection := nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.DPort)
+		waits.Add(
+			f.Rule("unknown for long enough", connection.In(seen.Name), nft.SameKey().NotIn(young.Name), nft.Accept()),
+			f.Rule("unknown since a moment", connection.AddTo(seen.Name, unknownTimeout), nft.SameKey().AddTo(young.Name, resetAfter), nft.Drop()),
 		)
 		wait := waitingChain.Goto()
-		drops.Rules = append(drops.Rules,
+		drops.Add(
 			// A listening socket would reset this packet. The rule also delays SYN cookie
 			// handshakes by resetAfter.
 			f.Rule("no beginning, for a listening socket", isService(f), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), wait),
-			f.Rule("open here", isService(f), nft.IsTCPWithoutSYN(), hasSocket(), nft.Accept()),
+			f.Rule("open here", isService(f), nft.IsTCPWithoutSYN(), nft.HasSocket(), nft.Accept()),
 			f.Rule("no beginning", isService(f), nft.IsTCPWithoutSYN(), wait),
 			// A packet for which IPVS chose this node looks like any other for a local listener.
 			f.Rule("chosen by a director", isService(f), senderIsDirector(), nft.Accept()),
 			// IPVS also passes on all packets from source port 20 (ip_vs_schedule in ip_vs_core.c), so a
 			// listener is exposed only if this node is a real server.
-			f.Rule("not a real server", f.ServiceIn(entrySet("remote"+f.Version)), nft.Drop()),
-			f.Rule("marked and served here", markIsOurs(), hasSocket(), nft.Accept()),
+			f.Rule("not a real server", f.Service().In("remote"+f.Version), nft.Drop()),
+			f.Rule("marked and served here", markIsOurs(), nft.HasSocket(), nft.Accept()),
 			f.Rule("service is missing", isService(f), nft.Drop()),
 		)
 	}
@@ -72,17 +68,4 @@ func connectionSet(f nft.Family, name string) *nftables.Set {
 	s := f.NewSet(inetTable(), name, nftables.MustConcatSetType(f.AddressType, nftables.TypeInetService, f.AddressType, nftables.TypeInetService))
 	s.Dynamic, s.HasTimeout, s.Timeout, s.Size = true, true, unknownTimeout, maxUnknown
 	return s
-}
-
-// loadConnection loads the addresses and ports of a TCP connection into adjacent registers.
-func loadConnection(f nft.Family) []expr.Any {
-	// NFT_REG32_00 overlaps the start of NFT_REG_1.
-	words := f.AddressLen / 4
-	source, dest := uint32(unix.NFT_REG32_00), unix.NFT_REG32_00+words+1
-	return []expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Source, Len: f.AddressLen, DestRegister: source},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 2, DestRegister: source + words},
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.Dest, Len: f.AddressLen, DestRegister: dest},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: dest + words},
-	}
 }

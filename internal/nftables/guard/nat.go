@@ -3,13 +3,9 @@ package guard
 import (
 	"cmp"
 	"fmt"
-	"net"
-	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
@@ -35,7 +31,7 @@ func addNAT(t *nft.Table, s Settings) {
 	for _, gateway := range nat.Gateways {
 		// With one interface, the node would redirect real servers to the router.
 		f := nft.FamilyOf(gateway.Addr())
-		redirects.Rules = append(redirects.Rules, f.Rule("redirects to "+gateway.String(), isRedirect(f), inNetwork(f.Dest, gateway), nft.Drop()))
+		redirects.Add(f.Rule("redirects to "+gateway.String(), isRedirect(f), nft.InNetwork(f.Daddr(), gateway), nft.Drop()))
 	}
 	t.Chains = append(t.Chains, redirects, forwardedChain(s))
 	for _, f := range nft.Families {
@@ -56,9 +52,8 @@ func addNAT(t *nft.Table, s Settings) {
 
 func serverSet(f nft.Family) *nftables.Set { return f.NewSet(inetTable(), serversSet, f.AddressType) }
 
-func isServer(f nft.Family, offset uint32) []expr.Any {
-	return f.AddressIn(offset, serversSet+f.Version)
-}
+func toServer(f nft.Family) nft.Expr   { return f.Daddr().In(serversSet + f.Version) }
+func fromServer(f nft.Family) nft.Expr { return f.Saddr().In(serversSet + f.Version) }
 
 func replySets(table *nftables.Table, f nft.Family, s Settings) []nft.Set {
 	single := nft.Set{Set: f.NewSet(table, repliesSet, f.ServiceType()), Exclusive: s.NAT != nil}
@@ -79,8 +74,8 @@ func replySets(table *nftables.Table, f nft.Family, s Settings) []nft.Set {
 }
 
 // isReply matches packets from the address and port of a real server that sees clients' addresses.
-func isReply(f nft.Family) []expr.Any {
-	return nft.Concat(f.LoadSourcePort(), nft.InSet(repliesSet+f.Version))
+func isReply(f nft.Family) nft.Expr {
+	return nft.Key(f.Saddr(), nft.L4Proto, nft.SPort).In(repliesSet + f.Version)
 }
 
 // untrackReplies leaves replies to the node tracked: those to health checks and masqueraded clients.
@@ -99,28 +94,28 @@ func forwardedChain(s Settings) nft.Chain {
 			continue
 		}
 		// An ICMP error quotes a packet, which must be translated too, or path MTU discovery fails.
-		chain.Rules = append(chain.Rules, nft.NewRule("errors, IPv"+f.Version, isICMP(f), f.Match(), isServer(f, f.Dest), masqueradeChain.Goto()))
+		chain.Add(nft.NewRule("errors, IPv"+f.Version, f.IsICMP(), f.Match(), toServer(f), masqueradeChain.Goto()))
 		for _, gateway := range s.NAT.Gateways {
 			if f.Contains(gateway.Addr()) {
-				chain.Rules = append(chain.Rules, f.Rule("clients beside the real servers of "+gateway.String(),
-					inNetwork(f.Source, gateway), inNetwork(f.Dest, gateway), isServer(f, f.Dest), masqueradeChain.Goto()))
+				chain.Add(f.Rule("clients beside the real servers of "+gateway.String(),
+					nft.InNetwork(f.Saddr(), gateway), nft.InNetwork(f.Daddr(), gateway), toServer(f), masqueradeChain.Goto()))
 			}
 		}
 	}
-	chain.Rules = append(chain.Rules, nft.NewRule("not masqueraded", handshakes.Chain.Goto()))
+	chain.Add(nft.NewRule("not masqueraded", handshakes.Chain.Goto()))
 	return chain
 }
 
 // tagMasqueraded treats the clients of a masqueraded service like local ones, because the VIP is no
 // longer in the packet when it leaves IPVS.
 func tagMasqueraded(f nft.Family) nft.Rule {
-	return f.Rule("masqueraded services", f.ServiceIn(entrySet("masqueraded"+f.Version)), nft.SetTag(nft.TagLocalClient))
+	return f.Rule("masqueraded services", f.Service().In("masqueraded"+f.Version), nft.SetTag(nft.TagLocalClient))
 }
 
 // masqueradeTagged matches the translated packets of local clients and masqueraded services. Tunnel
 // packets have the tag too, but are tracked.
 func masqueradeTagged(f nft.Family) nft.Rule {
-	return f.Rule("translated for a tagged client", nft.IsFromLocalClient(), nft.IsUntracked(), isServer(f, f.Dest), masqueradeChain.Goto())
+	return f.Rule("translated for a tagged client", nft.IsFromLocalClient(), nft.IsUntracked(), toServer(f), masqueradeChain.Goto())
 }
 
 // addMasquerading tracks and masquerades the packets that enter masqueradeChain.
@@ -129,12 +124,12 @@ func addMasquerading(t *nft.Table) {
 		nft.NewRule("observe handshakes", handshakes.Chain.Jump()),
 		nft.NewRule("track", nft.SetTag(nft.TagMasquerade), nft.Retrack(), nft.Accept())))
 	for _, f := range nft.Families {
-		t.Append(invalidOutChain, f.Rule("error about an untracked connection", nft.IsMasqueraded(), isICMP(f), nft.ClearTag(), nft.NoTrack()))
+		t.Append(invalidOutChain, f.Rule("error about an untracked connection", nft.IsMasqueraded(), f.IsICMP(), nft.ClearTag(), nft.NoTrack()))
 		t.Append(pinChain, f.Rule("stays for the real server", nft.IsMasqueraded(), f.IdentityDNAT()))
 		t.Append(invalidInChain,
-			f.Rule("error from a real server", isServer(f, f.Source), isICMP(f), nft.NoTrack(), nft.Accept()),
+			f.Rule("error from a real server", fromServer(f), f.IsICMP(), nft.NoTrack(), nft.Accept()),
 			// The node would reset the masqueraded connection.
-			f.Rule("invalid from a real server", isServer(f, f.Source), nft.Not(destIsNotLocal()), nft.Drop()))
+			f.Rule("invalid from a real server", fromServer(f), nft.Not(destIsNotLocal()), nft.Drop()))
 	}
 	t.Append(invalidOutChain, nft.NewRule("cannot be masqueraded", nft.IsMasqueraded(), nft.Drop()))
 	t.Append(sourceChain, nft.NewRule("masquerade for a real server", nft.IsMasqueraded(), nft.Masquerade()))
@@ -152,23 +147,17 @@ func replyRelay(f nft.Family, s Settings) nft.Chain {
 	for _, gateway := range s.NAT.Gateways {
 		if to, found := s.Relay.To[gateway.Addr()]; found && f.Contains(to) {
 			chain.Rules = []nft.Rule{nft.NewRule(fmt.Sprintf("unknown replies to %s on %d, except from %s", to, s.Relay.Index, digestMACs(s.Relay.Directors)),
-				isReply(f), s.uplinks().match(), senderIsNoneOf(s.Relay.Directors), nft.Load(to.AsSlice()), nft.DupTo(s.Relay.Index), nft.Drop())}
+				isReply(f), s.uplinks().match(), senderIsNoneOf(s.Relay.Directors), nft.DupTo(nft.Address(to), s.Relay.Index), nft.Drop())}
 		}
 	}
 	return chain
 }
 
-func inNetwork(offset uint32, network netip.Prefix) []expr.Any {
-	first := network.Masked().Addr()
-	return nft.Concat(nft.FamilyOf(first).LoadAddress(offset), nft.Mask(net.CIDRMask(network.Bits(), first.BitLen())), nft.Equals(first.AsSlice()))
-}
-
-func isICMP(f nft.Family) []expr.Any {
-	return nft.ProtocolIs(map[nft.Family]byte{nft.IPv4: unix.IPPROTO_ICMP, nft.IPv6: unix.IPPROTO_ICMPV6}[f])
-}
-
 // isRedirect matches the message types of RFC 792 and RFC 4861.
-func isRedirect(f nft.Family) []expr.Any {
-	kind := map[nft.Family]byte{nft.IPv4: 5, nft.IPv6: 137}[f]
-	return nft.Concat(isICMP(f), nft.LoadPayload(expr.PayloadBaseTransportHeader, 0, 1), nft.Equals([]byte{kind}))
+func isRedirect(f nft.Family) nft.Expr {
+	const redirect4, redirect6 = 5, 137
+	if f == nft.IPv4 {
+		return nft.All(f.IsICMP(), nft.ICMPType.Is(redirect4))
+	}
+	return nft.All(f.IsICMP(), nft.ICMPType.Is(redirect6))
 }

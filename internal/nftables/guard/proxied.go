@@ -2,7 +2,6 @@ package guard
 
 import (
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -12,13 +11,13 @@ import (
 
 // acceptProxied returns the rule that exempts such services from the rest of a chain.
 func acceptProxied(f nft.Family) nft.Rule {
-	return f.Rule("left to the cluster's proxy", f.ServiceIn(entrySet("proxied"+f.Version)), nft.Counter(), nft.Accept())
+	return f.Rule("left to the cluster's proxy", f.Service().In("proxied"+f.Version), nft.Counter(), nft.Accept())
 }
 
 // acceptInternal does the same only for local clients, which localClients matches. where describes
 // that match in the rule's comment.
-func acceptInternal(f nft.Family, where string, localClients []expr.Any) nft.Rule {
-	return f.Rule("own left to the cluster's proxy, "+where, localClients, f.ServiceIn(entrySet("internal"+f.Version)), nft.Counter(), nft.Accept())
+func acceptInternal(f nft.Family, where string, localClients nft.Expr) nft.Rule {
+	return f.Rule("own left to the cluster's proxy, "+where, localClients, f.Service().In("internal"+f.Version), nft.Counter(), nft.Accept())
 }
 
 // KubeProxyRules returns "iptables" or "nftables", depending on which kube-proxy rules the node

@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -76,20 +74,21 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 	}
 	var rules []nft.Rule
 	for _, mac := range r.Directors {
-		rules = append(rules, nft.NewRule("relayed by "+mac.String(), loadSourceMAC(), nft.Equals(mac), on.match(), nft.Accept()))
+		rules = append(rules, nft.NewRule("relayed by "+mac.String(), nft.EtherSaddr.Is(mac), on.match(), nft.Accept()))
 	}
 	if f == nft.IPv6 {
 		// The node's own processes connect from the VIP, so their replies are addressed to it.
 		rules = append(rules, nft.NewRule("replies to local clients", nft.SourceIsLocal(), nft.Accept()))
 	}
-	// dup decrements the hop limit but does not check it, so without hasHopsLeft a packet could
+	// dup decrements the hop limit but does not check it, so without that match a packet could
 	// loop forever between two directors that do not know each other's MAC addresses.
-	forward := nft.Concat(hasHopsLeft(f), lookupRelayTarget(f), nft.Counter(), nft.DupTo(r.Index), []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}})
+	previous := f.Daddr().Map("relay" + f.Version)
+	forward := nft.All(f.HopLimit().Above(1), nft.DupTo(previous.Counted(), r.Index), nft.DropUncounted())
 	where := fmt.Sprintf("on %s (%d)", on, r.Index)
 	// IPVS also passes on packets for which it chose this node, and these look like unknown ones.
 	// So a marked service is not relayed if a local process listens on its port. Without socket
 	// lookups, no marked service is relayed.
-	local := nft.NewRule("marked services of this node", markIsOurs(), hasSocket(), nft.Accept())
+	local := nft.NewRule("marked services of this node", markIsOurs(), nft.HasSocket(), nft.Accept())
 	if missing.HasAny(nft.ModuleSocket) {
 		local = nft.NewRule("marked services", markIsOurs(), nft.Accept())
 	}
@@ -103,7 +102,7 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 }
 
 func dupModule(f nft.Family) nft.Module {
-	if f.NFProto == unix.NFPROTO_IPV4 {
+	if f == nft.IPv4 {
 		return nft.ModuleDup4
 	}
 	return nft.ModuleDup6
@@ -123,14 +122,4 @@ func (r Relay) Blocked(missing nft.Modules) nft.Module {
 	return blocked
 }
 
-func isMoving(f nft.Family) []expr.Any { return f.AddressIn(f.Dest, "moving"+f.Version) }
-
-// hasHopsLeft matches packets whose TTL or hop limit allows forwarding them.
-func hasHopsLeft(f nft.Family) []expr.Any {
-	return nft.Concat(nft.LoadPayload(expr.PayloadBaseNetworkHeader, f.HopLimit, 1), nft.Compare(expr.CmpOpGt, []byte{1}))
-}
-
-// lookupRelayTarget matches packets for a relayed VIP, and loads the address of its previous director.
-func lookupRelayTarget(f nft.Family) []expr.Any {
-	return nft.Concat(f.LoadAddress(f.Dest), nft.MapLookup("relay"+f.Version))
-}
+func isMoving(f nft.Family) nft.Expr { return f.Daddr().In("moving" + f.Version) }

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"net/netip"
@@ -9,8 +8,6 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
-	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -77,18 +74,14 @@ func (s Sync) rules() []nft.Rule {
 	}
 	return []nft.Rule{
 		nft.NewRule(fmt.Sprintf("sync %s, %d members (%x)", to, len(members), h.Sum64()),
-			s.isSync(), nft.IPv4.AddressIn(nft.IPv4.Source, syncSet), nft.Counter(), nft.Accept(),
+			s.isSync(), nft.IPv4.Saddr().In(syncSet), nft.Counter(), nft.Accept(),
 		),
 		nft.NewRule("sync from other hosts "+to, s.isSync(), nft.Drop()),
 	}
 }
 
 // isSync matches datagrams to the group and to any of the daemon's ports.
-func (s Sync) isSync() []expr.Any {
+func (s Sync) isSync() nft.Expr {
 	last := uint16(min(int(s.Port)+syncThreads-1, 65535))
-	return nft.Concat(
-		nft.IPv4.Match(), nft.IPv4.LoadAddress(nft.IPv4.Dest), nft.Equals(s.Group.AsSlice()), nft.InterfaceIs(s.Interface),
-		nft.ProtocolIs(unix.IPPROTO_UDP), nft.LoadPayload(expr.PayloadBaseTransportHeader, 2, 2),
-		nft.Compare(expr.CmpOpGte, binary.BigEndian.AppendUint16(nil, s.Port)), nft.Compare(expr.CmpOpLte, binary.BigEndian.AppendUint16(nil, last)),
-	)
+	return nft.All(nft.IPv4.Match(), nft.IPv4.Daddr().Is(s.Group), nft.IIFName.Is(s.Interface), nft.IsUDP(), nft.DPort.Between(s.Port, last))
 }

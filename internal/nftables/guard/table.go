@@ -21,6 +21,10 @@ func familyTable(f nft.Family) *nftables.Table {
 	return &nftables.Table{Name: TableName, Family: f.TableFamily}
 }
 
+func tables() []*nftables.Table {
+	return []*nftables.Table{inetTable(), familyTable(nft.IPv4), familyTable(nft.IPv6)}
+}
+
 // The chains, in the order that a packet traverses them. Their names and the comments of their rules
 // are a stored format: see package nft.
 var (
@@ -69,7 +73,7 @@ var (
 
 // describe returns the desired table, without the rules that need a missing module.
 func describe(s Settings) nft.Table {
-	t := nft.Table{Sets: entrySets(s.Features)}
+	t := nft.Table{Create: tables(), Sets: entrySets(s.Features)}
 	s.uplinks().addSets(&t)
 	addTracking(&t, s)
 	addDirectors(&t, s.Directors)
@@ -91,10 +95,9 @@ func describe(s Settings) nft.Table {
 	addMissingServiceDrop(&t, s)
 	addSyncFilter(&t, s.Sync)
 	if s.Features.Has(Ranges) {
-		extendToRanges(&t)
+		t.ExtendToRanges(rangesPrefix, ", for ranges")
 	}
 	t.OmitUnsupported(s.Missing)
-	t.AssignSetIDs()
 	return t
 }
 
@@ -103,7 +106,7 @@ func entrySets(features Features) (sets []nft.Set) {
 	for _, f := range nft.Families {
 		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", "masqueraded", "remote", "stateful", restrictedSet} {
 			sets = append(sets, nft.Set{Set: entrySet(name + f.Version)})
-			if features.Has(Ranges) && hasRangeSet(name) {
+			if features.Has(Ranges) && name != "vips" && name != "proxied" {
 				sets = append(sets, nft.Set{Set: entrySet(rangesPrefix + name + f.Version)})
 			}
 		}

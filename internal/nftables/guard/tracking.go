@@ -5,7 +5,6 @@ import (
 	"hash/fnv"
 
 	"github.com/google/nftables"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
@@ -30,11 +29,12 @@ func addTracking(t *nft.Table, s Settings) {
 	if !s.Missing.HasAny(nft.ModuleConntrack) {
 		addFastPath(t, s, &in, &out)
 	}
-	in.Rules, out.Rules = append(in.Rules, preroutingRules(links, localClients)...), append(out.Rules, outputRules(localClients && s.Features.Has(Translated))...)
+	in.Add(preroutingRules(links, localClients)...)
+	out.Add(outputRules(localClients && s.Features.Has(Translated))...)
 	t.Chains = append(t.Chains, in, out)
 	for _, f := range nft.Families {
-		t.Chains = append(t.Chains,
-			toVIPChain.For(f).In(inetTable(), toVIPRules(f, s.uplinks(), localClients)...), toVIPOutChain.For(f).In(inetTable(), toVIPOutRules(f, localClients)...))
+		t.AddChain(inetTable(), toVIPChain.For(f), toVIPRules(f, s.uplinks(), localClients)...)
+		t.AddChain(inetTable(), toVIPOutChain.For(f), toVIPOutRules(f, localClients)...)
 	}
 }
 
@@ -43,18 +43,18 @@ func addTracking(t *nft.Table, s Settings) {
 // external ones.
 func preroutingRules(links []string, localClients bool) []nft.Rule {
 	rules := []nft.Rule{
-		nft.NewRule("connection sync", nft.ProtocolIs(unix.IPPROTO_UDP), syncChain.Jump()),
+		nft.NewRule("connection sync", nft.IsUDP(), syncChain.Jump()),
 		// These packets are for local pods, and package lasthop translates them.
-		nft.NewRule("chosen by this node's IPVS", nft.InterfaceIs(netstate.OwnPodsEnd), nft.Accept()),
+		nft.NewRule("chosen by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Accept()),
 		// accept_local would admit packets with an address of the node as their source.
-		nft.IPv4.Rule("drop spoofed sources on "+digest(links), nft.SourceIsLocal(), nft.InterfaceIn("links"), nft.IPv4.IsNotVIP(nft.IPv4.Source), nft.Drop()),
+		nft.IPv4.Rule("drop spoofed sources on "+digest(links), nft.SourceIsLocal(), nft.IIFName.In("links"), nft.Not(nft.IPv4.FromVIP()), nft.Drop()),
 	}
 	for _, f := range nft.Families {
-		from := f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack())
+		from := f.Rule("untracked from a VIP", f.FromVIP(), nft.NoTrack())
 		if localClients {
-			from = f.Rule("untracked from a VIP to others", f.IsVIP(f.Source), destIsNotLocal(), nft.NoTrack())
+			from = f.Rule("untracked from a VIP to others", f.FromVIP(), destIsNotLocal(), nft.NoTrack())
 		}
-		rules = append(rules, from, f.Rule("to a VIP", f.IsVIP(f.Dest), toVIPChain.For(f).Goto()))
+		rules = append(rules, from, f.Rule("to a VIP", f.ToVIP(), toVIPChain.For(f).Goto()))
 	}
 	return rules
 }
@@ -70,14 +70,13 @@ func preroutingRules(links []string, localClients bool) []nft.Rule {
 //   - Untrack everything else, notably ICMP errors, which IPVS forwards to real servers. A tracked
 //     error about an untracked connection would be INVALID, and firewalls would drop it.
 func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
-	laterFragment := laterFragment4()
-	if f == nft.IPv6 {
-		laterFragment = laterFragment6()
-	}
 	rules := []nft.Rule{
-		f.Rule("later fragments", laterFragment, nft.Accept()),
-		enforceSourceRanges(f), acceptProxied(f), acceptInternal(f, "not by "+on.String(), nft.Not(on.match())),
-		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)), tagMasqueraded(f),
+		f.Rule("later fragments", f.IsLaterFragment(), nft.Accept()),
+		enforceSourceRanges(f),
+		acceptProxied(f),
+		acceptInternal(f, "not by "+on.String(), nft.Not(on.match())),
+		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
+		tagMasqueraded(f),
 	}
 	if localClients {
 		rules = append(rules, f.Rule("services for own pods, not by "+on.String(),
@@ -85,7 +84,8 @@ func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 		))
 	}
 	return append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
-		nft.NewRule("no service", protocolHasPorts(), nft.Drop()), nft.NewRule("untracked", nft.NoTrack()))
+		nft.NewRule("no service", protocolHasPorts(), nft.Drop()),
+		nft.NewRule("untracked", nft.NoTrack()))
 }
 
 func enforceSourceRanges(f nft.Family) nft.Rule { return f.Rule("source ranges", checkSourceRanges(f)) }
@@ -100,7 +100,8 @@ func outputRules(masquerades bool) []nft.Rule {
 		rules = append(rules,
 			// A tunnel packet is a new one, and is tracked.
 			nft.NewRule("tunneled for a client, IPv"+f.Version, f.EncapsulatesVIP(), nft.Not(nft.IsTagged()), handshakes.Chain.Jump()),
-			f.Rule("to a VIP", f.IsVIP(f.Dest), toVIPOutChain.For(f).Goto()), f.Rule("untracked from a VIP", f.IsVIP(f.Source), nft.NoTrack()))
+			f.Rule("to a VIP", f.ToVIP(), toVIPOutChain.For(f).Goto()),
+			f.Rule("untracked from a VIP", f.FromVIP(), nft.NoTrack()))
 	}
 	// The packet is encapsulated by now, and its outer header must not be modified.
 	return append(rules, nft.NewRule("tunneled for a local client", nft.IsFromLocalClient(), nft.ClearTag()))
@@ -112,7 +113,8 @@ func toVIPOutRules(f nft.Family, localClients bool) []nft.Rule {
 	rules := []nft.Rule{
 		nft.NewRule("forwarded for a director", nft.IsFromDirector(), nft.ClearTag()),
 		f.Rule("source ranges for local clients", leavesByLoopback(), checkSourceRanges(f)),
-		acceptProxied(f), acceptInternal(f, "by lo", leavesByLoopback()),
+		acceptProxied(f),
+		acceptInternal(f, "by lo", leavesByLoopback()),
 	}
 	if localClients {
 		rules = append(rules,

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
@@ -17,11 +16,11 @@ func (s Settings) uplinks() uplinks { return append(uplinks{s.Uplink}, s.Seconda
 func (u uplinks) String() string { return digest(u) }
 
 // match matches packets that arrived on an uplink. A single one needs no set lookup.
-func (u uplinks) match() []expr.Any {
+func (u uplinks) match() nft.Expr {
 	if len(u) == 1 {
-		return nft.InterfaceIs(u[0])
+		return nft.IIFName.Is(u[0])
 	}
-	return nft.InterfaceIn("uplinks")
+	return nft.IIFName.In("uplinks")
 }
 
 // addSets adds the set that match needs to each table.
@@ -29,7 +28,7 @@ func (u uplinks) addSets(t *nft.Table) {
 	if len(u) == 1 {
 		return
 	}
-	for _, table := range []*nftables.Table{inetTable(), familyTable(nft.IPv4), familyTable(nft.IPv6)} {
+	for _, table := range tables() {
 		t.Sets = append(t.Sets, interfaceSet(table, "uplinks", u))
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
@@ -36,8 +35,8 @@ func Placeholder(table *nftables.Table) nft.Chain {
 	return chain
 }
 
-// PodMatcher returns a match for packets whose address at an offset belongs to a local pod.
-type PodMatcher func(f nft.Family, offset uint32) []expr.Any
+// PodMatcher returns a match for packets in which an address belongs to a local pod.
+type PodMatcher func(f nft.Family, address nft.AddressField) nft.Expr
 
 // Observer reads the handshakes that pass through one table. It is not safe for concurrent use.
 type Observer struct {
@@ -111,7 +110,6 @@ func (o *Observer) install() error {
 			t.Sets = append(t.Sets, nft.Set{Set: s.in(o.table, f)})
 		}
 	}
-	t.AssignSetIDs()
 	conn, err := o.namespace.Connect()
 	if err != nil {
 		return err
@@ -119,10 +117,8 @@ func (o *Observer) install() error {
 	if !nft.HasChain(conn, Chain.In(o.table).Chain) {
 		return fmt.Errorf("the table %s does not exist", o.table.Name)
 	}
-	if !t.HasRules(conn) {
-		if err := errors.Join(t.Queue(conn), conn.Flush()); err != nil {
-			return err
-		}
+	if err := o.namespace.Ensure(t); err != nil {
+		return err
 	}
 	o.installedAt = time.Now()
 	o.conn, err = o.namespace.Dial()

@@ -2,13 +2,12 @@ package lasthop
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
-	"github.com/google/nftables/expr"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -36,54 +35,26 @@ func affinityPods(backends netstate.Backends) []netstate.Backend {
 	return backends.Pods[:min(len(backends.Pods), maxSlots)]
 }
 
-// writeAffinity queues the rules that send known clients to their pods, and then those that record
-// a new client with the pod that the hash is about to choose.
-func (w *writer) writeAffinity(service netstate.ServiceKey, backends netstate.Backends, slots []netstate.Backend) error {
-	f, chain, pods := nft.FamilyOf(service.Key.Addr), serviceChain(service), affinityPods(backends)
-	client := client(f, backends.PersistencePrefix)
-	record := make([][]expr.Any, len(pods))
-	for i, pod := range pods {
-		clients := affinitySet(service, pod)
-		clients.ID = w.nextSetID()
-		if err := w.conn.AddSet(clients, nil); err != nil {
-			return err
-		}
-		record[i] = nft.Concat(client, []expr.Any{&expr.Dynset{
-			SrcRegKey: unix.NFT_REG_1, SetName: clients.Name, SetID: clients.ID, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: backends.Persistence,
-		}})
-		known := []expr.Any{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: clients.Name, SetID: clients.ID}}
-		w.addRule(chain, client, known, record[i], translateTo(f, pod))
-	}
-	for i, pod := range pods {
-		var own []nftables.SetElement
+// affinityRules send known clients to their pods, and then record a new client with the pod that the
+// hash is about to choose.
+func affinityRules(service netstate.ServiceKey, backends netstate.Backends, slots []netstate.Backend) []nft.Rule {
+	f := nft.FamilyOf(service.Key.Addr)
+	var known, unknown []nft.Rule
+	for _, pod := range affinityPods(backends) {
+		clients := affinitySet(service, pod).Name
+		record := client(f, backends).UpdateIn(clients, backends.Persistence)
+		known = append(known, nft.NewRule("", client(f, backends).In(clients), record, nft.DNAT(netip.AddrPortFrom(pod.Addr, pod.Port))))
+		var own []int
 		for slot, owner := range slots {
 			if owner == pod {
-				own = append(own, nftables.SetElement{Key: slotKey(slot)})
+				own = append(own, slot)
 			}
 		}
-		if len(own) == 0 {
-			continue
+		if len(own) > 0 {
+			unknown = append(unknown, nft.NewRule("", nextSlot(f, backends, len(slots)).IsOneOf(own), record))
 		}
-		set := &nftables.Set{Table: podsTable(), Name: "__set%d", ID: w.nextSetID(), Anonymous: true, Constant: true, KeyType: nftables.TypeInteger}
-		if err := w.conn.AddSet(set, own); err != nil {
-			return err
-		}
-		chosen := []expr.Any{&expr.Lookup{SourceRegister: unix.NFT_REG_1, SetName: set.Name, SetID: set.ID}}
-		w.addRule(chain, loadSlot(f, backends, uint32(len(slots))), chosen, record[i])
 	}
-	return nil
-}
-
-// translateTo is DNAT to one pod.
-func translateTo(f nft.Family, pod netstate.Backend) []expr.Any {
-	if pod.Port == 0 {
-		return append(nft.Load(pod.Addr.AsSlice()), &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1})
-	}
-	return []expr.Any{
-		&expr.Immediate{Register: unix.NFT_REG_1, Data: pod.Addr.AsSlice()},
-		&expr.Immediate{Register: unix.NFT_REG_2, Data: binaryutil.BigEndian.PutUint16(pod.Port)},
-		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: unix.NFT_REG_1, RegProtoMin: unix.NFT_REG_2},
-	}
+	return append(known, unknown...)
 }
 
 // deleteAffinity queues the deletion of the sets of pods that no longer get new connections.

@@ -1,8 +1,6 @@
 package lasthop
 
 import (
-	"github.com/google/nftables/expr"
-
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -17,6 +15,6 @@ func markCiliumPods(f nft.Family) nft.Rule {
 
 // masqueradeCiliumPods returns the postrouting rule for those connections.
 func masqueradeCiliumPods() nft.Rule {
-	wasForVIP := nft.ConntrackHasBits(expr.CtKeyMARK, masqueradeMark)
+	wasForVIP := nft.CTMark.HasAny(masqueradeMark)
 	return nft.NewRule("between pods of Cilium", nft.CiliumOriginIs(nft.CiliumPod), nft.LeavesByCilium(), wasForVIP, nft.Masquerade())
 }

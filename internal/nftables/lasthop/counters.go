@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -21,8 +20,6 @@ const (
 	// countPriority is after DNAT, and before the reverse translation of replies. Packets in both
 	// directions then carry the pod's address.
 	countPriority = -90
-	// statusConfirmed is IPS_CONFIRMED, which only the first packet of a connection lacks.
-	statusConfirmed = 1 << 3
 )
 
 // The sets of a family. They have the same elements, each with a counter.
@@ -78,24 +75,13 @@ func (c Counters) setFamily(f nft.Family, singles, ranges []nftables.SetElement)
 		}
 		return conn.Flush()
 	}
-	hasRanges := nft.HasSet(conn, rangeSet(counterSet(f, sentSet)))
-	sets := counterSets(f, singles, ranges)
-	if sets.DiffSets(conn) && hasRanges == (len(ranges) > 0) {
-		return nil
+	if err := nft.Namespace(c).Ensure(describeCounters(f, singles, ranges)); err != nil {
+		return err
 	}
-	// Elements are written last, so a table that has one of each kind is complete.
-	if hasRanges != (len(ranges) > 0) || len(sets.Sets[0].Elements) == len(singles) || hasRanges && len(sets.Sets[len(counterNames)].Elements) == len(ranges) {
-		if err := c.create(conn, f, sets); err != nil {
-			return err
-		}
-	}
-	if hasRanges && len(ranges) == 0 {
+	if len(ranges) == 0 && nft.HasSet(conn, rangeSet(counterSet(f, sentSet))) {
 		for _, name := range counterNames {
 			conn.DelSet(rangeSet(counterSet(f, name)))
 		}
-	}
-	if err := sets.Queue(conn); err != nil {
-		return err
 	}
 	return conn.Flush()
 }
@@ -186,66 +172,4 @@ func parseCounterKey(f nft.Family, data []byte) (key netstate.DestinationKey, ok
 	key.Service.Port = binary.BigEndian.Uint16(data[n+4:])
 	key.Addr, key.Port = nft.ParseAddress(data[n+8:2*n+8]), binary.BigEndian.Uint16(data[2*n+8:])
 	return key, true
-}
-
-// countIn looks a packet up in a set, which increments the element's counter. The offsets locate
-// the pod's address and port.
-func countIn(f nft.Family, set string, addressOffset, portOffset uint32) []expr.Any {
-	return nft.Concat(f.LoadOriginalService(), []expr.Any{
-		&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: addressOffset, Len: f.AddressLen, DestRegister: f.NextRegister + 2},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: portOffset, Len: 2, DestRegister: f.NextRegister + 2 + f.AddressLen/4},
-	}, nft.InSet(counterSet(f, set).Name))
-}
-
-// counterSets returns the sets of single ports, followed by those of ranges if there are any.
-func counterSets(f nft.Family, singles, ranges []nftables.SetElement) (t nft.Table) {
-	for _, name := range counterNames {
-		t.Sets = append(t.Sets, nft.Set{Set: counterSet(f, name), Elements: singles, Exclusive: true})
-	}
-	if len(ranges) > 0 {
-		for _, name := range counterNames {
-			t.Sets = append(t.Sets, nft.Set{Set: rangeSet(counterSet(f, name)), Elements: ranges, Exclusive: true})
-		}
-	}
-	t.AssignSetIDs()
-	return t
-}
-
-// create writes the table for the result of counterSets, and leaves any elements as they are.
-func (c Counters) create(conn *nftables.Conn, f nft.Family, sets nft.Table) error {
-	const sourcePort, destPort = 0, 2
-	table, t := countersTable(f), nft.Table{}
-	for _, s := range sets.Sets {
-		t.Sets = append(t.Sets, nft.Set{Set: s.Set})
-	}
-	countChain := nft.ChainSpec{Name: "count"}
-	count := countChain.In(table)
-	toCount := countChain.Goto()
-	t.Chains = []nft.Chain{
-		count,
-		// The output chain has already counted packets that arrive on lo.
-		nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: countPriority}.In(table,
-			nft.NewRule("translated", nft.IsDNATed(), nft.InterfaceIsNot("lo"), toCount)),
-		nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: countPriority}.In(table,
-			nft.NewRule("translated", nft.IsDNATed(), toCount)),
-	}
-	conn.AddTable(table)
-	if err := errors.Join(t.Queue(conn), conn.Flush()); err != nil {
-		return err
-	}
-	toPod, isFirst := nft.Not(isReply()), nft.Not(nft.ConntrackHasBits(expr.CtKeySTATUS, statusConfirmed))
-	if len(t.Sets) == len(counterNames) {
-		return nft.Namespace(c).ReplaceRules(count.Chain,
-			nft.Concat(isReply(), countIn(f, sentSet, f.Source, sourcePort)),
-			nft.Concat(toPod, countIn(f, receivedSet, f.Dest, destPort), isFirst, countIn(f, connectionsSet, f.Dest, destPort)))
-	}
-	// Packets of single ports leave the chain before the slower lookups.
-	var rules [][]expr.Any
-	for _, prefix := range []string{"", rangesPrefix} {
-		rules = append(rules,
-			nft.Concat(isReply(), countIn(f, prefix+sentSet, f.Source, sourcePort), nft.Accept()),
-			nft.Concat(isFirst, countIn(f, prefix+connectionsSet, f.Dest, destPort)),
-			nft.Concat(toPod, countIn(f, prefix+receivedSet, f.Dest, destPort), nft.Accept()))
-	}
-	return nft.Namespace(c).ReplaceRules(count.Chain, rules...)
 }

@@ -2,7 +2,6 @@ package lasthop
 
 import (
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -32,33 +31,35 @@ func divertChain(service netstate.ServiceKey) *nftables.Chain {
 	return chain
 }
 
-// writeDiversion queues the chain for the node's own clients.
-func (w *writer) writeDiversion(service netstate.ServiceKey, backends netstate.Backends) error {
-	f, chain := nft.FamilyOf(service.Key.Addr), divertChain(service)
-	nft.QueueChain(w.conn, chain, f.DropClients(backends.Refused))
+// diversion returns the chain for the node's own clients.
+func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chain {
+	f := nft.FamilyOf(service.Key.Addr)
+	chain := nft.Chain{Chain: divertChain(service), Rules: f.DropClients(backends.Refused)}
 	if len(backends.Remote) == 0 {
-		w.addRule(chain, f.IdentityDNAT())
-		return nil
+		chain.Add(nft.NewRule("", f.IdentityDNAT()))
+		return chain
 	}
 	backends.Pods = backends.Remote
-	w.addRule(chain, setConnectionMark(masqueradeMark))
-	return w.writeChoice(chain, f, backends, slotsOf(backends))
+	chain.Add(markForMasquerading(), choosePod(f, backends, slotsOf(backends)))
+	return chain
 }
+
+func markForMasquerading() nft.Rule { return nft.NewRule("", setConnectionMark(masqueradeMark)) }
 
 // divertPods returns the prerouting rules that divert the node's pods.
 func divertPods(f nft.Family) []nft.Rule {
-	divert := f.ServiceVerdict(divertedMap(f))
+	divert := f.Service().VerdictMap(divertedMap(f).Name)
 	return []nft.Rule{
-		f.Rule("divert bridged pods", nft.InterfaceIsNot(netstate.OwnPodsEnd), isBridged(f), divert),
+		f.Rule("divert bridged pods", nft.IIFName.IsNot(netstate.OwnPodsEnd), isBridged(f), divert),
 		f.Rule("divert routed pods",
-			nft.InterfaceIsNot(netstate.OwnPodsEnd), nft.Not(nft.IsFromDirector()), nft.Not(arrivedByTunnel(f)), nft.Not(routesBackOut()), divert,
+			nft.IIFName.IsNot(netstate.OwnPodsEnd), nft.Not(nft.IsFromDirector()), nft.Not(arrivedByTunnel(f)), nft.Not(routesBackOut()), divert,
 		),
 	}
 }
 
 // divertProcesses returns the output rule that diverts the node's processes.
 func divertProcesses(f nft.Family) nft.Rule {
-	return f.Rule("divert processes", f.ServiceVerdict(divertedMap(f)))
+	return f.Rule("divert processes", f.Service().VerdictMap(divertedMap(f).Name))
 }
 
 // masqueradeMark is the connection mark bit that distinguishes this table's connections to the pods
@@ -69,9 +70,9 @@ const masqueradeMark = 0x2000
 // masquerades returns the rules that make replies return through the node. A process chose its
 // source address for the route to the VIP, which may not suit the route to a remote pod.
 func masquerades(f nft.Family) []nft.Rule {
-	wasForVIP := nft.ConntrackHasBits(expr.CtKeyMARK, masqueradeMark)
+	wasForVIP := nft.CTMark.HasAny(masqueradeMark)
 	return []nft.Rule{
-		f.Rule("replies would bypass the node", f.AddressIn(f.Dest, masqueradedSet(f).Name), wasForVIP, nft.Masquerade()),
-		f.Rule("diverted processes", f.AddressIn(f.Dest, remoteSet(f).Name), wasForVIP, nft.SourceIsLocal(), nft.Masquerade()),
+		f.Rule("replies would bypass the node", f.Daddr().In(masqueradedSet(f).Name), wasForVIP, nft.Masquerade()),
+		f.Rule("diverted processes", f.Daddr().In(remoteSet(f).Name), wasForVIP, nft.SourceIsLocal(), nft.Masquerade()),
 	}
 }

@@ -2,10 +2,7 @@ package lasthop
 
 import (
 	"fmt"
-	"net"
 
-	"github.com/google/nftables/binaryutil"
-	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -20,16 +17,16 @@ func (r TunnelRules) senderRules() (rules []nft.Rule) {
 	for _, network := range r.Networks {
 		f := nft.FamilyOf(network.Addr())
 		rules = append(rules, f.Rule("from "+network.String(), arrivedDirectly(),
-			f.LoadAddress(f.Source), nft.Mask(net.CIDRMask(network.Bits(), network.Addr().BitLen())), nft.Equals(network.Addr().AsSlice()), nft.Accept()))
+			nft.InNetwork(f.Saddr(), network), nft.Accept()))
 	}
 	if r.MSS6 == 0 {
 		return rules
 	}
 	// Without connection tracking, IPv6 is reassembled after the input hook, so the inner destination
 	// may be split across fragments or follow further extension headers.
-	nextHeader := []expr.Any{&expr.Exthdr{DestRegister: unix.NFT_REG_1, Op: expr.ExthdrOpIpv6, Type: unix.IPPROTO_FRAGMENT, Len: 1}}
 	for _, header := range []byte{unix.IPPROTO_IPV6, unix.IPPROTO_ROUTING, unix.IPPROTO_DSTOPTS} {
-		rules = append(rules, nft.IPv6.Rule(fmt.Sprint("a fragment from another sender with next header ", header), nextHeader, nft.Equals([]byte{header}), nft.Drop()))
+		rules = append(rules, nft.IPv6.Rule(fmt.Sprint("a fragment from another sender with next header ", header),
+			nft.FragmentNextHeader.Is(header), nft.Drop()))
 	}
 	return rules
 }
@@ -39,8 +36,8 @@ func (r TunnelRules) addMSS(t *nft.Table) {
 	chain := mssChain.In(tunnelTable())
 	for i, size := range []uint16{r.MSS4, r.MSS6} {
 		if f := nft.Families[i]; size > 0 {
-			chain.Rules = append(chain.Rules,
-				f.Rule(fmt.Sprint("MSS ", size), nft.IsTCPWithSYN(), f.IsVIP(f.Source), nft.Load(binaryutil.BigEndian.PutUint16(size)), storeMSS()))
+			chain.Add(
+				f.Rule(fmt.Sprint("MSS ", size), nft.IsTCPWithSYN(), f.FromVIP(), nft.MSS.Set(size)))
 		}
 	}
 	if len(chain.Rules) > 0 {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
@@ -156,7 +155,8 @@ func (h *LastHop) remove() error {
 
 // Handshakes returns an observer of the TCP connections that the node forwards to its pods.
 func (h *LastHop) Handshakes() *handshakes.Observer {
-	return handshakes.AfterDNAT(h.namespace(), podsTable(), func(f nft.Family, offset uint32) []expr.Any { return areSamePod(f, offset, offset) })
+	isPod := func(f nft.Family, address nft.AddressField) nft.Expr { return areSamePod(f, address, address) }
+	return handshakes.AfterDNAT(h.namespace(), podsTable(), isPod)
 }
 
 // Invalidate makes the next Set rewrite the whole table, because another program has changed it.

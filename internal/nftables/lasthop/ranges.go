@@ -2,10 +2,8 @@ package lasthop
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -17,43 +15,16 @@ import (
 const rangesPrefix = "ranges-"
 
 // rangeSet returns the interval set that belongs to a set of single ports.
-func rangeSet(single *nftables.Set) *nftables.Set {
-	s := *single
-	s.Name, s.Interval, s.Concatenation = rangesPrefix+s.Name, true, true
-	return &s
-}
+func rangeSet(single *nftables.Set) *nftables.Set { return nft.RangeSet(rangesPrefix, single) }
 
-// rangeSets returns the interval sets of the table, with their transaction IDs.
+// rangeSets returns the interval sets of the table.
 func rangeSets() (sets []nft.Set) {
 	for _, f := range nft.Families {
 		for _, single := range []*nftables.Set{deliveredSet(f), localSet(f), chainMap(f), divertedMap(f), statelessSet(f)} {
-			single.ID = firstRangeSetID + uint32(len(sets))
 			sets = append(sets, nft.Set{Set: rangeSet(single)})
 		}
 	}
 	return sets
-}
-
-// addRanges adds the interval sets to a layout, and repeats each rule that looks up a port for
-// them. No such lookup may be inverted. The copy keeps its comment, so readCounter includes it.
-func addRanges(t *nft.Table) {
-	sets := rangeSets()
-	t.Sets = append(t.Sets, sets...)
-	for i, chain := range t.Chains {
-		var rules []nft.Rule
-		for _, rule := range chain.Rules {
-			rules = append(rules, rule)
-			for at, e := range rule.Exprs {
-				lookup, ok := e.(*expr.Lookup)
-				if ok && slices.ContainsFunc(sets, func(s nft.Set) bool { return s.Set.Name == rangesPrefix+lookup.SetName }) {
-					second := *lookup
-					second.SetName = rangesPrefix + lookup.SetName
-					rules = append(rules, nft.NewRule(rule.Comment, rule.Exprs[:at], []expr.Any{&second}, rule.Exprs[at+1:]))
-				}
-			}
-		}
-		t.Chains[i].Rules = rules
-	}
 }
 
 // portElement returns the element for ports of a VIP, and the set that holds it: single, or its
@@ -61,7 +32,7 @@ func addRanges(t *nft.Table) {
 func portElement(single *nftables.Set, vip netip.Addr, ports netstate.PortRange, chain *nftables.Chain) (*nftables.Set, nftables.SetElement) {
 	element := nftables.SetElement{Key: nft.ServiceKey(vip, ports.Protocol, ports.First)}
 	if chain != nil {
-		element.VerdictData = &expr.Verdict{Kind: expr.VerdictGoto, Chain: chain.Name}
+		element.VerdictData = nft.ChainSpec{Name: chain.Name}.GotoVerdict()
 	}
 	if ports.First == ports.Last {
 		return single, element

@@ -47,7 +47,7 @@ func nextStep(have, want netstate.LastHop) netstate.LastHop {
 	return step
 }
 
-// sizeOf estimates the messages that writeService queues, in bytes.
+// sizeOf estimates the messages for the result of describeService, in bytes.
 func sizeOf(b netstate.Backends) int {
 	slots := uint64(len(b.Pods))
 	if b.Persistence > 0 && len(b.Pods) > 1 {

@@ -4,9 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -18,7 +15,7 @@ func countConnections(f nft.Family) nft.Rule {
 
 // countReplies counts the SYN and RST packets that leave the node from a VIP.
 func countReplies(f nft.Family) nft.Rule {
-	return f.Rule("answer of a pod", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), f.IsVIP(f.Source), nft.Counter())
+	return f.Rule("answer of a pod", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), f.FromVIP(), nft.Counter())
 }
 
 // Traffic returns the number of TCP connections forwarded to local pods since the table was
@@ -39,7 +36,7 @@ func (h *LastHop) Traffic(ctx context.Context) (connections, replies uint64, err
 			rule  nft.Rule
 			to    *uint64
 		}{{deliverChain, countConnections(f), &connections}, {mssChain, countReplies(f), &replies}} {
-			packets, err := readCounter(conn, from.chain.In(podsTable()).Chain, from.rule.Comment)
+			packets, err := nft.CountedPackets(conn, from.chain.In(podsTable()).Chain, from.rule.Comment)
 			if err != nil {
 				return 0, 0, fmt.Errorf("reading the traffic counters of local pods: %w", err)
 			}
@@ -47,23 +44,4 @@ func (h *LastHop) Traffic(ctx context.Context) (connections, replies uint64, err
 		}
 	}
 	return connections, replies, nil
-}
-
-// readCounter returns the packet count of the rule with this comment, or 0 if there is none.
-func readCounter(conn *nftables.Conn, chain *nftables.Chain, comment string) (packets uint64, err error) {
-	rules, err := conn.GetRules(chain.Table, chain)
-	if err != nil {
-		return 0, err
-	}
-	for _, r := range rules {
-		if nft.CommentOf(r) != comment {
-			continue
-		}
-		for _, e := range r.Exprs {
-			if c, ok := e.(*expr.Counter); ok {
-				packets += c.Packets
-			}
-		}
-	}
-	return packets, nil
 }

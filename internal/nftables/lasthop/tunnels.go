@@ -54,19 +54,7 @@ func (f TunnelFilter) Set(ctx context.Context, rules TunnelRules) error {
 	if !g.HasNFTables() {
 		return fmt.Errorf("filtering tunnels: %w: the module %s is missing", nft.ErrNoNftables, nft.ModuleNFTables)
 	}
-	conn, err := g.Connect()
-	if err != nil {
-		return err
-	}
-	t := rules.describe()
-	if hasRules, hasElements := t.HasRules(conn), t.DiffSets(conn); hasRules && hasElements {
-		return nil
-	}
-	conn.AddTable(tunnelTable())
-	if err := t.Queue(conn); err != nil {
-		return fmt.Errorf("filtering tunnels: %w", err)
-	}
-	if err := conn.Flush(); err != nil {
+	if err := g.Ensure(rules.describe()); err != nil {
 		return fmt.Errorf("filtering tunnels: %w", nft.WrapUnsupported(err))
 	}
 	return nil
@@ -76,7 +64,7 @@ func (f TunnelFilter) Set(ctx context.Context, rules TunnelRules) error {
 func (f TunnelFilter) Has(rules TunnelRules) bool {
 	conn, err := nft.Namespace(f).Connect()
 	t := rules.describe()
-	return err == nil && t.HasRules(conn) && t.DiffSets(conn)
+	return err == nil && !t.Diff(conn)
 }
 
 // Remove deletes the filter, if there is one.
@@ -106,21 +94,20 @@ func (r TunnelRules) describe() nft.Table {
 	for _, device := range r.Exclusive {
 		exclusive.Elements = append(exclusive.Elements, nftables.SetElement{Key: nft.InterfaceName(device)})
 	}
-	t := nft.Table{Sets: []nft.Set{exclusive}}
+	t := nft.Table{Create: []*nftables.Table{tunnelTable()}, Sets: []nft.Set{exclusive}}
 	outer, inner := tunnelOuter.In(tunnelTable(), r.senderRules()...), tunnelInner.In(tunnelTable())
 	for _, f := range nft.Families {
 		directors := addressSet(f, "directors", r.Directors)
 		directors.Exclusive = len(r.Directors) > 0
 		t.Sets = append(t.Sets, addressSet(f, "vips", r.VIPs), directors)
-		outer.Rules = append(outer.Rules, f.Rule("from a director", arrivedDirectly(), f.AddressIn(f.Source, directors.Set.Name), nft.Accept()))
-		inner.Rules = append(inner.Rules, nft.NewRule("no VIP inside, IPv"+f.Version, nft.InterfaceIn(exclusiveSet), f.Match(), f.IsNotVIP(f.Dest), nft.Drop()))
+		outer.Add(f.Rule("from a director", arrivedDirectly(), f.Saddr().In(directors.Set.Name), nft.Accept()))
+		inner.Add(nft.NewRule("no VIP inside, IPv"+f.Version, nft.IIFName.In(exclusiveSet), f.Match(), nft.Not(f.ToVIP()), nft.Drop()))
 	}
 	for _, f := range nft.Families {
-		outer.Rules = append(outer.Rules, nft.NewRule("a VIP inside from another sender, IPv"+f.Version, f.EncapsulatesVIP(), nft.Drop()))
+		outer.Add(nft.NewRule("a VIP inside from another sender, IPv"+f.Version, f.EncapsulatesVIP(), nft.Drop()))
 	}
 	t.Chains = []nft.Chain{outer, inner}
 	r.addMSS(&t)
-	t.AssignSetIDs()
 	return t
 }
 

@@ -14,17 +14,9 @@ import (
 // writer queues one transaction on the table.
 type writer struct {
 	conn *nftables.Conn
-	// sets counts the sets of services that the transaction creates.
-	sets uint32
 	// noReset and missing are those of the LastHop.
 	noReset bool
 	missing nft.Modules
-}
-
-// nextSetID returns an ID that no other set of the transaction has.
-func (w *writer) nextSetID() uint32 {
-	w.sets++
-	return firstServiceSetID + w.sets
 }
 
 // build queues the whole table in place of the existing one. Clients with session affinity keep
@@ -33,7 +25,6 @@ func (w *writer) build(want netstate.LastHop) error {
 	clients := readAffinity(w.conn, want)
 	w.conn.AddTable(podsTable())
 	w.conn.DelTable(podsTable())
-	w.conn.AddTable(podsTable())
 	if err := w.writeLayout(nil); err != nil {
 		return err
 	}
@@ -47,7 +38,8 @@ func (w *writer) build(want netstate.LastHop) error {
 func (w *writer) writeLayout(ports netstate.ServicePorts) error {
 	t := layout(w.noReset)
 	if ports.HasRanges() {
-		addRanges(&t)
+		t.Sets = append(t.Sets, rangeSets()...)
+		t.ExtendToRanges(rangesPrefix, "")
 	}
 	t.OmitUnsupported(w.missing)
 	return t.Queue(w.conn)
@@ -73,7 +65,7 @@ func (w *writer) change(have, want netstate.LastHop) error {
 		return err
 	}
 	for service, backends := range incoming.Services {
-		if err := w.writeService(service, backends); err != nil {
+		if err := describeService(service, backends).Queue(w.conn); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,5 @@
 package nft
 
-import "github.com/google/nftables/expr"
-
 // CiliumLink exists on every node that runs Cilium. The routes to its pods lead through it.
 const CiliumLink = "cilium_host"
 
@@ -19,14 +17,14 @@ const (
 )
 
 // CiliumOriginIs matches packets that Cilium has marked with an origin.
-func CiliumOriginIs(origin CiliumOrigin) []expr.Any {
-	return Concat(LoadMeta(expr.MetaKeyMARK), Mask(Uint32(ciliumOriginMask)), Equals(Uint32(uint32(origin))))
+func CiliumOriginIs(origin CiliumOrigin) Expr {
+	return Mark.And(ciliumOriginMask).Is(uint32(origin))
 }
 
 // ClearCiliumOrigin removes the origin from the packet's mark.
-func ClearCiliumOrigin() []expr.Any {
-	return Concat(LoadMeta(expr.MetaKeyMARK), Mask(Uint32(^ciliumOriginMask)), StoreMeta(expr.MetaKeyMARK))
+func ClearCiliumOrigin() Expr {
+	return Mark.SetTo(Mark.And(^ciliumOriginMask))
 }
 
 // LeavesByCilium matches packets that are routed to Cilium's pods.
-func LeavesByCilium() []expr.Any { return MetaIs(expr.MetaKeyOIFNAME, InterfaceName(CiliumLink)) }
+func LeavesByCilium() Expr { return OIFName.Is(CiliumLink) }

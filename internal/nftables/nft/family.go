@@ -7,30 +7,36 @@ import (
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
-
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // Family holds the parameters in which the rules for IPv4 and IPv6 differ.
 type Family struct {
-	NFProto byte
 	// Version is "4" or "6". Set names and rule comments end with it.
-	Version string
-	// Source, Dest and HopLimit are offsets in the network header.
-	Source, Dest, HopLimit uint32
-	AddressLen             uint32
-	// NextRegister is the 32-bit register that follows a loaded address.
-	NextRegister uint32
-	AddressType  nftables.SetDatatype
+	Version     string
+	AddressLen  uint32
+	AddressType nftables.SetDatatype
 	// TableFamily is ip or ip6.
 	TableFamily nftables.TableFamily
+
+	// Offsets in the network header.
+	source, dest, hopLimit, protocol uint32
+	// The protocol numbers of ICMP and of an encapsulated packet.
+	icmp, tunnel byte
+	nextHop      expr.RtKey
 }
 
 // The address families.
 var (
-	IPv4 = Family{unix.NFPROTO_IPV4, "4", 12, 16, 8, 4, unix.NFT_REG32_00 + 1, nftables.TypeIPAddr, nftables.TableFamilyIPv4}
-	IPv6 = Family{unix.NFPROTO_IPV6, "6", 8, 24, 7, 16, unix.NFT_REG32_00 + 4, nftables.TypeIP6Addr, nftables.TableFamilyIPv6}
-
+	IPv4 = Family{
+		Version: "4", AddressLen: 4, AddressType: nftables.TypeIPAddr, TableFamily: nftables.TableFamilyIPv4,
+		source: 12, dest: 16, hopLimit: 8, protocol: 9,
+		icmp: unix.IPPROTO_ICMP, tunnel: unix.IPPROTO_IPIP, nextHop: expr.RtNexthop4,
+	}
+	IPv6 = Family{
+		Version: "6", AddressLen: 16, AddressType: nftables.TypeIP6Addr, TableFamily: nftables.TableFamilyIPv6,
+		source: 8, dest: 24, hopLimit: 7, protocol: 6,
+		icmp: unix.IPPROTO_ICMPV6, tunnel: unix.IPPROTO_IPV6, nextHop: expr.RtNexthop6,
+	}
 	Families = [...]Family{IPv4, IPv6}
 )
 
@@ -63,69 +69,26 @@ func (f Family) ServiceType() nftables.SetDatatype {
 }
 
 // Rule returns a rule that applies only to the family. Its comment ends with ", IPv4" or ", IPv6".
-func (f Family) Rule(comment string, parts ...[]expr.Any) Rule {
-	return NewRule(comment+", IPv"+f.Version, f.Match(), Concat(parts...))
+func (f Family) Rule(comment string, parts ...Expr) Rule {
+	return NewRule(comment+", IPv"+f.Version, f.Match(), All(parts...))
 }
 
 // Match matches packets of the family.
-func (f Family) Match() []expr.Any { return MetaIs(expr.MetaKeyNFPROTO, []byte{f.NFProto}) }
+func (f Family) Match() Expr { return nfproto.Is(byte(f.TableFamily)) }
 
-// LoadAddress loads the address at an offset of the network header.
-func (f Family) LoadAddress(offset uint32) []expr.Any {
-	return LoadPayload(expr.PayloadBaseNetworkHeader, offset, f.AddressLen)
+// Saddr is "ip saddr" or "ip6 saddr". Setting it updates no checksum.
+func (f Family) Saddr() AddressField { return NetworkHeader.Address(f, f.source) }
+
+// Daddr is Saddr for the destination.
+func (f Family) Daddr() AddressField { return NetworkHeader.Address(f, f.dest) }
+
+// HopLimit is "ip ttl" or "ip6 hoplimit".
+func (f Family) HopLimit() Selector[byte] { return NetworkHeader.Byte(f.hopLimit) }
+
+// NextHop is "rt ip nexthop".
+func (f Family) NextHop() Value {
+	return Value{f.AddressLen, func(register uint32) Expr { return Expr{&expr.Rt{Key: f.nextHop, Register: register}} }}
 }
 
-// StoreAddress writes the loaded address at an offset of the network header. It updates no checksum.
-func (f Family) StoreAddress(offset uint32) []expr.Any {
-	return []expr.Any{&expr.Payload{
-		OperationType: expr.PayloadWrite, SourceRegister: reg, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.AddressLen,
-	}}
-}
-
-// AddressIn matches if the address at the offset is in the named set.
-func (f Family) AddressIn(offset uint32, set string) []expr.Any {
-	return Concat(f.LoadAddress(offset), InSet(set))
-}
-
-// IsVIP matches if the address at the offset is in the table's set vips4 or vips6.
-func (f Family) IsVIP(offset uint32) []expr.Any { return f.AddressIn(offset, "vips"+f.Version) }
-
-// IsNotVIP is the inverse of IsVIP.
-func (f Family) IsNotVIP(offset uint32) []expr.Any { return Not(f.IsVIP(offset)) }
-
-// LoadService loads the destination address, protocol and port into adjacent registers.
-func (f Family) LoadService() []expr.Any { return f.loadPort(f.Dest, 2) }
-
-// LoadSourcePort is LoadService for the source.
-func (f Family) LoadSourcePort() []expr.Any { return f.loadPort(f.Source, 0) }
-
-func (f Family) loadPort(address, port uint32) []expr.Any {
-	return append(f.LoadAddress(address),
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: f.NextRegister},
-		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: port, Len: 2, DestRegister: f.NextRegister + 1},
-	)
-}
-
-// ServiceIn matches if the packet's service is in the set.
-func (f Family) ServiceIn(s *nftables.Set) []expr.Any { return Concat(f.LoadService(), InSet(s.Name)) }
-
-// ServiceVerdict applies the verdict that a map has for the packet's service, if any.
-func (f Family) ServiceVerdict(m *nftables.Set) []expr.Any {
-	return append(f.LoadService(), &expr.Lookup{SourceRegister: reg, DestRegister: unix.NFT_REG_VERDICT, IsDestRegSet: true, SetName: m.Name})
-}
-
-// IdentityDNAT translates the destination to itself, which prevents any later DNAT.
-func (f Family) IdentityDNAT() []expr.Any {
-	return append(f.LoadAddress(f.Dest), &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.NFProto), RegAddrMin: reg})
-}
-
-// DropClients returns one rule for each range of clients, which drops their packets.
-func (f Family) DropClients(clients []netstate.ClientRange) [][]expr.Any {
-	rules := make([][]expr.Any, 0, len(clients))
-	for _, refused := range clients {
-		first, last, _ := refused.Bounds()
-		inRange := &expr.Range{Op: expr.CmpOpEq, Register: reg, FromData: first.AsSlice(), ToData: last.AsSlice()}
-		rules = append(rules, Concat(f.LoadAddress(f.Source), []expr.Any{inRange}, Drop()))
-	}
-	return rules
-}
+// Service is "ip daddr . meta l4proto . th dport".
+func (f Family) Service() Value { return Key(f.Daddr(), L4Proto, DPort) }

@@ -1,7 +1,5 @@
 package nft
 
-import "github.com/google/nftables/expr"
-
 // The operator's firewall marks have MarkPrefix in the bits of MarkMask; the remaining bits identify
 // a service. IPVS compares the whole mark, so no bits can be left to other programs. They need none:
 // the mark is set just before IPVS, after kube-proxy, the network plugin and routing have read
@@ -27,27 +25,27 @@ const (
 )
 
 // SetTag tags a packet, and keeps the lower bytes of its priority.
-func SetTag(tag Tag) []expr.Any {
-	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Bitwise(Uint32(^uint32(MarkMask)), Uint32(uint32(tag))), StoreMeta(expr.MetaKeyPRIORITY))
+func SetTag(tag Tag) Expr {
+	return priority.SetTo(priority.Replace(MarkMask, uint32(tag)))
 }
 
 // ClearTag removes a packet's tag.
-func ClearTag() []expr.Any { return SetTag(0) }
+func ClearTag() Expr { return SetTag(0) }
 
 // IsFromLocalClient matches packets with TagLocalClient.
-func IsFromLocalClient() []expr.Any { return hasTag(TagLocalClient) }
+func IsFromLocalClient() Expr { return hasTag(TagLocalClient) }
 
 // IsFromDirector matches packets with TagDirector.
-func IsFromDirector() []expr.Any { return hasTag(TagDirector) }
+func IsFromDirector() Expr { return hasTag(TagDirector) }
 
 // IsMasqueraded matches packets with TagMasquerade.
-func IsMasqueraded() []expr.Any { return hasTag(TagMasquerade) }
+func IsMasqueraded() Expr { return hasTag(TagMasquerade) }
 
 // IsTagged matches packets with TagLocalClient or TagDirector, which differ in one bit.
-func IsTagged() []expr.Any {
-	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Mask(Uint32(uint32(MarkMask&^(TagLocalClient^TagDirector)))), Equals(Uint32(MarkPrefix)))
+func IsTagged() Expr {
+	return priority.And(uint32(MarkMask &^ (TagLocalClient ^ TagDirector))).Is(MarkPrefix)
 }
 
-func hasTag(tag Tag) []expr.Any {
-	return Concat(LoadMeta(expr.MetaKeyPRIORITY), Mask(Uint32(MarkMask)), Equals(Uint32(uint32(tag))))
+func hasTag(tag Tag) Expr {
+	return priority.And(MarkMask).Is(uint32(tag))
 }

@@ -13,86 +13,65 @@ const (
 	TCPACK = 0x10
 )
 
-// IPS_SRC_NAT and IPS_DST_NAT in linux/netfilter/nf_conntrack_common.h.
-const (
-	StatusSNAT = 1 << 4
-	StatusDNAT = 1 << 5
-)
+// IsTCP is "meta l4proto tcp".
+func IsTCP() Expr { return L4Proto.Is(unix.IPPROTO_TCP) }
 
-// MetaIs matches packets whose metadata equals data.
-func MetaIs(key expr.MetaKey, data []byte) []expr.Any { return Concat(LoadMeta(key), Equals(data)) }
+// IsUDP is "meta l4proto udp".
+func IsUDP() Expr { return L4Proto.Is(unix.IPPROTO_UDP) }
 
-// ProtocolIs matches packets of a transport protocol.
-func ProtocolIs(protocol byte) []expr.Any { return MetaIs(expr.MetaKeyL4PROTO, []byte{protocol}) }
-
-// InterfaceIs matches packets that arrived on the interface.
-func InterfaceIs(name string) []expr.Any { return MetaIs(expr.MetaKeyIIFNAME, InterfaceName(name)) }
-
-// InterfaceIsNot matches packets that arrived on any other interface.
-func InterfaceIsNot(name string) []expr.Any { return Not(InterfaceIs(name)) }
-
-// InterfaceIn matches packets that arrived on an interface of the named set.
-func InterfaceIn(set string) []expr.Any { return Concat(LoadMeta(expr.MetaKeyIIFNAME), InSet(set)) }
-
-// InterfaceName pads the name of an interface to the length that the kernel compares.
-func InterfaceName(name string) []byte {
-	padded := make([]byte, unix.IFNAMSIZ)
-	copy(padded, name)
-	return padded
+// TCPFlagsAre is "tcp flags & mask == value".
+func TCPFlagsAre(mask, value byte) Expr {
+	return All(IsTCP(), TransportHeader.Byte(tcpFlagsOffset).And(mask).Is(value))
 }
+
+// IsTCPWithoutSYN matches TCP packets that do not open a connection.
+func IsTCPWithoutSYN() Expr { return TCPFlagsAre(TCPSYN, 0) }
+
+// IsTCPWithSYN matches TCP packets with the SYN flag.
+func IsTCPWithSYN() Expr { return Not(IsTCPWithoutSYN()) }
 
 // SourceIsLocal matches packets whose source is an address of the node.
-func SourceIsLocal() []expr.Any {
-	return Concat([]expr.Any{&expr.Fib{Register: reg, FlagSADDR: true, ResultADDRTYPE: true}}, Equals(Uint32(unix.RTN_LOCAL)))
-}
-
-// ConntrackHasBits matches if a property of the packet's connection has any of the bits set.
-// Untracked packets have no property but their state.
-func ConntrackHasBits(key expr.CtKey, bits uint32) []expr.Any {
-	return Concat(LoadConntrack(key), HasBits(Uint32(bits)))
-}
+func SourceIsLocal() Expr { return SourceType.Is(unix.RTN_LOCAL) }
 
 // IsUntracked matches packets that are exempt from connection tracking.
-func IsUntracked() []expr.Any { return StateIs(expr.CtStateBitUNTRACKED) }
+func IsUntracked() Expr { return CTState.Is(StateUntracked) }
 
-// StateIs matches packets in one conntrack state.
-func StateIs(state uint32) []expr.Any {
-	return Concat(LoadConntrack(expr.CtKeySTATE), Equals(Uint32(state)))
+// IsDNATed matches packets of connections whose destination was translated.
+func IsDNATed() Expr { return CTStatus.HasAny(StatusDNAT) }
+
+// IsReply is "ct direction reply".
+func IsReply() Expr { return ctDirection.Is(1) }
+
+// HasSocket matches packets for any local socket, including a listening one.
+func HasSocket() Expr { return socket(expr.SocketKeyTransparent).Exists() }
+
+// SocketIsWildcard matches packets for a local socket that is bound to the wildcard address. Request
+// and time-wait sockets never match (nft_socket.c).
+func SocketIsWildcard() Expr { return socket(expr.SocketKeyWildcard).Is(1) }
+
+// IsICMP matches the family's version of ICMP.
+func (f Family) IsICMP() Expr { return L4Proto.Is(f.icmp) }
+
+// IsLaterFragment matches a nonzero fragment offset (RFC 791 and RFC 8200).
+func (f Family) IsLaterFragment() Expr {
+	if f == IPv4 {
+		return NetworkHeader.Uint16(6).HasAny(0x1fff)
+	}
+	return extension(expr.ExthdrOpIpv6, unix.IPPROTO_FRAGMENT, 2, uint16Type).HasAny(0xfff8)
 }
+
+// ToVIP matches if the destination is in the table's set vips4 or vips6.
+func (f Family) ToVIP() Expr { return f.Daddr().In("vips" + f.Version) }
+
+// FromVIP is ToVIP for the source.
+func (f Family) FromVIP() Expr { return f.Saddr().In("vips" + f.Version) }
 
 // IsEncapsulated matches outer packets whose payload is a packet of the family. A range of one value
 // hides the protocol from nft. Version 1.0.6 would otherwise decode the payload as an IP header, and
 // abort "nft list ruleset" on an assertion.
-func (f Family) IsEncapsulated() []expr.Any {
-	protocol := []byte{unix.IPPROTO_IPIP}
-	if f == IPv6 {
-		protocol = []byte{unix.IPPROTO_IPV6}
-	}
-	return append(LoadMeta(expr.MetaKeyL4PROTO), &expr.Range{Op: expr.CmpOpEq, Register: reg, FromData: protocol, ToData: protocol})
-}
+func (f Family) IsEncapsulated() Expr { return L4Proto.Between(f.tunnel, f.tunnel) }
 
 // EncapsulatesVIP matches outer packets of either family whose payload is a packet of this family for a VIP.
-func (f Family) EncapsulatesVIP() []expr.Any {
-	return Concat(f.IsEncapsulated(), LoadPayload(expr.PayloadBaseTransportHeader, f.Dest, f.AddressLen), InSet("vips"+f.Version))
-}
-
-// IsDNATed matches packets of connections whose destination was translated.
-func IsDNATed() []expr.Any { return ConntrackHasBits(expr.CtKeySTATUS, StatusDNAT) }
-
-// TCPFlagsAre matches TCP packets whose flags in mask equal value.
-func TCPFlagsAre(mask, value byte) []expr.Any {
-	const flagsOffset = 13
-	return Concat(ProtocolIs(unix.IPPROTO_TCP), LoadPayload(expr.PayloadBaseTransportHeader, flagsOffset, 1), Mask([]byte{mask}), Equals([]byte{value}))
-}
-
-// IsTCPWithoutSYN matches TCP packets that do not open a connection.
-func IsTCPWithoutSYN() []expr.Any { return TCPFlagsAre(TCPSYN, 0) }
-
-// IsTCPWithSYN matches TCP packets with the SYN flag.
-func IsTCPWithSYN() []expr.Any { return Not(IsTCPWithoutSYN()) }
-
-// SocketIsWildcard matches packets for a local socket that is bound to the wildcard address. Request
-// and time-wait sockets never match (nft_socket.c).
-func SocketIsWildcard() []expr.Any {
-	return Concat([]expr.Any{&expr.Socket{Key: expr.SocketKeyWildcard, Register: reg}}, Equals([]byte{1}))
+func (f Family) EncapsulatesVIP() Expr {
+	return All(f.IsEncapsulated(), f.InnerTCP().Daddr.In("vips"+f.Version))
 }

@@ -89,22 +89,20 @@ func probes() []probe {
 		{ModuleDup6, ModuleNFTables, "the relay for IPv6: connections that this director does not know are reset after a takeover", probeDup(IPv6)},
 		{
 			ModuleNumgen, ModuleNFTables, "round robin among the pods of this node: a hash of the client's address chooses the pod",
-			probeRule(inet, []expr.Any{&expr.Numgen{Register: unix.NFT_REG_1, Modulus: 2, Type: unix.NFT_NG_INCREMENTAL}}),
+			probeRule(inet, RoundRobin(2).number.Exists()),
 		},
 		{
 			ModuleHash, ModuleNFTables, "persistence among the pods of this node: a client stays with the node, but not with one pod",
-			probeRule(inet, append(IPv4.LoadAddress(IPv4.Source), &expr.Hash{
-				SourceRegister: reg, DestRegister: reg, Length: IPv4.AddressLen, Modulus: 2, Type: expr.HashTypeJenkins,
-			})),
+			probeRule(inet, Hash(IPv4.Saddr(), 2, 0).number.Exists()),
 		},
 		{
 			ModuleReject, ModuleNFTables, "resets: clients of a pod that is gone wait for a timeout",
-			probeRule(inet, []expr.Any{&expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}),
+			probeRule(inet, Reset()),
 		},
 		{
 			ModuleHeaderWrites, ModuleNFTables, "header changes, which are denied in a user namespace: clients on this node cannot connect " +
 				"to IPv6 VIPs reliably, connections of services with firewall marks may not survive a takeover, and tunnels do not clamp the MSS",
-			probeRule(inet, Concat(IPv6.LoadAddress(IPv6.Dest), IPv6.StoreAddress(IPv6.Dest))),
+			probeRule(inet, IPv6.Daddr().SetTo(IPv6.Daddr())),
 		},
 	}
 }
@@ -123,17 +121,17 @@ func inProbeTable(conn *nftables.Conn, family nftables.TableFamily, fill func(*n
 	return err
 }
 
-func probeRule(family nftables.TableFamily, exprs []expr.Any) func(*nftables.Conn) error {
+func probeRule(family nftables.TableFamily, exprs Expr) func(*nftables.Conn) error {
 	return func(conn *nftables.Conn) error {
 		return inProbeTable(conn, family, func(table *nftables.Table) error {
-			conn.AddRule(&nftables.Rule{Table: table, Chain: conn.AddChain(&nftables.Chain{Table: table, Name: "probe"}), Exprs: exprs})
-			return nil
+			chain := ChainSpec{Name: "probe"}.In(table, NewRule("probe", exprs))
+			return Table{Chains: []Chain{chain}}.Queue(conn)
 		})
 	}
 }
 
 func probeDup(f Family) func(*nftables.Conn) error {
-	return probeRule(f.TableFamily, Concat(f.LoadAddress(f.Dest), DupTo(1)))
+	return probeRule(f.TableFamily, DupTo(f.Daddr().Value, 1))
 }
 
 func probeNATChain(conn *nftables.Conn) error {

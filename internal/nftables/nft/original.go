@@ -1,11 +1,10 @@
 package nft
 
 import (
-	"fmt"
+	"bytes"
 	"slices"
 	"time"
 
-	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	mdnetlink "github.com/mdlayher/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -17,59 +16,86 @@ import (
 // nft command aborts when it lists a concatenation.
 type original struct{ *expr.Ct }
 
-// LoadOriginalService is LoadService for the destination before DNAT, in both directions of a
-// connection. Only ReplaceRules can write it.
-func (f Family) LoadOriginalService() []expr.Any {
-	address := expr.CtKey(unix.NFT_CT_DST_IP)
+// OriginalDaddr is "ct original ip daddr": the destination before DNAT, in both directions of a
+// connection. Only Namespace.Ensure can write it.
+func (f Family) OriginalDaddr() Value {
 	if f == IPv6 {
-		address = unix.NFT_CT_DST_IP6
+		return originalField(unix.NFT_CT_DST_IP6, f.AddressLen)
 	}
-	return []expr.Any{
-		original{&expr.Ct{Key: address, Register: reg}},
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: f.NextRegister},
-		original{&expr.Ct{Key: expr.CtKeyPROTODST, Register: f.NextRegister + 1}},
+	return originalField(unix.NFT_CT_DST_IP, f.AddressLen)
+}
+
+// OriginalDPort is OriginalDaddr for the port.
+func OriginalDPort() Value { return originalField(expr.CtKeyPROTODST, 2) }
+
+func originalField(key expr.CtKey, size uint32) Value {
+	return Value{size, func(register uint32) Expr { return Expr{original{&expr.Ct{Key: key, Register: register}}} }}
+}
+
+// usesOriginal reports whether the library can neither write nor read the chain's rules.
+func (c Chain) usesOriginal() bool {
+	for _, rule := range c.Rules {
+		for _, e := range rule.Exprs {
+			if _, found := e.(original); found {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ruleMessage returns a request about the rules of the chain.
+func (c Chain) ruleMessage(kind mdnetlink.HeaderType, flags mdnetlink.HeaderFlags, attributes ...[]byte) mdnetlink.Message {
+	return mdnetlink.Message{
+		Header: mdnetlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | kind, Flags: mdnetlink.Request | flags},
+		Data: slices.Concat(
+			[]byte{byte(c.Chain.Table.Family), 0, 0, 0}, // struct nfgenmsg
+			encode(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(c.Chain.Table.Name)),
+			encode(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(c.Chain.Name)),
+			slices.Concat(attributes...)),
 	}
 }
 
-// ReplaceRules replaces the rules of an existing chain in a transaction of its own.
-func (n Namespace) ReplaceRules(chain *nftables.Chain, rules ...[]expr.Any) error {
-	family := byte(chain.Table.Family)
-	delimiter := func(kind mdnetlink.HeaderType) mdnetlink.Message {
-		return mdnetlink.Message{Header: mdnetlink.Header{Type: kind, Flags: mdnetlink.Request}, Data: []byte{0, 0, 0, unix.NFNL_SUBSYS_NFTABLES}}
-	}
-	command := func(kind mdnetlink.HeaderType, flags mdnetlink.HeaderFlags, more ...byte) mdnetlink.Message {
-		return mdnetlink.Message{
-			Header: mdnetlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | kind, Flags: mdnetlink.Request | mdnetlink.Acknowledge | flags},
-			Data: slices.Concat([]byte{family, 0, 0, 0},
-				encode(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(chain.Table.Name)), encode(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain.Name)), more),
-		}
-	}
-	batch := []mdnetlink.Message{delimiter(unix.NFNL_MSG_BATCH_BEGIN), command(unix.NFT_MSG_DELRULE, 0)}
-	for _, rule := range rules {
-		expressions, err := encodeExpressions(family, rule)
-		if err != nil {
-			return err
-		}
-		batch = append(batch, command(unix.NFT_MSG_NEWRULE, mdnetlink.Create|mdnetlink.Append, expressions...))
-	}
+func batchDelimiter(kind mdnetlink.HeaderType) mdnetlink.Message {
+	return mdnetlink.Message{Header: mdnetlink.Header{Type: kind, Flags: mdnetlink.Request}, Data: []byte{0, 0, 0, unix.NFNL_SUBSYS_NFTABLES}}
+}
+
+// ensureWithoutLibrary replaces the rules of an existing chain if they differ, in a transaction of its own.
+func (n Namespace) ensureWithoutLibrary(c Chain) error {
 	conn, err := n.Dial()
 	if err != nil {
 		return err
 	}
 	defer conn.Close() //nolint:errcheck // the transaction has been acknowledged or has failed
-	if err = conn.SetDeadline(time.Now().Add(n.Timeout)); err == nil {
-		_, err = conn.SendMessages(append(batch, delimiter(unix.NFNL_MSG_BATCH_END)))
+	if err := conn.SetDeadline(time.Now().Add(n.Timeout)); err != nil {
+		return err
 	}
-	for pending := 1 + len(rules); pending > 0 && err == nil; pending-- {
+	existing, err := conn.Execute(c.ruleMessage(unix.NFT_MSG_GETRULE, mdnetlink.Dump))
+	if err != nil || slices.EqualFunc(existing, c.Rules, describesRule) {
+		return err
+	}
+	batch := []mdnetlink.Message{batchDelimiter(unix.NFNL_MSG_BATCH_BEGIN), c.ruleMessage(unix.NFT_MSG_DELRULE, mdnetlink.Acknowledge)}
+	for _, rule := range c.Rules {
+		expressions, err := encodeExpressions(byte(c.Chain.Table.Family), rule.Exprs)
+		if err != nil {
+			return err
+		}
+		const flags = mdnetlink.Acknowledge | mdnetlink.Create | mdnetlink.Append
+		batch = append(batch, c.ruleMessage(unix.NFT_MSG_NEWRULE, flags, expressions, encode(unix.NFTA_RULE_USERDATA, rule.userData())))
+	}
+	_, err = conn.SendMessages(append(batch, batchDelimiter(unix.NFNL_MSG_BATCH_END)))
+	for pending := 1 + len(c.Rules); pending > 0 && err == nil; pending-- {
 		_, err = conn.Receive()
 	}
-	if err != nil {
-		return fmt.Errorf("writing the rules of chain %s: %w", chain.Name, err)
-	}
-	return nil
+	return err
 }
 
-func encodeExpressions(family byte, rule []expr.Any) (_ []byte, err error) {
+func describesRule(message mdnetlink.Message, rule Rule) bool {
+	const headerLen = 4 // struct nfgenmsg
+	return len(message.Data) >= headerLen && bytes.Equal(Attribute(message.Data[headerLen:], unix.NFTA_RULE_USERDATA), rule.userData())
+}
+
+func encodeExpressions(family byte, rule Expr) (_ []byte, err error) {
 	elements := make([][]byte, len(rule))
 	for i, e := range rule {
 		var data []byte

@@ -12,8 +12,10 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
-// Table is the desired content of a table.
+// Table is the desired content of a table, or of a part of it. It may span tables of several families.
 type Table struct {
+	// Create lists the tables to create. Any others must exist.
+	Create []*nftables.Table
 	Sets   []Set
 	Chains []Chain
 	// Unused are base chains that must not exist. Even an empty one costs time for every packet.
@@ -33,12 +35,9 @@ func (t *Table) Append(chain ChainSpec, rules ...Rule) {
 	t.Chains[i].Rules = append(t.Chains[i].Rules, rules...)
 }
 
-// AssignSetIDs numbers the sets from 1 for use in one transaction. The library would otherwise
-// number them from a global variable without locking it.
-func (t *Table) AssignSetIDs() {
-	for i, s := range t.Sets {
-		s.Set.ID = uint32(i + 1)
-	}
+// AddChain adds a chain with its rules.
+func (t *Table) AddChain(table *nftables.Table, chain ChainSpec, rules ...Rule) {
+	t.Chains = append(t.Chains, chain.In(table, rules...))
 }
 
 // Set is a named set with its desired elements.
@@ -59,15 +58,8 @@ type Chain struct {
 	KeepRules bool
 }
 
-// Rule is a rule with a comment. Rules are compared by their comments alone, so the comment must
-// change whenever the expressions do.
-type Rule struct {
-	Comment string
-	Exprs   []expr.Any
-}
-
-// NewRule returns a rule made of matches and statements.
-func NewRule(comment string, parts ...[]expr.Any) Rule { return Rule{comment, Concat(parts...)} }
+// Add appends rules.
+func (c *Chain) Add(rules ...Rule) { c.Rules = append(c.Rules, rules...) }
 
 // ChainSpec is the name of a chain and, for a base chain, its hook and priority.
 //
@@ -94,13 +86,19 @@ func (c ChainSpec) In(table *nftables.Table, rules ...Rule) Chain {
 }
 
 // Jump continues in the chain, and returns unless that chain accepts or drops the packet.
-func (c ChainSpec) Jump() []expr.Any {
-	return []expr.Any{&expr.Verdict{Kind: expr.VerdictJump, Chain: c.Name}}
-}
+func (c ChainSpec) Jump() Expr { return Expr{c.JumpVerdict()} }
 
 // Goto continues in the chain, and skips the rest of the current one.
-func (c ChainSpec) Goto() []expr.Any {
-	return []expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: c.Name}}
+func (c ChainSpec) Goto() Expr { return Expr{c.GotoVerdict()} }
+
+// JumpVerdict is Jump as the value of an element in a verdict map.
+func (c ChainSpec) JumpVerdict() *expr.Verdict {
+	return &expr.Verdict{Kind: expr.VerdictJump, Chain: c.Name}
+}
+
+// GotoVerdict is Goto as the value of an element in a verdict map.
+func (c ChainSpec) GotoVerdict() *expr.Verdict {
+	return &expr.Verdict{Kind: expr.VerdictGoto, Chain: c.Name}
 }
 
 // For returns the variant of a regular chain for one family.

@@ -1,11 +1,12 @@
 package nft
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/google/nftables"
-	"github.com/google/nftables/expr"
-	"github.com/google/nftables/userdata"
 )
 
 const (
@@ -20,9 +21,57 @@ const (
 	MaxMessageElements = 500
 )
 
-// Queue adds the commands that create or update the sets and chains to a transaction. The caller
-// must have queued their tables.
+// setIDs numbers the sets of all transactions. The library would use a variable without a lock.
+var setIDs atomic.Uint32
+
+// Ensure writes the parts of a table that differ from the kernel's.
+func (n Namespace) Ensure(t Table) error {
+	conn, done, err := n.Session()
+	if err != nil {
+		return err
+	}
+	defer done()
+	var separate []Chain
+	t.Chains = slices.Clone(t.Chains)
+	for i, c := range t.Chains {
+		if c.usesOriginal() {
+			separate = append(separate, c)
+			t.Chains[i].KeepRules = true
+		}
+	}
+	if t.Diff(conn) {
+		if err := t.Queue(conn); err != nil {
+			return err
+		}
+		if err := conn.Flush(); err != nil {
+			return err
+		}
+	}
+	for _, c := range separate {
+		if err := n.ensureWithoutLibrary(c); err != nil {
+			return fmt.Errorf("writing the rules of chain %s: %w", c.Chain.Name, err)
+		}
+	}
+	return nil
+}
+
+// Diff reduces the table to what Queue must write, and reports whether that is anything. If one
+// rule differs, all chains stay, so that no packet sees a mix of versions.
+func (t *Table) Diff(conn *nftables.Conn) (differs bool) {
+	sameRules := t.HasRules(conn)
+	sameElements := t.diffSets(conn)
+	if sameRules {
+		t.Chains = nil
+		t.Unused = nil
+	}
+	return !sameRules || !sameElements
+}
+
+// Queue adds the commands that create or update the tables, sets and chains to a transaction.
 func (t Table) Queue(conn *nftables.Conn) error {
+	for _, table := range t.Create {
+		conn.AddTable(table)
+	}
 	for _, s := range t.Sets {
 		if err := s.queue(conn); err != nil {
 			return err
@@ -44,16 +93,31 @@ func (t Table) Queue(conn *nftables.Conn) error {
 		}
 		conn.FlushChain(c.Chain)
 		for _, r := range c.Rules {
-			conn.AddRule(&nftables.Rule{
-				Table: c.Chain.Table, Chain: c.Chain, Exprs: r.Exprs,
-				UserData: userdata.AppendString(nil, userdata.TypeComment, r.Comment),
-			})
+			if err := r.queue(conn, c.Chain); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
+func (r Rule) queue(conn *nftables.Conn, chain *nftables.Chain) error {
+	exprs := slices.Clone(r.Exprs)
+	for i, e := range exprs {
+		if set, found := e.(literal); found {
+			lookup, err := set.queue(conn, chain.Table)
+			if err != nil {
+				return err
+			}
+			exprs[i] = lookup
+		}
+	}
+	conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: exprs, UserData: r.userData()})
+	return nil
+}
+
 func (s Set) queue(conn *nftables.Conn) error {
+	s.Set.ID = setIDs.Add(1)
 	if err := conn.AddSet(s.Set, nil); err != nil {
 		return err
 	}
@@ -79,21 +143,6 @@ func QueueElements(conn *nftables.Conn, s *nftables.Set, remove, add []nftables.
 	return nil
 }
 
-// QueueChain queues the creation of a chain, and the replacement of its rules by ones without comments.
-func QueueChain(conn *nftables.Conn, chain *nftables.Chain, rules [][]expr.Any) {
-	conn.AddChain(chain)
-	conn.FlushChain(chain)
-	for _, exprs := range rules {
-		conn.AddRule(&nftables.Rule{Table: chain.Table, Chain: chain, Exprs: exprs})
-	}
-}
-
-// CommentOf returns the comment of a rule that was read from the kernel.
-func CommentOf(rule *nftables.Rule) string {
-	comment, _ := userdata.GetString(rule.UserData, userdata.TypeComment)
-	return comment
-}
-
 // HasRules reports whether all chains have the desired rules, comparing their comments, and no
 // unused chain exists.
 func (t Table) HasRules(conn *nftables.Conn) bool {
@@ -106,7 +155,7 @@ func (t Table) HasRules(conn *nftables.Conn) bool {
 			continue
 		}
 		rules, err := conn.GetRules(c.Chain.Table, c.Chain)
-		if err != nil || !slices.EqualFunc(rules, c.Rules, func(have *nftables.Rule, want Rule) bool { return CommentOf(have) == want.Comment }) {
+		if err != nil || !slices.EqualFunc(rules, c.Rules, func(have *nftables.Rule, want Rule) bool { return bytes.Equal(have.UserData, want.userData()) }) {
 			return false
 		}
 	}
@@ -119,9 +168,9 @@ func HasChain(conn *nftables.Conn, chain *nftables.Chain) bool {
 	return err == nil
 }
 
-// DiffSets reduces each exclusive set to its difference from the kernel's, so that Queue writes
+// diffSets reduces each exclusive set to its difference from the kernel's, so that Queue writes
 // only that. It reports whether there is no difference.
-func (t *Table) DiffSets(conn *nftables.Conn) (same bool) {
+func (t *Table) diffSets(conn *nftables.Conn) (same bool) {
 	same = true
 	for i := range t.Sets {
 		s := &t.Sets[i]

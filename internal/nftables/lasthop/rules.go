@@ -1,0 +1,155 @@
+package lasthop
+
+import (
+	"slices"
+
+	"github.com/google/nftables"
+
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+)
+
+// layout returns the table without its elements and the chains of services. With noReset, it drops
+// packets instead of resetting their connections: before Linux 5.9, reject does not work in prerouting.
+//
+// Most packets need none of the rules, so each chain starts with its cheapest test.
+func layout(noReset bool) nft.Table {
+	t := nft.Table{Create: []*nftables.Table{podsTable()}, Sets: fixedSets()}
+	t.Chains = slices.Concat(tracking(), delivery(noReset), afterDNAT(noReset), postrouting())
+	return t
+}
+
+// tracking restores connection tracking for packets that a guard has untracked, so that DNAT applies.
+func tracking() []nft.Chain {
+	untagged := nft.NewRule("not tagged by a guard", nft.Not(nft.IsTagged()), nft.Accept())
+	in := trackChain.In(podsTable(), untagged)
+	out := trackOutChain.In(podsTable(), untagged)
+	for _, f := range nft.Families {
+		in.Add(
+			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()),
+			f.Rule("errors from a director", nft.IsFromDirector(), f.IsICMP(), f.ToVIP(), nft.Counter(), nft.Retrack()),
+			f.Rule("own pods ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()),
+		)
+		out.Add(f.Rule("own processes ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()))
+	}
+	return []nft.Chain{in, out}
+}
+
+// delivery passes the first packet of a connection to the chain of its service.
+func delivery(noReset bool) []nft.Chain {
+	in := deliverChain.In(podsTable())
+	out := deliverOutChain.In(podsTable())
+	isProbe := nft.All(nft.IsTCP(), nft.DPort.Is(netstate.DeliveryProbePort))
+	for _, f := range nft.Families {
+		// Conntrack treats a packet of an unknown connection as new. A director relays such packets
+		// to find the node that knows the connection, so kube-proxy must not translate them.
+		skipUnknown := f.Rule("no beginning", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
+		toPods := f.Rule("to the node's pods", f.Service().VerdictMap(chainMap(f).Name))
+		in.Add(skipUnknown)
+		in.Add(divertPods(f)...)
+		in.Add(
+			countConnections(f),
+			f.Rule("comes in where answers leave", nft.IIFName.In(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark)),
+			markCiliumPods(f),
+			toPods,
+			f.Rule("probe of a director", f.HopLimit().Is(1), isProbe, resetOrDrop(noReset)),
+		)
+		out.Add(skipUnknown, divertProcesses(f), toPods)
+	}
+	if !noReset {
+		in.Add(nft.NewRule("probe of a remote director", isProbe, nft.MSS.Is(netstate.RemoteProbeMSS), nft.RejectNoRoute()))
+	}
+	return []nft.Chain{in, out}
+}
+
+// afterDNAT separates the packets that got a pod from those that are still for a VIP.
+func afterDNAT(noReset bool) []nft.Chain {
+	// The guard must ignore packets that were translated to a pod.
+	clearTag := nft.NewRule("clear the tag after DNAT", nft.IsTagged(), nft.IsDNATed(), nft.ClearTag())
+	in := returnChain.In(podsTable(),
+		nft.NewRule("translated", nft.IsDNATed(), translatedChain.Goto()),
+		nft.NewRule("from a client to this node's IPVS", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Accept()),
+	)
+	untranslated := untranslatedChain.In(podsTable())
+	for _, f := range nft.Families {
+		in.Add(f.Rule("still for a VIP", f.ToVIP(), untranslatedChain.Goto()))
+		untranslated.Add(untranslatedRules(f, noReset)...)
+	}
+	return []nft.Chain{
+		in,
+		translatedChain.In(podsTable(), clearTag, nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
+		untranslated,
+		handshakes.Placeholder(podsTable()),
+		returnOutChain.In(podsTable(), clearTag),
+	}
+}
+
+// postrouting masquerades where replies would bypass the node, and clamps the MSS for tunnels.
+func postrouting() []nft.Chain {
+	masquerade := masqueradeChain.In(podsTable(), masqueradeCiliumPods())
+	mss := mssChain.In(podsTable(),
+		nft.NewRule("TCP without SYN and RST", nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0), nft.Accept()),
+		nft.NewRule("not TCP", nft.Not(nft.IsTCP()), nft.Accept()),
+	)
+	for _, f := range nft.Families {
+		masquerade.Add(f.Rule("a pod asks itself", isHairpin(f), nft.Masquerade()))
+		masquerade.Add(masquerades(f)...)
+		mss.Add(countReplies(f))
+		mss.Add(f.Rule("clients fill a tunnel", nft.IsTCPWithSYN(), clampMSS(f)))
+	}
+	return []nft.Chain{masquerade, mss}
+}
+
+func resetOrDrop(noReset bool) nft.Expr {
+	if noReset {
+		return nft.Drop()
+	}
+	return nft.Reset()
+}
+
+// untranslatedRules handle packets for a VIP that got no pod.
+func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
+	reset := resetOrDrop(noReset)
+	return []nft.Rule{
+		// The local IPVS chose this node, so the packet must not return to it.
+		f.Rule("unknown connection by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod for this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Drop()),
+		// The sender chose this node. If the local IPVS chose the sender's, the packet would loop.
+		f.Rule("unknown connection of a stateless service", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.Service().In(statelessSet(f).Name), reset),
+		// The local IPVS may know a connection that another director relayed.
+		f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
+		// Clients retransmit.
+		f.Rule("no pod for a director", nft.IsFromDirector(), isDelivered(f), nft.Drop()),
+		// A node that is not a director has no VIP, and would route the packet back.
+		f.Rule("unknown connection by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod by a tunnel", isDelivered(f), arrivedByTunnel(f), nft.Drop()),
+		f.Rule("a bridged pod connects to a director", isBridged(f), nft.Accept()),
+		f.Rule("unknown connection", isDelivered(f), routesBackOut(), nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod", isDelivered(f), routesBackOut(), nft.Drop()),
+	}
+}
+
+// replyMarking returns the chains that mark replies for netstate.LastHop.Returning. Each exists only
+// while it is needed. The first interface has index 0, which takes no bits.
+func replyMarking(links []string) (t nft.Table) {
+	if len(links) < 2 {
+		t.Omit(podsTable(), replyLinkChain)
+	}
+	if len(links) == 0 {
+		t.Omit(podsTable(), replyMarkChain)
+		return t
+	}
+	returning := nft.CTMark.HasAny(netstate.ReplyMark)
+	replies := replyMarkChain.In(podsTable(), nft.NewRule("route replies through the incoming interface", nft.IsReply(), returning, setPacketMark(netstate.ReplyMark)))
+	requests := replyLinkChain.In(podsTable())
+	for index := uint32(1); int(index) < len(links); index++ {
+		requests.Add(nft.NewRule("arrives on "+links[index],
+			nft.IIFName.Is(links[index]), connectionReturnsOn(0), setConnectionMark(index)))
+		replies.Add(nft.NewRule("leaves on "+links[index], nft.IsReply(), connectionReturnsOn(index), setPacketMark(index)))
+	}
+	if t.Chains = []nft.Chain{replies}; len(links) > 1 {
+		t.Chains = append(t.Chains, requests)
+	}
+	return t
+}
