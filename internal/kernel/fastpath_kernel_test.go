@@ -43,7 +43,7 @@ func TestUnusedBaseChainsAreRemoved(t *testing.T) {
 	l := newLab(t)
 	conn := dialNFT(t, l.director)
 	table := conn.AddTable(&nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet})
-	for _, name := range []string{"mark", "unmark", "reveal", "sync", "turn", "turn-end"} {
+	for _, name := range []string{"mark", "missing", "unmark", "reveal", "sync", "turn", "turn-end"} {
 		conn.AddChain(nft.ChainSpec{Name: name, Hook: nftables.ChainHookInput}.In(table).Chain)
 	}
 	flush(t, conn)
@@ -60,7 +60,7 @@ func TestUnusedBaseChainsAreRemoved(t *testing.T) {
 		}
 	}
 	slices.Sort(names)
-	if diff := cmp.Diff([]string{"lost-in", "lost-out", "missing", "output", "prerouting"}, names); diff != "" {
+	if diff := cmp.Diff([]string{"after-ipvs", "lost-in", "lost-out", "output", "prerouting"}, names); diff != "" {
 		t.Errorf("base chains (-want +got):\n%s", diff)
 	}
 }

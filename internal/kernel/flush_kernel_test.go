@@ -51,7 +51,7 @@ func TestOpenConnectionsSurviveAnIPVSFlush(t *testing.T) {
 				if !dropped {
 					conn := dialNFT(t, f.director)
 					table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
-					conn.FlushChain(&nftables.Chain{Table: table, Name: "missing"})
+					conn.FlushChain(&nftables.Chain{Table: table, Name: "after-ipvs"})
 					flush(t, conn)
 				}
 				f.director.SetSysctl("ipv4/vs/expire_nodest_conn", "0")

@@ -54,7 +54,7 @@ func (w *twins) expose() func() {
 	for _, host := range w.hosts {
 		conn := dialNFT(w.t, host)
 		table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
-		rules, err := conn.GetRules(table, &nftables.Chain{Table: table, Name: "mark"})
+		rules, err := conn.GetRules(table, &nftables.Chain{Table: table, Name: "from-director"})
 		if err != nil {
 			w.t.Fatal(err)
 		}

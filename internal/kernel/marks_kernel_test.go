@@ -312,7 +312,7 @@ func TestPrepareKeepsCorrectRulesAndRefillsSets(t *testing.T) {
 	inet := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
 	first := func() uint64 {
 		t.Helper()
-		rules, err := conn.GetRules(inet, &nftables.Chain{Table: inet, Name: "mark"})
+		rules, err := conn.GetRules(inet, &nftables.Chain{Table: inet, Name: "set-mark"})
 		if err != nil || len(rules) == 0 {
 			t.Fatalf("the rules that mark: %v, %v", rules, err)
 		}
@@ -324,7 +324,7 @@ func TestPrepareKeepsCorrectRulesAndRefillsSets(t *testing.T) {
 		t.Error("correct rules were replaced")
 	}
 	for name, table := range map[string]*nftables.Table{
-		"directors": inet, "links": inet, "relay4": {Name: "lvs-operator", Family: nftables.TableFamilyIPv4},
+		"directors": inet, "link-names": inet, "relay4": {Name: "lvs-operator", Family: nftables.TableFamilyIPv4},
 	} {
 		set, err := conn.GetSetByName(table, name)
 		if err != nil {

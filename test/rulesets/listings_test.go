@@ -97,7 +97,7 @@ func TestListings(t *testing.T) {
 			}
 			diff := cmp.Diff(string(want), got)
 			if !sameVersion {
-				t.Log("This version of nft spells rules differently, so only names and comments are compared.")
+				t.Log("This version of nft spells rules differently, so only names, comments and hashes are compared.")
 				diff = cmp.Diff(commentPattern.FindAllString(string(want), -1), commentPattern.FindAllString(got, -1))
 			}
 			if diff != "" {

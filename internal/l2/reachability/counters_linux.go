@@ -18,7 +18,7 @@ const netlinkTimeout = 5 * time.Second
 var (
 	// Before any firewall.
 	arrivedChain = nft.ChainSpec{Name: "arrived", Hook: nftables.ChainHookPrerouting, Priority: -400}
-	// After the firewalls of the input hook, and before the guard marks and hides packets at 90.
+	// After the firewalls of the input hook, and before the guard marks and hides packets at 89.
 	acceptedChain = nft.ChainSpec{Name: "taken", Hook: nftables.ChainHookInput, Priority: 80}
 	// The order matters: see Counts.
 	counterChains = []nft.ChainSpec{arrivedChain, acceptedChain}
@@ -121,15 +121,15 @@ func removeCounters(conn *nftables.Conn) error {
 }
 
 func describeCounters() nft.Table {
-	t := nft.Table{Create: []*nftables.Table{counterTable()}}
+	t := nft.NewTable(counterTable())
 	for _, chain := range counterChains {
 		t.AddChain(counterTable(), chain)
 		for _, f := range nft.Families {
 			set := counterSet(chain, f)
 			t.Sets = append(t.Sets, nft.Set{Set: set})
 			t.Append(chain,
-				nft.NewRule("", f.Match(), nft.TCPFlagsAre(flagSYN|flagACK, flagSYN), f.Service().In(set.Name)),
-				nft.NewRule("", f.Match(), nft.Not(nft.IsTCP()), f.Service().In(set.Name)))
+				f.Rule("SYN", nft.TCPFlagsAre(flagSYN|flagACK, flagSYN), f.Service().In(set.Name)),
+				f.Rule("not TCP", nft.Not(nft.IsTCP()), f.Service().In(set.Name)))
 		}
 	}
 	return t

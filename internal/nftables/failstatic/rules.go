@@ -60,7 +60,9 @@ func describe(s Settings) nft.Table {
 		nft.NewRule("ARP", etherType.Is(unix.ETH_P_ARP), classifyChain.For(nft.IPv4).Goto()))
 	ingress.Chain.Device = s.Interface
 	// An existing chain may be attached to an earlier device of this name.
-	t := nft.Table{Create: []*nftables.Table{table}, Unused: []*nftables.Chain{ingress.Chain}, Chains: []nft.Chain{
+	t := nft.NewTable(table)
+	t.Unused = []*nftables.Chain{ingress.Chain}
+	t.Chains = append(t.Chains,
 		ingress,
 		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP()...)...),
 		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
@@ -68,7 +70,7 @@ func describe(s Settings) nft.Table {
 		requestChain.For(nft.IPv6).In(table, awaitRepetition(s, nft.IPv6, ndpTarget)...),
 		replyChain.For(nft.IPv4).In(table, replyByARP(s)...),
 		replyChain.For(nft.IPv6).In(table, replyByNDP(s)...),
-	}}
+	)
 	for _, f := range nft.Families {
 		for _, kind := range []set{armed, requested, unanswered} {
 			t.Sets = append(t.Sets, nft.Set{Set: kind.in(table, f)})
@@ -87,8 +89,8 @@ func ignoreOthers(s Settings) []nft.Rule {
 func classifyARP() []nft.Rule {
 	vips := armed.of(nft.IPv4)
 	return []nft.Rule{
-		nft.NewRule("not for an armed VIP", nft.Not(arpTargetIP.In(vips)), nft.Accept()),
-		nft.NewRule("announced by another host", arpSenderIP.In(vips), arpSenderIP.DeleteFrom(vips), nft.Accept()),
+		nft.NewRule("not for an armed VIP", nft.SkipInCopies(), arpTargetIP.NotIn(vips), nft.Accept()),
+		nft.NewRule("announced by another host", nft.SkipInCopies(), arpSenderIP.In(vips), arpSenderIP.DeleteFrom(vips), nft.Accept()),
 		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), nft.Accept()),
 		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), requestChain.For(nft.IPv4).Goto()),
 	}
@@ -99,8 +101,8 @@ func classifyNDP() []nft.Rule {
 	request := requestChain.For(nft.IPv6).Goto()
 	return []nft.Rule{
 		nft.NewRule("from another network", nft.Not(nft.IPv6.HopLimit().Is(255)), nft.Accept()),
-		nft.NewRule("not for an armed VIP", nft.Not(ndpTarget.In(vips)), nft.Accept()),
-		nft.NewRule("announced by another host", ndpType.Is(uint16(ethernet.NDPAdvertisement)<<8),
+		nft.NewRule("not for an armed VIP", nft.SkipInCopies(), ndpTarget.NotIn(vips), nft.Accept()),
+		nft.NewRule("announced by another host", nft.SkipInCopies(), ndpType.Is(uint16(ethernet.NDPAdvertisement)<<8),
 			ndpTarget.DeleteFrom(vips), nft.Accept()),
 		nft.NewRule("no solicitation", nft.Not(ndpType.Is(uint16(ethernet.NDPSolicitation)<<8)), nft.Accept()),
 		nft.NewRule("probe of a director", flowLabel.Is(ethernet.ProbeFlowLabel), nft.Accept()),
@@ -116,7 +118,7 @@ func awaitRepetition(s Settings, f nft.Family, target nft.AddressField) (rules [
 	}
 	request := nft.Key(target, nft.EtherSaddr)
 	return append(rules,
-		nft.NewRule("repeated", request.In(requested.of(f)), target.AddTo(unanswered.of(f), nft.DefaultTimeout)),
-		nft.NewRule("no process answers", target.In(unanswered.of(f)), nft.Counter(), replyChain.For(f).Goto()),
-		nft.NewRule("leave it to the processes", request.UpdateIn(requested.of(f), nft.DefaultTimeout)))
+		nft.NewRule("repeated", nft.SkipInCopies(), request.In(requested.of(f)), target.AddTo(unanswered.of(f), nft.DefaultTimeout)),
+		nft.NewRule("no process answers", nft.SkipInCopies(), target.In(unanswered.of(f)), nft.Counter(), replyChain.For(f).Goto()),
+		nft.NewRule("leave it to the processes", nft.SkipInCopies(), request.UpdateIn(requested.of(f), nft.DefaultTimeout)))
 }

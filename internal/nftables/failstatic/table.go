@@ -57,6 +57,9 @@ func (t Tables) write(link string, fill func(*nftables.Conn) error) error {
 // Install creates the table or replaces its rules. Armed VIPs stay armed.
 func (t Tables) Install(s Settings) error {
 	return t.write(s.Interface, func(conn *nftables.Conn) error {
+		if err := nft.DeleteCopies(conn, tableOf(s.Interface)); err != nil {
+			return err
+		}
 		return describe(s).Queue(conn)
 	})
 }
@@ -92,6 +95,9 @@ func (t Tables) Armed(link string) (vips []netip.Addr, err error) {
 		return nil, err
 	}
 	defer done()
+	if nft.IsCopy(conn, tableOf(link)) {
+		return nil, nil
+	}
 	for _, f := range nft.Families {
 		set := armed.in(tableOf(link), f)
 		if !nft.HasSet(conn, set) {

@@ -24,6 +24,9 @@ import (
 // restrictedSet is the name of the verdict maps, without the family.
 const restrictedSet = "restricted"
 
+// refusalPrefix starts the names of those chains.
+const refusalPrefix = "refuse-"
+
 // restriction is the chain of a service and the sorted client ranges that it refuses.
 type restriction struct {
 	chain   string
@@ -45,7 +48,7 @@ func newRestriction(clients []netstate.ClientRange) restriction {
 	}
 	clients = slices.Compact(slices.Sorted(slices.Values(clients)))
 	sum := sha256.Sum256(fmt.Append(nil, clients))
-	return restriction{fmt.Sprintf("refuse-%x", sum[:16]), clients}
+	return restriction{fmt.Sprintf("%s%x", refusalPrefix, sum[:16]), clients}
 }
 
 func (r restriction) refuses(clients netstate.ClientRange) bool {

@@ -17,7 +17,7 @@ const maxComparedDirectors = 4
 // addFastPath appends the rules for external clients to the prerouting and output chains. Each
 // expression costs about 1% of what IPVS does with a packet, so these rules have no counter.
 func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
-	senders, isClient := senderIsClient(s.Directors)
+	isClient := senderIsClient(s.Directors)
 	for _, f := range nft.Families {
 		checks := clientsChain.For(f).In(inetTable())
 		if s.Features.Has(Restricted) {
@@ -39,7 +39,7 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 			match = nft.All(match, nft.Not(nft.SourceIsLocal()))
 		}
 		t.Chains = append(t.Chains, checks)
-		prerouting.Add(f.Rule(comment+" clients on "+s.uplinks().String()+", except "+senders, match, verdict))
+		prerouting.Add(f.Rule(comment+" external clients", match, verdict))
 	}
 	comment, next := "forwarded for a client", handshakes.Chain
 	if s.Features.Has(Translated) {
@@ -49,12 +49,12 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 	output.Add(nft.NewRule(comment, nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), next.Goto()))
 }
 
-// senderIsClient matches packets that no other director sent, and describes the directors.
-func senderIsClient(directors *[]net.HardwareAddr) (description string, match nft.Expr) {
+// senderIsClient matches packets that no other director sent.
+func senderIsClient(directors *[]net.HardwareAddr) nft.Expr {
 	if directors == nil || len(*directors) > maxComparedDirectors {
-		return "directors", nft.Not(senderIsDirector())
+		return nft.Not(senderIsDirector())
 	}
-	return digestMACs(*directors), senderIsNoneOf(*directors)
+	return senderIsNoneOf(*directors)
 }
 
 func senderIsNoneOf(macs []net.HardwareAddr) (match nft.Expr) {

@@ -94,6 +94,9 @@ func (g Guard) Ensure(
 		return nil, err
 	}
 	defer done()
+	if err := nft.DeleteCopies(conn, tables()...); err != nil {
+		return nil, err
+	}
 	var added []netstate.GuardKey
 	if nft.HasSet(conn, entrySet("vips4")) {
 		want.Features = want.Features.withExisting(conn)
@@ -130,6 +133,9 @@ func write(conn *nftables.Conn, t nft.Table, added []netstate.GuardKey) error {
 // replaced, it also converts the refused clients of an earlier version.
 func queueRestrictions(conn *nftables.Conn, entries []netstate.GuardKey, replacesRules bool) error {
 	if replacesRules {
+		if err := rewriteRefusals(conn); err != nil {
+			return err
+		}
 		earlier, err := migrateRefusedSets(conn)
 		if err != nil {
 			return err

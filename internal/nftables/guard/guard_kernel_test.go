@@ -121,7 +121,7 @@ func TestLegacyTableIsAdoptedInOneTransaction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"prerouting", "output", "mark", "unmark", "reveal"} {
+	for _, name := range []string{"prerouting", "output", "set-mark", "unmark", "reveal"} {
 		table := &nftables.Table{Name: "lvs-operator", Family: nftables.TableFamilyINet}
 		rules, err := conn.GetRules(table, &nftables.Chain{Table: table, Name: name})
 		if err != nil || len(rules) == 0 {

@@ -2,9 +2,12 @@ package guard
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
 // Only the elements of the relay's maps change.
@@ -14,7 +17,7 @@ func TestAddingRelayedVIPChangesNoRule(t *testing.T) {
 		var list []string
 		for _, c := range describe(Settings{Relay: &Relay{Interface: "eth0", Index: 2, To: to}}).Chains {
 			for _, r := range c.Rules {
-				list = append(list, c.Chain.Table.Name+" "+r.Comment)
+				list = append(list, c.Chain.Table.Name+" "+r.Comment+" "+r.Hash())
 			}
 		}
 		return list
@@ -27,9 +30,15 @@ func TestAddingRelayedVIPChangesNoRule(t *testing.T) {
 }
 
 func TestHidingRulesAreKeptUntilDirectorsAreKnown(t *testing.T) {
-	for _, c := range describe(Settings{Features: Marked}).Chains {
-		if name := c.Chain.Name; (name == "mark" || name == "reveal") && (!c.KeepRules || len(c.Rules) > 0) {
-			t.Errorf("%d rules replace those of an earlier process in chain %s", len(c.Rules), name)
+	table := describe(Settings{Features: Marked})
+	for _, name := range []string{markChain.Name, revealChain.Name} {
+		if !slices.ContainsFunc(table.Chains, func(c nft.Chain) bool { return c.Chain.Name == name && c.KeepRules }) {
+			t.Errorf("chain %s does not keep the rules of an earlier process", name)
+		}
+	}
+	for _, chain := range table.Unused {
+		if chain.Name == formerMarkChain.Name {
+			t.Errorf("chain %s is deleted before its successor has rules", chain.Name)
 		}
 	}
 }

@@ -35,15 +35,15 @@ func addRevealChain(t *nft.Table, directorsKnown bool) {
 	t.Chains = append(t.Chains, chain)
 }
 
-// hidingRules must precede the other rules for packets from directors. The first rule exempts
+// hidingRules are the rules for packets from directors. The first rule exempts
 // relayed packets (see Relay), whose connections the local IPVS may know. Those packets have no SYN
 // and find at most a listening socket, which is usually bound to the wildcard address. Established,
 // opening and closed local connections have sockets that the rule does not match.
 func hidingRules() []nft.Rule {
-	rules := []nft.Rule{nft.NewRule("sent on by a director", senderIsDirector(), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}
+	rules := []nft.Rule{nft.NewRule("relayed by a director", nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), nft.Accept())}
 	for _, f := range nft.Families {
 		rules = append(rules, f.Rule("hidden from IPVS by its destination",
-			senderIsDirector(), serviceMark(f).Exists(), nft.HasSocket(),
+			serviceMark(f).Exists(), nft.HasSocket(),
 			nft.Counter(), nft.Mark.Set(HiddenMark), flipDestination(f, 0, hideMask), nft.Accept(),
 		))
 	}

@@ -1,9 +1,7 @@
 package guard
 
 import (
-	"fmt"
 	"net"
-	"slices"
 
 	"github.com/google/nftables"
 
@@ -35,8 +33,8 @@ func addMarking(t *nft.Table, s Settings) {
 	marks.KeepRules = directors == nil
 	if directors != nil {
 		marks.Add(acceptOwnReplies(s)...)
-		marks.Add(hidingRules()...)
-		marks.Add(nft.NewRule("sent by one of "+digestMACs(*directors), senderIsDirector(), nft.Accept()))
+		t.AddChain(inetTable(), fromDirectorChain, hidingRules()...)
+		marks.Add(nft.NewRule("sent by a director", senderIsDirector(), fromDirectorChain.Goto()))
 		for _, f := range nft.Families {
 			if s.Features.Has(Stateful) {
 				marks.Add(f.Rule("stateful services without SYN",
@@ -55,16 +53,6 @@ func addMarking(t *nft.Table, s Settings) {
 		}
 	}
 	t.Chains = append(t.Chains, marks, off)
-}
-
-// digestMACs returns a short fingerprint of a set of directors, for a rule comment.
-func digestMACs(macs []net.HardwareAddr) string {
-	names := make([]string, 0, len(macs))
-	for _, mac := range macs {
-		names = append(names, mac.String())
-	}
-	slices.Sort(names)
-	return fmt.Sprintf("%d directors (%s)", len(names), digest(names))
 }
 
 // serviceMark exists for the packets of marked services.

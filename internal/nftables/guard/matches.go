@@ -16,7 +16,7 @@ func leavesByLoopback() nft.Expr { return nft.OIF.Is(1) }
 func protocolHasPorts() nft.Expr { return nft.L4Proto.In("protocols") }
 
 // senderIsDirector ends the rule, even if inverted, for packets without an Ethernet header.
-func senderIsDirector() nft.Expr { return nft.EtherSaddr.In("directors") }
+func senderIsDirector() nft.Expr { return nft.All(nft.SkipInCopies(), nft.EtherSaddr.In("directors")) }
 
 func markIsOurs() nft.Expr { return nft.Mark.And(nft.MarkMask).Is(nft.MarkPrefix) }
 

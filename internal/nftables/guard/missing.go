@@ -42,15 +42,15 @@ func addMissingServiceDrop(t *nft.Table, s Settings) {
 		connection := nft.Key(f.Saddr(), nft.SPort, f.Daddr(), nft.DPort)
 		waits.Add(
 			f.Rule("unknown for long enough", connection.In(seen.Name), nft.SameKey().NotIn(young.Name), nft.Accept()),
-			f.Rule("unknown since a moment", connection.AddTo(seen.Name, unknownTimeout), nft.SameKey().AddTo(young.Name, resetAfter), nft.Drop()),
+			f.Rule("newly unknown", connection.AddTo(seen.Name, unknownTimeout), nft.SameKey().AddTo(young.Name, resetAfter), nft.Drop()),
 		)
 		wait := waitingChain.Goto()
 		drops.Add(
 			// A listening socket would reset this packet. The rule also delays SYN cookie
 			// handshakes by resetAfter.
-			f.Rule("no beginning, for a listening socket", isService(f), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), wait),
+			f.Rule("TCP without SYN, for a listening socket", isService(f), nft.IsTCPWithoutSYN(), nft.SocketIsWildcard(), wait),
 			f.Rule("open here", isService(f), nft.IsTCPWithoutSYN(), nft.HasSocket(), nft.Accept()),
-			f.Rule("no beginning", isService(f), nft.IsTCPWithoutSYN(), wait),
+			f.Rule("TCP without SYN", isService(f), nft.IsTCPWithoutSYN(), wait),
 			// A packet for which IPVS chose this node looks like any other for a local listener.
 			f.Rule("chosen by a director", isService(f), senderIsDirector(), nft.Accept()),
 			// IPVS also passes on all packets from source port 20 (ip_vs_schedule in ip_vs_core.c), so a

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/google/nftables"
@@ -146,7 +145,7 @@ func replyRelay(f nft.Family, s Settings) nft.Chain {
 	// A pool with gateways has one group, so they all have the same target.
 	for _, gateway := range s.NAT.Gateways {
 		if to, found := s.Relay.To[gateway.Addr()]; found && f.Contains(to) {
-			chain.Rules = []nft.Rule{nft.NewRule(fmt.Sprintf("unknown replies to %s on %d, except from %s", to, s.Relay.Index, digestMACs(s.Relay.Directors)),
+			chain.Rules = []nft.Rule{nft.NewRule("unknown replies",
 				isReply(f), s.uplinks().match(), senderIsNoneOf(s.Relay.Directors), nft.DupTo(nft.Address(to), s.Relay.Index), nft.Drop())}
 		}
 	}

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -84,7 +83,6 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 	// loop forever between two directors that do not know each other's MAC addresses.
 	previous := f.Daddr().Map("relay" + f.Version)
 	forward := nft.All(f.HopLimit().Above(1), nft.DupTo(previous.Counted(), r.Index), nft.DropUncounted())
-	where := fmt.Sprintf("on %s (%d)", on, r.Index)
 	// IPVS also passes on packets for which it chose this node, and these look like unknown ones.
 	// So a marked service is not relayed if a local process listens on its port. Without socket
 	// lookups, no marked service is relayed.
@@ -93,11 +91,11 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 		local = nft.NewRule("marked services", markIsOurs(), nft.Accept())
 	}
 	return append(rules,
-		nft.NewRule("young connections of marked services with hops left "+where,
+		nft.NewRule("young connections of marked services",
 			markIsOurs(), on.match(), nft.IsTCPWithoutSYN(), isMoving(f), nft.SocketIsWildcard(), forward,
 		),
 		local,
-		nft.NewRule("relay what has hops left "+where, on.match(), nft.IsTCPWithoutSYN(), forward),
+		nft.NewRule("unknown connections", on.match(), nft.IsTCPWithoutSYN(), forward),
 	)
 }
 

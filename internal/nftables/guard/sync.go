@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"fmt"
-	"hash/fnv"
 	"net/netip"
 	"slices"
 
@@ -45,9 +43,6 @@ func addSyncFilter(t *nft.Table, s *Sync) {
 		}
 		protected.Rules = s.rules()
 	}
-	if s != nil {
-		t.Omit(inetTable(), formerSyncChain)
-	}
 	t.Sets = append(t.Sets, members)
 	t.Chains = append(t.Chains, protected)
 }
@@ -66,17 +61,9 @@ func (s Sync) ipv4Members() []netip.Addr {
 // rules accepts sync datagrams from members and drops all others. Later fragments have no port and
 // pass, but are useless without the first.
 func (s Sync) rules() []nft.Rule {
-	to := fmt.Sprintf("to %s port %d on %s", s.Group, s.Port, s.Interface)
-	h := fnv.New64a()
-	members := s.ipv4Members()
-	for _, member := range members {
-		h.Write(member.AsSlice())
-	}
 	return []nft.Rule{
-		nft.NewRule(fmt.Sprintf("sync %s, %d members (%x)", to, len(members), h.Sum64()),
-			s.isSync(), nft.IPv4.Saddr().In(syncSet), nft.Counter(), nft.Accept(),
-		),
-		nft.NewRule("sync from other hosts "+to, s.isSync(), nft.Drop()),
+		nft.NewRule("sync from directors", s.isSync(), nft.IPv4.Saddr().In(syncSet), nft.Counter(), nft.Accept()),
+		nft.NewRule("sync from other hosts", s.isSync(), nft.Drop()),
 	}
 }
 

@@ -25,24 +25,26 @@ func tables() []*nftables.Table {
 	return []*nftables.Table{inetTable(), familyTable(nft.IPv4), familyTable(nft.IPv6)}
 }
 
-// The chains, in the order that a packet traverses them. Their names and the comments of their rules
-// are a stored format: see package nft.
+// The chains, in the order that a packet traverses them. Their names are a stored format: see package nft.
 var (
 	// At raw priority, before connection tracking at -200. Untracked packets bypass NAT rules
 	// (kube-proxy, host ports) and are not classified as INVALID, although a director sees only one
 	// direction.
 	preroutingChain = nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: -300}
 	// Reached from preroutingChain.
-	clientsChain, syncChain, toVIPChain = nft.ChainSpec{Name: "clients"}, nft.ChainSpec{Name: "sync-senders"}, nft.ChainSpec{Name: "to-vip"}
+	clientsChain = nft.ChainSpec{Name: "clients"}
+	syncChain    = nft.ChainSpec{Name: "sync-senders"}
+	toVIPChain   = nft.ChainSpec{Name: "to-vip"}
 	// After connection tracking, before any rule reads its result.
 	lostInChain = nft.ChainSpec{Name: "lost-in", Hook: nftables.ChainHookPrerouting, Priority: -199}
 	// After all filters, before IPVS.
-	markChain = nft.ChainSpec{Name: "mark", Hook: nftables.ChainHookInput, Priority: 90}
+	markChain         = nft.ChainSpec{Name: "set-mark", Hook: nftables.ChainHookInput, Priority: 89}
+	fromDirectorChain = nft.ChainSpec{Name: "from-director"} // Reached from markChain.
 	// After IPVS. At priority 99, the order would be undefined.
 	revealChain = nft.ChainSpec{Name: "reveal", Hook: nftables.ChainHookInput, Priority: 100}
 	relayChain  = nft.ChainSpec{Name: "input", Hook: nftables.ChainHookInput, Priority: 101}
 	// The remaining packets are for this node or for a missing service.
-	missingChain = nft.ChainSpec{Name: "missing", Hook: nftables.ChainHookInput, Priority: 102}
+	missingChain = nft.ChainSpec{Name: "after-ipvs", Hook: nftables.ChainHookInput, Priority: 102}
 	waitingChain = nft.ChainSpec{Name: "waiting"} // Reached from missingChain.
 	// After IPVS has translated the replies that it knows.
 	replyRelayChain = nft.ChainSpec{Name: "forward", Hook: nftables.ChainHookForward, Priority: 101}
@@ -52,9 +54,12 @@ var (
 	toVIPOutChain = nft.ChainSpec{Name: "to-vip-out"} // Reached from outputChain.
 	lostOutChain  = nft.ChainSpec{Name: "lost-out", Hook: nftables.ChainHookOutput, Priority: -199}
 	// Reached from outputChain, with NAT.
-	translatedChain, masqueradeChain, redirectChain = nft.ChainSpec{Name: "translated"}, nft.ChainSpec{Name: "masqueraded"}, nft.ChainSpec{Name: "redirects"}
+	translatedChain = nft.ChainSpec{Name: "translated"}
+	masqueradeChain = nft.ChainSpec{Name: "masqueraded"}
+	redirectChain   = nft.ChainSpec{Name: "redirects"}
 	// Reached from lostInChain and lostOutChain.
-	invalidInChain, invalidOutChain = nft.ChainSpec{Name: "invalid-in"}, nft.ChainSpec{Name: "invalid-out"}
+	invalidInChain  = nft.ChainSpec{Name: "invalid-in"}
+	invalidOutChain = nft.ChainSpec{Name: "invalid-out"}
 	// Before the rules of kube-proxy and for host ports.
 	pinChain = nft.ChainSpec{Name: "pin", Hook: nftables.ChainHookOutput, Priority: -110, Type: nftables.ChainTypeNAT}
 	// After Cilium's rule in the filter table.
@@ -64,16 +69,11 @@ var (
 	turnEndChain = nft.ChainSpec{Name: "turn-end", Hook: nftables.ChainHookPostrouting, Priority: 101}
 )
 
-// Base chains of earlier versions. A rollback leaves unknown chains in place, so the base chains of
-// this version must be harmless beside the rules of those versions.
-var (
-	formerSyncChain = nft.ChainSpec{Name: "sync"}
-	formerTurnChain = nft.ChainSpec{Name: "turn"}
-)
-
 // describe returns the desired table, without the rules that need a missing module.
 func describe(s Settings) nft.Table {
-	t := nft.Table{Create: tables(), Sets: entrySets(s.Features)}
+	t := nft.NewTable(tables()...)
+	t.Sets = entrySets(s.Features)
+	removeFormer(&t, s)
 	s.uplinks().addSets(&t)
 	addTracking(&t, s)
 	addDirectors(&t, s.Directors)
@@ -95,7 +95,7 @@ func describe(s Settings) nft.Table {
 	addMissingServiceDrop(&t, s)
 	addSyncFilter(&t, s.Sync)
 	if s.Features.Has(Ranges) {
-		t.ExtendToRanges(rangesPrefix, ", for ranges")
+		t.ExtendToRanges(rangesPrefix)
 	}
 	t.OmitUnsupported(s.Missing)
 	return t

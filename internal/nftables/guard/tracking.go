@@ -1,9 +1,6 @@
 package guard
 
 import (
-	"fmt"
-	"hash/fnv"
-
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -19,7 +16,7 @@ func addTracking(t *nft.Table, s Settings) {
 		protocols.Elements = append(protocols.Elements, nftables.SetElement{Key: []byte{byte(p)}})
 	}
 	links := append(s.uplinks(), s.Links...)
-	t.Sets = append(t.Sets, protocols, interfaceSet(inetTable(), "links", links))
+	t.Sets = append(t.Sets, protocols, nft.InterfaceSet(inetTable(), "link-names", links...))
 
 	in, out := preroutingChain.In(inetTable()), outputChain.In(inetTable())
 	localClients := s.tracksLocalClients()
@@ -29,7 +26,8 @@ func addTracking(t *nft.Table, s Settings) {
 	if !s.Missing.HasAny(nft.ModuleConntrack) {
 		addFastPath(t, s, &in, &out)
 	}
-	in.Add(preroutingRules(links, localClients)...)
+	t.Chains = append(t.Chains, refusalSample())
+	in.Add(preroutingRules(localClients)...)
 	out.Add(outputRules(localClients && s.Features.Has(Translated))...)
 	t.Chains = append(t.Chains, in, out)
 	for _, f := range nft.Families {
@@ -41,13 +39,13 @@ func addTracking(t *nft.Table, s Settings) {
 // preroutingRules untrack packets from a VIP, except replies to local clients (see localclients.go),
 // and pass packets for a VIP to toVIPRules. If localClients is false, local clients are treated like
 // external ones.
-func preroutingRules(links []string, localClients bool) []nft.Rule {
+func preroutingRules(localClients bool) []nft.Rule {
 	rules := []nft.Rule{
 		nft.NewRule("connection sync", nft.IsUDP(), syncChain.Jump()),
 		// These packets are for local pods, and package lasthop translates them.
 		nft.NewRule("chosen by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Accept()),
 		// accept_local would admit packets with an address of the node as their source.
-		nft.IPv4.Rule("drop spoofed sources on "+digest(links), nft.SourceIsLocal(), nft.IIFName.In("links"), nft.Not(nft.IPv4.FromVIP()), nft.Drop()),
+		nft.IPv4.Rule("drop spoofed sources", nft.SourceIsLocal(), nft.IIFName.In("link-names"), nft.Not(nft.IPv4.FromVIP()), nft.Drop()),
 	}
 	for _, f := range nft.Families {
 		from := f.Rule("untracked from a VIP", f.FromVIP(), nft.NoTrack())
@@ -74,12 +72,12 @@ func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 		f.Rule("later fragments", f.IsLaterFragment(), nft.Accept()),
 		enforceSourceRanges(f),
 		acceptProxied(f),
-		acceptInternal(f, "not by "+on.String(), nft.Not(on.match())),
+		acceptInternal(f, "not by an uplink", nft.Not(on.match())),
 		nft.NewRule("sent by a director", senderIsDirector(), nft.SetTag(nft.TagDirector)),
 		tagMasqueraded(f),
 	}
 	if localClients {
-		rules = append(rules, f.Rule("services for own pods, not by "+on.String(),
+		rules = append(rules, f.Rule("services for own pods, not by an uplink",
 			nft.Not(on.match()), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
 		))
 	}
@@ -123,16 +121,4 @@ func toVIPOutRules(f nft.Family, localClients bool) []nft.Rule {
 		)
 	}
 	return append(rules, nft.NewRule("untracked", nft.NoTrack()))
-}
-
-// digest returns a fingerprint of a list of names that is short enough for a rule comment.
-func digest(links []string) string {
-	if len(links) == 1 {
-		return links[0]
-	}
-	h := fnv.New64a()
-	for _, link := range links {
-		h.Write([]byte(link + "\n"))
-	}
-	return fmt.Sprintf("%d interfaces (%x)", len(links), h.Sum64())
 }

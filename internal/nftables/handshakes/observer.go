@@ -71,11 +71,13 @@ func (o *Observer) Completed() (map[netstate.Path]time.Duration, error) { return
 func (o *Observer) Stop() error {
 	o.Close()
 	conn, err := o.namespace.Connect()
-	if chain := Chain.In(o.table).Chain; err == nil && nft.HasSet(conn, waiting.in(o.table, nft.IPv4)) {
-		conn.FlushChain(chain)
-		err = conn.Flush()
+	if err != nil || !nft.HasSet(conn, waiting.in(o.table, nft.IPv4)) {
+		return err
 	}
-	return err
+	for _, c := range o.chains {
+		conn.FlushChain(c.Chain)
+	}
+	return conn.Flush()
 }
 
 // Close releases the socket, and leaves the rules in place.

@@ -43,7 +43,8 @@ func affinityRules(service netstate.ServiceKey, backends netstate.Backends, slot
 	for _, pod := range affinityPods(backends) {
 		clients := affinitySet(service, pod).Name
 		record := client(f, backends).UpdateIn(clients, backends.Persistence)
-		known = append(known, nft.NewRule("", client(f, backends).In(clients), record, nft.DNAT(netip.AddrPortFrom(pod.Addr, pod.Port))))
+		known = append(known, f.Rule("known client", nft.SkipInCopies(),
+			client(f, backends).In(clients), record, nft.DNAT(netip.AddrPortFrom(pod.Addr, pod.Port))))
 		var own []int
 		for slot, owner := range slots {
 			if owner == pod {
@@ -51,7 +52,7 @@ func affinityRules(service netstate.ServiceKey, backends netstate.Backends, slot
 			}
 		}
 		if len(own) > 0 {
-			unknown = append(unknown, nft.NewRule("", nextSlot(f, backends, len(slots)).IsOneOf(own), record))
+			unknown = append(unknown, f.Rule("new client", nft.SkipInCopies(), nextSlot(f, backends, len(slots)).IsOneOf(own), record))
 		}
 	}
 	return append(known, unknown...)

@@ -9,7 +9,7 @@ import (
 // describeCounters returns the table of Counters for one family.
 func describeCounters(f nft.Family, singles, ranges []nftables.SetElement) nft.Table {
 	table := countersTable(f)
-	t := nft.Table{Create: []*nftables.Table{table}}
+	t := nft.NewTable(table)
 	for _, name := range counterNames {
 		t.Sets = append(t.Sets, nft.Set{Set: counterSet(f, name), Elements: singles, Exclusive: true})
 		if len(ranges) > 0 {
@@ -30,20 +30,22 @@ func describeCounters(f nft.Family, singles, ranges []nftables.SetElement) nft.T
 func countingRules(f nft.Family, hasRanges bool) (rules []nft.Rule) {
 	fromPod := nft.Key(f.OriginalDaddr(), nft.L4Proto, nft.OriginalDPort(), f.Saddr(), nft.SPort)
 	toPod := nft.Key(f.OriginalDaddr(), nft.L4Proto, nft.OriginalDPort(), f.Daddr(), nft.DPort)
-	isRequest := nft.Not(nft.IsReply())
+	// nft 1.0.6 cannot load a key with the original port.
+	isReply := nft.All(nft.IsReply(), nft.SkipInCopies())
+	isRequest := nft.All(nft.Not(nft.IsReply()), nft.SkipInCopies())
 	isFirst := nft.Not(nft.CTStatus.HasAny(nft.StatusConfirmed))
 	if !hasRanges {
 		return []nft.Rule{
-			nft.NewRule("", nft.IsReply(), fromPod.In(sentSet+f.Version)),
-			nft.NewRule("", isRequest, toPod.In(receivedSet+f.Version), isFirst, toPod.In(connectionsSet+f.Version)),
+			nft.NewRule("replies", isReply, fromPod.In(sentSet+f.Version)),
+			nft.NewRule("requests and connections", isRequest, toPod.In(receivedSet+f.Version), isFirst, toPod.In(connectionsSet+f.Version)),
 		}
 	}
 	// Packets of single ports leave the chain before the slower lookups.
 	for _, prefix := range []string{"", rangesPrefix} {
 		rules = append(rules,
-			nft.NewRule("", nft.IsReply(), fromPod.In(prefix+sentSet+f.Version), nft.Accept()),
-			nft.NewRule("", isFirst, toPod.In(prefix+connectionsSet+f.Version)),
-			nft.NewRule("", isRequest, toPod.In(prefix+receivedSet+f.Version), nft.Accept()))
+			nft.NewRule("replies", isReply, fromPod.In(prefix+sentSet+f.Version), nft.Accept()),
+			nft.NewRule("connections", isFirst, nft.SkipInCopies(), toPod.In(prefix+connectionsSet+f.Version)),
+			nft.NewRule("requests", isRequest, toPod.In(prefix+receivedSet+f.Version), nft.Accept()))
 	}
 	return rules
 }

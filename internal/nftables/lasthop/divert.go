@@ -36,7 +36,7 @@ func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chai
 	f := nft.FamilyOf(service.Key.Addr)
 	chain := nft.Chain{Chain: divertChain(service), Rules: f.DropClients(backends.Refused)}
 	if len(backends.Remote) == 0 {
-		chain.Add(nft.NewRule("", f.IdentityDNAT()))
+		chain.Add(f.Rule("left to a director", f.IdentityDNAT()))
 		return chain
 	}
 	backends.Pods = backends.Remote
@@ -44,7 +44,9 @@ func diversion(service netstate.ServiceKey, backends netstate.Backends) nft.Chai
 	return chain
 }
 
-func markForMasquerading() nft.Rule { return nft.NewRule("", setConnectionMark(masqueradeMark)) }
+func markForMasquerading() nft.Rule {
+	return nft.NewRule("may need masquerading", setConnectionMark(masqueradeMark))
+}
 
 // divertPods returns the prerouting rules that divert the node's pods.
 func divertPods(f nft.Family) []nft.Rule {

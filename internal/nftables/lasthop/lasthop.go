@@ -125,10 +125,10 @@ func (h *LastHop) update(want netstate.LastHop) error {
 
 func (h *LastHop) namespace() nft.Namespace { return nft.Namespace{NetNS: h.NetNS, Timeout: h.Timeout} }
 
-// Exists reports whether the kernel has the table.
+// Exists reports whether the kernel has the table, and not just a saved copy.
 func (h *LastHop) Exists() bool {
 	conn, err := h.namespace().Connect()
-	return err == nil && nft.HasSet(conn, vipSet(nft.IPv4))
+	return err == nil && nft.HasSet(conn, vipSet(nft.IPv4)) && !nft.IsCopy(conn, podsTable())
 }
 
 // Remove deletes the table, if it exists.

@@ -82,11 +82,11 @@ func TestTableFollowsChanges(t *testing.T) {
 		t.Errorf("after a flush %d services have chains, want 3", n-base)
 	}
 	// Services share their VIP and pods, so removing one must keep the elements that others need.
-	if n := elements(t, ns, "askers4"); n != 2 {
+	if n := elements(t, ns, "hairpin4"); n != 2 {
 		t.Errorf("%d pods in the hairpin set, want 2", n)
 	}
 	set(state(2, 1))
-	if vips, hairpins := elements(t, ns, "vips4"), elements(t, ns, "askers4"); vips != 1 || hairpins != 1 {
+	if vips, hairpins := elements(t, ns, "vips4"), elements(t, ns, "hairpin4"); vips != 1 || hairpins != 1 {
 		t.Errorf("%d VIPs and %d pods are in the table, want 1 of each", vips, hairpins)
 	}
 	set(state(0, 0))

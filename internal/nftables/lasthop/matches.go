@@ -42,7 +42,9 @@ func arrivedDirectly() nft.Expr {
 func routesBackOut() nft.Expr { return nft.All(nft.IIFName.IsNot("lo"), nft.RouteOnIIF.IsNot(0)) }
 
 // clampMSS lowers the TCP MSS to the value for the source VIP.
-func clampMSS(f nft.Family) nft.Expr { return nft.MSS.SetTo(f.Saddr().Map(mssMap(f).Name)) }
+func clampMSS(f nft.Family) nft.Expr {
+	return nft.All(nft.SkipInCopies(), nft.MSS.SetTo(f.Saddr().Map(mssMap(f).Name)))
+}
 
 // setConnectionMark sets bits in the connection's mark, and keeps the others.
 func setConnectionMark(bits uint32) nft.Expr { return nft.CTMark.SetTo(nft.CTMark.Or(bits)) }

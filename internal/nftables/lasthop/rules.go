@@ -3,8 +3,6 @@ package lasthop
 import (
 	"slices"
 
-	"github.com/google/nftables"
-
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -15,8 +13,9 @@ import (
 //
 // Most packets need none of the rules, so each chain starts with its cheapest test.
 func layout(noReset bool) nft.Table {
-	t := nft.Table{Create: []*nftables.Table{podsTable()}, Sets: fixedSets()}
-	t.Chains = slices.Concat(tracking(), delivery(noReset), afterDNAT(noReset), postrouting())
+	t := nft.NewTable(podsTable())
+	t.Sets = fixedSets()
+	t.Chains = slices.Concat(t.Chains, tracking(), delivery(noReset), afterDNAT(noReset), postrouting())
 	return t
 }
 
@@ -29,9 +28,9 @@ func tracking() []nft.Chain {
 		in.Add(
 			f.Rule("sent by a director", nft.IsFromDirector(), isDelivered(f), nft.Counter(), nft.Retrack(), nft.Accept()),
 			f.Rule("errors from a director", nft.IsFromDirector(), f.IsICMP(), f.ToVIP(), nft.Counter(), nft.Retrack()),
-			f.Rule("own pods ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()),
+			f.Rule("from local pods", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()),
 		)
-		out.Add(f.Rule("own processes ask", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()))
+		out.Add(f.Rule("from local processes", nft.IsFromLocalClient(), hasLocalPod(f), nft.Counter(), nft.Retrack(), nft.Accept()))
 	}
 	return []nft.Chain{in, out}
 }
@@ -44,13 +43,13 @@ func delivery(noReset bool) []nft.Chain {
 	for _, f := range nft.Families {
 		// Conntrack treats a packet of an unknown connection as new. A director relays such packets
 		// to find the node that knows the connection, so kube-proxy must not translate them.
-		skipUnknown := f.Rule("no beginning", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
+		skipUnknown := f.Rule("TCP without SYN", nft.IsTCPWithoutSYN(), isDelivered(f), f.IdentityDNAT())
 		toPods := f.Rule("to the node's pods", f.Service().VerdictMap(chainMap(f).Name))
 		in.Add(skipUnknown)
 		in.Add(divertPods(f)...)
 		in.Add(
 			countConnections(f),
-			f.Rule("comes in where answers leave", nft.IIFName.In(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark)),
+			f.Rule("replies need the incoming interface", nft.IIFName.In(returningSet().Name), hasLocalPod(f), setConnectionMark(netstate.ReplyMark)),
 			markCiliumPods(f),
 			toPods,
 			f.Rule("probe of a director", f.HopLimit().Is(1), isProbe, resetOrDrop(noReset)),
@@ -67,7 +66,7 @@ func delivery(noReset bool) []nft.Chain {
 func afterDNAT(noReset bool) []nft.Chain {
 	// The guard must ignore packets that were translated to a pod.
 	clearTag := nft.NewRule("clear the tag after DNAT", nft.IsTagged(), nft.IsDNATed(), nft.ClearTag())
-	in := returnChain.In(podsTable(),
+	in := afterDNATChain.In(podsTable(),
 		nft.NewRule("translated", nft.IsDNATed(), translatedChain.Goto()),
 		nft.NewRule("from a client to this node's IPVS", nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Accept()),
 	)
@@ -81,7 +80,7 @@ func afterDNAT(noReset bool) []nft.Chain {
 		translatedChain.In(podsTable(), clearTag, nft.NewRule("handshakes", nft.IsTCPWithSYN(), handshakes.Chain.Goto())),
 		untranslated,
 		handshakes.Placeholder(podsTable()),
-		returnOutChain.In(podsTable(), clearTag),
+		afterDNATOutChain.In(podsTable(), clearTag),
 	}
 }
 
@@ -93,10 +92,10 @@ func postrouting() []nft.Chain {
 		nft.NewRule("not TCP", nft.Not(nft.IsTCP()), nft.Accept()),
 	)
 	for _, f := range nft.Families {
-		masquerade.Add(f.Rule("a pod asks itself", isHairpin(f), nft.Masquerade()))
+		masquerade.Add(f.Rule("hairpin", isHairpin(f), nft.Masquerade()))
 		masquerade.Add(masquerades(f)...)
 		mss.Add(countReplies(f))
-		mss.Add(f.Rule("clients fill a tunnel", nft.IsTCPWithSYN(), clampMSS(f)))
+		mss.Add(f.Rule("clamp the MSS for a tunnel", nft.IsTCPWithSYN(), clampMSS(f)))
 	}
 	return []nft.Chain{masquerade, mss}
 }

@@ -44,7 +44,7 @@ func choosePod(f nft.Family, backends netstate.Backends, slots []netstate.Backen
 	for i, pod := range slots {
 		pods[i] = netip.AddrPortFrom(pod.Addr, pod.Port)
 	}
-	return nft.NewRule("", nextSlot(f, backends, len(slots)).DNAT(f, pods))
+	return nft.NewRule("choose a pod", nft.SkipInCopies(), nextSlot(f, backends, len(slots)).DNAT(f, pods))
 }
 
 // nextSlot is round robin, or with persistence the hash of the client's address.

@@ -6,8 +6,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
-// The fixed chains, in the order that a packet traverses them. Their names and the comments of their
-// rules are a stored format: see package nft.
+// The fixed chains, in the order that a packet traverses them. Each agent process replaces the whole table.
 var (
 	// After a director's guard, which untracks packets for VIPs, and before connection tracking at
 	// -200.
@@ -18,15 +17,16 @@ var (
 	deliverChain    = nft.ChainSpec{Name: "deliver", Hook: nftables.ChainHookPrerouting, Priority: -111, Type: nftables.ChainTypeNAT}
 	deliverOutChain = nft.ChainSpec{Name: "deliver-out", Hook: nftables.ChainHookOutput, Priority: -111, Type: nftables.ChainTypeNAT}
 	// After connection tracking, before routing.
-	replyMarkChain = nft.ChainSpec{Name: "lead", Hook: nftables.ChainHookPrerouting, Priority: -150}
+	replyMarkChain = nft.ChainSpec{Name: "reply-mark", Hook: nftables.ChainHookPrerouting, Priority: -150}
 	// After deliverChain has marked a connection.
 	replyLinkChain = nft.ChainSpec{Name: "reply-link", Hook: nftables.ChainHookPrerouting, Priority: -96}
 	// After all DNAT, which happens at -100.
-	returnChain    = nft.ChainSpec{Name: "return", Hook: nftables.ChainHookPrerouting, Priority: -95}
-	returnOutChain = nft.ChainSpec{Name: "return-out", Hook: nftables.ChainHookOutput, Priority: -95}
-	// Reached from returnChain.
-	translatedChain, untranslatedChain = nft.ChainSpec{Name: "translated"}, nft.ChainSpec{Name: "untranslated"}
-	masqueradeChain                    = nft.ChainSpec{Name: "ask", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
+	afterDNATChain    = nft.ChainSpec{Name: "after-dnat", Hook: nftables.ChainHookPrerouting, Priority: -95}
+	afterDNATOutChain = nft.ChainSpec{Name: "after-dnat-out", Hook: nftables.ChainHookOutput, Priority: -95}
+	// Reached from afterDNATChain.
+	translatedChain   = nft.ChainSpec{Name: "translated"}
+	untranslatedChain = nft.ChainSpec{Name: "untranslated"}
+	masqueradeChain   = nft.ChainSpec{Name: "source-nat", Hook: nftables.ChainHookPostrouting, Priority: 99, Type: nftables.ChainTypeNAT}
 	// After all SNAT, which happens at 100, so replies have the VIP as their source again.
 	mssChain = nft.ChainSpec{Name: "fit", Hook: nftables.ChainHookPostrouting, Priority: 110}
 )
@@ -53,7 +53,7 @@ func chainMap(f nft.Family) *nftables.Set {
 
 // hairpinSet holds each local pod as a pair of source and destination.
 func hairpinSet(f nft.Family) *nftables.Set {
-	return familySet(f, "askers", nftables.MustConcatSetType(f.AddressType, f.AddressType))
+	return familySet(f, "hairpin", nftables.MustConcatSetType(f.AddressType, f.AddressType))
 }
 
 // mssMap maps tunneled VIPs to their TCP MSS. The port type serves as a 16-bit big-endian number.
@@ -63,7 +63,7 @@ func mssMap(f nft.Family) *nftables.Set {
 
 // returningSet holds netstate.LastHop.Returning.
 func returningSet() *nftables.Set {
-	return &nftables.Set{Table: podsTable(), Name: "returning", KeyType: nftables.TypeIFName}
+	return nft.InterfaceSet(podsTable(), "returning").Set
 }
 
 // fixedSets returns the sets that do not depend on services.

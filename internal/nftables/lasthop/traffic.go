@@ -15,7 +15,7 @@ func countConnections(f nft.Family) nft.Rule {
 
 // countReplies counts the SYN and RST packets that leave the node from a VIP.
 func countReplies(f nft.Family) nft.Rule {
-	return f.Rule("answer of a pod", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), f.FromVIP(), nft.Counter())
+	return f.Rule("reply of a pod", nft.Not(nft.TCPFlagsAre(nft.TCPSYN|nft.TCPRST, 0)), f.FromVIP(), nft.Counter())
 }
 
 // Traffic returns the number of TCP connections forwarded to local pods since the table was

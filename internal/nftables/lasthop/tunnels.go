@@ -77,7 +77,7 @@ func (f TunnelFilter) Remove(ctx context.Context) error {
 		return err
 	}
 	// Most nodes never have the table, and even a failed transaction costs an RCU grace period.
-	if _, err := conn.GetSetByName(tunnelTable(), exclusiveSet); nft.IsErrno(err, unix.ENOENT, unix.EINVAL, unix.EPROTONOSUPPORT) {
+	if _, err := conn.GetSetByName(tunnelTable(), "vips4"); nft.IsErrno(err, unix.ENOENT, unix.EINVAL, unix.EPROTONOSUPPORT) {
 		return nil
 	}
 	conn.DelTable(tunnelTable())
@@ -87,14 +87,12 @@ func (f TunnelFilter) Remove(ctx context.Context) error {
 	return nil
 }
 
-const exclusiveSet = "exclusive"
+const exclusiveSet = "exclusive-devices"
 
 func (r TunnelRules) describe() nft.Table {
-	exclusive := nft.Set{Exclusive: true, Set: &nftables.Set{Table: tunnelTable(), Name: exclusiveSet, KeyType: nftables.TypeIFName}}
-	for _, device := range r.Exclusive {
-		exclusive.Elements = append(exclusive.Elements, nftables.SetElement{Key: nft.InterfaceName(device)})
-	}
-	t := nft.Table{Create: []*nftables.Table{tunnelTable()}, Sets: []nft.Set{exclusive}}
+	t := nft.NewTable(tunnelTable())
+	t.Sets = []nft.Set{nft.InterfaceSet(tunnelTable(), exclusiveSet, r.Exclusive...)}
+	t.Obsolete = []*nftables.Set{{Table: tunnelTable(), Name: "exclusive"}}
 	outer, inner := tunnelOuter.In(tunnelTable(), r.senderRules()...), tunnelInner.In(tunnelTable())
 	for _, f := range nft.Families {
 		directors := addressSet(f, "directors", r.Directors)
@@ -106,7 +104,7 @@ func (r TunnelRules) describe() nft.Table {
 	for _, f := range nft.Families {
 		outer.Add(nft.NewRule("a VIP inside from another sender, IPv"+f.Version, f.EncapsulatesVIP(), nft.Drop()))
 	}
-	t.Chains = []nft.Chain{outer, inner}
+	t.Chains = append(t.Chains, outer, inner)
 	r.addMSS(&t)
 	return t
 }

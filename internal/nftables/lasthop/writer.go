@@ -39,7 +39,7 @@ func (w *writer) writeLayout(ports netstate.ServicePorts) error {
 	t := layout(w.noReset)
 	if ports.HasRanges() {
 		t.Sets = append(t.Sets, rangeSets()...)
-		t.ExtendToRanges(rangesPrefix, "")
+		t.ExtendToRanges(rangesPrefix)
 	}
 	t.OmitUnsupported(w.missing)
 	return t.Queue(w.conn)

@@ -107,7 +107,7 @@ func (f Family) TCP() TCPPacket {
 func (f Family) InnerTCP() TCPPacket {
 	start := f.dest + f.AddressLen
 	return TCPPacket{
-		Match: All(f.IsEncapsulated(), TransportHeader.Byte(f.protocol).Is(unix.IPPROTO_TCP)),
+		Match: All(f.IsEncapsulated(), SkipInCopies(), TransportHeader.Byte(f.protocol).Is(unix.IPPROTO_TCP)),
 		Saddr: TransportHeader.Address(f, f.source),
 		Daddr: TransportHeader.Address(f, f.dest),
 		SPort: TransportHeader.Uint16(start),

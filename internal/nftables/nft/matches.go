@@ -73,5 +73,5 @@ func (f Family) IsEncapsulated() Expr { return L4Proto.Between(f.tunnel, f.tunne
 
 // EncapsulatesVIP matches outer packets of either family whose payload is a packet of this family for a VIP.
 func (f Family) EncapsulatesVIP() Expr {
-	return All(f.IsEncapsulated(), f.InnerTCP().Daddr.In("vips"+f.Version))
+	return All(f.IsEncapsulated(), SkipInCopies(), f.InnerTCP().Daddr.In("vips"+f.Version))
 }

@@ -19,8 +19,8 @@ func RangeSet(prefix string, single *nftables.Set) *nftables.Set {
 
 // ExtendToRanges makes each lookup also cover the RangeSet with this prefix, if the table has one. A rule
 // that requires a port to be in a set is repeated, and one that requires its absence checks both sets.
-// A rule may have only one such lookup. suffix is appended to the comment of a repeated rule.
-func (t *Table) ExtendToRanges(prefix, suffix string) {
+// A rule may have only one such lookup, of an address, a protocol and a port.
+func (t *Table) ExtendToRanges(prefix string) {
 	rangeSets := map[string]string{}
 	for _, s := range t.Sets {
 		if single, found := strings.CutPrefix(s.Set.Name, prefix); found {
@@ -30,13 +30,13 @@ func (t *Table) ExtendToRanges(prefix, suffix string) {
 	for i := range t.Chains {
 		var rules []Rule
 		for _, r := range t.Chains[i].Rules {
-			rules = append(rules, r.withRanges(rangeSets, suffix)...)
+			rules = append(rules, r.withRanges(rangeSets)...)
 		}
 		t.Chains[i].Rules = rules
 	}
 }
 
-func (r Rule) withRanges(rangeSets map[string]string, suffix string) []Rule {
+func (r Rule) withRanges(rangeSets map[string]string) []Rule {
 	for at, e := range r.Exprs {
 		lookup, ok := e.(*expr.Lookup)
 		if !ok || rangeSets[lookup.SetName] == "" {
@@ -44,10 +44,13 @@ func (r Rule) withRanges(rangeSets map[string]string, suffix string) []Rule {
 		}
 		second := *lookup
 		second.SetName = rangeSets[lookup.SetName]
+		// nft 1.0.6 compiles this lookup to a byte order conversion that new kernels reject.
+		const keyParts = 3
+		start := All(r.Exprs[:at-keyParts], SkipInCopies(), r.Exprs[at-keyParts:at])
 		if lookup.Invert {
-			return []Rule{NewRule(r.Comment+", with ranges", r.Exprs[:at+1], Expr{&second}, r.Exprs[at+1:])}
+			return []Rule{NewRule(r.Comment+", with ranges", start, Expr{lookup, &second}, r.Exprs[at+1:])}
 		}
-		return []Rule{r, NewRule(r.Comment+suffix, r.Exprs[:at], Expr{&second}, r.Exprs[at+1:])}
+		return []Rule{r, NewRule(r.Comment+", for ranges", start, Expr{&second}, r.Exprs[at+1:])}
 	}
 	return []Rule{r}
 }

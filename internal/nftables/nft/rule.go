@@ -1,11 +1,14 @@
 package nft
 
 import (
+	"fmt"
+	"hash/fnv"
 	"strings"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/userdata"
+	"golang.org/x/sys/unix"
 )
 
 // Rule is a rule with a comment.
@@ -17,11 +20,30 @@ type Rule struct {
 // NewRule returns a rule made of matches and statements.
 func NewRule(comment string, parts ...Expr) Rule { return Rule{comment, All(parts...)} }
 
+// maxCommentBytes leaves room for the hash within the 128 bytes that nft can load.
+const maxCommentBytes = 116
+
+// userData encodes the comment with the rule's hash. Rules are compared by it, because the library
+// drops dup, socket and rt when it reads them, and because earlier versions compare comments too.
 func (r Rule) userData() []byte {
-	if r.Comment == "" {
-		return nil
+	text := r.Comment[:min(len(r.Comment), maxCommentBytes)]
+	return userdata.AppendString(nil, userdata.TypeComment, text+" ["+r.Hash()+"]")
+}
+
+// Hash identifies the rule's matches and statements.
+func (r Rule) Hash() string {
+	h := fnv.New32a()
+	for _, e := range r.Exprs {
+		data, _ := expr.Marshal(unix.NFPROTO_INET, e) // Writing the rule reports this error.
+		h.Write(data)
+		if set, found := e.(literal); found {
+			for _, element := range set.elements {
+				h.Write(element.Key)
+				h.Write(element.Val)
+			}
+		}
 	}
-	return userdata.AppendString(nil, userdata.TypeComment, r.Comment)
+	return fmt.Sprintf("%08x", h.Sum32())
 }
 
 // CountedPackets returns the sum of the counters of the chain's rules whose comments have a prefix.

@@ -39,10 +39,13 @@ func NoTrack() Expr { return Expr{&expr.Notrack{}} }
 func Retrack() Expr { return ctZone.Set(0) }
 
 // DupTo is "dup to neighbor device index", for the families ip and ip6.
-func DupTo(neighbor Value, index int) Expr { return neighbor.then(DupToDevice(index)...) }
+func DupTo(neighbor Value, index int) Expr { return All(SkipInCopies(), neighbor.then(dup(index)...)) }
 
 // DupToDevice is "dup to index", for the family netdev.
-func DupToDevice(index int) Expr {
+func DupToDevice(index int) Expr { return All(SkipInCopies(), dup(index)) }
+
+// dup is listed with the name of the device, which may not exist yet at boot.
+func dup(index int) Expr {
 	return Expr{
 		&expr.Immediate{Register: unix.NFT_REG_2, Data: Uint32(uint32(index))},
 		&expr.Dup{RegAddr: firstRegister, RegDev: unix.NFT_REG_2, IsRegDevSet: true},
@@ -74,7 +77,7 @@ func (f Family) DropClients(clients []netstate.ClientRange) []Rule {
 	rules := make([]Rule, 0, len(clients))
 	for _, refused := range clients {
 		first, last, _ := refused.Bounds()
-		rules = append(rules, NewRule("", f.Saddr().Between(first, last), Drop()))
+		rules = append(rules, NewRule("refused clients", f.Saddr().Between(first, last), Drop()))
 	}
 	return rules
 }

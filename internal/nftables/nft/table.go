@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -14,12 +15,14 @@ import (
 
 // Table is the desired content of a table, or of a part of it. It may span tables of several families.
 type Table struct {
-	// Create lists the tables to create. Any others must exist.
-	Create []*nftables.Table
+	// create lists the tables to create. Any others must exist.
+	create []*nftables.Table
 	Sets   []Set
 	Chains []Chain
 	// Unused are base chains that must not exist. Even an empty one costs time for every packet.
 	Unused []*nftables.Chain
+	// Obsolete are sets of earlier versions. They are emptied when the rules are replaced.
+	Obsolete []*nftables.Set
 }
 
 // Omit adds base chains to Unused.
@@ -46,8 +49,17 @@ type Set struct {
 	Elements []nftables.SetElement
 	// Exclusive means that all other elements are removed.
 	Exclusive bool
-	// stale are the elements to remove, as found by DiffSets.
+	// stale are the elements to remove, as found by Diff.
 	stale []nftables.SetElement
+}
+
+// InterfaceSet returns a set with exactly these names. Without the byte order, nft would list them as "".
+func InterfaceSet(table *nftables.Table, name string, links ...string) Set {
+	s := Set{Set: &nftables.Set{Table: table, Name: name, KeyType: nftables.TypeIFName, KeyByteOrder: binaryutil.NativeEndian}, Exclusive: true}
+	for _, link := range links {
+		s.Elements = append(s.Elements, nftables.SetElement{Key: InterfaceName(link)})
+	}
+	return s
 }
 
 // Chain is a chain with its desired rules.

@@ -31,6 +31,9 @@ func (n Namespace) Ensure(t Table) error {
 		return err
 	}
 	defer done()
+	if err := DeleteCopies(conn, t.create...); err != nil {
+		return err
+	}
 	var separate []Chain
 	t.Chains = slices.Clone(t.Chains)
 	for i, c := range t.Chains {
@@ -63,13 +66,14 @@ func (t *Table) Diff(conn *nftables.Conn) (differs bool) {
 	if sameRules {
 		t.Chains = nil
 		t.Unused = nil
+		t.Obsolete = nil
 	}
 	return !sameRules || !sameElements
 }
 
 // Queue adds the commands that create or update the tables, sets and chains to a transaction.
 func (t Table) Queue(conn *nftables.Conn) error {
-	for _, table := range t.Create {
+	for _, table := range t.create {
 		conn.AddTable(table)
 	}
 	for _, s := range t.Sets {
@@ -77,12 +81,7 @@ func (t Table) Queue(conn *nftables.Conn) error {
 			return err
 		}
 	}
-	for _, chain := range t.Unused {
-		if HasChain(conn, chain) {
-			conn.FlushChain(chain)
-			conn.DelChain(chain)
-		}
-	}
+	t.queueRemovals(conn)
 	// A rule can refer only to a chain that exists.
 	for _, c := range t.Chains {
 		conn.AddChain(c.Chain)
@@ -99,6 +98,20 @@ func (t Table) Queue(conn *nftables.Conn) error {
 		}
 	}
 	return nil
+}
+
+func (t Table) queueRemovals(conn *nftables.Conn) {
+	for _, chain := range t.Unused {
+		if HasChain(conn, chain) {
+			conn.FlushChain(chain)
+			conn.DelChain(chain)
+		}
+	}
+	for _, set := range t.Obsolete {
+		if HasSet(conn, set) {
+			conn.FlushSet(set)
+		}
+	}
 }
 
 func (r Rule) queue(conn *nftables.Conn, chain *nftables.Chain) error {
@@ -143,7 +156,7 @@ func QueueElements(conn *nftables.Conn, s *nftables.Set, remove, add []nftables.
 	return nil
 }
 
-// HasRules reports whether all chains have the desired rules, comparing their comments, and no
+// HasRules reports whether all chains have the desired rules, and no
 // unused chain exists.
 func (t Table) HasRules(conn *nftables.Conn) bool {
 	for _, c := range t.Chains {

@@ -1,0 +1,50 @@
+package nft
+
+import (
+	"fmt"
+
+	"github.com/google/nftables"
+)
+
+// Administrators save their firewall with "nft list ruleset", and load it with "nft -f" at boot. The
+// copy of a table must not make that file fail, and must not act: its pods and VIPs are outdated, and
+// nft does not list every match. nftables has no flag for this. It does print strings verbatim, so
+// the two constants below read as syntax when a listing is loaded. Both affect only their own table.
+const (
+	// dormantComment closes its chain, marks the table as dormant, and opens the chain again.
+	dormantComment = `only a copy that nft -f loads is dormant"; }; flags dormant; chain saved-copy { #`
+	// skipName turns the rest of its line into a comment. No interface can have a name with a space.
+	skipName = `-" #`
+)
+
+// NewTable returns a Table that creates tables whose saved copies are dormant.
+func NewTable(tables ...*nftables.Table) Table {
+	t := Table{create: tables}
+	for _, table := range tables {
+		t.AddChain(table, ChainSpec{Name: "saved-copy"}, NewRule(dormantComment, Accept()))
+	}
+	return t
+}
+
+// SkipInCopies matches every packet, and makes "nft -f" ignore the rest of the rule. It must precede
+// whatever nft can list but not load, such as the lookup of a raw field in a set of addresses.
+func SkipInCopies() Expr { return OIFName.IsNot(skipName) }
+
+// IsCopy reports whether a table is dormant. Our own tables have no flags.
+func IsCopy(conn *nftables.Conn, table *nftables.Table) bool {
+	found, err := conn.ListTableOfFamily(table.Name, table.Family)
+	return err == nil && found.Flags != 0
+}
+
+// DeleteCopies deletes those of the tables that are dormant. Writing to one would activate it.
+func DeleteCopies(conn *nftables.Conn, tables ...*nftables.Table) error {
+	for _, table := range tables {
+		if IsCopy(conn, table) {
+			conn.DelTable(table)
+		}
+	}
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("deleting the saved copy of a table: %w", err)
+	}
+	return nil
+}
