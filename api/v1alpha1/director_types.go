@@ -145,6 +145,14 @@ type DirectorStatus struct {
 	// +optional
 	OccupiedAddresses []string `json:"occupiedAddresses,omitempty"`
 
+	// conflictingAddresses are up to 64 announced VIPs for which a host outside the pool also answers.
+	// Some clients reach that host instead. The condition AddressConflict names its MAC address.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=45
+	// +optional
+	ConflictingAddresses []string `json:"conflictingAddresses,omitempty"`
+
 	// capabilities are the behaviors that this director's version supports. Agents enable a
 	// capability only when every live director lists it.
 	// +listType=set

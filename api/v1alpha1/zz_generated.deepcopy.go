@@ -579,6 +579,11 @@ func (in *DirectorStatus) DeepCopyInto(out *DirectorStatus) {
 		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
+	if in.ConflictingAddresses != nil {
+		in, out := &in.ConflictingAddresses, &out.ConflictingAddresses
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Capabilities != nil {
 		in, out := &in.Capabilities, &out.Capabilities
 		*out = make([]Capability, len(*in))

@@ -25,6 +25,15 @@ type Failure struct {
 
 func (f Failure) isSet() bool { return f != Failure{} }
 
+// NATFailure is why the connections to a NAT destination fail.
+type NATFailure struct {
+	Reason, Message string
+	// Command repairs the director's node. It is empty if the fault is elsewhere.
+	Command string
+}
+
+func (f NATFailure) failure() Failure { return Failure{Reason: f.Reason, Message: f.Message} }
+
 // maxMessageLength is the API server's limit for a condition's message.
 const maxMessageLength = 32768
 

@@ -130,24 +130,25 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.gatewaysReady(in.Gateways)
 	bgpPeers := set.routing(in.Routing)
 	status := v1alpha1.DirectorStatus{
-		KubeProxyMode:       in.KubeProxyMode,
-		Capabilities:        []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic},
-		Conditions:          set.conditions,
-		Interface:           in.Interface,
-		MAC:                 in.MAC,
-		SecondaryInterfaces: in.Interfaces.Secondary,
-		BGPPeers:            bgpPeers,
-		Version:             shorten(in.Version, 64),
-		KernelVersion:       shorten(in.KernelVersion, 64),
-		Schedulers:          slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
-		ConnectionTableSize: in.ConnectionTableSize,
-		MissingModules:      in.MissingModules,
-		Addresses:           globalAddresses(in.Addresses),
-		Groups:              groupsOf(in),
-		Counts:              &in.Counts,
-		LastTransition:      transitionOf(in.LastTransition),
-		Display:             &v1alpha1.DirectorDisplay{Active: fmt.Sprintf("%d/%d groups", len(in.Groups), in.TotalGroups)},
-		OccupiedAddresses:   texts(in.Occupied, maxAddresses),
+		KubeProxyMode:        in.KubeProxyMode,
+		Capabilities:         []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic},
+		Conditions:           set.conditions,
+		Interface:            in.Interface,
+		MAC:                  in.MAC,
+		SecondaryInterfaces:  in.Interfaces.Secondary,
+		BGPPeers:             bgpPeers,
+		Version:              shorten(in.Version, 64),
+		KernelVersion:        shorten(in.KernelVersion, 64),
+		Schedulers:           slices.Compact(slices.Sorted(slices.Values(in.Schedulers))),
+		ConnectionTableSize:  in.ConnectionTableSize,
+		MissingModules:       in.MissingModules,
+		Addresses:            globalAddresses(in.Addresses),
+		Groups:               groupsOf(in),
+		Counts:               &in.Counts,
+		LastTransition:       transitionOf(in.LastTransition),
+		Display:              &v1alpha1.DirectorDisplay{Active: fmt.Sprintf("%d/%d groups", len(in.Groups), in.TotalGroups)},
+		OccupiedAddresses:    texts(in.Occupied, maxAddresses),
+		ConflictingAddresses: conflictingAddresses(in.Conflicts),
 	}
 	if in.Address.IsValid() {
 		status.Address = in.Address.String()
@@ -163,6 +164,17 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 
 // maxAddresses is the API's limit for address lists in a status.
 const maxAddresses = 64
+
+func conflictingAddresses(conflicts []Conflict) []string {
+	var vips []netip.Addr
+	for _, conflict := range conflicts {
+		if conflict.Peer == "" {
+			vips = append(vips, conflict.Addr)
+		}
+	}
+	slices.SortFunc(vips, netip.Addr.Compare)
+	return texts(slices.Compact(vips), maxAddresses)
+}
 
 // globalAddresses returns the global unicast addresses, sorted.
 func globalAddresses(all []netip.Prefix) []string {

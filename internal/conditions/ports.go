@@ -87,6 +87,10 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) liv
 		Kind: live.RealServer, Address: netip.AddrPortFrom(key.Addr, key.Port), Pod: found.server.Pod,
 		State: string(observed.state), Reason: observed.reason, Weight: found.weight,
 	}
+	if state.state != v1alpha1.RealServerDisabled {
+		server.Cause = cmp.Or(found.server.Reason, found.broken.Reason)
+		server.Command = address.Broken[key].Command
+	}
 	if pod, delivered := address.Desired.Delivered[key]; delivered {
 		server.Method, server.Via = string(v1alpha1.ForwardingMethodNode), cmp.Or(address.Desired.Nodes[pod.By], pod.By)
 		if pod.Leaving {

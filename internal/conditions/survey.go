@@ -175,7 +175,7 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
 		found.health, found.detail = health.Down, observation{reason: EjectedReason(e.Cause), since: e.Since}
 	}
-	if broken := address.Broken[key]; broken.isSet() && found.weight > 0 {
+	if broken := address.Broken[key].failure(); broken.isSet() && found.weight > 0 {
 		found.broken, found.health, found.detail = broken, health.Down, observation{reason: broken.String()}
 	}
 	if why, unready := address.Desired.Unready[key]; unready {

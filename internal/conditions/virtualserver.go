@@ -48,7 +48,7 @@ type Address struct {
 	// Dropped holds the services whose clients cannot reach the active director, by unmarked key.
 	Dropped map[netstate.ServiceKey]Failure
 	// Broken holds the NAT destinations whose connections fail although their checks may pass.
-	Broken map[netstate.DestinationKey]Failure
+	Broken map[netstate.DestinationKey]NATFailure
 	// Note is appended to the message of the condition Programmed while that is True.
 	Note string
 	// Desired is the plan, State the kernel's state, and Draining the start time of each drain.

@@ -152,6 +152,10 @@ type Server struct {
 	// State and Reason are as in a VirtualServer's status.realServers, but for this port only.
 	State  string `json:"state,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// Cause is the CamelCase reason for which a server is excluded or its connections fail, if any.
+	Cause string `json:"cause,omitempty"`
+	// Command removes the Cause when it is run on the director's node. Few causes have one.
+	Command string `json:"command,omitempty"`
 	// Weight is the weight in the kernel. The server gets new connections if it is positive.
 	Weight uint32  `json:"weight"`
 	Checks []Check `json:"checks,omitempty"`

@@ -48,6 +48,8 @@ type Probe struct {
 type Chain struct {
 	Name   string `json:"name"`
 	Advice string `json:"advice"`
+	// Command allows the packets.
+	Command string `json:"command,omitempty"`
 	// Unreadable means that the chain belongs to iptables-legacy, so it is only a suspect.
 	Unreadable bool `json:"unreadable,omitempty"`
 }

@@ -254,6 +254,16 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              conflictingAddresses:
+                description: |-
+                  conflictingAddresses are up to 64 announced VIPs for which a host outside the pool also answers.
+                  Some clients reach that host instead. The condition AddressConflict names its MAC address.
+                items:
+                  maxLength: 45
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               connectionTableSize:
                 description: |-
                   connectionTableSize is the maximum number of buckets in the IPVS connection table. Since

@@ -60,7 +60,7 @@ func (e *evidence) remedy(f finding) finding {
 	case v1alpha1.ReasonNoGateway:
 		return f.fix(sectionNAT, "Add a free address of the servers' network to spec.gateways", "kubectl edit directorpool %s", pool)
 	case v1alpha1.ReasonForwardingDisabled:
-		return withCommand(f.problem.Cause, f.observed[0])
+		return f.fix(sectionNAT, "Run this on each director's node", "%s", enableForwarding(e.pool, &e.port))
 	case v1alpha1.ReasonOwnNetworkStack:
 		return fix("Reach the pods through their nodes", `%s --type=merge -p '{"spec":{"forwardingMethod":"Node"}}'`, e.kubectl("patch"))
 	default:

@@ -63,6 +63,9 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 	for _, e := range selected {
 		e.choosePort()
 		e.objects = readObjects(ctx, c, e.vs, e.port.Proxied, e.hops())
+		if len(e.inService(live.RealServer)) == 0 {
+			e.objects.enable = enableCommand(ctx, c, e.vs, e.port.Servers)
+		}
 		path := e.follow()
 		report.Status, report.Paths = worse(report.Status, path.Status), append(report.Paths, path)
 	}

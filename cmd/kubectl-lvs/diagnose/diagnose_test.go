@@ -47,6 +47,8 @@ func newWorld() *world {
 	w := &world{ports: map[string]*live.Port{}, probes: map[string]*live.Probe{}}
 	w.state = cluster.State{AllNamespaces: true, SeesDirectors: true, SeesPods: true, VirtualServers: make([]v1alpha1.VirtualServer, 1)}
 	w.vs = &w.state.VirtualServers[0]
+	w.vs.ObjectMeta = metav1.ObjectMeta{Namespace: "shop", Name: "web"}
+	w.state.Operator = "lvs"
 	w.vs.Spec = v1alpha1.VirtualServerSpec{Addresses: []v1alpha1.IPAddress{"192.0.2.1"}, Ports: []v1alpha1.Port{{Port: 80}}}
 	w.vs.Status = v1alpha1.VirtualServerStatus{
 		Conditions:  []metav1.Condition{{Type: "Accepted", Status: "True"}, {Type: "Programmed", Status: "True"}, {Type: "Ready", Status: "True"}},
@@ -115,6 +117,8 @@ func TestRun(t *testing.T) {
 		"a tunnel without an end":             {func(w *world) { w.vs.Spec.ForwardingMethod, w.probes["b"].Through = "TUN", live.Silent }, "TunnelBroken"},
 		"a secondary link is down":            {func(w *world) { notReady(w, "LinkDown") }, "LinkDown"},
 		"kube-proxy refuses": {func(w *world) {
+			w.vs.Spec.ServiceName = "web"
+			w.Reader = drainedObject{}
 			w.ports["a"].Proxied, w.ports["a"].Servers, w.probes["a"].Through, w.probes["b"].Through = true, nil, live.Refused, live.Refused
 		}, "NoReadyEndpoints"},
 		"a rejected VirtualServer has the same port": {func(w *world) {
@@ -133,6 +137,9 @@ func TestRun(t *testing.T) {
 			got := string(report.Status)
 			if problem := report.Paths[0].Problem; problem != nil {
 				got = problem.Cause
+				if problem.Command != remedies[name] || problem.Remedy == "" {
+					t.Errorf("the remedy is %q: %q, want %q", problem.Remedy, problem.Command, remedies[name])
+				}
 			}
 			if got != tc.want {
 				t.Errorf("got %s, want %s: %+v", got, tc.want, report)

@@ -97,8 +97,7 @@ func (e *evidence) conflict() (finding, bool) {
 			}
 		}
 		c := conditionOf(e.pool[i].Status.Conditions, v1alpha1.ConditionAddressConflict)
-		words := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune(" ,;()", r) })
-		if len(e.probes) == 0 && c.Reason == v1alpha1.ReasonAddressClaimed && slices.Contains(words, e.target.VIP.String()) {
+		if len(e.probes) == 0 && reportsConflict(&e.pool[i].Status, e.target.VIP) {
 			return failure(CauseAddressConflict, "%s", c.Message).
 				fix(sectionTwoHosts, "Remove the VIP from that host", "ip address flush to %s", e.target.VIP), true
 		}
@@ -188,8 +187,8 @@ func (e *evidence) dropped(chain *live.Chain, observed string) finding {
 	if chain == nil {
 		return f.fix(sectionToDirector, "Find the rule on "+e.active+" that drops packets for the VIP", "nft list ruleset")
 	}
-	remedy, command, _ := strings.Cut(chain.Advice, ": ")
-	return f.with(chain.Name+" drops them").fix(sectionToDirector, "On each director's node, "+remedy, "%s", command)
+	return f.with(chain.Name+" drops them").
+		fix(sectionToDirector, "On each director's node, allow traffic to the VIPs", "%s", firewallCommand(chain))
 }
 
 func (e *evidence) programmed() finding {

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -47,11 +48,14 @@ func (e *evidence) remoteServers() finding {
 // remoteReplies detects lost replies: by a director's own diagnosis, or else by handshakes.
 func (e *evidence) remoteReplies() (finding, bool) {
 	for _, server := range e.port.Servers {
-		switch reason, message, _ := strings.Cut(server.Reason, ": "); reason {
+		cause := causeOf(&server)
+		message := strings.TrimPrefix(server.Reason, cause+": ")
+		switch cause {
 		case v1alpha1.ReasonNoReply:
 			return e.noReply(message), true
 		case v1alpha1.ReasonRepliesDropped, v1alpha1.ReasonFTPHelperLoaded:
-			return withCommand(reason, message), true
+			command := cmp.Or(natCommand(&server), e.kubectl("describe"))
+			return failure(cause, "%s", message).fix(sectionNAT, "Run this on each director's node", "%s", command), true
 		}
 	}
 	if i := slices.IndexFunc(e.port.Servers, func(s live.Server) bool {
@@ -86,9 +90,21 @@ func (e *evidence) noReply(observed string) finding {
 	return f.fix(sectionNAT, "Route the server's replies through one of the pool's spec.gateways", "ip route replace default via GATEWAY")
 }
 
-// withCommand converts a director's message that ends with ": COMMAND".
-func withCommand(reason, message string) finding {
-	observed, _, _ := strings.Cut(message, "; ")
-	parts := strings.Split(message, ": ")
-	return failure(reason, "%s", observed).fix(sectionNAT, "Run this on each director's node", "%s", parts[len(parts)-1])
+// enableForwarding returns the command for the interface on which the replies of a port's servers arrive.
+func enableForwarding(pool []v1alpha1.Director, port *live.Port) string {
+	if port.VIP.Is6() {
+		return "sysctl -w net/ipv6/conf/all/forwarding=1"
+	}
+	if len(pool) == 0 || len(port.Servers) == 0 {
+		return "sysctl -w net/ipv4/conf/all/forwarding=1"
+	}
+	link := pool[0].Status.Interface
+	for _, secondary := range pool[0].Status.SecondaryInterfaces {
+		for _, address := range secondary.Addresses {
+			if network, _ := netip.ParsePrefix(address); network.Contains(port.Servers[0].Address.Addr()) {
+				link = secondary.Name
+			}
+		}
+	}
+	return "sysctl -w net/ipv4/conf/" + link + "/forwarding=1"
 }

@@ -2,7 +2,9 @@ package diagnose
 
 import (
 	"context"
+	"net/netip"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -11,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/live"
 )
 
 // objects holds the API objects that make a probe's result differ from a client's.
@@ -19,6 +22,8 @@ type objects struct {
 	policies map[string]string
 	// addressReady is the condition of a delegated Service.
 	addressReady metav1.Condition
+	// enable is the result of enableCommand, if no server is in service.
+	enable string
 }
 
 // readObjects reads only the objects that can change the diagnosis. If the user may not read them,
@@ -73,4 +78,37 @@ func ingressPolicies(policies []networkingv1.NetworkPolicy, pods []corev1.Pod) m
 		}
 	}
 	return byPod
+}
+
+// enableCommand returns the command that undoes the annotation which drains or disables the first
+// real server, or "" if the user can read no such annotation.
+func enableCommand(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualServer, servers []live.Server) string {
+	i := slices.IndexFunc(servers, func(s live.Server) bool { return s.Kind == live.RealServer })
+	if i < 0 {
+		return ""
+	}
+	server := &servers[i]
+	enable := "kubectl lvs enable -n " + vs.Namespace
+	for _, text := range strings.Split(vs.Annotations[v1alpha1.AnnotationDrainedServers], ",") {
+		if addr, _ := netip.ParseAddr(strings.TrimSpace(text)); addr == server.Address.Addr() {
+			return enable + " --virtualserver " + vs.Name + " " + addr.String()
+		}
+	}
+	var pod corev1.Pod
+	if server.Pod == "" || api.Get(ctx, client.ObjectKey{Namespace: vs.Namespace, Name: server.Pod}, &pod) != nil {
+		return ""
+	}
+	if isDrained(&pod) {
+		return enable + " pod/" + pod.Name
+	}
+	var node corev1.Node
+	if api.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &node) == nil && isDrained(&node) {
+		return enable + " node/" + node.Name
+	}
+	return ""
+}
+
+func isDrained(object client.Object) bool {
+	state := v1alpha1.RealServerState(object.GetAnnotations()[v1alpha1.AnnotationState])
+	return state == v1alpha1.RealServerDrained || state == v1alpha1.RealServerDisabled
 }

@@ -27,7 +27,7 @@ func (w *world) wantProblem(t *testing.T, cause, advice string) {
 }
 
 func TestDelegatedLocalServiceFailsAlthoughProbesPass(t *testing.T) {
-	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}}
 	service.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAddressReady, Status: "False", Reason: "TrafficPolicyLocal"}}
 	w := newWorld()
 	w.Reader = fake.NewClientBuilder().WithObjects(service).Build()

@@ -14,7 +14,7 @@ import (
 
 const suppressARP = "sysctl -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2"
 
-// exclusions are the reasons that can start the explanation of a server's state.
+// exclusions are the causes for which a server gets no connections.
 var exclusions = []string{
 	v1alpha1.ReasonNotPrepared, v1alpha1.ReasonOwnNetworkStack, v1alpha1.ReasonNotAdjacent, v1alpha1.ReasonServicePortMismatch,
 	v1alpha1.ReasonPodNotUsable, v1alpha1.ReasonRealServerNotAllowed, v1alpha1.ReasonRealServerIsDirector, v1alpha1.ReasonTooLarge,
@@ -54,7 +54,7 @@ func describeServers(servers []live.Server) (details []string) {
 		text := fmt.Sprintf("%s is %s: %s", nameOf(server), server.State, server.Reason)
 		for _, check := range server.Checks {
 			switch {
-			case strings.Contains(server.Reason, fmt.Sprintf("check %q", check.Name)):
+			case check.Error != "" && strings.Contains(server.Reason, check.Error): // The text has it already.
 			case check.Error != "":
 				text += fmt.Sprintf("; check %q: %s", check.Name, check.Error)
 			default:
@@ -76,7 +76,7 @@ func (e *evidence) noServer(all []live.Server) finding {
 		return f.fix(sectionNotReady, "Start the pods, or correct podSelector or realServers", "%s", e.kubectl("edit"))
 	}
 	for _, server := range all {
-		if reason, _, _ := strings.Cut(server.Reason, ":"); slices.Contains(exclusions, reason) {
+		if reason := causeOf(&server); slices.Contains(exclusions, reason) {
 			return e.remedy(failure(reason, "no real server is usable"))
 		}
 	}
@@ -93,22 +93,8 @@ func (e *evidence) noServer(all []live.Server) finding {
 	if first(v1alpha1.ObservedUnknown) >= 0 || first(v1alpha1.ObservedUp) >= 0 {
 		return found(Unknown, "the real servers are not in service yet")
 	}
-	return failure(CauseAllDrained, "all real servers are drained, disabled or terminating").fix(sectionNotReady, "Enable one", "%s", e.enableCommand(&all[0]))
-}
-
-// enableCommand undoes the setting that a server's reason names.
-func (e *evidence) enableCommand(server *live.Server) string {
-	enable := "kubectl lvs enable -n " + e.vs.Namespace
-	switch node := e.state.NodeOf(cmp.Or(server.Via, server.Address.Addr())); {
-	case !strings.Contains(server.Reason, "annotation"):
-		return e.kubectl("edit")
-	case node != nil && strings.HasSuffix(server.Reason, "node "+node.Name):
-		return enable + " node/" + node.Name
-	case server.Pod != "" && e.vs.Annotations[v1alpha1.AnnotationDrainedServers] == "":
-		return enable + " pod/" + server.Pod
-	default:
-		return enable + " --virtualserver " + e.vs.Name + " " + server.Address.Addr().String()
-	}
+	return failure(CauseAllDrained, "all real servers are drained, disabled or terminating").
+		fix(sectionNotReady, "Enable one", "%s", cmp.Or(e.objects.enable, e.kubectl("edit")))
 }
 
 func (e *evidence) proxied() finding {

@@ -46,7 +46,7 @@ type Config struct {
 }
 
 // failures holds the broken destinations of one VIP.
-type failures map[netstate.DestinationKey]conditions.Failure
+type failures map[netstate.DestinationKey]conditions.NATFailure
 
 // Checker watches the NAT services of a director. Annotate may be called at any time.
 type Checker struct {
@@ -99,9 +99,10 @@ func (c *Checker) poll(ctx context.Context) {
 		for _, key := range servers {
 			seen[key] = c.history[key].next(statistics[key.Service].Destinations[netip.AddrPortFrom(key.Addr, key.Port)], time.Now())
 			if ftp, _ := desired.State.ServiceAt(desired.Key, netstate.TCP, ftpPort); ftp == key.Service && hasFTPHelper() {
-				broken[key] = conditions.Failure{
+				broken[key] = conditions.NATFailure{
 					Reason:  v1alpha1.ReasonFTPHelperLoaded,
 					Message: fmt.Sprintf("the module ip_vs_ftp on node %s drops the reply to PASV; unload it: modprobe -r ip_vs_ftp", c.cfg.Node),
+					Command: "modprobe -r ip_vs_ftp",
 				}
 			} else if seen[key].silent(desired.Policy(key.Service).SeveralPorts) {
 				broken[key] = c.explain(ctx, key, desired.State.Masquerades(key.Service), plans)
@@ -126,16 +127,17 @@ func (c *Checker) publish(results map[netstate.Key]failures) {
 }
 
 // explain names the chain that drops a server's replies, or else the gateway that it must use.
-func (c *Checker) explain(ctx context.Context, key netstate.DestinationKey, masqueraded bool, plans []plan.Desired) conditions.Failure {
+func (c *Checker) explain(ctx context.Context, key netstate.DestinationKey, masqueraded bool, plans []plan.Desired) conditions.NATFailure {
 	reach, _ := c.cfg.Reach(key.Addr)
 	reply := firewall.Packet{
 		Reply: true, Interface: reach.Link, Source: key.Addr, VIP: key.Service.Key.Addr, Protocol: netstate.TCP, Port: key.Port, Tracked: masqueraded,
 	}
 	// Without a readable firewall, the gateway is still the likeliest cause.
 	if chains, _ := firewall.Find(ctx, reply); len(chains) > 0 && !chains[0].Legacy && !c.othersReply(key, reach.Link) {
-		return conditions.Failure{
+		return conditions.NATFailure{
 			Reason:  v1alpha1.ReasonRepliesDropped,
 			Message: fmt.Sprintf("%s on node %s drops replies; %s", chains[0], c.cfg.Node, chains[0].Advice(reply)),
+			Command: chains[0].Command(reply),
 		}
 	}
 	advice := "check the server and its firewall"
@@ -144,7 +146,7 @@ func (c *Checker) explain(ctx context.Context, key netstate.DestinationKey, masq
 			advice = "its gateway to the clients must be " + desired.Gateway.Addr().String()
 		}
 	}
-	return conditions.Failure{
+	return conditions.NATFailure{
 		Reason: v1alpha1.ReasonNoReply, Message: fmt.Sprintf("%s receives connections, but no reply passes through the director; %s", key.Addr, advice),
 	}
 }

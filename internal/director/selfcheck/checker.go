@@ -195,7 +195,12 @@ func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKe
 	first := map[netstate.ServiceKey]*live.Chain{}
 	for i, chains := range all {
 		if len(chains) > 0 {
-			first[services[i]] = &live.Chain{Name: chains[0].String(), Advice: chains[0].Advice(packets[i]), Unreadable: chains[0].Legacy}
+			first[services[i]] = &live.Chain{
+				Name:       chains[0].String(),
+				Advice:     chains[0].Advice(packets[i]),
+				Command:    chains[0].Command(packets[i]),
+				Unreadable: chains[0].Legacy,
+			}
 		}
 	}
 	return first, err

@@ -20,10 +20,14 @@ func (c Chain) Advice(p Packet) string {
 	if p.Reply {
 		return "allow them: " + c.replyCommand(p)
 	}
-	return fmt.Sprintf("allow traffic to the VIPs on interface %s: %s", p.Interface, c.command(p))
+	return fmt.Sprintf("allow traffic to the VIPs on interface %s: %s", p.Interface, c.Command(p))
 }
 
-func (c Chain) command(p Packet) string {
+// Command returns the command of Advice.
+func (c Chain) Command(p Packet) string {
+	if p.Reply {
+		return c.replyCommand(p)
+	}
 	ip, iptables, family := "ip", "iptables", "ipv4"
 	if p.VIP.Is6() {
 		ip, iptables, family = "ip6", "ip6tables", "ipv6"

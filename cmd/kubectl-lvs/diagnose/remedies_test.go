@@ -1,0 +1,114 @@
+package diagnose
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// remedies has the command for each case of TestRun that finds a problem.
+var remedies = map[string]string{
+	"the status alone shows a fault":    "kubectl -n shop edit virtualserver web",
+	"the status alone shows a conflict": "ip address flush to 192.0.2.1",
+	"no director announces":             "kubectl describe directors",
+	"no director runs":                  "kubectl -n lvs describe daemonsets,pods -l app.kubernetes.io/component=director",
+	"the standby gets no ARP reply":     "kubectl lvs handover a",
+	"a broken server is not a firewall": suppressARP + " && ip address add 192.0.2.1/32 dev lo",
+	"packets vanish on the director":    "nft list ruleset",
+	"a server routes the VIP back":      suppressARP + " && ip address add 192.0.2.1/32 dev lo",
+	"NAT with a wrong gateway":          "ip route replace default via GATEWAY",
+	"NAT to a closed port":              "kubectl lvs drain -n shop --virtualserver web 192.0.2.9",
+	"a tunnel without an end":           "realserver run --vip 192.0.2.1 --tunnel --tunnel-from DIRECTORS",
+	"a secondary link is down":          "kubectl describe directors",
+	"kube-proxy refuses":                "kubectl -n shop describe service web",
+}
+
+// drainedObject is an API server on which the pod or node of this name has the state annotation.
+type drainedObject struct {
+	client.Reader
+	name string
+}
+
+func (d drainedObject) Get(_ context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption) error {
+	into.SetName(key.Name)
+	if pod, ok := into.(*corev1.Pod); ok {
+		pod.Spec.NodeName = "worker"
+	}
+	if key.Name == d.name {
+		into.SetAnnotations(map[string]string{v1alpha1.AnnotationState: "Drained"})
+	}
+	return nil
+}
+
+func drain(object string) func(*world, *live.Server) {
+	return func(w *world, server *live.Server) {
+		w.Reader = drainedObject{name: object}
+		server.Pod = "web-1"
+		server.State = string(v1alpha1.ObservedDraining)
+		server.Weight = 0
+	}
+}
+
+func TestRemediesDoNotDependOnMessages(t *testing.T) {
+	const reworded = "an annotation: on node x; reworded: entirely"
+	for name, tc := range map[string]struct {
+		change         func(*world, *live.Server)
+		cause, command string
+	}{
+		"drained by the spec": {drain(""), CauseAllDrained, "kubectl -n shop edit virtualserver web"},
+		"drained pod":         {drain("web-1"), CauseAllDrained, "kubectl lvs enable -n shop pod/web-1"},
+		"drained node":        {drain("worker"), CauseAllDrained, "kubectl lvs enable -n shop node/worker"},
+		"drained address": {func(w *world, server *live.Server) {
+			drain("")(w, server)
+			w.vs.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: "192.0.2.90, 192.0.2.9"}
+		}, CauseAllDrained, "kubectl lvs enable -n shop --virtualserver web 192.0.2.9"},
+		"dropped replies": {func(w *world, server *live.Server) {
+			w.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
+			server.Cause = v1alpha1.ReasonRepliesDropped
+			server.Command = "ufw route allow"
+		}, "RepliesDropped", "ufw route allow"},
+		"dropped replies in 0.3.0": {func(w *world, server *live.Server) {
+			w.vs.Spec.ForwardingMethod = v1alpha1.ForwardingMethodNAT
+			server.Reason = "RepliesDropped: chain x on node a drops replies; allow them: ufw route allow"
+		}, "RepliesDropped", "ufw route allow"},
+		"firewall": {func(w *world, _ *live.Server) {
+			w.probes["b"].Through = live.Silent
+			w.probes["a"].Firewall = &live.Chain{Advice: reworded, Command: "ufw allow"}
+		}, "DroppedBeforeIPVS", "ufw allow"},
+		"firewall in 0.3.0": {func(w *world, _ *live.Server) {
+			w.probes["b"].Through = live.Silent
+			w.probes["a"].Firewall = &live.Chain{Advice: "allow traffic to the VIPs on interface eth0: ufw allow"}
+		}, "DroppedBeforeIPVS", "ufw allow"},
+		"forwarding": {func(w *world, _ *live.Server) {
+			w.vs.Status.Conditions[1] = metav1.Condition{Type: "Programmed", Status: "False", Reason: "ForwardingDisabled", Message: reworded}
+			w.state.Directors[0].Status.SecondaryInterfaces = []v1alpha1.SecondaryInterface{{Name: "eth2", Addresses: []string{"192.0.2.2/24"}}}
+		}, "ForwardingDisabled", "sysctl -w net/ipv4/conf/eth2/forwarding=1"},
+		"conflict": {func(w *world, _ *live.Server) {
+			clear(w.ports)
+			status := &w.state.Directors[0].Status
+			status.Conditions[0] = metav1.Condition{Type: "AddressConflict", Reason: "AddressClaimed", Message: reworded}
+			status.ConflictingAddresses = []string{"192.0.2.1"}
+		}, CauseAddressConflict, "ip address flush to 192.0.2.1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld()
+			server := &w.ports["a"].Servers[0]
+			server.Reason = reworded
+			tc.change(w, server)
+			report, err := Run(t.Context(), w, &w.state, Query{Target: live.Target{VIP: netip.MustParseAddr("192.0.2.1")}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := report.Paths[0].Problem; got == nil || got.Cause != tc.cause || got.Command != tc.command {
+				t.Errorf("problem = %+v, want %s and %q", got, tc.cause, tc.command)
+			}
+		})
+	}
+}
