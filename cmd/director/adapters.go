@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
+	"github.com/lvs-operator/lvs-operator/internal/director/report"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -117,11 +118,11 @@ func (p forwarder) Report(probe health.Probe) health.Report {
 func (p forwarder) Address(addr netip.Addr) conditions.Address {
 	outcome, _ := p.c.director.Plans.Outcome(netstate.Key{Addr: addr})
 	address := conditions.Address{
-		Programmed: outcome.Programmed, Failure: failureOf(outcome.Err), State: outcome.State, Draining: outcome.Draining, Ejected: outcome.Ejected,
+		Programmed: outcome.Programmed, Failure: report.Failure(outcome.Err), State: outcome.State, Draining: outcome.Draining, Ejected: outcome.Ejected,
 		QuorumLost: outcome.QuorumLost, Overruled: outcome.Overruled, Group: p.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
 	}
 	for service, err := range outcome.ServiceErrors {
-		address.Refused[service] = failureOf(err)
+		address.Refused[service] = report.Failure(err)
 	}
 	for service, why := range p.c.director.Dropped(addr) {
 		if address.Dropped == nil {

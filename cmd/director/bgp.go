@@ -8,11 +8,8 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
-	"github.com/lvs-operator/lvs-operator/internal/conditions"
-	"github.com/lvs-operator/lvs-operator/internal/director"
+	"github.com/lvs-operator/lvs-operator/internal/director/report"
 )
-
-var bgpFamilies = map[v1alpha1.BGPFamily]bgp.Families{v1alpha1.BGPFamilyIPv4: bgp.IPv4, v1alpha1.BGPFamilyIPv6: bgp.IPv6}
 
 // bgpOf returns the BGP settings for a node, or nil. The API server has validated and defaulted the
 // spec. An invalid selector matches nothing.
@@ -48,38 +45,10 @@ func bgpPeerOf(spec *v1alpha1.BGPPeer) bgp.Peer {
 	peer.Address, _ = netip.ParseAddr(string(spec.Address))
 	peer.SourceNetwork, _ = netip.ParsePrefix(spec.SourceNetwork)
 	for _, family := range spec.Families {
-		peer.Families |= bgpFamilies[family]
+		peer.Families |= report.BGPFamilies[family]
 	}
 	if spec.BFD != nil {
 		peer.BFDInterval, peer.BFDMultiplier = spec.BFD.Interval.Duration, uint8(spec.BFD.Multiplier)
 	}
 	return peer
-}
-
-// routingOf converts the state of BGP, or returns nil if the pool does not use it.
-func routingOf(s director.Status) *conditions.Routing {
-	if !s.Routes.Enabled {
-		return nil
-	}
-	routing := &conditions.Routing{Started: s.Routes.Started, Handicap: s.Routes.Handicap, RemoteLeader: s.Routes.RemoteLeader, Differing: s.DifferingTables}
-	for _, peer := range s.Routes.Peers {
-		status := v1alpha1.BGPPeerStatus{
-			Name: peer.Name, State: v1alpha1.BGPConnecting, Since: timeOf(peer.Since), BFD: string(peer.BFD), Routes: int32(peer.Routes), LastError: peer.LastError,
-		}
-		if peer.Address.IsValid() {
-			status.Address = peer.Address.String()
-		}
-		if peer.Idle {
-			status.State = v1alpha1.BGPIdle
-		} else if peer.Established {
-			status.State = v1alpha1.BGPEstablished
-		}
-		for _, family := range []v1alpha1.BGPFamily{v1alpha1.BGPFamilyIPv4, v1alpha1.BGPFamilyIPv6} {
-			if peer.Families.Has(bgpFamilies[family]) {
-				status.Families = append(status.Families, family)
-			}
-		}
-		routing.Peers = append(routing.Peers, status)
-	}
-	return routing
 }

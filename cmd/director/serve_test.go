@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -12,17 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/google/go-cmp/cmp"
-
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
-	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
-	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // nodeKernel is a kernel that the test never calls.
@@ -56,58 +47,6 @@ func TestHealthEndpoints(t *testing.T) {
 				t.Errorf("%d %q", recorder.Code, recorder.Body.String())
 			}
 		})
-	}
-}
-
-func TestFailureReasons(t *testing.T) {
-	for name, tc := range map[string]struct {
-		err  error
-		want string
-	}{
-		"none":          {nil, ""},
-		"not known yet": {state.ErrPending, ""},
-		"not confirmed": {programmer.ErrUnconfirmed, ""},
-		"no IPVS":       {fmt.Errorf("preparing the node: %w", ipvs.ErrNoIPVS), v1alpha1.ReasonIPVSUnavailable},
-		"no scheduler":  {fmt.Errorf("adding: %w", ipvs.SchedulerUnavailable{Name: "mh"}), v1alpha1.ReasonSchedulerUnavailable},
-		"kube-proxy":    {uplink.ErrNeedsGuard, v1alpha1.ReasonGuardDisabled},
-		"anything else": {errors.New("no space left"), v1alpha1.ReasonKernelError},
-	} {
-		t.Run(name, func(t *testing.T) {
-			got := failureOf(tc.err)
-			if got.Reason != tc.want || (got == conditions.Failure{}) != (tc.want == "") {
-				t.Errorf("failure = %+v", got)
-			}
-		})
-	}
-	lacking := lackingOf([]programmer.Failure{
-		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}, Err: errors.New("no space left")},
-		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: ipvs.SchedulerUnavailable{Name: "mh"}},
-	})
-	want := conditions.Failure{Reason: v1alpha1.ReasonSchedulerUnavailable, Message: `192.0.2.2: the kernel has no scheduler "mh" (module ip_vs_mh)`}
-	if diff := cmp.Diff(want, lacking); diff != "" {
-		t.Errorf("lacking (-want +got):\n%s", diff)
-	}
-}
-
-func TestRefusedVIPsAreSummarized(t *testing.T) {
-	want := conditions.Failure{Reason: v1alpha1.ReasonKernelError, Message: "2 VIPs; 192.0.2.1: no space left"}
-	got := refusedOf([]programmer.Failure{
-		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}, Err: errors.New("no space left")},
-		{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}, Err: ipvs.SchedulerUnavailable{Name: "mh"}},
-	})
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("refused (-want +got):\n%s", diff)
-	}
-	if none := refusedOf(nil); none != (conditions.Failure{}) {
-		t.Errorf("refused = %+v, want none", none)
-	}
-}
-
-func TestOutcomeCarriesRolePending(t *testing.T) {
-	for _, pending := range []bool{true, false} {
-		if got := outcomeOf(director.Status{RolePending: pending}).RolePending; got != pending {
-			t.Errorf("pending: %t, want %t", got, pending)
-		}
 	}
 }
 

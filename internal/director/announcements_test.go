@@ -1,12 +1,11 @@
 package director
 
 import (
-	"slices"
+	"maps"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
@@ -86,7 +85,7 @@ func TestStandbyReportsMissingAnnouncements(t *testing.T) {
 			renew(l)
 			advance(time.Second)
 		}
-		if got, want := p.Status().Unseen, []l2.Unseen{{Node: "lb-2"}}; !slices.Equal(got, want) {
+		if got, want := p.Status().Unseen, map[int32]string{0: "lb-2"}; !maps.Equal(got, want) {
 			t.Errorf("unseen = %v, want %v", got, want)
 		}
 		changes := p.changes()

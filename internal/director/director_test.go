@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -55,7 +56,7 @@ func TestLoneDirectorAnnouncesAndKernelAnswers(t *testing.T) {
 			t.Errorf("not ready: %v", err)
 		}
 		status := p.Status()
-		if !status.KernelAnswers || !status.Programmed || status.VIPs != 1 || status.Address != netip.MustParseAddr("192.168.11.11") {
+		if !p.kernelAnswers() || !status.Programmed || status.Counts.VirtualIPs != 1 || status.Address != netip.MustParseAddr("192.168.11.11") {
 			t.Errorf("status = %+v", status)
 		}
 		// The VIP is on the interface now, but must not count as a node address.
@@ -128,7 +129,7 @@ func TestAPIServerOutageDropsNothing(t *testing.T) {
 				t.Fatal("the director stopped")
 			}
 		}
-		if p.Status().APIReachable {
+		if p.Status().API == conditions.APIReachable {
 			t.Error("the API server counts as reachable")
 		}
 		// Drift is still repaired.
@@ -177,7 +178,7 @@ func TestStandbyIsProgrammedSilentAndTakesOver(t *testing.T) {
 			t.Fatal("two directors announce")
 		}
 		expect(t, second.node.fake, desired(vip1, rs1, rs2).State)
-		if w := second.Status().Waiting; w.For != WaitingForPeer || !strings.Contains(w.Message, "lb-1") {
+		if w := second.waiting(); w.For != WaitingForPeer || !strings.Contains(w.Message, "lb-1") {
 			t.Errorf("waiting = %+v", w)
 		}
 		if err := second.Ready(); err != nil {
@@ -191,7 +192,7 @@ func TestStandbyIsProgrammedSilentAndTakesOver(t *testing.T) {
 		if !second.leads(0) || !second.Announces(vip1.Addr) || l.holder() != "lb-2" {
 			t.Errorf("no takeover: %+v", second.Status())
 		}
-		if last := second.Status().Last; last == nil || !last.Active {
+		if last := second.Status().LastTransition; last == nil || !strings.HasPrefix(last.Reason, "Active") {
 			t.Errorf("last transition = %+v", last)
 		}
 		role := second.Role(0)
@@ -296,7 +297,7 @@ func TestNodeJoinsOnceIPVSIsLoaded(t *testing.T) {
 		p.plan(vip1)
 		advance(time.Minute)
 		status := p.Status()
-		if status.Err == nil || status.Facts.IPVS || status.Announcing || p.Ready() == nil || p.Alive() != nil {
+		if status.Failure.Reason == "" || status.IPVS == conditions.IPVSAvailable || len(status.Groups) > 0 || p.Ready() == nil || p.Alive() != nil {
 			t.Errorf("status = %+v, ready: %v, alive: %v", status, p.Ready(), p.Alive())
 		}
 		n.setIPVS(true)
@@ -343,7 +344,7 @@ func TestCandidacyPreconditions(t *testing.T) {
 		want := func(wait Wait) {
 			t.Helper()
 			advance(time.Second)
-			if got := p.Status().Waiting; got.For != wait {
+			if got := p.waiting(); got.For != wait {
 				t.Errorf("waiting for %d (%s), want %d", got.For, got.Message, wait)
 			}
 		}
@@ -385,13 +386,13 @@ func TestDeadDirectorsKernelIsOverriddenAndReported(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
 		dead := peers.Peer{Node: "lb-2", MAC: macOf2.String()}
 		p.node.setOwners(vip1.Addr, macOf2)
-		claim := func() (conflicts []l2.Conflict, repeats int) {
+		claim := func() (conflicts []conditions.Conflict, repeats int) {
 			p.receive(announce.Claim{VIP: vip1.Addr, MAC: macOf2})
 			return p.Status().Conflicts, len(p.spy.repeats())
 		}
 		p.SetPeers(peers.Rank{}, []peers.Peer{dead})
 		claim()
-		if got, repeats := claim(); len(got) != 1 || got[0] != (l2.Conflict{VIP: vip1.Addr, MAC: macOf2, Peer: "lb-2"}) || repeats != 1 {
+		if got, repeats := claim(); len(got) != 1 || got[0] != (conditions.Conflict{Addr: vip1.Addr, MAC: macOf2.String(), Peer: "lb-2"}) || repeats != 1 {
 			t.Errorf("conflicts = %+v with %d repeats, want 1", got, repeats)
 		}
 		advance(time.Second)

@@ -311,7 +311,7 @@ func TestPeerThatGossipsCandidacyCounts(t *testing.T) {
 		} {
 			w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{tc.member}} })
 			advance(2 * evaluateInterval)
-			if answers := p.Status().KernelAnswers; answers != tc.alone {
+			if answers := p.kernelAnswers(); answers != tc.alone {
 				t.Errorf("%s: the kernel answers: %t, want %t", tc.name, answers, tc.alone)
 			}
 			if n := len(p.current().peerSet().Electorate()); (n == 0) != tc.alone {

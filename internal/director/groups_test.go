@@ -96,11 +96,11 @@ func TestGroupsMoveIndependently(t *testing.T) {
 			t.Errorf("announcers (-want +got):\n%s", diff)
 		}
 		one, two := m.up["lb-1"].Status(), m.up["lb-2"].Status()
-		if len(one.Active) != 2 || one.Groups != 3 || len(two.Active) != 1 || two.Active[0].Group != 1 || two.Active[0].Epoch != 2 {
-			t.Errorf("lb-1 reports %+v of %d, lb-2 %+v", one.Active, one.Groups, two.Active)
+		if len(one.Groups) != 2 || one.TotalGroups != 3 || len(two.Groups) != 1 || two.Groups[0].Group != 1 || two.Groups[0].Epoch != 2 {
+			t.Errorf("lb-1 reports %+v of %d, lb-2 %+v", one.Groups, one.TotalGroups, two.Groups)
 		}
-		if one.Last == nil || one.Last.Group != 1 || one.Last.Active || len(one.Transitions) != 3 {
-			t.Errorf("lb-1's last transition is %+v of %+v", one.Last, one.Transitions)
+		if one.LastTransition == nil || !strings.HasPrefix(one.LastTransition.Reason, "Standby for group 1") || len(one.Transitions) != 3 {
+			t.Errorf("lb-1's last transition is %+v of %+v", one.LastTransition, one.Transitions)
 		}
 		for number, want := range []string{"lb-1", "lb-2", "lb-1"} {
 			for name, p := range m.up {
@@ -153,8 +153,8 @@ func TestPoolRecreatedWithOtherGroupCount(t *testing.T) {
 		advance(time.Second)
 		p.plan(m.vips...)
 		advance(5 * time.Second)
-		if got := m.announcers(); !slices.Equal(got, []string{"lb-1", "lb-1"}) || p.Status().Groups != 2 {
-			t.Errorf("%d groups, announcers = %q", p.Status().Groups, got)
+		if got := m.announcers(); !slices.Equal(got, []string{"lb-1", "lb-1"}) || p.Status().TotalGroups != 2 {
+			t.Errorf("%d groups, announcers = %q", p.Status().TotalGroups, got)
 		}
 		if got := m.leases.holders(3); !slices.Equal(got, []string{"lb-1", "lb-1", ""}) {
 			t.Errorf("holders = %q, want the third Lease released", got)
@@ -207,7 +207,7 @@ func TestClaimAffectsOnlyItsGroup(t *testing.T) {
 		advance(5 * time.Second)
 		p := m.up["lb-1"]
 		p.receive(announce.Claim{VIP: m.vips[2].Addr, MAC: rogue})
-		if got := p.Status().Conflicts; len(got) != 1 || got[0].VIP != m.vips[2].Addr {
+		if got := p.Status().Conflicts; len(got) != 1 || got[0].Addr != m.vips[2].Addr {
 			t.Errorf("conflicts = %+v", got)
 		}
 		// Without the API server, a peer's frames are the only evidence.
@@ -304,7 +304,7 @@ func TestImpairedDirectorRequestsNoGroup(t *testing.T) {
 		m := rejectingGroup1(t, 2)
 		impaired := func(group int) bool {
 			p := m.up["lb-1"]
-			return roles.Fitness{Rejected: p.Status().PersistentFailures}.Impairs(p.current().env.View(), group)
+			return roles.Fitness{Rejected: p.rejected()}.Impairs(p.current().env.View(), group)
 		}
 		advance(2 * programmer.AuditInterval)
 		if got := m.announcers(); !slices.Equal(got, []string{"lb-1", "lb-2"}) || impaired(0) {

@@ -33,11 +33,11 @@ func TestDirectorHandsOverWhenKernelRejectsVIP(t *testing.T) {
 		first.plan(vip1, vip2)
 		second.plan(vip1, vip2)
 		advance(2 * time.Second)
-		if refused := first.Status().PersistentFailures; len(refused) > 0 || l.holder() != "lb-1" {
+		if refused := first.rejected(); len(refused) > 0 || l.holder() != "lb-1" {
 			t.Errorf("refused %v too early, holder %q", refused, l.holder())
 		}
 		advance(10 * time.Second)
-		if refused := first.Status().PersistentFailures; len(refused) != 1 || refused[0].Key != vip2 {
+		if refused := first.rejected(); len(refused) != 1 || refused[0].Key != vip2 {
 			t.Errorf("refused = %v", refused)
 		}
 		if l.holder() != "lb-2" || !second.Announces(vip2.Addr) || first.leads(0) {
@@ -50,7 +50,7 @@ func TestDirectorHandsOverWhenKernelRejectsVIP(t *testing.T) {
 		advance(11 * time.Second)
 		second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true, Candidate: true}})
 		advance(time.Minute)
-		if refused := first.Status().PersistentFailures; len(refused) > 0 || l.holder() != "lb-2" {
+		if refused := first.rejected(); len(refused) > 0 || l.holder() != "lb-2" {
 			t.Errorf("refused %v after the fix, holder %q", refused, l.holder())
 		}
 	})
@@ -70,8 +70,8 @@ func TestUnfitNodeStopsKernelAnswers(t *testing.T) {
 		}
 		p.node.setIPVS(false)
 		advance(programmer.AuditInterval + time.Second)
-		if p.Status().Err == nil || !answers() {
-			t.Fatalf("alone: kernel answers: %t, error: %v", answers(), p.Status().Err)
+		if p.view().Host.Err == nil || !answers() {
+			t.Fatalf("alone: kernel answers: %t, error: %v", answers(), p.view().Host.Err)
 		}
 		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true}})
 		if advance(2 * time.Second); answers() {
@@ -92,7 +92,7 @@ func TestEquallyImpairedDirectorsMoveNothing(t *testing.T) {
 		first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true, Impaired: true}})
 		second.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-1", Live: true, Candidate: true, Impaired: true}})
 		advance(time.Minute)
-		if l.holder() != "lb-1" || len(first.Status().PersistentFailures) != 1 || len(second.Status().PersistentFailures) != 1 {
+		if l.holder() != "lb-1" || len(first.rejected()) != 1 || len(second.rejected()) != 1 {
 			t.Errorf("holder %q", l.holder())
 		}
 		// The peer recovers first, which triggers an immediate retry here.
@@ -101,8 +101,8 @@ func TestEquallyImpairedDirectorsMoveNothing(t *testing.T) {
 		}
 		first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true}})
 		advance(time.Second)
-		if len(first.Status().PersistentFailures) > 0 || l.holder() != "lb-1" {
-			t.Errorf("holder %q, refused %v", l.holder(), first.Status().PersistentFailures)
+		if len(first.rejected()) > 0 || l.holder() != "lb-1" {
+			t.Errorf("holder %q, refused %v", l.holder(), first.rejected())
 		}
 	})
 }

@@ -32,9 +32,9 @@ func TestEndOfKernelAnswersIsReportedImmediately(t *testing.T) {
 		advance(10 * busyFor)
 		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true}})
 		advance(busyFor - time.Second)
-		before, answered := p.changes(), p.Status().KernelAnswers
+		before, answered := p.changes(), p.kernelAnswers()
 		advance(2 * time.Second)
-		if answers := p.Status().KernelAnswers; !answered || answers || p.changes() == before {
+		if answers := p.kernelAnswers(); !answered || answers || p.changes() == before {
 			t.Errorf("kernel answers before: %t, after: %t, with %d status changes", answered, answers, p.changes()-before)
 		}
 	})

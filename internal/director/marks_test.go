@@ -146,7 +146,7 @@ func TestCandidacyWaitsForPeerGuards(t *testing.T) {
 			t.Helper()
 			w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{m}} })
 			advance(2 * evaluateInterval)
-			got := p.Status().Waiting
+			got := p.waiting()
 			if got.For != want || (want == WaitingForPeerGuard) != strings.Contains(got.Message, "lb-2") {
 				t.Errorf("%s: waiting for %d (%s), want %d", when, got.For, got.Message, want)
 			}

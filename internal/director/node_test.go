@@ -21,7 +21,7 @@ func TestLeaderHandsOverWhenInterfaceIsDeleted(t *testing.T) {
 		if first.leads(0) || !second.leads(0) || l.holder() != "lb-2" {
 			t.Errorf("holder %q; lb-1 active: %t, lb-2: %t", l.holder(), first.leads(0), second.leads(0))
 		}
-		if got, want := first.Status().Waiting, (Waiting{WaitingForLink, "interface eth0 is down"}); got != want {
+		if got, want := first.waiting(), (Waiting{WaitingForLink, "interface eth0 is down"}); got != want {
 			t.Errorf("waiting = %+v, want %+v", got, want)
 		}
 	})
@@ -72,7 +72,7 @@ func TestSinglePrepareFailureMovesNothing(t *testing.T) {
 					})
 					for range 2 * int((programmer.AuditInterval+uplink.QuickRetryInterval)/time.Second) {
 						advance(500 * time.Millisecond)
-						if err := first.Status().Err; err != nil && (left > 0 || failures == 1) {
+						if err := first.view().Host.Err; err != nil && (left > 0 || failures == 1) {
 							t.Fatalf("after one failure: %v", err)
 						}
 					}
@@ -80,8 +80,8 @@ func TestSinglePrepareFailureMovesNothing(t *testing.T) {
 					if left > 0 || l.holder() != holder {
 						t.Errorf("holder %q, want %q; %d failures did not happen", l.holder(), holder, left)
 					}
-					if advance(uplink.RetryInterval); first.Status().Err != nil || time.Since(failed) > programmer.AuditInterval {
-						t.Errorf("%s after the last failure: %v", time.Since(failed), first.Status().Err)
+					if advance(uplink.RetryInterval); first.view().Host.Err != nil || time.Since(failed) > programmer.AuditInterval {
+						t.Errorf("%s after the last failure: %v", time.Since(failed), first.view().Host.Err)
 					}
 				})
 			})

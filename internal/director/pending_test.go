@@ -20,7 +20,7 @@ func watchRole(p *process, over time.Duration) (pending, standby time.Duration) 
 		switch status := p.Status(); {
 		case status.RolePending:
 			pending += time.Millisecond
-		case !status.Announcing:
+		case len(status.Groups) == 0:
 			standby += time.Millisecond
 		}
 	}

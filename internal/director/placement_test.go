@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
@@ -95,7 +96,7 @@ func TestFailedSecondaryLinkHandsOver(t *testing.T) {
 			advance(200 * time.Millisecond)
 			first.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true, Impaired: tc.peerToo}})
 			advance(300 * time.Millisecond)
-			if status := first.Status(); l.holder() != tc.want || status.Fault.Kind != state.Down || status.Waiting != (Waiting{}) {
+			if status := first.Status(); l.holder() != tc.want || status.Interfaces.Failure.Reason != v1alpha1.ReasonLinkDown || status.Waiting.Reason != "" {
 				t.Errorf("%s: holder %q, want %s and a candidate with a fault: %+v", name, l.holder(), tc.want, status)
 			}
 		})
@@ -127,10 +128,10 @@ func TestNetworkThatOnlyPeerHasIsFaultOnceUsed(t *testing.T) {
 		back := peers.Interface{MAC: macOf3.String(), Addresses: backLink(true).Addresses}
 		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, MAC: macOf2.String(), Secondary: []peers.Interface{back}}})
 		advance(time.Second)
-		unused := p.Status().Fault
+		unused := p.view().WorstFault()
 		p.joinWithGateway()
 		advance(time.Second)
-		if used := p.Status().Fault; unused.Kind != state.NoFault || used.Kind != state.Down {
+		if used := p.view().WorstFault(); unused.Kind != state.NoFault || used.Kind != state.Down {
 			t.Errorf("fault %+v without the gateway, and %+v with it", unused, used)
 		}
 		p.node.mu.Lock()

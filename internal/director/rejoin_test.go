@@ -58,7 +58,7 @@ func (r *rejoined) expectWaiting(t *testing.T, gossiping bool) {
 		}
 		advance(time.Second)
 	}
-	if got := r.Status().Waiting; got != (Waiting{WaitingForPeer, "the kernel of lb-2 still answers for the VIPs"}) || r.leads(0) {
+	if got := r.waiting(); got != (Waiting{WaitingForPeer, "the kernel of lb-2 still answers for the VIPs"}) || r.leads(0) {
 		t.Fatalf("waiting = %+v, active: %t", got, r.leads(0))
 	}
 }
@@ -121,10 +121,10 @@ func TestDirectorReplacesDeadPeerThatGossipNeverReached(t *testing.T) {
 		r.expectWaiting(t, false)
 		advance(state.DefaultLeaseDuration + time.Second)
 		if !r.leads(0) || r.leases.holder() != "lb-1" {
-			t.Fatalf("holder %q, waiting = %+v", r.leases.holder(), r.Status().Waiting)
+			t.Fatalf("holder %q, waiting = %+v", r.leases.holder(), r.waiting())
 		}
-		if advance(10 * time.Second); r.Status().Waiting != (Waiting{}) {
-			t.Errorf("active, but waiting: %+v", r.Status().Waiting)
+		if advance(10 * time.Second); r.waiting() != (Waiting{}) {
+			t.Errorf("active, but waiting: %+v", r.waiting())
 		}
 	})
 }
@@ -138,12 +138,12 @@ func TestDirectorWaitsForGossipingPeer(t *testing.T) {
 			r.publish(func(m *gossip.Member) { m.LastSeen = r.current().env.Clock.Now() })
 			advance(time.Second)
 		}
-		if got := r.Status().Waiting; got.For != WaitingForPeer || r.leads(0) {
+		if got := r.waiting(); got.For != WaitingForPeer || r.leads(0) {
 			t.Errorf("waiting = %+v, active: %t", got, r.leads(0))
 		}
 		r.publish(func(m *gossip.Member) { m.Alive, m.Left = false, true })
-		if advance(100 * time.Millisecond); r.Status().Waiting != (Waiting{}) {
-			t.Errorf("waiting for a peer that has left: %+v", r.Status().Waiting)
+		if advance(100 * time.Millisecond); r.waiting() != (Waiting{}) {
+			t.Errorf("waiting for a peer that has left: %+v", r.waiting())
 		}
 	})
 }
@@ -157,7 +157,7 @@ func TestDirectorDoesNotWaitForPeerWithoutAPIServer(t *testing.T) {
 			r.publish(func(m *gossip.Member) { m.LastSeen, m.State.APIReachable = r.current().env.Clock.Now(), false })
 			advance(time.Second)
 		}
-		if got := r.Status().Waiting; got != (Waiting{}) || r.leases.holder() != "lb-1" {
+		if got := r.waiting(); got != (Waiting{}) || r.leases.holder() != "lb-1" {
 			t.Errorf("waiting = %+v, holder %q", got, r.leases.holder())
 		}
 	})
@@ -174,7 +174,7 @@ func TestDirectorDoesNotWaitForNodeThatShutDown(t *testing.T) {
 			t.Error("took over before the peer's next process could start")
 		}
 		if advance(state.DefaultLeaseDuration); !r.leads(0) || r.leases.holder() != "lb-1" {
-			t.Errorf("waiting = %+v, holder %q", r.Status().Waiting, r.leases.holder())
+			t.Errorf("waiting = %+v, holder %q", r.waiting(), r.leases.holder())
 		}
 	})
 }

@@ -163,11 +163,11 @@ func TestCandidacyWaitsForHealthOfMHServers(t *testing.T) {
 		if _, there := p.node.fake.State().Destinations[destinationOf(vip1, rs1)]; !there {
 			t.Error("the server is not in the table")
 		}
-		if got := p.Status().Waiting; got.For != WaitingForHealth {
+		if got := p.waiting(); got.For != WaitingForHealth {
 			t.Errorf("waiting for %d (%s), want %d", got.For, got.Message, WaitingForHealth)
 		}
 		advance(healthTimeout)
-		if got := p.Status().Waiting; got.For != WaitingForNothing {
+		if got := p.waiting(); got.For != WaitingForNothing {
 			t.Errorf("waiting for %d (%s) in the end", got.For, got.Message)
 		}
 	})

@@ -3,151 +3,137 @@ package director
 import (
 	"cmp"
 	"errors"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
-	"github.com/lvs-operator/lvs-operator/internal/director/l2"
-	"github.com/lvs-operator/lvs-operator/internal/director/roles"
-	"github.com/lvs-operator/lvs-operator/internal/director/routes"
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director/report"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
-	"github.com/lvs-operator/lvs-operator/internal/kernel"
-	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/programmer"
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
-// pendingTimeout is how long a pending election.Decision keeps Status.RolePending true, at most.
+// pendingTimeout is how long a pending election.Decision keeps RolePending true, at most.
 const pendingTimeout = 3 * time.Second
 
-// Status is a director's report on itself.
-type Status struct {
-	// Pool is empty if the director is in none.
-	Pool string
-	// Link is the primary interface. Address is the node's address on it, preferably IPv4.
-	// IPv6Address may be link-local.
-	Link                 netdev.Link
-	Address, IPv6Address netip.Addr
-	Facts                kernel.Facts
-	// Secondary are the other announcement interfaces.
-	Secondary []SecondaryLink
-	// Fault is the most serious problem of a secondary network.
-	Fault state.Fault
-	// Gateways are the pool's gateways.
-	Gateways []netip.Addr
-	// NeedsMarks is true if IPVS services must use firewall marks on this node.
-	NeedsMarks bool
-	// Addresses lists the node's addresses on all interfaces, without VIPs.
-	Addresses []netip.Prefix
-	// Err is why the node cannot forward traffic for any VIP.
-	Err error
-	// Failures lists the VIPs that the kernel rejects. PersistentFailures lists those that it has rejected for
-	// long enough to impair the director.
-	Failures, PersistentFailures []programmer.Failure
-	Waiting                      Waiting
-	// Announcing is true if the director advertises the VIPs of at least one group.
-	Announcing bool
-	// Active lists the groups for which the election made it active, in order. Groups is the pool's total.
-	Active []ActiveGroup
-	Groups int
-	// RolePending is true while the director is finding out whether it still leads a group.
-	RolePending bool
-	// Programmed is true once all plans have been in the kernel.
-	Programmed bool
-	// APIReachable is true if the API server responds for at least one Lease.
-	APIReachable bool
-	// KernelAnswers is true if the kernel answers ARP and NDP for the VIPs.
-	KernelAnswers bool
-	// Conflicts lists the announced VIPs for which another host answers too.
-	Conflicts []l2.Conflict
-	// Occupied lists the new VIPs whose addresses belong to other hosts.
-	Occupied []netip.Addr
-	// Unseen lists the groups of other directors whose announcements do not arrive.
-	Unseen []l2.Unseen
-	// Transitions holds the last transition of each group. Last is the latest of them, or nil.
-	Transitions []roles.Transition
-	Last        *roles.Transition
-	Sync        handoff.SyncStatus
-	Routes      routes.Status
-	// DifferingTables lists the VIPs whose hash tables differ from those of their leader.
-	DifferingTables []netip.Addr
-	// VIPs, Services and Destinations count the entries in the kernel.
-	VIPs, Services, Destinations int
-}
-
-// ActiveGroup is a group that the director leads.
-type ActiveGroup struct {
-	Group int
-	Epoch int64
-	Since time.Time
-}
-
-// SecondaryLink is a secondary interface, with the networks that the pool uses on it.
-type SecondaryLink struct {
-	Name     string
-	MAC      net.HardwareAddr
-	Networks netstate.Networks
-}
-
-// Status returns the director's current status.
-func (d *Director) Status() Status {
-	status := Status{
-		Waiting:  Waiting{WaitingForPool, "no DirectorPool selects the node"},
-		Failures: d.Plans.Worker.Failures(), Occupied: d.Plans.Addresses.Occupied(),
+// Status returns the director's current status, apart from the gateways, which depend on the planner.
+func (d *Director) Status() conditions.DirectorOutcome {
+	vips, services, destinations, kernelAnswers := d.Plans.Worker.Counts()
+	status := conditions.DirectorOutcome{
+		Version:     version.Get(),
+		TotalGroups: 1,
+		Counts:      v1alpha1.DirectorCounts{VirtualIPs: int32(vips), Services: int32(services), Destinations: int32(destinations)},
+		Waiting:     Waiting{WaitingForPool, "no DirectorPool selects the node"}.failure(),
+		Lacking:     report.Lacking(d.Plans.Worker.Failures()),
+		Occupied:    d.Plans.Addresses.Occupied(),
+		API:         conditions.APIUnreachable,
 	}
-	status.VIPs, status.Services, status.Destinations, status.KernelAnswers = d.Plans.Worker.Counts()
-	s := d.current()
-	if s == nil {
+	if s := d.current(); s == nil {
 		status.RolePending = d.PoolName() != ""
-		return status
+	} else {
+		view := s.env.View()
+		s.describeNode(view, &status)
+		s.describeNetwork(view, &status)
+		s.describeRoles(view, &status)
+		if d.needsMarks(view.Host.Facts) {
+			status.KubeProxyMode = v1alpha1.KubeProxyIPVS
+		}
 	}
-	view, result := s.env.View(), s.candidacy.result()
-	status.Pool, status.Sync = s.name, s.connSync.Status()
-	status.Waiting, status.Programmed, status.PersistentFailures = result.waiting, result.programmed, result.rejected
-	status.Link, status.Facts, status.Err = view.Primary().Link, view.Host.Facts, view.Host.Err
-	status.NeedsMarks, status.Addresses = d.needsMarks(status.Facts), s.env.WithoutVIPs(status.Facts.Addresses)
-	own := s.env.WithoutVIPs(status.Link.Addresses)
-	status.Address, status.IPv6Address = state.PreferredSource(own), state.Source(own, netip.Addr.Is6)
+	if kernelAnswers {
+		status.Answering = conditions.AnsweringAlone
+	}
+	return status
+}
+
+// Gateways returns the gateways of the director's pool.
+func (d *Director) Gateways() []netip.Addr {
+	if s := d.current(); s != nil {
+		return s.env.View().Pool.Gateways
+	}
+	return nil
+}
+
+func (s *session) describeNode(view *state.View, status *conditions.DirectorOutcome) {
+	result := s.candidacy.result()
+	status.Waiting = result.waiting.failure()
+	status.Programmed = result.programmed
+	status.Refused = report.Refused(result.rejected)
+	status.Failure = report.Failure(view.Host.Err)
+	report.AddKernel(status, view.Host.Facts)
+
+	link := view.Primary().Link
+	own := s.env.WithoutVIPs(link.Addresses)
+	status.Interface = link.Name
+	status.MAC = link.MAC.String()
+	status.Addresses = s.env.WithoutVIPs(view.Host.Facts.Addresses)
+	status.Address = state.PreferredSource(own)
+	status.IPv6Address = state.Source(own, netip.Addr.Is6)
 	for _, prefix := range own {
 		if addr := prefix.Addr(); addr.Is6() && addr.IsLinkLocalUnicast() {
 			status.IPv6Address = cmp.Or(status.IPv6Address, addr)
 		}
 	}
+}
+
+func (s *session) describeNetwork(view *state.View, status *conditions.DirectorOutcome) {
 	for _, l := range s.links.all() {
-		status.Conflicts = append(status.Conflicts, l.monitor.Conflicts()...)
+		for _, c := range l.monitor.Conflicts() {
+			status.Conflicts = append(status.Conflicts, conditions.Conflict{Addr: c.VIP, MAC: c.MAC.String(), Peer: c.Peer})
+		}
 	}
-	status.Unseen, status.Fault, status.Gateways = s.links.unseen(), view.WorstFault(), view.Pool.Gateways
-	for _, name := range view.Placement.Secondary.Links() {
-		networks := slices.DeleteFunc(slices.Clone(view.Placement.Secondary), func(n netstate.Network) bool { return n.Link != name })
-		status.Secondary = append(status.Secondary, SecondaryLink{Name: name, MAC: view.Link(name).MAC, Networks: networks})
+	status.Unseen = map[int32]string{}
+	for _, unseen := range s.links.unseen() {
+		status.Unseen[int32(unseen.Group)] = unseen.Node
 	}
-	status.Routes, status.DifferingTables = *s.routes.Status(), s.health.Differing()
+	connSync := s.connSync.Status()
+	status.SyncAddress = connSync.Source
+	status.Syncing = report.Syncing(connSync)
+	status.Interfaces = report.Interfaces(view)
+	status.Routing = report.Routing(s.routes.Status(), s.health.Differing())
+}
+
+func (s *session) describeRoles(view *state.View, status *conditions.DirectorOutcome) {
+	if s.elections.APIReachable() {
+		status.API = conditions.APIReachable
+	}
 	// The node's addresses are still unknown. If all directors restarted and reported none, no node
 	// with pods would count as adjacent.
 	status.RolePending = errors.Is(view.Host.Err, state.ErrPending)
-	s.describeRoles(view, &status)
-	return status
-}
-
-func (s *session) describeRoles(view *state.View, status *Status) {
-	status.Groups, status.APIReachable, status.Transitions = len(view.Groups), s.elections.APIReachable(), s.elections.Transitions()
 	for number, g := range view.Groups {
 		pending := !g.PendingSince.IsZero() && time.Since(g.PendingSince) < pendingTimeout
 		status.RolePending = status.RolePending || pending || g.Leader && s.stale(view, g)
-		status.Announcing = status.Announcing || g.Leader
 		if g.Leader {
-			status.Active = append(status.Active, ActiveGroup{number, g.Decision.Epoch, g.Since})
+			status.Groups = append(status.Groups, v1alpha1.GroupStatus{Group: int32(number), Epoch: g.Decision.Epoch, Since: report.Time(g.Since)})
 		}
 	}
-	for _, t := range status.Transitions {
-		if status.Last == nil || status.Last.At.Before(t.At) {
-			status.Last = &t
-		}
+	switch {
+	case len(status.Groups) == 0:
+		status.Answering = conditions.AnsweringStandby
+	case view.Host.Facts.AdoptsAddresses():
+		status.Answering = conditions.AnsweringUnsafe
+	default:
+		status.Answering = conditions.AnsweringPeer
 	}
+	status.TotalGroups = int32(max(len(view.Groups), 1))
+	report.AddTransitions(status, s.elections.Transitions())
+}
+
+func (w Waiting) failure() conditions.Failure {
+	reasons := map[Wait]string{
+		WaitingForPool:      v1alpha1.ReasonNoDirectorPool,
+		WaitingForNode:      v1alpha1.ReasonStarting,
+		WaitingForLink:      v1alpha1.ReasonLinkDown,
+		WaitingForPlan:      v1alpha1.ReasonStarting,
+		WaitingForKernel:    v1alpha1.ReasonStarting,
+		WaitingForHealth:    v1alpha1.ReasonWaitingForVerdicts,
+		WaitingForPeer:      v1alpha1.ReasonPeerKernelAnswers,
+		WaitingForPeerGuard: v1alpha1.ReasonUnknownToPeer,
+	}
+	return conditions.Failure{Reason: reasons[w.For], Message: w.Message}
 }
 
 // stale reports whether a group's last decision is too old to rely on. After a stall, a reader may
@@ -229,20 +215,24 @@ func (d *Director) Alive() error { return d.Plans.Worker.Alive() }
 // Ready returns an error unless the director is active, is a candidate, waits only for a peer, or
 // belongs to no pool.
 func (d *Director) Ready() error {
-	status, pool := d.Status(), d.PoolName()
-	switch wait := status.Waiting.For; {
+	s := d.current()
+	switch pool := d.PoolName(); {
 	case pool == "" && d.MembershipKnown():
 		return nil
 	case pool == "":
 		return errors.New("it is not known yet which DirectorPool selects the node")
-	case status.Pool == "":
+	case s == nil:
 		return state.ErrPending
-	case status.Err != nil:
-		return status.Err
-	case status.Announcing || wait == WaitingForNothing || wait == WaitingForPeer || wait == WaitingForPeerGuard:
+	}
+	view := s.env.View()
+	active := slices.ContainsFunc(view.Groups, func(g *state.Group) bool { return g.Leader })
+	switch waiting := s.candidacy.result().waiting; {
+	case view.Host.Err != nil:
+		return view.Host.Err
+	case active, waiting.For == WaitingForNothing, waiting.For == WaitingForPeer, waiting.For == WaitingForPeerGuard:
 		return nil
 	default:
-		return errors.New(status.Waiting.Message)
+		return errors.New(waiting.Message)
 	}
 }
 

@@ -67,7 +67,7 @@ func TestConnectionSyncFollowsPoolAndPeers(t *testing.T) {
 			Members:    []netip.Addr{second4},
 		}
 		wantSync(t, "with one syncing peer", n, want)
-		if got := p.Status().Sync; !got.Enabled || !got.Running || got.Source != first4 || got.Err != nil {
+		if got := p.syncStatus(); !got.Enabled || !got.Running || got.Source != first4 || got.Err != nil {
 			t.Errorf("status %+v", got)
 		}
 
@@ -86,7 +86,7 @@ func TestConnectionSyncFollowsPoolAndPeers(t *testing.T) {
 		p.Join(pool())
 		advance(time.Second)
 		wantSync(t, "when it is turned off", n, ipvs.Sync{})
-		if got := p.Status().Sync; got.Enabled || got.Running || got.Cold {
+		if got := p.syncStatus(); got.Enabled || got.Running || got.Cold {
 			t.Errorf("status %+v", got)
 		}
 	})
@@ -117,7 +117,7 @@ func TestConnectionSyncIsAuditedAndRetried(t *testing.T) {
 		n.setSynced(ipvs.SyncState{}, ipvs.ErrSyncDaemonTaken)
 		advance(programmer.AuditInterval)
 		before := n.syncCalls()
-		if got := p.Status().Sync; got.Running || !errors.Is(got.Err, ipvs.ErrSyncDaemonTaken) {
+		if got := p.syncStatus(); got.Running || !errors.Is(got.Err, ipvs.ErrSyncDaemonTaken) {
 			t.Errorf("status %+v", got)
 		}
 		advance(uplink.RetryInterval)
@@ -126,7 +126,7 @@ func TestConnectionSyncIsAuditedAndRetried(t *testing.T) {
 		}
 		n.setSynced(ipvs.SyncState{Running: true}, nil)
 		advance(uplink.RetryInterval)
-		if got := p.Status().Sync; !got.Running || got.Err != nil {
+		if got := p.syncStatus(); !got.Running || got.Err != nil {
 			t.Errorf("status %+v", got)
 		}
 	})
@@ -155,7 +155,7 @@ func TestDirectorIsColdUntilSyncHasCaughtUp(t *testing.T) {
 					if at <= time.Second {
 						continue // The first result is still pending.
 					}
-					if got, want := p.Status().Sync.Cold, at < tc.until; got != want {
+					if got, want := p.syncStatus().Cold, at < tc.until; got != want {
 						t.Fatalf("cold = %v at %s, want %v", got, at, want)
 					}
 				}
@@ -174,10 +174,10 @@ func TestEndOfColdIsReported(t *testing.T) {
 		advance(34 * time.Second)
 		before := p.changes()
 		advance(500 * time.Millisecond)
-		if p.Status().Sync.Cold || p.changes() == before {
-			t.Errorf("cold = %v, %d status changes", p.Status().Sync.Cold, p.changes()-before)
+		if p.syncStatus().Cold || p.changes() == before {
+			t.Errorf("cold = %v, %d status changes", p.syncStatus().Cold, p.changes()-before)
 		}
-		if p.Status().Sync.ColdUntil != (time.Time{}) {
+		if p.syncStatus().ColdUntil != (time.Time{}) {
 			t.Error("ColdUntil is set although the director is warm")
 		}
 	})
@@ -186,12 +186,12 @@ func TestEndOfColdIsReported(t *testing.T) {
 func TestDirectorWithoutSyncIsNotCold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := start(t, "lb-1", newNode(11), &fakeLeases{}, t.TempDir())
-		if p.Status().Sync.Cold {
+		if p.syncStatus().Cold {
 			t.Error("it is cold without a pool")
 		}
 		p.Join(pool())
 		advance(100 * time.Millisecond)
-		if p.Status().Sync.Cold {
+		if p.syncStatus().Cold {
 			t.Error("cold although connection sync is disabled")
 		}
 	})

@@ -66,7 +66,7 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				if p.leads(0) == answers {
 					t.Errorf("active: %t, holder %q", p.leads(0), l.holder())
 				}
-				if last := p.Status().Last; !answers && (last == nil || last.Reason != string(election.HolderDead)) {
+				if last := p.Status().LastTransition; !answers && (last == nil || last.Reason != "Active: "+string(election.HolderDead)) {
 					t.Errorf("last transition = %+v", last)
 				}
 			})

@@ -1,0 +1,143 @@
+package report
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+)
+
+// AddKernel sets the fields that describe the node's kernel.
+func AddKernel(to *conditions.DirectorOutcome, facts kernel.Facts) {
+	to.KubeProxyMode = v1alpha1.KubeProxyMode(facts.KubeProxyRules)
+	to.KernelVersion = facts.Release
+	to.ConnectionTableSize = int64(facts.ConnectionTableSize)
+	if facts.IPVS {
+		to.IPVS = conditions.IPVSAvailable
+	} else if facts.Release != "" {
+		to.IPVS = conditions.IPVSMissing
+	}
+	for name, usable := range facts.Schedulers {
+		if usable {
+			to.Schedulers = append(to.Schedulers, name)
+		}
+	}
+	slices.Sort(to.Schedulers)
+	for _, module := range facts.Missing {
+		to.MissingModules = append(to.MissingModules, v1alpha1.MissingModule(module))
+	}
+}
+
+// Interfaces describes the secondary interfaces.
+func Interfaces(view *state.View) conditions.Interfaces {
+	fault := view.WorstFault()
+	all := conditions.Interfaces{Failure: Fault(fault, ""), Unverified: fault.Kind == state.Unverified}
+	networks := view.Placement.Secondary
+	for _, name := range networks.Links() {
+		link := v1alpha1.SecondaryInterface{Name: name, MAC: view.Link(name).MAC.String()}
+		for _, address := range networks.On(name) {
+			link.Addresses = append(link.Addresses, address.String())
+		}
+		for _, network := range networks.Unnumbered() {
+			if network.Link == name {
+				link.UnnumberedNetworks = append(link.UnnumberedNetworks, network.Address.String())
+			}
+		}
+		all.Secondary = append(all.Secondary, link)
+	}
+	return all
+}
+
+// AddTransitions sets the last transition of each group, and the latest of them. It needs TotalGroups.
+func AddTransitions(to *conditions.DirectorOutcome, transitions []roles.Transition) {
+	var latest time.Time
+	to.Transitions = map[int32]v1alpha1.DirectorTransition{}
+	for _, t := range transitions {
+		converted := transitionOf(t, int(to.TotalGroups))
+		to.Transitions[int32(t.Group)] = converted
+		if to.LastTransition == nil || latest.Before(t.At) {
+			to.LastTransition = &converted
+			latest = t.At
+		}
+	}
+}
+
+// transitionOf converts a transition. It names the group only if the pool has several.
+func transitionOf(last roles.Transition, groups int) v1alpha1.DirectorTransition {
+	role, of := "Standby", ""
+	if last.Active {
+		role = "Active"
+	}
+	if groups > 1 {
+		of = fmt.Sprintf(" for group %d", last.Group)
+	}
+	t := v1alpha1.DirectorTransition{Reason: role + of + ": " + last.Reason, Time: Time(last.At)}
+	if last.Gap > 0 {
+		t.Gap = &metav1.Duration{Duration: last.Gap.Round(time.Millisecond)}
+	}
+	return t
+}
+
+// Time truncates a time as the API server does, so that a status equals its stored copy.
+func Time(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Second)) }
+
+// Syncing converts the status of connection sync.
+func Syncing(s handoff.SyncStatus) conditions.Syncing {
+	syncing := conditions.Syncing{Disabled: !s.Enabled, Running: s.Running}
+	if s.Cold {
+		syncing.ColdUntil = s.ColdUntil.Round(time.Second)
+	}
+	switch {
+	case s.Err == nil:
+	case errors.Is(s.Err, ipvs.ErrSyncDaemonTaken):
+		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncDaemonTaken, Message: s.Err.Error()}
+	default:
+		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncFailed, Message: s.Err.Error()}
+	}
+	return syncing
+}
+
+// BGPFamilies maps the API's address families to those of package bgp.
+var BGPFamilies = map[v1alpha1.BGPFamily]bgp.Families{v1alpha1.BGPFamilyIPv4: bgp.IPv4, v1alpha1.BGPFamilyIPv6: bgp.IPv6}
+
+// Routing converts the state of BGP, or returns nil if the pool does not use it.
+func Routing(s *routes.Status, differing []netip.Addr) *conditions.Routing {
+	if !s.Enabled {
+		return nil
+	}
+	routing := &conditions.Routing{Started: s.Started, Handicap: s.Handicap, RemoteLeader: s.RemoteLeader, Differing: differing}
+	for _, peer := range s.Peers {
+		status := v1alpha1.BGPPeerStatus{
+			Name: peer.Name, State: v1alpha1.BGPConnecting, Since: Time(peer.Since),
+			BFD: string(peer.BFD), Routes: int32(peer.Routes), LastError: peer.LastError,
+		}
+		if peer.Address.IsValid() {
+			status.Address = peer.Address.String()
+		}
+		if peer.Idle {
+			status.State = v1alpha1.BGPIdle
+		} else if peer.Established {
+			status.State = v1alpha1.BGPEstablished
+		}
+		for _, family := range []v1alpha1.BGPFamily{v1alpha1.BGPFamilyIPv4, v1alpha1.BGPFamilyIPv6} {
+			if peer.Families.Has(BGPFamilies[family]) {
+				status.Families = append(status.Families, family)
+			}
+		}
+		routing.Peers = append(routing.Peers, status)
+	}
+	return routing
+}
