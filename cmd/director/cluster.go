@@ -58,6 +58,8 @@ type cluster struct {
 	// changed wakes the status writers, and siteChanged the planner.
 	changed     *wakeup.Set[netstate.Key]
 	siteChanged wakeup.Signal
+	// mayTakeOver makes the repairer verify the kernel.
+	mayTakeOver wakeup.Signal
 	// planner belongs to the most recently started manager.
 	planner atomic.Pointer[virtualserver.Planner]
 }
@@ -75,6 +77,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 	c := &cluster{
 		options: o, api: api, notifications: notify.New(log), apiServer: api.Addresses(o.apiServer),
 		changed: wakeup.NewSet[netstate.Key](), siteChanged: wakeup.NewSignal(), repairs: ctrlmanager.NewRepairs(log),
+		mayTakeOver: wakeup.NewSignal(),
 	}
 	if c.live, err = api.NewClient(); err != nil {
 		return nil, err
@@ -94,6 +97,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		ListDesired:           c.listDesired,
 		Changed:               func(key netstate.Key) { c.changed.Add(key) },
 		SiteChanged:           c.siteChanged.Notify,
+		MayTakeOver:           c.mayTakeOver,
 		RoleChanged:           c.notifyRoleChange,
 		Gossip:                func(cfg gossip.Config) (peers.Transport, error) { return gossip.New(cfg) },
 		KubeProxyExcludesVIPs: o.kubeProxyExcludesVIPs,
@@ -104,7 +108,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		},
 	})
 	c.nat = natcheck.New(natcheck.Config{
-		Node: o.node, Plans: c.director.Plans.Worker.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
+		Node: o.node, Plans: c.director.Plans.Worker.Store.TranslatedPlans, Statistics: k.IPVS().Statistics, Reach: c.director.Routes.Lookup,
 		Changed: func(key netstate.Key) { c.changed.Add(key) },
 	})
 	return c, nil

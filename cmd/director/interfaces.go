@@ -51,7 +51,7 @@ func (m member) gatewayFailure(gateway netip.Addr) conditions.Failure {
 	key := netstate.Key{Addr: gateway}
 	outcome, _ := m.c.director.Plans.Outcome(key)
 	failure := report.Failure(outcome.Err)
-	if failure.Reason == "" && !m.c.director.Plans.Worker.MayAnnounce(key) {
+	if failure.Reason == "" && !m.c.director.Plans.Worker.Store.MayAnnounce(key) {
 		return conditions.Failure{Reason: v1alpha1.ReasonStarting, Message: subject + " is not programmed yet"}
 	}
 	return failure

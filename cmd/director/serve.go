@@ -48,7 +48,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	detector.Register(metrics.Registry, "lvs_director")
 	cluster.director.Plans.Worker.SetRepaired(cluster.repairs.Report)
 	repairer := &repair.Repairer{
-		Director: director.Repairs{Director: cluster.director}, Delivery: client.Delivery, Verify: cluster.director.MayTakeOver,
+		Director: director.Repairs{Director: cluster.director}, Delivery: client.Delivery, Verify: cluster.mayTakeOver,
 		Node: client, Digests: client.IPVS().Digests, SyncStopped: client.Syncer.SyncStopped,
 		Report: cluster.repairs.Report, Log: slog.New(logging.WithoutRepeats(log.Handler())),
 	}

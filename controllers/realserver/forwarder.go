@@ -66,7 +66,7 @@ type Forwarder struct {
 	// OnApplied receives the plan after each successful sync. It must not block.
 	OnApplied func(nodeplan.Plan)
 
-	lastSync
+	last      lastSync
 	guard     removal.Guard
 	linger    lingerTracker
 	checks    podChecks
@@ -87,7 +87,7 @@ type lastSync struct {
 // sync plans and applies the last hop. It returns how soon to sync again, or 0.
 func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, startupEnd time.Time) (time.Duration, error) {
 	next := f.plan(in)
-	if f.checks.update(f.Health, next.Probes, f.programmed) {
+	if f.checks.update(f.Health, next.Probes, f.last.programmed) {
 		next = f.plan(in) // A rescheduled probe has just inherited the status of its predecessor.
 	}
 	planLive := func() (nodeplan.Plan, error) {
@@ -97,7 +97,7 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 		}
 		return f.plan(live), nil
 	}
-	if !f.programmed && len(next.Services) == 0 {
+	if !f.last.programmed && len(next.Services) == 0 {
 		// A previous process may have left rules, and a first list can be wrongly empty.
 		var err error
 		if next, err = planLive(); err != nil {
@@ -105,7 +105,7 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 		}
 	}
 	guardWait, guardErr := f.delayRemovals(ctx, &next, planLive)
-	hop, tunneled, lingerWait := f.linger.update(f.applied, next, f.Now())
+	hop, tunneled, lingerWait := f.linger.update(f.last.applied, next, f.Now())
 	tunnelErr := f.prepareRoutes(ctx, in, &hop, tunneled)
 	if err := f.LastHop.Set(ctx, hop); err != nil {
 		return 0, errors.Join(err, tunnelErr)
@@ -113,7 +113,7 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	if tunnelErr != nil {
 		dropWithoutTunnel(&next, hop, in.servers)
 	}
-	f.applied, f.capabilities, f.programmed = next, in.capabilities, true
+	f.last.applied, f.last.capabilities, f.last.programmed = next, in.capabilities, true
 	if f.OnApplied != nil {
 		f.OnApplied(next)
 	}
@@ -135,7 +135,7 @@ func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 	observed := plan.AgentView{
 		Health:         func(probe health.Probe) health.Status { return f.checks.status(probe, f.Health.Report(probe)) },
 		Answer:         func(probe health.Probe) health.Feedback { return f.Health.Report(probe).Feedback },
-		InServiceSince: f.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies, Ejected: f.Ejected,
+		InServiceSince: f.last.applied.InServiceSince, Now: f.Now(), Remote: in.remote, TracksReplies: f.TracksReplies, Ejected: f.Ejected,
 	}
 	for _, prefix := range in.addresses {
 		observed.Addresses = append(observed.Addresses, prefix.Addr())
@@ -149,8 +149,8 @@ func (f *Forwarder) plan(in *inputs) nodeplan.Plan {
 
 // delayRemovals adds to next the applied services that the guard does not allow to be removed yet.
 func (f *Forwarder) delayRemovals(ctx context.Context, next *nodeplan.Plan, planLive func() (nodeplan.Plan, error)) (time.Duration, error) {
-	removed := pendingRemovals[netstate.ServiceKey]{kind: "services", total: len(f.applied.Services)}
-	for service := range f.applied.Services {
+	removed := pendingRemovals[netstate.ServiceKey]{kind: "services", total: len(f.last.applied.Services)}
+	for service := range f.last.applied.Services {
 		if _, stays := next.Services[service]; !stays {
 			removed.entries, removed.affected = append(removed.entries, service), removed.affected+1
 		}
@@ -161,15 +161,15 @@ func (f *Forwarder) delayRemovals(ctx context.Context, next *nodeplan.Plan, plan
 	}
 	retained, wait, err := removed.retained(ctx, &f.guard, f.Now())
 	for _, service := range retained {
-		next.CopyService(f.applied, service)
-		if _, tunneled := f.applied.Tunneled[service.Key.Addr]; tunneled {
+		next.CopyService(f.last.applied, service)
+		if _, tunneled := f.last.applied.Tunneled[service.Key.Addr]; tunneled {
 			next.Tunneled[service.Key.Addr] = struct{}{}
 		}
 	}
 	if len(retained) > 0 {
-		maps.Copy(next.VirtualServers, f.applied.VirtualServers)
-		maps.Copy(next.Pods, f.applied.Pods)
-		maps.Copy(next.Endpoints, f.applied.Endpoints)
+		maps.Copy(next.VirtualServers, f.last.applied.VirtualServers)
+		maps.Copy(next.Pods, f.last.applied.Pods)
+		maps.Copy(next.Endpoints, f.last.applied.Endpoints)
 	}
 	return wait, err
 }
@@ -210,14 +210,14 @@ func dropWithoutTunnel(next *nodeplan.Plan, hop netstate.LastHop, servers []v1al
 // accepted, because directors start sending as soon as they read it. Lingering VirtualServers are
 // included, so that an uninstallation waits for them.
 func (f *Forwarder) outcome() conditions.NodeOutcome {
-	outcome := conditions.NodeOutcome{Capabilities: f.capabilities, Tracking: f.conntrack.status(f.Now()), Unnumbered: f.Replies.Unnumbered()}
-	for name := range f.applied.VirtualServers {
+	outcome := conditions.NodeOutcome{Capabilities: f.last.capabilities, Tracking: f.conntrack.status(f.Now()), Unnumbered: f.Replies.Unnumbered()}
+	for name := range f.last.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}
 	for name := range f.linger.servers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}
-	for uid := range f.applied.Pods {
+	for uid := range f.last.applied.Pods {
 		outcome.ForwardedPods = append(outcome.ForwardedPods, string(uid))
 	}
 	slices.Sort(outcome.ForwardedVirtualServers)

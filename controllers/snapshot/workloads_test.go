@@ -123,7 +123,7 @@ func TestSnapshotHasPodsEndpointsAndPreparations(t *testing.T) {
 	if diff := cmp.Diff(map[string]string{"node-1": "Drained"}, s.NodeStates); diff != "" {
 		t.Errorf("states of nodes (-want +got):\n%s", diff)
 	}
-	if reach, known := s.Reach(addr("10.0.0.1")); !known || reach.Link != "eth0" {
+	if reach, known := s.LocalNode.Reach(addr("10.0.0.1")); !known || reach.Link != "eth0" {
 		t.Errorf("reach = %+v, %t", reach, known)
 	}
 }

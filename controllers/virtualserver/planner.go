@@ -278,7 +278,7 @@ func (p *Planner) plan(ctx context.Context, site Site, key netstate.Key) (progre
 		return waiting, p.watchWorkloads(missing)
 	}
 	result := storedPlan{versions: versionsOf(s.VirtualServers)}
-	s.Reach = p.recordRoutes(site.Reach, &result.routed)
+	s.LocalNode.Reach = p.recordRoutes(site.Reach, &result.routed)
 	result.desired, result.rejections = plan.For(s)
 	result.routed = slices.Clone(result.routed) // Drop the spare capacity, since the slice is retained.
 	for _, rejection := range result.rejections {

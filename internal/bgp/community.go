@@ -22,8 +22,13 @@ func ParseCommunity(text string) (Community, error) {
 		return Community{0xffff, 0xff02}, nil
 	}
 	parts := strings.SplitN(text, ":", 4)
-	bits, known := map[int]int{2: 16, 3: 32}[len(parts)]
-	if !known {
+	var bits int
+	switch len(parts) {
+	case 2:
+		bits = 16
+	case 3:
+		bits = 32
+	default:
 		return nil, fmt.Errorf("the community %.40q is neither A:B nor A:B:C", text)
 	}
 	community := make(Community, len(parts))
@@ -39,5 +44,9 @@ func ParseCommunity(text string) (Community, error) {
 
 // String returns the numeric form that ParseCommunity reads.
 func (c Community) String() string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint([]uint32(c)), "[]"), " ", ":")
+	parts := make([]string, len(c))
+	for i, n := range c {
+		parts[i] = strconv.FormatUint(uint64(n), 10)
+	}
+	return strings.Join(parts, ":")
 }

@@ -74,7 +74,7 @@ func (c *candidacy) evaluate() (next evaluation, changed bool) {
 	}
 	view := c.env.View()
 	if view.Host.Err == nil {
-		next.programmed, next.rejected = before.programmed || inKernel, c.plans.Worker.PersistentFailures()
+		next.programmed, next.rejected = before.programmed || inKernel, c.plans.Worker.Store.PersistentFailures()
 	}
 	next.waiting = c.waiting(view, planned, next.programmed)
 	c.mu.Lock()
@@ -104,7 +104,7 @@ func (c *candidacy) waiting(view *state.View, planned, programmed bool) Waiting 
 	if node := c.answeringPeer(); node != "" {
 		return Waiting{WaitingForPeer, "the kernel of " + node + " still answers for the VIPs"}
 	}
-	if node := handoff.UnawareOfLinks(c.env.Peers(), view.Links); node != "" && c.plans.Worker.HasMarked() {
+	if node := handoff.UnawareOfLinks(c.env.Peers(), view.Links); node != "" && c.plans.Worker.Store.HasMarked() {
 		return Waiting{WaitingForPeerGuard, "the guard on " + node + " does not know this director's MAC address yet"}
 	}
 	return Waiting{}

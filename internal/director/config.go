@@ -24,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // NodeKernel is everything that the parts of a director need from the kernel.
@@ -83,6 +84,8 @@ type Config struct {
 	// SiteChanged is called when all plans must be recomputed, because the pool or a property of the
 	// node has changed. See Director.Local and Director.Routes.
 	SiteChanged func()
+	// MayTakeOver is notified when the director suspects the active one, and when it becomes active.
+	MayTakeOver wakeup.Signal
 	// RoleChanged, if set, is called when the director becomes active or standby.
 	RoleChanged func(pool string, to roles.Transition)
 	// Gossip creates a gossip instance. Nil disables gossip.

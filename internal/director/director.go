@@ -60,8 +60,6 @@ type shared struct {
 	passwords atomic.Pointer[map[string][]byte]
 	// Urgent is held during first announcements. Bulk work waits for it.
 	Urgent wakeup.Gate
-	// MayTakeOver is notified when the director suspects the active one, and when it becomes active.
-	MayTakeOver wakeup.Signal
 }
 
 // needsMarks reports whether IPVS services need firewall marks, so that kube-proxy does not delete them.
@@ -98,7 +96,6 @@ func New(cfg Config) *Director {
 	d := &Director{
 		shared: shared{
 			cfg: cfg, store: checkpoint.NewStore(cfg.StateDir, cfg.Log), metrics: newMetrics(cfg.Metrics),
-			MayTakeOver: wakeup.NewSignal(),
 		},
 		Routes:      uplink.NewRouteCache(cfg.Kernel, cfg.SiteChanged, cfg.Log),
 		poolChanged: wakeup.NewSignal(),
@@ -197,7 +194,7 @@ func (d *Director) snapshot() checkpoint.Checkpoint {
 	if pool == nil {
 		return checkpoint.Checkpoint{NodeName: d.cfg.Node}
 	}
-	c := checkpoint.New(d.cfg.Node, *pool, list, d.Plans.Worker.Plans())
+	c := checkpoint.New(d.cfg.Node, *pool, list, d.Plans.Worker.Store.Plans())
 	if s != nil {
 		c.Groups = s.elections.Checkpoint()
 	}

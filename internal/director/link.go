@@ -43,32 +43,32 @@ func (d *Director) LinkOf(vip netip.Addr) *checks.Link {
 }
 
 func (s *session) newLink(name string) (link, error) {
-	announcer, err := s.cfg.Network.Announcer(announce.Config{
-		Interface: name, Fence: s.elections.Fence(), Refresh: s.env.View().Pool.Refresh, Urgent: &s.Urgent,
-		Report: func(err error) { s.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
+	announcer, err := s.director.cfg.Network.Announcer(announce.Config{
+		Interface: name, Fence: s.elections.Fence(), Refresh: s.env.View().Pool.Refresh, Urgent: &s.director.Urgent,
+		Report: func(err error) { s.director.cfg.Log.Error("Failed to announce", "interface", name, "error", err) },
 	})
 	if err != nil {
 		return link{}, fmt.Errorf("announcing on %s: %w", name, err)
 	}
 	l := s.links.named(name)
 	if l.name == "" {
-		armer := arming.New(s.env, s.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
+		armer := arming.New(s.env, s.director.cfg.Network.FailStatic, name, s.elections.Fence().Fresh)
 		l.armer = armer
 		l.monitor = l2.NewMonitor(s.env, l2.Config{
 			Interface: name, VIPs: s.vips.On(name), PeerAnnounced: s.elections.PeerAnnounced,
 			OnClaim: func(vip netip.Addr) {
-				s.metrics.claims.Inc()
+				s.director.metrics.claims.Inc()
 				armer.Claimed(vip)
 			},
 		})
 		l.prober = arpprobe.New(s.env, arpprobe.Config{
-			Interface: name, Representative: s.vips.Representative, Plans: s.Plans.Worker.Plans, Report: s.elections.SetProbeResult,
+			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans, Report: s.elections.SetProbeResult,
 		})
 	}
-	l.name, l.announcer, l.network = name, announcer, s.cfg.Network.Prober(name, s.env.Clock.Boot)
-	l.silence = &arpprobe.Silence{Env: s.env, Interface: name, Plans: s.Plans.Worker.Plans, Present: l.network.Present}
+	l.name, l.announcer, l.network = name, announcer, s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
+	l.silence = &arpprobe.Silence{Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans, Present: l.network.Present}
 	l.checks = &checks.Link{
-		Network: l.network, Delivers: s.cfg.Network.Delivers, Connect: s.cfg.Network.Connect, Firewall: s.firewall.FindChain,
+		Network: l.network, Delivers: s.director.cfg.Network.Delivers, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
 		Origin: func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
 	}
 	return l, nil
@@ -78,21 +78,21 @@ func (s *session) newLink(name string) (link, error) {
 func (s *session) startLink(ctx context.Context, l link, primary bool) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	watcher := uplink.Watcher{
-		Env: s.env, Kernel: s.cfg.Kernel, Interface: l.name, Apply: func(current netdev.Link) error { return l.apply(s.env, current) },
+		Env: s.env, Kernel: s.director.cfg.Kernel, Interface: l.name, Apply: func(current netdev.Link) error { return l.apply(s.env, current) },
 		OnReset: s.preparer.Reset, OnRename: s.relink.Notify, SiteChanged: s.siteChanged,
 	}
 	var wg sync.WaitGroup
 	if !primary {
 		watcher.OnRename = s.links.outdated.Notify
 		wg.Go(func() { l.silence.Run(ctx) })
-	} else if s.cfg.Gossip != nil {
+	} else if s.director.cfg.Gossip != nil {
 		// Only gossip raises the suspicion that leads to a probe.
 		wg.Go(func() { l.prober.Run(ctx, s.links) })
 	}
 	wg.Go(func() {
 		s.advertiserStopped(ctx, s.vips.On(l.name).Run(ctx, l.monitor.Advertiser(l.announcer, l.network)))
 	})
-	if s.cfg.Network.FailStatic != nil {
+	if s.director.cfg.Network.FailStatic != nil {
 		wg.Go(func() { s.advertiserStopped(context.WithoutCancel(ctx), s.vips.On(l.name).Run(ctx, l.armer)) })
 	}
 	wg.Go(func() { watcher.Run(ctx) })

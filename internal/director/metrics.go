@@ -73,12 +73,12 @@ func (m *metrics) countGossip(event gossip.Event) { m.gossip.WithLabelValues(str
 
 // measure updates the gauges that are sampled.
 func (s *session) measure() {
-	m, view, relaying := s.metrics, s.env.View(), s.relay.Groups()
-	_, _, _, answering := s.Plans.Worker.Counts()
+	m, view, relaying := s.director.metrics, s.env.View(), s.relay.Groups()
+	_, _, _, answering := s.director.Plans.Worker.Store.Counts()
 	m.vips.Set(float64(s.vips.Len()))
 	m.kernelAnswers.Set(gaugeValue(answering))
-	m.quorumsLost.Set(float64(s.Plans.Worker.QuorumsLost()))
-	m.failing.Set(float64(s.Plans.Health.Failing()))
+	m.quorumsLost.Set(float64(s.director.Plans.Worker.Store.QuorumsLost()))
+	m.failing.Set(float64(s.director.Plans.Health.Failing()))
 	m.isolated.Set(gaugeValue(view.Any(func(g *state.Group) bool { return g.Decision.Isolated })))
 	m.connSync.Set(gaugeValue(s.connSync.Status().Running))
 	m.unseen.Set(float64(len(s.links.unseen())))

@@ -30,7 +30,7 @@ func withUnknownHealth(d plan.Desired) plan.Desired {
 
 // reportLeader makes lb-2 claim group 0 and report the servers in the bitmap down as down.
 func (w *fakeGossip) reportLeader(p *process, d plan.Desired, down string) {
-	report := programmer.HealthReportsIn(d, d.State)[0]
+	report := programmer.HealthReportsIn(d, d.State, plan.Memory{})[0]
 	report.Down = down
 	now := p.current().env.Clock.Now()
 	w.set(func(w *fakeGossip) {

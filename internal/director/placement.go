@@ -47,13 +47,13 @@ func (s *session) runLinks(ctx context.Context) {
 		s.preparer.Record(kernel.Facts{}, err)
 		s.awaitChange(ctx, err)
 	}
-	defer s.checks.Use(func(host netip.Addr) *checks.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
+	defer s.director.checks.Use(func(host netip.Addr) *checks.Link { return s.links.named(s.env.View().Placement.LinkTo(host)).checks })()
 
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.preparer.Run(ctx, s.env.View().Pool, s.links.setNextHops) })
 	wg.Go(func() { s.connSync.Run(ctx) })
-	wg.Go(func() { s.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
+	wg.Go(func() { s.director.Plans.Addresses.Run(ctx, s.links, s.elections.IsPoolAnswer) })
 	wg.Go(func() { s.firewall.Run(ctx, s.links) })
 	var err error
 	for s.awaitChange(ctx, err) {
@@ -78,7 +78,7 @@ func (s *session) awaitChange(ctx context.Context, failure error) bool {
 	case <-ctx.Done():
 	case <-retry:
 	case <-s.links.outdated:
-		s.Urgent.Wait(ctx)
+		s.director.Urgent.Wait(ctx)
 	}
 	return ctx.Err() == nil
 }
@@ -86,7 +86,7 @@ func (s *session) awaitChange(ctx context.Context, failure error) bool {
 // siteChanged reports a change of the node's addresses or routes.
 func (s *session) siteChanged() {
 	s.links.outdated.Notify()
-	s.cfg.SiteChanged()
+	s.director.cfg.SiteChanged()
 }
 
 // place brings the placement up to date. If that takes another primary, it restarts runLinks instead.
@@ -94,7 +94,7 @@ func (s *session) place(ctx context.Context, running runningLinks) error {
 	view, first := s.env.View(), len(running) == 0
 	primary := view.Placement.Primary
 	if first || !slices.Equal(view.Pool.Within, view.Placement.Within) {
-		chosen, err := uplink.Choose(ctx, s.cfg.Kernel, view.Pool)
+		chosen, err := uplink.Choose(ctx, s.director.cfg.Kernel, view.Pool)
 		if !first && chosen != primary {
 			s.relink.Notify()
 			return nil
@@ -104,7 +104,7 @@ func (s *session) place(ctx context.Context, running runningLinks) error {
 		}
 		primary = chosen
 	}
-	networks, err := s.cfg.Kernel.Networks(ctx)
+	networks, err := s.director.cfg.Kernel.Networks(ctx)
 	if err != nil {
 		return fmt.Errorf("listing the node's networks: %w", err)
 	}
@@ -137,28 +137,28 @@ func (s *session) applyPlacement(ctx context.Context, p *netstate.Placement, run
 	}
 	s.preparer.Recheck()
 	s.evaluate.Notify()
-	s.cfg.SiteChanged()
-	s.cfg.Changed(netstate.Key{})
+	s.director.cfg.SiteChanged()
+	s.director.cfg.Changed(netstate.Key{})
 	return nil
 }
 
 // updateFaults publishes the faults of the secondary networks.
 func (s *session) updateFaults() {
 	view := s.env.View()
-	faults := uplink.Faults(view, s.peers.Snapshot().List, s.links.silence, s.Plans.Keys)
+	faults := uplink.Faults(view, s.director.peers.Snapshot().List, s.links.silence, s.director.Plans.Keys)
 	if slices.Equal(faults, view.Faults) {
 		return
 	}
 	s.env.Update(func(v *state.View) { v.Faults = faults })
 	for _, fault := range faults {
 		if !slices.Contains(view.Faults, fault) {
-			s.cfg.Log.Warn("A secondary network has a problem", "network", fault.Network, "problem", fault.Message)
+			s.director.cfg.Log.Warn("A secondary network has a problem", "network", fault.Network, "problem", fault.Message)
 		}
 	}
-	s.cfg.Changed(netstate.Key{})
-	for _, key := range s.Plans.Keys() {
+	s.director.cfg.Changed(netstate.Key{})
+	for _, key := range s.director.Plans.Keys() {
 		if view.FaultOf(key.Addr) != s.env.View().FaultOf(key.Addr) {
-			s.cfg.Changed(key)
+			s.director.cfg.Changed(key)
 		}
 	}
 }

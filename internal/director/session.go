@@ -32,7 +32,7 @@ const evaluateInterval = 500 * time.Millisecond
 
 // session holds the parts that exist while the director is a member of one pool.
 type session struct {
-	*shared
+	director *shared
 	// name is the pool's name.
 	name      string
 	env       *state.Env
@@ -54,7 +54,7 @@ type session struct {
 
 func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *session {
 	cfg, worker := &sh.cfg, sh.Plans.Worker
-	s := &session{shared: sh, name: pool.Name, evaluate: wakeup.NewSignal(), relink: wakeup.NewSignal(), done: make(chan struct{})}
+	s := &session{director: sh, name: pool.Name, evaluate: wakeup.NewSignal(), relink: wakeup.NewSignal(), done: make(chan struct{})}
 	s.env = &state.Env{
 		Node: cfg.Node, Clock: state.NewClock(cfg.Clock), Log: cfg.Log, RetryLog: slog.New(logging.WithoutRepeats(cfg.Log.Handler())),
 		Peers: s.peerSet, IsVIP: sh.Plans.IsVIP, Changed: cfg.Changed, Reevaluate: s.evaluate.Notify,
@@ -65,22 +65,22 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 		Node: cfg.Node, Instance: cfg.Instance, Pool: pool.Name, Log: cfg.Log, Now: s.env.Clock.Now,
 		Changed: func() { s.forwardGossip(); s.evaluate.Notify() }, Count: sh.metrics.countGossip,
 	}, cfg.Gossip)
-	s.vips = advertise.NewTable(pool.GroupCount(), worker.MayAnnounce, cfg.Changed)
-	s.vips.Sync(worker.Announceable()...)
-	s.routes = routes.New(s.env, routes.Config{Start: cfg.BGP, Worker: worker, Passwords: sh.bgpPasswords})
-	s.relay = handoff.NewRelay(s.env, cfg.Kernel, worker, func() bool { return sh.Plans.Planned(pool.Name) })
-	for _, key := range worker.Keys() {
+	s.vips = advertise.NewTable(pool.GroupCount(), worker.Store.MayAnnounce, cfg.Changed)
+	s.vips.Sync(worker.Store.Announceable()...)
+	s.routes = routes.New(s.env, routes.Config{Start: cfg.BGP, Store: worker.Store, Passwords: sh.bgpPasswords})
+	s.relay = handoff.NewRelay(s.env, cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return sh.Plans.Planned(pool.Name) })
+	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
 	}
 	s.connSync = handoff.NewConnSync(s.env, cfg.Kernel)
-	s.health = peerhealth.New(s.env, s.gossip, worker)
-	check := selfcheck.Config{Firewall: cfg.Network.Firewall, Connect: cfg.Network.Connect, Worker: worker, Sample: s.vips.Sample}
+	s.health = peerhealth.New(s.env, s.gossip, worker, worker.Store.HealthReports)
+	check := selfcheck.Config{Firewall: cfg.Network.Firewall, Connect: cfg.Network.Connect, Store: worker.Store, Sample: s.vips.Sample}
 	if cfg.Gossip != nil {
 		check.Publish = s.gossip.Publish
 	}
 	s.firewall = selfcheck.New(s.env, check)
 	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
-		Kernel: cfg.Kernel, Worker: worker, Plans: sh.Plans, ServerLinks: restored.ServerLinks(),
+		Kernel: cfg.Kernel, Worker: worker, PlannedLinks: worker.Store.Links, Plans: sh.Plans, ServerLinks: restored.ServerLinks(),
 		Sloppy: s.relay.Sloppy, NeedsMarks: sh.needsMarks, SiteChanged: s.siteChanged, Urgent: &sh.Urgent,
 	})
 	s.elections = roles.New(s.env, roles.Config{
@@ -96,7 +96,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 // run runs the parts until ctx ends, and keeps them running while it releases the Leases. It
 // reports whether a peer took over.
 func (s *session) run(ctx context.Context) (handedOver bool) {
-	s.Plans.Worker.Block(state.ErrPending)
+	s.director.Plans.Worker.Block(state.ErrPending)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -120,7 +120,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 
 func (s *session) advertiserStopped(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
-		s.cfg.Log.Error("An advertiser stopped", "error", err)
+		s.director.cfg.Log.Error("An advertiser stopped", "error", err)
 	}
 }
 
@@ -139,13 +139,13 @@ func (s *session) configure(pool state.Pool) {
 }
 
 func (s *session) peerSet() peers.Set {
-	set := s.peers.Snapshot()
+	set := s.director.peers.Snapshot()
 	set.Gossip = s.gossip.View()
 	return set
 }
 
 func (s *session) forwardGossip() {
-	if s.cfg.Gossip != nil {
+	if s.director.cfg.Gossip != nil {
 		s.elections.ForwardGossip()
 	}
 }
@@ -166,10 +166,10 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		view, set := s.env.View(), s.peerSet()
 		s.gossip.Configure(state.PreferredSource(s.env.WithoutVIPs(view.Primary().Addresses)), view.Pool.Gossip, set)
 		s.vips.Update(view)
-		s.metrics.members.Set(float64(set.Gossip.AliveCount()))
+		s.director.metrics.members.Set(float64(set.Gossip.AliveCount()))
 		if now := deadNodes(set.Gossip); changed || !slices.Equal(now, dead) {
 			dead = now
-			s.cfg.Changed(netstate.Key{})
+			s.director.cfg.Changed(netstate.Key{})
 		}
 		evaluated.Notify()
 		select {
@@ -196,7 +196,7 @@ func deadNodes(view gossip.View) []string {
 
 // syncLoop brings the kernel in line with each evaluation. No election waits for it.
 func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
-	worker, directors := s.Plans.Worker, handoff.NewDirectors(s.env, s.cfg.Kernel, s.gossip.Publish)
+	worker, directors := s.director.Plans.Worker, handoff.NewDirectors(s.env, s.director.cfg.Kernel, s.gossip.Publish)
 	var (
 		measuredAt    time.Time
 		lastVIPs      int
@@ -208,12 +208,12 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 			return
 		case <-evaluated:
 		}
-		s.Urgent.Wait(ctx)
+		s.director.Urgent.Wait(ctx)
 		if answers := l2.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
 			worker.SetAnswers(answers)
 		}
 		worker.SetDirectorsKnown(directors.Sync(ctx))
-		if s.cfg.Gossip != nil {
+		if s.director.cfg.Gossip != nil {
 			s.health.Sync()
 		}
 		s.relay.Sync(ctx)
@@ -224,9 +224,9 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 		s.connSync.Recheck()
 		// The worker notifies only about individual VIPs, so the director's status is updated here. A
 		// new peer waits for it to show that this kernel has stopped answering ARP and NDP.
-		if vips, _, _, answering := worker.Counts(); vips != lastVIPs || answering != lastAnswering {
+		if vips, _, _, answering := worker.Store.Counts(); vips != lastVIPs || answering != lastAnswering {
 			lastVIPs, lastAnswering = vips, answering
-			s.cfg.Changed(netstate.Key{})
+			s.director.cfg.Changed(netstate.Key{})
 		}
 		if time.Since(measuredAt) >= evaluateInterval {
 			measuredAt = time.Now()
@@ -237,18 +237,18 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 
 func (s *session) onSuspicion() {
 	s.links.requestProbe()
-	s.MayTakeOver.Notify()
+	s.director.cfg.MayTakeOver.Notify()
 }
 
 func (s *session) onTransition(t roles.Transition) {
 	if t.Active {
-		s.MayTakeOver.Notify()
+		s.director.cfg.MayTakeOver.Notify()
 	}
-	s.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
-	s.metrics.transitions.WithLabelValues(t.Reason).Inc()
-	s.cfg.Log.Info("Changed role", "pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap)
-	if s.cfg.RoleChanged != nil {
-		s.cfg.RoleChanged(s.name, t)
+	s.director.metrics.active.WithLabelValues(s.name, strconv.Itoa(t.Group)).Set(gaugeValue(t.Active))
+	s.director.metrics.transitions.WithLabelValues(t.Reason).Inc()
+	s.director.cfg.Log.Info("Changed role", "pool", s.name, "group", t.Group, "active", t.Active, "reason", t.Reason, "gap", t.Gap)
+	if s.director.cfg.RoleChanged != nil {
+		s.director.cfg.RoleChanged(s.name, t)
 	}
 	if t.Active && t.Reason == string(election.HolderDead) {
 		// The node has just failed a probe, so relaying to it is pointless.
@@ -257,11 +257,11 @@ func (s *session) onTransition(t roles.Transition) {
 }
 
 func (s *session) onDamping(group int, damped bool) {
-	s.metrics.damped.WithLabelValues(s.name, strconv.Itoa(group)).Set(gaugeValue(damped))
+	s.director.metrics.damped.WithLabelValues(s.name, strconv.Itoa(group)).Set(gaugeValue(damped))
 	if damped {
-		s.cfg.Log.Warn("Delaying takeovers from a live holder: this director lost the Lease repeatedly. Check its CPU and the API server's latency",
+		s.director.cfg.Log.Warn("Delaying takeovers from a live holder: this director lost the Lease repeatedly. Check its CPU and the API server's latency",
 			"pool", s.name, "group", group)
 		return
 	}
-	s.cfg.Log.Info("No longer delaying takeovers", "pool", s.name, "group", group)
+	s.director.cfg.Log.Info("No longer delaying takeovers", "pool", s.name, "group", group)
 }

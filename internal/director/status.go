@@ -22,13 +22,13 @@ const pendingTimeout = 3 * time.Second
 
 // Status returns the director's current status, apart from the gateways, which depend on the planner.
 func (d *Director) Status() conditions.DirectorOutcome {
-	vips, services, destinations, kernelAnswers := d.Plans.Worker.Counts()
+	vips, services, destinations, kernelAnswers := d.Plans.Worker.Store.Counts()
 	status := conditions.DirectorOutcome{
 		Version:     version.Get(),
 		TotalGroups: 1,
 		Counts:      v1alpha1.DirectorCounts{VirtualIPs: int32(vips), Services: int32(services), Destinations: int32(destinations)},
 		Waiting:     Waiting{WaitingForPool, "no DirectorPool selects the node"}.failure(),
-		Lacking:     report.Lacking(d.Plans.Worker.Failures()),
+		Lacking:     report.Lacking(d.Plans.Worker.Store.Failures()),
 		Occupied:    d.Plans.Addresses.Occupied(),
 		API:         conditions.APIUnreachable,
 	}

@@ -36,7 +36,7 @@ type candidate struct {
 	pod    *Pod
 	uid    types.UID
 	weight uint32
-	adminState
+	admin  adminState
 	// terminating describes who is deleting the candidate; it is empty otherwise.
 	terminating string
 	// serving is the EndpointSlice condition, which stays true while a ready pod terminates.
@@ -63,13 +63,13 @@ type candidate struct {
 
 // out reports whether the candidate is excluded, terminating or disabled.
 func (c *candidate) out() bool {
-	return c.excluded != nil || c.terminating != "" || c.state == v1alpha1.RealServerDisabled
+	return c.excluded != nil || c.terminating != "" || c.admin.state == v1alpha1.RealServerDisabled
 }
 
 // keepsConnections reports whether the candidate is being deleted and keeps its open connections until
 // it is gone, instead of for the drain timeout.
 func (c *candidate) keepsConnections() bool {
-	return (c.method.ViaNode || c.keepsOpen) && c.terminating != "" && c.excluded == nil && c.state != v1alpha1.RealServerDisabled
+	return (c.method.ViaNode || c.keepsOpen) && c.terminating != "" && c.excluded == nil && c.admin.state != v1alpha1.RealServerDisabled
 }
 
 // compare orders candidates with the same address, best first. Pods share an address if they use
@@ -105,14 +105,14 @@ func (c *candidate) implied() Server {
 
 // server describes the candidate for the status.
 func (c *candidate) server() Server {
-	server := Server{Weight: c.weight, State: c.state, Why: c.why()}
+	server := Server{Weight: c.weight, State: c.admin.state, Why: c.admin.why()}
 	if c.pod != nil {
 		server.Pod = c.pod.Name.Name
 	}
 	switch {
 	case c.terminating != "":
 		server.State, server.Why = v1alpha1.RealServerDisabled, c.terminating
-	case c.excluded != nil && c.state != v1alpha1.RealServerDisabled:
+	case c.excluded != nil && c.admin.state != v1alpha1.RealServerDisabled:
 		server.Reason, server.Message = c.excluded.Reason, c.excluded.Message
 	}
 	return server
@@ -162,10 +162,10 @@ func (r *resolver) addStatic(vs *parsed.VirtualServer, add func(*candidate)) {
 			continue
 		}
 		next := &candidate{
-			addr: server.Addr, port: server.Port, source: fromSpec, weight: server.Weight, adminState: newAdminState(), anyPort: true, method: vs.HostMethod,
+			addr: server.Addr, port: server.Port, source: fromSpec, weight: server.Weight, admin: newAdminState(), anyPort: true, method: vs.HostMethod,
 		}
-		next.request(server.State, "the spec")
-		next.applyDrained(server.Addr, &vs.Drained)
+		next.admin.request(server.State, "the spec")
+		next.admin.applyDrained(server.Addr, &vs.Drained)
 		next.excluded = r.checkReachable(server.Addr, next.method)
 		next.unready, next.quiesced = r.unreadyDirector(server.Addr)
 		add(next)
@@ -183,13 +183,13 @@ type route struct {
 }
 
 func (r *resolver) reach(addr netip.Addr) route {
-	if r.snapshot.Reach == nil {
+	if r.snapshot.LocalNode.Reach == nil {
 		return route{}
 	}
 	if cached, ok := r.routes[addr]; ok {
 		return cached
 	}
-	reach, known := r.snapshot.Reach(addr)
+	reach, known := r.snapshot.LocalNode.Reach(addr)
 	r.routes[addr] = route{reach, known}
 	return r.routes[addr]
 }
@@ -209,10 +209,10 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 			addr, reach.Gateway)
 	case reach.Link == "":
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "the director has no route to %s; direct routing requires a directly connected network", addr)
-	case r.isDirector(addr) && r.snapshot.Interface != "" && reach.Link != r.snapshot.Interface && reach.Link != r.snapshot.Connected.Of(addr).Link:
+	case r.isDirector(addr) && r.snapshot.LocalNode.Interface != "" && reach.Link != r.snapshot.LocalNode.Interface && reach.Link != r.snapshot.LocalNode.Connected.Of(addr).Link:
 		return admission.Deny(v1alpha1.ReasonNotAdjacent,
 			"the route to director %s uses interface %s, but directors must reach each other through the announcement interface %s",
-			r.snapshot.Directors[addr], reach.Link, r.snapshot.Interface)
+			r.snapshot.Directors[addr], reach.Link, r.snapshot.LocalNode.Interface)
 	default:
 		return nil
 	}
@@ -226,7 +226,7 @@ func (r *resolver) canProbeVIP(c *candidate, p parsed.Port) bool {
 		return false
 	}
 	reach := r.reach(c.addr)
-	return reach.known && !reach.Local && reach.Link == r.snapshot.Interface
+	return reach.known && !reach.Local && reach.Link == r.snapshot.LocalNode.Interface
 }
 
 // sorryServer returns the sorry server for the VIP, or why it cannot be used.
@@ -258,7 +258,7 @@ func (r *resolver) links() []string {
 			links = append(links, reach.Link)
 		}
 	}
-	links = slices.DeleteFunc(links, func(link string) bool { return link == r.snapshot.Interface })
+	links = slices.DeleteFunc(links, func(link string) bool { return link == r.snapshot.LocalNode.Interface })
 	slices.Sort(links)
 	return slices.Compact(links)
 }
@@ -286,13 +286,13 @@ func limitServers(vs *parsed.VirtualServer, all []*candidate) []*candidate {
 // rank returns the candidate's suitability for new connections, ignoring health checks.
 func (c *candidate) rank() nodeplan.Rank {
 	switch {
-	case c.excluded != nil || c.state == v1alpha1.RealServerDisabled:
+	case c.excluded != nil || c.admin.state == v1alpha1.RealServerDisabled:
 		return nodeplan.Excluded
 	case c.unready != "":
 		return nodeplan.Idle
 	case c.terminating != "":
 		return nodeplan.Terminating
-	case c.state == v1alpha1.RealServerDrained || c.weight == 0:
+	case c.admin.state == v1alpha1.RealServerDrained || c.weight == 0:
 		return nodeplan.Idle
 	default:
 		return nodeplan.Serving

@@ -143,7 +143,7 @@ func TestForReachesDirectorsOnlyThroughTheAnnouncementInterface(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.3").obj())
-			s.Reach = func(netip.Addr) (Reach, bool) { return tc.reach, true }
+			s.LocalNode.Reach = func(netip.Addr) (Reach, bool) { return tc.reach, true }
 			got, shown := planned(mustPlan(t, s), "192.168.11.3")
 			if !shown || got.Reason != tc.reason || (got.Destination < 0) != (tc.reason != "") {
 				t.Errorf("the director is %+v, want reason %q", got, tc.reason)
@@ -156,8 +156,8 @@ func TestForReachesDirectorsOnlyThroughTheAnnouncementInterface(t *testing.T) {
 func TestForQuiescesAnUnreadyDirector(t *testing.T) {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.2", "192.168.11.3").obj())
 	s.UnreadyDirectors = map[string]string{"lb-1": "Starting", "lb-2": "Starting"}
-	s.Reach = func(addr netip.Addr) (Reach, bool) {
-		return Reach{Link: "eth0", Local: addr == s.Source}, true
+	s.LocalNode.Reach = func(addr netip.Addr) (Reach, bool) {
+		return Reach{Link: "eth0", Local: addr == s.LocalNode.Source}, true
 	}
 	desired := mustPlan(t, s)
 	for addr, want := range map[string]struct {

@@ -115,9 +115,9 @@ func (i *podIndex) podOf(e *Endpoint, namespace string) (*Pod, bool) {
 // An endpoint that refers to an unknown pod is always excluded. The pod may be deleted or not
 // cached yet, and is not known to have the VIP.
 func (r *resolver) hostCandidate(e *Endpoint, vs *parsed.VirtualServer) *candidate {
-	next := &candidate{addr: e.Addr, source: fromEndpoint, uid: e.Pod, weight: parsed.DefaultWeight, adminState: newAdminState(), method: vs.HostMethod}
+	next := &candidate{addr: e.Addr, source: fromEndpoint, uid: e.Pod, weight: parsed.DefaultWeight, admin: newAdminState(), method: vs.HostMethod}
 	next.unready, next.quiesced = r.unreadyDirector(e.Addr)
-	next.applyDrained(e.Addr, &vs.Drained)
+	next.admin.applyDrained(e.Addr, &vs.Drained)
 	switch {
 	case e.Pod != "":
 		next.excluded = admission.Deny(v1alpha1.ReasonPodNotUsable, "endpoint %s refers to a pod, but no such pod with that address is running in the namespace", e.Addr)

@@ -155,7 +155,7 @@ func TestForEndpointsWithoutPods(t *testing.T) {
 			want: excluded("RealServerNotAllowed"), wantMessage: "endpoint 192.168.11.150 is also the sorry server",
 		},
 		"the node's own address": {
-			address: "192.168.11.4", change: func(s *Snapshot) { s.Reach = routed },
+			address: "192.168.11.4", change: func(s *Snapshot) { s.LocalNode.Reach = routed },
 			want: excluded("RealServerIsDirector"), wantMessage: "192.168.11.4 is an address of the director's own node",
 		},
 		"not ready": {
@@ -309,7 +309,7 @@ func TestForAdjacency(t *testing.T) {
 	spec.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135"}, {Address: "10.9.0.1"}, {Address: "192.168.11.4"}}
 	s.Pool.Spec.Allow[0].RealServers = append(s.Pool.Spec.Allow[0].RealServers, "10.9.0.0/16")
 	requested := map[netip.Addr]int{}
-	s.Reach = func(addr netip.Addr) (Reach, bool) {
+	s.LocalNode.Reach = func(addr netip.Addr) (Reach, bool) {
 		requested[addr]++
 		return routed(addr)
 	}
@@ -342,7 +342,7 @@ func TestForKeepsTheLinksOfPendingAndRemovedPods(t *testing.T) {
 	s.Pods[0].Terminating = true
 	s.Pods[2].Annotations["lvs-operator.io/state"] = "Disabled"
 	delete(s.Prepared, "a")
-	s.Reach = routed
+	s.LocalNode.Reach = routed
 	if diff := cmp.Diff([]string{"veth101", "veth102", "veth103"}, mustPlan(t, s).Links); diff != "" {
 		t.Errorf("links (-want +got):\n%s", diff)
 	}

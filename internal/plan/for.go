@@ -62,8 +62,8 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 	s := res.snapshot
 	vip := s.Key.Addr
 	address := netstate.Address{}
-	if vip.Is4() && s.Source.Is4() {
-		address.Source = s.Source
+	if vip.Is4() && s.LocalNode.Source.Is4() {
+		address.Source = s.LocalNode.Source
 	}
 	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: vip}] = address
 	guarded, marked := s.guarded(), res.marked(vs)
@@ -145,7 +145,7 @@ func (c *candidate) destination(service netstate.Service, equalWeights, quiesced
 	if equalWeights {
 		destination.Weight = min(destination.Weight, 1)
 	}
-	if quiesced || c.quiesced || c.state == v1alpha1.RealServerDrained {
+	if quiesced || c.quiesced || c.admin.state == v1alpha1.RealServerDrained {
 		destination.Weight = 0
 		if service.Ordered() {
 			destination.LastWeight = c.weight

@@ -177,7 +177,7 @@ func TestForSourceMatchesTheVIPsFamily(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := testSnapshot(tc.vip, vs)
-			s.Source = tc.source
+			s.LocalNode.Source = tc.source
 			desired, _ := For(s)
 			address, ok := desired.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: s.Key.Addr}]
 			if !ok || address.Source != tc.want {

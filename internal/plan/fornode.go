@@ -41,7 +41,7 @@ type AgentView struct {
 // pods; its Key, Source, Prepared, Nodes and Reach are ignored.
 func ForNode(s Snapshot, view AgentView) nodeplan.Plan {
 	result := nodeplan.New()
-	s.Nodes, s.Reach = nil, nil
+	s.Nodes, s.LocalNode.Reach = nil, nil
 	admitter := s.admitter()
 	for _, obj := range admission.OldestFirst(s.VirtualServers) {
 		vs, denial := admitter.Admit(obj)
@@ -116,7 +116,7 @@ func (v *AgentView) addPods(
 		pod := nodeplan.Pod{
 			Backend: netstate.Backend{Addr: c.addr, Port: key.Port, Weight: 1}, Checks: probesOf(checks),
 			Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
-			KeepsOpen: c.keepsOpen || c.weight == 0 || c.state == v1alpha1.RealServerDrained,
+			KeepsOpen: c.keepsOpen || c.weight == 0 || c.admin.state == v1alpha1.RealServerDrained,
 		}
 		if !equalWeights {
 			pod.Weight = v.weight(c.weight, checks)

@@ -91,7 +91,7 @@ func TestExplicitForwardingMethodAppliesToAllPods(t *testing.T) {
 		v1alpha1.ForwardingMethodDR:   {"192.168.11.110:80": 1},
 	} {
 		s := routedSnapshot(on("node-1", makePod("a", "10.244.1.5")), on("node-3", makePod("near", "192.168.11.110")))
-		s.Reach = routed
+		s.LocalNode.Reach = routed
 		s.VirtualServers[0].Spec.ForwardingMethod = method
 		if diff := cmp.Diff(want, weightsByAddress(mustPlan(t, s).State)); diff != "" {
 			t.Errorf("%s: destinations (-want +got):\n%s", method, diff)
@@ -167,8 +167,8 @@ func behindRouter(node Node, internal string) Node {
 func TestNodeBehindRouterIsTunneled(t *testing.T) {
 	s := routedSnapshot(on("node-1", makePod("a", "10.244.1.5")), on("node-2", makePod("b", "10.244.2.5")))
 	s.Nodes["node-1"] = behindRouter(s.Nodes["node-1"], "192.168.12.31")
-	s.Interface = "eth0"
-	s.Reach = func(addr netip.Addr) (Reach, bool) {
+	s.LocalNode.Interface = "eth0"
+	s.LocalNode.Reach = func(addr netip.Addr) (Reach, bool) {
 		return Reach{Link: "flannel.1", Gateway: netip.MustParseAddr("10.244.1.0")}, addr == netip.MustParseAddr("10.244.1.5")
 	}
 	desired := mustPlan(t, s)

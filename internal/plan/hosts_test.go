@@ -17,7 +17,7 @@ import (
 func natSnapshot() (*Snapshot, *v1alpha1.VirtualServerSpec) {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj())
 	s.Pool.Spec.Gateways = []v1alpha1.Gateway{{Address: "192.168.11.220"}}
-	s.Connected, s.Reach = netstate.Networks{{Link: "eth0", Address: netip.MustParsePrefix("192.168.11.2/24")}}, routed
+	s.LocalNode.Connected, s.LocalNode.Reach = netstate.Networks{{Link: "eth0", Address: netip.MustParsePrefix("192.168.11.2/24")}}, routed
 	spec := &s.VirtualServers[0].Spec
 	spec.ForwardingMethod, spec.HealthChecks = v1alpha1.ForwardingMethodNAT, nil
 	spec.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135", Port: 8080}, {Address: "192.168.11.138", Port: 8080}}
@@ -40,7 +40,7 @@ func TestRefusalsOfNATAndTunnels(t *testing.T) {
 	}{
 		"usable":                 {func(*Snapshot, *spec) {}, ""},
 		"no gateway":             {func(s *Snapshot, _ *spec) { s.Pool.Spec.Gateways = nil }, "NoGateway"},
-		"on another interface":   {func(s *Snapshot, _ *spec) { s.Connected[0].Link = "eth1" }, "NoGateway"},
+		"on another interface":   {func(s *Snapshot, _ *spec) { s.LocalNode.Connected[0].Link = "eth1" }, "NoGateway"},
 		"the gateway is in use":  {func(s *Snapshot, _ *spec) { s.Pool.Spec.Gateways[0].Address = "192.168.11.1" }, "NoGateway"},
 		"the VIP is the gateway": {func(s *Snapshot, _ *spec) { s.Pool.Spec.Gateways[0].Address = "192.168.11.200" }, "AddressReserved"},
 		"masqueraded": {func(s *Snapshot, v *spec) {

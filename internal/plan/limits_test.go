@@ -61,7 +61,7 @@ func TestPodsBeyondTheLimitAreExcluded(t *testing.T) {
 	}
 	var all []*candidate
 	for i := range 1000 {
-		all = append(all, &candidate{source: fromPod, port: uint16(i), weight: 1, adminState: newAdminState()})
+		all = append(all, &candidate{source: fromPod, port: uint16(i), weight: 1, admin: newAdminState()})
 	}
 	all[0].unready = "its pod is not ready"
 	kept := limitServers(&c, all)

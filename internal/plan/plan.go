@@ -56,7 +56,7 @@ type Snapshot struct {
 	// AddressClaims are shared with the cache and must not be modified.
 	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
 	Workloads
-	LocalNode
+	LocalNode LocalNode
 }
 
 // LocalNode is the network configuration of the director that the plan is for.

@@ -59,7 +59,7 @@ func (r *resolver) addSelected(vs *parsed.VirtualServer, add func(*candidate)) {
 // podCandidate returns the candidate for one address of a pod. ports are those of its
 // EndpointSlices, if any.
 func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualServer, ports [][]EndpointPort) *candidate {
-	next := &candidate{addr: addr, source: fromPod, pod: pod, uid: pod.UID, adminState: newAdminState(), method: r.snapshot.methodForPod(vs, pod, addr, ports)}
+	next := &candidate{addr: addr, source: fromPod, pod: pod, uid: pod.UID, admin: newAdminState(), method: r.snapshot.methodForPod(vs, pod, addr, ports)}
 	if vs.HostMethod.HostsOnly {
 		next.method = vs.HostMethod // CheckPod excludes the pod, and its node must not forward to it.
 	}
@@ -70,8 +70,8 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 		next.terminating = "its pod is terminating"
 	}
 	invalid := next.readAnnotations(pod)
-	r.readNodeState(pod.Node, &next.adminState)
-	next.applyDrained(addr, &vs.Drained)
+	r.readNodeState(pod.Node, &next.admin)
+	next.admin.applyDrained(addr, &vs.Drained)
 	next.excluded = r.admitter.CheckPod(addr, pod.placement(), vs, next.method)
 	if next.excluded == nil && addr == vs.Policy.Sorry {
 		next.excluded = admission.Deny(v1alpha1.ReasonPodNotUsable, "pod address %s is also the sorry server", addr)
@@ -117,7 +117,7 @@ func (c *candidate) readAnnotations(pod *Pod) *admission.Denial {
 			return admission.Deny(v1alpha1.ReasonPodNotUsable, "annotation %s on pod %s is %.40q; it must be Enabled, Drained or Disabled",
 				v1alpha1.AnnotationState, pod.Name.Name, text)
 		}
-		c.request(state, "an annotation on the pod")
+		c.admin.request(state, "an annotation on the pod")
 	}
 	return nil
 }

@@ -128,7 +128,7 @@ func TestForPolicies(t *testing.T) {
 func TestForSorryServerThatIsNotAdjacent(t *testing.T) {
 	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(sorryAt("10.244.1.1")).obj())
 	s.Pool.Spec.Allow[0].RealServers = append(s.Pool.Spec.Allow[0].RealServers, "10.244.0.0/16")
-	s.Reach = routed
+	s.LocalNode.Reach = routed
 	policy := *mustPlan(t, s).Policies[testWeb]
 	if policy.Sorry.IsValid() || !strings.HasPrefix(policy.SorryProblem, "NotAdjacent: 10.244.1.1 is behind gateway 192.168.11.31") {
 		t.Errorf("sorry server %s, problem %q, want none and NotAdjacent", policy.Sorry, policy.SorryProblem)

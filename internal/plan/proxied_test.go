@@ -21,7 +21,7 @@ func useClusterProxy(s *v1alpha1.VirtualServerSpec) {
 func TestClusterProxyServiceIsLeftToKubeProxy(t *testing.T) {
 	snapshot := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(useClusterProxy).obj())
 	snapshot.Marked = true
-	snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.Source}}}
+	snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.LocalNode.Source}}}
 	desired, rejections := For(snapshot)
 	if len(rejections) > 0 {
 		t.Fatalf("rejections = %v, want none", rejections)

@@ -29,7 +29,7 @@ var workloadAddresses = []string{
 
 // drawWorkload adds random pods and endpoints, and lets some VirtualServers use them.
 func drawWorkload(t *rapid.T, s *Snapshot) {
-	s.Reach = routed
+	s.LocalNode.Reach = routed
 	for i := range s.VirtualServers {
 		drawSources(t, &s.VirtualServers[i])
 	}
@@ -173,7 +173,7 @@ func assertServers(t failer, s *Snapshot, desired *Desired) {
 		if server.Pod == "" && !iprange.ParseAll(s.Pool.Spec.Allow[0].RealServers).Contains(key.Addr) {
 			t.Errorf("%v is a destination, but neither a pod nor allowed", key)
 		}
-		if reach, known := routed(key.Addr); known && s.Reach != nil && (reach.Gateway.IsValid() || reach.Local || reach.Link == "") {
+		if reach, known := routed(key.Addr); known && s.LocalNode.Reach != nil && (reach.Gateway.IsValid() || reach.Local || reach.Link == "") {
 			t.Errorf("%v is a destination and reached by %+v", key, reach)
 		}
 		if key.Addr == desired.Policies[key.Service].Sorry {
@@ -221,7 +221,7 @@ func assertPolicies(t failer, s *Snapshot, desired *Desired) {
 			t.Errorf("%v has policy %+v", key, policy)
 		}
 	}
-	if !slices.IsSorted(desired.Links) || len(slices.Compact(slices.Clone(desired.Links))) != len(desired.Links) || slices.Contains(desired.Links, s.Interface) {
+	if !slices.IsSorted(desired.Links) || len(slices.Compact(slices.Clone(desired.Links))) != len(desired.Links) || slices.Contains(desired.Links, s.LocalNode.Interface) {
 		t.Errorf("links = %v", desired.Links)
 	}
 }
@@ -333,7 +333,7 @@ func FuzzForWorkload(f *testing.F) {
 			return
 		}
 		s := testSnapshot("192.168.11.200", drawn.VirtualServer)
-		s.Pods, s.NodeStates, s.Prepared, s.Reach = uniquePods(drawn.Pods), drawn.NodeStates, drawn.Prepared, routed
+		s.Pods, s.NodeStates, s.Prepared, s.LocalNode.Reach = uniquePods(drawn.Pods), drawn.NodeStates, drawn.Prepared, routed
 		s.Endpoints = map[types.NamespacedName][]Endpoint{
 			{Namespace: drawn.VirtualServer.Namespace, Name: drawn.VirtualServer.Spec.ServiceName}: drawn.Endpoints,
 		}
@@ -368,7 +368,7 @@ func BenchmarkForEndpoints(b *testing.B) {
 			}
 			s := serviceSnapshot(pods, endpoints...)
 			s.VirtualServers[0].Spec.HealthChecks = []v1alpha1.HealthCheck{{}}
-			s.Reach = func(netip.Addr) (Reach, bool) { return Reach{Link: "eth0"}, true }
+			s.LocalNode.Reach = func(netip.Addr) (Reach, bool) { return Reach{Link: "eth0"}, true }
 			if desired, _ := For(s); len(desired.State.Destinations) != count {
 				b.Fatalf("%d destinations, want %d", len(desired.State.Destinations), count)
 			}

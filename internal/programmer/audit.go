@@ -60,7 +60,7 @@ func (w *Worker) audit(ctx context.Context) {
 // findDrift returns the keys whose digest differs from their last outcome, followed by the next
 // sample. If there are few keys or the dump fails, it queues all keys instead.
 func (w *Worker) findDrift(ctx context.Context) []netstate.Key {
-	if keys := w.matching(everything); len(keys) <= auditSample {
+	if keys := w.Store.matching(everything); len(keys) <= auditSample {
 		w.enqueue(keys...)
 		return nil
 	}
@@ -78,7 +78,7 @@ func (w *Worker) findDrift(ctx context.Context) []netstate.Key {
 		w.EnqueueAll()
 		return nil
 	}
-	states := w.observed()
+	states := w.Store.observed()
 	changed, sample := w.drift.endDump(digests, states)
 	// Most digests change because of the worker's own operations.
 	changed = slices.DeleteFunc(changed, func(key netstate.Key) bool {
@@ -154,7 +154,7 @@ func (d *driftTracker) endDump(digests map[netstate.Key]uint64, states map[netst
 
 // Recheck reconciles a key that another program may have changed. It ignores unknown keys.
 func (w *Worker) Recheck(key netstate.Key) {
-	if _, known := w.Outcome(key); known {
+	if _, known := w.Store.Outcome(key); known {
 		w.enqueue(key)
 	}
 }

@@ -118,7 +118,7 @@ func refusalsFirst(stages [][]netstate.Op) [][]netstate.Op {
 // reconcile, whatever the cause. It also runs while the worker is blocked, since a broken guard is
 // one reason for blocking.
 func (r *reconciler) failClosed(ctx context.Context, j *job) {
-	if j.phase != planned && j.phase != leaving || ctx.Err() != nil || !restricts(j.desired.State) {
+	if j.entry.phase != planned && j.entry.phase != leaving || ctx.Err() != nil || !restricts(j.entry.desired.State) {
 		return
 	}
 	state, cause := &j.progress.State, cmp.Or(j.progress.Err(), j.unconfirmed, errGuardLacksRanges)
@@ -133,14 +133,14 @@ func (r *reconciler) failClosed(ctx context.Context, j *job) {
 		}
 		cause = j.blocked
 	case j.aborted:
-		state, cause = &j.outcome.State, j.outcome.Err
+		state, cause = &j.entry.outcome.State, j.entry.outcome.Err
 	}
-	open := unenforced(j.desired.State, *state, j.progress.Refused(), cause)
+	open := unenforced(j.entry.desired.State, *state, j.progress.Refused(), cause)
 	if len(open) == 0 {
 		return
 	}
 	*state = state.Clone()
-	r.close(ctx, state, open, open.anyProxied(j.desired.State))
+	r.close(ctx, state, open, open.anyProxied(j.entry.desired.State))
 	maps.Copy(open, j.withheld)
 	j.withheld = open
 }

@@ -52,7 +52,7 @@ func TestRetriesNeverOpenAServiceWithoutSourceRanges(t *testing.T) {
 				t.Errorf("the guard still has %s", entry)
 			}
 		}
-		if refused := b.PersistentFailures(); len(refused) != 1 || !errors.Is(refused[0].Err, ErrSourceRangesNotEnforced) || !errors.Is(refused[0].Err, errBroken) {
+		if refused := b.Store.PersistentFailures(); len(refused) != 1 || !errors.Is(refused[0].Err, ErrSourceRangesNotEnforced) || !errors.Is(refused[0].Err, errBroken) {
 			t.Errorf("refused keys are %v, want one with the source ranges and the cause", refused)
 		}
 
@@ -74,8 +74,8 @@ func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 			b.Program(withEntries(entry))
 			synctest.Wait()
 			expect(t, b.fake)
-			if outcome, _ := b.Outcome(vip1); b.MayAnnounce(vip1) || !errors.Is(outcome.ServiceErrors[webOf(vip1)], missing) {
-				t.Errorf("with %s: may announce %t, error %v", entry, b.MayAnnounce(vip1), outcome.Err)
+			if outcome, _ := b.Store.Outcome(vip1); b.Store.MayAnnounce(vip1) || !errors.Is(outcome.ServiceErrors[webOf(vip1)], missing) {
+				t.Errorf("with %s: may announce %t, error %v", entry, b.Store.MayAnnounce(vip1), outcome.Err)
 			}
 		})
 	}

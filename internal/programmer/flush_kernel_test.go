@@ -51,7 +51,7 @@ func startWorker(t *testing.T, director *netlab.NS, plans ...plan.Desired) (*Wor
 	t.Cleanup(func() { end(); running.Wait() })
 	for range plans {
 		key := <-done
-		if outcome, _ := w.Outcome(key); outcome.Err != nil {
+		if outcome, _ := w.Store.Outcome(key); outcome.Err != nil {
 			t.Fatalf("%s: %v", key, outcome.Err)
 		}
 	}

@@ -22,7 +22,7 @@ func TestWithdrawnVIPLingers(t *testing.T) {
 					synctest.Wait()
 				}
 				b.Leave(vip1)
-				if len(b.Announceable()) > 0 || len(b.Managed()) > 0 {
+				if len(b.Store.Announceable()) > 0 || len(b.Store.Managed()) > 0 {
 					t.Error("a leaving VIP is announced")
 				}
 				time.Sleep(LingerTime - time.Second)
@@ -32,7 +32,7 @@ func TestWithdrawnVIPLingers(t *testing.T) {
 				time.Sleep(time.Second)
 				synctest.Wait()
 				expect(t, b.fake)
-				if _, known := b.Outcome(vip1); known {
+				if _, known := b.Store.Outcome(vip1); known {
 					t.Error("a removed key still has an outcome")
 				}
 			})

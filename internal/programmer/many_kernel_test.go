@@ -76,7 +76,7 @@ func TestManyVIPs(t *testing.T) {
 			w, client := startWorker(t, ns, plans...)
 			took := time.Since(began)
 			t.Logf("%d VIPs with %d servers: %s, %.1f times the %s of the bare commands", count, serversEach, took, took.Seconds()/raw.Seconds(), raw)
-			if _, services, destinations, _ := w.Counts(); services != count || destinations != serversEach*count {
+			if _, services, destinations, _ := w.Store.Counts(); services != count || destinations != serversEach*count {
 				t.Errorf("the kernel has %d services with %d destinations", services, destinations)
 			}
 			var memory runtime.MemStats

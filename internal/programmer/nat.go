@@ -41,7 +41,7 @@ func (s *Store) takeTranslation() (_ netstate.Translation, changed bool) {
 
 // syncTranslation passes a changed union to the kernel. After an error, the next call tries again.
 func (w *Worker) syncTranslation(ctx context.Context) error {
-	union, changed := w.takeTranslation()
+	union, changed := w.Store.takeTranslation()
 	if !changed {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (w *Worker) syncTranslation(ctx context.Context) error {
 	if err != nil {
 		w.Store.mu.Lock()
 		defer w.Store.mu.Unlock()
-		w.index.translationTaken = false
+		w.Store.index.translationTaken = false
 	}
 	return err
 }
@@ -59,11 +59,11 @@ func (w *Worker) syncTranslation(ctx context.Context) error {
 func (r *reconciler) checkTranslated(ctx context.Context, jobs []*job, guardErr error) {
 	results := map[netip.Addr]error{}
 	for _, j := range jobs {
-		if j.indexed.translation == nil || j.phase != planned || j.blocked != nil || j.aborted {
+		if j.entry.indexed.translation == nil || j.entry.phase != planned || j.blocked != nil || j.aborted {
 			continue
 		}
 		failed := map[netstate.ServiceKey]bool{}
-		for _, key := range j.desired.Translated() {
+		for _, key := range j.entry.desired.Translated() {
 			if _, checked := results[key.Addr]; !checked {
 				results[key.Addr] = cmp.Or(guardErr, r.kernel.CheckForwarding(ctx, key.Addr))
 			}

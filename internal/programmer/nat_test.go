@@ -92,7 +92,7 @@ func TestDisabledForwardingFailsNATUntilItIsEnabled(t *testing.T) {
 		for _, disabled := range []bool{false, true, false} {
 			k.noForwarding.Store(disabled)
 			time.Sleep(2 * AuditInterval)
-			failures := b.PersistentFailures()
+			failures := b.Store.PersistentFailures()
 			if reported := len(failures) == 1 && errors.Is(failures[0].Err, netstate.ErrForwardingDisabled); reported != disabled {
 				t.Errorf("failures = %v while forwarding is disabled: %t", failures, disabled)
 			}

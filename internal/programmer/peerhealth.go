@@ -99,13 +99,8 @@ func hasOrdered(desired plan.Desired) bool {
 
 // HealthReportsIn returns a report for each Ordered service of the plan that is in have. A server
 // without weight there counts as down, whatever the cause.
-func HealthReportsIn(desired plan.Desired, have netstate.State) []gossip.HealthReport {
-	return healthReports(desired, have, plan.Memory{})
-}
-
-// healthReports is HealthReportsIn with the memory that shows which pods own their node's weight.
-// It omits the pods of a service whose report would exceed gossip.MaxServers.
-func healthReports(desired plan.Desired, have netstate.State, memory plan.Memory) []gossip.HealthReport {
+// memory shows which pods own their node's weight.
+func HealthReportsIn(desired plan.Desired, have netstate.State, memory plan.Memory) []gossip.HealthReport {
 	if !hasOrdered(desired) {
 		return nil
 	}

@@ -54,7 +54,7 @@ func TestStandbyMatchesActiveTableDespiteDifferentResults(t *testing.T) {
 			}
 			active.reconcile(d, PeerStatuses{})
 			reports := map[gossip.Service]gossip.HealthReport{}
-			for _, v := range HealthReportsIn(d, active.have.State) {
+			for _, v := range HealthReportsIn(d, active.have.State, plan.Memory{}) {
 				reports[v.Service] = v
 			}
 			standby.reconcile(d, PeerStatuses{Statuses: PeerHealth(d, func(s gossip.Service) (gossip.HealthReport, bool) { v, ok := reports[s]; return v, ok })})
@@ -71,7 +71,7 @@ func TestStandbyKeepsAnUncheckedServerAtTheActiveDirectorsWeight(t *testing.T) {
 	d.State.Destinations[destinationOf(vip1, rs1)] = netstate.Destination{Method: netstate.DR}
 	var active, standby table
 	active.reconcile(d, PeerStatuses{})
-	report := HealthReportsIn(d, active.have.State)[0]
+	report := HealthReportsIn(d, active.have.State, plan.Memory{})[0]
 	standby.reconcile(d, PeerStatuses{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) { return report, true })})
 	want := netstate.Destination{Method: netstate.DR, LastWeight: 100}
 	for name, k := range map[string]table{"active": active, "standby": standby} {
@@ -82,7 +82,7 @@ func TestStandbyKeepsAnUncheckedServerAtTheActiveDirectorsWeight(t *testing.T) {
 }
 
 func TestPeerHealthIgnoresReportsForOtherServers(t *testing.T) {
-	reports := HealthReportsIn(scheduledBy("mh", vip1, rs1, rs2), scheduledBy("mh", vip1, rs1).State)
+	reports := HealthReportsIn(scheduledBy("mh", vip1, rs1, rs2), scheduledBy("mh", vip1, rs1).State, plan.Memory{})
 	if len(reports) != 1 || reports[0].Down != "\x02" {
 		t.Fatalf("reports = %+v, want the second server down", reports)
 	}
@@ -101,10 +101,10 @@ func TestPeerHealthIgnoresReportsForOtherServers(t *testing.T) {
 			t.Errorf("%s: PeerHealth = %v, want none", name, got)
 		}
 	}
-	if got := HealthReportsIn(scheduledBy("wrr", vip1, rs1), scheduledBy("wrr", vip1, rs1).State); got != nil {
+	if got := HealthReportsIn(scheduledBy("wrr", vip1, rs1), scheduledBy("wrr", vip1, rs1).State, plan.Memory{}); got != nil {
 		t.Errorf("reports for wrr = %+v, want none", got)
 	}
-	if got := HealthReportsIn(scheduledBy("mh", vip1, rs1), netstate.New()); got != nil {
+	if got := HealthReportsIn(scheduledBy("mh", vip1, rs1), netstate.New(), plan.Memory{}); got != nil {
 		t.Errorf("reports for a missing service = %+v, want none", got)
 	}
 }

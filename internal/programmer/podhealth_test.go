@@ -59,7 +59,7 @@ func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []goss
 		return reports[0], true
 	})}
 	p.table, p.memory, _ = plan.Evaluate(peer.override(d, own), netstate.Observation{State: p.table}, own, p.memory, time.Unix(1000, 0))
-	return healthReports(d, p.table, p.memory)
+	return HealthReportsIn(d, p.table, p.memory)
 }
 
 func TestStandbyMatchesActiveTableForDeliveredPods(t *testing.T) {
@@ -115,7 +115,7 @@ func TestWorkerReportsWhichPodsAreDown(t *testing.T) {
 		b.setHealth(podAddr(0, 1), health.Up)
 		b.Program(podsOnNodes([]uint32{1, 1}))
 		synctest.Wait()
-		if got := b.HealthReports(); len(got) != 1 || got[0].Down != "" || got[0].PodsDown != "\x01" {
+		if got := b.Store.HealthReports(); len(got) != 1 || got[0].Down != "" || got[0].PodsDown != "\x01" {
 			t.Errorf("the worker reports %+v, want the node up and its first pod down", got)
 		}
 	})

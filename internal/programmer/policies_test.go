@@ -56,7 +56,7 @@ func TestSorryServerIsAddedAndDrained(t *testing.T) {
 		b.Program(checked(plan.Policy{Quorum: 150, Scale: 1, DrainTimeout: 10 * time.Second, Sorry: sorry}, rs1, rs2))
 		synctest.Wait()
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 100})
-		if outcome, _ := b.Outcome(vip1); len(outcome.QuorumLost) > 0 || b.QuorumsLost() != 0 {
+		if outcome, _ := b.Store.Outcome(vip1); len(outcome.QuorumLost) > 0 || b.Store.QuorumsLost() != 0 {
 			t.Errorf("quorums lost: %v", outcome.QuorumLost)
 		}
 
@@ -67,7 +67,7 @@ func TestSorryServerIsAddedAndDrained(t *testing.T) {
 		if want := []string{"add.250:80", "set.135:80", "del.138:80"}; !slices.Equal(b.since(before), want) {
 			t.Errorf("operations %q, want %q", b.since(before), want)
 		}
-		if outcome, _ := b.Outcome(vip1); len(outcome.QuorumLost) != 1 || b.QuorumsLost() != 1 || len(b.takeNotifications()) == 0 {
+		if outcome, _ := b.Store.Outcome(vip1); len(outcome.QuorumLost) != 1 || b.Store.QuorumsLost() != 1 || len(b.takeNotifications()) == 0 {
 			t.Errorf("quorums lost: %v", outcome.QuorumLost)
 		}
 
@@ -80,7 +80,7 @@ func TestSorryServerIsAddedAndDrained(t *testing.T) {
 		}
 		advance(11 * time.Second)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 100})
-		if outcome, _ := b.Outcome(vip1); len(outcome.QuorumLost) > 0 || len(outcome.Draining) > 0 {
+		if outcome, _ := b.Store.Outcome(vip1); len(outcome.QuorumLost) > 0 || len(outcome.Draining) > 0 {
 			t.Errorf("outcome %+v", outcome)
 		}
 	})
@@ -95,7 +95,7 @@ func TestSlowStartContinuesAcrossARestart(t *testing.T) {
 		b.Program(slow)
 		synctest.Wait()
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 10})
-		if outcome, _ := b.Outcome(vip1); len(outcome.Ramping) != 1 {
+		if outcome, _ := b.Store.Outcome(vip1); len(outcome.Ramping) != 1 {
 			t.Errorf("ramping: %v", outcome.Ramping)
 		}
 		advance(18 * time.Second)
@@ -114,7 +114,7 @@ func TestSlowStartContinuesAcrossARestart(t *testing.T) {
 		again.wantWeights(t, map[netip.Addr]uint32{rs1: 95})
 		advance(time.Second)
 		again.wantWeights(t, map[netip.Addr]uint32{rs1: 100})
-		if outcome, _ := again.Outcome(vip1); len(outcome.Ramping) > 0 || !outcome.Programmed {
+		if outcome, _ := again.Store.Outcome(vip1); len(outcome.Ramping) > 0 || !outcome.Programmed {
 			t.Errorf("outcome %+v", outcome)
 		}
 	})
@@ -135,7 +135,7 @@ func TestPolicyOrReadinessChangeIsANewRevision(t *testing.T) {
 			b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { <-release; return kerneltest.None })
 			b.Program(desired)
 			synctest.Wait()
-			outcome, _ := b.Outcome(vip1)
+			outcome, _ := b.Store.Outcome(vip1)
 			return outcome
 		}
 

@@ -72,8 +72,8 @@ func TestVIPWithTheMaximumNumberOfPorts(t *testing.T) {
 		t.Logf("the node takes %s", time.Since(began))
 		began = time.Now()
 		w.Program(planned)
-		outcome, _ := w.Outcome(vip1)
-		for ; !outcome.Programmed && outcome.Err == nil; outcome, _ = w.Outcome(vip1) {
+		outcome, _ := w.Store.Outcome(vip1)
+		for ; !outcome.Programmed && outcome.Err == nil; outcome, _ = w.Store.Outcome(vip1) {
 			if time.Since(began) > 2*kernelTimeout {
 				t.Fatal("the director does not finish")
 			}

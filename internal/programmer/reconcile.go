@@ -59,9 +59,9 @@ func (s settings) unready() trait {
 // job is one reconcile of one key.
 type job struct {
 	key netstate.Key
-	// stored identifies the Store's entry. The job works on the embedded copy.
+	// stored identifies the Store's entry. The job works on a copy.
 	stored *entry
-	entry
+	entry  entry
 	settings
 	// stages are the remaining operations.
 	stages   [][]netstate.Op
@@ -106,7 +106,7 @@ func (r *reconciler) apply(ctx context.Context, jobs []*job) {
 		observations, errs := r.kernel.ObserveAll(ctx, keys)
 		for i, j := range unblocked {
 			if errs[i] != nil {
-				j.outcome, j.aborted = j.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i])), true
+				j.entry.outcome, j.aborted = j.entry.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i])), true
 			} else {
 				r.plan(j, observations[i])
 			}
@@ -118,7 +118,7 @@ func (r *reconciler) apply(ctx context.Context, jobs []*job) {
 // planBlocked only removes the VIP from the announcement interface, if the kernel must stop
 // answering for it. Otherwise this node would conflict with the director that takes over.
 func (j *job) planBlocked() {
-	have := j.outcome.State
+	have := j.entry.outcome.State
 	want := j.answers.addTo(withoutAnswers(have), have)
 	maps.DeleteFunc(want.Addresses, func(k netstate.AddressKey, _ netstate.Address) bool {
 		_, present := have.Addresses[k]
@@ -130,20 +130,20 @@ func (j *job) planBlocked() {
 func (r *reconciler) plan(j *job, have netstate.Observation) {
 	want, memory, nextStep := r.target(j, have)
 	want, j.withheld = j.limits.apply(j.key, want)
-	previous := j.outcome
-	j.outcome = Outcome{
+	previous := j.entry.outcome
+	j.entry.outcome = Outcome{
 		State: have.State, Draining: memory.Draining, Ramping: memory.Ramping, QuorumLost: lostQuorums(memory), Overruled: memory.Overruled,
 		Ejected: memory.Ejected,
 	}
 	if !r.directorsKnown.Load() {
 		for service := range want.Services {
 			if _, present := have.Services[service]; service.Marked && !present {
-				j.outcome.Err, j.aborted = fmt.Errorf("adding %s: %w", service, ErrDirectorsUnknown), true
+				j.entry.outcome.Err, j.aborted = fmt.Errorf("adding %s: %w", service, ErrDirectorsUnknown), true
 				return
 			}
 		}
 	}
-	j.memory, j.nextStep = memory, nextStep
+	j.entry.memory, j.nextStep = memory, nextStep
 	j.diff(have, want)
 	if len(j.stages) > 0 {
 		r.reportDrift(previous, have.State)
@@ -153,14 +153,14 @@ func (r *reconciler) plan(j *job, have netstate.Observation) {
 // target returns the results of plan.Evaluate for the job's phase.
 func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, plan.Memory, time.Duration) {
 	switch {
-	case j.phase == adopted:
+	case j.entry.phase == adopted:
 		return j.answers.addTo(withoutAnswers(have.State), have.State), plan.Memory{}, 0
-	case j.phase == removed:
+	case j.entry.phase == removed:
 		return netstate.New(), plan.Memory{}, 0
-	case j.phase == leaving && len(j.desired.State.Services) == 0:
+	case j.entry.phase == leaving && len(j.entry.desired.State.Services) == 0:
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
-	desired := j.desired
+	desired := j.entry.desired
 	if source := r.peerHealth.Load(); source != nil && *source != nil && hasOrdered(desired) {
 		desired = (*source)(desired).override(desired, r.statusOf)
 	}
@@ -170,8 +170,8 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 	if r.ejected != nil {
 		desired.Ejected = r.ejected(j.key)
 	}
-	want, memory, next := plan.Evaluate(desired, have, r.statusOf, j.memory, time.Now())
-	if j.phase == planned {
+	want, memory, next := plan.Evaluate(desired, have, r.statusOf, j.entry.memory, time.Now())
+	if j.entry.phase == planned {
 		want = j.answers.addTo(want, have.State)
 	}
 	return want, memory, next
@@ -196,7 +196,7 @@ func (j *job) diff(have netstate.Observation, want netstate.State) {
 	for _, op := range have.Diff(want) {
 		guard, isGuard := op.(netstate.GuardChange)
 		switch {
-		case j.phase != planned || j.confirmed || safeUnconfirmed(op, have.State) || j.hasGateway(have.State):
+		case j.entry.phase != planned || j.entry.confirmed || safeUnconfirmed(op, have.State) || j.hasGateway(have.State):
 			ops = append(ops, op)
 		case isGuard && netstate.Pauses(have.State, want, guard.Entry):
 			// Without the API server, this entry is the only proof that the service may be restored.
@@ -213,7 +213,7 @@ func (j *job) diff(have netstate.Observation, want netstate.State) {
 
 // hasGateway reports whether the key is a gateway, which needs no service, and is in the kernel.
 func (j *job) hasGateway(have netstate.State) bool {
-	return j.desired.Gateway.IsValid() && len(have.Addresses) > 0
+	return j.entry.desired.Gateway.IsValid() && len(have.Addresses) > 0
 }
 
 // safeUnconfirmed reports whether a plan from a checkpoint, which may be outdated, may perform op.
@@ -320,7 +320,7 @@ func (j *job) recordOp(ctx context.Context, op netstate.Op, err error) {
 // result returns the outcome of a finished job, and the delay until the key needs another reconcile
 // without any event; 0 means never.
 func (j *job) result() (outcome Outcome, next time.Duration) {
-	outcome = j.outcome
+	outcome = j.entry.outcome
 	if j.blocked != nil {
 		outcome.State = j.progress.State
 		return outcome.notProgrammed(j.blocked), 0
@@ -341,10 +341,10 @@ func (j *job) result() (outcome Outcome, next time.Duration) {
 func (j *job) nextReconcile(refused map[netstate.ServiceKey]error) time.Duration {
 	next := j.nextStep
 	limitTo := func(delay time.Duration) { next = min(cmp.Or(next, delay), delay) }
-	if j.phase == leaving {
-		limitTo(max(LingerTime-time.Since(j.leftAt), time.Millisecond))
+	if j.entry.phase == leaving {
+		limitTo(max(LingerTime-time.Since(j.entry.leftAt), time.Millisecond))
 	}
-	for draining := range j.memory.Draining {
+	for draining := range j.entry.memory.Draining {
 		if refused[draining.Service.Unmarked()] == nil {
 			limitTo(drainInterval)
 		}

@@ -26,13 +26,13 @@ import (
 // still announceable.
 func wantRefused(t *testing.T, b *harness, service netstate.ServiceKey) {
 	t.Helper()
-	outcome, _ := b.Outcome(service.Key)
+	outcome, _ := b.Store.Outcome(service.Key)
 	var missing ipvs.SchedulerUnavailable
 	if len(outcome.ServiceErrors) != 1 || !errors.As(outcome.ServiceErrors[service], &missing) || !errors.As(outcome.Err, &missing) || outcome.Programmed {
 		t.Errorf("refused %v, error %v, programmed: %t", outcome.ServiceErrors, outcome.Err, outcome.Programmed)
 	}
-	if !slices.Equal(b.Announceable(), []netstate.Key{service.Key}) {
-		t.Errorf("announceable %v", b.Announceable())
+	if !slices.Equal(b.Store.Announceable(), []netstate.Key{service.Key}) {
+		t.Errorf("announceable %v", b.Store.Announceable())
 	}
 }
 
@@ -65,7 +65,7 @@ func TestRefusedServiceDoesNotAffectOthersOnItsVIP(t *testing.T) {
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
 		expect(t, b.fake, withAlt(desired(vip1, rs1), rs1).State)
-		if outcome, _ := b.Outcome(vip1); !outcome.Programmed || len(outcome.ServiceErrors) > 0 {
+		if outcome, _ := b.Store.Outcome(vip1); !outcome.Programmed || len(outcome.ServiceErrors) > 0 {
 			t.Errorf("in the end: %+v", outcome)
 		}
 	})
@@ -128,7 +128,7 @@ func TestLostReplyStopsTheReconcile(t *testing.T) {
 	if last, is := calls[len(calls)-1].Op.(netstate.ServiceChange); !is || last.Entry != webOf(vip1) {
 		t.Errorf("operation after the first service: %v", calls[len(calls)-1].Op)
 	}
-	if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, netns.ErrLostReply) || len(outcome.ServiceErrors) > 0 {
+	if outcome, _ := b.Store.Outcome(vip1); !errors.Is(outcome.Err, netns.ErrLostReply) || len(outcome.ServiceErrors) > 0 {
 		t.Errorf("outcome = %+v", outcome)
 	}
 }

@@ -246,11 +246,11 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 	if s.entries[j.key] != e {
 		return false, false
 	}
-	e.memory = j.memory
+	e.memory = j.entry.memory
 	if countFailure {
 		e.failures.observe(outcome.Err)
 	}
-	if e.revision != j.revision {
+	if e.revision != j.entry.revision {
 		outcome = outcome.notProgrammed(nil)
 	}
 	differs = outcome.differs(e.outcome)
@@ -263,5 +263,5 @@ func (s *Store) finishJob(j *job, outcome Outcome, reports []gossip.HealthReport
 		return differs, true
 	}
 	s.index.update(j.key, e)
-	return differs, differs || j.notify
+	return differs, differs || j.entry.notify
 }

@@ -36,7 +36,7 @@ func TestChangingOneKeyKeepsOtherSerials(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		serials := func() (all []uint64) {
-			for serial := range b.Plans() {
+			for serial := range b.Store.Plans() {
 				all = append(all, serial)
 			}
 			return all
@@ -45,10 +45,10 @@ func TestChangingOneKeyKeepsOtherSerials(t *testing.T) {
 		b.Program(desired(vip2, rs1))
 		synctest.Wait()
 		before := serials()
-		clear(b.Managed()) // Callers may modify the result.
+		clear(b.Store.Managed()) // Callers may modify the result.
 		b.Program(desired(vip2, rs1, rs2))
 		synctest.Wait()
-		if served := b.Managed(); !slices.Equal(served, []netstate.Key{vip1, vip2}) {
+		if served := b.Store.Managed(); !slices.Equal(served, []netstate.Key{vip1, vip2}) {
 			t.Errorf("managed keys = %v", served)
 		}
 		if now := serials(); now[0] != before[0] || slices.Contains(before, now[1]) {

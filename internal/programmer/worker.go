@@ -69,7 +69,8 @@ const maxBatch = 500
 // Worker reconciles VIPs with the kernel. Its methods are safe for concurrent use. The embedded
 // Store answers queries about plans and outcomes.
 type Worker struct {
-	*Store
+	// Store answers all queries about plans and their outcomes.
+	Store      *Store
 	kernel     Kernel
 	reconciler *reconciler
 	drift      driftTracker
@@ -142,7 +143,7 @@ func (w *Worker) runBatch(ctx context.Context, keys ...netstate.Key) {
 	w.drift.setBatch(keys)
 	w.mu.Lock()
 	w.batch = keys
-	jobs := w.startJobs(keys, w.settings)
+	jobs := w.Store.startJobs(keys, w.settings)
 	w.mu.Unlock()
 
 	// After Forget the queue may still hold keys, and an empty Store says nothing about the kernel.
@@ -195,10 +196,10 @@ func (w *Worker) finish(ctx context.Context, j *job, start time.Time) {
 }
 
 func (w *Worker) record(j *job, outcome Outcome) {
-	reports := healthReports(j.desired, outcome.State, j.memory)
+	reports := HealthReportsIn(j.entry.desired, outcome.State, j.entry.memory)
 	w.mu.Lock()
 	w.heartbeat = time.Now()
-	differs, notify := w.finishJob(j, outcome, reports, w.settings.blocked == nil)
+	differs, notify := w.Store.finishJob(j, outcome, reports, w.settings.blocked == nil)
 	if errors.Is(outcome.Err, ErrDirectorsUnknown) && w.reconciler.directorsKnown.Load() {
 		w.queue.Add(j.key) // They became known during the batch.
 	}
@@ -218,12 +219,12 @@ func (w *Worker) enqueue(keys ...netstate.Key) {
 }
 
 // Adopt registers keys that were found in the kernel. It ignores keys that are already registered.
-func (w *Worker) Adopt(keys []netstate.Key) { w.enqueue(w.adopt(keys)...) }
+func (w *Worker) Adopt(keys []netstate.Key) { w.enqueue(w.Store.adopt(keys)...) }
 
 // Restore applies a plan from a checkpoint. Until Program confirms the plan, weights follow health,
 // but services change only as safeUnconfirmed permits. It returns false if Program was called first.
 func (w *Worker) Restore(desired plan.Desired) bool {
-	accepted := w.setPlan(desired, false)
+	accepted := w.Store.setPlan(desired, false)
 	if accepted {
 		w.enqueue(desired.Key)
 	}
@@ -232,13 +233,13 @@ func (w *Worker) Restore(desired plan.Desired) bool {
 
 // Program applies a plan that was computed from the API server's objects.
 func (w *Worker) Program(desired plan.Desired) {
-	w.setPlan(desired, true)
+	w.Store.setPlan(desired, true)
 	w.enqueue(desired.Key)
 }
 
 // Leave withdraws a VIP: it is no longer announceable, and is removed from the kernel after LingerTime.
 func (w *Worker) Leave(key netstate.Key) {
-	if w.withdraw(key) {
+	if w.Store.withdraw(key) {
 		w.enqueue(key)
 		w.changed(key)
 	}
@@ -246,17 +247,17 @@ func (w *Worker) Leave(key netstate.Key) {
 
 // Enqueue reconciles a key after a health change, and calls changed even if the outcome is the same.
 func (w *Worker) Enqueue(key netstate.Key) {
-	if w.requestNotification(key) {
+	if w.Store.requestNotification(key) {
 		w.enqueue(key)
 	}
 }
 
 // EnqueueAll reconciles every key.
-func (w *Worker) EnqueueAll() { w.enqueue(w.matching(everything)...) }
+func (w *Worker) EnqueueAll() { w.enqueue(w.Store.matching(everything)...) }
 
 // Retry immediately reconciles the keys that the kernel has rejected.
 func (w *Worker) Retry() {
-	w.enqueue(w.matching(func(_ netstate.Key, e *entry) bool { return e.failures.count > 0 })...)
+	w.enqueue(w.Store.matching(func(_ netstate.Key, e *entry) bool { return e.failures.count > 0 })...)
 }
 
 // SetAnswers sets the groups whose VIPs the kernel itself answers ARP and NDP for. Groups outside
@@ -270,7 +271,7 @@ func (w *Worker) SetAnswers(answers KernelAnswers) {
 	}
 	w.settings.answers = answers
 	w.enqueue(w.batch...) // The running batch uses the previous value.
-	w.enqueue(w.matching(func(key netstate.Key, e *entry) bool { return !answers.satisfiedBy(key, e) })...)
+	w.enqueue(w.Store.matching(func(key netstate.Key, e *entry) bool { return !answers.satisfiedBy(key, e) })...)
 }
 
 // Block stops changes to the kernel for the given reason; nil resumes them. A blocked worker still
@@ -303,7 +304,7 @@ func (w *Worker) SetDirectorsKnown(known bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if before := w.reconciler.directorsKnown.Swap(known); known && !before {
-		w.enqueue(w.matching(func(_ netstate.Key, e *entry) bool { return errors.Is(e.outcome.Err, ErrDirectorsUnknown) })...)
+		w.enqueue(w.Store.matching(func(_ netstate.Key, e *entry) bool { return errors.Is(e.outcome.Err, ErrDirectorsUnknown) })...)
 	}
 }
 
@@ -336,7 +337,7 @@ func (w *Worker) Forget() []netstate.Key {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.settings.answers = KernelAnswers{}
-	return w.reset()
+	return w.Store.reset()
 }
 
 // AnyUnready reports whether a planned key awaits its first reconcile, or has never been programmed
@@ -345,7 +346,7 @@ func (w *Worker) Forget() []netstate.Key {
 func (w *Worker) AnyUnready() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.exists(w.settings.unready())
+	return w.Store.exists(w.settings.unready())
 }
 
 // Busy reports whether more keys are queued or running than an audit adds.

@@ -62,7 +62,7 @@ func (b *harness) unready() []netstate.Key {
 	}
 	b.Worker.mu.Lock()
 	defer b.Worker.mu.Unlock()
-	return b.list(b.settings.unready())
+	return b.Store.list(b.settings.unready())
 }
 
 // run starts the worker until the test ends. It must be called in a synctest bubble.
@@ -113,8 +113,8 @@ func TestAuditRepairsDrift(t *testing.T) {
 		b.Program(want)
 		synctest.Wait()
 		expect(t, b.fake, want.State)
-		if outcome, _ := b.Outcome(vip1); !outcome.Programmed || !slices.Equal(b.Announceable(), []netstate.Key{vip1}) {
-			t.Errorf("outcome %+v, announceable %v", outcome, b.Announceable())
+		if outcome, _ := b.Store.Outcome(vip1); !outcome.Programmed || !slices.Equal(b.Store.Announceable(), []netstate.Key{vip1}) {
+			t.Errorf("outcome %+v, announceable %v", outcome, b.Store.Announceable())
 		}
 
 		b.fake.Mutate(func(s netstate.State) {
@@ -133,7 +133,7 @@ func TestQueriesReturnIndependentSlices(t *testing.T) {
 	for last := range byte(3) {
 		b.Program(desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{192, 168, 11, last})}, rs1))
 	}
-	one, other := append(b.Managed(), vip1), append(b.Managed(), vip2)
+	one, other := append(b.Store.Managed(), vip1), append(b.Store.Managed(), vip2)
 	if one[3] != vip1 || other[3] != vip2 {
 		t.Errorf("the lists end with %s and %s, want %s and %s", one[3], other[3], vip1, vip2)
 	}
@@ -174,7 +174,7 @@ func TestRemovedServerDrains(t *testing.T) {
 		draining := desired(vip1, rs1, rs2)
 		draining.State.Destinations[leaving] = netstate.Destination{Method: netstate.DR, Weight: 0}
 		expect(t, b.fake, draining.State)
-		if outcome, _ := b.Outcome(vip1); len(outcome.Draining) != 1 {
+		if outcome, _ := b.Store.Outcome(vip1); len(outcome.Draining) != 1 {
 			t.Errorf("draining %v", outcome.Draining)
 		}
 
@@ -228,8 +228,8 @@ func TestAdoptionChangesNothing(t *testing.T) {
 		if ops := b.fake.Applied(); len(ops) > 0 {
 			t.Errorf("adoption changed the kernel: %v", ops)
 		}
-		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || !slices.Equal(b.Managed(), []netstate.Key{vip1}) {
-			t.Errorf("announceable %v, managed %v", b.Announceable(), b.Managed())
+		if !slices.Equal(b.Store.Announceable(), []netstate.Key{vip1}) || !slices.Equal(b.Store.Managed(), []netstate.Key{vip1}) {
+			t.Errorf("announceable %v, managed %v", b.Store.Announceable(), b.Store.Managed())
 		}
 
 		// The plan arrives before any check result.
@@ -261,11 +261,11 @@ func TestRestoredPlanAdjustsWeightsButAddsNoService(t *testing.T) {
 		synctest.Wait()
 		want := desired(vip1, rs1)
 		expect(t, b.fake, want.State)
-		if outcome, _ := b.Outcome(vip1); outcome.Programmed || !errors.Is(outcome.Err, ErrUnconfirmed) {
+		if outcome, _ := b.Store.Outcome(vip1); outcome.Programmed || !errors.Is(outcome.Err, ErrUnconfirmed) {
 			t.Errorf("outcome = %+v", outcome)
 		}
-		if !slices.Equal(b.Announceable(), []netstate.Key{vip1}) || len(b.unready()) > 0 {
-			t.Errorf("announceable %v, unready %v", b.Announceable(), b.unready())
+		if !slices.Equal(b.Store.Announceable(), []netstate.Key{vip1}) || len(b.unready()) > 0 {
+			t.Errorf("announceable %v, unready %v", b.Store.Announceable(), b.unready())
 		}
 
 		confirmed := desired(vip2, rs1)
@@ -290,7 +290,7 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 		if ops := b.fake.Applied(); len(ops) > 0 {
 			t.Errorf("applied %v", ops)
 		}
-		if outcome, _ := b.Outcome(vip1); !errors.Is(outcome.Err, ipvs.ErrNoIPVS) {
+		if outcome, _ := b.Store.Outcome(vip1); !errors.Is(outcome.Err, ipvs.ErrNoIPVS) {
 			t.Errorf("outcome = %+v", outcome)
 		}
 		if !slices.Equal(b.unready(), []netstate.Key{vip1}) {
@@ -300,7 +300,7 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 		b.Block(nil)
 		synctest.Wait()
 		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
-		if outcome, _ := b.Outcome(vip1); !outcome.Programmed || len(b.unready()) > 0 {
+		if outcome, _ := b.Store.Outcome(vip1); !outcome.Programmed || len(b.unready()) > 0 {
 			t.Errorf("outcome = %+v, unready %v", outcome, b.unready())
 		}
 	})
@@ -324,7 +324,7 @@ func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 		both := desired(vip1, rs1)
 		both.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
 		expect(t, b.fake, both.State, answering.State)
-		if _, _, _, answers := b.Counts(); !answers {
+		if _, _, _, answers := b.Store.Counts(); !answers {
 			t.Error("Counts does not report that the kernel answers")
 		}
 
@@ -363,13 +363,13 @@ func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 		b.Program(good)
 		synctest.Wait()
 		var missing ipvs.SchedulerUnavailable
-		if outcome, _ := b.Outcome(vip1); !errors.As(outcome.Err, &missing) || missing.Name != "wrr" {
+		if outcome, _ := b.Store.Outcome(vip1); !errors.As(outcome.Err, &missing) || missing.Name != "wrr" {
 			t.Errorf("outcome = %+v", outcome)
 		}
-		if failures := b.Failures(); len(failures) != 1 || failures[0].Key != vip1 {
+		if failures := b.Store.Failures(); len(failures) != 1 || failures[0].Key != vip1 {
 			t.Errorf("failures = %v", failures)
 		}
-		if outcome, _ := b.Outcome(vip2); !outcome.Programmed || len(b.unready()) > 0 {
+		if outcome, _ := b.Store.Outcome(vip2); !outcome.Programmed || len(b.unready()) > 0 {
 			t.Errorf("outcome = %+v, unready %v", outcome, b.unready())
 		}
 		time.Sleep(time.Minute)
@@ -377,8 +377,8 @@ func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
 		expect(t, fake, bad.State, good.State)
-		if len(b.Failures()) > 0 {
-			t.Errorf("failures = %v", b.Failures())
+		if len(b.Store.Failures()) > 0 {
+			t.Errorf("failures = %v", b.Store.Failures())
 		}
 	})
 }
@@ -394,7 +394,7 @@ func TestStaleReconcileDoesNotMarkANewPlanProgrammed(t *testing.T) {
 				b.Program(newer) // while the older plan is being applied
 			}
 			if c.Method == "Observe" && len(b.fake.Applied()) > 0 {
-				outcome, _ := b.Outcome(vip1)
+				outcome, _ := b.Store.Outcome(vip1)
 				seen = append(seen, outcome)
 			}
 			return kerneltest.None
@@ -404,7 +404,7 @@ func TestStaleReconcileDoesNotMarkANewPlanProgrammed(t *testing.T) {
 		if len(seen) != 1 || seen[0].Programmed {
 			t.Errorf("outcomes before the second reconcile: %+v", seen)
 		}
-		if outcome, _ := b.Outcome(vip1); !outcome.Programmed {
+		if outcome, _ := b.Store.Outcome(vip1); !outcome.Programmed {
 			t.Errorf("in the end: %+v", outcome)
 		}
 	})

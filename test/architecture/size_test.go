@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"os"
@@ -31,9 +32,48 @@ type goPackage struct {
 	lines           int
 	documented      bool
 	fields, methods map[string]int
+	// embeds lists the types that each struct embeds, by their directories and names.
+	embeds map[string][]typeName
 }
 
-func (p *goPackage) add(file *ast.File, lines int) {
+type typeName struct{ dir, name string }
+
+// embedded returns the types of this module that a struct in dir embeds.
+func embedded(dir string, file *ast.File, s *ast.StructType) (names []typeName) {
+	for _, field := range s.Fields.List {
+		if len(field.Names) > 0 {
+			continue
+		}
+		text, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(field.Type), "*"), "[")
+		pkg, name, imported := strings.Cut(text, ".")
+		if !imported {
+			names = append(names, typeName{dir, text})
+			continue
+		}
+		for _, spec := range file.Imports {
+			from, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module+"/")
+			if ours && (path.Base(from) == pkg || spec.Name.String() == pkg) {
+				names = append(names, typeName{from, name})
+			}
+		}
+	}
+	return names
+}
+
+// sizeOf counts the fields and methods of a type, with those that it embeds.
+func sizeOf(packages map[string]*goPackage, t typeName) (fields, methods int) {
+	p := packages[t.dir]
+	fields = p.fields[t.name]
+	methods = p.methods[t.name]
+	for _, inner := range p.embeds[t.name] {
+		innerFields, innerMethods := sizeOf(packages, inner)
+		fields += max(innerFields-1, 0) // The embedded type was counted as one field.
+		methods += innerMethods
+	}
+	return fields, methods
+}
+
+func (p *goPackage) add(dir string, file *ast.File, lines int) {
 	p.lines += lines
 	p.documented = p.documented || file.Doc != nil
 	ast.Inspect(file, func(node ast.Node) bool {
@@ -41,6 +81,7 @@ func (p *goPackage) add(file *ast.File, lines int) {
 		case *ast.TypeSpec:
 			if s, isStruct := n.Type.(*ast.StructType); isStruct {
 				p.fields[n.Name.Name] = s.Fields.NumFields()
+				p.embeds[n.Name.Name] = embedded(dir, file, s)
 			}
 		case *ast.FuncDecl:
 			if n.Recv != nil {
@@ -86,9 +127,9 @@ func sizeViolations(tree fs.FS, dirs ...string) (violations []string, err error)
 		report(name, lines, maxFileLines, "lines")
 		if !strings.HasSuffix(name, "_test.go") {
 			if packages[dir] == nil {
-				packages[dir] = &goPackage{fields: map[string]int{}, methods: map[string]int{}}
+				packages[dir] = &goPackage{fields: map[string]int{}, methods: map[string]int{}, embeds: map[string][]typeName{}}
 			}
-			packages[dir].add(file, lines)
+			packages[dir].add(dir, file, lines)
 		}
 		return nil
 	}
@@ -108,8 +149,9 @@ func sizeViolations(tree fs.FS, dirs ...string) (violations []string, err error)
 		}
 		report(dir, p.lines, maxPackageLines, "lines")
 		for _, name := range slices.Sorted(maps.Keys(p.methods)) {
-			report(dir+"."+name, p.fields[name], maxFields, "fields")
-			report(dir+"."+name, p.methods[name], maxMethods, "methods")
+			fields, methods := sizeOf(packages, typeName{dir, name})
+			report(dir+"."+name, fields, maxFields, "fields")
+			report(dir+"."+name, methods, maxMethods, "methods")
 		}
 	}
 	return violations, nil
@@ -135,6 +177,7 @@ func TestSizeViolationsAreDetected(t *testing.T) {
 	tree := fstest.MapFS{
 		"internal/a/a.go":      {Data: []byte("// Package a.\npackage a\ntype T struct {\n" + numbered("f%d int\n", 19) + "}\n" + numbered("func (T) a%d() {}\n", 20))},
 		"internal/a/b.go":      {Data: []byte("package a\n" + numbered("func (*T) b%d() {}\n", 21))},
+		"internal/a/c.go":      {Data: []byte("package a\ntype U struct{ *T; g int }\nfunc (U) c() {}\n")},
 		"internal/a/a_test.go": {Data: []byte("package a" + strings.Repeat("\n", 501))},
 	}
 	for i := range 8 {
@@ -148,6 +191,8 @@ func TestSizeViolationsAreDetected(t *testing.T) {
 		"internal/a/a_test.go has 501 lines, the limit is 500",
 		"internal/a.T has 19 fields, the limit is 18",
 		"internal/a.T has 41 methods, the limit is 40",
+		"internal/a.U has 20 fields, the limit is 18",
+		"internal/a.U has 42 methods, the limit is 40",
 		"internal/b has no package comment",
 		"internal/b has 4000 lines, the limit is 3500",
 	}

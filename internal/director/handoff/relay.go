@@ -42,16 +42,16 @@ type RelayKernel interface {
 // Worker is the part of programmer.Worker that a Relay uses.
 type Worker interface {
 	Busy() bool
-	Schedulers() programmer.Schedulers
 }
 
 // Relay forwards unknown connections of each group to the group's Role.Previous. On a standby that
 // is the current leader, so the relay is already in place at a takeover.
 type Relay struct {
-	env     *state.Env
-	kernel  RelayKernel
-	worker  Worker
-	planned func() bool
+	env        *state.Env
+	kernel     RelayKernel
+	worker     Worker
+	schedulers func() programmer.Schedulers
+	planned    func() bool
 
 	// mu is taken by the election, so it is never held during a kernel request.
 	mu sync.Mutex
@@ -90,9 +90,9 @@ type relayTarget struct {
 }
 
 // NewRelay returns a Relay without VIPs. The planned function reports whether all plans are known.
-func NewRelay(env *state.Env, k RelayKernel, worker Worker, planned func() bool) *Relay {
+func NewRelay(env *state.Env, k RelayKernel, worker Worker, schedulers func() programmer.Schedulers, planned func() bool) *Relay {
 	return &Relay{
-		env: env, kernel: k, worker: worker, planned: planned,
+		env: env, kernel: k, worker: worker, schedulers: schedulers, planned: planned,
 		down: map[string]bool{}, unprobed: map[string]bool{}, vips: map[netip.Addr]struct{}{},
 	}
 }

@@ -22,7 +22,7 @@ func (r *Relay) Sloppy() (mode *netstate.Sloppy, applied bool) {
 	if !r.planned() {
 		return nil, true
 	}
-	schedulers := r.worker.Schedulers()
+	schedulers := r.schedulers()
 	desired, ok := r.desiredRelay()
 	r.mu.Lock()
 	defer r.mu.Unlock()

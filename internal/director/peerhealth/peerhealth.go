@@ -25,7 +25,6 @@ type Gossip interface {
 
 // Worker is the part of programmer.Worker that an Exchange uses.
 type Worker interface {
-	HealthReports() []gossip.HealthReport
 	Enqueue(netstate.Key)
 }
 
@@ -34,6 +33,8 @@ type Exchange struct {
 	env    *state.Env
 	gossip Gossip
 	worker Worker
+	// own returns this director's reports.
+	own func() []gossip.HealthReport
 	// differences belongs to Sync.
 	differences differences
 
@@ -53,8 +54,8 @@ type report struct {
 func (r report) fresh(now time.Time) bool { return now.Sub(r.At) <= gossip.ReportTTL }
 
 // New returns an Exchange.
-func New(env *state.Env, g Gossip, worker Worker) *Exchange {
-	return &Exchange{env: env, gossip: g, worker: worker}
+func New(env *state.Env, g Gossip, worker Worker, own func() []gossip.HealthReport) *Exchange {
+	return &Exchange{env: env, gossip: g, worker: worker, own: own}
 }
 
 // Sync publishes the results of the groups that this director leads, and reads those of the other
@@ -62,7 +63,7 @@ func New(env *state.Env, g Gossip, worker Worker) *Exchange {
 func (e *Exchange) Sync() {
 	view := e.env.View()
 	leads := func(vip netip.Addr) bool { return view.Groups[view.GroupOf(vip)].Leader }
-	e.gossip.PublishHealth(slices.DeleteFunc(e.worker.HealthReports(), func(r gossip.HealthReport) bool { return !leads(r.Service.VIP) }))
+	e.gossip.PublishHealth(slices.DeleteFunc(e.own(), func(r gossip.HealthReport) bool { return !leads(r.Service.VIP) }))
 
 	// A report lasts until it is replaced or expires.
 	before, next, now := e.current(), map[gossip.Service]report{}, e.env.Clock.Now()
@@ -96,7 +97,7 @@ func (e *Exchange) Sync() {
 }
 
 func (e *Exchange) compareTables(leaders map[gossip.Service]report, now time.Time) {
-	e.differences = e.differences.next(e.worker.HealthReports(), leaders, now)
+	e.differences = e.differences.next(e.own(), leaders, now)
 	if vips := e.differences.lasting(now); !slices.Equal(vips, e.Differing()) {
 		e.mu.Lock()
 		e.differing = vips

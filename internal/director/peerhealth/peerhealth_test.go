@@ -86,12 +86,12 @@ func TestDirectorPublishesOwnGroupsAndFollowsOthers(t *testing.T) {
 	env.SetGroup(0, state.Group{Role: state.Role{Leader: true}})
 	g, w := &fakeGossip{received: map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {}}}, &fakeWorker{}
 	for group := range 2 {
-		r := programmer.HealthReportsIn(planOf(group), planOf(group).State)[0]
+		r := programmer.HealthReportsIn(planOf(group), planOf(group).State, plan.Memory{})[0]
 		w.reports = append(w.reports, r)
 		r.Down = string(rune(group + 1))
 		g.received["lb-2"][r.Service] = gossip.ReceivedReport{HealthReport: r, At: env.Clock.Now()}
 	}
-	e := New(env, g, w)
+	e := New(env, g, w, w.HealthReports)
 	e.Sync()
 	e.Sync()
 	if !slices.Equal(g.published, w.reports[:1]) || !slices.Equal(w.enqueued, []netstate.Key{planOf(1).Key}) {

@@ -88,7 +88,7 @@ func New(cfg Config) *Manager {
 	m.Worker.SetReportedWeights(func(p health.Probe) health.Feedback { return m.Health.Report(p).Feedback })
 	m.Worker.SetPeerHealth(cfg.PeerHealth)
 	m.Addresses = l2.NewAddressCheck(l2.AddressCheckConfig{Exempt: m.inUse, Release: m.apply, Changed: cfg.Changed, Log: cfg.Log})
-	m.removals = newRemovals(cfg.ListDesired, m.Worker.Managed, m.withdraw, cfg.Log)
+	m.removals = newRemovals(cfg.ListDesired, m.Worker.Store.Managed, m.withdraw, cfg.Log)
 	return m
 }
 
@@ -132,7 +132,7 @@ func (m *Manager) Program(desired plan.Desired) {
 // inUse reports whether a VIP is in the kernel or the checkpoint. Without a pool every VIP counts,
 // so that apply discards its plan.
 func (m *Manager) inUse(key netstate.Key) bool {
-	if _, ok := m.Worker.Outcome(key); ok {
+	if _, ok := m.Worker.Store.Outcome(key); ok {
 		return true
 	}
 	m.mu.Lock()
@@ -145,7 +145,7 @@ func (m *Manager) apply(desired plan.Desired) {
 	defer m.pruning.RUnlock()
 	m.routes.add(desired.Nodes)
 	m.mu.Lock()
-	before, _ := m.Worker.Plan(desired.Key)
+	before, _ := m.Worker.Store.Plan(desired.Key)
 	if m.pool != "" {
 		m.Health.SetForNamespaces(desired.Key.String(), probes(desired))
 		m.Worker.Program(desired)
@@ -210,7 +210,7 @@ func (m *Manager) Adopt(keys []netstate.Key) {
 	confirmed := m.source == fromAPI
 	m.mu.Unlock()
 	if confirmed {
-		for _, key := range m.Worker.Adopted() {
+		for _, key := range m.Worker.Store.Adopted() {
 			m.removals.request(key)
 		}
 	}
@@ -229,7 +229,7 @@ func (m *Manager) Reset() {
 func (m *Manager) PruneRoutes(ctx context.Context) {
 	m.pruning.Lock()
 	defer m.pruning.Unlock()
-	m.routes.replace(ctx, m.Worker.Nodes())
+	m.routes.replace(ctx, m.Worker.Store.Nodes())
 }
 
 func (m *Manager) sourceOf(pool string) source {
@@ -247,7 +247,7 @@ func (m *Manager) Planned(pool string) bool { return m.sourceOf(pool) != incompl
 // Settled reports whether the plans cover every real server that still receives traffic: all are
 // confirmed, and no server is draining.
 func (m *Manager) Settled(pool string) bool {
-	return m.sourceOf(pool) == fromAPI && !m.Worker.Leaving()
+	return m.sourceOf(pool) == fromAPI && !m.Worker.Store.Leaving()
 }
 
 // bulkSize is the number of new VIPs in progress that indicates a bulk change. It is small because
@@ -256,15 +256,17 @@ const bulkSize = 8
 
 // Busy reports whether many VIPs are waiting for the address check or the kernel.
 func (m *Manager) Busy() bool {
-	return m.Worker.Busy() || m.Worker.Pending() >= bulkSize || m.Addresses.Backlog(bulkSize)
+	return m.Worker.Busy() || m.Worker.Store.Pending() >= bulkSize || m.Addresses.Backlog(bulkSize)
 }
 
 // Keys lists the VIPs that are planned, held back or adopted, and are not being withdrawn.
-func (m *Manager) Keys() []netstate.Key { return append(m.Worker.Managed(), m.Addresses.Keys()...) }
+func (m *Manager) Keys() []netstate.Key {
+	return append(m.Worker.Store.Managed(), m.Addresses.Keys()...)
+}
 
 // IsVIP reports whether the director itself put an address on the node.
 func (m *Manager) IsVIP(addr netip.Addr) bool {
-	_, ok := m.Worker.Outcome(netstate.Key{Addr: addr})
+	_, ok := m.Worker.Store.Outcome(netstate.Key{Addr: addr})
 	return ok
 }
 
@@ -274,7 +276,7 @@ func (m *Manager) Outcome(key netstate.Key) (programmer.Outcome, bool) {
 	if _, err := m.Addresses.Claimed(key); err != nil {
 		return programmer.Outcome{Err: err}, true
 	}
-	return m.Worker.Outcome(key)
+	return m.Worker.Store.Outcome(key)
 }
 
 // Plan returns the latest plan of a VIP that is programmed, or held back because another host owns
@@ -283,14 +285,14 @@ func (m *Manager) Plan(key netstate.Key) (plan.Desired, bool) {
 	if desired, err := m.Addresses.Claimed(key); err != nil {
 		return desired, true
 	}
-	return m.Worker.Plan(key)
+	return m.Worker.Store.Plan(key)
 }
 
 // HealthPending reports whether a real server that is not in the kernel yet awaits its first health
 // result. With an ordered scheduler such a server is in the kernel at weight 0.
 func (m *Manager) HealthPending() bool {
-	for _, desired := range m.Worker.Plans() {
-		outcome, _ := m.Worker.Outcome(desired.Key)
+	for _, desired := range m.Worker.Store.Plans() {
+		outcome, _ := m.Worker.Store.Outcome(desired.Key)
 		desired, current := desired.ExpandPods(netstate.Observation{State: outcome.State}, func(key netstate.DestinationKey) bool {
 			status, _ := desired.CombinedHealth(key, m.healthStatus)
 			return status == health.Up

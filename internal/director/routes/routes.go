@@ -34,8 +34,8 @@ type Speaker interface {
 // StartSpeaker starts a Speaker that calls changed when the state of a session changes.
 type StartSpeaker func(ctx context.Context, id bgp.Identity, changed func()) (Speaker, error)
 
-// Worker is the part of programmer.Worker that an Advertiser uses.
-type Worker interface {
+// Store is the part of programmer.Store that an Advertiser uses.
+type Store interface {
 	Announceable() []netstate.Key
 	MayAnnounce(netstate.Key) bool
 	Plan(netstate.Key) (plan.Desired, bool)
@@ -43,8 +43,8 @@ type Worker interface {
 
 // Config configures an Advertiser.
 type Config struct {
-	Start  StartSpeaker
-	Worker Worker
+	Start StartSpeaker
+	Store Store
 	// Passwords returns the passwords by their keys in the Secret.
 	Passwords func() map[string][]byte
 }
@@ -177,7 +177,7 @@ func (a *Advertiser) ensureSpeaker(ctx context.Context, view *state.View, id bgp
 		return err
 	}
 	a.speaker, a.identity, a.table = speaker, id, newTable()
-	for _, key := range a.cfg.Worker.Announceable() {
+	for _, key := range a.cfg.Store.Announceable() {
 		a.classify(view, key)
 	}
 	return nil
@@ -193,8 +193,8 @@ func (a *Advertiser) stopSpeaker() {
 // classify updates the table for one VIP. A VIP that was adopted from the kernel may be spread, so
 // it must not outbid the other directors before its plan is known.
 func (a *Advertiser) classify(view *state.View, key netstate.Key) {
-	switch desired, planned := a.cfg.Worker.Plan(key); {
-	case !key.Addr.IsValid() || !a.cfg.Worker.MayAnnounce(key) || slices.Contains(view.Pool.Gateways, key.Addr):
+	switch desired, planned := a.cfg.Store.Plan(key); {
+	case !key.Addr.IsValid() || !a.cfg.Store.MayAnnounce(key) || slices.Contains(view.Pool.Gateways, key.Addr):
 		a.table.remove(key.Addr)
 	case !planned || desired.Spreads():
 		a.table.set(key.Addr, class{bgp.FamilyOf(key.Addr), spread})
@@ -223,7 +223,7 @@ func (a *Advertiser) publish(status Status) {
 	a.env.Changed(netstate.Key{})
 	if before.Families != status.Families || before.Enabled != status.Enabled {
 		a.env.Reevaluate()
-		for _, key := range a.cfg.Worker.Announceable() {
+		for _, key := range a.cfg.Store.Announceable() {
 			a.env.Changed(key)
 		}
 	}

@@ -54,8 +54,8 @@ type Firewall interface {
 // Connect connects to services on another host the way a client on the link does.
 type Connect func(ctx context.Context, from reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error)
 
-// Worker is the part of programmer.Worker that a Checker uses.
-type Worker interface {
+// Store is the part of programmer.Store that a Checker uses.
+type Store interface {
 	Outcome(netstate.Key) (programmer.Outcome, bool)
 	Plan(netstate.Key) (plan.Desired, bool)
 }
@@ -64,7 +64,7 @@ type Worker interface {
 type Config struct {
 	Firewall Firewall
 	Connect  Connect
-	Worker   Worker
+	Store    Store
 	// Sample returns up to n programmed VIPs.
 	Sample func(n int) []netip.Addr
 	// Publish changes this director's gossip state. If it is nil, peers are not probed.
@@ -209,7 +209,7 @@ func (c *Checker) firstChains(ctx context.Context, services []netstate.ServiceKe
 func (c *Checker) findChains(ctx context.Context) map[netstate.ServiceKey]Dropped {
 	var services []netstate.ServiceKey
 	for _, vip := range c.cfg.Sample(maxSearchedVIPs) {
-		outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
+		outcome, _ := c.cfg.Store.Outcome(netstate.Key{Addr: vip})
 		services = slices.AppendSeq(services, maps.Keys(outcome.State.Services))
 	}
 	chains, err := c.firstChains(ctx, services)
@@ -225,7 +225,7 @@ func (c *Checker) findChains(ctx context.Context) map[netstate.ServiceKey]Droppe
 
 // usableServices returns the services of a VIP that have a server for new connections.
 func (c *Checker) usableServices(vip netip.Addr) []netstate.ServiceKey {
-	outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
+	outcome, _ := c.cfg.Store.Outcome(netstate.Key{Addr: vip})
 	var services []netstate.ServiceKey
 	for destination, value := range outcome.State.Destinations {
 		if value.Weight > 0 && !slices.Contains(services, destination.Service) {

@@ -51,7 +51,7 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 	}
 	// A service that is withdrawn or has no server will never answer again.
 	maps.DeleteFunc(c.probes, func(key probeKey, _ probeHistory) bool {
-		_, planned := c.cfg.Worker.Plan(netstate.Key{Addr: key.service.Key.Addr})
+		_, planned := c.cfg.Store.Plan(netstate.Key{Addr: key.service.Key.Addr})
 		return !planned || !slices.Contains(c.answeringServices(key.service.Key.Addr), key.service)
 	})
 	assigned := assignedPeers(c.env.Node, c.env.Peers().List)
@@ -117,7 +117,7 @@ func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer,
 // With NAT, a server replies through the active director, which does not know a standby's
 // connection. In a service with several ports, the servers may filter the one that names it.
 func (c *Checker) answeringServices(vip netip.Addr) []netstate.ServiceKey {
-	outcome, _ := c.cfg.Worker.Outcome(netstate.Key{Addr: vip})
+	outcome, _ := c.cfg.Store.Outcome(netstate.Key{Addr: vip})
 	skip := map[netstate.ServiceKey]bool{}
 	for key, destination := range outcome.State.Destinations {
 		if destination.Method == netstate.NAT || key.Port == 0 {

@@ -51,7 +51,7 @@ func TestProbesFindPeerThatDrops(t *testing.T) {
 		var published gossip.State
 		set := peers.Set{List: []peers.Peer{{Node: "lb-2", MAC: mac2.String(), Live: true}, {Node: "lb-3", MAC: mac3.String(), Live: true}}}
 		c := New(statetest.NewEnv(1, &set), Config{
-			Worker: worker, Sample: worker.sample, Publish: func(change func(*gossip.State)) { change(&published) },
+			Store: worker, Sample: worker.sample, Publish: func(change func(*gossip.State)) { change(&published) },
 			Connect: func(_ context.Context, _ reachability.Prober, to reachability.Director, services []netstate.ServiceKey) ([]reachability.Result, error) {
 				var results []reachability.Result
 				for _, service := range services {
@@ -107,7 +107,7 @@ func TestAssignedPeersFollowTheNodeCyclically(t *testing.T) {
 
 func TestServicesThatCannotAnswerAreOnlyCounted(t *testing.T) {
 	for worker, want := range map[fakeWorker]int{{method: netstate.DR}: 1, {method: netstate.TUN}: 1, {method: netstate.NAT}: 0, {severalPorts: true}: 0} {
-		c := New(statetest.NewEnv(1, &peers.Set{}), Config{Worker: &worker, Sample: worker.sample})
+		c := New(statetest.NewEnv(1, &peers.Set{}), Config{Store: &worker, Sample: worker.sample})
 		if probed, counted := c.servicesToProbe(gossip.MAC{}), c.servicesToCount(); len(probed) != want || len(counted) != 1 {
 			t.Errorf("%+v: probes %v and counts %v, want %d and 1", worker, probed, counted, want)
 		}

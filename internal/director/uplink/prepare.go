@@ -49,7 +49,6 @@ type NodeKernel interface {
 
 // Worker is the part of programmer.Worker that a Preparer uses.
 type Worker interface {
-	Links() []string
 	SetMissingModules([]kmod.Missing)
 	Block(error)
 	EnqueueAll()
@@ -66,7 +65,9 @@ type Plans interface {
 type PreparerConfig struct {
 	Kernel NodeKernel
 	Worker Worker
-	Plans  Plans
+	// PlannedLinks is programmer.Store.Links.
+	PlannedLinks func() []string
+	Plans        Plans
 	// ServerLinks lists the interfaces through which the previous process reached real servers.
 	ServerLinks []string
 	// Sloppy returns the desired sloppy mode, and whether it has been applied.
@@ -169,7 +170,7 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration) (deleted bool)
 // desiredLinks returns the sorted interfaces through which the plans reach real servers. It keeps
 // the previous ones until all plans are known and no server or VIP is draining.
 func (p *Preparer) desiredLinks(previous []string) []string {
-	links := p.cfg.Worker.Links()
+	links := p.cfg.PlannedLinks()
 	if !p.cfg.Plans.Settled(p.env.View().Pool.Name) {
 		links = append(links, previous...)
 	}
