@@ -48,7 +48,8 @@ func bgpPeerOf(spec *v1alpha1.BGPPeer) bgp.Peer {
 		peer.Families |= report.BGPFamilies[family]
 	}
 	if spec.BFD != nil {
-		peer.BFDInterval, peer.BFDMultiplier = spec.BFD.Interval.Duration, uint8(spec.BFD.Multiplier)
+		peer.BFDInterval = spec.BFD.Interval.Duration
+		peer.BFDMultiplier = uint8(spec.BFD.Multiplier)
 	}
 	return peer
 }

@@ -151,7 +151,8 @@ func slimNode(node *corev1.Node) *corev1.Node {
 	slim := &corev1.Node{ObjectMeta: node.ObjectMeta}
 	slim.ManagedFields = nil
 	slim.Spec.Unschedulable, slim.Spec.Taints = node.Spec.Unschedulable, node.Spec.Taints
-	slim.Status.Addresses, slim.Status.Conditions = node.Status.Addresses, node.Status.Conditions
+	slim.Status.Addresses = node.Status.Addresses
+	slim.Status.Conditions = node.Status.Conditions
 	return slim
 }
 
@@ -160,7 +161,10 @@ type keyEvent = event.TypedGenericEvent[netstate.Key]
 
 // setup adds the controllers to a manager.
 func (c *cluster) setup(mgr manager.Manager) error {
-	sites, servers, own, terms := make(chan keyEvent, 1), make(chan keyEvent, 64), make(chan keyEvent, 1), make(chan keyEvent, 1)
+	sites := make(chan keyEvent, 1)
+	servers := make(chan keyEvent, 64)
+	own := make(chan keyEvent, 1)
+	terms := make(chan keyEvent, 1)
 	if err := mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
 		c.forward(ctx, sites, servers, own, terms)
 		return nil

@@ -105,7 +105,8 @@ func TestCleanupIfRemoved(t *testing.T) {
 					case *v1alpha1.Director, *v1alpha1.DirectorList, *v1alpha1.VirtualServerList:
 						return nil // These requests are not membership queries.
 					}
-					if queried = true; tc.silent {
+					queried = true
+					if tc.silent {
 						<-ctx.Done()
 						return ctx.Err()
 					}
@@ -127,7 +128,8 @@ func TestCleanupIfRemoved(t *testing.T) {
 						return c.List(ctx, into, options...)
 					},
 					Delete: func(ctx context.Context, c client.WithWatch, object client.Object, options ...client.DeleteOption) error {
-						if tc.failedDeletes--; tc.failedDeletes >= 0 {
+						tc.failedDeletes--
+						if tc.failedDeletes >= 0 {
 							return errStuck
 						}
 						return c.Delete(ctx, object, options...)

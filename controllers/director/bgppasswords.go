@@ -55,7 +55,8 @@ func (p *BGPPasswords) Reconcile(ctx context.Context, request reconcile.Request)
 			}
 		}
 	}
-	if delete(passwords, ""); len(passwords) == 0 {
+	delete(passwords, "")
+	if len(passwords) == 0 {
 		return reconcile.Result{}, nil
 	}
 	var secret corev1.Secret

@@ -158,7 +158,8 @@ func TestInterruptedWithdrawalIsCompleted(t *testing.T) {
 	for fails := 0; ; fails++ {
 		s, writes, failed := newSite(t), 0, false
 		attempt := func() error {
-			if writes++; writes-1 == fails {
+			writes++
+			if writes-1 == fails {
 				failed = true
 				return errors.New("the API server is unavailable")
 			}

@@ -105,7 +105,8 @@ func wantLabeled(t *testing.T, nodes watch.Interface, has map[string]bool, want 
 		if !ok {
 			t.Fatalf("watching nodes: %+v", event.Object)
 		}
-		if has[node.Name] = node.Labels[label] == "true"; has["far"] {
+		has[node.Name] = node.Labels[label] == "true"
+		if has["far"] {
 			t.Fatal("a node on another network is chosen")
 		}
 		right := len(has) == 3

@@ -174,7 +174,8 @@ func neededNetworks(spec *v1alpha1.DirectorPoolSpec, networks map[string][]netip
 		return addresses, spec.Interface != nil
 	}
 	for _, peer := range spec.BGP.Peers {
-		if addresses = iprange.ParseAll([]v1alpha1.AddressRange{v1alpha1.AddressRange(peer.Address)}); besideNode() {
+		addresses = iprange.ParseAll([]v1alpha1.AddressRange{v1alpha1.AddressRange(peer.Address)})
+		if besideNode() {
 			return addresses, false
 		}
 	}

@@ -62,9 +62,11 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 
 func slimDirector(director *v1alpha1.Director) *v1alpha1.Director {
 	slim := &v1alpha1.Director{ObjectMeta: identity(director.ObjectMeta), Spec: director.Spec}
-	slim.Status.Address, slim.Status.IPv6Address = director.Status.Address, director.Status.IPv6Address
+	slim.Status.Address = director.Status.Address
+	slim.Status.IPv6Address = director.Status.IPv6Address
 	slim.Status.SecondaryInterfaces = director.Status.SecondaryInterfaces
-	slim.Status.Addresses, slim.Status.Capabilities = director.Status.Addresses, director.Status.Capabilities
+	slim.Status.Addresses = director.Status.Addresses
+	slim.Status.Capabilities = director.Status.Capabilities
 	if alive := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionAlive); alive != nil {
 		slim.Status.Conditions = []metav1.Condition{{Type: alive.Type, Status: alive.Status}}
 	}

@@ -26,7 +26,8 @@ func (c *podChecks) update(scheduler Health, probes map[health.Probe]string, pas
 	if maps.Equal(probes, c.running) {
 		return false
 	}
-	if c.running = probes; !pastStartup {
+	c.running = probes
+	if !pastStartup {
 		c.presumedUp = probes
 	}
 	scheduler.SetForNamespaces("pods", probes)

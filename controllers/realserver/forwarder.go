@@ -113,7 +113,9 @@ func (f *Forwarder) sync(ctx context.Context, in *inputs, readLive liveReader, s
 	if tunnelErr != nil {
 		dropWithoutTunnel(&next, hop, in.servers)
 	}
-	f.last.applied, f.last.capabilities, f.last.programmed = next, in.capabilities, true
+	f.last.applied = next
+	f.last.capabilities = in.capabilities
+	f.last.programmed = true
 	if f.OnApplied != nil {
 		f.OnApplied(next)
 	}
@@ -225,7 +227,9 @@ func (f *Forwarder) outcome() conditions.NodeOutcome {
 	outcome.ForwardedVirtualServers = slices.Compact(outcome.ForwardedVirtualServers)
 	if f.cilium.problem != "" && len(outcome.ForwardedVirtualServers) > 0 {
 		// Directors must not send to pods whose replies would be lost.
-		outcome.ForwardedVirtualServers, outcome.ForwardedPods, outcome.ForwardingProblem = nil, nil, f.cilium.problem
+		outcome.ForwardedVirtualServers = nil
+		outcome.ForwardedPods = nil
+		outcome.ForwardingProblem = f.cilium.problem
 	}
 	return outcome
 }

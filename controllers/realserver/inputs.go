@@ -63,7 +63,9 @@ func (in *inputs) read(ctx context.Context, reader client.Reader, podFilter ...c
 	if err := list(ctx, reader, &directors); err != nil {
 		return fmt.Errorf("listing Directors: %w", err)
 	}
-	in.pods, in.servers, in.directors = pods.Items, servers.Items, directors.Items
+	in.pods = pods.Items
+	in.servers = servers.Items
+	in.directors = directors.Items
 	// Forwarding a range is harmless if a director sends only its first port.
 	in.capabilities = append(sharedCapabilities(in.directors), v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityDeliveryProbe)
 	in.dropRemovedPools(ctx)
@@ -138,7 +140,8 @@ func (in *inputs) readEndpoints(ctx context.Context, reader client.Reader) error
 	for _, pod := range in.planPods {
 		local[pod.UID] = true
 	}
-	in.endpoints, in.remote = map[types.NamespacedName][]plan.Endpoint{}, map[types.NamespacedName][]plan.Endpoint{}
+	in.endpoints = map[types.NamespacedName][]plan.Endpoint{}
+	in.remote = map[types.NamespacedName][]plan.Endpoint{}
 	for service := range in.services() {
 		var sliceList discoveryv1.EndpointSliceList
 		if err := list(ctx, reader, &sliceList, client.InNamespace(service.Namespace),
@@ -187,7 +190,9 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		site.Reserved[prefix.Addr()] = "an address of node " + in.node
 	}
 	var reserved map[netip.Addr]string
-	local, index, covered := in.localNamespaces(), indexPods(in.planPods), map[types.NamespacedName]bool{}
+	local := in.localNamespaces()
+	index := indexPods(in.planPods)
+	covered := map[types.NamespacedName]bool{}
 	for i := range in.servers {
 		vs := &in.servers[i]
 		if !local[vs.Namespace] || !selectsPods(vs) {

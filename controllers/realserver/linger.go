@@ -29,7 +29,8 @@ type lingerTracker struct {
 // services, the sorted VIPs that need a tunnel, and the time until the next expiry (0 if none).
 func (l *lingerTracker) update(applied, next nodeplan.Plan, now time.Time) (hop netstate.LastHop, tunneled []netip.Addr, wait time.Duration) {
 	if l.services == nil {
-		l.services, l.servers = map[netstate.ServiceKey]time.Time{}, map[types.NamespacedName]time.Time{}
+		l.services = map[netstate.ServiceKey]time.Time{}
+		l.servers = map[types.NamespacedName]time.Time{}
 		l.ports = netstate.ServicePorts{}
 	}
 	for name := range applied.VirtualServers {

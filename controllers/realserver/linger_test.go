@@ -26,7 +26,8 @@ func TestRemovedServiceLingersWithItsTunnel(t *testing.T) {
 		{time.Hour + maxDirectorLag, 0, without, 0},
 	} {
 		hop, tunneled, wait := tracker.update(applied, step.next, start.Add(step.at))
-		if applied = step.next; len(hop.Delivered) != step.want || len(tunneled) != step.want || wait != step.wantWait {
+		applied = step.next
+		if len(hop.Delivered) != step.want || len(tunneled) != step.want || wait != step.wantWait {
 			t.Errorf("at %v: update() = %v, %v, %v, want %d services and a wait of %v", step.at, hop.Delivered, tunneled, wait, step.want, step.wantWait)
 		}
 	}
@@ -35,7 +36,8 @@ func TestRemovedServiceLingersWithItsTunnel(t *testing.T) {
 func TestRangeLingersUntilAnotherServiceTakesOneOfItsPorts(t *testing.T) {
 	plan := func(first, last uint16) nodeplan.Plan {
 		p, key := nodeplan.New(), netstate.ServiceKey{Port: first}
-		if p.Services[key] = (netstate.Backends{}); first != last {
+		p.Services[key] = (netstate.Backends{})
+		if first != last {
 			p.Ports[key] = []netstate.PortRange{{First: first, Last: last}}
 		}
 		return p
@@ -47,7 +49,8 @@ func TestRangeLingersUntilAnotherServiceTakesOneOfItsPorts(t *testing.T) {
 		services, ranges int
 	}{{plan(100, 200), 1, 1}, {plan(80, 80), 2, 1}, {plan(80, 80), 2, 1}, {plan(200, 200), 2, 0}, {plan(1, 199), 2, 1}, {plan(150, 300), 1, 1}} {
 		hop, _, _ := tracker.update(applied, step.next, time.Time{})
-		if applied = step.next; len(hop.Delivered) != step.services || len(hop.Ports) != step.ranges {
+		applied = step.next
+		if len(hop.Delivered) != step.services || len(hop.Ports) != step.ranges {
 			t.Errorf("step %d: got %v with %v, want %d services and %d ranges", i, hop.Delivered, hop.Ports, step.services, step.ranges)
 		}
 	}

@@ -69,7 +69,8 @@ func TestDeletingMarkedPoolDuringReconcileRestoresNoVIP(t *testing.T) {
 		left := lists
 		f.controller.Client = interceptor.NewClient(f.api, interceptor.Funcs{
 			List: func(ctx context.Context, c client.WithWatch, list client.ObjectList, opts ...client.ListOption) error {
-				if left--; left == -1 {
+				left--
+				if left == -1 {
 					f.delete(marked)
 				}
 				return c.List(ctx, list, opts...)

@@ -77,7 +77,8 @@ func (s *vipSyncer) removals(desired desiredPods, observed observedPods) pending
 				removed.entries = append(removed.entries, podVIP{uid, vip})
 			}
 		}
-		if removed.total++; len(removed.entries) > before {
+		removed.total++
+		if len(removed.entries) > before {
 			removed.affected++
 		}
 	}
@@ -109,7 +110,10 @@ func desiredVIPs(in *inputs) desiredPods {
 	}
 	for _, from := range in.planPods {
 		if pod, selected := desired[from.UID]; selected {
-			pod.Namespace, pod.Name, pod.HostNetwork, pod.podIPs = from.Name.Namespace, from.Name.Name, from.HostNetwork, from.Addresses
+			pod.Namespace = from.Name.Namespace
+			pod.Name = from.Name.Name
+			pod.HostNetwork = from.HostNetwork
+			pod.podIPs = from.Addresses
 			desired[from.UID] = pod
 		}
 	}

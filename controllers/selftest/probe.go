@@ -45,7 +45,8 @@ func Probe(ctx context.Context, addresses []string) (missing []string) {
 	for i, address := range addresses {
 		all.Go(func() {
 			for !answered[i] && ctx.Err() == nil {
-				if answered[i] = answers(ctx, address); !answered[i] {
+				answered[i] = answers(ctx, address)
+				if !answered[i] {
 					// A refused connection fails at once, so pause before the retry.
 					select {
 					case <-ctx.Done():

@@ -229,7 +229,8 @@ func await[T client.Object](ctx context.Context, api client.WithWatch, list clie
 				continue
 			}
 			var ready bool
-			if ready, why = done(current); ready {
+			ready, why = done(current)
+			if ready {
 				events.Stop()
 				return nil
 			}

@@ -72,7 +72,9 @@ func listInPages(from toolscache.ListerWatcher, trim toolscache.TransformFunc) t
 		WatchFuncWithContext: source.WatchWithContext,
 		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
 			// With a resourceVersion, the API server may ignore the limit.
-			options.ResourceVersion, options.ResourceVersionMatch, options.Limit = "", "", pageSize
+			options.ResourceVersion = ""
+			options.ResourceVersionMatch = ""
+			options.Limit = pageSize
 			list, _, err := pages.List(ctx, options)
 			return list, err
 		},
@@ -162,7 +164,9 @@ func trimServer(vs *v1alpha1.VirtualServer) {
 		kept.OwnerReferences = []metav1.OwnerReference{*owner}
 	}
 	vs.ObjectMeta = kept
-	vs.Spec.HealthChecks, vs.Spec.RealServers, vs.Spec.PodSelector = nil, nil, nil
+	vs.Spec.HealthChecks = nil
+	vs.Spec.RealServers = nil
+	vs.Spec.PodSelector = nil
 	if len(kept.Labels) == 0 && len(kept.OwnerReferences) == 0 {
 		vs.Spec = v1alpha1.VirtualServerSpec{DirectorPoolName: vs.Spec.DirectorPoolName, Addresses: vs.Spec.Addresses}
 		vs.Status = v1alpha1.VirtualServerStatus{Conditions: vs.Status.Conditions}

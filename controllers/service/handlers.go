@@ -34,7 +34,9 @@ func (c *Controller) serviceChanged(before, after *corev1.Service) []types.Names
 	oldRequest, newRequest := request(before), request(after)
 	if oldRequest != nil && newRequest != nil && maps.Equal(before.Labels, after.Labels) {
 		if len(c.claims.heldBy(name)) > 0 { // The manager's own writes must not each cause a new plan.
-			oldRequest.Previous, oldRequest.Current, oldRequest.Foreign = newRequest.Previous, newRequest.Current, newRequest.Foreign
+			oldRequest.Previous = newRequest.Previous
+			oldRequest.Current = newRequest.Current
+			oldRequest.Foreign = newRequest.Foreign
 		}
 		if reflect.DeepEqual(oldRequest, newRequest) {
 			return names

@@ -36,7 +36,8 @@ func (c *Counter) publish(pool string, ranges []v1alpha1.RangeStatus) {
 	if c.ranges == nil {
 		c.ranges = map[string][]v1alpha1.RangeStatus{}
 	}
-	if c.ranges[pool] = ranges; len(ranges) == 0 {
+	c.ranges[pool] = ranges
+	if len(ranges) == 0 {
 		delete(c.ranges, pool)
 	}
 }

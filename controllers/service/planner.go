@@ -77,7 +77,8 @@ func (p *planner) next(ctx context.Context, allocator ipam.Allocator, state ipam
 	if err := p.replan(ctx, allocator, state.Service); err != nil {
 		return decision{}, nil, err
 	}
-	if step, problems = p.claims.next(allocator, state, p.plan); step.Action == ipam.Replan {
+	step, problems = p.claims.next(allocator, state, p.plan)
+	if step.Action == ipam.Replan {
 		return decision{}, nil, errStaleCache
 	}
 	return step, problems, nil

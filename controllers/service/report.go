@@ -100,7 +100,8 @@ func (c *Controller) condition(allocator ipam.Allocator, view *serviceView, prob
 			condition.Message += "; connections are left to the cluster's service proxy, which may hide client addresses, because " + view.proxyReason
 		}
 	default:
-		condition.Reason, condition.Message = v1alpha1.ReasonNotAnnounced, "no director announces the address yet"
+		condition.Reason = v1alpha1.ReasonNotAnnounced
+		condition.Message = "no director announces the address yet"
 		for addr, vs := range view.servers {
 			if !slices.Contains(announced, addr) {
 				condition.Message = fmt.Sprintf("no director announces %s yet; see the status of VirtualServer %s", addr, vs.Name)

@@ -47,7 +47,8 @@ func rulesOutMaglev(director *v1alpha1.Director) bool {
 // spread gives a VirtualServer mh, unless a single director must forward it anyway.
 func spread(vs *v1alpha1.VirtualServer) {
 	if vs.Spec.Persistence == nil && vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodClusterProxy {
-		vs.Spec.Scheduler, vs.Spec.SchedulerFlags = v1alpha1.SchedulerMaglevHashing, []v1alpha1.SchedulerFlag{v1alpha1.SchedulerFlagPort}
+		vs.Spec.Scheduler = v1alpha1.SchedulerMaglevHashing
+		vs.Spec.SchedulerFlags = []v1alpha1.SchedulerFlag{v1alpha1.SchedulerFlagPort}
 		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, annotationScheduler, string(vs.Spec.Scheduler))
 	}
 }
@@ -58,7 +59,8 @@ func updateScheduler(vs, desired *v1alpha1.VirtualServer) {
 	if previous == desired.Spec.Scheduler || vs.Spec.Scheduler != previous {
 		return
 	}
-	vs.Spec.Scheduler, vs.Spec.SchedulerFlags = desired.Spec.Scheduler, desired.Spec.SchedulerFlags
+	vs.Spec.Scheduler = desired.Spec.Scheduler
+	vs.Spec.SchedulerFlags = desired.Spec.SchedulerFlags
 	delete(vs.Annotations, annotationScheduler)
 	if chosen, found := desired.Annotations[annotationScheduler]; found {
 		metav1.SetMetaDataAnnotation(&vs.ObjectMeta, annotationScheduler, chosen)

@@ -21,7 +21,8 @@ func TestSchedulerFollowsThePoolUnlessTheUserSetOne(t *testing.T) {
 		}
 		update(vs, step.desired)
 		cached := vs.DeepCopy()
-		if trimServer(cached); vs.Spec.Scheduler != step.want || update(cached, step.desired) {
+		trimServer(cached)
+		if vs.Spec.Scheduler != step.want || update(cached, step.desired) {
 			t.Fatalf("step %d: the scheduler is %s, want %s and no further update", i, vs.Spec.Scheduler, step.want)
 		}
 	}

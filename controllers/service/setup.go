@@ -103,7 +103,9 @@ func indexEndpoints(object client.Object) []string {
 
 // initState creates the controller's in-memory state.
 func (c *Controller) initState() {
-	c.claims, c.warned, c.statuses = newClaimCache(), map[types.NamespacedName][]uint64{}, map[types.NamespacedName]*statusRecord{}
+	c.claims = newClaimCache()
+	c.warned = map[types.NamespacedName][]uint64{}
+	c.statuses = map[types.NamespacedName]*statusRecord{}
 	c.planner = &planner{reader: c.Client, claims: c.claims, parse: func(service *corev1.Service) *ipam.Service {
 		if !c.manages(service) {
 			return nil

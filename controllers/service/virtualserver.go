@@ -87,9 +87,12 @@ func update(vs, desired *v1alpha1.VirtualServer) (differs bool) {
 	}
 	vs.Labels[v1alpha1.LabelService] = desired.Labels[v1alpha1.LabelService]
 	vs.OwnerReferences = desired.OwnerReferences
-	vs.Spec.Ports, vs.Spec.ServiceName, vs.Spec.Persistence = desired.Spec.Ports, desired.Spec.ServiceName, desired.Spec.Persistence
+	vs.Spec.Ports = desired.Spec.Ports
+	vs.Spec.ServiceName = desired.Spec.ServiceName
+	vs.Spec.Persistence = desired.Spec.Persistence
 	vs.Spec.SourceRanges = desired.Spec.SourceRanges
-	vs.Spec.ForwardingMethod, vs.Spec.InternalClients = desired.Spec.ForwardingMethod, desired.Spec.InternalClients
+	vs.Spec.ForwardingMethod = desired.Spec.ForwardingMethod
+	vs.Spec.InternalClients = desired.Spec.InternalClients
 	updateScheduler(vs, desired)
 	return !equality.Semantic.DeepEqual(before, vs)
 }

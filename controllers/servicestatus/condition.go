@@ -57,7 +57,8 @@ func readyCondition(o observation) *metav1.Condition {
 		results = append(results, pending("the Service has no VirtualServer yet"))
 	}
 	worst := slices.MaxFunc(results, func(a, b metav1.Condition) int { return cmp.Compare(severity(a), severity(b)) })
-	worst.Type, worst.ObservedGeneration = v1alpha1.ConditionServiceReady, o.service.Generation
+	worst.Type = v1alpha1.ConditionServiceReady
+	worst.ObservedGeneration = o.service.Generation
 	worst.Message = strings.ToValidUTF8(worst.Message[:min(len(worst.Message), maxMessageBytes)], "")
 	return &worst
 }

@@ -66,7 +66,8 @@ func (c *Controller) Reconcile(ctx context.Context, request reconcile.Request) (
 		condition := meta.FindStatusCondition(d.conditions, v1alpha1.ConditionServiceReady)
 		c.Events.Eventf(service, nil, d.eventType, condition.Reason, "Forward", "%s", condition.Message)
 	}
-	if c.warned[name] = d.warned; d.warned == "" {
+	c.warned[name] = d.warned
+	if d.warned == "" {
 		delete(c.warned, name)
 	}
 	return reconcile.Result{RequeueAfter: d.recheck}, nil

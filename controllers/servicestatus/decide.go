@@ -40,7 +40,8 @@ func decide(o observation, warned string, now time.Time) decision {
 	desired.LastTransitionTime = metav1.NewTime(now)
 	if desired.Status == metav1.ConditionUnknown && meta.FindStatusCondition(d.conditions, desired.Type) == nil {
 		// The allocator is still writing this Service. A write here would make its writes conflict.
-		if d.recheck = untilSettled(address, now); d.recheck > 0 {
+		d.recheck = untilSettled(address, now)
+		if d.recheck > 0 {
 			return d
 		}
 	}
@@ -56,7 +57,8 @@ func decide(o observation, warned string, now time.Time) decision {
 	if desired.Reason == warned || desired.Reason == address.Reason && desired.Message == address.Message {
 		return d
 	}
-	if d.recheck = untilSettled(meta.FindStatusCondition(d.conditions, desired.Type), now); d.recheck == 0 {
+	d.recheck = untilSettled(meta.FindStatusCondition(d.conditions, desired.Type), now)
+	if d.recheck == 0 {
 		d.eventType, d.warned = corev1.EventTypeWarning, desired.Reason
 	}
 	return d

@@ -25,7 +25,8 @@ import (
 // kinds have not synced yet, it adds nothing and returns those.
 func (w *Workloads) addTo(ctx context.Context, s *plan.Snapshot) (missing Kinds, err error) {
 	required := requiredKinds(s.VirtualServers)
-	if missing = w.missing(required); missing != 0 {
+	missing = w.missing(required)
+	if missing != 0 {
 		return missing, nil
 	}
 	// AddressClaims are watched once any VirtualServer belongs to a Service, and then apply to all.

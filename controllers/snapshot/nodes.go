@@ -105,9 +105,14 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	directors := n.directorsOf(pool)
-	s.Directors, s.UnreadyDirectors, s.Networks = directors.byAddress, directors.notReady, directors.subnets
-	s.SecondaryNetworks, s.Marked = directors.secondary, site.NeedsMarks || directors.needsMarks
-	s.Reserved, s.NodeStates, s.Nodes = n.reservedAt(site), n.nodeStates(), n.agentNodes()
+	s.Directors = directors.byAddress
+	s.UnreadyDirectors = directors.notReady
+	s.Networks = directors.subnets
+	s.SecondaryNetworks = directors.secondary
+	s.Marked = site.NeedsMarks || directors.needsMarks
+	s.Reserved = n.reservedAt(site)
+	s.NodeStates = n.nodeStates()
+	s.Nodes = n.agentNodes()
 }
 
 func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
@@ -124,7 +129,8 @@ func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
 		change = n.updateDirector(object, exists)
 	}
 	if addrs := n.addressesOf(object.GetName()); !slices.Equal(oldAddrs, addrs) {
-		n.reserved, change.reserved = nil, symmetricDifference(sets.New(oldAddrs...), sets.New(addrs...))
+		n.reserved = nil
+		change.reserved = symmetricDifference(sets.New(oldAddrs...), sets.New(addrs...))
 	}
 	return change
 }
@@ -214,7 +220,8 @@ func (n *NodeStore) reservedAt(site *Site) map[netip.Addr]string {
 		return n.reserved
 	}
 	names := sets.KeySet(n.nodes).Union(sets.KeySet(n.directors)).Union(sets.KeySet(n.agents))
-	n.reserved, n.reservedFor = make(map[netip.Addr]string, len(site.Reserved)+len(names)), *site
+	n.reserved = make(map[netip.Addr]string, len(site.Reserved)+len(names))
+	n.reservedFor = *site
 	maps.Copy(n.reserved, site.Reserved)
 	for _, name := range sets.List(names) {
 		addrs := n.addressesOf(name)
@@ -254,12 +261,14 @@ func (n *NodeStore) directorsOf(pool string) poolDirectors {
 		if d.notReady != "" {
 			summary.notReady[name] = d.notReady
 		}
-		summary.subnets, summary.secondary = append(summary.subnets, d.subnets...), append(summary.secondary, d.secondary...)
+		summary.subnets = append(summary.subnets, d.subnets...)
+		summary.secondary = append(summary.secondary, d.secondary...)
 		summary.needsMarks = summary.needsMarks || d.needsMarks
 	}
 	slices.SortFunc(summary.subnets, netip.Prefix.Compare)
 	slices.SortFunc(summary.secondary, netip.Prefix.Compare)
-	summary.subnets, summary.secondary = slices.Compact(summary.subnets), slices.Compact(summary.secondary)
+	summary.subnets = slices.Compact(summary.subnets)
+	summary.secondary = slices.Compact(summary.secondary)
 	if n.byPool == nil {
 		n.byPool = map[string]poolDirectors{}
 	}

@@ -45,7 +45,8 @@ func (i index[K]) update(key K, e *entry, exists bool) {
 		entries[at] = entries[last]
 		entries = slices.Delete(entries, last, last+1)
 	}
-	if i[key] = entries; len(entries) == 0 {
+	i[key] = entries
+	if len(entries) == 0 {
 		delete(i, key)
 	}
 }

@@ -107,8 +107,10 @@ func podOf(endpoint discoveryv1.Endpoint) corev1.ObjectReference {
 // slimRealServerNode keeps the fields of a RealServerNode that plans depend on.
 func slimRealServerNode(node *v1alpha1.RealServerNode) *v1alpha1.RealServerNode {
 	slim := &v1alpha1.RealServerNode{ObjectMeta: identity(node.ObjectMeta), Spec: node.Spec}
-	slim.Status.Addresses, slim.Status.VirtualServers = node.Status.Addresses, node.Status.VirtualServers
-	slim.Status.HandedOnPods, slim.Status.HandOnProblem = node.Status.HandedOnPods, node.Status.HandOnProblem
+	slim.Status.Addresses = node.Status.Addresses
+	slim.Status.VirtualServers = node.Status.VirtualServers
+	slim.Status.HandedOnPods = node.Status.HandedOnPods
+	slim.Status.HandOnProblem = node.Status.HandOnProblem
 	slim.Status.Capabilities = node.Status.Capabilities
 	for _, pod := range node.Status.Pods {
 		slim.Status.Pods = append(slim.Status.Pods, v1alpha1.PreparedPod{
@@ -123,7 +125,9 @@ func slimRealServerNode(node *v1alpha1.RealServerNode) *v1alpha1.RealServerNode 
 // repeat, such as real server addresses, are interned.
 func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 	slim := &v1alpha1.VirtualServer{ObjectMeta: identity(vs.ObjectMeta), Spec: vs.Spec, Status: vs.Status}
-	slim.Namespace, slim.Generation, slim.CreationTimestamp = intern(vs.Namespace), vs.Generation, vs.CreationTimestamp
+	slim.Namespace = intern(vs.Namespace)
+	slim.Generation = vs.Generation
+	slim.CreationTimestamp = vs.CreationTimestamp
 	for _, entry := range vs.ManagedFields {
 		if entry.Subresource == "status" {
 			slim.ManagedFields = append(slim.ManagedFields, metav1.ManagedFieldsEntry{Manager: intern(entry.Manager)})
@@ -136,15 +140,19 @@ func slimVirtualServer(vs *v1alpha1.VirtualServer) *v1alpha1.VirtualServer {
 		slim.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: drained}
 	}
 	// Cloning drops the spare capacity that the decoder left.
-	slim.Spec.RealServers, slim.Status.RealServers = slices.Clone(vs.Spec.RealServers), slices.Clone(vs.Status.RealServers)
-	slim.Spec.DirectorPoolName, slim.Spec.Scheduler = intern(vs.Spec.DirectorPoolName), intern(vs.Spec.Scheduler)
+	slim.Spec.RealServers = slices.Clone(vs.Spec.RealServers)
+	slim.Status.RealServers = slices.Clone(vs.Status.RealServers)
+	slim.Spec.DirectorPoolName = intern(vs.Spec.DirectorPoolName)
+	slim.Spec.Scheduler = intern(vs.Spec.Scheduler)
 	for i := range slim.Spec.RealServers {
 		server := &slim.Spec.RealServers[i]
 		server.Address, server.State = intern(server.Address), intern(server.State)
 	}
 	for i := range slim.Status.RealServers {
 		server := &slim.Status.RealServers[i]
-		server.Address, server.State, server.Reason = intern(server.Address), intern(server.State), intern(server.Reason)
+		server.Address = intern(server.Address)
+		server.State = intern(server.State)
+		server.Reason = intern(server.Reason)
 	}
 	for i := range slim.Status.Conditions {
 		condition := &slim.Status.Conditions[i]

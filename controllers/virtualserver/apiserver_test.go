@@ -330,7 +330,8 @@ func TestStatusAcrossHandover(t *testing.T) {
 	// The event follows the status write.
 	var found []string
 	eventually(t, func() error {
-		if found = append(found, drainEvents(secondEvents, conditions.EventDirectorChanged)...); len(found) == 0 {
+		found = append(found, drainEvents(secondEvents, conditions.EventDirectorChanged)...)
+		if len(found) == 0 {
 			return errors.New("no event reports the new director")
 		}
 		return nil
@@ -449,16 +450,19 @@ func TestDirectorObject(t *testing.T) {
 	}
 	stub.pool = "another"
 	reconcileOnce()
-	if d = reconcileOnce(); d.Spec.DirectorPoolName != "another" {
+	d = reconcileOnce()
+	if d.Spec.DirectorPoolName != "another" {
 		t.Errorf("in another pool: %+v", d)
 	}
 	// The Director is deleted when the node has no pool, but stays while that is unknown.
 	stub.pool, stub.decided = "", false
-	if d = reconcileOnce(); d.Name == "" {
+	d = reconcileOnce()
+	if d.Name == "" {
 		t.Error("deleted while the pool is unknown")
 	}
 	stub.decided = true
-	if d = reconcileOnce(); d.Name != "" {
+	d = reconcileOnce()
+	if d.Name != "" {
 		t.Errorf("not deleted: %+v", d)
 	}
 }

@@ -64,7 +64,8 @@ func serversByVIP(ctx context.Context, live client.Reader, pool string) (map[net
 				byVIP[key] = append(byVIP[key], page.Items[i].UID)
 			}
 		}
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			return byVIP, nil
 		}
 	}

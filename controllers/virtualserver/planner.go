@@ -175,7 +175,8 @@ func (p *Planner) planEach(ctx context.Context, site Site, keys []netstate.Key) 
 		}
 		complete = complete && result == planned
 	}
-	if p.complete = complete; complete {
+	p.complete = complete
+	if complete {
 		p.Director.Synced(site.Pool)
 	}
 	return reconcile.Result{}, nil

@@ -269,7 +269,8 @@ func TestWorkloadsFromAPIServer(t *testing.T) {
 	eventually(t, ready(1))
 	eventually(t, plannedAgain(selected, before))
 	eventually(t, plannedAgain(named, before))
-	if after = f.counts(); after[selected] != before[selected]+1 || after[static] != before[static] {
+	after = f.counts()
+	if after[selected] != before[selected]+1 || after[static] != before[static] {
 		t.Errorf("planned %v, before the termination %v", after, before)
 	}
 

@@ -70,7 +70,8 @@ func (c checker) checkClaims(ctx context.Context, dir string) error {
 				err = errors.Join(err, fmt.Errorf("%s: keepalived's log lacks %q", name, m[1]))
 			}
 		}
-		if errs = errors.Join(errs, readErr, err); err != nil {
+		errs = errors.Join(errs, readErr, err)
+		if err != nil {
 			fmt.Println(log)
 		}
 	}

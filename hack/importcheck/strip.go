@@ -29,7 +29,8 @@ func strip(text string) string {
 		case p == "}" && depth > 0:
 			depth--
 		case depth == 0:
-			if awaitsBrace = blockStart.MatchString(p); !awaitsBrace && !command.MatchString(p) {
+			awaitsBrace = blockStart.MatchString(p)
+			if !awaitsBrace && !command.MatchString(p) {
 				return p
 			}
 		}

@@ -58,7 +58,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	r := &release{version: *version, downloadURL: cmp.Or(*url, "https://"+module+"/releases/download/"+*version), artifacts: files{}, sboms: files{}}
 	err := r.run(ctx, *registry, cmp.Or(*out, filepath.Join("out", "release", *version)))
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}

@@ -77,7 +77,8 @@ func (r *release) buildPlugin(ctx context.Context) error {
 	manifest = fmt.Appendf(manifest, "  version: %s\n  platforms:\n", r.version)
 	for _, platform := range []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64"} {
 		p, executable := program{command: "kubectl-lvs"}, "kubectl-lvs"
-		if p.os, p.arch, _ = strings.Cut(platform, "/"); p.os == "windows" {
+		p.os, p.arch, _ = strings.Cut(platform, "/")
+		if p.os == "windows" {
 			executable += ".exe"
 		}
 		archive, err := r.buildArchive(ctx, p, executable)

@@ -131,7 +131,8 @@ func (k Key) Plan() plan.Desired {
 		Unready:  map[netstate.DestinationKey]string{},
 	}
 	if len(k.Delivered) > 0 {
-		d.Delivered, d.Nodes = map[netstate.DestinationKey]plan.Delivered{}, map[netip.Addr]netip.Addr{}
+		d.Delivered = map[netstate.DestinationKey]plan.Delivered{}
+		d.Nodes = map[netip.Addr]netip.Addr{}
 	}
 	for _, delivered := range k.Delivered {
 		d.Delivered[delivered.Pod] = plan.Delivered{By: delivered.By, Destination: delivered.Destination, Leaving: delivered.Leaving}

@@ -66,8 +66,11 @@ type encoder struct {
 // encode streams a checkpoint as JSON, one key at a time, to bound memory. It fails on a key that
 // Load would reject, so that a usable file is never replaced by an unusable one.
 func (e *encoder) encode(w io.Writer, c Checkpoint) error {
-	before, after := file{Version: Version, Checkpoint: c}, trailer{Groups: c.Groups, Peers: c.Peers}
-	before.Keys, before.Groups, before.Peers = nil, nil, nil
+	before := file{Version: Version, Checkpoint: c}
+	after := trailer{Groups: c.Groups, Peers: c.Peers}
+	before.Keys = nil
+	before.Groups = nil
+	before.Peers = nil
 	begin, err := json.Marshal(before)
 	if err != nil {
 		return err
@@ -101,7 +104,8 @@ func (e *encoder) encode(w io.Writer, c Checkpoint) error {
 	if len(seen) > 0 {
 		text = append(text, ']')
 	}
-	if end = end[1:]; len(end) > 1 {
+	end = end[1:]
+	if len(end) > 1 {
 		text = append(text, ',')
 	}
 	_, err = w.Write(append(append(text, end...), '\n'))

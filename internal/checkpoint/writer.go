@@ -61,7 +61,8 @@ func (w *Writer) run() {
 		case <-w.dirty:
 		}
 		start := time.Now()
-		if w.save(); w.last == nil {
+		w.save()
+		if w.last == nil {
 			backoff = w.interval
 		}
 		select {

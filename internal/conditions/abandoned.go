@@ -43,7 +43,9 @@ func Abandoned(vs *v1alpha1.VirtualServer, now time.Time) (desired v1alpha1.Virt
 		"the last director has left DirectorPool "+vs.Spec.DirectorPoolName+"; add a node to the pool")
 	set.ready(*accepted, programmed, readiness{})
 	desired = *vs.Status.DeepCopy()
-	desired.Conditions, desired.Addresses, desired.RealServers = set.conditions, nil, nil
+	desired.Conditions = set.conditions
+	desired.Addresses = nil
+	desired.RealServers = nil
 	if desired.RealServerCounts != nil {
 		desired.RealServerCounts.Ready = 0
 	}

@@ -74,7 +74,8 @@ func hadLostQuorum(status v1alpha1.VirtualServerStatus) bool {
 // changed returns the new condition, and whether its status or reason changed. A change to Pending
 // does not count.
 func changed(old, desired v1alpha1.VirtualServerStatus, kind string) (metav1.Condition, bool) {
-	before, after := meta.FindStatusCondition(old.Conditions, kind), meta.FindStatusCondition(desired.Conditions, kind)
+	before := meta.FindStatusCondition(old.Conditions, kind)
+	after := meta.FindStatusCondition(desired.Conditions, kind)
 	switch {
 	case after == nil:
 		return metav1.Condition{}, false

@@ -24,7 +24,8 @@ func Ports(address Address, report func(health.Probe) health.Report) []live.Port
 	described := map[netstate.DestinationKey]bool{}
 	for key, destination := range address.State.Destinations {
 		if server, ok := unplannedServer(address.Desired, key, destination); ok {
-			servers[key.Service], described[key] = append(servers[key.Service], server), server.Kind != live.Node
+			servers[key.Service] = append(servers[key.Service], server)
+			described[key] = server.Kind != live.Node
 		}
 	}
 	for _, key := range destinationsOf(expanded.Desired) {
@@ -67,7 +68,8 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 	}
 	switch _, planned := desired.Server(key); {
 	case desired.IsNode(key, destination):
-		server.Kind, server.Address = live.Node, netip.AddrPortFrom(cmp.Or(desired.Nodes[key.Addr], key.Addr), key.Port)
+		server.Kind = live.Node
+		server.Address = netip.AddrPortFrom(cmp.Or(desired.Nodes[key.Addr], key.Addr), key.Port)
 	case key.Addr == desired.Policy(key.Service).Sorry:
 		server.Kind = live.SorryServer
 	case planned:
@@ -80,7 +82,8 @@ func unplannedServer(desired plan.Desired, key netstate.DestinationKey, destinat
 
 // plannedServer describes a real server. The address must be a result of expandPods.
 func plannedServer(in Outcome, address Address, key netstate.DestinationKey) live.Server {
-	found, state := inspect(in, address, key, plan.Server{}), serverState{draining: address.Draining[key]}
+	found := inspect(in, address, key, plan.Server{})
+	state := serverState{draining: address.Draining[key]}
 	state.add(found, newServiceSummary(address, key.Service))
 	observed := state.observe()
 	server := live.Server{
@@ -92,7 +95,8 @@ func plannedServer(in Outcome, address Address, key netstate.DestinationKey) liv
 		server.Command = address.Broken[key].Command
 	}
 	if pod, delivered := address.Desired.Delivered[key]; delivered {
-		server.Method, server.Via = string(v1alpha1.ForwardingMethodNode), cmp.Or(address.Desired.Nodes[pod.By], pod.By)
+		server.Method = string(v1alpha1.ForwardingMethodNode)
+		server.Via = cmp.Or(address.Desired.Nodes[pod.By], pod.By)
 		if pod.Leaving {
 			server.State = string(v1alpha1.ObservedDraining)
 		}

@@ -301,9 +301,11 @@ func PodGate(gate Gate) corev1.PodCondition {
 	}
 	switch {
 	case gate.Selection == NotSelected:
-		condition.Reason, condition.Message = v1alpha1.ReasonNotSelected, "no VirtualServer selects the pod"
+		condition.Reason = v1alpha1.ReasonNotSelected
+		condition.Message = "no VirtualServer selects the pod"
 	case len(gate.Wanted) == 0:
-		condition.Reason, condition.Message = v1alpha1.ReasonNotNeeded, "the pod needs no VIP for the VirtualServers that select it"
+		condition.Reason = v1alpha1.ReasonNotNeeded
+		condition.Message = "the pod needs no VIP for the VirtualServers that select it"
 	case len(missing) == 0:
 		condition.Reason, condition.Message = v1alpha1.ReasonPrepared, "the pod has all its VIPs"
 	default:

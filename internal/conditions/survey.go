@@ -79,7 +79,8 @@ func newSurvey(in Outcome) survey {
 	}
 	for id, server := range s.listed {
 		p := s.at(id)
-		if p.listed = true; !p.planned {
+		p.listed = true
+		if !p.planned {
 			p.configure(server)
 		}
 	}
@@ -173,13 +174,17 @@ func inspect(in Outcome, address Address, key netstate.DestinationKey, listed pl
 	found.weight = address.State.Destinations[key].Weight
 	found.health, found.detail = healthOf(in, address.Desired.Checks[key])
 	if e, ejected := address.Ejected[key]; ejected && found.health != health.Down {
-		found.health, found.detail = health.Down, observation{reason: EjectedReason(e.Cause), since: e.Since}
+		found.health = health.Down
+		found.detail = observation{reason: EjectedReason(e.Cause), since: e.Since}
 	}
 	if broken := address.Broken[key].failure(); broken.isSet() && found.weight > 0 {
-		found.broken, found.health, found.detail = broken, health.Down, observation{reason: broken.String()}
+		found.broken = broken
+		found.health = health.Down
+		found.detail = observation{reason: broken.String()}
 	}
 	if why, unready := address.Desired.Unready[key]; unready {
-		found.health, found.detail = health.Down, observation{reason: cmp.Or(why, "its pod is not ready")}
+		found.health = health.Down
+		found.detail = observation{reason: cmp.Or(why, "its pod is not ready")}
 	}
 	return found
 }
@@ -332,7 +337,8 @@ func healthOf(in Outcome, checks []plan.Check) (health.Status, observation) {
 			return health.Down, observation{reason: reason, since: found.Since}
 		case health.Unknown:
 			if worst == health.Up {
-				worst, detail = health.Unknown, observation{reason: name + " has no result yet", since: found.Since}
+				worst = health.Unknown
+				detail = observation{reason: name + " has no result yet", since: found.Since}
 			}
 		case health.Up:
 			if worst == health.Up && found.Since.After(detail.since) {

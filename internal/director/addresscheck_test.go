@@ -52,7 +52,8 @@ func TestNewVIPWaitsUntilItsOwnerIsGone(t *testing.T) {
 			t.Error("the held plan is lost")
 		}
 		n.setOwners(vip1.Addr)
-		if advance(l2.OccupiedInterval); n.holds(vip1.Addr) {
+		advance(l2.OccupiedInterval)
+		if n.holds(vip1.Addr) {
 			t.Error("programmed after only a brief silence of the owner")
 		}
 		advance(2 * l2.ReleasedRounds * l2.RoundInterval)
@@ -82,7 +83,8 @@ func TestSwitchingPoolsDiscardsHeldPlans(t *testing.T) {
 		next.Name = "next"
 		p.Join(next)
 		n.setOwners(vip1.Addr)
-		if advance(time.Minute); n.holds(vip1.Addr) || slices.Contains(p.Plans.Keys(), vip1) {
+		advance(time.Minute)
+		if n.holds(vip1.Addr) || slices.Contains(p.Plans.Keys(), vip1) {
 			t.Error("a plan of the previous pool was applied")
 		}
 	})
@@ -133,7 +135,8 @@ func TestWhichAnswersBlockANewVIP(t *testing.T) {
 					t.Errorf("in the kernel: %t, want %t", got, tc.want)
 				}
 				p.Plans.Remove(vip1)
-				if n.setOwners(vip1.Addr); !tc.want {
+				n.setOwners(vip1.Addr)
+				if !tc.want {
 					advance(time.Minute)
 					if n.holds(vip1.Addr) {
 						t.Error("programmed after its removal")
@@ -155,11 +158,13 @@ func TestLoadBalancerOnStandbyNodeBlocksNewVIP(t *testing.T) {
 		advance(time.Minute)
 		n.setOwners(vip1.Addr, standby)
 		p.plan(vip1)
-		if advance(10 * time.Second); n.holds(vip1.Addr) {
+		advance(10 * time.Second)
+		if n.holds(vip1.Addr) {
 			t.Error("programmed while another load balancer has the address")
 		}
 		n.setOwners(vip1.Addr)
-		if advance(10 * time.Second); !n.holds(vip1.Addr) {
+		advance(10 * time.Second)
+		if !n.holds(vip1.Addr) {
 			t.Error("not programmed after the address was released")
 		}
 	})
@@ -191,11 +196,13 @@ func TestVIPIsAnnouncedAgainWhenConflictEnds(t *testing.T) {
 		changed := pool()
 		changed.Refresh *= 2
 		p.Join(changed)
-		if advance(6 * time.Second); len(p.spy.repeats()) != 0 {
+		advance(6 * time.Second)
+		if len(p.spy.repeats()) != 0 {
 			t.Error("announced again while the other host still answers")
 		}
 		p.node.setOwners(vip1.Addr)
-		if advance(16 * time.Second); !slices.Equal(p.spy.repeats(), []netip.Addr{vip1.Addr}) {
+		advance(16 * time.Second)
+		if !slices.Equal(p.spy.repeats(), []netip.Addr{vip1.Addr}) {
 			t.Errorf("repeated %v, want the VIP once", p.spy.repeats())
 		}
 	})

@@ -37,10 +37,12 @@ func TestPeerClaimCountsOnlyIfVerified(t *testing.T) {
 				p.node.mu.Lock()
 				p.node.probeErr = tc.err
 				p.node.mu.Unlock()
-				if p.receive(announce.Claim{VIP: vip1.Addr, MAC: macOf2}); !p.leads(0) {
+				p.receive(announce.Claim{VIP: vip1.Addr, MAC: macOf2})
+				if !p.leads(0) {
 					t.Fatal("stopped before the claim was verified")
 				}
-				if advance(time.Second); p.leads(0) == tc.silent {
+				advance(time.Second)
+				if p.leads(0) == tc.silent {
 					t.Errorf("active: %t", p.leads(0))
 				}
 			})
@@ -90,7 +92,8 @@ func TestStandbyReportsMissingAnnouncements(t *testing.T) {
 		}
 		changes := p.changes()
 		p.receive(announce.Claim{VIP: vip1.Addr, MAC: macOf2, Kind: announce.Gratuitous})
-		if advance(time.Second); len(p.Status().Unseen) > 0 || p.changes() == changes {
+		advance(time.Second)
+		if len(p.Status().Unseen) > 0 || p.changes() == changes {
 			t.Errorf("after an announcement: unseen = %v, %d status changes", p.Status().Unseen, p.changes()-changes)
 		}
 	})

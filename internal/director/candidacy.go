@@ -74,7 +74,8 @@ func (c *candidacy) evaluate() (next evaluation, changed bool) {
 	}
 	view := c.env.View()
 	if view.Host.Err == nil {
-		next.programmed, next.rejected = before.programmed || inKernel, c.plans.Worker.Store.PersistentFailures()
+		next.programmed = before.programmed || inKernel
+		next.rejected = c.plans.Worker.Store.PersistentFailures()
 	}
 	next.waiting = c.waiting(view, planned, next.programmed)
 	c.mu.Lock()

@@ -189,7 +189,9 @@ func (d *Director) restore() bool {
 func (d *Director) snapshot() checkpoint.Checkpoint {
 	d.Urgent.Wait(context.Background())
 	d.mu.Lock()
-	pool, s, list := d.pool, d.session, d.peers.Snapshot().List
+	pool := d.pool
+	s := d.session
+	list := d.peers.Snapshot().List
 	d.mu.Unlock()
 	if pool == nil {
 		return checkpoint.Checkpoint{NodeName: d.cfg.Node}

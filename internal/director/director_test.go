@@ -249,7 +249,8 @@ func TestLeaveCleansUpAndCanBeRetried(t *testing.T) {
 		restores := 0
 		p.node.Script(func(c kernelCall) kernelFault {
 			if c.Method == "Restore" {
-				if restores++; restores == 1 {
+				restores++
+				if restores == 1 {
 					return kernelFails
 				}
 			}

@@ -77,7 +77,8 @@ func TestPeerReportsTriggerFirewallSearch(t *testing.T) {
 					}
 					w.view = gossip.View{Members: []gossip.Member{reports("lb-2", false)}}
 				})
-				if advance(3 * time.Second); len(p.Dropped(vip1.Addr)) > 0 {
+				advance(3 * time.Second)
+				if len(p.Dropped(vip1.Addr)) > 0 {
 					t.Error("still dropped although peers get through")
 				}
 			})
@@ -98,13 +99,16 @@ func TestLoneDirectorDetectsDropsByCounters(t *testing.T) {
 				advance(selfcheck.CountInterval)
 			}
 		}
-		if traffic(10); len(p.Dropped(vip1.Addr)) > 0 {
+		traffic(10)
+		if len(p.Dropped(vip1.Addr)) > 0 {
 			t.Error("drops are reported although all packets reach IPVS")
 		}
-		if traffic(0); len(p.Dropped(vip1.Addr)) == 0 {
+		traffic(0)
+		if len(p.Dropped(vip1.Addr)) == 0 {
 			t.Error("no drops are reported although no packet reaches IPVS")
 		}
-		if traffic(10); len(p.Dropped(vip1.Addr)) > 0 {
+		traffic(10)
+		if len(p.Dropped(vip1.Addr)) > 0 {
 			t.Error("drops are still reported")
 		}
 	})
@@ -118,13 +122,15 @@ func TestCountersExistOnlyForVIPsThatAChainMayDrop(t *testing.T) {
 			defer p.node.mu.Unlock()
 			return len(p.node.counted)
 		}
-		if advance(2 * selfcheck.CountInterval); counted() != 0 {
+		advance(2 * selfcheck.CountInterval)
+		if counted() != 0 {
 			t.Error("packets are counted on a node without a firewall")
 		}
 		p.node.mu.Lock()
 		p.node.chains = []firewall.Chain{{Family: "ip", Table: "filter", Name: "INPUT"}}
 		p.node.mu.Unlock()
-		if advance(2 * selfcheck.CountInterval); counted() == 0 {
+		advance(2 * selfcheck.CountInterval)
+		if counted() == 0 {
 			t.Fatal("nothing is counted")
 		}
 		for _, key := range p.Plans.Keys() {
@@ -133,7 +139,8 @@ func TestCountersExistOnlyForVIPsThatAChainMayDrop(t *testing.T) {
 			p.mu.Unlock()
 			p.Plans.Remove(key)
 		}
-		if advance(programmer.LingerTime + 30*time.Second); counted() != 0 {
+		advance(programmer.LingerTime + 30*time.Second)
+		if counted() != 0 {
 			t.Errorf("%d removed services are still counted", counted())
 		}
 	})

@@ -311,7 +311,8 @@ func TestImpairedDirectorRequestsNoGroup(t *testing.T) {
 			t.Errorf("announcers = %q, lb-1 impaired for its own group: %t", got, impaired(0))
 		}
 		m.leases.give(0, "lb-2")
-		if advance(5 * time.Second); m.announcers()[0] != "lb-2" || !impaired(0) {
+		advance(5 * time.Second)
+		if m.announcers()[0] != "lb-2" || !impaired(0) {
 			t.Errorf("announcers = %q, lb-1 impaired: %t", m.announcers(), impaired(0))
 		}
 	})

@@ -74,7 +74,8 @@ func TestUnfitNodeStopsKernelAnswers(t *testing.T) {
 			t.Fatalf("alone: kernel answers: %t, error: %v", answers(), p.view().Host.Err)
 		}
 		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true, Candidate: true}})
-		if advance(2 * time.Second); answers() {
+		advance(2 * time.Second)
+		if answers() {
 			t.Error("the kernel still answers although there is a peer")
 		}
 	})

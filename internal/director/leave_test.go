@@ -23,7 +23,8 @@ func TestCleanupWaitsForConnectionSync(t *testing.T) {
 		left := make(chan error, 1)
 		go func() { left <- first.Leave(t.Context()) }()
 		for range 100 {
-			if advance(10 * time.Millisecond); second.leads(0) {
+			advance(10 * time.Millisecond)
+			if second.leads(0) {
 				break
 			}
 		}

@@ -65,7 +65,9 @@ func (s *session) newLink(name string) (link, error) {
 			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans, Report: s.elections.SetProbeResult,
 		})
 	}
-	l.name, l.announcer, l.network = name, announcer, s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
+	l.name = name
+	l.announcer = announcer
+	l.network = s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
 	l.silence = &arpprobe.Silence{Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans, Present: l.network.Present}
 	l.checks = &checks.Link{
 		Network: l.network, Delivers: s.director.cfg.Network.Delivers, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,

@@ -28,7 +28,9 @@ func (d *Director) Join(pool state.Pool) {
 		d.restored = new(*d.restored)
 		d.restored.Groups = nil
 	}
-	d.pool, d.decided, d.needsCleanup = &pool, true, true
+	d.pool = &pool
+	d.decided = true
+	d.needsCleanup = true
 	d.Plans.SetPool(pool.Name)
 	d.mu.Unlock()
 	if before != nil && before.Equal(pool) {
@@ -53,7 +55,9 @@ func (d *Director) Leave(ctx context.Context) error {
 	}
 	d.mu.Lock()
 	s, marked := d.session, d.needsCleanup
-	d.pool, d.restored, d.decided = nil, nil, true
+	d.pool = nil
+	d.restored = nil
+	d.decided = true
 	d.Plans.SetPool("")
 	// The current peers stay until the session has ended, because one of them must take over.
 	d.peers.SetRestored(nil)

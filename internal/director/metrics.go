@@ -73,7 +73,9 @@ func (m *metrics) countGossip(event gossip.Event) { m.gossip.WithLabelValues(str
 
 // measure updates the gauges that are sampled.
 func (s *session) measure() {
-	m, view, relaying := s.director.metrics, s.env.View(), s.relay.Groups()
+	m := s.director.metrics
+	view := s.env.View()
+	relaying := s.relay.Groups()
 	_, _, _, answering := s.director.Plans.Worker.Store.Counts()
 	m.vips.Set(float64(s.vips.Len()))
 	m.kernelAnswers.Set(gaugeValue(answering))

@@ -66,13 +66,15 @@ func TestGroupMetricsAreDeletedOnLeave(t *testing.T) {
 		}
 		p.Join(pool())
 		p.SetPeers(peers.Rank{}, nil)
-		if advance(5 * time.Second); len(ofGroups()) == 0 {
+		advance(5 * time.Second)
+		if len(ofGroups()) == 0 {
 			t.Error("no per-group metrics in a pool")
 		}
 		if err := p.Leave(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if advance(5 * time.Second); len(ofGroups()) != 0 {
+		advance(5 * time.Second)
+		if len(ofGroups()) != 0 {
 			t.Errorf("metrics %v remain after leaving the pool", ofGroups())
 		}
 	})
@@ -85,7 +87,8 @@ func TestIsolatedMetricFollowsAnyGroup(t *testing.T) {
 	s := d.nextSession()
 	for want, isolated := range []bool{false, true} {
 		s.env.SetGroup(1, state.Group{Decision: election.Decision{Isolated: isolated}})
-		if s.measure(); gauge(t, registry, "lvs_director_isolated") != float64(want) {
+		s.measure()
+		if gauge(t, registry, "lvs_director_isolated") != float64(want) {
 			t.Errorf("lvs_director_isolated is not %d", want)
 		}
 	}

@@ -131,7 +131,8 @@ func (n *fakeNode) setOwners(addr netip.Addr, macs ...ethernet.MAC) {
 	if n.others == nil {
 		n.others = map[netip.Addr][]ethernet.MAC{}
 	}
-	if n.others[addr] = macs; len(macs) == 0 {
+	n.others[addr] = macs
+	if len(macs) == 0 {
 		delete(n.others, addr)
 	}
 }

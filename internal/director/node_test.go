@@ -80,7 +80,8 @@ func TestSinglePrepareFailureMovesNothing(t *testing.T) {
 					if left > 0 || l.holder() != holder {
 						t.Errorf("holder %q, want %q; %d failures did not happen", l.holder(), holder, left)
 					}
-					if advance(uplink.RetryInterval); first.view().Host.Err != nil || time.Since(failed) > programmer.AuditInterval {
+					advance(uplink.RetryInterval)
+					if first.view().Host.Err != nil || time.Since(failed) > programmer.AuditInterval {
 						t.Errorf("%s after the last failure: %v", time.Since(failed), first.view().Host.Err)
 					}
 				})

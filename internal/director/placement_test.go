@@ -111,12 +111,14 @@ func TestDirectorStartsWithFailedSecondaryLink(t *testing.T) {
 		p.joinWithGateway()
 		p.SetPeers(peers.Rank{}, nil)
 		p.plan(vip1)
-		if advance(6 * time.Second); !p.Announces(vip1.Addr) || p.Announces(backGateway.Addr) {
+		advance(6 * time.Second)
+		if !p.Announces(vip1.Addr) || p.Announces(backGateway.Addr) {
 			t.Errorf("want only the VIP on the primary announced: %+v", p.Status())
 		}
 		n.setOwners(backGateway.Addr, stranger)
 		n.setBackLink(backLink(true))
-		if advance(time.Second); !slices.Equal(p.Status().Occupied, []netip.Addr{backGateway.Addr}) {
+		advance(time.Second)
+		if !slices.Equal(p.Status().Occupied, []netip.Addr{backGateway.Addr}) {
 			t.Errorf("the gateway was not checked when its link came up: %+v", p.Status())
 		}
 	})
@@ -148,7 +150,8 @@ func TestGatewayIsNotReservedAsNextHop(t *testing.T) {
 		before := p.Local().Gateways
 		settings.Gateways = []netip.Addr{gateway}
 		p.Join(settings)
-		if advance(time.Second); len(before) != 1 || len(p.Local().Gateways) != 0 {
+		advance(time.Second)
+		if len(before) != 1 || len(p.Local().Gateways) != 0 {
 			t.Errorf("next hops were %v and are %v", before, p.Local().Gateways)
 		}
 	})

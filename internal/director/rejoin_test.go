@@ -123,7 +123,8 @@ func TestDirectorReplacesDeadPeerThatGossipNeverReached(t *testing.T) {
 		if !r.leads(0) || r.leases.holder() != "lb-1" {
 			t.Fatalf("holder %q, waiting = %+v", r.leases.holder(), r.waiting())
 		}
-		if advance(10 * time.Second); r.waiting() != (Waiting{}) {
+		advance(10 * time.Second)
+		if r.waiting() != (Waiting{}) {
 			t.Errorf("active, but waiting: %+v", r.waiting())
 		}
 	})
@@ -142,7 +143,8 @@ func TestDirectorWaitsForGossipingPeer(t *testing.T) {
 			t.Errorf("waiting = %+v, active: %t", got, r.leads(0))
 		}
 		r.publish(func(m *gossip.Member) { m.Alive, m.Left = false, true })
-		if advance(100 * time.Millisecond); r.waiting() != (Waiting{}) {
+		advance(100 * time.Millisecond)
+		if r.waiting() != (Waiting{}) {
 			t.Errorf("waiting for a peer that has left: %+v", r.waiting())
 		}
 	})
@@ -170,10 +172,12 @@ func TestDirectorDoesNotWaitForNodeThatShutDown(t *testing.T) {
 		r := rejoin(t)
 		r.expectWaiting(t, false)
 		r.leases.vacate()
-		if advance(state.DefaultLeaseDuration / 2); r.leads(0) {
+		advance(state.DefaultLeaseDuration / 2)
+		if r.leads(0) {
 			t.Error("took over before the peer's next process could start")
 		}
-		if advance(state.DefaultLeaseDuration); !r.leads(0) || r.leases.holder() != "lb-1" {
+		advance(state.DefaultLeaseDuration)
+		if !r.leads(0) || r.leases.holder() != "lb-1" {
 			t.Errorf("waiting = %+v, holder %q", r.waiting(), r.leases.holder())
 		}
 	})

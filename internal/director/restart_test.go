@@ -66,7 +66,8 @@ func TestRestartWaitsOnlyForReachablePeers(t *testing.T) {
 				if again.leads(0) == tc.waits {
 					t.Errorf("after 200 ms it is active: %t", again.leads(0))
 				}
-				if advance(500 * time.Millisecond); !again.leads(0) {
+				advance(500 * time.Millisecond)
+				if !again.leads(0) {
 					t.Error("the director does not resume its group")
 				}
 			})

@@ -196,7 +196,8 @@ func deadNodes(view gossip.View) []string {
 
 // syncLoop brings the kernel in line with each evaluation. No election waits for it.
 func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
-	worker, directors := s.director.Plans.Worker, handoff.NewDirectors(s.env, s.director.cfg.Kernel, s.gossip.Publish)
+	worker := s.director.Plans.Worker
+	directors := handoff.NewDirectors(s.env, s.director.cfg.Kernel, s.gossip.Publish)
 	var (
 		measuredAt    time.Time
 		lastVIPs      int

@@ -153,7 +153,9 @@ func (d *Director) Roles() []state.Role {
 	for number, g := range view.Groups {
 		role := g.Role
 		if s.stale(view, g) {
-			role.Leader, role.Term, role.TermSince = false, 0, time.Time{}
+			role.Leader = false
+			role.Term = 0
+			role.TermSince = time.Time{}
 		}
 		all[number] = role
 	}

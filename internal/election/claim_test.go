@@ -82,7 +82,8 @@ func TestDecisionInvariantsWithGossip(t *testing.T) {
 		pastTime := pastTimes(v.Now)
 		for _, node := range []string{"b", "c"} {
 			w := PeerReport{Peer: Peer{Node: node, Candidate: rapid.Bool().Draw(t, "candidate")}, APIReachable: rapid.Bool().Draw(t, "reachable")}
-			if w.LastSeen = pastTime.Draw(t, "last seen"); !w.LastSeen.IsZero() {
+			w.LastSeen = pastTime.Draw(t, "last seen")
+			if !w.LastSeen.IsZero() {
 				w.DeadAt = pastTime.Draw(t, "dead")
 				w.Claim = Claim{rapid.Int64Range(0, 9).Draw(t, "claim"), rapid.Bool().Draw(t, "confirmed"), rapid.Bool().Draw(t, "yielding")}
 			}

@@ -80,7 +80,8 @@ func (o overload) run(t *testing.T, seed uint64, undamped int) (moves map[Reason
 		}
 	}
 	for range holds / tick {
-		if w.run(tick); !w.allAnnounced() {
+		w.run(tick)
+		if !w.allAnnounced() {
 			unanswered += float64(tick) / float64(holds)
 		}
 	}

@@ -9,7 +9,9 @@ import (
 func Decide(v View) Decision {
 	d := v.withProvisional(v.decideByLease())
 	if v.Lease.Stale || !v.Lease.Known {
-		d.Write, d.Successor, d.HandoverReason = None, "", ""
+		d.Write = None
+		d.Successor = ""
+		d.HandoverReason = ""
 	}
 	d.ClearRequest = d.Write == Renew && v.policy().requestObsolete()
 	d.Epoch, d.At = v.epoch(d), v.Now
@@ -123,7 +125,8 @@ func (v *View) decideStandby() Decision {
 		return Decision{Write: Acquire, Reason: Expired}
 	}
 	if at := v.detector().earlyTakeoverAt(v.Own.Stalls.recent(v.Now)); !at.IsZero() {
-		if at = at.Add(delay); !v.Now.Before(at) {
+		at = at.Add(delay)
+		if !v.Now.Before(at) {
 			return Decision{Write: Acquire, Reason: HolderDead}
 		}
 		d.NextAt = earlier(d.NextAt, at)
@@ -169,7 +172,9 @@ func (v *View) decideHolder() Decision {
 	}
 	d := v.decideRenewal()
 	if successor != "" && (d.Announce || v.Self.Terminating) {
-		d.Write, d.Successor, d.HandoverReason = Release, successor, reason
+		d.Write = Release
+		d.Successor = successor
+		d.HandoverReason = reason
 	}
 	if v.Self.Terminating && !d.Announce {
 		d.Reason = reason
@@ -194,11 +199,15 @@ func (v *View) decideRenewal() Decision {
 	}
 	switch {
 	case v.Now.Before(expiry):
-		d.Announce, d.Confirmed, d.Reason = true, true, Holding
+		d.Announce = true
+		d.Confirmed = true
+		d.Reason = Holding
 	case v.superseded():
 		d.Reason, d.NextAt = Superseded, time.Time{}
 	case v.apiFailing():
-		d.Announce, d.Reason, d.NextAt = true, HoldingUnconfirmed, v.Contact.failingUntil(v.LeaseDuration)
+		d.Announce = true
+		d.Reason = HoldingUnconfirmed
+		d.NextAt = v.Contact.failingUntil(v.LeaseDuration)
 	default:
 		d.Reason, d.NextAt = Stalled, time.Time{}
 	}

@@ -57,7 +57,9 @@ func (f failureDetector) lastActive() (node string, lostAt time.Time) {
 	}
 	for _, r := range f.reports {
 		if at := r.lostSince(time.Time{}); !at.IsZero() && r.Claim.Epoch > epoch {
-			epoch, node, lostAt = r.Claim.Epoch, r.Node, at
+			epoch = r.Claim.Epoch
+			node = r.Node
+			lostAt = at
 		}
 	}
 	if node == "" {

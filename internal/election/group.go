@@ -65,7 +65,9 @@ func (s Distribution) GroupToRequest(self Peer, peers []Peer) (group int, ok boo
 	for number, holder := range s.Holders {
 		hash := rendezvousHash(LeaseName(s.Pool, number), self.Node)
 		if holder == fullest.Node && bytes.Compare(hash[:], best) > 0 {
-			group, ok, best = number, true, hash[:]
+			group = number
+			ok = true
+			best = hash[:]
 		}
 	}
 	return group, ok

@@ -22,7 +22,8 @@ func TestLeasesAreSlowOnlyWhileAnUpdateIsOverdue(t *testing.T) {
 		leases, start := &TimedLeases{Leases: delayedLeases{}}, time.Now()
 		go func() { _, _ = leases.Update(t.Context(), &coordinationv1.Lease{}, metav1.UpdateOptions{}) }()
 		for _, want := range []bool{false, true, false} {
-			if time.Sleep(slowUpdate * 3 / 4); leases.Slow() != want {
+			time.Sleep(slowUpdate * 3 / 4)
+			if leases.Slow() != want {
 				t.Errorf("Slow() = %t after %s, want %t", !want, time.Since(start), want)
 			}
 		}

@@ -86,7 +86,8 @@ func (b leaseBuilder) build(d Decision, read *coordinationv1.Lease, now time.Tim
 	switch d.Write {
 	case Create, Acquire:
 		object.Spec.HolderIdentity, object.Spec.AcquireTime = &b.self.Node, &stamp
-		object.Spec.LeaseDurationSeconds, object.Spec.LeaseTransitions = seconds(duration), transitions(read, d.Write)
+		object.Spec.LeaseDurationSeconds = seconds(duration)
+		object.Spec.LeaseTransitions = transitions(read, d.Write)
 		delete(object.Annotations, RequestedByAnnotation)
 		delete(object.Annotations, SuccessorAnnotation)
 		object.Annotations[InstanceAnnotation] = b.self.Instance

@@ -111,7 +111,8 @@ func (l *loop) write(ctx context.Context, d Decision) {
 	l.writing = true
 	t, sentAt := &l.tracker, l.options.Now()
 	t.beginWrite(sentAt, d)
-	object, timeout := l.builder.build(d, t.cache.object, sentAt, t.duration), t.own.Renewal.writeTimeout(sentAt, t.duration)
+	object := l.builder.build(d, t.cache.object, sentAt, t.duration)
+	timeout := t.own.Renewal.writeTimeout(sentAt, t.duration)
 	l.background.Go(func() {
 		result := l.send(ctx, d.Write, object, sentAt, timeout)
 		post(ctx, l.messages, func(t *tracker, now time.Time) {

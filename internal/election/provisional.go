@@ -64,7 +64,8 @@ func (v *View) provisionalAt() time.Time {
 		// would take its addresses on other interfaces, and all of them when the network returns.
 		return time.Time{}
 	}
-	delay, peerReachesAPI := v.ranking().provisionalDelay(), v.PeerReports.candidateReachesAPI()
+	delay := v.ranking().provisionalDelay()
+	peerReachesAPI := v.PeerReports.candidateReachesAPI()
 	if v.PeerReports.any(func(r PeerReport) bool { return r.live() && r.Claim.Yielding }) {
 		if delay > 0 || peerReachesAPI {
 			return time.Time{}

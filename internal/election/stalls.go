@@ -28,7 +28,8 @@ func (s *Stalls) recordDecision(now time.Time, leaseDuration time.Duration) (sta
 	if s.decisionExpired(now) {
 		s.PausedAt = now
 	}
-	if stalled = now.Sub(s.DecidedAt) > leaseDuration/6; stalled {
+	stalled = now.Sub(s.DecidedAt) > leaseDuration/6
+	if stalled {
 		s.StalledAt = now
 	}
 	s.DecidedAt = now

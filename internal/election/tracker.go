@@ -89,7 +89,9 @@ func (t *tracker) setInputs(now time.Time, in inputs) {
 		t.onAnnouncement(now, in.peerAnnouncedAt)
 	}
 	t.contact.setLeaseDuration(now, t.duration, in.settings.LeaseDuration)
-	t.duration, t.preemption, t.peers = in.settings.LeaseDuration, in.settings.Preemption, in.peers
+	t.duration = in.settings.LeaseDuration
+	t.preemption = in.settings.Preemption
+	t.peers = in.peers
 	t.self.Candidacy, t.self.Terminating = in.candidacy, in.terminating
 }
 

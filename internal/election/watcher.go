@@ -112,7 +112,9 @@ func (w *watcher) get(ctx context.Context) (version string, ok bool) {
 		version string
 		err     error
 	}
-	sent, minDuration, duration := w.now(), w.minDuration(), w.duration()
+	sent := w.now()
+	minDuration := w.minDuration()
+	duration := w.duration()
 	done := make(chan result, 1)
 	w.reads.Go(func() {
 		version, err := w.read(ctx, sent, duration/3)

@@ -91,7 +91,8 @@ func (s *healthSender) set(list []HealthReport) (changed bool) {
 		}
 	}
 	// A round in progress continues at about the same position.
-	if s.next = min(s.next, len(list)); len(s.list) == 0 {
+	s.next = min(s.next, len(list))
+	if len(s.list) == 0 {
 		s.next = len(list)
 	}
 	s.list, s.pending = list, pending
@@ -121,7 +122,8 @@ func (s *healthSender) due(now time.Time) []HealthReport {
 			if full(v) {
 				return reports
 			}
-			if s.pending[v.Service]--; s.pending[v.Service] == 0 {
+			s.pending[v.Service]--
+			if s.pending[v.Service] == 0 {
 				delete(s.pending, v.Service)
 			}
 		}

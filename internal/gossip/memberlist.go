@@ -45,9 +45,13 @@ func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
 		transport = g.cfg.wrap(transport)
 	}
 	config := memberlistConfig(g.cfg)
-	config.Keyring, config.Logger, config.Transport = keyring, logger, transport
+	config.Keyring = keyring
+	config.Logger = logger
+	config.Transport = transport
 	listener := delegate{g}
-	config.Delegate, config.Events, config.Conflict = listener, listener, listener
+	config.Delegate = listener
+	config.Events = listener
+	config.Conflict = listener
 	list, err := memberlist.Create(config)
 	if err != nil {
 		_ = network.Shutdown()

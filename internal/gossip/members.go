@@ -146,7 +146,10 @@ func (t *memberTable) ensure(node string) *record {
 
 func (t *memberTable) markJoined(node string, addr netip.AddrPort) {
 	if r := t.ensure(node); r != nil {
-		r.addr, r.joined, r.dead, r.left = addr, true, false, false
+		r.addr = addr
+		r.joined = true
+		r.dead = false
+		r.left = false
 	}
 }
 
@@ -159,7 +162,9 @@ func (t *memberTable) has(node string, addr netip.AddrPort) bool {
 // markDown notes that memberlist has removed a member. It is dead unless it has left.
 func (t *memberTable) markDown(node string, now time.Time) {
 	if r := t.ensure(node); r != nil {
-		r.joined, r.dead, r.deadAt = false, !r.left, now
+		r.joined = false
+		r.dead = !r.left
+		r.deadAt = now
 	}
 }
 
@@ -199,7 +204,9 @@ func (t *memberTable) applyState(m stateMessage, raw []byte, direct bool, now ti
 		r.direct, r.lastSeen = m, now
 	}
 	if m.Started < r.newest.Started || m.compare(r.newest) > 0 {
-		r.newest, r.raw, r.left = m, slices.Clone(raw), m.Leaving
+		r.newest = m
+		r.raw = slices.Clone(raw)
+		r.left = m.Leaving
 	}
 	recovered := direct && !before.lastSeen.IsZero() && !now.Before(before.silentAt(time.Time{}, t.minSilence))
 	changed := recovered || before.newest.Number == 0 || !before.newest.equal(r.newest.State) || before.relayed() != r.relayed() || before.left != r.left
@@ -258,7 +265,8 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 			Node: node, Addr: r.addr.Addr(), State: r.newest.State, Relayed: r.relayed(),
 			LastSeen: r.lastSeen, Left: r.left, DirectClaims: slices.Clone(r.direct.Claims),
 		}
-		m.State.Claims, m.State.Directors = slices.Clone(m.State.Claims), slices.Clone(m.State.Directors)
+		m.State.Claims = slices.Clone(m.State.Claims)
+		m.State.Directors = slices.Clone(m.State.Directors)
 		if r.left {
 			m.State.Claims, m.DirectClaims = nil, nil
 		}

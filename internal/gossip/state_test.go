@@ -202,7 +202,8 @@ func TestInvalidStateIsRejected(t *testing.T) {
 		"a long MAC":             func(m *stateMessage) { m.MAC = strings.Repeat("0", maxMAC+1) },
 	} {
 		m := example()
-		if change(&m); m.validate() == nil {
+		change(&m)
+		if m.validate() == nil {
 			t.Errorf("%s: validate() accepted it", name)
 		} else if _, err := encodeState(m); err == nil {
 			t.Errorf("%s: encodeState() accepted it", name)

@@ -107,7 +107,8 @@ func weightOf(header http.Header, bounds *v1alpha1.HTTPWeight) (Feedback, error)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
 		return Feedback{}, fmt.Errorf("weight %s in the response is not a number", quoted(text))
 	}
-	minWeight, maxWeight := int64(bounds.Minimum), int64(cmp.Or(bounds.Maximum, defaultMaxWeight))
+	minWeight := int64(bounds.Minimum)
+	maxWeight := int64(cmp.Or(bounds.Maximum, defaultMaxWeight))
 	return Feedback{Weight: uint32(min(max(weight, minWeight, 0), maxWeight)), HasWeight: true}, nil
 }
 

@@ -43,7 +43,8 @@ func (p *payers) add(namespace string) {
 
 func (p *payers) remove(namespace string) {
 	i := slices.Index(p.namespaces, namespace)
-	if p.uses[i]--; p.uses[i] == 0 {
+	p.uses[i]--
+	if p.uses[i] == 0 {
 		p.namespaces, p.uses = slices.Delete(p.namespaces, i, i+1), slices.Delete(p.uses, i, i+1)
 	}
 }

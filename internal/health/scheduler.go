@@ -142,7 +142,8 @@ func (s *Scheduler) SetForNamespaces(owner string, probes map[Probe]string) {
 			delete(s.runners, u.runner.probe)
 		}
 	}
-	if s.owners[owner] = after; len(after) == 0 {
+	s.owners[owner] = after
+	if len(after) == 0 {
 		delete(s.owners, owner)
 	}
 }

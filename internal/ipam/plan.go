@@ -299,7 +299,9 @@ func (a Allocator) breakCycles(needs []*need) map[*need]bool {
 			}
 		}
 	}
-	yields, visited, onPath := map[*need]bool{}, map[*need]bool{}, map[*need]bool{}
+	yields := map[*need]bool{}
+	visited := map[*need]bool{}
+	onPath := map[*need]bool{}
 	var visit func(n *need)
 	visit = func(n *need) {
 		visited[n], onPath[n] = true, true

@@ -94,7 +94,8 @@ func (a Allocator) mayJoin(s *Service, addr netip.Addr, claim Claim, h Holder) b
 // compatible reports whether two waiting Services can both take an address, in either order.
 func (a Allocator) compatible(s, other *Service, addr netip.Addr) bool {
 	claim := a.Claims[addr]
-	reserved, otherReserved := claim.reservedFor(s.Service, a.Now), claim.reservedFor(other.Service, a.Now)
+	reserved := claim.reservedFor(s.Service, a.Now)
+	otherReserved := claim.reservedFor(other.Service, a.Now)
 	neighbors := s.Service.Namespace == other.Service.Namespace && (reserved || s.mentions(addr)) && (otherReserved || other.mentions(addr))
 	return (neighbors || reserved && otherReserved || s.sharesKey(other)) && commonPort(s.Ports, other.Ports) == ""
 }

@@ -100,7 +100,8 @@ func (g *Guard) reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	if settings.Missing = g.missingModules(); settings.Missing.HasAny(nft.ModuleNFTables) {
+	settings.Missing = g.missingModules()
+	if settings.Missing.HasAny(nft.ModuleNFTables) {
 		return nil // Facts reports it, and the caller continues without the guard.
 	}
 	adopted, err := g.nft.Ensure(ctx, settings, g.adoptable)

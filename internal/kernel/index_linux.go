@@ -92,7 +92,8 @@ func (i *index) edit(key netstate.Key, change func(*keyIndex)) {
 		i.keys = map[netstate.Key]*keyIndex{}
 	}
 	p := ensureKey(i.keys, key)
-	if change(p); p.empty() {
+	change(p)
+	if p.empty() {
 		delete(i.keys, key)
 	}
 }
@@ -130,7 +131,8 @@ func (i *index) refresh(audit func() (map[netstate.Key]*keyIndex, error)) ([]net
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	missed := i.journal[since:]
-	if i.audits--; i.audits == 0 {
+	i.audits--
+	if i.audits == 0 {
 		i.journal = nil
 	}
 	if err != nil {

@@ -339,7 +339,8 @@ func TestBusyConnectionsSurviveDestinationMoves(t *testing.T) {
 			for {
 				got, err := c.Try("hi")
 				mu.Lock()
-				if sent++; err != nil || got != server {
+				sent++
+				if err != nil || got != server {
 					lost = append(lost, fmt.Sprintf("%s: got %q, %v", server, got, err))
 				}
 				mu.Unlock()

@@ -123,7 +123,8 @@ func (c *Client) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstat
 	}
 	o := observer{addresses: c.Links, services: c.table, guard: entries, find: c.Links.CachingFinder()}
 	for i, key := range keys {
-		if all[i], errs[i] = o.observe(ctx, indexed[i]); errs[i] == nil {
+		all[i], errs[i] = o.observe(ctx, indexed[i])
+		if errs[i] == nil {
 			c.index.learn(key, all[i].State)
 		}
 	}

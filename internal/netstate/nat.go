@@ -82,12 +82,14 @@ func (s State) Masquerades(service ServiceKey) bool {
 func MergeTranslations(all ...Translation) (union Translation) {
 	var replies []ServerPorts
 	for _, t := range all {
-		union.Gateways, union.Servers = append(union.Gateways, t.Gateways...), append(union.Servers, t.Servers...)
+		union.Gateways = append(union.Gateways, t.Gateways...)
+		union.Servers = append(union.Servers, t.Servers...)
 		replies = append(replies, t.Replies...)
 	}
 	slices.SortFunc(union.Gateways, netip.Prefix.Compare)
 	slices.SortFunc(union.Servers, netip.Addr.Compare)
-	union.Gateways, union.Servers = slices.Compact(union.Gateways), slices.Compact(union.Servers)
+	union.Gateways = slices.Compact(union.Gateways)
+	union.Servers = slices.Compact(union.Servers)
 	slices.SortFunc(replies, func(a, b ServerPorts) int { return cmp.Or(a.Addr.Compare(b.Addr), a.Compare(b.PortRange)) })
 	for _, next := range replies {
 		if i := len(union.Replies) - 1; i >= 0 && union.Replies[i].Addr == next.Addr && union.Replies[i].Overlaps(next.PortRange) {

@@ -146,7 +146,8 @@ func (r *tokenReader) guard(s State) {
 	if k.Marked && !refuses && r.optional("for") {
 		k.For.Protocol = r.protocol()
 		number, err := strconv.ParseUint(r.next(), 10, 16)
-		if k.For.Number = uint16(number); err != nil || number == 0 {
+		k.For.Number = uint16(number)
+		if err != nil || number == 0 {
 			r.fail("for needs a protocol and a port")
 		}
 	}
@@ -154,7 +155,8 @@ func (r *tokenReader) guard(s State) {
 		if !r.optional("to") {
 			r.fail("to is missing")
 		}
-		if k.Refused = ClientRange(r.next()); !k.refuses() {
+		k.Refused = ClientRange(r.next())
+		if !k.refuses() {
 			r.fail("%q is not an address range of the VIP's family", k.Refused)
 		}
 	}
@@ -162,11 +164,13 @@ func (r *tokenReader) guard(s State) {
 }
 
 func (r *tokenReader) ports(k *GuardKey) {
-	if k.VIP, k.Port = r.addrPort(); !k.isService() {
+	k.VIP, k.Port = r.addrPort()
+	if !k.isService() {
 		r.fail("a service without protocol and port")
 	}
 	if r.optional("through") {
-		if k.EndPort = uint16(r.number(math.MaxUint16)); k.EndPort <= k.Port {
+		k.EndPort = uint16(r.number(math.MaxUint16))
+		if k.EndPort <= k.Port {
 			r.fail("the last port %d is not above the first", k.EndPort)
 		}
 	}

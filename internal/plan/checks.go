@@ -28,7 +28,9 @@ func (d Desired) WithReportedWeights(answer func(health.Probe) health.Feedback) 
 	if len(weights) == 0 {
 		return d
 	}
-	d.State.Destinations, d.Delivered, d.Servers = maps.Clone(d.State.Destinations), maps.Clone(d.Delivered), maps.Clone(d.Servers)
+	d.State.Destinations = maps.Clone(d.State.Destinations)
+	d.Delivered = maps.Clone(d.Delivered)
+	d.Servers = maps.Clone(d.Servers)
 	for key, weight := range weights {
 		scaled := min(weight*max(d.Policy(key.Service).Scale, 1), parsed.MaxWeight)
 		if destination, ok := d.State.Destinations[key]; ok && destination.Weight > 0 {
@@ -138,7 +140,9 @@ func checksOf(checks []parsed.Check, key netstate.DestinationKey, direct bool) [
 		}
 		switch {
 		case check.Type == health.VIP && direct:
-			target.Addr, target.Port, target.Server = key.Service.Key.Addr, key.Service.Port, netip.AddrPortFrom(key.Addr, key.Port)
+			target.Addr = key.Service.Key.Addr
+			target.Port = key.Service.Port
+			target.Server = netip.AddrPortFrom(key.Addr, key.Port)
 		case check.Type == health.VIP:
 			target.Type = health.TCP
 		case check.Endpoint.IsValid():

@@ -58,7 +58,8 @@ func (d Desired) ExpandPods(have netstate.Observation, prefer func(netstate.Dest
 		return d, have
 	}
 	expanded, seen := d, have
-	expanded.State.Destinations, seen.Destinations = maps.Clone(d.State.Destinations), maps.Clone(have.Destinations)
+	expanded.State.Destinations = maps.Clone(d.State.Destinations)
+	seen.Destinations = maps.Clone(have.Destinations)
 	if seen.Destinations == nil {
 		seen.Destinations = map[netstate.DestinationKey]netstate.Destination{}
 	}

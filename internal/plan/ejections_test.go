@@ -58,7 +58,8 @@ func TestNextHopsOfEjectableServers(t *testing.T) {
 		"a pod on the director's node": {by: delivery, own: node, want: netstate.OwnPodsGateway4},
 	} {
 		desired := guardedPair()
-		if desired.Nodes = map[netip.Addr]netip.Addr{delivery: node}; tc.by.IsValid() {
+		desired.Nodes = map[netip.Addr]netip.Addr{delivery: node}
+		if tc.by.IsValid() {
 			desired.Delivered = map[netstate.DestinationKey]Delivered{testWeb1: {By: tc.by, Destination: netstate.Destination{Weight: 1}}}
 		}
 		servers := desired.Ejectable(testWeb.Port, byPort(nil), []netip.Addr{tc.own})

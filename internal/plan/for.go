@@ -88,7 +88,9 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 		}
 		servers, weights := d.addDestinations(key, ports, vs, candidates, res)
 		policy := resolvePolicy(&vs.Policy, weights)
-		policy.Sorry, policy.SorryProblem, policy.Proxied = sorry, problem, vs.Proxied()
+		policy.Sorry = sorry
+		policy.SorryProblem = problem
+		policy.Proxied = vs.Proxied()
 		policy.NoEjection, policy.SeveralPorts = !s.ejects(vs) || first.Fixed, first.Fixed
 		policy.setHostMethod(vs, key, first)
 		d.Policies[key] = &policy

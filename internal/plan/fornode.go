@@ -78,7 +78,8 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 		}
 	}
 	for _, ports := range vs.PortGroups() {
-		service.Key, service.Ports = netstate.ServiceKey{Key: s.Key, Protocol: ports[0].Protocol, Port: ports[0].Number}, nil
+		service.Key = netstate.ServiceKey{Key: s.Key, Protocol: ports[0].Protocol, Port: ports[0].Number}
+		service.Ports = nil
 		for _, p := range ports {
 			if p.Fixed {
 				service.Ports = append(service.Ports, p.Range())
@@ -104,7 +105,9 @@ func (v *AgentView) addPods(
 		}
 		for _, p := range ports {
 			entry := key
-			entry.Service.Protocol, entry.Service.Port, entry.Port = p.Protocol, p.Number, cmp.Or(key.Port, p.Number)
+			entry.Service.Protocol = p.Protocol
+			entry.Service.Port = p.Number
+			entry.Port = cmp.Or(key.Port, p.Number)
 			result.Endpoints[entry] = nodeplan.Endpoint{
 				VirtualServer: vs.Name, VirtualServerUID: uid, Service: vs.Selection.Service, Pod: c.pod.Name.Name, EndPort: p.End,
 			}

@@ -24,7 +24,8 @@ func (d Desired) Empty() bool { return len(d.State.Services) == 0 && !d.Gateway.
 
 // gatewayNetwork returns the network of one of the pool's gateways, or why it cannot be used.
 func (s *Snapshot) gatewayNetwork(addr netip.Addr) (network netstate.Network, problem string) {
-	switch network = s.LocalNode.Connected.Of(addr); {
+	network = s.LocalNode.Connected.Of(addr)
+	switch {
 	case !s.guarded():
 		return network, "requires the guard"
 	case s.Reserved[addr] != "":

@@ -41,7 +41,10 @@ func (d *Desired) addGuardEntries(service netstate.ServiceKey, ports []parsed.Po
 			if k.Stateful && p.Protocol != netstate.TCP {
 				continue
 			}
-			k.VIP, k.Protocol, k.Port, k.EndPort = d.Key.Addr, p.Protocol, p.Number, p.End
+			k.VIP = d.Key.Addr
+			k.Protocol = p.Protocol
+			k.Port = p.Number
+			k.EndPort = p.End
 			d.State.Guard[k] = netstate.Present{}
 		}
 	}

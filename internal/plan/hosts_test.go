@@ -99,7 +99,8 @@ func TestGatewayIsAGuardedAddressWithoutServices(t *testing.T) {
 	s, _ := natSnapshot()
 	s.Key, s.VirtualServers = GatewayKeys(s.Pool)[0], nil
 	desired := mustPlan(t, *s)
-	if wantText(t, desired.State, "\nguard 192.168.11.220\naddress 192.168.11.220 dev dummy-lvs\n"); desired.Gateway.Bits() != 24 {
+	wantText(t, desired.State, "\nguard 192.168.11.220\naddress 192.168.11.220 dev dummy-lvs\n")
+	if desired.Gateway.Bits() != 24 {
 		t.Errorf("Gateway = %s, want the prefix length of the network", desired.Gateway)
 	}
 }

@@ -53,7 +53,8 @@ func (e *evaluation) counts(key netstate.DestinationKey, condition condition) bo
 
 // wasLost returns the previous quorum state, from memory or else from the weights in the kernel.
 func (e *evaluation) wasLost(service netstate.ServiceKey) (lost, known bool) {
-	if lost, known = e.memory.QuorumLost[service]; known {
+	lost, known = e.memory.QuorumLost[service]
+	if known {
 		return lost, true
 	}
 	sorry, _, present := e.desired.sorryServer(service)

@@ -56,7 +56,8 @@ func TestAnswersMergeByGroup(t *testing.T) {
 func TestAnswersThatChangeNothingCauseNoReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
-		if b.programMany(2 * auditSample); !b.Busy() {
+		b.programMany(2 * auditSample)
+		if !b.Busy() {
 			t.Error("Busy = false with many queued VIPs")
 		}
 		b.run(t)

@@ -106,7 +106,8 @@ type driftTracker struct {
 func (d *driftTracker) setBatch(keys []netstate.Key) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.batch = keys; d.dumping {
+	d.batch = keys
+	if d.dumping {
 		d.overlapping = append(d.overlapping, keys...)
 	}
 }

@@ -231,7 +231,8 @@ func TestDriftTracker(t *testing.T) {
 			step.during()
 		}
 		got, _ := d.endDump(map[netstate.Key]uint64{vip1: step.digest, vip2: 9}, states)
-		if slices.SortFunc(got, netstate.Key.Compare); !slices.Equal(got, step.want) {
+		slices.SortFunc(got, netstate.Key.Compare)
+		if !slices.Equal(got, step.want) {
 			t.Errorf("%s: changed = %v, want %v", step.name, got, step.want)
 		}
 	}

@@ -79,7 +79,9 @@ func (w withheld) reportIn(o Outcome) Outcome {
 	refused := map[netstate.ServiceKey]error{}
 	maps.Copy(refused, o.ServiceErrors)
 	maps.Copy(refused, w)
-	o.Programmed, o.Err, o.ServiceErrors = false, w.first(), refused
+	o.Programmed = false
+	o.Err = w.first()
+	o.ServiceErrors = refused
 	return o
 }
 
@@ -121,7 +123,8 @@ func (r *reconciler) failClosed(ctx context.Context, j *job) {
 	if j.entry.phase != planned && j.entry.phase != leaving || ctx.Err() != nil || !restricts(j.entry.desired.State) {
 		return
 	}
-	state, cause := &j.progress.State, cmp.Or(j.progress.Err(), j.unconfirmed, errGuardLacksRanges)
+	state := &j.progress.State
+	cause := cmp.Or(j.progress.Err(), j.unconfirmed, errGuardLacksRanges)
 	switch {
 	case j.blocked != nil:
 		if j.limits == nil {
@@ -189,7 +192,9 @@ func (r *reconciler) close(ctx context.Context, state *netstate.State, services 
 	services.removeServices(closed)
 	// A guard that does not yet leave the port to the proxy keeps its packets untracked.
 	if services.anyProxied(*state) || proxied && !drops {
-		closed.Addresses, closed.Services, closed.Destinations = nil, nil, nil
+		closed.Addresses = nil
+		closed.Services = nil
+		closed.Destinations = nil
 	}
 	r.change(ctx, state, closed)
 }
@@ -204,7 +209,8 @@ func (r *reconciler) change(ctx context.Context, state *netstate.State, want net
 	var failure error
 	for i, err := range r.kernel.ApplyAll(ctx, ops) {
 		r.metrics.operation(ops[i], err)
-		if failure = cmp.Or(failure, err); err == nil {
+		failure = cmp.Or(failure, err)
+		if err == nil {
 			state.Apply(ops[i])
 		}
 	}

@@ -75,7 +75,8 @@ func (e *entry) summarize() summary {
 	s.has[isNew] = !e.ready
 	s.has[isPending] = !e.ready && e.outcome.Err == nil && !e.outcome.Programmed
 	s.has[isFailing], s.has[hasFailureStreak] = e.outcome.Err != nil, e.failures.count > 0
-	s.has[hasReports], s.has[hasEjectable] = len(e.reports) > 0, e.ready && e.desired.Ejects()
+	s.has[hasReports] = len(e.reports) > 0
+	s.has[hasEjectable] = e.ready && e.desired.Ejects()
 	for service := range e.desired.State.Services {
 		s.has[hasMarked] = s.has[hasMarked] || service.Marked
 	}

@@ -108,7 +108,8 @@ func HealthReportsIn(desired plan.Desired, have netstate.State, memory plan.Memo
 		_, up := memory.FullWeight[pod]
 		return up
 	})
-	podLists, inKernel := listsOf(desired, desired.Delivered), listsOf(desired, have.Destinations)
+	podLists := listsOf(desired, desired.Delivered)
+	inKernel := listsOf(desired, have.Destinations)
 	var reports []gossip.HealthReport
 	for service, servers := range listsOf(desired, desired.State.Destinations) {
 		if _, present := have.Services[service]; !present {

@@ -106,7 +106,8 @@ func (r *reconciler) apply(ctx context.Context, jobs []*job) {
 		observations, errs := r.kernel.ObserveAll(ctx, keys)
 		for i, j := range unblocked {
 			if errs[i] != nil {
-				j.entry.outcome, j.aborted = j.entry.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i])), true
+				j.entry.outcome = j.entry.outcome.notProgrammed(fmt.Errorf("reading the kernel state of %s: %w", j.key, errs[i]))
+				j.aborted = true
 			} else {
 				r.plan(j, observations[i])
 			}
@@ -138,7 +139,8 @@ func (r *reconciler) plan(j *job, have netstate.Observation) {
 	if !r.directorsKnown.Load() {
 		for service := range want.Services {
 			if _, present := have.Services[service]; service.Marked && !present {
-				j.entry.outcome.Err, j.aborted = fmt.Errorf("adding %s: %w", service, ErrDirectorsUnknown), true
+				j.entry.outcome.Err = fmt.Errorf("adding %s: %w", service, ErrDirectorsUnknown)
+				j.aborted = true
 				return
 			}
 		}
@@ -327,7 +329,9 @@ func (j *job) result() (outcome Outcome, next time.Duration) {
 	}
 	if !j.aborted {
 		err := cmp.Or(j.progress.Err(), j.unconfirmed)
-		outcome.State, outcome.ServiceErrors, outcome.forwards = j.progress.State, j.progress.Refused(), j.progress.Usable() || j.hasGateway(j.progress.State)
+		outcome.State = j.progress.State
+		outcome.ServiceErrors = j.progress.Refused()
+		outcome.forwards = j.progress.Usable() || j.hasGateway(j.progress.State)
 		outcome.Programmed, outcome.Err = err == nil, err
 		if err == nil || isWaiting(err) || len(outcome.ServiceErrors) > 0 {
 			next = j.nextReconcile(outcome.ServiceErrors)

@@ -47,7 +47,10 @@ type Outcome struct {
 
 // notProgrammed keeps only the observed state. err is nil if the reconcile is still pending.
 func (o Outcome) notProgrammed(err error) Outcome {
-	o.Programmed, o.Err, o.ServiceErrors, o.forwards = false, err, nil, false
+	o.Programmed = false
+	o.Err = err
+	o.ServiceErrors = nil
+	o.forwards = false
 	return o
 }
 
@@ -162,7 +165,10 @@ func (s *Store) setPlan(desired plan.Desired, confirmed bool) bool {
 		e.newRevision()
 	}
 	s.serial++
-	e.phase, e.desired, e.serial, e.confirmed = planned, desired, s.serial, confirmed
+	e.phase = planned
+	e.desired = desired
+	e.serial = s.serial
+	e.confirmed = confirmed
 	s.index.update(desired.Key, e)
 	return true
 }

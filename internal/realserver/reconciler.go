@@ -157,13 +157,15 @@ func (r *Reconciler) check(ctx context.Context, desired Desired) (deviated, done
 	if err == nil {
 		vips := desired.VIPs
 		if r.Source != nil {
-			if vips = applicable(desired, state); len(vips)+len(desired.VIPs) == 0 {
+			vips = applicable(desired, state)
+			if len(vips)+len(desired.VIPs) == 0 {
 				return false, true
 			}
 		}
 		r.logConflicts(Conflicts(vips, state))
 		// A host that cannot have any of the VIPs is not modified.
-		if deviated = len(vips)+len(state.Recorded) > 0 && len(Deviations(vips, state)) > 0; deviated {
+		deviated = len(vips)+len(state.Recorded) > 0 && len(Deviations(vips, state)) > 0
+		if deviated {
 			state, err = r.apply(ctx, vips, state, "Repaired")
 		}
 	}

@@ -56,7 +56,8 @@ func (s *suite) request(ctx context.Context, from serviceClient, urls []string) 
 		return nil, fmt.Errorf("%s got %q for %d URLs: %w", from.name, out, len(urls), err)
 	}
 	for i, answer := range answers {
-		if answers[i] = strings.TrimSpace(answer); answers[i] == "" {
+		answers[i] = strings.TrimSpace(answer)
+		if answers[i] == "" {
 			answers[i] = noAnswer
 		}
 	}

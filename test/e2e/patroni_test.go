@@ -211,7 +211,8 @@ func followsPrimary(t *testing.T, s *suite) {
 		if err != nil {
 			return err.Error()
 		}
-		if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
+		_ = answer.Body.Close()
+		if answer.StatusCode != http.StatusOK {
 			return "Patroni returned " + answer.Status
 		}
 		return ""

@@ -89,7 +89,8 @@ func userShell(t *testing.T, s *suite, dir string) func(script string, texts ...
 					return fmt.Sprintf("%s: want %q, got %v:\n%s", script, text, err, out)
 				}
 			}
-			if t.Logf("$ %s\n%s", script, out); err != nil {
+			t.Logf("$ %s\n%s", script, out)
+			if err != nil {
 				t.Fatal(err)
 			}
 			return ""

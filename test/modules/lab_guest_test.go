@@ -132,7 +132,8 @@ func (d *director) program(text string) (outcome programmer.Outcome) {
 	d.t.Helper()
 	d.worker.Program(plan.Desired{Key: key, State: kerneltest.Parse(d.t, text)})
 	eventually(d.t, "programming", func() error {
-		if outcome, _ = d.worker.Outcome(key); !outcome.Programmed && outcome.Err == nil {
+		outcome, _ = d.worker.Outcome(key)
+		if !outcome.Programmed && outcome.Err == nil {
 			return errors.New("there is no outcome")
 		}
 		return nil

@@ -107,7 +107,8 @@ func (s bgpSite) staysQuiet(t *testing.T) {
 		shares[directors[0]] += 100 / float64(len(flows))
 	}
 	for _, node := range s.Directors {
-		if t.Logf("%s got %.1f%% of the connections", node, shares[node.IP()]); shares[node.IP()] < 25 || shares[node.IP()] > 42 {
+		t.Logf("%s got %.1f%% of the connections", node, shares[node.IP()])
+		if shares[node.IP()] < 25 || shares[node.IP()] > 42 {
 			t.Errorf("want a share from 25%% to 42%%")
 		}
 	}

@@ -87,7 +87,8 @@ func TestPassiveFTP(t *testing.T) {
 		rigtest.Sh(t, "", "modprobe ip_vs_ftp")
 		defer rigtest.Sh(t, "", "rmmod ip_vs_ftp")
 		ready := p.AwaitCondition(t, "ip-202", v1alpha1.ConditionReady, v1alpha1.ReasonFTPHelperLoaded)
-		if wantMentions(t, ready, "ip_vs_ftp"); ready.Status != metav1.ConditionFalse {
+		wantMentions(t, ready, "ip_vs_ftp")
+		if ready.Status != metav1.ConditionFalse {
 			t.Errorf("Ready is %s, want False", ready.Status)
 		}
 		p.AwaitReady(t, "ip-200")

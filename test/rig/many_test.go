@@ -158,7 +158,8 @@ func (p pool) awaitStableHolder(t *testing.T) *rigtest.Node {
 func (p pool) awaitHolderAmong(t *testing.T, nodes []*rigtest.Node) (holder *rigtest.Node) {
 	t.Helper()
 	rigtest.Eventually(t, time.Minute, func() error {
-		if holder = p.Holder(t, 0); !slices.Contains(nodes, holder) {
+		holder = p.Holder(t, 0)
+		if !slices.Contains(nodes, holder) {
 			return fmt.Errorf("%v holds the Lease, want one of %v", holder, nodes)
 		}
 		return nil
@@ -183,7 +184,8 @@ func (p pool) wantOneSuccessor(t *testing.T, survivors []*rigtest.Node, failure 
 			t.Errorf("%s took over; %s announces = %t, and its transitions are (-want +got):\n%s", successor, node, node.Announces(t), diff)
 		}
 	}
-	if moves = *p.Lease(t, 0).Spec.LeaseTransitions - moves; moves != 1 {
+	moves = *p.Lease(t, 0).Spec.LeaseTransitions - moves
+	if moves != 1 {
 		t.Errorf("the Lease moved %d times, want once", moves)
 	}
 }

@@ -128,7 +128,8 @@ func (m multihomed) wantMove(t *testing.T, to *rigtest.Node, since time.Time, li
 			})
 		}
 	}
-	if t.Logf("all addresses moved within %s", took); took > limit {
+	t.Logf("all addresses moved within %s", took)
+	if took > limit {
 		t.Errorf("want at most %s", limit)
 	}
 	m.AwaitHolder(t, to)

@@ -36,7 +36,8 @@ func (s site) feedsPrometheus(t *testing.T) {
 	t.Run("a failure fires only its alert", func(t *testing.T) {
 		var fired map[string]float64
 		rigtest.Eventually(t, 3*time.Minute, func() error {
-			if fired = rigtest.Query(t, `max_over_time(ALERTS{alertstate="firing"}[1h])`, "alertname", "virtualserver"); len(fired) == 0 {
+			fired = rigtest.Query(t, `max_over_time(ALERTS{alertstate="firing"}[1h])`, "alertname", "virtualserver")
+			if len(fired) == 0 {
 				return fmt.Errorf("no alert has fired; pending: %v", rigtest.Query(t, "ALERTS", "alertname"))
 			}
 			return nil
@@ -73,7 +74,8 @@ func (s site) countsAcrossHandover(t *testing.T) {
 	awaitScrape(t)
 	counted, sent := 0.0, float64(sum.Requests)
 	for node, after := range rigtest.Query(t, counter, "node") {
-		if counted += after - before[node]; after-before[node] < sent/10 {
+		counted += after - before[node]
+		if after-before[node] < sent/10 {
 			t.Errorf("%s counted only %.0f connections, so the test proves nothing about a handover", node, after-before[node])
 		}
 	}
@@ -111,7 +113,8 @@ func queriesDashboard(t *testing.T) {
 	variables, queries := strings.NewReplacer("$namespace", ".+", "$virtualserver", ".+", "$__rate_interval", "1m"), 0
 	for _, panel := range decode[struct{ Panels []panel }](t, string(text)).Panels {
 		for _, target := range panel.Targets {
-			if queries++; len(rigtest.Query(t, variables.Replace(target.Expr))) == 0 {
+			queries++
+			if len(rigtest.Query(t, variables.Replace(target.Expr))) == 0 {
 				t.Errorf("%s returns no data", target.Expr)
 			}
 		}

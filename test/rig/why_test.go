@@ -69,7 +69,8 @@ func (s site) wantCause(t *testing.T, f fault, vip string) {
 	if address := string(vs.Spec.Addresses[0]); address == vip || f.fixOn != nil {
 		rigtest.AddVIP(t, network.RS1, address)
 	}
-	if s.Create(t, vs); f.stage != nil {
+	s.Create(t, vs)
+	if f.stage != nil {
 		s.AwaitReady(t, vs.Name)
 		f.stage(t, vip)
 	}

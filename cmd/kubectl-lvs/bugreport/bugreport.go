@@ -92,7 +92,8 @@ func (r *Report) addObjects(ctx context.Context, c *cluster.Client, state *clust
 	list := func(name string, into client.ObjectList) string {
 		return cluster.Gap(c.List(ctx, into, client.InNamespace(namespace)), "list "+name)
 	}
-	gaps, used := []string{list("services", &services), list("endpointslices", &endpoints), list("events", &events)}, map[string]bool{}
+	gaps := []string{list("services", &services), list("endpointslices", &endpoints), list("events", &events)}
+	used := map[string]bool{}
 	for i := range state.VirtualServers {
 		used[state.VirtualServers[i].Namespace+"/"+state.VirtualServers[i].Spec.ServiceName] = true
 	}

@@ -51,7 +51,8 @@ func (r *redactor) walk(parent string, node any) {
 		case name == "managedFields", parent == "status" && name == "images":
 			delete(fields, name)
 		case slices.Contains(secretFields, parent+"."+name):
-			if fields[name] = redacted; len(text) >= minSecretLength {
+			fields[name] = redacted
+			if len(text) >= minSecretLength {
 				r.secrets = append(r.secrets, text)
 			}
 		// Annotations include kubectl's copy of the whole object.

@@ -73,7 +73,8 @@ func (s *session) handover(ctx context.Context, name string, o handoverOptions) 
 	annotate := func(ctx context.Context, value string) error {
 		return cluster.Annotate(ctx, s.client, &v1alpha1.Director{ObjectMeta: metav1.ObjectMeta{Name: name}}, v1alpha1.AnnotationStandby, value)
 	}
-	if result.Director = name; o.release {
+	result.Director = name
+	if o.release {
 		return result, annotate(ctx, "")
 	}
 	var director v1alpha1.Director
@@ -92,7 +93,8 @@ func (s *session) handover(ctx context.Context, name string, o handoverOptions) 
 		return result, err
 	}
 	result.Successors, err = s.awaitSuccessors(ctx, &director, o.timeout)
-	if result.Held = wasHeld || o.hold && err == nil; !result.Held {
+	result.Held = wasHeld || o.hold && err == nil
+	if !result.Held {
 		// An interrupted command must not leave the director held.
 		err = errors.Join(err, annotate(context.WithoutCancel(ctx), ""))
 	}
@@ -139,7 +141,8 @@ func (s *session) awaitSuccessors(ctx context.Context, director *v1alpha1.Direct
 				successors = append(successors, peers[i].Name)
 			}
 		}
-		if slices.Sort(successors); len(successors) == len(director.Status.Groups) {
+		slices.Sort(successors)
+		if len(successors) == len(director.Status.Groups) {
 			return slices.Compact(successors), nil
 		}
 		if err := sleep(ctx, 500*time.Millisecond); err != nil {

@@ -52,18 +52,21 @@ func (s *session) overview(ctx context.Context, args ...string) (_ *overview.Ove
 	state.VirtualServers = slices.DeleteFunc(state.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return !q.Selects(&vs) })
 	now := time.Now()
 	ports, gaps := s.client.Ports(ctx, state, state.Reporters(state.VirtualServers...), q.Target.VIP)
-	o, other := overview.Build(state, ports, gaps, now), func(p overview.Port) bool { return !q.Covers(&p.Port) }
+	o := overview.Build(state, ports, gaps, now)
+	other := func(p overview.Port) bool { return !q.Covers(&p.Port) }
 	for i := range o.Directors {
 		o.Directors[i].Ports = slices.DeleteFunc(o.Directors[i].Ports, other)
 	}
-	if o.Ports = slices.DeleteFunc(o.Ports, other); len(args) > 0 && len(o.Ports) == 0 {
+	o.Ports = slices.DeleteFunc(o.Ports, other)
+	if len(args) > 0 && len(o.Ports) == 0 {
 		return nil, fmt.Errorf("no VirtualServer matches %s; kubectl lvs why shows the reason", q)
 	}
 	return o, nil
 }
 
 func (s *session) warnAbout(o *overview.Overview) {
-	if s.warn(o.Gaps); len(o.Ports) == 0 && !s.allNamespaces {
+	s.warn(o.Gaps)
+	if len(o.Ports) == 0 && !s.allNamespaces {
 		printLine(s.stderr, "No VirtualServers in namespace %s. -A shows all namespaces.", s.namespace)
 	}
 }

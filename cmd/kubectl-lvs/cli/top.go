@@ -55,7 +55,8 @@ func (s *session) top(ctx context.Context, args []string, watch bool) error {
 			return errors.New("no active director provides traffic figures")
 		}
 		// With a gap, a second reading would wait for the same unresponsive director again.
-		if o.AddRates(earlier); earlier != nil || !o.NeedsEarlier() || len(o.Gaps) > 0 {
+		o.AddRates(earlier)
+		if earlier != nil || !o.NeedsEarlier() || len(o.Gaps) > 0 {
 			if err := s.print(o, func() { printTop(s.stdout, o, watch); s.warnAbout(o) }); err != nil || !watch {
 				return err
 			}
@@ -105,7 +106,8 @@ func rateCells(t *live.Traffic) []string {
 func scaled(value float64) string {
 	text := fmt.Sprintf("%.0f", value)
 	for _, prefix := range "kMGT" {
-		if value /= 1000; value >= 1 {
+		value /= 1000
+		if value >= 1 {
 			text = fmt.Sprintf("%.1f%c", value, prefix)
 		}
 	}

@@ -72,8 +72,12 @@ func (c *Client) State(ctx context.Context, namespaces ...string) (*State, error
 	if err != nil {
 		return nil, err
 	}
-	s.VirtualServers, s.Directors, s.RealServerNodes = servers.Items, directors.Items, nodes.Items
-	s.SeesDirectors, s.SeesPods, s.Gaps = directorsGap == "", podGap == "", MergeGaps(s.Gaps, directorsGap, nodesGap, podGap)
+	s.VirtualServers = servers.Items
+	s.Directors = directors.Items
+	s.RealServerNodes = nodes.Items
+	s.SeesDirectors = directorsGap == ""
+	s.SeesPods = podGap == ""
+	s.Gaps = MergeGaps(s.Gaps, directorsGap, nodesGap, podGap)
 	return s, nil
 }
 
@@ -146,7 +150,8 @@ func (s *State) NodeOf(addr netip.Addr) *v1alpha1.RealServerNode {
 func (s *State) Reporters(servers ...v1alpha1.VirtualServer) (reporters []Reporter) {
 	pools, names := map[string]bool{}, map[string]bool{}
 	for i := range servers {
-		pools[servers[i].Spec.DirectorPoolName], names[client.ObjectKeyFromObject(&servers[i]).String()] = true, true
+		pools[servers[i].Spec.DirectorPoolName] = true
+		names[client.ObjectKeyFromObject(&servers[i]).String()] = true
 	}
 	for i := range s.Directors {
 		if pools[s.Directors[i].Spec.DirectorPoolName] {

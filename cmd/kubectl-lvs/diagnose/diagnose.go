@@ -67,7 +67,8 @@ func Run(ctx context.Context, c Cluster, state *cluster.State, q Query) (Report,
 			e.objects.enable = enableCommand(ctx, c, e.vs, e.port.Servers)
 		}
 		path := e.follow()
-		report.Status, report.Paths = worse(report.Status, path.Status), append(report.Paths, path)
+		report.Status = worse(report.Status, path.Status)
+		report.Paths = append(report.Paths, path)
 	}
 	return report, ctx.Err()
 }
@@ -93,13 +94,15 @@ func selectPorts(state *cluster.State, q Query) (selected []*evidence) {
 
 // gather adds live data to the evidence. It waits for an unresponsive reporter only once.
 func gather(ctx context.Context, c Cluster, state *cluster.State, selected []*evidence) []string {
-	if selected = slices.DeleteFunc(slices.Clone(selected), (*evidence).rejected); len(selected) == 0 {
+	selected = slices.DeleteFunc(slices.Clone(selected), (*evidence).rejected)
+	if len(selected) == 0 {
 		return nil
 	}
 	var servers []v1alpha1.VirtualServer
 	vip := selected[0].target.VIP
 	for _, e := range selected {
-		if servers = append(servers, *e.vs); e.target.VIP != vip {
+		servers = append(servers, *e.vs)
+		if e.target.VIP != vip {
 			vip = netip.Addr{}
 		}
 	}
@@ -142,7 +145,8 @@ func (e *evidence) follow() Path {
 		if step.name == "routed" && !e.usesBGP {
 			continue
 		}
-		if path.add(step.name, step.evaluate()); path.Status == Failed {
+		path.add(step.name, step.evaluate())
+		if path.Status == Failed {
 			break
 		}
 	}

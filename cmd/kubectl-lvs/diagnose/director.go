@@ -176,7 +176,8 @@ func (e *evidence) firewall() finding {
 func (e *evidence) clientNotAllowed() finding {
 	object, field := e.kubectl("patch"), "sourceRanges"
 	if e.vs.Labels[v1alpha1.LabelService] != "" {
-		object, field = fmt.Sprintf("kubectl -n %s patch service %s", e.vs.Namespace, e.vs.Spec.ServiceName), "loadBalancerSourceRanges"
+		object = fmt.Sprintf("kubectl -n %s patch service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
+		field = "loadBalancerSourceRanges"
 	}
 	return failure(CauseClientNotAllowed, "%s does not contain the client %s", field, e.client).
 		fix(sectionToDirector, "Admit the client", `%s --type=json -p '[{"op":"add","path":"/spec/%s/-","value":"%s/%d"}]'`, object, field, e.client, e.client.BitLen())

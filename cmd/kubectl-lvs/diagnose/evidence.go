@@ -50,7 +50,8 @@ func (e *evidence) choosePort() {
 		if port == nil || e.port.Announced {
 			continue
 		}
-		if e.port, e.isLive = *port, true; port.Announced {
+		e.port, e.isLive = *port, true
+		if port.Announced {
 			e.active = e.pool[i].Name
 		}
 	}

@@ -36,12 +36,15 @@ func (e *evidence) hops() (hops []hop) {
 		h := hop{name: addr.String(), fromDirector: e.probed(server.Address)}
 		h.pods = slices.DeleteFunc(e.inService(live.RealServer), func(pod live.Server) bool { return pod.Via != addr })
 		if node := e.state.NodeOf(addr); node != nil {
-			h.name, h.tracking = node.Name, conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
+			h.name = node.Name
+			h.tracking = conditionOf(node.Status.Conditions, v1alpha1.ConditionConnectionsTracked)
 		}
 		agent := cluster.Reporter{Component: cluster.Agent, Node: h.name}
 		received, sent, before := podPackets(e.ports.Find(agent, e.target))
 		h.received, h.sent, h.counted = podPackets(e.afterProbes.Find(agent, e.target))
-		h.received, h.sent, h.counted = h.received-received, h.sent-sent, h.counted && before
+		h.received = h.received - received
+		h.sent = h.sent - sent
+		h.counted = h.counted && before
 		h.fromAgent = e.probes[agent]
 		hops = append(hops, h)
 	}
@@ -54,7 +57,9 @@ func podPackets(port *live.Port) (received, sent uint64, counted bool) {
 	}
 	for _, pod := range port.Servers {
 		if t := pod.Traffic; t != nil && t.Sent != nil {
-			received, sent, counted = received+t.Received.Packets, sent+t.Sent.Packets, true
+			received = received + t.Received.Packets
+			sent = sent + t.Sent.Packets
+			counted = true
 		}
 	}
 	return received, sent, counted
@@ -158,7 +163,8 @@ func (e *evidence) returnPath() finding {
 			return failure(CauseNoReturnRoute, "clients behind a router recently opened %d connections to %s, and none acknowledged a reply", probe.Routed.HalfOpen, nameOf(server)).
 				fix(sectionReplies, "Give "+nameOf(server)+" a route to the clients through a router that accepts the VIP as a source", "ip route add CLIENTS via GATEWAY")
 		}
-		if completed += probe.Routed.Completed; probe.VIP == live.Accepted {
+		completed += probe.Routed.Completed
+		if probe.VIP == live.Accepted {
 			replies++
 		}
 	}

@@ -26,7 +26,9 @@ func (e *evidence) servers() finding {
 		return e.proxied()
 	}
 	all := slices.DeleteFunc(slices.Clone(e.port.Servers), func(s live.Server) bool { return s.Kind != live.RealServer })
-	details, ready, up := describeServers(all), e.condition(v1alpha1.ConditionReady), len(e.inService(live.RealServer))
+	details := describeServers(all)
+	ready := e.condition(v1alpha1.ConditionReady)
+	up := len(e.inService(live.RealServer))
 	switch sorry := e.inService(live.SorryServer); {
 	case len(sorry) > 0, !e.isLive && ready.Reason == v1alpha1.ReasonQuorumLost && up == 0:
 		return failure(v1alpha1.ReasonQuorumLost, "too few real servers are up, so only the sorry server gets connections").with(details...).

@@ -35,9 +35,11 @@ func (s *Subject) Set(ctx context.Context, c client.Client, servers []v1alpha1.V
 	if s.Address.IsValid() {
 		return s.setAddress(ctx, c, servers, o, drained)
 	}
-	name, object := "node/"+s.Node, client.Object(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.Node}})
+	name := "node/" + s.Node
+	object := client.Object(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.Node}})
 	if s.Node == "" {
-		name, object = "pod/"+s.Pod.Name, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name}}
+		name = "pod/" + s.Pod.Name
+		object = &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name}}
 	}
 	state := map[bool]v1alpha1.RealServerState{true: v1alpha1.RealServerDrained}[drained]
 	if err := cluster.Annotate(ctx, c, object, v1alpha1.AnnotationState, string(state)); err != nil {

@@ -43,7 +43,8 @@ type Result struct {
 // Import converts files, which may have different formats. The result does not depend on their
 // order. An error means that a file is unreadable, has no known format or exceeds a limit.
 func Import(names []string, options Options) (Result, error) {
-	options.Namespace, options.Pool = cmp.Or(options.Namespace, "default"), cmp.Or(options.Pool, "default")
+	options.Namespace = cmp.Or(options.Namespace, "default")
+	options.Pool = cmp.Or(options.Pool, "default")
 	for _, name := range []string{options.Namespace, options.Pool} {
 		if len(validation.IsDNS1123Label(name)) > 0 {
 			return Result{}, fmt.Errorf("%q cannot name a namespace or a pool: use at most 63 lowercase letters, digits and hyphens", name)
@@ -92,7 +93,8 @@ func (r *reader) read(name string) (err error) {
 		return err
 	}
 	for at, line := range file.Lines() {
-		switch line = strings.TrimSpace(source.Plain(line)); {
+		line = strings.TrimSpace(source.Plain(line))
+		switch {
 		case keepalivedLine.MatchString(line):
 			configs, err := keepalived.Read(file, r.ConfigIDs, &r.loader, r.report)
 			r.configs = append(r.configs, configs...)

@@ -36,7 +36,8 @@ func (r Result) Messages() (lines []string) {
 			if d.Severity != severity {
 				continue
 			}
-			if positions[d.Message] = append(positions[d.Message], d.Pos.String()); len(positions[d.Message]) == 1 {
+			positions[d.Message] = append(positions[d.Message], d.Pos.String())
+			if len(positions[d.Message]) == 1 {
 				first = append(first, d)
 			}
 		}

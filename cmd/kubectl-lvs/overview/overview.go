@@ -136,7 +136,8 @@ func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, targ
 			continue
 		}
 		port := b.convert(vs, own)
-		if port.Live = true; own.Announced {
+		port.Live = true
+		if own.Announced {
 			port.Director = d.Name
 			shown = port
 		}

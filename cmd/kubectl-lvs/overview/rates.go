@@ -80,7 +80,8 @@ func (r rateSums) applyTo(port Port) Port {
 		}
 		return t
 	}
-	port.Traffic, port.Servers = withSum(netip.AddrPort{}, port.Traffic), slices.Clone(port.Servers)
+	port.Traffic = withSum(netip.AddrPort{}, port.Traffic)
+	port.Servers = slices.Clone(port.Servers)
 	for i := range port.Servers {
 		if server := &port.Servers[i]; !server.Via.IsValid() {
 			server.Traffic = withSum(server.Address, server.Traffic)

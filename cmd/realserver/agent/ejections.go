@@ -35,7 +35,8 @@ func newPodEjector(kernel passive.Kernel, checks *health.Scheduler, changed wake
 		Enabled:  func() bool { return len(e.applied.Load().Ejectable) > 0 },
 		Services: func(pod netip.AddrPort) []ejection.Service { return e.applied.Load().Ejectable[pod] },
 		Changed: func(pod netstate.DestinationKey, cause error) {
-			if changed.Notify(); cause != nil {
+			changed.Notify()
+			if cause != nil {
 				e.recordEvent(pod, cause)
 			}
 		},
@@ -47,7 +48,9 @@ func (e *podEjector) recordEvent(pod netstate.DestinationKey, cause error) {
 	endpoint, known := e.applied.Load().Endpoints[pod]
 	if recorder := e.events.Load(); recorder != nil && known {
 		vs := &v1alpha1.VirtualServer{}
-		vs.Namespace, vs.Name, vs.UID = endpoint.VirtualServer.Namespace, endpoint.VirtualServer.Name, endpoint.VirtualServerUID
+		vs.Namespace = endpoint.VirtualServer.Namespace
+		vs.Name = endpoint.VirtualServer.Name
+		vs.UID = endpoint.VirtualServerUID
 		(*recorder).Eventf(vs, nil, corev1.EventTypeWarning, conditions.EventRealServerEjected, "Eject",
 			"%s port %d (%s) is %s", pod.Addr, pod.Port, endpoint.Pod, conditions.EjectedReason(cause.Error()))
 	}

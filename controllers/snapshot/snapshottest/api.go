@@ -242,7 +242,8 @@ func (a *API) apply(w io.Writer, r *http.Request) {
 		status["addresses"] = before["addresses"]
 	} else {
 		addresses := status["addresses"]
-		if status = maps.Clone(before); status == nil {
+		status = maps.Clone(before)
+		if status == nil {
 			status = map[string]any{}
 		}
 		status["addresses"] = addresses

@@ -38,7 +38,8 @@ func compareRest(ctx context.Context, o options, out io.Writer) error {
 		}
 	}
 	table := restTable(all)
-	if fmt.Fprint(out, table); o.docs == "" {
+	fmt.Fprint(out, table)
+	if o.docs == "" {
 		return nil
 	}
 	return harness.BenchmarkSection("rest", "bench-rest").Write(o.docs, table)

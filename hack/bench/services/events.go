@@ -54,7 +54,8 @@ func (b *bench) events(lb balancer) []event {
 			name: "power cut of a node with pods", settleTime: 60 * time.Second,
 			prepare: func(ctx context.Context) error {
 				err := find(ctx)
-				if worker = "director1"; announcer == worker {
+				worker = "director1"
+				if announcer == worker {
 					worker = "director2"
 				}
 				return err

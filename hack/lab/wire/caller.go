@@ -57,7 +57,8 @@ func (s *Session) awaitWelcome() error {
 		if err != nil {
 			return err
 		}
-		if last = append(last, b); len(last) > len(want) {
+		last = append(last, b)
+		if len(last) > len(want) {
 			last = last[1:]
 		}
 	}

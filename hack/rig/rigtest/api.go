@@ -119,7 +119,8 @@ func awaitReason(t *testing.T, object, kind string, reasons []string, read func(
 	t.Helper()
 	var condition *metav1.Condition
 	Eventually(t, 3*time.Minute, func() error {
-		if condition = meta.FindStatusCondition(read(), kind); condition == nil || !slices.Contains(reasons, condition.Reason) {
+		condition = meta.FindStatusCondition(read(), kind)
+		if condition == nil || !slices.Contains(reasons, condition.Reason) {
 			return fmt.Errorf("condition %s of %s is %+v, want a reason in %q", kind, object, condition, reasons)
 		}
 		return nil

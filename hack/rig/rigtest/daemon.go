@@ -62,7 +62,8 @@ func (d *Daemon) probe(ctx context.Context, pod *corev1.Pod) {
 	const failureThreshold = 3
 	var written corev1.ConditionStatus
 	for failures := failureThreshold; ctx.Err() == nil; {
-		if failures++; d.ready(ctx) == nil {
+		failures++
+		if d.ready(ctx) == nil {
 			failures = 0
 		}
 		status, interval := corev1.ConditionTrue, probeInterval

@@ -47,7 +47,8 @@ func (h *history) observe(addr netip.Addr, established bool) bgp.Session {
 		return bgp.Session{}
 	}
 	if s.Established != established {
-		if s.Established, s.Since = established, time.Now(); !established {
+		s.Established, s.Since = established, time.Now()
+		if !established {
 			s.Drops++
 		}
 		h.log.Info("A BGP session changed its state", "peer", addr, "established", established)

@@ -41,7 +41,8 @@ func (s *Speaker) SetNeighbors(ctx context.Context, desired []bgp.Neighbor) erro
 	}
 	s.withoutBFD = map[netip.Addr]bool{}
 	for _, n := range desired {
-		if s.ownsBFD = s.ownsBFD || n.BFDInterval > 0 && bfdPortsFree(); n.BFDInterval > 0 && !s.ownsBFD {
+		s.ownsBFD = s.ownsBFD || n.BFDInterval > 0 && bfdPortsFree()
+		if n.BFDInterval > 0 && !s.ownsBFD {
 			n.BFDInterval, s.withoutBFD[n.Address] = 0, true
 		}
 		if err := s.setNeighbor(ctx, n); err != nil {

@@ -120,7 +120,8 @@ func pathsTo(vips []netip.Addr) ([]*apiutil.Path, error) {
 		if err != nil {
 			return nil, err
 		}
-		if paths[i] = (&apiutil.Path{Family: packet.RF_IPv6_UC, Nlri: prefix}); vip.Is4() {
+		paths[i] = (&apiutil.Path{Family: packet.RF_IPv6_UC, Nlri: prefix})
+		if vip.Is4() {
 			paths[i].Family = packet.RF_IPv4_UC
 		}
 	}

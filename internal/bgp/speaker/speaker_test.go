@@ -33,7 +33,8 @@ func TestSessionsNameTheirErrors(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			router := must(net.ListenTCP("tcp", &net.TCPAddr{IP: local.AsSlice()}))
-			if t.Cleanup(func() { _ = router.Close() }); strings.Contains(want, "refused") {
+			t.Cleanup(func() { _ = router.Close() })
+			if strings.Contains(want, "refused") {
 				_ = router.Close()
 			}
 			go func() {

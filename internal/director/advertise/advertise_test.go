@@ -30,7 +30,8 @@ func TestTableDrivesEachAdvertiserWhileItRuns(t *testing.T) {
 		programmed := map[netstate.Key]bool{a: true}
 		table := NewTable(2, func(key netstate.Key) bool { return programmed[key] }, func(netstate.Key) {})
 		table.Sync(a, b)
-		if table.SetLeader(0, true); table.Advertises(a.Addr) {
+		table.SetLeader(0, true)
+		if table.Advertises(a.Addr) {
 			t.Error("advertised without an Advertiser")
 		}
 		var early, late callLog

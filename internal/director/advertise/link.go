@@ -19,7 +19,8 @@ func (t *Table) Place(p *netstate.Placement) {
 		maps.DeleteFunc(g.representatives, func(link string, vip netip.Addr) bool { return p.LinkOf(vip) != link })
 		for vip, from := range g.vips {
 			to := p.LinkOf(vip)
-			if g.add(vip, to); to != from {
+			g.add(vip, to)
+			if to != from {
 				left[from], joined[to] = append(left[from], vip), append(joined[to], vip)
 			}
 		}

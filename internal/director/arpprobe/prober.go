@@ -139,7 +139,8 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 		if g.Decision.Probe != node && g.Holder != node {
 			continue
 		}
-		if vips[number] = p.cfg.Representative(number); vips[number].IsValid() {
+		vips[number] = p.cfg.Representative(number)
+		if vips[number].IsValid() {
 			targets = append(targets, vips[number])
 		}
 	}
@@ -151,7 +152,9 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 		return nil, err
 	}
 	p.recordAnswers(found)
-	results, view, set := map[int]election.NetworkProbe{}, p.env.View(), p.env.Peers()
+	results := map[int]election.NetworkProbe{}
+	view := p.env.View()
+	set := p.env.Peers()
 	for number, vip := range vips {
 		// Two unconfirmed holders that counted each other's answers would both stop announcing.
 		includeLost := view.Groups[number].Decision.Reason != election.HoldingUnconfirmed

@@ -185,7 +185,8 @@ func TestFailedProbeYieldsNoResult(t *testing.T) {
 		if f.probeReferences(t.Context(), f) {
 			t.Errorf("%v: the probe of the reference hosts counted", failure)
 		}
-		if f.probeAndReport(t.Context(), f, "lb-2"); !slices.Equal(f.suspects(), []string{"lb-2"}) {
+		f.probeAndReport(t.Context(), f, "lb-2")
+		if !slices.Equal(f.suspects(), []string{"lb-2"}) {
 			t.Errorf("%v: suspects = %v, want lb-2 again", failure, f.suspects())
 		}
 	}
@@ -193,7 +194,8 @@ func TestFailedProbeYieldsNoResult(t *testing.T) {
 
 func TestDecisionOlderThanResultRequestsNoProbe(t *testing.T) {
 	f := newFixture()
-	if f.probeAndReport(t.Context(), f, "lb-2"); len(f.suspects()) > 0 {
+	f.probeAndReport(t.Context(), f, "lb-2")
+	if len(f.suspects()) > 0 {
 		t.Errorf("suspects = %v, want none", f.suspects())
 	}
 	for group := range 2 {
@@ -202,10 +204,12 @@ func TestDecisionOlderThanResultRequestsNoProbe(t *testing.T) {
 	if got := f.suspects(); !slices.Equal(got, []string{"lb-2"}) {
 		t.Errorf("suspects = %v, want lb-2 once", got)
 	}
-	if f.begin("lb-2"); f.begin("lb-2") || !f.begin("lb-3") {
+	f.begin("lb-2")
+	if f.begin("lb-2") || !f.begin("lb-3") {
 		t.Error("lb-2 is probed twice at a time, or lb-3 waits for it")
 	}
-	if f.end("lb-2"); !f.begin("lb-2") {
+	f.end("lb-2")
+	if !f.begin("lb-2") {
 		t.Error("lb-2 cannot be probed again")
 	}
 }

@@ -64,7 +64,8 @@ func TestRelayEndsAfterSecondFailedProbeAndResumesWithLease(t *testing.T) {
 		r.env.Update(func(v *state.View) { v.Host.Sloppy = &netstate.Sloppy{} })
 		want := func(when string, relaying bool) {
 			t.Helper()
-			if r.Sync(t.Context()); len(k.relay.To) > 0 != relaying {
+			r.Sync(t.Context())
+			if len(k.relay.To) > 0 != relaying {
 				t.Errorf("%s: relay = %+v", when, k.relay)
 			}
 			time.Sleep(ProbeInterval)
@@ -88,7 +89,8 @@ func TestRelayIsProgrammedAgainAfterResetDuringRequest(t *testing.T) {
 			k.onSet = r.Reset
 			r.Sync(t.Context())
 			*k = fakeKernel{} // The guard is recreated without a relay.
-			if r.Sync(t.Context()); len(k.relay.To) == 0 {
+			r.Sync(t.Context())
+			if len(k.relay.To) == 0 {
 				t.Error("the relay was not programmed again")
 			}
 		})

@@ -105,7 +105,8 @@ func (r *Relay) UpdateVIP(vip netip.Addr) {
 	if _, before := r.vips[vip]; before == present {
 		return
 	}
-	if r.stale = true; present {
+	r.stale = true
+	if present {
 		r.vips[vip] = struct{}{}
 	} else {
 		delete(r.vips, vip)
@@ -202,7 +203,9 @@ func (r *Relay) desiredRelay() (guard.Relay, bool) {
 	// relay, so it waits for the end of a bulk change.
 	deferred := busy && !view.Any(func(g *state.Group) bool { return g.Leader })
 	if r.stale && !deferred || !reflect.DeepEqual(basis, r.basis) {
-		r.desired, r.basis, r.stale = buildRelay(basis, r.vips), basis, false
+		r.desired = buildRelay(basis, r.vips)
+		r.basis = basis
+		r.stale = false
 	}
 	return r.desired, true
 }
@@ -316,7 +319,8 @@ func (r *retry) waiting() bool { return r.failure != "" && time.Since(r.at) < Re
 // record stores the result of an attempt, and reports whether it is a new failure.
 func (r *retry) record(err error) bool {
 	before := r.failure
-	if *r = (retry{at: time.Now()}); err != nil {
+	*r = (retry{at: time.Now()})
+	if err != nil {
 		r.failure = err.Error()
 	}
 	return err != nil && r.failure != before

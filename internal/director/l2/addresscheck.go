@@ -247,7 +247,10 @@ func (c *AddressCheck) probe(ctx context.Context, network Network, fromPool func
 		err = nil
 	}
 	for _, vip := range vips {
-		key, answers, owner, failure := netstate.Key{Addr: vip}, found.Answers[vip], ethernet.MAC{}, err
+		key := netstate.Key{Addr: vip}
+		answers := found.Answers[vip]
+		owner := ethernet.MAC{}
+		failure := err
 		if slices.ContainsFunc(answers, func(mac ethernet.MAC) bool { return fromPool(vip, mac) }) {
 			failure = nil
 		} else if len(answers) > 0 {
@@ -345,7 +348,9 @@ func (h *heldPlan) advance(owner ethernet.MAC, err error, now time.Time) (free b
 		h.failingSince = cmp.Or(h.failingSince, now)
 		return h.owner.IsZero() && now.Sub(h.failingSince) >= probeFailureTimeout
 	case !owner.IsZero():
-		h.owner, h.silent, h.nextProbe = owner, 0, now.Add(OccupiedInterval)
+		h.owner = owner
+		h.silent = 0
+		h.nextProbe = now.Add(OccupiedInterval)
 	default:
 		h.silent++
 	}

@@ -33,10 +33,12 @@ func TestFailingProbesHoldVIPOnlyWhileLinkIsDown(t *testing.T) {
 	for err, want := range map[error]bool{errBroken: true, neighbor.ErrNotReady: false} {
 		synctest.Test(t, func(t *testing.T) {
 			c, released := startCheck(t, err)
-			if statetest.Advance(probeFailureTimeout / 2); released.Load() || !c.Undecided() {
+			statetest.Advance(probeFailureTimeout / 2)
+			if released.Load() || !c.Undecided() {
 				t.Errorf("%v: released too early", err)
 			}
-			if statetest.Advance(probeFailureTimeout); released.Load() != want {
+			statetest.Advance(probeFailureTimeout)
+			if released.Load() != want {
 				t.Errorf("%v: released %t, want %t", err, released.Load(), want)
 			}
 		})
@@ -47,7 +49,8 @@ func TestFailingProbesHoldVIPOnlyWhileLinkIsDown(t *testing.T) {
 func TestStalledProbeCountsAsSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, released := startCheck(t, neighbor.ErrStalled)
-		if statetest.Advance(time.Second); !released.Load() {
+		statetest.Advance(time.Second)
+		if !released.Load() {
 			t.Error("not released after a second")
 		}
 	})

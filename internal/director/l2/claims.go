@@ -175,7 +175,9 @@ func (m *Monitor) recordConflict(claim announce.Claim, from peers.Peer) (conflic
 	if g := view.Groups[number]; !g.Leader || view.Routed(claim.VIP) || from.Node != "" && (!g.Decision.Confirmed || time.Since(g.Since) < takeoverGrace) {
 		return false, false
 	}
-	claims, key, next := m.claimsOf(view, number), claimant{claim.VIP, claim.MAC}, lastClaim{at: claim.When}
+	claims := m.claimsOf(view, number)
+	key := claimant{claim.VIP, claim.MAC}
+	next := lastClaim{at: claim.When}
 	if isDead(from) {
 		next.peer = from.Node
 	}

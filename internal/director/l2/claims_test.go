@@ -95,7 +95,8 @@ func TestConflictsAreBoundedAndEndWithTheRole(t *testing.T) {
 	if got := len(m.Conflicts()); got != maxConflicts {
 		t.Errorf("%d conflicts, want %d", got, maxConflicts)
 	}
-	if m.decide(election.Decision{}, time.Now()); len(m.Conflicts()) > 0 {
+	m.decide(election.Decision{}, time.Now())
+	if len(m.Conflicts()) > 0 {
 		t.Error("conflicts outlive a role change")
 	}
 }
@@ -144,7 +145,8 @@ func TestExpectedProbeErrorsAreNotLogged(t *testing.T) {
 		var log bytes.Buffer
 		m := newMonitor(&peers.Set{})
 		m.env.Log = slog.New(slog.NewTextHandler(&log, nil))
-		if m.verify(t.Context(), announce.Claim{VIP: vip, MAC: liveMAC}, failing{err}); log.Len() > 0 != want {
+		m.verify(t.Context(), announce.Claim{VIP: vip, MAC: liveMAC}, failing{err})
+		if log.Len() > 0 != want {
 			t.Errorf("%v: logged %q", err, log.String())
 		}
 	}

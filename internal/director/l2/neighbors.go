@@ -40,7 +40,8 @@ func (m *Monitor) nextRound() []netip.Addr {
 	defer m.mu.Unlock()
 	vips := slices.Collect(maps.Keys(m.withdrawn))
 	for _, vip := range vips {
-		if m.withdrawn[vip]--; m.withdrawn[vip] == 0 {
+		m.withdrawn[vip]--
+		if m.withdrawn[vip] == 0 {
 			delete(m.withdrawn, vip)
 		}
 	}
@@ -93,7 +94,8 @@ func (m *Monitor) reclaim(ctx context.Context, network Network, announcer Announ
 	for _, conflict := range m.Conflicts() {
 		vips = append(vips, conflict.VIP)
 	}
-	if vips = slices.Compact(vips); len(vips) == 0 {
+	vips = slices.Compact(vips)
+	if len(vips) == 0 {
 		return nil
 	}
 	vips = vips[:min(len(vips), neighbor.MaxTargets)]
@@ -103,7 +105,8 @@ func (m *Monitor) reclaim(ctx context.Context, network Network, announcer Announ
 	}
 	free := map[netip.Addr]bool{}
 	for _, vip := range vips {
-		if free[vip] = len(found.Answers[vip]) == 0; free[vip] && !done[vip] {
+		free[vip] = len(found.Answers[vip]) == 0
+		if free[vip] && !done[vip] {
 			announcer.Repeat(vip)
 		}
 	}

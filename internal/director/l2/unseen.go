@@ -61,7 +61,8 @@ func (m *Monitor) updateUnseen(view *state.View) bool {
 		// After a stall, frames that arrived in the meantime may still be unread.
 		recent := now.Sub(last.checkedAt) < maxSightingGap
 		if observable[number] {
-			if next.node, next.mac = remoteLeader(members, number); next.node == "" && recent {
+			next.node, next.mac = remoteLeader(members, number)
+			if next.node == "" && recent {
 				next = last
 			}
 		}

@@ -24,7 +24,8 @@ func newStandby(refresh time.Duration) (*Monitor, *gossip.Member) {
 // A frame of the given kind, if nonzero, arrives every 20 s.
 func (m *Monitor) watch(duration time.Duration, kind announce.Kind) (reported time.Duration) {
 	for at := time.Duration(0); at <= duration; at += time.Second {
-		if m.updateUnseen(m.env.View()); len(m.Unseen()) > 0 && reported == 0 {
+		m.updateUnseen(m.env.View())
+		if len(m.Unseen()) > 0 && reported == 0 {
 			reported = at
 		}
 		if kind != 0 && at%(20*time.Second) == 0 {
@@ -88,7 +89,8 @@ func TestUnseenSurvivesOnlyBriefLossOfGossip(t *testing.T) {
 			leader.Alive = false
 			m.watch(tc.lost, 0)
 			leader.Alive = true
-			if m.updateUnseen(m.env.View()); len(m.Unseen()) > 0 != tc.want {
+			m.updateUnseen(m.env.View())
+			if len(m.Unseen()) > 0 != tc.want {
 				t.Errorf("after %s without gossip: unseen = %v", tc.lost, m.Unseen())
 			}
 		}

@@ -34,7 +34,8 @@ func (h history) next(traffic live.Traffic, now time.Time) history {
 		next.connectedAt = now
 	}
 	// The counters start over when the destination is added again.
-	if next.replying = next.replies > h.replies; next.replies == h.replies && next.connections >= h.connections && now.Sub(next.connectedAt) < expiry {
+	next.replying = next.replies > h.replies
+	if next.replies == h.replies && next.connections >= h.connections && now.Sub(next.connectedAt) < expiry {
 		next.overdue, next.unanswered = h.unanswered, h.unanswered+next.connections-h.connections
 	}
 	return next

@@ -84,7 +84,9 @@ func (c *Checker) Annotate(vip netip.Addr, address *conditions.Address) {
 }
 
 func (c *Checker) poll(ctx context.Context) {
-	plans, results, seen := c.cfg.Plans(), map[netstate.Key]failures{}, map[netstate.DestinationKey]history{}
+	plans := c.cfg.Plans()
+	results := map[netstate.Key]failures{}
+	seen := map[netstate.DestinationKey]history{}
 	for _, desired := range plans {
 		// A UDP server need not reply.
 		servers := slices.DeleteFunc(desired.Translated(), func(key netstate.DestinationKey) bool { return key.Service.Protocol != netstate.TCP })

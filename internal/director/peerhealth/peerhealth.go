@@ -66,7 +66,9 @@ func (e *Exchange) Sync() {
 	e.gossip.PublishHealth(slices.DeleteFunc(e.own(), func(r gossip.HealthReport) bool { return !leads(r.Service.VIP) }))
 
 	// A report lasts until it is replaced or expires.
-	before, next, now := e.current(), map[gossip.Service]report{}, e.env.Clock.Now()
+	before := e.current()
+	next := map[gossip.Service]report{}
+	now := e.env.Clock.Now()
 	for service, r := range before {
 		if r.fresh(now) {
 			next[service] = report{r.ReceivedReport, leads(service.VIP)}
@@ -156,7 +158,9 @@ func leaderOf(view gossip.View, group int) string {
 // For returns the leader's results for the servers of a plan. After a takeover this director's own
 // results take precedence, and its predecessor's only fill the gaps.
 func (e *Exchange) For(desired plan.Desired) programmer.PeerStatuses {
-	reports, view, now := e.current(), e.env.View(), e.env.Clock.Now()
+	reports := e.current()
+	view := e.env.View()
+	now := e.env.Clock.Now()
 	statuses := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.HealthReport, bool) {
 		r, ok := reports[service]
 		return r.HealthReport, ok && r.fresh(now)

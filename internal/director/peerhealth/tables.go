@@ -19,7 +19,8 @@ func (d differences) next(own []gossip.HealthReport, leaders map[gossip.Service]
 	next := differences{}
 	for _, r := range own {
 		if theirs := leaders[r.Service]; theirs.Table != 0 && !theirs.inherited && theirs.Table != r.Table {
-			if next[r.Service] = d[r.Service]; next[r.Service].IsZero() {
+			next[r.Service] = d[r.Service]
+			if next[r.Service].IsZero() {
 				next[r.Service] = now
 			}
 		}

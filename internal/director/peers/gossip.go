@@ -126,7 +126,11 @@ func (g *Gossip) Configure(bind netip.Addr, settings GossipSettings, set Set) {
 	port, peers := cmp.Or(settings.Port, gossip.DefaultPort), endpoints(set, bind)
 	g.mu.Lock()
 	old, running := g.cfg, g.running
-	g.cfg.Bind, g.cfg.Port, g.cfg.ProbeInterval, g.cfg.Keys, g.peers = bind, port, settings.ProbeInterval, set.Keys, peers
+	g.cfg.Bind = bind
+	g.cfg.Port = port
+	g.cfg.ProbeInterval = settings.ProbeInterval
+	g.cfg.Keys = set.Keys
+	g.peers = peers
 	g.mu.Unlock()
 	if old.Bind != bind || old.Port != port || old.ProbeInterval != settings.ProbeInterval || len(old.Keys) == 0 && len(set.Keys) > 0 {
 		g.restart.Notify()

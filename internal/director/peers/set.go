@@ -143,7 +143,9 @@ func (r *Registry) SetList(own Rank, list []Peer) (changed, recovered bool) {
 	defer r.mu.Unlock()
 	changed = !r.set.Known || r.set.Rank != own || !slices.EqualFunc(r.set.List, list, func(a, b Peer) bool { return reflect.DeepEqual(a, b) })
 	recovered = slices.ContainsFunc(list, func(p Peer) bool { return !p.Impaired && r.set.ByNode(p.Node).Impaired })
-	r.set.Rank, r.set.List, r.set.Known = own, list, true
+	r.set.Rank = own
+	r.set.List = list
+	r.set.Known = true
 	return changed, recovered
 }
 
@@ -165,7 +167,9 @@ func (r *Registry) UseRestored() {
 func (r *Registry) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.set.List, r.set.Known, r.set.Restored = nil, false, nil
+	r.set.List = nil
+	r.set.Known = false
+	r.set.Restored = nil
 }
 
 // SetKeys stores the gossip keys.

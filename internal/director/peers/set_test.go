@@ -29,11 +29,13 @@ func TestRestoredListNeverReplacesKnownList(t *testing.T) {
 	restored := []Peer{{Node: "lb-4"}}
 	var r Registry
 	r.SetRestored(restored)
-	if r.UseRestored(); !r.Snapshot().Known || !reflect.DeepEqual(r.Snapshot().List, restored) {
+	r.UseRestored()
+	if !r.Snapshot().Known || !reflect.DeepEqual(r.Snapshot().List, restored) {
 		t.Errorf("without a list: %+v", r.Snapshot())
 	}
 	r.SetList(Rank{}, nil)
-	if r.UseRestored(); len(r.Snapshot().List) > 0 {
+	r.UseRestored()
+	if len(r.Snapshot().List) > 0 {
 		t.Errorf("with an empty list: %+v", r.Snapshot())
 	}
 }

@@ -221,7 +221,9 @@ func nextGroup(g state.Group, d election.Decision, leaseEpoch int64, self string
 		g.Term, g.TermSince = d.Epoch, now
 	}
 	if d.Holder != g.Holder || leaseEpoch != g.Epoch {
-		g.Holder, g.Epoch, g.HeldSince = d.Holder, leaseEpoch, now
+		g.Holder = d.Holder
+		g.Epoch = leaseEpoch
+		g.HeldSince = now
 	}
 	if d.Holder != "" && d.Holder != self {
 		g.Previous = d.Holder
@@ -256,9 +258,15 @@ func (e *Elections) publish() {
 	e.cfg.Gossip.Publish(func(s *gossip.State) {
 		view := e.env.View()
 		own := view.Standing
-		s.MAC, s.APIReachable, s.Claims = view.Primary().MAC.String(), reachable, claims(view)
-		s.Candidate, s.Impaired, s.Cold = own.Candidate, own.Impaired, own.Cold
-		s.Cordoned, s.Excluded, s.Priority = own.Cordoned, own.Excluded, own.Priority
+		s.MAC = view.Primary().MAC.String()
+		s.APIReachable = reachable
+		s.Claims = claims(view)
+		s.Candidate = own.Candidate
+		s.Impaired = own.Impaired
+		s.Cold = own.Cold
+		s.Cordoned = own.Cordoned
+		s.Excluded = own.Excluded
+		s.Priority = own.Priority
 	})
 }
 
@@ -297,7 +305,8 @@ func (e *Elections) Transitions() []Transition {
 // Yield releases all Leases concurrently, while Run is still running. It reports whether this
 // director handed at least one group over and kept none.
 func (e *Elections) Yield(ctx context.Context) (handedOver bool) {
-	timeout, successor := releaseTimeout, slices.ContainsFunc(e.env.Peers().Electorate(), func(p peers.Peer) bool { return p.Candidate })
+	timeout := releaseTimeout
+	successor := slices.ContainsFunc(e.env.Peers().Electorate(), func(p peers.Peer) bool { return p.Candidate })
 	if successor {
 		timeout = HandoverTimeout
 	}

@@ -47,7 +47,8 @@ func TestRoleIsPublishedThenAppliedThenFenced(t *testing.T) {
 		}
 		for _, leader := range []bool{true, false} {
 			time.Sleep(time.Second) // A stall.
-			if e.decide(0, election.Decision{Announce: leader, At: e.env.Clock.Now()}); !e.fence.Fresh() {
+			e.decide(0, election.Decision{Announce: leader, At: e.env.Clock.Now()})
+			if !e.fence.Fresh() {
 				t.Error("the fence is stale after a decision")
 			}
 		}
@@ -70,7 +71,8 @@ func TestFenceFollowsOldestDecision(t *testing.T) {
 		if !decide(1) {
 			t.Error("stale although all groups have decided")
 		}
-		if time.Sleep(200 * time.Millisecond); decide(0) {
+		time.Sleep(200 * time.Millisecond)
+		if decide(0) {
 			t.Error("fresh although one group has not decided for 200 ms")
 		}
 		if !decide(1) {
@@ -99,7 +101,8 @@ func TestEndOfPendingDecisionChangesStatus(t *testing.T) {
 	}{{election.HeldByOther, 0}, {election.NotRead, 0}, {election.NotRead, 0}, {election.HeldByOther, 1}, {election.HeldByOther, 0}} {
 		changes := 0
 		e.env.Changed = func(netstate.Key) { changes++ }
-		if e.decide(0, election.Decision{Reason: step.reason, Holder: "lb-2"}); changes != step.want {
+		e.decide(0, election.Decision{Reason: step.reason, Holder: "lb-2"})
+		if changes != step.want {
 			t.Errorf("%s: %d status changes, want %d", step.reason, changes, step.want)
 		}
 	}

@@ -56,7 +56,8 @@ func (e *Elections) SetFitness(f Fitness) {
 	requested, ok := spread.GroupToRequest(self, others)
 	for number, elector := range e.electors {
 		standing := own
-		standing.Impaired, standing.Rebalance = faulty || f.Impairs(view, number), ok && requested == number
+		standing.Impaired = faulty || f.Impairs(view, number)
+		standing.Rebalance = ok && requested == number
 		elector.SetPeers(others)
 		elector.SetCandidacy(standing)
 	}
@@ -141,7 +142,11 @@ func peerReport(peer election.Peer, m gossip.Member, group int) election.PeerRep
 		return r
 	}
 	r.APIReachable, r.APIUnreachable = m.State.APIReachable, !m.State.APIReachable
-	r.Candidate, r.Impaired, r.Cordoned = m.State.Candidate, m.State.Impaired, m.State.Cordoned
-	r.Cold, r.Excluded, r.Priority = m.State.Cold, m.State.Excluded, m.State.Priority
+	r.Candidate = m.State.Candidate
+	r.Impaired = m.State.Impaired
+	r.Cordoned = m.State.Cordoned
+	r.Cold = m.State.Cold
+	r.Excluded = m.State.Excluded
+	r.Priority = m.State.Priority
 	return r
 }

@@ -135,7 +135,8 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 		a.speaker.SetNeighbors(ctx, neighbors))
 	sessions, unknown := a.speaker.Sessions(ctx)
 	status.Started, status.Peers = true, configured
-	if status.addSessions(sessions, here, a.table); h != fit {
+	status.addSessions(sessions, here, a.table)
+	if h != fit {
 		status.Handicap = h.String()
 	}
 	return status, errors.Join(err, unknown)
@@ -176,7 +177,9 @@ func (a *Advertiser) ensureSpeaker(ctx context.Context, view *state.View, id bgp
 	if err != nil {
 		return err
 	}
-	a.speaker, a.identity, a.table = speaker, id, newTable()
+	a.speaker = speaker
+	a.identity = id
+	a.table = newTable()
 	for _, key := range a.cfg.Store.Announceable() {
 		a.classify(view, key)
 	}

@@ -65,10 +65,12 @@ type rib struct {
 
 func (r *rib) Advertise(a bgp.Attributes, vips []netip.Addr) error {
 	for _, vip := range vips {
-		if r.writes++; r.err != nil {
+		r.writes++
+		if r.err != nil {
 			return r.err
 		}
-		if r.metrics[vip] = a.Metric; a.Metric == 0 {
+		r.metrics[vip] = a.Metric
+		if a.Metric == 0 {
 			delete(r.metrics, vip)
 		}
 	}

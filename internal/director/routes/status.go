@@ -83,7 +83,8 @@ func (c Collector) Collect(to chan<- prometheus.Metric) {
 		flag(advertising, !status.Unrouted(), pool)
 	}
 	for _, peer := range status.Peers {
-		if flag(sessionUp, peer.Established, pool, peer.Name); peer.BFD != "" {
+		flag(sessionUp, peer.Established, pool, peer.Name)
+		if peer.BFD != "" {
 			flag(bfdUp, peer.BFD == bgp.BFDUp, pool, peer.Name)
 		}
 		to <- prometheus.MustNewConstMetric(routeCount, prometheus.GaugeValue, float64(peer.Routes), pool, peer.Name)

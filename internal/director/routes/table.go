@@ -47,7 +47,9 @@ func (t *table) set(vip netip.Addr, c class) {
 	if t.members[c] == nil {
 		t.members[c] = &members{all: map[netip.Addr]struct{}{}, added: map[netip.Addr]struct{}{}}
 	}
-	t.classes[vip], t.members[c].all[vip], t.members[c].added[vip] = c, struct{}{}, struct{}{}
+	t.classes[vip] = c
+	t.members[c].all[vip] = struct{}{}
+	t.members[c].added[vip] = struct{}{}
 }
 
 func (t *table) remove(vip netip.Addr) {

@@ -141,7 +141,8 @@ func (c *Checker) searchFirewall(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	if c.searchedAt = searchedAt; maps.Equal(before, dropped) {
+	c.searchedAt = searchedAt
+	if maps.Equal(before, dropped) {
 		return
 	}
 	c.mu.Lock()

@@ -55,7 +55,8 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 		return !planned || !slices.Contains(c.answeringServices(key.service.Key.Addr), key.service)
 	})
 	assigned := assignedPeers(c.env.Node, c.env.Peers().List)
-	macs, results := make([]ethernet.MAC, len(assigned)), make([][]reachability.Result, len(assigned))
+	macs := make([]ethernet.MAC, len(assigned))
+	results := make([][]reachability.Result, len(assigned))
 	var wg sync.WaitGroup
 	for i, peer := range assigned {
 		mac, ok := peer.ParsedMAC()
@@ -85,7 +86,8 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 // connect probes each service of a peer on the network of its VIP. It skips a network that either
 // director lacks.
 func (c *Checker) connect(ctx context.Context, network Network, peer peers.Peer, services []netstate.ServiceKey) (all []reachability.Result, err error) {
-	placement, byNetwork := c.env.View().Placement, map[netstate.Network][]netstate.ServiceKey{}
+	placement := c.env.View().Placement
+	byNetwork := map[netstate.Network][]netstate.ServiceKey{}
 	for _, service := range services {
 		on := placement.SecondaryOf(service.Key.Addr)
 		byNetwork[on] = append(byNetwork[on], service)

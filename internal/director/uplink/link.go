@@ -167,7 +167,8 @@ func (w Watcher) Run(ctx context.Context) {
 }
 
 func (w Watcher) update(link netdev.Link) {
-	before, next := w.Env.View().Link(w.Interface), state.Link{Interface: w.Interface, Link: link, Observed: true, Err: w.Apply(link)}
+	before := w.Env.View().Link(w.Interface)
+	next := state.Link{Interface: w.Interface, Link: link, Observed: true, Err: w.Apply(link)}
 	w.Env.Update(func(v *state.View) {
 		v.Links = slices.Clone(v.Links)
 		for i := range v.Links {

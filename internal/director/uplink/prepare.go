@@ -209,7 +209,9 @@ func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, 
 	}
 	p.serverLinks = links
 	p.env.Update(func(v *state.View) {
-		v.Host.Guarded, v.Host.Secondary, v.Host.Sloppy = true, node.Secondary, cmp.Or(sloppy, v.Host.Sloppy)
+		v.Host.Guarded = true
+		v.Host.Secondary = node.Secondary
+		v.Host.Sloppy = cmp.Or(sloppy, v.Host.Sloppy)
 	})
 	if sloppy != nil && *sloppy != *cmp.Or(view.Host.Sloppy, &netstate.Sloppy{}) {
 		p.env.Log.Info("Changed the IPVS sloppy mode", "tcp", sloppy.TCP, "sctp", sloppy.SCTP)

@@ -118,7 +118,8 @@ func (d *Detector) Run(ctx context.Context) {
 			observing, err = false, d.cfg.Kernel.Stop()
 		}
 		// One failure is normal when the table has been replaced.
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures = 0
 		} else if failures > 2 {
 			retryLog.Warn("Passive failure detection is unavailable", "error", err)

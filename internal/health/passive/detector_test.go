@@ -141,7 +141,8 @@ func (f *farm) after(wait time.Duration, want ...int) {
 	for key := range f.Ejected(netstate.Key{Addr: vip.Addr()}) {
 		got = append(got, int(key.Addr.As4()[3]))
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		f.t.Errorf("ejected servers (-want +got):\n%s", cmp.Diff(want, got))
 	}
 }
@@ -151,7 +152,8 @@ func TestDeadServerIsEjectedUntilItAnswers(t *testing.T) {
 		withFarm(t, make([]behavior, 2), func(f *farm) {
 			f.set(failure, 0)
 			f.after(limit, 0)
-			if f.after(10*time.Minute, 0); f.total.Load() != 1 {
+			f.after(10*time.Minute, 0)
+			if f.total.Load() != 1 {
 				f.t.Errorf("the server was ejected %d times, want once", f.total.Load())
 			}
 			f.set(behavior{}, 0)
@@ -174,7 +176,8 @@ func TestNoEjectionWithoutBothKindsOfEvidence(t *testing.T) {
 			withFarm(t, tc.before[:], func(f *farm) {
 				f.set(tc.after[0], 0)
 				f.set(tc.after[1], 1)
-				if time.Sleep(2 * time.Minute); f.total.Load() != 0 {
+				time.Sleep(2 * time.Minute)
+				if f.total.Load() != 0 {
 					f.t.Errorf("%d ejections, want none", f.total.Load())
 				}
 			})
@@ -185,7 +188,8 @@ func TestNoEjectionWithoutBothKindsOfEvidence(t *testing.T) {
 func TestAtMostHalfOfTheServersAreEjected(t *testing.T) {
 	withFarm(t, make([]behavior, 5), func(f *farm) {
 		f.set(silent, 0, 1, 2, 3)
-		if time.Sleep(time.Minute); f.total.Load() != 2 {
+		time.Sleep(time.Minute)
+		if f.total.Load() != 2 {
 			f.t.Errorf("%d of 5 servers were ejected, want 2", f.total.Load())
 		}
 	})

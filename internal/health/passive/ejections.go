@@ -96,7 +96,8 @@ func (e *ejections) remove(key netstate.DestinationKey) (found bool) {
 	defer e.mu.Unlock()
 	servers := e.byVIP[key.Service.Key]
 	_, found = servers[key]
-	if delete(servers, key); len(servers) == 0 {
+	delete(servers, key)
+	if len(servers) == 0 {
 		delete(e.byVIP, key.Service.Key)
 	}
 	return found

@@ -45,9 +45,11 @@ func Probe(server netip.AddrPort) error {
 }
 
 func sendSYN(server netip.AddrPort) (int, error) {
-	domain, to := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Addr: server.Addr().As16(), Port: int(server.Port())})
+	domain := unix.AF_INET6
+	to := unix.Sockaddr(&unix.SockaddrInet6{Addr: server.Addr().As16(), Port: int(server.Port())})
 	if server.Addr().Is4() {
-		domain, to = unix.AF_INET, &unix.SockaddrInet4{Addr: server.Addr().As4(), Port: int(server.Port())}
+		domain = unix.AF_INET
+		to = &unix.SockaddrInet4{Addr: server.Addr().As4(), Port: int(server.Port())}
 	}
 	fd, err := unix.Socket(domain, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

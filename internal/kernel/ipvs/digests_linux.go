@@ -100,7 +100,8 @@ func digestTable(sums map[netstate.Key]uint64, seed maphash.Seed, table io.Reade
 	line.SetSeed(seed)
 	lines := bufio.NewScanner(table)
 	for lines.Scan() {
-		if columns = slices.AppendSeq(columns[:0], bytes.FieldsSeq(lines.Bytes())); len(columns) < 3 {
+		columns = slices.AppendSeq(columns[:0], bytes.FieldsSeq(lines.Bytes()))
+		if len(columns) < 3 {
 			continue
 		}
 		destination := bytes.Equal(columns[0], []byte("->"))
@@ -114,7 +115,9 @@ func digestTable(sums map[netstate.Key]uint64, seed maphash.Seed, table io.Reade
 		}
 		if !destination {
 			key, ours = keyOf(columns, marked)
-			service, place, ordered = line.Sum64(), 0, netstate.Service{Scheduler: string(columns[2])}.Ordered()
+			service = line.Sum64()
+			place = 0
+			ordered = netstate.Service{Scheduler: string(columns[2])}.Ordered()
 		} else if ordered {
 			place++
 		}

@@ -68,7 +68,8 @@ func TestDigestsChangeOnlyForTheAffectedKey(t *testing.T) {
 				if after[key] == before[key] {
 					t.Errorf("the digest of %s is the same", key)
 				}
-				if want[key] = after[key]; after[key] == 0 {
+				want[key] = after[key]
+				if after[key] == 0 {
 					delete(want, key)
 				}
 			}

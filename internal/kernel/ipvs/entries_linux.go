@@ -225,7 +225,8 @@ func fromDestination(service netstate.ServiceKey, d *libipvs.Destination) (netst
 // Services returns the services whose VIP include accepts. It merges two dumps, because an IPVS
 // dump can be incomplete without reporting so.
 func (t *Table) Services(ctx context.Context, include func(netstate.Key) bool) (map[netstate.ServiceKey]netstate.Service, error) {
-	found, strays := map[netstate.ServiceKey]netstate.Service{}, map[uint32]netstate.Service{}
+	found := map[netstate.ServiceKey]netstate.Service{}
+	strays := map[uint32]netstate.Service{}
 	for range 2 {
 		services, err := call(ctx, t.conn, func(h handle) ([]*libipvs.Service, error) { return h.GetServices() })
 		if err != nil {

@@ -75,7 +75,8 @@ func (s *infoSocket) get(ctx context.Context, ns *netns.Namespace, option uintpt
 			s.fd, err = unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 			return err
 		})
-		if s.open = err == nil; !s.open {
+		s.open = err == nil
+		if !s.open {
 			return err
 		}
 	}

@@ -27,7 +27,8 @@ func TestMarksAreUnique(t *testing.T) {
 		if other, again := seen[mark]; again || !isOurs(mark) {
 			t.Fatalf("%s has mark %#x, as %s has", k, mark, other)
 		}
-		if seen[mark] = k; mark != firstMark(k) {
+		seen[mark] = k
+		if mark != firstMark(k) {
 			moved++
 		}
 	}

@@ -58,7 +58,8 @@ func (t *Table) Statistics(ctx context.Context, keys []netstate.ServiceKey) (map
 			return all, err
 		}
 		query := command{service: toService(key, netstate.Service{})}
-		if query.service.FWMark = t.marks.assigned(key); key.Marked && query.service.FWMark == 0 {
+		query.service.FWMark = t.marks.assigned(key)
+		if key.Marked && query.service.FWMark == 0 {
 			continue
 		}
 		switch found, err := readStatistics(conn, family, query); {
@@ -157,7 +158,8 @@ func decodeCounters(to *live.Traffic) func(*netlink.AttributeDecoder) error {
 			case statsInBytes:
 				to.Received.Bytes = attributes.Uint64()
 			case statsOutPackets:
-				if sent.Packets = attributes.Uint64(); sent.Packets > 0 {
+				sent.Packets = attributes.Uint64()
+				if sent.Packets > 0 {
 					to.Sent = &sent
 				}
 			case statsOutBytes:

@@ -69,7 +69,9 @@ const (
 )
 
 func (d SyncDaemon) withDefaults() SyncDaemon {
-	d.Group, d.Port, d.TTL = cmp.Or(d.Group, defaultSyncGroup), cmp.Or(d.Port, defaultSyncPort), cmp.Or(d.TTL, 1)
+	d.Group = cmp.Or(d.Group, defaultSyncGroup)
+	d.Port = cmp.Or(d.Port, defaultSyncPort)
+	d.TTL = cmp.Or(d.TTL, 1)
 	return d
 }
 

@@ -111,7 +111,8 @@ func (t *Table) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 				results[i] = t.apply(ctx, rest[i])
 			}
 		}
-		if errs = append(errs, results...); len(results) < len(rest) {
+		errs = append(errs, results...)
+		if len(results) < len(rest) {
 			errs = append(errs, t.apply(ctx, rest[len(results)]))
 		}
 	}

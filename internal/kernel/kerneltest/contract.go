@@ -237,7 +237,10 @@ func editsInPlace(t *testing.T, s *subject) {
 	s.transition(t, netstate.New(), have)
 	for k, v := range have.Services {
 		want := have.Clone()
-		v.Scheduler, v.Flags, v.Persistence, v.OnePacket = "mh", netstate.Port, 90*time.Second, false
+		v.Scheduler = "mh"
+		v.Flags = netstate.Port
+		v.Persistence = 90 * time.Second
+		v.OnePacket = false
 		want.Services[k] = v
 		s.transition(t, have, want)
 		s.wantState(t, want)
@@ -245,7 +248,10 @@ func editsInPlace(t *testing.T, s *subject) {
 	}
 	for k, v := range have.Destinations {
 		want := have.Clone()
-		v.Weight, v.LastWeight, v.Upper, v.Lower = v.Weight/2+3, 0, 9, 7
+		v.Weight = v.Weight/2 + 3
+		v.LastWeight = 0
+		v.Upper = 9
+		v.Lower = 7
 		want.Destinations[k] = v
 		s.transition(t, have, want)
 		s.wantState(t, want)

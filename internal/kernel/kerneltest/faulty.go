@@ -136,7 +136,8 @@ func (f *Faulty) ObserveAll(ctx context.Context, keys []netstate.Key) ([]netstat
 func (f *Faulty) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
 	errs := make([]error, len(ops))
 	for i, op := range ops {
-		if errs[i] = ctx.Err(); errs[i] != nil {
+		errs[i] = ctx.Err()
+		if errs[i] != nil {
 			continue
 		}
 		if i > 0 && errors.Is(errs[i-1], netns.ErrLostReply) {

@@ -183,5 +183,7 @@ func (w *watchedLink) concerns(update netlink.LinkUpdate) bool {
 }
 
 func (w *watchedLink) follow(attrs *netlink.LinkAttrs) {
-	w.index, w.master, w.stacked = attrs.Index, attrs.MasterIndex, attrs.ParentIndex != 0
+	w.index = attrs.Index
+	w.master = attrs.MasterIndex
+	w.stacked = attrs.ParentIndex != 0
 }

@@ -100,7 +100,9 @@ func (d *Delivery) Repair(ctx context.Context) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	nodes, uplink, secondary := d.nodes, d.uplink, d.secondary
+	nodes := d.nodes
+	uplink := d.uplink
+	secondary := d.secondary
 	if nodes == nil || uplink == "" {
 		return nil
 	}
@@ -285,7 +287,9 @@ func (d *Delivery) Needs(c drift.Change) bool {
 func (d *Delivery) Remove() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.uplink, d.secondary, d.nodes = "", nil, nil
+	d.uplink = ""
+	d.secondary = nil
+	d.nodes = nil
 	d.complete = false
 	have, err := d.deliveryRoutes()
 	if err != nil {

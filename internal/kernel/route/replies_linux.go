@@ -298,7 +298,10 @@ func isReplyRule(rule netlink.Rule) bool {
 func replyRules(family int, routes []*netlink.Route) (rules []netlink.Rule) {
 	newRule := func(priority, table int, mark, mask uint32) netlink.Rule {
 		rule := netlink.NewRule()
-		rule.Family, rule.Priority, rule.Table, rule.Protocol = family, priority, table, unix.RTPROT_KERNEL
+		rule.Family = family
+		rule.Priority = priority
+		rule.Table = table
+		rule.Protocol = unix.RTPROT_KERNEL
 		rule.Mark, rule.Mask = netstate.ReplyMark|mark, new(netstate.ReplyMark|mask)
 		return *rule
 	}

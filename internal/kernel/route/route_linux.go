@@ -121,7 +121,8 @@ func (r *Resolver) Gateways(ctx context.Context) (all []netip.Addr, defaults []R
 			if !ok {
 				continue
 			}
-			if found[addr.Unmap()] = true; route.Dst != nil && slices.Max(route.Dst.Mask) != 0 {
+			found[addr.Unmap()] = true
+			if route.Dst != nil && slices.Max(route.Dst.Mask) != 0 {
 				continue
 			}
 			// The interface may have been deleted since the dump.

@@ -200,7 +200,9 @@ func (r *Record) SetLinks(names []string) error {
 func (r *Record) SetInterface(index int, name string, secondary ...string) error {
 	return r.Update(func(file *File) bool {
 		changed := file.Interface != name || file.Index != index || !slices.Equal(file.Secondary, secondary)
-		file.Interface, file.Index, file.Secondary = name, index, secondary
+		file.Interface = name
+		file.Index = index
+		file.Secondary = secondary
 		return changed
 	})
 }

@@ -386,7 +386,8 @@ func TestAllAdvertisementsOfRouterHaveFlag(t *testing.T) {
 		b.Hold(vip6.Next()) // Keeps the socket open.
 		b.Drop(vip6)
 		err := b.PointTo(vip6, peer)
-		if frames = append(frames, port.take()...); err != nil || len(frames) != 4 {
+		frames = append(frames, port.take()...)
+		if err != nil || len(frames) != 4 {
 			t.Fatalf("sent %d frames, want 4: %v", len(frames), err)
 		}
 		for _, frame := range frames {

@@ -74,11 +74,13 @@ func TestProbeFindsOnlyLiveHosts(t *testing.T) {
 		eventually(t, "the active director to answer", func() bool { return d.probe(vip).Answered(vip, holder) })
 		// An active director finds other active directors, but not itself.
 		d.SetActive([]netip.Addr{vip})
-		if found = d.probe(vip, node); !found.Answered(vip, holder) || len(found.Answers[vip]) != 1 {
+		found = d.probe(vip, node)
+		if !found.Answered(vip, holder) || len(found.Answers[vip]) != 1 {
 			t.Errorf("found %v, want the other active director", found.Answers)
 		}
 		second.SetActive(nil)
-		if found = d.probe(vip, node); len(found.Answers[vip]) != 0 || !found.Answered(node, holder) {
+		found = d.probe(vip, node)
+		if len(found.Answers[vip]) != 0 || !found.Answered(node, holder) {
 			t.Errorf("found %v, want a reply for the node address and none for the VIP", found.Answers)
 		}
 		if mac, _ := second.neighborEntry(vip); !mac.IsZero() {
@@ -87,7 +89,8 @@ func TestProbeFindsOnlyLiveHosts(t *testing.T) {
 
 		// Simulate a failed node.
 		must(t, second.nl.LinkSetDown(second.host.link))
-		if found = d.probe(vip, node); len(found.Answers) != 0 {
+		found = d.probe(vip, node)
+		if len(found.Answers) != 0 {
 			t.Errorf("found %v on a failed node", found.Answers)
 		}
 		// A probe on a link that is down must fail, with or without SetLink.

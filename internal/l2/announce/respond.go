@@ -43,7 +43,9 @@ func (t *vipTable) onARP(p ethernet.ARP, mac ethernet.MAC) reaction {
 	}
 	var out reaction
 	if t.holds(p.SenderIP) {
-		out.claimed, out.claimant, out.kind = p.SenderIP, p.SenderMAC, arpKind(p)
+		out.claimed = p.SenderIP
+		out.claimant = p.SenderMAC
+		out.kind = arpKind(p)
 	}
 	// A gratuitous request is an announcement and needs no reply.
 	isRequest := p.Op == ethernet.ARPRequest && p.SenderIP != p.TargetIP && t.holds(p.TargetIP)
@@ -52,7 +54,8 @@ func (t *vipTable) onARP(p ethernet.ARP, mac ethernet.MAC) reaction {
 		return out
 	}
 	if !p.SenderIP.IsUnspecified() {
-		out.requester, out.requesterMAC = requester{vip: p.TargetIP, addr: p.SenderIP}, p.SenderMAC
+		out.requester = requester{vip: p.TargetIP, addr: p.SenderIP}
+		out.requesterMAC = p.SenderMAC
 	}
 	if t.announces(p.TargetIP) {
 		out.replyFor = p.TargetIP
@@ -103,7 +106,9 @@ func (t *vipTable) onAdvertisement(p ethernet.NDP, sender ethernet.MAC) reaction
 func (t *vipTable) onSolicitation(p ethernet.NDP, sender, mac ethernet.MAC) reaction {
 	var out reaction
 	if t.holds(p.From) {
-		out.claimed, out.claimant, out.kind = p.From, sender, Source
+		out.claimed = p.From
+		out.claimant = sender
+		out.kind = Source
 	}
 	toUs := p.Destination == mac || p.Destination == ethernet.GroupMAC(ethernet.SolicitedNode(p.Target))
 	if !t.holds(p.Target) || !toUs {

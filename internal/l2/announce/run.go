@@ -64,7 +64,8 @@ func (a *Announcer) setRunning(running bool) {
 
 // setUrgent holds or releases Config.Urgent. The caller holds mu.
 func (a *Announcer) setUrgent(urgent bool) {
-	switch urgent = urgent && a.running && a.link.ready(); {
+	urgent = urgent && a.running && a.link.ready()
+	switch {
 	case urgent && a.release == nil:
 		a.release = a.cfg.Urgent.Hold()
 	case !urgent && a.release != nil:

@@ -81,7 +81,8 @@ func (p *Prober) MonitorLiveness(ctx context.Context) {
 		now := p.clock()
 		late := now-due > maxStall
 		due = now
-		if current = p.refreshSession(current); current == nil {
+		current = p.refreshSession(current)
+		if current == nil {
 			p.liveness.reset()
 			continue
 		}
@@ -130,7 +131,9 @@ func (t *livenessTable) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, h := range t.hosts {
-		h.mac, h.unanswered, h.dead = ethernet.MAC{}, 0, false
+		h.mac = ethernet.MAC{}
+		h.unanswered = 0
+		h.dead = false
 	}
 }
 
@@ -138,7 +141,9 @@ func (t *livenessTable) recordReply(target netip.Addr, sender ethernet.MAC) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if h := t.hosts[target]; h != nil {
-		h.mac, h.unanswered, h.dead = sender, 0, false
+		h.mac = sender
+		h.unanswered = 0
+		h.dead = false
 	}
 }
 

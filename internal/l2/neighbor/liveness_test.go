@@ -69,7 +69,8 @@ func TestLivenessDetectsFailureAndRecovery(t *testing.T) {
 		missed := time.Duration(0)
 		for alive := true; alive; alive, _ = b.Present(target) {
 			after(50 * time.Millisecond)
-			if missed += 50 * time.Millisecond; missed > 5*time.Second {
+			missed += 50 * time.Millisecond
+			if missed > 5*time.Second {
 				t.Fatal("the failure was not detected")
 			}
 		}

@@ -69,13 +69,19 @@ func (s segment) marshal() []byte {
 	}
 	if s.to.Addr().Is6() {
 		header := make([]byte, ipv6Len)
-		header[0], header[5], header[6], header[7] = 0x60, byte(len(tcp)), unix.IPPROTO_TCP, hops
+		header[0] = 0x60
+		header[5] = byte(len(tcp))
+		header[6] = unix.IPPROTO_TCP
+		header[7] = hops
 		copy(header[8:], from)
 		copy(header[24:], to)
 		return slices.Concat(ethernet.AppendHeader(nil, s.toMAC, s.fromMAC, unix.ETH_P_IPV6), header, tcp)
 	}
 	header := make([]byte, ipv4Len)
-	header[0], header[3], header[8], header[9] = 0x45, byte(ipv4Len+len(tcp)), hops, unix.IPPROTO_TCP
+	header[0] = 0x45
+	header[3] = byte(ipv4Len + len(tcp))
+	header[8] = hops
+	header[9] = unix.IPPROTO_TCP
 	header[6] = 0x40 // Don't Fragment
 	copy(header[12:], from)
 	copy(header[16:], to)

@@ -60,13 +60,15 @@ func TestClassifyResponse(t *testing.T) {
 
 func TestDroppedRequiresAllAttemptsSent(t *testing.T) {
 	r := runWithOneSYN(false)
-	if r.markDropped(); r.results[0].State != Unknown {
+	r.markDropped()
+	if r.results[0].State != Unknown {
 		t.Errorf("after one of %d attempts the state is %s, want Unknown", maxAttempts, r.results[0].State)
 	}
 	for seq := range uint32(maxAttempts) {
 		r.sent[seq] = attempt{result: 0}
 	}
-	if r.markDropped(); r.results[0].State != Dropped {
+	r.markDropped()
+	if r.results[0].State != Dropped {
 		t.Errorf("after all attempts the state is %q, want Dropped", r.results[0].State)
 	}
 }

@@ -59,7 +59,8 @@ func receive(ctx context.Context, port *packetsocket.Port, deadline time.Time, h
 	defer context.AfterFunc(ctx, func() { _ = port.SetDeadline(time.Unix(1, 0)) })()
 	for expired := false; !expired && !done(); {
 		err := port.Wait()
-		if expired = errors.Is(err, os.ErrDeadlineExceeded); err != nil && !expired {
+		expired = errors.Is(err, os.ErrDeadlineExceeded)
+		if err != nil && !expired {
 			return err
 		}
 		if err := ethernet.Drain(port, handle); err != nil {
@@ -72,11 +73,17 @@ func receive(ctx context.Context, port *packetsocket.Port, deadline time.Time, h
 // filterFor passes incoming packets of one family that are TCP from or to one of the ports, or ICMP
 // destination unreachable. It keeps a busy node's traffic from filling the socket.
 func filterFor(ipv6 bool, ports []uint16) []bpf.Instruction {
-	etherType, protocolAt, icmp, unreachable := uint32(unix.ETH_P_IP), uint32(ethernetLen+9), uint32(unix.IPPROTO_ICMP), uint32(3)
+	etherType := uint32(unix.ETH_P_IP)
+	protocolAt := uint32(ethernetLen + 9)
+	icmp := uint32(unix.IPPROTO_ICMP)
+	unreachable := uint32(3)
 	// X is the length of the IP header.
 	headerLen := bpf.Instruction(bpf.LoadMemShift{Off: ethernetLen})
 	if ipv6 {
-		etherType, protocolAt, icmp, unreachable = unix.ETH_P_IPV6, ethernetLen+6, unix.IPPROTO_ICMPV6, 1
+		etherType = unix.ETH_P_IPV6
+		protocolAt = ethernetLen + 6
+		icmp = unix.IPPROTO_ICMPV6
+		unreachable = 1
 		headerLen = bpf.LoadConstant{Dst: bpf.RegX, Val: ipv6Len}
 	}
 	pass, stop := bpf.RetConstant{Val: snapLen}, bpf.RetConstant{Val: 0}

@@ -145,7 +145,8 @@ func TestHandler(t *testing.T) {
 	} {
 		request, response := httptest.NewRequest(tc.method, tc.url, nil), httptest.NewRecorder()
 		request.RemoteAddr = tc.from
-		if handler.ServeHTTP(response, request); response.Code != tc.want {
+		handler.ServeHTTP(response, request)
+		if response.Code != tc.want {
 			t.Errorf("%s %s from %s = %d, want %d", tc.method, tc.url, tc.from, response.Code, tc.want)
 		}
 	}

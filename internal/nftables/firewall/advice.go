@@ -28,9 +28,13 @@ func (c Chain) Command(p Packet) string {
 	if p.Reply {
 		return c.replyCommand(p)
 	}
-	ip, iptables, family := "ip", "iptables", "ipv4"
+	ip := "ip"
+	iptables := "iptables"
+	family := "ipv4"
 	if p.VIP.Is6() {
-		ip, iptables, family = "ip6", "ip6tables", "ipv6"
+		ip = "ip6"
+		iptables = "ip6tables"
+		family = "ipv6"
 	}
 	switch {
 	case c.Manager == "ufw":

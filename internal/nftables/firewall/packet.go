@@ -69,7 +69,9 @@ func (p Packet) payload(base expr.PayloadBase, offset, length uint32) []byte {
 	source, protocol := field{expr.PayloadBaseNetworkHeader, 12, nil}, uint32(9)
 	dest := field{expr.PayloadBaseNetworkHeader, 16, p.VIP.AsSlice()}
 	if p.VIP.Is6() {
-		source.offset, dest.offset, protocol = 8, 24, 6
+		source.offset = 8
+		dest.offset = 24
+		protocol = 6
 	}
 	if p.Source.IsValid() {
 		source.value = p.Source.AsSlice()

@@ -90,7 +90,9 @@ func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 	written := map[string]bool{}
 	remove, add := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
 	for service, next := range after {
-		f, name, element := nft.FamilyOf(service.VIP), setFor(restrictedSet, service), elementOf(service)
+		f := nft.FamilyOf(service.VIP)
+		name := setFor(restrictedSet, service)
+		element := elementOf(service)
 		if r[service].chain != "" {
 			remove[name] = append(remove[name], element)
 		}

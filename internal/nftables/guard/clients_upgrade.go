@@ -51,7 +51,8 @@ func parseRefused(element nftables.SetElement) (netstate.GuardKey, bool) {
 	}
 	service := size + portAndProtocol
 	k, ok := parseElement(element.Key[:service])
-	first, last := nft.ParseAddress(element.Key[service:]), nft.ParseAddress(element.KeyEnd[service:])
+	first := nft.ParseAddress(element.Key[service:])
+	last := nft.ParseAddress(element.KeyEnd[service:])
 	k.Refused = netstate.NewClientRange(first, last)
 	return k, ok
 }

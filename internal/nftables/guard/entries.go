@@ -247,13 +247,17 @@ func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]net
 // entryOf returns the entry that an element represents, if any.
 func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKey, bool) {
 	k, ok := parsePorts(e)
-	k.Masqueraded, k.Remote = strings.Contains(s.Name, "masqueraded"), strings.Contains(s.Name, "remote")
+	k.Masqueraded = strings.Contains(s.Name, "masqueraded")
+	k.Remote = strings.Contains(s.Name, "remote")
 	k.Stateful = strings.Contains(s.Name, "stateful")
-	k.Proxied, k.Internal = strings.Contains(s.Name, "proxied"), strings.Contains(s.Name, "internal")
-	if k.For = parseExtraPort(e.Comment); k.IsExtraPort() && !s.IsMap {
+	k.Proxied = strings.Contains(s.Name, "proxied")
+	k.Internal = strings.Contains(s.Name, "internal")
+	k.For = parseExtraPort(e.Comment)
+	if k.IsExtraPort() && !s.IsMap {
 		return k, false // The element in the mark map represents both.
 	}
-	if k.Marked = s.IsMap; ok && k.Marked && len(e.Val) == 4 {
+	k.Marked = s.IsMap
+	if ok && k.Marked && len(e.Val) == 4 {
 		g.Marks.Learn(k, binaryutil.NativeEndian.Uint32(e.Val))
 	}
 	return k, ok

@@ -15,7 +15,8 @@ const UnscheduledMark = nft.MarkPrefix + 1
 // addDirectors adds the set of the other directors. If directors is nil, its elements are kept.
 func addDirectors(t *nft.Table, directors *[]net.HardwareAddr) {
 	senders := nft.Set{Set: &nftables.Set{Table: inetTable(), Name: "directors", KeyType: nftables.TypeEtherAddr}}
-	if senders.Exclusive = directors != nil; senders.Exclusive {
+	senders.Exclusive = directors != nil
+	if senders.Exclusive {
 		for _, mac := range *directors {
 			senders.Elements = append(senders.Elements, nftables.SetElement{Key: mac})
 		}

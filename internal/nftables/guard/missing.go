@@ -28,7 +28,8 @@ const (
 // addMissingServiceDrop adds the chains that drop packets for missing services. Without socket
 // lookups, these cannot be distinguished from packets for this node, so nothing is dropped.
 func addMissingServiceDrop(t *nft.Table, s Settings) {
-	waits, drops := waitingChain.In(inetTable()), missingChain.In(inetTable(), acceptOwnReplies(s)...)
+	waits := waitingChain.In(inetTable())
+	drops := missingChain.In(inetTable(), acceptOwnReplies(s)...)
 	for _, f := range nft.Families {
 		drops.Add(f.Rule("not for a service", nft.Not(isService(f)), nft.Accept()))
 	}
@@ -66,6 +67,9 @@ func addMissingServiceDrop(t *nft.Table, s Settings) {
 // connectionSet returns a set of connections that rules fill.
 func connectionSet(f nft.Family, name string) *nftables.Set {
 	s := f.NewSet(inetTable(), name, nftables.MustConcatSetType(f.AddressType, nftables.TypeInetService, f.AddressType, nftables.TypeInetService))
-	s.Dynamic, s.HasTimeout, s.Timeout, s.Size = true, true, unknownTimeout, maxUnknown
+	s.Dynamic = true
+	s.HasTimeout = true
+	s.Timeout = unknownTimeout
+	s.Size = maxUnknown
 	return s
 }

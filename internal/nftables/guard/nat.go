@@ -85,7 +85,8 @@ func untrackReplies(f nft.Family) nft.Rule {
 // forwardedChain returns the chain for the packets that IPVS forwards for external clients.
 func forwardedChain(s Settings) nft.Chain {
 	chain := translatedChain.In(inetTable())
-	if chain.KeepRules = s.NAT == nil; chain.KeepRules {
+	chain.KeepRules = s.NAT == nil
+	if chain.KeepRules {
 		return chain
 	}
 	for _, f := range nft.Families {
@@ -139,7 +140,8 @@ func addMasquerading(t *nft.Table) {
 // Without a relay target the packet is routed, because it may not belong to a VIP at all.
 func replyRelay(f nft.Family, s Settings) nft.Chain {
 	chain := replyRelayChain.In(familyTable(f))
-	if chain.KeepRules = s.NAT == nil || s.Relay == nil; chain.KeepRules || s.Relay.Index == 0 || s.Missing.HasAny(dupModule(f)) {
+	chain.KeepRules = s.NAT == nil || s.Relay == nil
+	if chain.KeepRules || s.Relay.Index == 0 || s.Missing.HasAny(dupModule(f)) {
 		return chain
 	}
 	// A pool with gateways has one group, so they all have the same target.

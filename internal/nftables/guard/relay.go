@@ -110,7 +110,8 @@ func dupModule(f nft.Family) nft.Module {
 func (r Relay) Blocked(missing nft.Modules) nft.Module {
 	var blocked nft.Module
 	for vip := range r.To {
-		if blocked = dupModule(nft.FamilyOf(vip)); missing.HasAny(nft.ModuleNFTables) {
+		blocked = dupModule(nft.FamilyOf(vip))
+		if missing.HasAny(nft.ModuleNFTables) {
 			return nft.ModuleNFTables
 		}
 		if !missing.HasAny(blocked) {

@@ -36,7 +36,10 @@ func (s set) in(table *nftables.Table, f nft.Family) *nftables.Set {
 		key = key[:2]
 	}
 	created := f.NewSet(table, s.name, nftables.MustConcatSetType(key...))
-	created.Dynamic, created.HasTimeout, created.Timeout, created.Size = true, true, s.timeout, maxElements
+	created.Dynamic = true
+	created.HasTimeout = true
+	created.Timeout = s.timeout
+	created.Size = maxElements
 	return created
 }
 

@@ -168,8 +168,10 @@ func parseCounterKey(f nft.Family, data []byte) (key netstate.DestinationKey, ok
 	if len(data) != 2*n+12 {
 		return key, false
 	}
-	key.Service.Key.Addr, key.Service.Protocol = nft.ParseAddress(data[:n]), netstate.Protocol(data[n])
+	key.Service.Key.Addr = nft.ParseAddress(data[:n])
+	key.Service.Protocol = netstate.Protocol(data[n])
 	key.Service.Port = binary.BigEndian.Uint16(data[n+4:])
-	key.Addr, key.Port = nft.ParseAddress(data[n+8:2*n+8]), binary.BigEndian.Uint16(data[2*n+8:])
+	key.Addr = nft.ParseAddress(data[n+8 : 2*n+8])
+	key.Port = binary.BigEndian.Uint16(data[2*n+8:])
 	return key, true
 }

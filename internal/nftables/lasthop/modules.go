@@ -37,7 +37,8 @@ func (h *LastHop) supported(ctx context.Context, want netstate.LastHop) (netstat
 		if h.missing.HasAny(nft.ModuleHash) {
 			backends.Persistence = 0
 		} else if backends.Persistence == 0 {
-			backends.Persistence, backends.PersistencePrefix = time.Second, uint8(service.Key.Addr.BitLen())
+			backends.Persistence = time.Second
+			backends.PersistencePrefix = uint8(service.Key.Addr.BitLen())
 		}
 		want.Services[service] = backends
 	}

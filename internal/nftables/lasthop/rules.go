@@ -147,7 +147,8 @@ func replyMarking(links []string) (t nft.Table) {
 			nft.IIFName.Is(links[index]), connectionReturnsOn(0), setConnectionMark(index)))
 		replies.Add(nft.NewRule("leaves on "+links[index], nft.IsReply(), connectionReturnsOn(index), setPacketMark(index)))
 	}
-	if t.Chains = []nft.Chain{replies}; len(links) > 1 {
+	t.Chains = []nft.Chain{replies}
+	if len(links) > 1 {
 		t.Chains = append(t.Chains, requests)
 	}
 	return t

@@ -74,7 +74,8 @@ func sharesOf(pods []netstate.Backend) (shares []uint64, sum uint64) {
 	low, high := divisor*fractions, weights*fractions
 	for low < high {
 		middle := (low + high) / 2
-		if divide(middle); sum <= maxSlots {
+		divide(middle)
+		if sum <= maxSlots {
 			high = middle
 		} else {
 			low = middle + 1

@@ -93,7 +93,8 @@ func (r TunnelRules) describe() nft.Table {
 	t := nft.NewTable(tunnelTable())
 	t.Sets = []nft.Set{nft.InterfaceSet(tunnelTable(), exclusiveSet, r.Exclusive...)}
 	t.Obsolete = []*nftables.Set{{Table: tunnelTable(), Name: "exclusive"}}
-	outer, inner := tunnelOuter.In(tunnelTable(), r.senderRules()...), tunnelInner.In(tunnelTable())
+	outer := tunnelOuter.In(tunnelTable(), r.senderRules()...)
+	inner := tunnelInner.In(tunnelTable())
 	for _, f := range nft.Families {
 		directors := addressSet(f, "directors", r.Directors)
 		directors.Exclusive = len(r.Directors) > 0

@@ -157,7 +157,8 @@ func (a *Admitter) checkAddresses(vs *parsed.VirtualServer) *Denial {
 				"DirectorPool %q does not allow %s in namespace %s; use an allowed address, or add this one to the pool's spec.allow",
 				a.in.Pool.Name, addr, vs.Name.Namespace)
 		}
-		if denial = cmp.Or(denial, a.checkReserved(addr)); denial != nil {
+		denial = cmp.Or(denial, a.checkReserved(addr))
+		if denial != nil {
 			return denial
 		}
 	}

@@ -146,7 +146,8 @@ func (rs Ranges) Contains(addr netip.Addr) bool {
 func (rs Ranges) Outside(vip netip.Addr) Ranges {
 	next, last := netip.IPv4Unspecified(), netip.AddrFrom4([4]byte{0xff, 0xff, 0xff, 0xff})
 	if vip.Is6() {
-		next, last = netip.IPv6Unspecified(), netip.AddrFrom16([16]byte(slices.Repeat([]byte{0xff}, 16)))
+		next = netip.IPv6Unspecified()
+		last = netip.AddrFrom16([16]byte(slices.Repeat([]byte{0xff}, 16)))
 	}
 	var outside Ranges
 	for _, r := range slices.SortedFunc(slices.Values(rs), func(a, b Range) int { return a.first.Compare(b.first) }) {
@@ -156,7 +157,8 @@ func (rs Ranges) Outside(vip netip.Addr) Ranges {
 		if next.Less(r.first) {
 			outside = append(outside, Range{first: next, last: r.first.Prev()})
 		}
-		if next = r.last.Next(); !next.IsValid() {
+		next = r.last.Next()
+		if !next.IsValid() {
 			return outside
 		}
 	}

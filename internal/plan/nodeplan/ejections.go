@@ -26,7 +26,8 @@ func (p *Plan) addEjectable(s *Service) []netstate.DestinationKey {
 	servers := s.ejectable()
 	keys := make([]netstate.DestinationKey, len(servers))
 	for i, server := range servers {
-		keys[i], p.Ejectable[server.Path.To] = server.Key, append(p.Ejectable[server.Path.To], servers)
+		keys[i] = server.Key
+		p.Ejectable[server.Path.To] = append(p.Ejectable[server.Path.To], servers)
 	}
 	return s.Ejected.Limit(keys)
 }

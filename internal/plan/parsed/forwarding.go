@@ -10,7 +10,9 @@ import (
 
 func readForwarding(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	hosts, ok := forwarding.ForHosts(spec.ForwardingMethod)
-	vs.Method, vs.HostMethod, vs.ProxiesInternal = spec.ForwardingMethod, hosts, spec.InternalClients == v1alpha1.InternalClientsClusterProxy
+	vs.Method = spec.ForwardingMethod
+	vs.HostMethod = hosts
+	vs.ProxiesInternal = spec.InternalClients == v1alpha1.InternalClientsClusterProxy
 	if hosts == forwarding.NAT && spec.NAT != nil && spec.NAT.ClientAddress == v1alpha1.ClientAddressMasqueraded {
 		vs.HostMethod = forwarding.MasqueradedNAT
 	}

@@ -37,7 +37,8 @@ func parseDrained(text string) DrainedServers {
 		}
 		addr, err := netip.ParseAddr(part)
 		if err != nil || addr.Zone() != "" {
-			if invalid++; invalid == 1 {
+			invalid++
+			if invalid == 1 {
 				drained.Note = fmt.Sprintf("annotation %s contains %.40q, which is not an IP address", v1alpha1.AnnotationDrainedServers, part)
 			}
 			continue

@@ -25,13 +25,15 @@ func (g *Gate) Hold() (release func()) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.holders++; g.holders == 1 {
+	g.holders++
+	if g.holders == 1 {
 		g.opened = make(chan struct{})
 	}
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if g.holders--; g.holders == 0 {
+		g.holders--
+		if g.holders == 0 {
 			close(g.opened)
 		}
 	}

@@ -14,7 +14,8 @@ func TestSleepersShareTheirTicks(t *testing.T) {
 		time.Sleep(170 * time.Millisecond)
 		for _, interval := range []time.Duration{50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond} {
 			go func() {
-				if Sleep(t.Context(), interval); time.Since(start) != 200*time.Millisecond {
+				Sleep(t.Context(), interval)
+				if time.Since(start) != 200*time.Millisecond {
 					t.Errorf("the interval %s ended after %s, want 200ms", interval, time.Since(start))
 				}
 			}()
@@ -43,7 +44,8 @@ func TestGateWaitsForAllHoldersButNotForever(t *testing.T) {
 				time.AfterFunc(hold, gate.Hold())
 			}
 			start := time.Now()
-			if gate.Wait(t.Context()); time.Since(start) != tc.want {
+			gate.Wait(t.Context())
+			if time.Since(start) != tc.want {
 				t.Errorf("with holds of %v, Wait took %s, want %s", tc.holds, time.Since(start), tc.want)
 			}
 		})

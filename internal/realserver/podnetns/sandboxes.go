@@ -124,7 +124,9 @@ func (c *Client) addDetails(ctx context.Context, s *Sandbox, deadline time.Time)
 		c.cache[s.ID] = d
 		c.mu.Unlock()
 	}
-	s.HostNetwork, s.OwnStack, s.NetNS = d.hostNetwork, d.ownStack, d.netns
+	s.HostNetwork = d.hostNetwork
+	s.OwnStack = d.ownStack
+	s.NetNS = d.netns
 	s.Addresses, s.Err = slices.Clone(d.addresses), d.err
 	return nil
 }

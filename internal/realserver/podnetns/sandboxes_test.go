@@ -211,7 +211,8 @@ func TestHangingSandboxIsRetriedWithBackoff(t *testing.T) {
 	// The other sandbox may need several attempts on a busy host.
 	var got []podnetns.Sandbox
 	for {
-		if got = list(t, c, selectAll); got[1].Err == nil {
+		got = list(t, c, selectAll)
+		if got[1].Err == nil {
 			break
 		}
 	}

@@ -88,7 +88,8 @@ const maxConcurrent = 8
 
 // New returns an Agent, which does nothing until Run is called.
 func New(opts Options) *Agent {
-	opts.Interval, opts.Poll = cmp.Or(opts.Interval, DefaultInterval), cmp.Or(opts.Poll, DefaultPoll)
+	opts.Interval = cmp.Or(opts.Interval, DefaultInterval)
+	opts.Poll = cmp.Or(opts.Poll, DefaultPoll)
 	return &Agent{
 		opts: opts, wake: wakeup.NewSignal(), slots: make(chan struct{}, maxConcurrent),
 		workers: map[string]*worker{}, missingSince: map[string]time.Time{},
@@ -177,7 +178,9 @@ func (a *Agent) report(pod podstate.Pod) podstate.Report {
 		r.Sandbox = s.ID
 		r.Problem = "the container runtime and the pod's spec disagree about hostNetwork"
 	case s.OwnStack:
-		r.Sandbox, r.PodAddresses, r.OwnStack = s.ID, s.Addresses, true
+		r.Sandbox = s.ID
+		r.PodAddresses = s.Addresses
+		r.OwnStack = true
 		r.Problem = "the container runtime gives the pod its own network stack, which cannot get a VIP"
 	default:
 		r.Sandbox, r.PodAddresses = s.ID, s.Addresses

@@ -117,7 +117,9 @@ func fillFromPrevious(previous map[string]podnetns.Sandbox, sandboxes []podnetns
 	for i, s := range sandboxes {
 		was, found := previous[s.PodUID]
 		if found && was.ID == s.ID && hasDetails(was) && !hasDetails(s) {
-			sandboxes[i].HostNetwork, sandboxes[i].OwnStack, sandboxes[i].NetNS = was.HostNetwork, was.OwnStack, was.NetNS
+			sandboxes[i].HostNetwork = was.HostNetwork
+			sandboxes[i].OwnStack = was.OwnStack
+			sandboxes[i].NetNS = was.NetNS
 			sandboxes[i].Addresses, sandboxes[i].Err = was.Addresses, nil
 		}
 	}
@@ -208,8 +210,13 @@ func (a *Agent) startWorkers(ctx context.Context, sandboxes []podnetns.Sandbox, 
 
 func (a *Agent) start(ctx context.Context, key string, w *worker, vips []podstate.VIP) {
 	w.stateDir = a.stateDir(key)
-	w.open, w.slots, w.interval, w.changed = a.opts.OpenHost, a.slots, a.opts.Interval, a.opts.Changed
-	w.wake, w.done, w.vips.lingering = wakeup.NewSignal(), make(chan struct{}), map[netip.Addr]time.Time{}
+	w.open = a.opts.OpenHost
+	w.slots = a.slots
+	w.interval = a.opts.Interval
+	w.changed = a.opts.Changed
+	w.wake = wakeup.NewSignal()
+	w.done = make(chan struct{})
+	w.vips.lingering = map[netip.Addr]time.Time{}
 	w.setDesired(vips)
 	a.workers[key] = w
 	ctx, w.cancel = context.WithCancel(ctx)

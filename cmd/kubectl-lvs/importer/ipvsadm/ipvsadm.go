@@ -127,7 +127,8 @@ func (r *reader) parse(at source.Pos, words []string) (rule, error) {
 			return nil, fmt.Errorf("%.40q is not an option of a saved rule", words[0])
 		}
 		o, value := options[i], ""
-		if words = words[1:]; o.hasValue && len(words) > 0 && words[0][0] != '-' {
+		words = words[1:]
+		if o.hasValue && len(words) > 0 && words[0][0] != '-' {
 			value, words = words[0], words[1:]
 		}
 		switch _, repeated := parsed[o.name]; {

@@ -36,7 +36,8 @@ func readBody(n *node) *v1alpha1.HTTPBody {
 
 func readExpression(n *node) (expression string) {
 	for _, child := range n.settings("regex") {
-		if expression = unquote(child); expression == "" {
+		expression = unquote(child)
+		if expression == "" {
 			child.errorf("keepalived ignores this regex: it must be one word, or one quoted string")
 		}
 	}

@@ -27,9 +27,12 @@ var defaultCheckOptions = checkOptions{interval: time.Minute, timeout: 5 * time.
 
 // with returns the options that apply inside a block.
 func (o checkOptions) with(n *node) checkOptions {
-	o.interval, o.timeout = n.duration("delay_loop", o.interval, time.Microsecond), n.duration("connect_timeout", o.timeout, time.Microsecond)
+	o.interval = n.duration("delay_loop", o.interval, time.Microsecond)
+	o.timeout = n.duration("connect_timeout", o.timeout, time.Microsecond)
 	o.retryInterval = n.duration("delay_before_retry", o.retryInterval, 0)
-	o.host, o.address, o.port = n.text("virtualhost", o.host), n.text("connect_ip", o.address), n.integer("connect_port", o.port, 1, math.MaxUint16)
+	o.host = n.text("virtualhost", o.host)
+	o.address = n.text("connect_ip", o.address)
+	o.port = n.integer("connect_port", o.port, 1, math.MaxUint16)
 	minRetries := 0.0
 	if n.keyword.opens&(virtualServer|realServer) != 0 {
 		minRetries = 1
@@ -144,7 +147,8 @@ func readHTTP(n *node, o checkOptions) (checks []model.Check) {
 	}
 	for _, page := range urls {
 		c := o.check(page, v1alpha1.HealthCheckHTTP)
-		c.TLS, c.HTTP = tls, &v1alpha1.HTTPCheck{Path: page.text("path", ""), Host: page.text("virtualhost", o.host), Body: readBody(page)}
+		c.TLS = tls
+		c.HTTP = &v1alpha1.HTTPCheck{Path: page.text("path", ""), Host: page.text("virtualhost", o.host), Body: readBody(page)}
 		if c.HTTP.Path == "" {
 			page.skipf("it has no path, so keepalived ignores it too")
 			continue

@@ -23,7 +23,8 @@ func frontends(n *node, groups map[string]*node) (found []model.Frontend) {
 		}
 		group.read = true
 		for _, entry := range group.entries {
-			if found = append(found, groupEntry(entry)...); len(found) > model.MaxServices {
+			found = append(found, groupEntry(entry)...)
+			if len(found) > model.MaxServices {
 				break // Config.Add refuses this many.
 			}
 		}

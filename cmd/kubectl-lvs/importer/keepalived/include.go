@@ -51,7 +51,8 @@ func (p *preprocessor) include(at source.Pos, pattern string) error {
 
 // search expands a pattern as glob(3) does, relative to the including file.
 func (p *preprocessor) search(at source.Pos, pattern string) (names []string, err error) {
-	if p.searches++; p.searches > maxSearches || strings.Count(path.Dir(pattern), "*") > maxWildcards {
+	p.searches++
+	if p.searches > maxSearches || strings.Count(path.Dir(pattern), "*") > maxWildcards {
 		return nil, fmt.Errorf("the input exceeds the limit of %d patterns, or %d wildcards in directory names", maxSearches, maxWildcards)
 	}
 	if m := alternatives.FindStringSubmatch(pattern); m != nil {

@@ -42,7 +42,8 @@ func table(title, column string, entries []keyword) string {
 	text := fmt.Sprintf("\n### %s\n\n| keepalived.conf | Message | %s, or why there is no field |\n|---|---|---|\n", title, column)
 	var names []string
 	for i, k := range entries {
-		if names = append(names, strings.Fields(k.names)...); i+1 == len(entries) || entries[i+1].text != k.text || entries[i+1].severity != k.severity {
+		names = append(names, strings.Fields(k.names)...)
+		if i+1 == len(entries) || entries[i+1].text != k.text || entries[i+1].severity != k.severity {
 			text, names = text+fmt.Sprintf("| `%s` | %s | %s |\n", strings.Join(names, "`, `"), k.severity, k.text), nil
 		}
 	}

@@ -25,7 +25,8 @@ func stripComment(line string) string {
 		if line[i] == '"' {
 			quoted = !quoted
 		} else if line[i] == '\\' && i+1 < len(line) {
-			if i++; quoted || !startsComment(line[i]) {
+			i++
+			if quoted || !startsComment(line[i]) {
 				out.WriteByte('\\')
 			}
 		}
@@ -57,7 +58,9 @@ func split(at source.Pos, line string, report source.Report) (statements []state
 			report.Errorf(at, "a variable is undefined, or only known on the director; define it with $NAME=VALUE")
 		}
 		if !open {
-			statements, open, start = append(statements, statement{pos: at}), true, span[0]
+			statements = append(statements, statement{pos: at})
+			open = true
+			start = span[0]
 		}
 		last := &statements[len(statements)-1]
 		last.words, last.raw = append(last.words, strings.Trim(word, `"`)), line[start:span[1]]

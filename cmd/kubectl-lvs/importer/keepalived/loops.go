@@ -23,7 +23,10 @@ func (p *preprocessor) loop(at source.Pos, line string) error {
 	if m == nil {
 		return fmt.Errorf("%s: expected ~SEQ(NAME, START, STEP, END) or ~LST(NAME, VALUE...)", at)
 	}
-	kind, names, arguments, body := m[1], commaSeparated(strings.Trim(m[2], "{}")), m[3], m[4]
+	kind := m[1]
+	names := commaSeparated(strings.Trim(m[2], "{}"))
+	arguments := m[3]
+	body := m[4]
 	var rows []string
 	switch {
 	case kind != "LST":
@@ -72,7 +75,9 @@ func sequence(kind string, arguments []string) (values []string) {
 		}
 		numbers = append(numbers, n)
 	}
-	start, end, base := numbers[0], numbers[len(numbers)-1], 10
+	start := numbers[0]
+	end := numbers[len(numbers)-1]
+	base := 10
 	if len(numbers) == 1 {
 		start = direction(0, end)
 	}

@@ -18,7 +18,8 @@ type parser struct {
 func parse(statements []statement, report source.Report) (*node, error) {
 	depth := 0
 	for _, s := range statements {
-		if depth = max(0, depth+nesting[s.words[0]]); depth > maxDepth {
+		depth = max(0, depth+nesting[s.words[0]])
+		if depth > maxDepth {
 			return nil, fmt.Errorf("%s: blocks exceed the limit of %d levels", s.pos, maxDepth)
 		}
 	}
@@ -49,7 +50,8 @@ func (p *parser) acceptBrace() bool {
 func (p *parser) block(parent *node, in scope) *node {
 	for len(p.rest) > 0 {
 		n := p.next()
-		switch n.keyword = lookup(in, n.name); {
+		n.keyword = lookup(in, n.name)
+		switch {
 		case n.name == "}":
 			return n
 		case n.name == "{":
@@ -83,7 +85,8 @@ func (p *parser) body(n *node) {
 func (p *parser) list(parent *node) {
 	for depth := 1; len(p.rest) > 0; {
 		n := p.next()
-		if depth += nesting[n.name]; depth == 0 {
+		depth += nesting[n.name]
+		if depth == 0 {
 			return
 		}
 		if n.name == "virtual_server" || n.name == "vrrp_instance" {
@@ -100,7 +103,8 @@ func (p *parser) unknown(n, parent *node, in scope) {
 	message := fmt.Sprintf("keepalived does not know %.40q in %s, and ignores it", n.name, parent.name)
 	severity := source.Warning
 	if p.acceptBrace() {
-		if severity = source.Error; in != top {
+		severity = source.Error
+		if in != top {
 			message += fmt.Sprintf(`; its "}" then ends %s early`, parent.name)
 		}
 	}

@@ -88,7 +88,8 @@ func (p *preprocessor) line(at source.Pos, line string) error {
 		return p.loop(at, line)
 	}
 	if m := condition.FindStringSubmatch(line); m != nil {
-		if p.configIDs[m[2]] = true; (m[2] == p.configID) == (m[1] == "^") {
+		p.configIDs[m[2]] = true
+		if (m[2] == p.configID) == (m[1] == "^") {
 			return nil
 		}
 		return p.line(at, m[3])
@@ -105,7 +106,8 @@ func (p *preprocessor) line(at source.Pos, line string) error {
 		return p.include(at, m[1])
 	}
 	statements, err := split(at, line, p.Report)
-	if p.statements = append(p.statements, statements...); len(p.statements) > maxStatements {
+	p.statements = append(p.statements, statements...)
+	if len(p.statements) > maxStatements {
 		return fmt.Errorf("%s: the input exceeds the limit of %d statements", at, maxStatements)
 	}
 	return err
@@ -114,10 +116,12 @@ func (p *preprocessor) line(at source.Pos, line string) error {
 // define adds a line to the value of a variable.
 func (p *preprocessor) define(name, line string) {
 	line, continues := strings.CutSuffix(line, `\`)
-	if p.continued = ""; continues {
+	p.continued = ""
+	if continues {
 		p.continued = name
 	}
-	if line = strings.TrimSpace(line); line != "" || !continues {
+	line = strings.TrimSpace(line)
+	if line != "" || !continues {
 		p.variables[name] = append(p.variables[name], line)
 	}
 }
@@ -126,9 +130,13 @@ func (p *preprocessor) define(name, line string) {
 // value with several lines is replaced only at the end of a line.
 func (p *preprocessor) substitute(line string) []string {
 	for _, m := range reference.FindAllStringSubmatchIndex(line, -1) {
-		first, last, end := m[2], m[3], m[1]
+		first := m[2]
+		last := m[3]
+		end := m[1]
 		if first < 0 {
-			first, last, end = m[4], m[5], m[5]
+			first = m[4]
+			last = m[5]
+			end = m[5]
 		}
 		if value := p.variables[line[first:last]]; len(value) == 1 || len(value) > 1 && end == len(line) {
 			return append([]string{stripComment(line[:m[0]] + value[0] + line[end:])}, value[1:]...)
@@ -140,7 +148,8 @@ func (p *preprocessor) substitute(line string) []string {
 // expand processes generated lines.
 func (p *preprocessor) expand(at source.Pos, lines ...string) error {
 	for _, line := range lines {
-		if p.expanded += max(len(line), minExpansion); p.expanded > maxExpanded {
+		p.expanded += max(len(line), minExpansion)
+		if p.expanded > maxExpanded {
 			return fmt.Errorf("%s: variables and loops exceed the limit of %d MiB", at, maxExpanded>>20)
 		}
 		if err := p.line(at, line); err != nil {

@@ -35,7 +35,8 @@ func readVirtualServers(root *node, config *model.Config) error {
 
 func readVirtualServer(n *node, groups map[string]*node) (services []model.Service) {
 	s := model.Service{Pos: n.pos}
-	if readServers(n, &s); len(s.Servers) == 0 {
+	readServers(n, &s)
+	if len(s.Servers) == 0 {
 		n.skipf("it has no valid real_server, so keepalived ignores it too")
 		return nil
 	}
@@ -99,19 +100,22 @@ func readPersistence(n *node, s *model.Service) {
 			}
 		}
 	}
-	if s.Netmask = n.text("persistence_granularity", ""); s.Netmask != "" && s.Persistence == 0 {
+	s.Netmask = n.text("persistence_granularity", "")
+	if s.Netmask != "" && s.Persistence == 0 {
 		n.warnf("persistence_granularity makes keepalived enable persistence for %d s", defaultPersistence)
 		s.Persistence = defaultPersistence
 	}
 }
 
 func readQuorum(n *node, s *model.Service) {
-	s.Quorum, s.Hysteresis = n.integer("quorum", 1, 1, math.MaxInt32), n.integer("hysteresis", 0, 0, math.MaxInt32)
+	s.Quorum = n.integer("quorum", 1, 1, math.MaxInt32)
+	s.Hysteresis = n.integer("hysteresis", 0, 0, math.MaxInt32)
 	var total int64
 	for _, server := range s.Servers {
 		total += int64(server.Weight)
 	}
-	if total = max(total, 1); int64(s.Quorum) > total {
+	total = max(total, 1)
+	if int64(s.Quorum) > total {
 		n.warnf("keepalived lowers quorum %d to the total weight, %d", s.Quorum, total)
 		s.Quorum = int32(total)
 	}
@@ -132,14 +136,16 @@ func readServers(n *node, s *model.Service) {
 		switch child.name {
 		case "real_server":
 			if server := readServer(child, method); server != nil {
-				server.Weight, server.Quiesce = child.integer("weight", weight, 0, math.MaxInt32), child.boolean("inhibit_on_failure", quiesce)
+				server.Weight = child.integer("weight", weight, 0, math.MaxInt32)
+				server.Quiesce = child.boolean("inhibit_on_failure", quiesce)
 				server.Checks = readChecks(child, server.Addr, options)
 				s.Servers = append(s.Servers, *server)
 			}
 		case "sorry_server":
 			s.Sorry = readServer(child, method)
 		case "sorry_server_lvs_method":
-			if child.read = s.Sorry != nil; child.read {
+			child.read = s.Sorry != nil
+			if child.read {
 				s.Sorry.Method = readMethod(child, s.Sorry.Method)
 			}
 		default:
@@ -147,7 +153,8 @@ func readServers(n *node, s *model.Service) {
 		}
 	}
 	inherit := func(server *model.Server) {
-		if server.Method = cmp.Or(server.Method, method); server.Method == "" {
+		server.Method = cmp.Or(server.Method, method)
+		if server.Method == "" {
 			n.errorf(`without a valid lb_kind, keepalived uses NAT, and so does the output; add "lb_kind NAT", or "lb_kind DR" if the real servers have the VIP`)
 			server.Method = v1alpha1.ForwardingMethodNAT
 		}

@@ -28,7 +28,8 @@ func readRouters(root *node, services model.Config) (configs []*model.Config, er
 	routers, seen := [][]*node{nil}, map[string]int{}
 	for _, n := range root.all("vrrp_instance") {
 		i := seen[n.arg(0)]
-		if seen[n.arg(0)]++; i == maxHosts {
+		seen[n.arg(0)]++
+		if i == maxHosts {
 			return nil, fmt.Errorf("%s: the instance exceeds the limit of %d definitions", n.pos, maxHosts)
 		}
 		if i == len(routers) {
@@ -59,7 +60,9 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 	for i, n := range instances {
 		priority, preemption := readElection(n)
 		if i == 0 {
-			config.Priority, config.PriorityPos, pool.Election.Preemption = priority, n.pos, preemption
+			config.Priority = priority
+			config.PriorityPos = n.pos
+			pool.Election.Preemption = preemption
 		} else if priority != config.Priority || !reflect.DeepEqual(preemption, pool.Election.Preemption) {
 			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", n.arg(0), config.PriorityPos)
 		}
@@ -67,7 +70,8 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 		for _, child := range n.settings("lvs_sync_daemon_interface") {
 			readSyncInterface(child, &pool.ConnectionSync)
 		}
-		if config.Floating = append(config.Floating, readAddresses(n)...); len(config.Floating) > model.MaxServices {
+		config.Floating = append(config.Floating, readAddresses(n)...)
+		if len(config.Floating) > model.MaxServices {
 			return fmt.Errorf("%s: the input exceeds the limit of %d addresses", n.pos, model.MaxServices)
 		}
 	}
@@ -82,12 +86,14 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 
 func readElection(n *node) (priority int32, preemption v1alpha1.Preemption) {
 	master := n.text("state", "") == "MASTER"
-	if priority = defaultPriority; master {
+	priority = defaultPriority
+	if master {
 		priority = ownerPriority
 	}
 	priority = n.integer("priority", priority, 1, ownerPriority)
 	for _, child := range n.all("preempt", "nopreempt") {
-		if preemption.Policy = ""; child.name == "nopreempt" {
+		preemption.Policy = ""
+		if child.name == "nopreempt" {
 			preemption.Policy = v1alpha1.PreemptNever
 		}
 	}

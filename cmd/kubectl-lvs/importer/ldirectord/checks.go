@@ -25,18 +25,22 @@ func (s *section) checks(at source.Pos, f model.Frontend, request, receive strin
 		kind = "negotiate"
 	}
 	interval := model.Seconds(s.number("checkinterval", 10, 31))
-	connect, negotiate := s.number("checktimeout", 0, 31), s.number("negotiatetimeout", 0, 31)
+	connect := s.number("checktimeout", 0, 31)
+	negotiate := s.number("negotiatetimeout", 0, 31)
 	c := v1alpha1.HealthCheck{
 		Type: v1alpha1.HealthCheckTCP, Port: int32(s.number("checkport", 0, 16)), FailureThreshold: int32(s.number("failurecount", 1, 31)),
 		Interval: interval, RetryInterval: interval, Timeout: model.Seconds(cmp.Or(connect, negotiate, 5)),
 	}
 	if f.Protocol == v1alpha1.ProtocolUDP {
-		c.Type, c.UDP = v1alpha1.HealthCheckUDP, &v1alpha1.UDPCheck{Reply: v1alpha1.UDPReplyOptional}
+		c.Type = v1alpha1.HealthCheckUDP
+		c.UDP = &v1alpha1.UDPCheck{Reply: v1alpha1.UDPReplyOptional}
 	}
 	switch kind {
 	case "connect":
 	case "ping":
-		c.Type, c.UDP, c.FailureThreshold = v1alpha1.HealthCheckICMP, nil, max(c.FailureThreshold, int32(s.number("checkcount", 1, 31)))
+		c.Type = v1alpha1.HealthCheckICMP
+		c.UDP = nil
+		c.FailureThreshold = max(c.FailureThreshold, int32(s.number("checkcount", 1, 31)))
 	case "negotiate":
 		service := s.text("service", cmp.Or(servicesByPort[f.Port], "none"))
 		if service == "none" {
@@ -60,7 +64,9 @@ func (s *section) negotiate(c *v1alpha1.HealthCheck, service, request, receive s
 		if request == "" {
 			request, receive = s.text("request", ""), s.text("receive", "")
 		}
-		c.Type, c.UDP, c.HTTP = v1alpha1.HealthCheckHTTP, nil, &v1alpha1.HTTPCheck{
+		c.Type = v1alpha1.HealthCheckHTTP
+		c.UDP = nil
+		c.HTTP = &v1alpha1.HTTPCheck{
 			Path: "/" + strings.TrimPrefix(request, "/"), Host: s.text("virtualhost", ""),
 			Method: v1alpha1.HTTPMethod(s.text("httpmethod", "GET", "GET", "HEAD")),
 		}

@@ -65,7 +65,8 @@ func (s *section) service(f model.Frontend) model.Service {
 		s.Errorf(s.find("ops").pos, "ops is not imported: %s", model.NoOnePacket)
 	}
 	for _, d := range s.servers {
-		if d.read = true; len(service.Servers) > model.MaxServers {
+		d.read = true
+		if len(service.Servers) > model.MaxServers {
 			s.Errorf(d.pos, "real is not imported: a VirtualServer lists at most %d", model.MaxServers)
 			continue
 		}

@@ -33,18 +33,24 @@ var globalNames = strings.Fields("checktimeout negotiatetimeout checkinterval ch
 // global, unless the service's lines have lost theirs.
 func parse(file source.File, report source.Report) (services []*section, all []*directive) {
 	global := &section{Report: report, settings: map[string]*directive{}}
-	current, headerIndent, indented := global, 0, false
+	current := global
+	headerIndent := 0
+	indented := false
 	for at, line := range file.Lines() {
 		line, _, _ = strings.Cut(source.Plain(line), "#")
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
-		d, indent := parseDirective(at, line, report), len(line)-len(strings.TrimLeft(line, " \t"))
+		d := parseDirective(at, line, report)
+		indent := len(line) - len(strings.TrimLeft(line, " \t"))
 		all, indented = append(all, d), indented || indent > headerIndent
 		switch {
 		case d.name == "virtual" || d.name == "virtual6":
 			current = &section{Report: report, header: d, settings: map[string]*directive{}, global: global}
-			services, headerIndent, indented, d.read = append(services, current), indent, false, true
+			services = append(services, current)
+			headerIndent = indent
+			indented = false
+			d.read = true
 		case d.name == "real" || d.name == "real6":
 			current.servers = append(current.servers, d)
 		case indented && indent <= headerIndent && slices.Contains(globalNames, d.name):
@@ -62,7 +68,8 @@ func parseDirective(at source.Pos, line string, report source.Report) *directive
 	name, _, _ = strings.Cut(strings.ReplaceAll(name, "\t", " "), " ")
 	value, quoted := strings.CutPrefix(strings.TrimSpace(value), `"`)
 	if quoted {
-		if value, quoted = strings.CutSuffix(value, `"`); !quoted {
+		value, quoted = strings.CutSuffix(value, `"`)
+		if !quoted {
 			report.Errorf(at, `the value does not end with a quote; "#" starts a comment even between quotes`)
 		}
 	}

@@ -61,7 +61,8 @@ func Read(files []source.File, report source.Report) (*model.Config, error) {
 			r.Errorf(p.pos, "IPAddressPool %s is not imported: no advertisement selects it", p.Metadata.Name)
 			continue
 		}
-		config.Pool.Allow, advertised = r.appendRules(config.Pool.Allow, p), append(advertised, p)
+		config.Pool.Allow = r.appendRules(config.Pool.Allow, p)
+		advertised = append(advertised, p)
 	}
 	config.Pool.BGP = r.readBGP(advertised)
 	r.readPlacement(&config.Pool)
@@ -81,7 +82,8 @@ func (r *reader) add(o object) {
 		return
 	case "metallb.io/L2Advertisement":
 		a := advertisement{object: o}
-		if r.hasAdvertisements = true; o.readSpec(map[string]any{
+		r.hasAdvertisements = true
+		if o.readSpec(map[string]any{
 			"ipAddressPools": &a.pools, "ipAddressPoolSelectors": &a.poolSelectors, "nodeSelectors": &a.nodes, "interfaces": &a.interfaces,
 		}, r.Report) {
 			r.advertisements = append(r.advertisements, a)

@@ -79,7 +79,8 @@ func flatten(file string, nodes []yaml.Node) (objects []object, err error) {
 		if err := nodes[i].Decode(&o); err != nil {
 			return nil, err
 		}
-		if nodes = append(nodes, o.Items...); !strings.HasSuffix(o.Kind, "List") {
+		nodes = append(nodes, o.Items...)
+		if !strings.HasSuffix(o.Kind, "List") {
 			objects = append(objects, o)
 		}
 	}

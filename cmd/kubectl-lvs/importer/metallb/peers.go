@@ -50,12 +50,15 @@ func (r *reader) addPeer(o object) {
 	if gracefulRestart {
 		r.Warnf(o.at("enableGracefulRestart"), "graceful restart is not imported: the other directors' routes cover a restart")
 	}
-	p.localASN, p.hasPassword = cmp.Or(p.localASN, p.myASN), password != nil && password != "" || secret.Name != ""
+	p.localASN = cmp.Or(p.localASN, p.myASN)
+	p.hasPassword = password != nil && password != "" || secret.Name != ""
 	r.peers = append(r.peers, p)
 }
 
 func (r *reader) addProfile(o object) {
-	receive, transmit, multiplier := uint32(300), uint32(300), uint32(3)
+	receive := uint32(300)
+	transmit := uint32(300)
+	multiplier := uint32(3)
 	var echo, passive bool
 	if !o.readSpec(map[string]any{
 		"receiveInterval": &receive, "transmitInterval": &transmit, "detectMultiplier": &multiplier,
@@ -94,11 +97,13 @@ func (r *reader) appendPeer(to *v1alpha1.BGP, p *peer) {
 		return slices.ContainsFunc(to.Peers, func(other v1alpha1.BGPPeer) bool { return other.Name == name })
 	}
 	converted := r.sessionOf(p, freeName(p.Metadata.Name, taken))
-	if converted.Address = v1alpha1.IPAddress(addr.Unmap().String()); source.IsValid() {
+	converted.Address = v1alpha1.IPAddress(addr.Unmap().String())
+	if source.IsValid() {
 		converted.SourceNetwork = netip.PrefixFrom(source.Unmap(), source.Unmap().BitLen()).String()
 	}
 	for i := range nodes {
-		if converted.Name = freeName(p.Metadata.Name, taken); len(p.nodes) > 0 {
+		converted.Name = freeName(p.Metadata.Name, taken)
+		if len(p.nodes) > 0 {
 			converted.NodeSelector = &nodes[i]
 		}
 		to.Peers = append(to.Peers, converted)

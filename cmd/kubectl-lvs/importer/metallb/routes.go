@@ -20,8 +20,11 @@ type routes struct {
 }
 
 func (r *reader) addRoutes(o object) {
-	a, length4, length6 := routes{advertisement: advertisement{object: o}}, 32, 128
-	if r.hasAdvertisements = true; !o.readSpec(map[string]any{
+	a := routes{advertisement: advertisement{object: o}}
+	length4 := 32
+	length6 := 128
+	r.hasAdvertisements = true
+	if !o.readSpec(map[string]any{
 		"ipAddressPools": &a.pools, "ipAddressPoolSelectors": &a.poolSelectors, "nodeSelectors": &a.nodes, "peers": &a.peers,
 		"communities": &a.communities, "localPref": &a.localPreference, "aggregationLength": &length4, "aggregationLengthV6": &length6,
 	}, r.Report) {
@@ -30,7 +33,8 @@ func (r *reader) addRoutes(o object) {
 	if length4 != 32 || length6 != 128 {
 		r.Errorf(o.at("aggregationLength"), "the aggregation length is not imported: directors advertise host routes, so aggregate them on the router")
 	}
-	r.routes, r.advertisements = append(r.routes, a), append(r.advertisements, a.advertisement)
+	r.routes = append(r.routes, a)
+	r.advertisements = append(r.advertisements, a.advertisement)
 }
 
 func (r *reader) addAliases(o object) {
@@ -93,7 +97,8 @@ func (r *reader) communitiesOf(a *routes) (all []v1alpha1.BGPCommunity) {
 		}
 	}
 	slices.Sort(all)
-	if all = slices.Compact(all); len(all) > maxCommunities {
+	all = slices.Compact(all)
+	if len(all) > maxCommunities {
 		r.Errorf(a.at("communities"), "only %d communities are imported", maxCommunities)
 	}
 	return all[:min(len(all), maxCommunities)]

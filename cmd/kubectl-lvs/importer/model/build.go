@@ -50,7 +50,8 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 	var services []Service
 	entries := 0
 	for _, c := range configs {
-		if entries += c.entries; entries > maxTotalEntries {
+		entries += c.entries
+		if entries > maxTotalEntries {
 			return Objects{}, fmt.Errorf("%s: all directors together exceed the limit of %d real servers and checks", c.Pos.File, maxTotalEntries)
 		}
 		b.floating = append(b.floating, c.Floating...)

@@ -37,13 +37,15 @@ func (b *builder) sharedChecks(servers []Server, spec *v1alpha1.VirtualServerSpe
 	shared = append(shared, b.takeCommon(lists, ports)...)
 	rest, instead := slices.Concat(lists...), ""
 	if len(shared) == 0 && len(rest) > 0 && singlePort(spec) != 0 && spec.Ports[0].Protocol == v1alpha1.ProtocolTCP {
-		shared, instead = append(shared, schedule(rest[0].HealthCheck)), "; a TCP check replaces it"
+		shared = append(shared, schedule(rest[0].HealthCheck))
+		instead = "; a TCP check replaces it"
 	}
 	for _, check := range rest {
 		b.Errorf(check.Pos, "the check is not imported: checks apply to all real servers, and not all have this one%s", instead)
 	}
 	for i := range shared {
-		if shared[i].Name = strings.ToLower(string(shared[i].Type)); i > 0 {
+		shared[i].Name = strings.ToLower(string(shared[i].Type))
+		if i > 0 {
 			shared[i].Name += "-" + strconv.Itoa(i+1)
 		}
 	}
@@ -90,7 +92,13 @@ func request(c Check) v1alpha1.HealthCheck {
 
 // schedule returns a TCP check with the timing of c.
 func schedule(c v1alpha1.HealthCheck) v1alpha1.HealthCheck {
-	c.Type, c.Port, c.HTTP, c.SMTP, c.DNS, c.UDP, c.TLS = v1alpha1.HealthCheckTCP, 0, nil, nil, nil, nil, nil
+	c.Type = v1alpha1.HealthCheckTCP
+	c.Port = 0
+	c.HTTP = nil
+	c.SMTP = nil
+	c.DNS = nil
+	c.UDP = nil
+	c.TLS = nil
 	return c
 }
 
@@ -98,7 +106,8 @@ func schedule(c v1alpha1.HealthCheck) v1alpha1.HealthCheck {
 func (b *builder) validChecks(server Server, defaultPort int32) (valid []Check) {
 	for _, c := range server.Checks {
 		err := validateRequest(&c.HealthCheck)
-		switch c.Port = cmp.Or(c.Port, server.Port, defaultPort); {
+		c.Port = cmp.Or(c.Port, server.Port, defaultPort)
+		switch {
 		case len(valid) == maxChecks:
 			err = fmt.Errorf("a VirtualServer has at most %d", maxChecks)
 		case c.Type == v1alpha1.HealthCheckICMP:
@@ -113,7 +122,8 @@ func (b *builder) validChecks(server Server, defaultPort int32) (valid []Check) 
 		c.Interval.Duration = clamp(b, c.Pos, "interval", c.Interval.Duration, 100*time.Millisecond, time.Hour)
 		c.Timeout.Duration = clamp(b, c.Pos, "timeout", c.Timeout.Duration, 10*time.Millisecond, 5*time.Minute)
 		c.RetryInterval.Duration = clamp(b, c.Pos, "retryInterval", c.RetryInterval.Duration, 10*time.Millisecond, time.Hour)
-		c.FailureThreshold, c.SuccessThreshold = clamp(b, c.Pos, "failureThreshold", c.FailureThreshold, 1, 100), 1
+		c.FailureThreshold = clamp(b, c.Pos, "failureThreshold", c.FailureThreshold, 1, 100)
+		c.SuccessThreshold = 1
 		valid = append(valid, c)
 	}
 	return valid

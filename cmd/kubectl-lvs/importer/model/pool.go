@@ -36,7 +36,8 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1
 		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
 		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
 	}
-	if spec.Allow = append(spec.Allow, b.allow(servers)...); len(spec.Allow) == 0 {
+	spec.Allow = append(spec.Allow, b.allow(servers)...)
+	if len(spec.Allow) == 0 {
 		return nil, nil
 	}
 	spec.Election = b.election(configs)

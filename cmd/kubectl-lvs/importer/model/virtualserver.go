@@ -55,7 +55,8 @@ func (b *builder) spec(s Service, ports []v1alpha1.Port) v1alpha1.VirtualServerS
 func apiAddress(addr netip.Addr) v1alpha1.IPAddress { return v1alpha1.IPAddress(addr.String()) }
 
 func (b *builder) setScheduler(s Service, spec *v1alpha1.VirtualServerSpec) {
-	if spec.Scheduler = v1alpha1.Scheduler(s.Scheduler); !IsScheduler(s.Scheduler) {
+	spec.Scheduler = v1alpha1.Scheduler(s.Scheduler)
+	if !IsScheduler(s.Scheduler) {
 		b.Errorf(s.Pos, "the scheduler %.40q is unknown; using wlc", s.Scheduler)
 		spec.Scheduler = v1alpha1.SchedulerWeightedLeastConnection
 	}
@@ -129,7 +130,9 @@ func (b *builder) setServers(s Service, spec *v1alpha1.VirtualServerSpec) (accep
 		if server.Weight > maxWeight {
 			b.Errorf(server.Pos, "the weight is reduced to its maximum of %d; scale all weights down", maxWeight)
 		}
-		spec.ForwardingMethod, spec.RealServers, accepted = server.Method, append(spec.RealServers, entry), append(accepted, server)
+		spec.ForwardingMethod = server.Method
+		spec.RealServers = append(spec.RealServers, entry)
+		accepted = append(accepted, server)
 	}
 	return accepted
 }

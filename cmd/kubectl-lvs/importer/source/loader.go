@@ -39,12 +39,14 @@ func (l *Loader) Read(name string, r io.Reader) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	if l.bytes += len(data); l.bytes > maxBytes {
+	l.bytes += len(data)
+	if l.bytes > maxBytes {
 		return File{}, fmt.Errorf("%s: the input exceeds the limit of %d MiB", name, maxBytes>>20)
 	}
 	file := decode(name, data)
 	l.files++
-	if l.lines += strings.Count(file.Text, "\n"); l.lines > maxLines || l.files > maxFiles {
+	l.lines += strings.Count(file.Text, "\n")
+	if l.lines > maxLines || l.files > maxFiles {
 		return File{}, fmt.Errorf("%s: the input exceeds the limit of %d lines or %d files", name, maxLines, maxFiles)
 	}
 	if strings.ContainsRune(file.Text, 0) {

@@ -49,7 +49,8 @@ func (f File) Lines() iter.Seq2[Pos, string] {
 	return func(yield func(Pos, string) bool) {
 		at := Pos{File: f.Name}
 		for line := range strings.SplitSeq(f.Text, "\n") {
-			if at.Line++; !yield(at, line) {
+			at.Line++
+			if !yield(at, line) {
 				return
 			}
 		}

@@ -38,7 +38,8 @@ func listen(path plan.Path, workload plan.Workload, f plan.Family) (*endpoints, 
 	}
 	e := &endpoints{domain: unix.AF_INET6, kind: unix.SOCK_STREAM, listener: -1, client: -1, server: -1}
 	var wildcard unix.Sockaddr
-	if e.to, wildcard = (&unix.SockaddrInet6{Addr: addr.As16(), Port: port}), (&unix.SockaddrInet6{Port: port}); f == plan.IPv4 {
+	e.to, wildcard = (&unix.SockaddrInet6{Addr: addr.As16(), Port: port}), (&unix.SockaddrInet6{Port: port})
+	if f == plan.IPv4 {
 		e.domain, e.to, wildcard = unix.AF_INET, &unix.SockaddrInet4{Addr: addr.As4(), Port: port}, &unix.SockaddrInet4{Port: port}
 	}
 	if workload == plan.Datagram {

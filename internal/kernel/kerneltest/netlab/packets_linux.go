@@ -52,9 +52,15 @@ func (n *NS) Silent(addr string) error {
 
 func (n *NS) ping(addr string, limit time.Duration) error {
 	to := netip.MustParseAddr(addr)
-	network, proto, request, reply := "ip4:icmp", 1, icmp.Type(ipv4.ICMPTypeEcho), icmp.Type(ipv4.ICMPTypeEchoReply)
+	network := "ip4:icmp"
+	proto := 1
+	request := icmp.Type(ipv4.ICMPTypeEcho)
+	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
 	if to.Is6() {
-		network, proto, request, reply = "ip6:ipv6-icmp", 58, ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply
+		network = "ip6:ipv6-icmp"
+		proto = 58
+		request = ipv6.ICMPTypeEchoRequest
+		reply = ipv6.ICMPTypeEchoReply
 	}
 	var conn net.PacketConn
 	err := n.Do(func() error {
@@ -120,7 +126,9 @@ func (n *NS) SendUDP(mac net.HardwareAddr, from, to, text string) {
 	source, dest := netip.MustParseAddrPort(from), netip.MustParseAddrPort(to)
 	const ipHeader, udpHeader = 20, 8
 	packet := make([]byte, ipHeader+udpHeader, ipHeader+udpHeader+len(text))
-	packet[0], packet[8], packet[9] = 0x45, 64, unix.IPPROTO_UDP
+	packet[0] = 0x45
+	packet[8] = 64
+	packet[9] = unix.IPPROTO_UDP
 	binary.BigEndian.PutUint16(packet[2:], uint16(ipHeader+udpHeader+len(text)))
 	copy(packet[12:], source.Addr().AsSlice())
 	copy(packet[16:], dest.Addr().AsSlice())
@@ -243,9 +251,11 @@ func (c *Conn) EchoMany(size int) error {
 // TooBig sends the peer the ICMP error that a router sends for an oversized packet.
 func (c *Conn) TooBig() {
 	c.n.t.Helper()
-	local, remote := netip.MustParseAddrPort(c.conn.LocalAddr().String()), netip.MustParseAddrPort(c.conn.RemoteAddr().String())
+	local := netip.MustParseAddrPort(c.conn.LocalAddr().String())
+	remote := netip.MustParseAddrPort(c.conn.RemoteAddr().String())
 	// The error quotes the dropped packet's IP header and TCP ports.
-	network, lost := "ip4:icmp", []byte{0x45, 0, 0x05, 0xdc, 0, 0, 0x40, 0, 64, unix.IPPROTO_TCP, 0, 0}
+	network := "ip4:icmp"
+	lost := []byte{0x45, 0, 0x05, 0xdc, 0, 0, 0x40, 0, 64, unix.IPPROTO_TCP, 0, 0}
 	if remote.Addr().Is6() {
 		network, lost = "ip6:ipv6-icmp", []byte{0x60, 0, 0, 0, 0x05, 0xb4, unix.IPPROTO_TCP, 64}
 	}
