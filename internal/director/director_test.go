@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
@@ -16,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 	"github.com/lvs-operator/lvs-operator/internal/removal"
 )
@@ -51,7 +53,7 @@ func answering(s netstate.State) netstate.State {
 func TestLoneDirectorAnnouncesAndKernelAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := active(t, &fakeLeases{}, t.TempDir())
-		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
+		expect(t, p.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
 		if err := p.Ready(); err != nil {
 			t.Errorf("not ready: %v", err)
 		}
@@ -68,7 +70,7 @@ func TestLoneDirectorAnnouncesAndKernelAnswers(t *testing.T) {
 
 		p.SetPeers(peers.Rank{}, []peers.Peer{{Node: "lb-2", Live: true}})
 		advance(time.Second)
-		expect(t, p.node.fake, desired(vip1, rs1, rs2).State)
+		expect(t, p.node.fake, plantest.Plan(vip1, rs1, rs2).State)
 	})
 }
 
@@ -88,7 +90,7 @@ func TestRestartLeavesKernelUnchanged(t *testing.T) {
 					t.Errorf("holder after the stop = %q", l.holder())
 				}
 				before := len(first.node.fake.Applied())
-				expect(t, first.node.fake, answering(desired(vip1, rs1, rs2).State))
+				expect(t, first.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
 
 				second := start(t, "lb-1", first.node, l, dir)
 				if !unavailable {
@@ -112,7 +114,7 @@ func TestRestartLeavesKernelUnchanged(t *testing.T) {
 				second.SetPeers(peers.Rank{}, nil)
 				second.plan(vip1, vip2)
 				advance(2 * time.Second)
-				expect(t, second.node.fake, answering(desired(vip1, rs1, rs2).State), answering(desired(vip2, rs1, rs2).State))
+				expect(t, second.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State), answering(plantest.Plan(vip2, rs1, rs2).State))
 			})
 		})
 	}
@@ -135,7 +137,7 @@ func TestAPIServerOutageDropsNothing(t *testing.T) {
 		// Drift is still repaired.
 		p.node.fake.Mutate(func(s netstate.State) { clear(s.Services); clear(s.Destinations) })
 		advance(programmer.AuditInterval)
-		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
+		expect(t, p.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
 	})
 }
 
@@ -160,7 +162,7 @@ func TestVIPDeletedDuringDowntimeIsRemovedAfterRestart(t *testing.T) {
 			t.Error("want vip1 announced and vip2 withdrawn")
 		}
 		advance(programmer.LingerTime)
-		expect(t, second.node.fake, answering(desired(vip1, rs1, rs2).State))
+		expect(t, second.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
 	})
 }
 
@@ -177,7 +179,7 @@ func TestStandbyIsProgrammedSilentAndTakesOver(t *testing.T) {
 		if second.leads(0) || second.Announces(vip1.Addr) {
 			t.Fatal("two directors announce")
 		}
-		expect(t, second.node.fake, desired(vip1, rs1, rs2).State)
+		expect(t, second.node.fake, plantest.Plan(vip1, rs1, rs2).State)
 		if w := second.waiting(); w.For != WaitingForPeer || !strings.Contains(w.Message, "lb-1") {
 			t.Errorf("waiting = %+v", w)
 		}
@@ -262,7 +264,7 @@ func TestLeaveCleansUpAndCanBeRetried(t *testing.T) {
 		if l.holder() != "" || p.PoolName() != "" || p.leads(0) {
 			t.Errorf("holder %q, pool %q", l.holder(), p.PoolName())
 		}
-		p.Plans.Program(desired(vip1, rs1)) // A plan that was in flight must be ignored.
+		p.Plans.Program(plantest.Plan(vip1, rs1)) // A plan that was in flight must be ignored.
 		if err := p.Leave(t.Context()); err != nil || p.NeedsCleanup() {
 			t.Errorf("err = %v, marked: %t", err, p.NeedsCleanup())
 		}
@@ -306,7 +308,7 @@ func TestNodeJoinsOnceIPVSIsLoaded(t *testing.T) {
 		if !p.leads(0) || p.Ready() != nil {
 			t.Errorf("status = %+v, ready: %v", p.Status(), p.Ready())
 		}
-		expect(t, n.fake, desired(vip1, rs1, rs2).State) // The peers are unknown, so the kernel must not answer.
+		expect(t, n.fake, plantest.Plan(vip1, rs1, rs2).State) // The peers are unknown, so the kernel must not answer.
 	})
 }
 
@@ -316,7 +318,7 @@ func TestFlushedGuardIsRestoredImmediately(t *testing.T) {
 		p.node.fake.FlushGuard()
 		Repairs{p.Director}.RepairNode()
 		advance(time.Second)
-		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
+		expect(t, p.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
 	})
 }
 
@@ -349,7 +351,10 @@ func TestCandidacyPreconditions(t *testing.T) {
 				t.Errorf("waiting for %d (%s), want %d", got.For, got.Message, wait)
 			}
 		}
-		want(WaitingForPool)
+		synctest.Wait()
+		if got := p.Status().Waiting; got.Reason != v1alpha1.ReasonNoDirectorPool {
+			t.Errorf("without a pool: %+v", got)
+		}
 		n.setIPVS(false)
 		p.Join(pool())
 		want(WaitingForNode)

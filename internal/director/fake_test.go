@@ -34,6 +34,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 var (
@@ -452,7 +453,7 @@ func (p *process) plan(keys ...netstate.Key) {
 		p.mu.Lock()
 		p.desired[key] = struct{}{}
 		p.mu.Unlock()
-		p.Plans.Program(desired(key, rs1, rs2))
+		p.Plans.Program(plantest.Plan(key, rs1, rs2))
 	}
 	p.Synced("default")
 }

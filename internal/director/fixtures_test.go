@@ -12,7 +12,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 var errBroken = errors.New("broken")
@@ -29,68 +28,6 @@ var (
 	macOf2   = ethernet.MAC{2, 0, 0, 0, 0, 0x12}
 	macOf3   = ethernet.MAC{2, 0, 0, 0, 0, 0x13}
 )
-
-func webOf(key netstate.Key) netstate.ServiceKey {
-	return netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80}
-}
-
-func destinationOf(key netstate.Key, server netip.Addr) netstate.DestinationKey {
-	return netstate.DestinationKey{Service: webOf(key), Addr: server, Port: 80}
-}
-
-// desired returns a plan for port 80 with real servers of weight 1.
-func desired(key netstate.Key, servers ...netip.Addr) plan.Desired {
-	d := plan.Desired{Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{}}
-	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: key.Addr}] = netstate.Address{}
-	d.State.Guard[netstate.GuardKey{VIP: key.Addr}] = netstate.Present{}
-	d.State.Guard[netstate.GuardKey{VIP: key.Addr, Protocol: netstate.TCP, Port: 80}] = netstate.Present{}
-	d.State.Services[webOf(key)] = netstate.Service{Scheduler: "wrr"}
-	for _, server := range servers {
-		d.State.Destinations[destinationOf(key, server)] = netstate.Destination{Method: netstate.DR, Weight: 1}
-	}
-	return d
-}
-
-// scheduledBy is desired with another scheduler.
-func scheduledBy(scheduler string, key netstate.Key, servers ...netip.Addr) plan.Desired {
-	d := desired(key, servers...)
-	d.State.Services[webOf(key)] = netstate.Service{Scheduler: scheduler}
-	return d
-}
-
-// withMarks marks every service of a plan.
-func withMarks(d plan.Desired) plan.Desired {
-	marked := plan.Desired{Key: d.Key, State: netstate.New()}
-	marked.State.Addresses = d.State.Addresses
-	for k, v := range d.State.Guard {
-		marked.State.Guard[k] = v
-		if k.Port != 0 {
-			k.Marked = true
-			marked.State.Guard[k] = v
-		}
-	}
-	for k, v := range d.State.Services {
-		k.Marked = true
-		marked.State.Services[k] = v
-	}
-	for k, v := range d.State.Destinations {
-		k.Service.Marked = true
-		marked.State.Destinations[k] = v
-	}
-	return marked
-}
-
-func altOf(key netstate.Key) netstate.ServiceKey {
-	return netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 8080}
-}
-
-// withAlt adds port 8080 with a scheduler that the fake kernel lacks.
-func withAlt(d plan.Desired, server netip.Addr) plan.Desired {
-	d.State.Services[altOf(d.Key)] = netstate.Service{Scheduler: "twos"}
-	d.State.Guard[netstate.GuardKey{VIP: d.Key.Addr, Protocol: netstate.TCP, Port: 8080}] = netstate.Present{}
-	d.State.Destinations[netstate.DestinationKey{Service: altOf(d.Key), Addr: server, Port: 8080}] = netstate.Destination{Method: netstate.DR, Weight: 1}
-	return d
-}
 
 func expect(t *testing.T, fake *kerneltest.Fake, want ...netstate.State) {
 	t.Helper()

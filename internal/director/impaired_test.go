@@ -8,6 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -114,12 +115,12 @@ func TestVIPIsAnnouncedDespiteOneRejectedService(t *testing.T) {
 		p.mu.Lock()
 		p.desired[vip2] = struct{}{}
 		p.mu.Unlock()
-		p.Plans.Program(withAlt(desired(vip2, rs1), rs1))
+		p.Plans.Program(plantest.WithAlt(plantest.Plan(vip2, rs1), rs1))
 		advance(time.Second)
 		if !p.Announces(vip2.Addr) {
 			t.Error("not announced")
 		}
 		// The director is alone, so its kernel answers.
-		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State), answering(desired(vip2, rs1).State))
+		expect(t, p.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State), answering(plantest.Plan(vip2, rs1).State))
 	})
 }

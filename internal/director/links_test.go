@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // planOver delivers VIPs whose real servers are reached through links.
 func (p *process) planOver(links []string, keys ...netstate.Key) {
 	for _, key := range keys {
-		d := desired(key, rs1, rs2)
+		d := plantest.Plan(key, rs1, rs2)
 		d.Links = links
 		p.Plans.Program(d)
 	}
@@ -138,7 +139,7 @@ func TestNodeIsPreparedForLocalPods(t *testing.T) {
 			return prepared()
 		}
 		planWith := func(p *process, servers []netip.Addr, links ...string) {
-			d := desired(vip1, servers...)
+			d := plantest.Plan(vip1, servers...)
 			d.Links = links
 			p.mu.Lock()
 			p.desired[vip1] = struct{}{}
@@ -163,13 +164,13 @@ func TestNodeIsPreparedForLocalPods(t *testing.T) {
 			t.Errorf("after a restart prepared %v", got)
 		}
 		// A draining server keeps its link until its connections have ended.
-		n.fake.SetConnections(destinationOf(vip1, rs2), netstate.Connections{Active: 1})
+		n.fake.SetConnections(plantest.Destination(vip1, rs2), netstate.Connections{Active: 1})
 		planWith(second, []netip.Addr{rs1}, "veth-b")
 		advance(time.Second)
 		if got := prepareAgain(second.Director); !slices.Equal(got, []string{"veth-a", "veth-b"}) {
 			t.Errorf("prepared %v while a server drains", got)
 		}
-		n.fake.SetConnections(destinationOf(vip1, rs2), netstate.Connections{})
+		n.fake.SetConnections(plantest.Destination(vip1, rs2), netstate.Connections{})
 		advance(2 * time.Second)
 		if got := prepareAgain(second.Director); !slices.Equal(got, []string{"veth-b"}) {
 			t.Errorf("at the end prepared %v", got)

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func (n *fakeNode) SetDirectors(_ context.Context, macs []net.HardwareAddr) error {
@@ -31,7 +32,7 @@ func (n *fakeNode) SetDirectors(_ context.Context, macs []net.HardwareAddr) erro
 // wantMarked checks whether the kernel has the marked service of vip1.
 func wantMarked(t *testing.T, when string, n *fakeNode, want bool) {
 	t.Helper()
-	service := webOf(vip1)
+	service := plantest.Web(vip1)
 	service.Marked = true
 	if _, got := n.fake.State().Services[service]; got != want {
 		t.Errorf("%s: marked service exists: %t, want %t", when, got, want)
@@ -44,10 +45,10 @@ func TestMarkedServiceWaitsForPeerMACs(t *testing.T) {
 		d := start(t, "lb-1", n, &fakeLeases{}, t.TempDir())
 		d.Join(pool())
 		d.plan(vip2)
-		d.Plans.Program(withMarks(desired(vip1, rs1)))
+		d.Plans.Program(plantest.WithMarks(plantest.Plan(vip1, rs1)))
 		advance(5 * time.Second)
 		wantMarked(t, "before the peers are known", n, false)
-		if n.fake.State().Services[webOf(vip2)].Scheduler == "" {
+		if n.fake.State().Services[plantest.Web(vip2)].Scheduler == "" {
 			t.Error("a VIP without marks waits too")
 		}
 		if refused := d.Plans.Worker.Store.PersistentFailures(); len(refused) > 0 {
@@ -77,7 +78,7 @@ func TestMarkedServiceWaitsForPeerMACs(t *testing.T) {
 
 		// An existing service stays, and follows its plan.
 		d.SetPeers(peers.Rank{}, []peers.Peer{silent})
-		d.Plans.Program(withMarks(desired(vip1, rs1, rs2)))
+		d.Plans.Program(plantest.WithMarks(plantest.Plan(vip1, rs1, rs2)))
 		advance(5 * time.Second)
 		wantMarked(t, "after another peer joins", n, true)
 		if got := len(n.fake.State().Destinations); got != 4 {
@@ -91,7 +92,7 @@ func TestLoneDirectorMarksImmediately(t *testing.T) {
 		n := newNode(11)
 		d := start(t, "lb-1", n, &fakeLeases{}, t.TempDir())
 		d.Join(pool())
-		d.Plans.Program(withMarks(desired(vip1, rs1)))
+		d.Plans.Program(plantest.WithMarks(plantest.Plan(vip1, rs1)))
 		d.SetPeers(peers.Rank{}, nil)
 		advance(time.Second)
 		wantMarked(t, "alone", n, true)
@@ -159,7 +160,7 @@ func TestCandidacyWaitsForPeerGuards(t *testing.T) {
 		p.mu.Lock()
 		p.desired[vip1] = struct{}{}
 		p.mu.Unlock()
-		p.Plans.Program(withMarks(desired(vip1, rs1)))
+		p.Plans.Program(plantest.WithMarks(plantest.Plan(vip1, rs1)))
 		advance(time.Second)
 		want("unknown to a peer", member([]gossip.MAC{other}), WaitingForPeerGuard)
 		want("unknown to a peer with an empty set", member([]gossip.MAC{}), WaitingForPeerGuard)
@@ -186,7 +187,7 @@ func TestGuardLearnsMACFromGossip(t *testing.T) {
 		silent := lb2()
 		silent.MAC = ""
 		knownTo(p, silent)
-		p.Plans.Program(withMarks(desired(vip1, rs1)))
+		p.Plans.Program(plantest.WithMarks(plantest.Plan(vip1, rs1)))
 		advance(5 * time.Second)
 		wantMarked(t, "before the MAC address is known", n, false)
 		w.set(func(w *fakeGossip) {

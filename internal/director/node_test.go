@@ -9,6 +9,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -50,7 +51,7 @@ func TestRecreatedInterfaceIsPreparedImmediately(t *testing.T) {
 			t.Errorf("prepared %d times for another interface, want once", prepared())
 		}
 		// The VIP is back on the new interface.
-		expect(t, p.node.fake, answering(desired(vip1, rs1, rs2).State))
+		expect(t, p.node.fake, answering(plantest.Plan(vip1, rs1, rs2).State))
 	})
 }
 

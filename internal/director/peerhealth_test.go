@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -47,7 +48,7 @@ func wantTable(t *testing.T, when string, n *fakeNode, want ...netip.Addr) {
 	t.Helper()
 	var got []netip.Addr
 	for _, server := range []netip.Addr{rs1, rs2} {
-		if n.fake.State().Destinations[destinationOf(vip1, server)].Weight > 0 {
+		if n.fake.State().Destinations[plantest.Destination(vip1, server)].Weight > 0 {
 			got = append(got, server)
 		}
 	}
@@ -68,9 +69,9 @@ func TestStandbyFollowsLeaderHealthUntilTakeover(t *testing.T) {
 		p := startGossipingMember(t, w, l, t.TempDir())
 		p.SetGossipKeys([][]byte{keylist.NewKey()})
 		p.SetPeers(peers.Rank{}, []peers.Peer{lb2()})
-		d := scheduledBy("mh", vip1, rs1, rs2)
+		d := plantest.ScheduledBy("mh", vip1, rs1, rs2)
 		// rs2 is down locally, and up for the leader.
-		d.Unready = map[netstate.DestinationKey]string{destinationOf(vip1, rs2): "its pod is not ready"}
+		d.Unready = map[netstate.DestinationKey]string{plantest.Destination(vip1, rs2): "its pod is not ready"}
 		p.Plans.Program(d)
 		p.Synced("default")
 		advance(5 * time.Second)
@@ -116,7 +117,7 @@ func TestSuccessorWithoutResultsUsesPredecessors(t *testing.T) {
 		p := startGossipingMember(t, w, l, t.TempDir())
 		p.SetGossipKeys([][]byte{keylist.NewKey()})
 		p.SetPeers(peers.Rank{}, []peers.Peer{lb2()})
-		d := withUnknownHealth(scheduledBy("mh", vip1, rs1, rs2))
+		d := withUnknownHealth(plantest.ScheduledBy("mh", vip1, rs1, rs2))
 		p.Plans.Program(d)
 		p.Synced("default")
 		advance(healthTimeout + time.Second)

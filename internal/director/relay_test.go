@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 var (
@@ -62,12 +63,12 @@ func TestUnknownConnectionsGoToPreviousDirector(t *testing.T) {
 		one := start(t, "lb-1", n1, l, t.TempDir())
 		one.Join(pool())
 		one.plan(vip1)
-		one.Plans.Program(desired(vip6, first6))
+		one.Plans.Program(plantest.Plan(vip6, first6))
 		advance(5 * time.Second)
 		two := start(t, "lb-2", n2, l, dir)
 		two.Join(pool())
 		two.plan(vip1)
-		two.Plans.Program(desired(vip6, first6))
+		two.Plans.Program(plantest.Plan(vip6, first6))
 		knownTo(one, lb2())
 		unknown := lb1()
 		unknown.MAC = ""
@@ -105,7 +106,7 @@ func TestUnknownConnectionsGoToPreviousDirector(t *testing.T) {
 		two = start(t, "lb-2", n2, l, dir)
 		two.Join(pool())
 		two.plan(vip1)
-		two.Plans.Program(desired(vip6, first6))
+		two.Plans.Program(plantest.Plan(vip6, first6))
 		two.SetPeers(peers.Rank{}, []peers.Peer{lb1()})
 		advance(5 * time.Second)
 		wantRelay(t, "after a restart", n2, first4, first6)
@@ -145,13 +146,13 @@ func TestRelayEndsWhenPeerLeavesPool(t *testing.T) {
 		one := start(t, "lb-1", newNode(11), l, t.TempDir())
 		one.Join(pool())
 		one.plan(vip1)
-		one.Plans.Program(desired(vip6, first6))
+		one.Plans.Program(plantest.Plan(vip6, first6))
 		advance(5 * time.Second)
 		n2 := newNode(12)
 		two := start(t, "lb-2", n2, l, t.TempDir())
 		two.Join(pool())
 		two.plan(vip1)
-		two.Plans.Program(desired(vip6, first6))
+		two.Plans.Program(plantest.Plan(vip6, first6))
 		knownTo(one, lb2())
 		knownTo(two, lb1())
 		advance(2 * time.Second)

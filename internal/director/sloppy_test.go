@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // planBy delivers one VIP with a scheduler.
@@ -18,7 +19,7 @@ func (p *process) planBy(scheduler string, key netstate.Key) {
 	p.mu.Lock()
 	p.desired[key] = struct{}{}
 	p.mu.Unlock()
-	p.Plans.Program(scheduledBy(scheduler, key, rs1, rs2))
+	p.Plans.Program(plantest.ScheduledBy(scheduler, key, rs1, rs2))
 	p.Synced("default")
 }
 
@@ -151,16 +152,16 @@ func TestCandidacyWaitsForHealthOfMHServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := start(t, "lb-1", newNode(11), &fakeLeases{}, t.TempDir())
 		p.Join(pool())
-		d := scheduledBy("mh", vip1, rs1)
+		d := plantest.ScheduledBy("mh", vip1, rs1)
 		// No checker exists for this type, and the threshold keeps the status unknown.
-		d.Checks[destinationOf(vip1, rs1)] = []plan.Check{{Probe: health.Probe{
+		d.Checks[plantest.Destination(vip1, rs1)] = []plan.Check{{Probe: health.Probe{
 			Target:   health.Target{Type: "unknown", Addr: rs1, Port: 80},
 			Schedule: health.Schedule{Interval: time.Second, Timeout: time.Second, RetryInterval: time.Second, FailureThreshold: 1000, SuccessThreshold: 1},
 		}}}
 		p.Plans.Program(d)
 		p.Synced("default")
 		advance(3 * time.Second)
-		if _, there := p.node.fake.State().Destinations[destinationOf(vip1, rs1)]; !there {
+		if _, there := p.node.fake.State().Destinations[plantest.Destination(vip1, rs1)]; !there {
 			t.Error("the server is not in the table")
 		}
 		if got := p.waiting(); got.For != WaitingForHealth {

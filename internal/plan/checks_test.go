@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 func TestWithReportedWeights(t *testing.T) {
@@ -56,10 +57,10 @@ func TestWithReportedWeights(t *testing.T) {
 
 func TestCheckEndpointSelection(t *testing.T) {
 	script := func(endpoint v1alpha1.HTTPEndpoint) v1alpha1.VirtualServer {
-		return makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+		return spectest.NewServer("shop", "web", 0).With(func(s *v1alpha1.VirtualServerSpec) {
 			s.RealServers = []v1alpha1.RealServer{{Address: "192.168.11.135"}}
 			s.HealthChecks = []v1alpha1.HealthCheck{{Type: "HTTP", Port: 8080, HTTP: &v1alpha1.HTTPCheck{Endpoint: &endpoint}}}
-		}).obj()
+		}).Object()
 	}
 	checker, foreign := makePod("checker", "10.244.1.5"), makePod("stranger", "10.244.1.6")
 	foreign.Name.Namespace = "other"

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // unmarked returns a copy of the plan with all marks removed.
@@ -56,13 +57,13 @@ func TestForMarksServicesThatADirectorMayServe(t *testing.T) {
 		"no director": {change: func(*Snapshot) {}},
 		"a listed real server is a director": {
 			change: func(s *Snapshot) {
-				*s = testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.3").obj())
+				*s = testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).WithRealServers("192.168.11.3").Object())
 			},
 			want: true,
 		},
 		"a listed real server is this director": {
 			change: func(s *Snapshot) {
-				*s = testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.2").obj())
+				*s = testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).WithRealServers("192.168.11.2").Object())
 			},
 			want: true,
 		},
@@ -114,8 +115,8 @@ func TestForMarksServicesThatADirectorMayServe(t *testing.T) {
 
 func TestForMarksOnlyTheAffectedVirtualServer(t *testing.T) {
 	s := testSnapshot("192.168.11.200",
-		makeServer("shop", "web", 0).realServers("192.168.11.3").obj(),
-		makeServer("shop", "alt", 1).port(8080).obj())
+		spectest.NewServer("shop", "web", 0).WithRealServers("192.168.11.3").Object(),
+		spectest.NewServer("shop", "alt", 1).WithPort(8080, v1alpha1.ProtocolTCP).Object())
 	got := map[string]types.NamespacedName{}
 	for service, owner := range mustPlan(t, s).Owners {
 		got[service.String()] = owner
@@ -142,7 +143,7 @@ func TestForReachesDirectorsOnlyThroughTheAnnouncementInterface(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.3").obj())
+			s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).WithRealServers("192.168.11.3").Object())
 			s.LocalNode.Reach = func(netip.Addr) (Reach, bool) { return tc.reach, true }
 			got, shown := planned(mustPlan(t, s), "192.168.11.3")
 			if !shown || got.Reason != tc.reason || (got.Destination < 0) != (tc.reason != "") {
@@ -154,7 +155,7 @@ func TestForReachesDirectorsOnlyThroughTheAnnouncementInterface(t *testing.T) {
 
 // Removing the destination would end its connections.
 func TestForQuiescesAnUnreadyDirector(t *testing.T) {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).realServers("192.168.11.2", "192.168.11.3").obj())
+	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).WithRealServers("192.168.11.2", "192.168.11.3").Object())
 	s.UnreadyDirectors = map[string]string{"lb-1": "Starting", "lb-2": "Starting"}
 	s.LocalNode.Reach = func(addr netip.Addr) (Reach, bool) {
 		return Reach{Link: "eth0", Local: addr == s.LocalNode.Source}, true
@@ -184,7 +185,7 @@ func TestForQuiescesAnUnreadyDirector(t *testing.T) {
 
 func TestSnapshotMarkedRequiresTheGuard(t *testing.T) {
 	for guard, want := range map[v1alpha1.GuardMode]bool{v1alpha1.GuardEnabled: true, v1alpha1.GuardDisabled: false} {
-		s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj())
+		s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).Object())
 		s.Marked, s.Pool.Spec.Guard = true, guard
 		for service := range mustPlan(t, s).State.Services {
 			if service.Marked != want {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 func TestForEndpointsThatArePods(t *testing.T) {
@@ -314,7 +315,7 @@ func TestForAdjacency(t *testing.T) {
 		return routed(addr)
 	}
 	spec.Ports = append(spec.Ports, v1alpha1.Port{Port: 443})
-	s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(8080).spec(selectWeb).obj())
+	s.VirtualServers = append(s.VirtualServers, spectest.NewServer("shop", "alt", 1).WithPort(8080, v1alpha1.ProtocolTCP).With(selectWeb).Object())
 	desired := mustPlan(t, s)
 	for address, want := range map[string]string{
 		"192.168.11.135": "", "192.168.11.110": "", "192.168.11.101": "",

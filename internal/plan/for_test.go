@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 var byValue = []cmp.Option{
@@ -23,7 +24,7 @@ var byValue = []cmp.Option{
 }
 
 func TestForBasicVirtualServer(t *testing.T) {
-	desired, rejections := For(testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj()))
+	desired, rejections := For(testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).Object()))
 	web := serviceKey("192.168.11.200", 80, netstate.TCP)
 	vip := netip.MustParseAddr("192.168.11.200")
 	want := Desired{
@@ -100,7 +101,7 @@ func TestForServiceOptions(t *testing.T) {
 			if tc.vip != "" {
 				vip = tc.vip
 			}
-			vs := makeServer("shop", "web", 0).addresses(v1alpha1.IPAddress(vip)).spec(tc.change).obj()
+			vs := spectest.NewServer("shop", "web", 0).WithAddresses(v1alpha1.IPAddress(vip)).With(tc.change).Object()
 			desired, rejections := For(testSnapshot(vip, vs))
 			if diff := cmp.Diff(tc.want, desired.State.Services[serviceKey(vip, 80, netstate.TCP)]); diff != "" {
 				t.Errorf("service (-want +got):\n%s\nrejections: %v", diff, rejections)
@@ -111,7 +112,7 @@ func TestForServiceOptions(t *testing.T) {
 
 func TestForRealServerStates(t *testing.T) {
 	zero := int32(0)
-	vs := makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+	vs := spectest.NewServer("shop", "web", 0).With(func(s *v1alpha1.VirtualServerSpec) {
 		s.RealServers = []v1alpha1.RealServer{
 			{Address: "192.168.11.131"},
 			{Address: "192.168.11.132", Weight: &zero},
@@ -119,7 +120,7 @@ func TestForRealServerStates(t *testing.T) {
 			{Address: "192.168.11.134", State: v1alpha1.RealServerDisabled},
 			{Address: "fd00:11::135"},
 		}
-	}).obj()
+	}).Object()
 	desired, _ := For(testSnapshot("192.168.11.200", vs))
 	web := serviceKey("192.168.11.200", 80, netstate.TCP)
 	want := map[netstate.DestinationKey]netstate.Destination{
@@ -133,12 +134,12 @@ func TestForRealServerStates(t *testing.T) {
 }
 
 func TestForChecksHaveTheDocumentedDefaults(t *testing.T) {
-	vs := makeServer("shop", "web", 0).realServers("192.168.11.135").spec(func(s *v1alpha1.VirtualServerSpec) {
+	vs := spectest.NewServer("shop", "web", 0).WithRealServers("192.168.11.135").With(func(s *v1alpha1.VirtualServerSpec) {
 		s.HealthChecks = []v1alpha1.HealthCheck{
 			{Name: "slow", Port: 8080, Interval: metav1.Duration{Duration: 6 * time.Second}, FailureThreshold: 4, InitialState: "Up"},
 			{},
 		}
-	}).obj()
+	}).Object()
 	desired, _ := For(testSnapshot("192.168.11.200", vs))
 	addr := netip.MustParseAddr("192.168.11.135")
 	schedule := health.Schedule{Interval: 2 * time.Second, Timeout: time.Second, RetryInterval: time.Second, FailureThreshold: 3, SuccessThreshold: 2}
@@ -156,7 +157,7 @@ func TestForChecksHaveTheDocumentedDefaults(t *testing.T) {
 }
 
 func TestForWithoutGuardHasNoGuardEntries(t *testing.T) {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj())
+	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).Object())
 	s.Pool.Spec.Guard = v1alpha1.GuardDisabled
 	if desired, _ := For(s); len(desired.State.Guard) > 0 || len(desired.State.Services) != 1 {
 		t.Errorf("guard = %v with %d services, want none with 1", desired.State.Guard, len(desired.State.Services))
@@ -164,7 +165,7 @@ func TestForWithoutGuardHasNoGuardEntries(t *testing.T) {
 }
 
 func TestForSourceMatchesTheVIPsFamily(t *testing.T) {
-	vs := makeServer("shop", "web", 0).addresses("192.168.11.200", "fd00:11::200").obj()
+	vs := spectest.NewServer("shop", "web", 0).WithAddresses("192.168.11.200", "fd00:11::200").Object()
 	for name, tc := range map[string]struct {
 		vip    string
 		source netip.Addr
@@ -188,7 +189,7 @@ func TestForSourceMatchesTheVIPsFamily(t *testing.T) {
 }
 
 func TestForWithoutPoolServesNothing(t *testing.T) {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj(), makeServer("shop", "alt", 1).port(8080).obj())
+	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).Object(), spectest.NewServer("shop", "alt", 1).WithPort(8080, v1alpha1.ProtocolTCP).Object())
 	s.Pool = nil
 	desired, rejections := For(s)
 	want := []rejectedAs{{"shop/alt", "NoDirectorPool"}, {"shop/web", "NoDirectorPool"}}

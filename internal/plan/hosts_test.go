@@ -11,11 +11,12 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // natSnapshot has a gateway, and translates port 80 to 8080 on two servers.
 func natSnapshot() (*Snapshot, *v1alpha1.VirtualServerSpec) {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj())
+	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).Object())
 	s.Pool.Spec.Gateways = []v1alpha1.Gateway{{Address: "192.168.11.220"}}
 	s.LocalNode.Connected, s.LocalNode.Reach = netstate.Networks{{Link: "eth0", Address: netip.MustParsePrefix("192.168.11.2/24")}}, routed
 	spec := &s.VirtualServers[0].Spec
@@ -144,7 +145,7 @@ destination marked TCP VIP:21 192.168.11.135:0 NAT weight 1
 }
 
 func TestOverlappingPortsAreRejected(t *testing.T) {
-	older := makeServer("shop", "older", 0).obj()
+	older := spectest.NewServer("shop", "older", 0).Object()
 	older.Spec.Ports, older.Spec.HealthChecks = []v1alpha1.Port{{Port: 100, EndPort: 200}, {Port: 300}}, nil
 	for _, tc := range []struct {
 		ports []v1alpha1.Port
@@ -156,7 +157,7 @@ func TestOverlappingPortsAreRejected(t *testing.T) {
 		{[]v1alpha1.Port{{Port: 250, EndPort: 350}}, "Conflict"},
 		{[]v1alpha1.Port{{Port: 400, EndPort: 500}, {Port: 500}}, "Invalid"},
 	} {
-		newer, got := makeServer("shop", "newer", 1).obj(), ""
+		newer, got := spectest.NewServer("shop", "newer", 1).Object(), ""
 		newer.Spec.Ports, newer.Spec.HealthChecks = tc.ports, nil
 		if _, rejections := For(testSnapshot("192.168.11.200", older, newer)); len(rejections) > 0 {
 			got = rejections[0].Reason

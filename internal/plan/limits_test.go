@@ -9,11 +9,12 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // sized returns a VirtualServer with that many addresses, ports, real servers and checks.
-func sized(addresses, ports, servers, checks int, httpCheck *v1alpha1.HTTPCheck) *server {
-	return makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+func sized(addresses, ports, servers, checks int, httpCheck *v1alpha1.HTTPCheck) *spectest.Server {
+	return spectest.NewServer("shop", "web", 0).With(func(s *v1alpha1.VirtualServerSpec) {
 		s.Addresses, s.Ports, s.RealServers = nil, nil, nil
 		for i := range addresses {
 			s.Addresses = append(s.Addresses, v1alpha1.IPAddress(fmt.Sprintf("fd00:11::2%02x", i)))
@@ -36,7 +37,7 @@ func TestVirtualServerSizeLimit(t *testing.T) {
 		long.Headers = append(long.Headers, v1alpha1.HTTPHeader{Name: "X", Value: fmt.Sprintf("%01024d", 0)})
 	}
 	for name, test := range map[string]struct {
-		vs      *server
+		vs      *spectest.Server
 		refused bool
 	}{
 		"16 addresses, 64 ports, 256 servers": {sized(16, 64, 256, 0, nil), false},
@@ -47,7 +48,7 @@ func TestVirtualServerSizeLimit(t *testing.T) {
 		"long checks of a large farm":         {sized(1, 64, 256, 1, long), true},
 		"no room for one pod":                 {sized(16, 1024, 0, 1, long), true},
 	} {
-		s := testSnapshot("192.168.11.200", test.vs.obj())
+		s := testSnapshot("192.168.11.200", test.vs.Object())
 		if _, rejections := For(s); (len(rejections) > 0) != test.refused || test.refused && rejections[0].Reason != v1alpha1.ReasonTooLarge {
 			t.Errorf("%s: rejections = %v", name, rejections)
 		}
@@ -55,7 +56,7 @@ func TestVirtualServerSizeLimit(t *testing.T) {
 }
 
 func TestPodsBeyondTheLimitAreExcluded(t *testing.T) {
-	c, err := parsed.Parse(new(sized(16, 1024, 0, 0, nil).obj()))
+	c, err := parsed.Parse(new(sized(16, 1024, 0, 0, nil).Object()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ func TestPlanDoesNotGrowWithEndpointsBeyondTheLimit(t *testing.T) {
 	for addr := netip.MustParseAddr("fd00:11::1:0"); len(endpoints) < 200; addr = addr.Next() {
 		endpoints = append(endpoints, Endpoint{Addr: addr, Ready: true})
 	}
-	s := testSnapshot("fd00:11::200", vs.obj())
+	s := testSnapshot("fd00:11::200", vs.Object())
 	s.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: endpoints}
 	if desired, _ := For(s); len(desired.Servers) != 17*1024 {
 		t.Errorf("the plan has %d real servers for each port, want 17", len(desired.Servers)/1024)

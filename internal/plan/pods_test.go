@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 func TestForPods(t *testing.T) {
@@ -148,14 +149,14 @@ func TestForPods(t *testing.T) {
 		"outside the pool's allow list":            {change: func(s *Snapshot) { s.Pool.Spec.Allow[0].RealServers = nil }, want: serving},
 		"its address is an older VIP": {
 			change: func(s *Snapshot) {
-				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", -1).port(81).addresses("192.168.11.200", "192.168.11.101").obj())
+				s.VirtualServers = append(s.VirtualServers, spectest.NewServer("shop", "alt", -1).WithPort(81, v1alpha1.ProtocolTCP).WithAddresses("192.168.11.200", "192.168.11.101").Object())
 				s.Pool.Spec.Allow[0].Addresses = append(s.Pool.Spec.Allow[0].Addresses, "192.168.11.101")
 			},
 			want: excluded("PodNotUsable"), wantMessage: "pod address 192.168.11.101 is a VIP of shop/alt",
 		},
 		"its address is a newer VIP": {
 			change: func(s *Snapshot) {
-				s.VirtualServers = append(s.VirtualServers, makeServer("shop", "alt", 1).port(81).addresses("192.168.11.200", "192.168.11.101").obj())
+				s.VirtualServers = append(s.VirtualServers, spectest.NewServer("shop", "alt", 1).WithPort(81, v1alpha1.ProtocolTCP).WithAddresses("192.168.11.200", "192.168.11.101").Object())
 				s.Pool.Spec.Allow[0].Addresses = append(s.Pool.Spec.Allow[0].Addresses, "192.168.11.101")
 			},
 			want: serving,
@@ -325,7 +326,7 @@ func TestDrainedServersAnnotation(t *testing.T) {
 		"fe80::1%eth0,192.168.11.135:80,10.0.0.0/8": {note: note + `"fe80::1%eth0", which is not an IP address, and 2 more`},
 	} {
 		t.Run(text, func(t *testing.T) {
-			vs := makeServer("shop", "web", 0).obj()
+			vs := spectest.NewServer("shop", "web", 0).Object()
 			vs.Annotations = map[string]string{"lvs-operator.io/drained-servers": text}
 			got, _ := planned(mustPlan(t, testSnapshot("192.168.11.200", vs)), "192.168.11.135")
 			want := plannedServer{Server: Server{Weight: 1, State: "Enabled", Why: tc.note}, Destination: 1}
@@ -343,10 +344,10 @@ func TestDrainedServersAnnotation(t *testing.T) {
 }
 
 func TestForDescribesDrainedAndDisabledServers(t *testing.T) {
-	vs := makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+	vs := spectest.NewServer("shop", "web", 0).With(func(s *v1alpha1.VirtualServerSpec) {
 		s.RealServers[0].State = v1alpha1.RealServerDrained
 		s.RealServers[1].State = v1alpha1.RealServerDisabled
-	}).obj()
+	}).Object()
 	desired := mustPlan(t, testSnapshot("192.168.11.200", vs))
 	want := map[netstate.DestinationKey]Server{
 		testWeb1: {Weight: 1, State: "Drained", Why: "drained by the spec"},

@@ -6,10 +6,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 func TestPreparations(t *testing.T) {
-	both := makeServer("shop", "web", 0).addresses("192.168.11.200", "fd00:11::200").spec(selectWeb)
+	both := spectest.NewServer("shop", "web", 0).WithAddresses("192.168.11.200", "fd00:11::200").With(selectWeb)
 	for name, tc := range map[string]struct {
 		change func(*Snapshot)
 		pod    Pod
@@ -48,17 +51,19 @@ func TestPreparations(t *testing.T) {
 			pod: makePod("p", "192.168.11.101"), change: func(s *Snapshot) { s.Pool = nil }, want: []string{},
 		},
 		"terminating VirtualServer": {
-			pod:    makePod("p", "192.168.11.101"),
-			change: func(s *Snapshot) { s.VirtualServers[0] = deleting(makeServer("shop", "web", 0).spec(selectWeb)).obj() },
+			pod: makePod("p", "192.168.11.101"),
+			change: func(s *Snapshot) {
+				s.VirtualServers[0] = spectest.Deleting(spectest.NewServer("shop", "web", 0).With(selectWeb)).Object()
+			},
 		},
 		"several VirtualServers": {
 			pod: makePod("p", "192.168.11.101"),
 			change: func(s *Snapshot) {
 				s.VirtualServers = append(
 					s.VirtualServers,
-					makeServer("shop", "late", 3).spec(selectWeb).obj(), // in conflict with the first
-					makeServer("shop", "alt", 2).port(8080).addresses("192.168.11.200").spec(selectWeb).obj(),
-					makeServer("shop", "old", -1).port(81).addresses("192.168.11.202", "192.168.11.201").spec(selectWeb).obj(),
+					spectest.NewServer("shop", "late", 3).With(selectWeb).Object(), // in conflict with the first
+					spectest.NewServer("shop", "alt", 2).WithPort(8080, v1alpha1.ProtocolTCP).WithAddresses("192.168.11.200").With(selectWeb).Object(),
+					spectest.NewServer("shop", "old", -1).WithPort(81, v1alpha1.ProtocolTCP).WithAddresses("192.168.11.202", "192.168.11.201").With(selectWeb).Object(),
 				)
 			},
 			want: []string{"192.168.11.200", "192.168.11.201", "192.168.11.202"},
@@ -88,7 +93,7 @@ func TestPreparations(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testSnapshot("192.168.11.200", both.obj())
+			s := testSnapshot("192.168.11.200", both.Object())
 			s.Pods = []Pod{tc.pod}
 			if tc.change != nil {
 				tc.change(&s)
@@ -118,8 +123,8 @@ func useServiceOnly(s *Snapshot) {
 func TestPreparationsSatisfyTheDirectorsPlan(t *testing.T) {
 	pod := makePod("p", "192.168.11.101")
 	s := testSnapshot("192.168.11.200",
-		makeServer("shop", "a", 0).addresses("192.168.11.200", "192.168.11.201").spec(selectWeb).obj(),
-		makeServer("shop", "b", 1).addresses("192.168.11.201", "192.168.11.202").port(81).spec(nameWeb).obj(),
+		spectest.NewServer("shop", "a", 0).WithAddresses("192.168.11.200", "192.168.11.201").With(selectWeb).Object(),
+		spectest.NewServer("shop", "b", 1).WithAddresses("192.168.11.201", "192.168.11.202").WithPort(81, v1alpha1.ProtocolTCP).With(nameWeb).Object(),
 	)
 	s.Pods = []Pod{pod}
 	s.Endpoints = map[types.NamespacedName][]Endpoint{webService: {endpointOf(&pod, EndpointPort{Protocol: http.Protocol, Number: 81})}}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // drawServers draws VirtualServers in two namespaces. They often conflict, and some are invalid.
@@ -23,9 +24,9 @@ func drawServers(t *rapid.T) []v1alpha1.VirtualServer {
 	var all []v1alpha1.VirtualServer
 	for _, name := range names {
 		namespace := rapid.SampledFrom([]string{"shop", "blog"}).Draw(t, "namespace")
-		vs := makeServer(namespace, name, rapid.IntRange(0, 3).Draw(t, "age")).
-			addresses(drawMostlyFirst(t, vips, 3, 2)...).
-			realServers(drawMostlyFirst(t, servers, 3, 3)...)
+		vs := spectest.NewServer(namespace, name, rapid.IntRange(0, 3).Draw(t, "age")).
+			WithAddresses(drawMostlyFirst(t, vips, 3, 2)...).
+			WithRealServers(drawMostlyFirst(t, servers, 3, 3)...)
 		vs.Spec.Ports = nil
 		for _, number := range rapid.SliceOfNDistinct(rapid.SampledFrom([]int32{80, 443, 8080}), 1, 2, rapid.ID[int32]).Draw(t, "ports") {
 			vs.Spec.Ports = append(vs.Spec.Ports, v1alpha1.Port{Port: number})
@@ -33,7 +34,7 @@ func drawServers(t *rapid.T) []v1alpha1.VirtualServer {
 		if rapid.Bool().Draw(t, "has a check") {
 			vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{}}
 		}
-		all = append(all, vs.obj())
+		all = append(all, vs.Object())
 	}
 	return all
 }
@@ -115,8 +116,8 @@ func TestNewVirtualServerDoesNotAffectOlderOnes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSnapshot(t)
 		_, before := For(s)
-		newcomer := makeServer(rapid.SampledFrom([]string{"shop", "blog"}).Draw(t, "of"), "newcomer", 100).
-			addresses(drawMostlyFirst(t, []v1alpha1.IPAddress{"192.168.11.200", "192.168.11.201", "10.0.0.1"}, 2, 2)...).obj()
+		newcomer := spectest.NewServer(rapid.SampledFrom([]string{"shop", "blog"}).Draw(t, "of"), "newcomer", 100).
+			WithAddresses(drawMostlyFirst(t, []v1alpha1.IPAddress{"192.168.11.200", "192.168.11.201", "10.0.0.1"}, 2, 2)...).Object()
 		s.VirtualServers = append(slices.Clone(s.VirtualServers), newcomer)
 		_, after := For(s)
 		after = slices.DeleteFunc(after, func(r Rejection) bool { return r.VirtualServer == nameOf(&newcomer) })
@@ -243,11 +244,11 @@ func lookupIn(all []v1alpha1.VirtualServer) func(netip.Addr) []v1alpha1.VirtualS
 
 func TestComponent(t *testing.T) {
 	all := []v1alpha1.VirtualServer{
-		makeServer("shop", "c", 0).addresses("192.168.11.201", "192.168.11.202").obj(),
-		makeServer("shop", "a", 0).obj(),
-		makeServer("shop", "b", 0).addresses("192.168.11.200", "192.168.11.201").obj(),
-		makeServer("shop", "far", 0).addresses("192.168.11.210").obj(),
-		makeServer("blog", "z", 0).addresses("192.168.11.202", "not an address").obj(),
+		spectest.NewServer("shop", "c", 0).WithAddresses("192.168.11.201", "192.168.11.202").Object(),
+		spectest.NewServer("shop", "a", 0).Object(),
+		spectest.NewServer("shop", "b", 0).WithAddresses("192.168.11.200", "192.168.11.201").Object(),
+		spectest.NewServer("shop", "far", 0).WithAddresses("192.168.11.210").Object(),
+		spectest.NewServer("blog", "z", 0).WithAddresses("192.168.11.202", "not an address").Object(),
 	}
 	for vip, want := range map[string][]string{
 		"192.168.11.200": {"blog/z", "shop/a", "shop/b", "shop/c"},
@@ -282,7 +283,7 @@ func TestComponent(t *testing.T) {
 }
 
 func TestKeys(t *testing.T) {
-	vs := makeServer("shop", "web", 0).addresses("fd00:11::200", "192.168.11.200", "nonsense", "192.168.11.200").obj()
+	vs := spectest.NewServer("shop", "web", 0).WithAddresses("fd00:11::200", "192.168.11.200", "nonsense", "192.168.11.200").Object()
 	want := []netstate.Key{{Addr: netip.MustParseAddr("192.168.11.200")}, {Addr: netip.MustParseAddr("fd00:11::200")}}
 	if diff := cmp.Diff(want, Keys(&vs), byValue...); diff != "" {
 		t.Errorf("keys (-want +got):\n%s", diff)
@@ -292,9 +293,9 @@ func TestKeys(t *testing.T) {
 // FuzzFor checks that unvalidated input causes no panic and yields a consistent plan.
 func FuzzFor(f *testing.F) {
 	for _, vs := range []v1alpha1.VirtualServer{
-		makeServer("shop", "web", 0).obj(),
-		makeServer("shop", "web", 0).addresses("fd00:11::200").obj(),
-		makeServer("shop", "web", 0).spec(persistFor(0)).obj(),
+		spectest.NewServer("shop", "web", 0).Object(),
+		spectest.NewServer("shop", "web", 0).WithAddresses("fd00:11::200").Object(),
+		spectest.NewServer("shop", "web", 0).With(spectest.PersistFor(0)).Object(),
 		{},
 	} {
 		text, err := json.Marshal(vs)
@@ -309,7 +310,7 @@ func FuzzFor(f *testing.F) {
 		if json.Unmarshal(text, &vs) != nil {
 			return
 		}
-		s := testSnapshot("192.168.11.200", vs, makeServer("shop", "young", 100).obj())
+		s := testSnapshot("192.168.11.200", vs, spectest.NewServer("shop", "young", 100).Object())
 		s.Pool.Spec.Allow = append(s.Pool.Spec.Allow, v1alpha1.AllowRule{
 			Addresses: []v1alpha1.AddressRange{"0.0.0.0/0", "::/0"}, RealServers: []v1alpha1.AddressRange{"0.0.0.0/0", "::/0"},
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 func useClusterProxy(s *v1alpha1.VirtualServerSpec) {
@@ -19,7 +20,7 @@ func useClusterProxy(s *v1alpha1.VirtualServerSpec) {
 
 // The service must stay unmarked, or kube-proxy would not find it.
 func TestClusterProxyServiceIsLeftToKubeProxy(t *testing.T) {
-	snapshot := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(useClusterProxy).obj())
+	snapshot := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(useClusterProxy).Object())
 	snapshot.Marked = true
 	snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.LocalNode.Source}}}
 	desired, rejections := For(snapshot)
@@ -47,37 +48,37 @@ service TCP 192.168.11.200:80 wrr
 	have.Services[service] = netstate.Service{Scheduler: "rr", PersistencePrefix: 32}
 	have.Destinations[theirs] = netstate.Destination{Method: netstate.NAT, Weight: 1}
 	have.Destinations[ours] = netstate.Destination{Method: netstate.DR, Weight: 1}
-	state, memory, _ := Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, birth)
+	state, memory, _ := Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, spectest.Birth)
 	if state.Services[service].Scheduler != "rr" || state.Destinations[theirs].Weight != 1 {
 		t.Errorf("kube-proxy's entries changed to %+v", state)
 	}
 	if memory.QuorumLost[service] {
 		t.Error("the quorum of a service without real servers is lost")
 	}
-	state, _, _ = Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, memory, birth.Add(time.Hour))
+	state, _, _ = Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, memory, spectest.Birth.Add(time.Hour))
 	if _, present := state.Destinations[ours]; present || state.Destinations[theirs].Weight != 1 {
 		t.Errorf("destinations after an hour = %+v, want only those of kube-proxy", state.Destinations)
 	}
 }
 
 func TestClusterProxyNeedsNothingFromAgents(t *testing.T) {
-	snapshot := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(useClusterProxy).obj())
+	snapshot := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(useClusterProxy).Object())
 	snapshot.Pods = []Pod{{Name: types.NamespacedName{Namespace: "shop", Name: "web-1"}, UID: "1", Addresses: []netip.Addr{netip.MustParseAddr("192.168.11.77")}, Ready: true}}
 	snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: {{Addr: snapshot.Pods[0].Addresses[0], Pod: "1", Ready: true, Serving: true}}}
 	if vips := Preparations(snapshot)["1"]; len(vips) > 0 {
 		t.Errorf("the pod gets VIPs %v, want none", vips)
 	}
-	if on := ForNode(snapshot, AgentView{Now: birth, Health: func(health.Probe) health.Status { return health.Up }}); len(on.Services) > 0 {
+	if on := ForNode(snapshot, AgentView{Now: spectest.Birth, Health: func(health.Probe) health.Status { return health.Up }}); len(on.Services) > 0 {
 		t.Errorf("the node forwards %v, want nothing", on.Services)
 	}
 }
 
 func TestInternalClientsClusterProxyAddsOnlyAGuardEntry(t *testing.T) {
-	want, _ := For(testSnapshot("192.168.11.200", makeServer("shop", "web", 0).obj()))
+	want, _ := For(testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).Object()))
 	want.State.Guard[netstate.GuardKey{VIP: netip.MustParseAddr("192.168.11.200"), Protocol: netstate.TCP, Port: 80, Internal: true}] = netstate.Present{}
-	got, _ := For(testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+	got, _ := For(testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(func(s *v1alpha1.VirtualServerSpec) {
 		s.InternalClients = v1alpha1.InternalClientsClusterProxy
-	}).obj()))
+	}).Object()))
 	if ops := netstate.Diff(got.State, want.State); len(ops) > 0 {
 		t.Errorf("the plan lacks %v", ops)
 	}

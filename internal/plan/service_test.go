@@ -11,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // loadBalancerSnapshot has the VirtualServer that the manager creates for Service web, port 80. Each
@@ -46,7 +47,7 @@ func inHostNetwork(pod *Pod) { pod.HostNetwork = true }
 // programmed returns the weights that a director writes to an empty kernel.
 func programmed(t *testing.T, s Snapshot) map[string]int {
 	t.Helper()
-	state, _, _ := Evaluate(mustPlan(t, s), netstate.Observation{State: netstate.New()}, allUp, Memory{}, birth)
+	state, _, _ := Evaluate(mustPlan(t, s), netstate.Observation{State: netstate.New()}, allUp, Memory{}, spectest.Birth)
 	return weightsByAddress(state)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // hashed returns a plan with one mh service.
@@ -90,12 +91,12 @@ func TestMHDrainsIdleServersForTheFullTimeout(t *testing.T) {
 }
 
 func TestMHEnablesFallbackAndDisablesSlowStart(t *testing.T) {
-	vs := makeServer("shop", "web", 0).spec(func(s *v1alpha1.VirtualServerSpec) {
+	vs := spectest.NewServer("shop", "web", 0).With(func(s *v1alpha1.VirtualServerSpec) {
 		s.Scheduler = v1alpha1.SchedulerMaglevHashing
 		s.SlowStart = &v1alpha1.SlowStart{Duration: metav1.Duration{Duration: time.Minute}}
 		s.RealServers[1].State = v1alpha1.RealServerDrained
 	})
-	got, rejected := For(testSnapshot("192.168.11.200", vs.obj()))
+	got, rejected := For(testSnapshot("192.168.11.200", vs.Object()))
 	if len(rejected) > 0 {
 		t.Fatal(rejected)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // makePod returns a ready pod in namespace shop with the label app=web, on node-1. Its UID is its
@@ -51,7 +52,7 @@ func prepareAll(s *Snapshot) {
 
 // podSnapshot has a VirtualServer that selects app=web, and the prepared pods.
 func podSnapshot(pods ...Pod) Snapshot {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(selectWeb).obj())
+	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(selectWeb).Object())
 	s.Pods = pods
 	prepareAll(&s)
 	return s
@@ -64,7 +65,7 @@ func selectWeb(s *v1alpha1.VirtualServerSpec) {
 
 // serviceSnapshot has a VirtualServer for Service web, its endpoints, and the prepared pods.
 func serviceSnapshot(pods []Pod, endpoints ...Endpoint) Snapshot {
-	s := testSnapshot("192.168.11.200", makeServer("shop", "web", 0).spec(nameWeb).obj())
+	s := testSnapshot("192.168.11.200", spectest.NewServer("shop", "web", 0).With(nameWeb).Object())
 	s.Pods = pods
 	s.Endpoints = map[types.NamespacedName][]Endpoint{webService: endpoints}
 	prepareAll(&s)

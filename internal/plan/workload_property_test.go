@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
 
 // workloadAddresses is short so that collisions are frequent. It has pod addresses, a listed real
@@ -306,13 +307,13 @@ type fuzzed struct {
 // plan.
 func FuzzForWorkload(f *testing.F) {
 	pod := makePod("web-1", "192.168.11.101")
-	vs := makeServer("shop", "web", 0).spec(selectWeb).spec(func(s *v1alpha1.VirtualServerSpec) {
+	vs := spectest.NewServer("shop", "web", 0).With(selectWeb).With(func(s *v1alpha1.VirtualServerSpec) {
 		s.ServiceName = "web"
 		s.Quorum = &v1alpha1.Quorum{MinimumWeight: intstr.FromString("50%"), Hysteresis: 1}
 		s.SorryServer = &v1alpha1.SorryServer{Address: "192.168.11.150"}
 		s.SlowStart = &v1alpha1.SlowStart{Duration: metav1.Duration{Duration: time.Minute}}
 		s.Drain = &v1alpha1.Drain{Timeout: &metav1.Duration{Duration: time.Minute}}
-	}).obj()
+	}).Object()
 	vs.Annotations = map[string]string{v1alpha1.AnnotationDrainedServers: "192.168.11.101,,x"}
 	for _, seed := range []fuzzed{
 		{},

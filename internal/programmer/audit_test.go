@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // reads returns the number of Observe calls since the given call number, and the total of all calls.
@@ -29,7 +30,7 @@ func (b *harness) reads(since int) (calls, all int) {
 func (b *harness) programMany(count int) []netstate.State {
 	states := make([]netstate.State, count)
 	for i := range states {
-		want := desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 80, byte(i >> 8), byte(i)})}, rs1)
+		want := plantest.Plan(netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 80, byte(i >> 8), byte(i)})}, rs1)
 		states[i] = want.State
 		b.Program(want)
 	}
@@ -46,7 +47,7 @@ func TestAuditOfManyVIPsReadsOnlyChangesAndASample(t *testing.T) {
 		for i := range many {
 			key := netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 80, byte(i >> 8), byte(i)})}
 			keys = append(keys, key)
-			want := desired(key, rs1, rs2)
+			want := plantest.Plan(key, rs1, rs2)
 			states = append(states, want.State)
 			b.Program(want)
 		}
@@ -64,7 +65,7 @@ func TestAuditOfManyVIPsReadsOnlyChangesAndASample(t *testing.T) {
 
 		b.fake.Mutate(func(s netstate.State) {
 			for _, key := range keys[:3] {
-				delete(s.Destinations, destinationOf(key, rs1))
+				delete(s.Destinations, plantest.Destination(key, rs1))
 			}
 		})
 		time.Sleep(AuditInterval)
@@ -75,7 +76,7 @@ func TestAuditOfManyVIPsReadsOnlyChangesAndASample(t *testing.T) {
 		}
 
 		// Digests do not cover thresholds, so only the rotating sample finds this change.
-		key := destinationOf(keys[7], rs1)
+		key := plantest.Destination(keys[7], rs1)
 		b.fake.Mutate(func(s netstate.State) {
 			changed := s.Destinations[key]
 			changed.Upper++
@@ -94,7 +95,7 @@ func TestAuditDetectsARevertedChange(t *testing.T) {
 		states := b.programMany(5 * auditSample)
 		time.Sleep(AuditInterval + time.Second)
 		for i, state := range states {
-			grown := desired(state.Keys()[0], rs1, rs2)
+			grown := plantest.Plan(state.Keys()[0], rs1, rs2)
 			states[i] = grown.State
 			b.Program(grown)
 		}
@@ -153,7 +154,7 @@ func TestReconcileDoesNotWaitForAnAudit(t *testing.T) {
 		b.run(t)
 		states := b.programMany(2 * auditSample)
 		first := <-slow.reads
-		changed := desired(netstate.Key{Addr: netip.MustParseAddr("10.80.0.0")}, rs1, rs2)
+		changed := plantest.Plan(netstate.Key{Addr: netip.MustParseAddr("10.80.0.0")}, rs1, rs2)
 		states[0] = changed.State
 		b.Program(changed)
 		synctest.Wait()
@@ -162,7 +163,7 @@ func TestReconcileDoesNotWaitForAnAudit(t *testing.T) {
 			t.Errorf("an audit of %v is followed by another after %v", slow.reading, pause)
 		}
 		// The next audit repairs changes that are made during the pause.
-		b.fake.Mutate(func(s netstate.State) { delete(s.Destinations, destinationOf(changed.Key, rs1)) })
+		b.fake.Mutate(func(s netstate.State) { delete(s.Destinations, plantest.Destination(changed.Key, rs1)) })
 		<-slow.reads
 		time.Sleep(slow.reading + time.Second)
 		synctest.Wait()
@@ -196,7 +197,7 @@ func TestChangesAreNotDelayedByAuditReads(t *testing.T) {
 		slow.each.Store(int64(each))
 		// The first audit has no earlier digests, so it examines all keys.
 		time.Sleep(AuditInterval + time.Second)
-		changed := desired(netstate.Key{Addr: netip.MustParseAddr("10.80.0.0")}, rs1, rs2)
+		changed := plantest.Plan(netstate.Key{Addr: netip.MustParseAddr("10.80.0.0")}, rs1, rs2)
 		states[0] = changed.State
 		b.Program(changed)
 		// Wait for the running batch and the change's own, which may contain as many audited keys.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func TestDirectorsKnownReconcilesOnlyWaitingKeys(t *testing.T) {
@@ -13,7 +14,7 @@ func TestDirectorsKnownReconcilesOnlyWaitingKeys(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.setHealth(rs1, health.Up)
 		b.run(t)
-		waiting, other := marks(desired(vip1, rs1)), desired(vip2, rs1)
+		waiting, other := plantest.WithMarks(plantest.Plan(vip1, rs1)), plantest.Plan(vip2, rs1)
 		b.Program(waiting)
 		b.Program(other)
 		synctest.Wait()

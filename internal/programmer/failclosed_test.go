@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kmod"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 var (
@@ -19,7 +20,7 @@ var (
 )
 
 func withEntries(entries ...netstate.GuardKey) plan.Desired {
-	d := desired(vip1, rs1)
+	d := plantest.Plan(vip1, rs1)
 	for _, entry := range entries {
 		d.State.Guard[entry] = netstate.Present{}
 	}
@@ -74,7 +75,7 @@ func TestServicesThatNeedTheGuardAreNotForwardedWithoutIt(t *testing.T) {
 			b.Program(withEntries(entry))
 			synctest.Wait()
 			expect(t, b.fake)
-			if outcome, _ := b.Store.Outcome(vip1); b.Store.MayAnnounce(vip1) || !errors.Is(outcome.ServiceErrors[webOf(vip1)], missing) {
+			if outcome, _ := b.Store.Outcome(vip1); b.Store.MayAnnounce(vip1) || !errors.Is(outcome.ServiceErrors[plantest.Web(vip1)], missing) {
 				t.Errorf("with %s: may announce %t, error %v", entry, b.Store.MayAnnounce(vip1), outcome.Err)
 			}
 		})

@@ -19,6 +19,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // The test hosts' addresses, and the timeout of kernel calls.
@@ -73,7 +74,7 @@ func TestOpenConnectionsSurviveAFlush(t *testing.T) {
 	}
 	server.ServeEcho("[::]:80")
 	client.Neighbor("eth0", vip1.Addr.String(), director.MAC("eth0"))
-	startWorker(t, director, desired(vip1, rs1))
+	startWorker(t, director, plantest.Plan(vip1, rs1))
 
 	conns := make([]*netlab.Conn, 12)
 	for i := range conns {

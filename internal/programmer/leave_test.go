@@ -7,13 +7,14 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func TestWithdrawnVIPLingers(t *testing.T) {
 	for name, adoptedOnly := range map[string]bool{"planned": false, "adopted": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				want := desired(vip1, rs1)
+				want := plantest.Plan(vip1, rs1)
 				b := newHarness(t, leftovers(t, want.State))
 				b.Adopt([]netstate.Key{vip1})
 				b.run(t)
@@ -44,7 +45,7 @@ func TestLingerTimeRestartsAfterANewPlan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		want := desired(vip1, rs1)
+		want := plantest.Plan(vip1, rs1)
 		b.Program(want)
 		b.Leave(vip1)
 		time.Sleep(LingerTime / 2)

@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // serversEach is the number of real servers of each VIP.
@@ -28,7 +29,7 @@ func manyPlans(count int) []plan.Desired {
 	}
 	plans := make([]plan.Desired, count)
 	for i := range plans {
-		plans[i] = desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})}, servers...)
+		plans[i] = plantest.Plan(netstate.Key{Addr: netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)})}, servers...)
 	}
 	return plans
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // translatingKernel fails its test whenever it has a destination that the guard does not know.
@@ -57,7 +58,7 @@ func (k *translatingKernel) start() *harness {
 }
 
 func translated(key netstate.Key, servers ...netip.Addr) plan.Desired {
-	d := desired(key, servers...)
+	d := plantest.Plan(key, servers...)
 	for k := range d.State.Destinations {
 		d.State.Destinations[k] = netstate.Destination{Method: netstate.NAT, Weight: 1}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
@@ -17,7 +18,7 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 		b.setHealth(rs1, health.Up)
 		b.setHealth(rs2, health.Up)
 		for key, scheduler := range map[netstate.Key]string{vip1: "mh", vip2: "wrr"} {
-			d := scheduledBy(scheduler, key, rs1, rs2)
+			d := plantest.ScheduledBy(scheduler, key, rs1, rs2)
 			for k := range d.State.Destinations {
 				d.Checks[k] = []plan.Check{{Probe: health.Probe{Target: health.Target{Type: health.TCP, Addr: k.Addr, Port: 80}}}}
 			}
@@ -27,20 +28,20 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 			t.Helper()
 			b.EnqueueAll()
 			synctest.Wait()
-			if got := b.fake.State().Destinations[destinationOf(key, rs1)].Weight; got != want {
+			if got := b.fake.State().Destinations[plantest.Destination(key, rs1)].Weight; got != want {
 				t.Errorf("%s: weight in %s = %d, want %d", when, key, got, want)
 			}
 		}
 		wantWeight("no peer", vip1, 1)
 		peerReports := func(status health.Status, ownFirst bool) {
 			b.SetPeerHealth(func(d plan.Desired) PeerStatuses {
-				return PeerStatuses{map[netstate.DestinationKey]health.Status{destinationOf(d.Key, rs1): status}, ownFirst}
+				return PeerStatuses{map[netstate.DestinationKey]health.Status{plantest.Destination(d.Key, rs1): status}, ownFirst}
 			})
 		}
 		peerReports(health.Down, false)
 		wantWeight("peer down", vip1, 0)
 		wantWeight("peer down, wrr", vip2, 1)
-		if got := b.fake.State().Destinations[destinationOf(vip1, rs2)].Weight; got != 1 {
+		if got := b.fake.State().Destinations[plantest.Destination(vip1, rs2)].Weight; got != 1 {
 			t.Errorf("weight of an unreported server = %d, want 1", got)
 		}
 		peerReports(health.Down, true)

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // table is one director's kernel state and check results.
@@ -41,9 +42,9 @@ func TestStandbyMatchesActiveTableDespiteDifferentResults(t *testing.T) {
 			Sorry: rapid.SampledFrom([]netip.Addr{{}, rs1}).Draw(t, "sorry"),
 		}
 		d := checked(policy, servers...)
-		d.State.Services[webOf(vip1)] = netstate.Service{Scheduler: "mh"}
+		d.State.Services[plantest.Web(vip1)] = netstate.Service{Scheduler: "mh"}
 		fast := rapid.Permutation(servers).Draw(t, "order")[0]
-		d.State.Destinations[destinationOf(vip1, fast)] = netstate.Destination{Method: netstate.DR, Weight: rapid.Uint32Range(0, 3).Draw(t, "weight")}
+		d.State.Destinations[plantest.Destination(vip1, fast)] = netstate.Destination{Method: netstate.DR, Weight: rapid.Uint32Range(0, 3).Draw(t, "weight")}
 		var active, standby table
 		for range rapid.IntRange(1, 5).Draw(t, "turns") {
 			for _, k := range []*table{&active, &standby} {
@@ -67,51 +68,51 @@ func TestStandbyMatchesActiveTableDespiteDifferentResults(t *testing.T) {
 
 func TestStandbyKeepsAnUncheckedServerAtTheActiveDirectorsWeight(t *testing.T) {
 	d := checked(plan.Policy{DrainTimeout: defaultDrain, Scale: 1, Quorum: 1}, rs1, rs2)
-	d.State.Services[webOf(vip1)] = netstate.Service{Scheduler: "mh"}
-	d.State.Destinations[destinationOf(vip1, rs1)] = netstate.Destination{Method: netstate.DR}
+	d.State.Services[plantest.Web(vip1)] = netstate.Service{Scheduler: "mh"}
+	d.State.Destinations[plantest.Destination(vip1, rs1)] = netstate.Destination{Method: netstate.DR}
 	var active, standby table
 	active.reconcile(d, PeerStatuses{})
 	report := HealthReportsIn(d, active.have.State, plan.Memory{})[0]
 	standby.reconcile(d, PeerStatuses{Statuses: PeerHealth(d, func(gossip.Service) (gossip.HealthReport, bool) { return report, true })})
 	want := netstate.Destination{Method: netstate.DR, LastWeight: 100}
 	for name, k := range map[string]table{"active": active, "standby": standby} {
-		if got := k.have.Destinations[destinationOf(vip1, rs2)]; got != want {
+		if got := k.have.Destinations[plantest.Destination(vip1, rs2)]; got != want {
 			t.Errorf("%s has %+v, want %+v", name, got, want)
 		}
 	}
 }
 
 func TestPeerHealthIgnoresReportsForOtherServers(t *testing.T) {
-	reports := HealthReportsIn(scheduledBy("mh", vip1, rs1, rs2), scheduledBy("mh", vip1, rs1).State, plan.Memory{})
+	reports := HealthReportsIn(plantest.ScheduledBy("mh", vip1, rs1, rs2), plantest.ScheduledBy("mh", vip1, rs1).State, plan.Memory{})
 	if len(reports) != 1 || reports[0].Down != "\x02" {
 		t.Fatalf("reports = %+v, want the second server down", reports)
 	}
 	reportOf := func(gossip.Service) (gossip.HealthReport, bool) { return reports[0], true }
-	want := map[netstate.DestinationKey]health.Status{destinationOf(vip1, rs1): health.Up, destinationOf(vip1, rs2): health.Down}
-	if got := PeerHealth(scheduledBy("mh", vip1, rs2, rs1), reportOf); !maps.Equal(want, got) {
+	want := map[netstate.DestinationKey]health.Status{plantest.Destination(vip1, rs1): health.Up, plantest.Destination(vip1, rs2): health.Down}
+	if got := PeerHealth(plantest.ScheduledBy("mh", vip1, rs2, rs1), reportOf); !maps.Equal(want, got) {
 		t.Errorf("PeerHealth = %v, want %v", got, want)
 	}
 	for name, d := range map[string]plan.Desired{
-		"one server fewer":  scheduledBy("mh", vip1, rs1),
-		"another server":    scheduledBy("mh", vip1, rs1, netip.MustParseAddr("192.168.11.139")),
-		"another scheduler": scheduledBy("wrr", vip1, rs1, rs2),
+		"one server fewer":  plantest.ScheduledBy("mh", vip1, rs1),
+		"another server":    plantest.ScheduledBy("mh", vip1, rs1, netip.MustParseAddr("192.168.11.139")),
+		"another scheduler": plantest.ScheduledBy("wrr", vip1, rs1, rs2),
 		"an empty plan":     {},
 	} {
 		if got := PeerHealth(d, reportOf); len(got) != 0 {
 			t.Errorf("%s: PeerHealth = %v, want none", name, got)
 		}
 	}
-	if got := HealthReportsIn(scheduledBy("wrr", vip1, rs1), scheduledBy("wrr", vip1, rs1).State, plan.Memory{}); got != nil {
+	if got := HealthReportsIn(plantest.ScheduledBy("wrr", vip1, rs1), plantest.ScheduledBy("wrr", vip1, rs1).State, plan.Memory{}); got != nil {
 		t.Errorf("reports for wrr = %+v, want none", got)
 	}
-	if got := HealthReportsIn(scheduledBy("mh", vip1, rs1), netstate.New(), plan.Memory{}); got != nil {
+	if got := HealthReportsIn(plantest.ScheduledBy("mh", vip1, rs1), netstate.New(), plan.Memory{}); got != nil {
 		t.Errorf("reports for a missing service = %+v, want none", got)
 	}
 }
 
 // Directors of different versions run together during an upgrade.
 func TestServerListHashIsStable(t *testing.T) {
-	if got := listsOf(scheduledBy("mh", vip1), desired(vip1, rs2, rs1).State.Destinations)[webOf(vip1)].hash(); got != 0xf0be7b5b6aeed486 {
+	if got := listsOf(plantest.ScheduledBy("mh", vip1), plantest.Plan(vip1, rs2, rs1).State.Destinations)[plantest.Web(vip1)].hash(); got != 0xf0be7b5b6aeed486 {
 		t.Errorf("hash() = %#x", got)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func podAddr(node, pod int) netip.Addr {
@@ -21,18 +22,18 @@ func podAddr(node, pod int) netip.Addr {
 }
 
 func nodeDestination(node int) netstate.DestinationKey {
-	return destinationOf(vip1, netip.AddrFrom4([4]byte{240, 0, 0, byte(node + 1)}))
+	return plantest.Destination(vip1, netip.AddrFrom4([4]byte{240, 0, 0, byte(node + 1)}))
 }
 
 // podsOnNodes returns an mh plan of checked pods that are reached through their nodes. Each
 // argument lists the weights of one node's pods.
 func podsOnNodes(nodes ...[]uint32) plan.Desired {
-	d := scheduledBy("mh", vip1)
+	d := plantest.ScheduledBy("mh", vip1)
 	d.Delivered = map[netstate.DestinationKey]plan.Delivered{}
 	for node, weights := range nodes {
 		sum := netstate.Destination{Method: netstate.DR}
 		for pod, weight := range weights {
-			key := destinationOf(vip1, podAddr(node, pod))
+			key := plantest.Destination(vip1, podAddr(node, pod))
 			d.Delivered[key] = plan.Delivered{By: nodeDestination(node).Addr, Destination: netstate.Destination{Method: netstate.DR, Weight: weight}}
 			d.Checks[key] = []plan.Check{{Probe: health.Probe{Target: health.Target{Type: health.TCP, Addr: key.Addr, Port: 80}}}}
 			sum.Weight += weight
@@ -70,7 +71,7 @@ func TestStandbyMatchesActiveTableForDeliveredPods(t *testing.T) {
 		for range rapid.IntRange(1, 4).Draw(t, "rounds") {
 			for _, p := range []*podDirector{&active, &standby} {
 				p.results = map[netip.Addr]health.Status{}
-				for _, pod := range listsOf(d, d.Delivered)[webOf(vip1)] {
+				for _, pod := range listsOf(d, d.Delivered)[plantest.Web(vip1)] {
 					p.results[pod.Addr] = result.Draw(t, "result")
 				}
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // changeHealth sets a server's health and waits for the reconcile.
@@ -71,7 +72,7 @@ func TestSorryServerIsAddedAndDrained(t *testing.T) {
 			t.Errorf("quorums lost: %v", outcome.QuorumLost)
 		}
 
-		b.fake.SetConnections(netstate.DestinationKey{Service: webOf(vip1), Addr: sorry, Port: 80}, netstate.Connections{Active: 1})
+		b.fake.SetConnections(netstate.DestinationKey{Service: plantest.Web(vip1), Addr: sorry, Port: 80}, netstate.Connections{Active: 1})
 		before = len(b.fake.Applied())
 		b.changeHealth(rs2, health.Up)
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 100, sorry: 0})
@@ -147,7 +148,7 @@ func TestPolicyOrReadinessChangeIsANewRevision(t *testing.T) {
 		b.wantWeights(t, map[netip.Addr]uint32{rs1: 100, rs2: 0})
 
 		unready := checked(plan.Policy{Quorum: 1, Quiesce: true}, rs1, rs2)
-		unready.Unready = map[netstate.DestinationKey]string{destinationOf(vip1, rs1): "its pod is not Ready"}
+		unready.Unready = map[netstate.DestinationKey]string{plantest.Destination(vip1, rs1): "its pod is not Ready"}
 		if beforeReconcile(unready).Programmed {
 			t.Error("changed readiness counts as programmed before its reconcile")
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // maxPorts is the API's limit for one VirtualServer.
@@ -22,7 +23,7 @@ const maxPorts = 1024
 // manyPorts returns a plan with marked services on all ports up to maxPorts, and the last hop
 // that forwards them to one pod.
 func manyPorts(refused []netstate.ClientRange, pod netip.Addr) (plan.Desired, netstate.LastHop) {
-	d := desired(vip1)
+	d := plantest.Plan(vip1)
 	clear(d.State.Services)
 	hop := netstate.LastHop{Delivered: map[netstate.ServiceKey]netstate.Present{}, Services: map[netstate.ServiceKey]netstate.Backends{}}
 	for port := uint16(1); port <= maxPorts; port++ {
@@ -50,7 +51,7 @@ func TestVIPWithTheMaximumNumberOfPorts(t *testing.T) {
 	// The pod uses the host network.
 	node.ServeTCP(":8080", "pod")
 	hop := &lasthop.LastHop{NetNS: node.FD(), Timeout: kernelTimeout}
-	w, kernel := startWorker(t, director, desired(vip1))
+	w, kernel := startWorker(t, director, plantest.Plan(vip1))
 	if err := kernel.Guard.SetDirectors(t.Context(), []net.HardwareAddr{}); err != nil {
 		t.Fatal(err)
 	}

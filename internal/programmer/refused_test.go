@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // wantRefused checks that exactly this service fails for a missing scheduler, and that the VIP is
@@ -41,16 +42,16 @@ func TestRefusedServiceDoesNotAffectOthersOnItsVIP(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
 		// The node has just booted.
-		b.Program(withAlt(desired(vip1, rs1, rs2), rs1))
+		b.Program(plantest.WithAlt(plantest.Plan(vip1, rs1, rs2), rs1))
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs1, rs2).State)
-		wantRefused(t, b, altOf(vip1))
+		expect(t, b.fake, plantest.Plan(vip1, rs1, rs2).State)
+		wantRefused(t, b, plantest.Alt(vip1))
 
 		// Remove a server after the retries have backed off.
 		time.Sleep(time.Minute)
-		leaving := destinationOf(vip1, rs2)
+		leaving := plantest.Destination(vip1, rs2)
 		b.fake.SetConnections(leaving, netstate.Connections{Active: 1})
-		b.Program(withAlt(desired(vip1, rs1), rs1))
+		b.Program(plantest.WithAlt(plantest.Plan(vip1, rs1), rs1))
 		synctest.Wait()
 		if got := b.fake.State().Destinations[leaving]; got.Method != netstate.DR || got.Weight != 0 {
 			t.Errorf("the draining destination is %+v", got)
@@ -58,13 +59,13 @@ func TestRefusedServiceDoesNotAffectOthersOnItsVIP(t *testing.T) {
 		b.fake.SetConnections(leaving, netstate.Connections{})
 		time.Sleep(drainInterval)
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs1).State)
-		wantRefused(t, b, altOf(vip1))
+		expect(t, b.fake, plantest.Plan(vip1, rs1).State)
+		wantRefused(t, b, plantest.Alt(vip1))
 
 		b.fake.SetScheduler("twos", kerneltest.Present)
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
-		expect(t, b.fake, withAlt(desired(vip1, rs1), rs1).State)
+		expect(t, b.fake, plantest.WithAlt(plantest.Plan(vip1, rs1), rs1).State)
 		if outcome, _ := b.Store.Outcome(vip1); !outcome.Programmed || len(outcome.ServiceErrors) > 0 {
 			t.Errorf("in the end: %+v", outcome)
 		}
@@ -73,24 +74,24 @@ func TestRefusedServiceDoesNotAffectOthersOnItsVIP(t *testing.T) {
 
 func TestDestinationsAreUpdatedIfAServiceChangeIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newHarness(t, leftovers(t, desired(vip1, rs1).State))
+		b := newHarness(t, leftovers(t, plantest.Plan(vip1, rs1).State))
 		b.run(t)
-		changed := desired(vip1, rs1, rs2)
-		changed.State.Services[webOf(vip1)] = netstate.Service{Scheduler: "twos"}
-		changed.Checks[destinationOf(vip1, rs1)] = []plan.Check{{Probe: health.Probe{Target: health.Target{Addr: rs1}}}}
+		changed := plantest.Plan(vip1, rs1, rs2)
+		changed.State.Services[plantest.Web(vip1)] = netstate.Service{Scheduler: "twos"}
+		changed.Checks[plantest.Destination(vip1, rs1)] = []plan.Check{{Probe: health.Probe{Target: health.Target{Addr: rs1}}}}
 		b.setHealth(rs1, health.Down)
 		b.Program(changed)
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs2).State)
-		wantRefused(t, b, webOf(vip1))
+		expect(t, b.fake, plantest.Plan(vip1, rs2).State)
+		wantRefused(t, b, plantest.Web(vip1))
 	})
 }
 
 // The service cannot become marked, so its unmarked counterpart drains forever.
 func TestRetriesOfARefusedServiceBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newHarness(t, leftovers(t, desired(vip1, rs1).State))
-		b.fake.SetConnections(destinationOf(vip1, rs1), netstate.Connections{Active: 1})
+		b := newHarness(t, leftovers(t, plantest.Plan(vip1, rs1).State))
+		b.fake.SetConnections(plantest.Destination(vip1, rs1), netstate.Connections{Active: 1})
 		b.SetDirectorsKnown(true)
 		tries := 0
 		b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
@@ -101,14 +102,14 @@ func TestRetriesOfARefusedServiceBackOff(t *testing.T) {
 			return kerneltest.None
 		})
 		b.run(t)
-		b.Program(marks(desired(vip1, rs1)))
+		b.Program(plantest.WithMarks(plantest.Plan(vip1, rs1)))
 		const long = 10 * time.Minute
 		time.Sleep(long)
 		synctest.Wait()
 		if limit := int(long/(10*time.Second)) + int(long/AuditInterval) + 10; tries < 10 || tries > limit {
 			t.Errorf("tried %d times in %s, want %d at most", tries, long, limit)
 		}
-		expect(t, b.fake, desired(vip1, rs1).State)
+		expect(t, b.fake, plantest.Plan(vip1, rs1).State)
 	})
 }
 
@@ -122,10 +123,10 @@ func TestLostReplyStopsTheReconcile(t *testing.T) {
 		}
 		return kerneltest.None
 	})
-	b.Program(withAlt(desired(vip1, rs1), rs1))
+	b.Program(plantest.WithAlt(plantest.Plan(vip1, rs1), rs1))
 	b.runBatch(t.Context(), vip1)
 	calls := b.faulty.Calls()
-	if last, is := calls[len(calls)-1].Op.(netstate.ServiceChange); !is || last.Entry != webOf(vip1) {
+	if last, is := calls[len(calls)-1].Op.(netstate.ServiceChange); !is || last.Entry != plantest.Web(vip1) {
 		t.Errorf("operation after the first service: %v", calls[len(calls)-1].Op)
 	}
 	if outcome, _ := b.Store.Outcome(vip1); !errors.Is(outcome.Err, netns.ErrLostReply) || len(outcome.ServiceErrors) > 0 {

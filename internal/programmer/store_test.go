@@ -7,6 +7,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // checkIndex compares the index with one rebuilt from scratch. Every harness calls it on each
@@ -41,12 +42,12 @@ func TestChangingOneKeyKeepsOtherSerials(t *testing.T) {
 			}
 			return all
 		}
-		b.Program(desired(vip1, rs1))
-		b.Program(desired(vip2, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
+		b.Program(plantest.Plan(vip2, rs1))
 		synctest.Wait()
 		before := serials()
 		clear(b.Store.Managed()) // Callers may modify the result.
-		b.Program(desired(vip2, rs1, rs2))
+		b.Program(plantest.Plan(vip2, rs1, rs2))
 		synctest.Wait()
 		if served := b.Store.Managed(); !slices.Equal(served, []netstate.Key{vip1, vip2}) {
 			t.Errorf("managed keys = %v", served)
@@ -60,11 +61,11 @@ func TestChangingOneKeyKeepsOtherSerials(t *testing.T) {
 func TestStoreLifecycleOfAKey(t *testing.T) {
 	s := &Store{entries: map[netstate.Key]*entry{}}
 	start := func() *job { return s.startJobs([]netstate.Key{vip1}, settings{})[0] }
-	programmed := Outcome{Programmed: true, forwards: true, State: desired(vip1, rs1).State}
+	programmed := Outcome{Programmed: true, forwards: true, State: plantest.Plan(vip1, rs1).State}
 
-	s.setPlan(desired(vip1), true)
+	s.setPlan(plantest.Plan(vip1), true)
 	stale := start()
-	s.setPlan(desired(vip1, rs1), true)
+	s.setPlan(plantest.Plan(vip1, rs1), true)
 	s.finishJob(stale, programmed, nil, true)
 	if outcome, _ := s.Outcome(vip1); outcome.Programmed || s.MayAnnounce(vip1) || len(outcome.State.Services) != 1 {
 		t.Errorf("outcome after a stale job = %+v, want only the observed state", outcome)

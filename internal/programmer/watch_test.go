@@ -7,13 +7,14 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 func TestFlushedServicesAreRestoredImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		one, two := desired(vip1, rs1, rs2), desired(vip2, rs1)
+		one, two := plantest.Plan(vip1, rs1, rs2), plantest.Plan(vip2, rs1)
 		b.Program(one)
 		b.Program(two)
 		synctest.Wait()
@@ -30,7 +31,7 @@ func TestFlushedServicesAreRestoredImmediately(t *testing.T) {
 // The director has only its checkpoint, and the guard shows which services existed.
 func TestFlushIsRepairedWithoutTheAPIServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		want := desired(vip1, rs1)
+		want := plantest.Plan(vip1, rs1)
 		flushed := want.State.Clone()
 		clear(flushed.Services)
 		clear(flushed.Destinations)

@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
 // harness is a Worker with an in-memory kernel.
@@ -109,7 +110,7 @@ func TestAuditRepairsDrift(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		want := desired(vip1, rs1, rs2)
+		want := plantest.Plan(vip1, rs1, rs2)
 		b.Program(want)
 		synctest.Wait()
 		expect(t, b.fake, want.State)
@@ -118,7 +119,7 @@ func TestAuditRepairsDrift(t *testing.T) {
 		}
 
 		b.fake.Mutate(func(s netstate.State) {
-			delete(s.Destinations, destinationOf(vip1, rs1))
+			delete(s.Destinations, plantest.Destination(vip1, rs1))
 			delete(s.Addresses, netstate.AddressKey{Link: netstate.DummyLink, Addr: vip1.Addr})
 		})
 		time.Sleep(AuditInterval)
@@ -131,7 +132,7 @@ func TestQueriesReturnIndependentSlices(t *testing.T) {
 	b := newHarness(t, kerneltest.NewFake())
 	defer b.queue.ShutDown()
 	for last := range byte(3) {
-		b.Program(desired(netstate.Key{Addr: netip.AddrFrom4([4]byte{192, 168, 11, last})}, rs1))
+		b.Program(plantest.Plan(netstate.Key{Addr: netip.AddrFrom4([4]byte{192, 168, 11, last})}, rs1))
 	}
 	one, other := append(b.Store.Managed(), vip1), append(b.Store.Managed(), vip2)
 	if one[3] != vip1 || other[3] != vip2 {
@@ -145,13 +146,13 @@ func TestForeignServicesAreLeftAlone(t *testing.T) {
 		b.run(t)
 		foreign := netstate.New()
 		key := netstate.Key{Addr: netip.MustParseAddr("10.9.9.9")}
-		foreign.Services[webOf(key)] = netstate.Service{Scheduler: "rr"}
-		foreign.Destinations[destinationOf(key, rs1)] = netstate.Destination{Method: netstate.NAT, Weight: 7}
+		foreign.Services[plantest.Web(key)] = netstate.Service{Scheduler: "rr"}
+		foreign.Destinations[plantest.Destination(key, rs1)] = netstate.Destination{Method: netstate.NAT, Weight: 7}
 		b.fake.Mutate(func(s netstate.State) {
 			maps.Copy(s.Services, foreign.Services)
 			maps.Copy(s.Destinations, foreign.Destinations)
 		})
-		b.Program(desired(vip1, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
 		synctest.Wait()
 		b.Leave(vip1)
 		time.Sleep(LingerTime + AuditInterval)
@@ -164,14 +165,14 @@ func TestRemovedServerDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		b.Program(desired(vip1, rs1, rs2))
+		b.Program(plantest.Plan(vip1, rs1, rs2))
 		synctest.Wait()
-		leaving := destinationOf(vip1, rs2)
+		leaving := plantest.Destination(vip1, rs2)
 		b.fake.SetConnections(leaving, netstate.Connections{Active: 3})
-		after := desired(vip1, rs1)
+		after := plantest.Plan(vip1, rs1)
 		b.Program(after)
 		synctest.Wait()
-		draining := desired(vip1, rs1, rs2)
+		draining := plantest.Plan(vip1, rs1, rs2)
 		draining.State.Destinations[leaving] = netstate.Destination{Method: netstate.DR, Weight: 0}
 		expect(t, b.fake, draining.State)
 		if outcome, _ := b.Store.Outcome(vip1); len(outcome.Draining) != 1 {
@@ -218,7 +219,7 @@ func leftovers(t *testing.T, states ...netstate.State) *kerneltest.Fake {
 
 func TestAdoptionChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		before := desired(vip1, rs1, rs2)
+		before := plantest.Plan(vip1, rs1, rs2)
 		before.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
 		b := newHarness(t, leftovers(t, before.State))
 		b.Adopt([]netstate.Key{vip1})
@@ -233,7 +234,7 @@ func TestAdoptionChangesNothing(t *testing.T) {
 		}
 
 		// The plan arrives before any check result.
-		again := desired(vip1, rs1, rs2)
+		again := plantest.Plan(vip1, rs1, rs2)
 		for key := range again.State.Destinations {
 			again.Checks[key] = []plan.Check{{Probe: health.Probe{Target: health.Target{Type: health.TCP, Addr: key.Addr, Port: 80}}}}
 		}
@@ -247,19 +248,19 @@ func TestAdoptionChangesNothing(t *testing.T) {
 
 func TestRestoredPlanAdjustsWeightsButAddsNoService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		present := desired(vip1, rs1, rs2)
+		present := plantest.Plan(vip1, rs1, rs2)
 		b := newHarness(t, leftovers(t, present.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
-		plan1 := desired(vip1, rs1, rs2)
+		plan1 := plantest.Plan(vip1, rs1, rs2)
 		plan1.State.Services[netstate.ServiceKey{Key: vip1, Protocol: netstate.TCP, Port: 443}] = netstate.Service{Scheduler: "rr"}
 		plan1.State.Guard[netstate.GuardKey{VIP: vip1.Addr, Protocol: netstate.TCP, Port: 443}] = netstate.Present{}
-		plan1.Checks[destinationOf(vip1, rs2)] = []plan.Check{{Probe: health.Probe{Target: health.Target{Addr: rs2}}}}
+		plan1.Checks[plantest.Destination(vip1, rs2)] = []plan.Check{{Probe: health.Probe{Target: health.Target{Addr: rs2}}}}
 		b.setHealth(rs2, health.Down)
 		b.Restore(plan1)
-		b.Restore(desired(vip2, rs1))
+		b.Restore(plantest.Plan(vip2, rs1))
 		synctest.Wait()
-		want := desired(vip1, rs1)
+		want := plantest.Plan(vip1, rs1)
 		expect(t, b.fake, want.State)
 		if outcome, _ := b.Store.Outcome(vip1); outcome.Programmed || !errors.Is(outcome.Err, ErrUnconfirmed) {
 			t.Errorf("outcome = %+v", outcome)
@@ -268,9 +269,9 @@ func TestRestoredPlanAdjustsWeightsButAddsNoService(t *testing.T) {
 			t.Errorf("announceable %v, unready %v", b.Store.Announceable(), b.unready())
 		}
 
-		confirmed := desired(vip2, rs1)
+		confirmed := plantest.Plan(vip2, rs1)
 		b.Program(confirmed)
-		if b.Restore(desired(vip2)) {
+		if b.Restore(plantest.Plan(vip2)) {
 			t.Error("a restored plan replaced a confirmed one")
 		}
 		synctest.Wait()
@@ -280,11 +281,11 @@ func TestRestoredPlanAdjustsWeightsButAddsNoService(t *testing.T) {
 
 func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newHarness(t, leftovers(t, desired(vip2, rs1).State))
+		b := newHarness(t, leftovers(t, plantest.Plan(vip2, rs1).State))
 		b.Adopt([]netstate.Key{vip2})
 		b.Block(ipvs.ErrNoIPVS)
 		b.run(t)
-		b.Program(desired(vip1, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
 		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
 		synctest.Wait()
 		if ops := b.fake.Applied(); len(ops) > 0 {
@@ -299,7 +300,7 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1})
 		b.Block(nil)
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
+		expect(t, b.fake, plantest.Plan(vip1, rs1).State, plantest.Plan(vip2, rs1).State)
 		if outcome, _ := b.Store.Outcome(vip1); !outcome.Programmed || len(b.unready()) > 0 {
 			t.Errorf("outcome = %+v, unready %v", outcome, b.unready())
 		}
@@ -308,20 +309,20 @@ func TestBlockedWorkerChangesNothingUntilUnblocked(t *testing.T) {
 
 func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		answering := desired(vip2, rs1)
+		answering := plantest.Plan(vip2, rs1)
 		answering.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip2.Addr}] = netstate.Address{}
 		b := newHarness(t, leftovers(t, answering.State))
 		b.Adopt([]netstate.Key{vip2})
 		b.run(t)
 		// An undecided group keeps the earlier process's state, even with a plan.
-		b.Program(desired(vip2, rs1))
+		b.Program(plantest.Plan(vip2, rs1))
 		synctest.Wait()
 		expect(t, b.fake, answering.State)
 
-		b.Program(desired(vip1, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
 		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1, On: 1, Link: "eth0"})
 		synctest.Wait()
-		both := desired(vip1, rs1)
+		both := plantest.Plan(vip1, rs1)
 		both.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
 		expect(t, b.fake, both.State, answering.State)
 		if _, _, _, answers := b.Store.Counts(); !answers {
@@ -331,23 +332,23 @@ func TestKernelAnsweringFollowsAnswers(t *testing.T) {
 		// The kernel stops answering for a withdrawn VIP.
 		b.Leave(vip1)
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs1).State, answering.State)
+		expect(t, b.fake, plantest.Plan(vip1, rs1).State, answering.State)
 		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1})
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs1).State, desired(vip2, rs1).State)
+		expect(t, b.fake, plantest.Plan(vip1, rs1).State, plantest.Plan(vip2, rs1).State)
 	})
 }
 
 func TestKernelStopsAnsweringForAnAdoptedVIP(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		answering := desired(vip1, rs1)
+		answering := plantest.Plan(vip1, rs1)
 		answering.State.Addresses[netstate.AddressKey{Link: "eth0", Addr: vip1.Addr}] = netstate.Address{}
 		b := newHarness(t, leftovers(t, answering.State))
 		b.Adopt([]netstate.Key{vip1})
 		b.run(t)
 		b.SetAnswers(KernelAnswers{Groups: 1, Decided: 1})
 		synctest.Wait()
-		expect(t, b.fake, desired(vip1, rs1).State)
+		expect(t, b.fake, plantest.Plan(vip1, rs1).State)
 	})
 }
 
@@ -357,8 +358,8 @@ func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 		fake.SetScheduler("wrr", kerneltest.Absent)
 		b := newHarness(t, fake)
 		b.run(t)
-		bad, good := desired(vip1, rs1), desired(vip2, rs1)
-		good.State.Services[webOf(vip2)] = netstate.Service{Scheduler: "rr"}
+		bad, good := plantest.Plan(vip1, rs1), plantest.Plan(vip2, rs1)
+		good.State.Services[plantest.Web(vip2)] = netstate.Service{Scheduler: "rr"}
 		b.Program(bad)
 		b.Program(good)
 		synctest.Wait()
@@ -386,8 +387,8 @@ func TestErrorsAreRetriedAndDoNotAffectOtherVIPs(t *testing.T) {
 func TestStaleReconcileDoesNotMarkANewPlanProgrammed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
-		b.Program(desired(vip1, rs1))
-		newer := desired(vip1, rs1, rs2)
+		b.Program(plantest.Plan(vip1, rs1))
+		newer := plantest.Plan(vip1, rs1, rs2)
 		var seen []Outcome
 		b.faulty.Script(func(c kerneltest.Call) kerneltest.Fault {
 			if change, is := c.Op.(netstate.DestinationChange); is && change.Entry.Addr == rs1 {
@@ -422,7 +423,7 @@ func TestForgetWaitsForTheRunningBatch(t *testing.T) {
 		}
 		return kerneltest.None
 	})
-	b.Program(desired(vip1, rs1))
+	b.Program(plantest.Plan(vip1, rs1))
 	ctx, end := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(ctx) })
@@ -442,12 +443,12 @@ func TestOnlyChangesAreNotified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newHarness(t, kerneltest.NewFake())
 		b.run(t)
-		b.Program(desired(vip1, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
 		synctest.Wait()
 		if notified := b.takeNotifications(); !slices.Equal(notified, []netstate.Key{vip1}) {
 			t.Errorf("notifications = %v, want vip1", notified)
 		}
-		b.Program(desired(vip1, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
 		time.Sleep(3 * AuditInterval)
 		synctest.Wait()
 		if notified := b.takeNotifications(); len(notified) > 0 {
@@ -471,7 +472,7 @@ func TestAliveFailsOnlyIfTheKernelHangs(t *testing.T) {
 		if err := b.Alive(); err != nil {
 			t.Errorf("with nothing to do: %v", err)
 		}
-		b.Program(desired(vip1, rs1))
+		b.Program(plantest.Plan(vip1, rs1))
 		b.faulty.Script(func(kerneltest.Call) kerneltest.Fault { return kerneltest.Fail })
 		time.Sleep(time.Hour)
 		if err := b.Alive(); err != nil {

@@ -47,6 +47,8 @@ func TestRun(t *testing.T) {
 		{"status -n without-crds", 2, "lvs-operator is not installed"},
 		{"top", 2, "pods/portforward"},
 		{"drain 192.0.2.9", 2, "no VirtualServer has the real server 192.0.2.9"},
+		{"enable 192.0.2.9", 2, "no VirtualServer has the real server 192.0.2.9"},
+		{"status -o json", 0, `"web"`},
 		{"check --range 192.0.2.9-1", 2, "--range"},
 		{"__complete why vs", 0, "vs/web\n:4"},
 	} {

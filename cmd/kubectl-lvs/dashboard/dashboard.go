@@ -52,7 +52,9 @@ func Serve(ctx context.Context, port uint16, source Source, ready func(url strin
 	if err != nil {
 		return err
 	}
-	prefix, h, mux := "/"+strings.ToLower(rand.Text())+"/", &handler{source: source}, http.NewServeMux()
+	prefix := "/" + strings.ToLower(rand.Text()) + "/"
+	h := &handler{source: source}
+	mux := http.NewServeMux()
 	mux.Handle("GET "+prefix, http.StripPrefix(prefix, http.FileServerFS(page)))
 	mux.Handle("GET "+prefix+"overview", serveJSON(h.overview))
 	mux.Handle("GET "+prefix+"why", serveJSON(h.why))

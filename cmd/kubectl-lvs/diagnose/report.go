@@ -125,7 +125,9 @@ func failure(cause, format string, args ...any) finding {
 
 // fix adds the remedy. The command's arguments must be addresses or validated object names.
 func (f finding) fix(section, remedy, command string, args ...any) finding {
-	f.problem.Remedy, f.problem.Command, f.problem.Link = remedy, fmt.Sprintf(command, args...), Troubleshooting+"#"+section
+	f.problem.Remedy = remedy
+	f.problem.Command = fmt.Sprintf(command, args...)
+	f.problem.Link = Troubleshooting + "#" + section
 	return f
 }
 

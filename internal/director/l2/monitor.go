@@ -156,7 +156,9 @@ func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
 			!alone || reason == election.HeldByOther || reason == election.Expired || reason == election.HolderDead:
 			answers.Decided = answers.Decided.With(number)
 		case set.Known && g.Leader && view.Host.Err == nil && link != "":
-			answers.Decided, answers.On, answers.Link = answers.Decided.With(number), answers.On.With(number), link
+			answers.Decided = answers.Decided.With(number)
+			answers.On = answers.On.With(number)
+			answers.Link = link
 			answers.Placement = view.Placement
 		}
 	}

@@ -2,9 +2,12 @@ package peers
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 )
 
 func TestOnlyLivePeersAreExpected(t *testing.T) {
@@ -37,5 +40,29 @@ func TestRestoredListNeverReplacesKnownList(t *testing.T) {
 	r.UseRestored()
 	if len(r.Snapshot().List) > 0 {
 		t.Errorf("with an empty list: %+v", r.Snapshot())
+	}
+}
+
+func TestGossipCompletesTheMACAddresses(t *testing.T) {
+	set := Set{List: []Peer{{Node: "b", Live: true, MAC: "02:00:00:00:00:0B"}, {Node: "a", Live: true}, {Node: "dead"}}}
+	if _, complete := set.MACs(); complete {
+		t.Error("the list is complete without the address of a live peer")
+	}
+	set.Gossip.Members = []gossip.Member{{Node: "a", State: gossip.State{MAC: "02:00:00:00:00:0a"}}}
+	want := []ethernet.MAC{{2, 0, 0, 0, 0, 0x0a}, {2, 0, 0, 0, 0, 0x0b}}
+	if macs, complete := set.MACs(); !complete || !slices.Equal(macs, want) {
+		t.Errorf("MACs = %v, %t, want %v", macs, complete, want)
+	}
+	if got := set.NodeByMAC(want[0]) + set.NodeByMAC(want[1]); got != "ab" {
+		t.Errorf("the nodes are %q", got)
+	}
+}
+
+func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
+	candidate := gossip.State{Candidate: true}
+	set := Set{List: []Peer{{Node: "direct"}, {Node: "relayed"}, {Node: "silent"}}}
+	set.Gossip.Members = []gossip.Member{{Node: "direct", Alive: true, State: candidate}, {Node: "relayed", Alive: true, Relayed: true, State: candidate}}
+	if got := set.Electorate(); len(got) != 1 || got[0].Node != "direct" {
+		t.Errorf("Electorate = %+v", got)
 	}
 }

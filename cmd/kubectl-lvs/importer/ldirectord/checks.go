@@ -80,7 +80,9 @@ func (s *section) negotiate(c *v1alpha1.HealthCheck, service, request, receive s
 	case "smtp", "submission":
 		c.Type, c.UDP = v1alpha1.HealthCheckSMTP, nil
 	case "dns":
-		c.Type, c.UDP, c.DNS = v1alpha1.HealthCheckDNS, nil, &v1alpha1.DNSCheck{Type: "A", Name: strings.TrimPrefix(cmp.Or(request, s.text("request", "")), "/")}
+		c.Type = v1alpha1.HealthCheckDNS
+		c.UDP = nil
+		c.DNS = &v1alpha1.DNSCheck{Type: "A", Name: strings.TrimPrefix(cmp.Or(request, s.text("request", "")), "/")}
 		if _, err := netip.ParseAddr(c.DNS.Name); err == nil {
 			s.Errorf(s.header.pos, "the reverse lookup is not imported: set dns.type to PTR, and dns.name to the name below .arpa")
 			c.DNS = nil

@@ -118,7 +118,10 @@ func (r *reader) sessionOf(p *peer, key string) v1alpha1.BGPPeer {
 	}
 	if p.holdTime.Duration == 0 {
 		r.Notef(p.pos, "BGPPeer %s gets the default hold time of 9 s, which is shorter than MetalLB's", p.Metadata.Name)
-	} else if converted.HoldTime.Duration = min(max(p.holdTime.Round(time.Second), 3*time.Second), 4*time.Minute); converted.HoldTime != p.holdTime {
+	} else {
+		converted.HoldTime.Duration = min(max(p.holdTime.Round(time.Second), 3*time.Second), 4*time.Minute)
+	}
+	if converted.HoldTime != p.holdTime {
 		r.Warnf(p.at("holdTime"), "the hold time becomes %s", converted.HoldTime.Duration)
 	}
 	if p.multihop {
