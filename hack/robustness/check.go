@@ -121,9 +121,12 @@ func (m *model) checkServers(report *Report, h History) {
 	}
 	var unguarded periods
 	for _, r := range m.records {
-		// A host that answers ARP for the VIP bypasses the directors.
-		if t := Tamperings[r.Detail]; t.Rules || t.Program == HostProgram && t.Silent {
+		switch t := Tamperings[r.Detail]; {
+		case t.Rules:
 			unguarded = append(unguarded, period{r.Began, m.repairEnd(r)})
+		case t.Program == HostProgram && t.Silent:
+			// A client that has learned the host's MAC address for the VIP bypasses the directors.
+			unguarded = append(unguarded, period{r.Began, m.repairEnd(r) + NeighborLifetime})
 		}
 	}
 	for _, r := range h.Forbidden {

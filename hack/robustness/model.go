@@ -10,6 +10,8 @@ const (
 	step = 50 * time.Millisecond
 	// ControlInterval is the time between two control requests.
 	ControlInterval = 200 * time.Millisecond
+	// NeighborLifetime is how long hosts keep the MAC address of a VIP or gateway.
+	NeighborLifetime = 7 * time.Second
 	// slowControl is the delay of a control request that shows a starved emulator. Directors stop
 	// announcing after a stall of 150 ms.
 	slowControl = 150 * time.Millisecond

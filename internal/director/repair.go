@@ -21,6 +21,18 @@ func (r Repairs) RepairNode() {
 	}
 }
 
+// RepairNeighbors implements repair.Director.
+func (r Repairs) RepairNeighbors() {
+	s := r.Director.current()
+	if s == nil {
+		return
+	}
+	keys := r.Director.Plans.Worker.Store.Keys()
+	for _, l := range s.links.all() {
+		l.monitor.Disclaim(keys)
+	}
+}
+
 // RepairSync implements repair.Director.
 func (r Repairs) RepairSync() bool {
 	s := r.Director.current()

@@ -47,7 +47,8 @@ type Client struct {
 
 	prepareMu sync.Mutex
 	// prepared is the argument of the last Prepare, if that succeeded.
-	prepared *netstate.Node
+	prepared    *netstate.Node
+	answeredARP atomic.Bool
 }
 
 // New opens a namespace without changing it. IPVS need not be loaded yet.

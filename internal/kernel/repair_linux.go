@@ -19,6 +19,10 @@ func (c *Client) RepairSettings(ctx context.Context, repaired func(what string))
 	return errors.Join(c.Delivery.RepairSettings(ctx, repaired), c.applySettings(ctx, *c.prepared, repaired))
 }
 
+// AnsweredARP reports whether arp_ignore was restored since the last call. Until then, the kernel
+// answered for all VIPs.
+func (c *Client) AnsweredARP() bool { return c.answeredARP.Swap(false) }
+
 // RepairGuardAndDevice is the part of the last Prepare that VIPs cannot be restored without.
 func (c *Client) RepairGuardAndDevice(ctx context.Context) error {
 	c.prepareMu.Lock()
@@ -41,6 +45,9 @@ func (c *Client) applySettings(ctx context.Context, node netstate.Node, repaired
 	links := slices.Compact(slices.Sorted(slices.Values(slices.Concat(node.Links, node.Secondary))))
 	err := c.ns.Run(ctx, func() error {
 		for _, link := range *c.uplinks.Load() {
+			if s.AnswersAnyARP(link) && c.Links.HasIPv4VIPs() {
+				c.answeredARP.Store(true)
+			}
 			if _, err := s.PrepareProxyNDP(link); err != nil {
 				return err
 			}

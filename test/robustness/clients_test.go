@@ -24,8 +24,6 @@ import (
 const (
 	// requestInterval applies to each service, whose requests rotate through families and protocols.
 	requestInterval = 200 * time.Millisecond
-	// neighborLifetime is how long hosts keep the MAC address of a VIP or gateway.
-	neighborLifetime = 7 * time.Second
 	// heldPerVIP is the number of long connections.
 	heldPerVIP = 2
 	// leadTime lets the first long connections be synced before the schedule starts.
@@ -176,7 +174,7 @@ func expireNeighbors(ctx context.Context, t *testing.T) {
 		return err
 	}
 	turns := [][]string{{network.Client}, robustness.NATHosts}
-	for i := 0; sleep(ctx, neighborLifetime/2); i++ {
+	for i := 0; sleep(ctx, robustness.NeighborLifetime/2); i++ {
 		for _, host := range turns[i%2] {
 			if err := network.Do(host, expire); err != nil {
 				t.Errorf("expiring the neighbors of %s: %v", host, err)

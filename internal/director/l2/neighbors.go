@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 const (
@@ -28,6 +29,21 @@ func (m *Monitor) withdraw(vips []netip.Addr) {
 	defer m.mu.Unlock()
 	for _, vip := range vips {
 		if view.Groups[view.GroupOf(vip)].Leader && !view.Routed(vip) {
+			m.withdrawn[vip] = redirectRounds
+			m.withdrawal.Notify()
+		}
+	}
+}
+
+// Disclaim points neighbors to the active directors of IPv4 VIPs for which this standby's kernel has
+// answered by mistake. With NAT, their connections fail for as long as they use this node.
+func (m *Monitor) Disclaim(keys []netstate.Key) {
+	view := m.env.View()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, key := range keys {
+		vip := key.Addr
+		if vip.Is4() && !view.Groups[view.GroupOf(vip)].Leader && !view.Routed(vip) && view.Placement.LinkOf(vip) == m.cfg.Interface {
 			m.withdrawn[vip] = redirectRounds
 			m.withdrawal.Notify()
 		}
@@ -75,16 +91,30 @@ func (m *Monitor) correctNeighbors(ctx context.Context, network Network, announc
 func (m *Monitor) redirect(ctx context.Context, network Network, announcer Announcer, vips []netip.Addr) {
 	for batch := range slices.Chunk(vips, neighbor.MaxTargets) {
 		found, _ := network.Probe(ctx, batch) // The next round makes up for a failure.
-		set := m.env.Peers()
 		for vip, owners := range found.Answers {
-			if slices.ContainsFunc(owners, func(mac ethernet.MAC) bool { return set.NodeByMAC(mac) != "" }) {
-				continue // The pool announces the VIP again.
+			if !m.mayRedirect(vip, owners) {
+				continue
 			}
 			if err := announcer.PointTo(vip, owners[0]); err != nil {
 				m.env.Log.Warn("Failed to point neighbors to the owner of a withdrawn VIP", "vip", vip, "mac", owners[0].String(), "error", err)
 			}
 		}
 	}
+}
+
+// mayRedirect lets a leader name only a host outside the pool. For a VIP that it has, a standby may
+// name only a single director.
+func (m *Monitor) mayRedirect(vip netip.Addr, owners []ethernet.MAC) bool {
+	set := m.env.Peers()
+	if !slices.ContainsFunc(owners, func(mac ethernet.MAC) bool { return set.NodeByMAC(mac) != "" }) {
+		return !m.env.IsVIP(vip) || m.leads(vip)
+	}
+	return len(owners) == 1 && !m.leads(vip)
+}
+
+func (m *Monitor) leads(vip netip.Addr) bool {
+	view := m.env.View()
+	return view.Groups[view.GroupOf(vip)].Leader
 }
 
 // reclaim announces the VIPs in conflict for which no other host answers any longer, and returns

@@ -41,12 +41,15 @@ type Director interface {
 	// RepairVIP reconciles a VIP. It ignores other addresses.
 	RepairVIP(netip.Addr)
 	RepairAllVIPs()
+	// RepairNeighbors points neighbors to the active directors.
+	RepairNeighbors()
 }
 
 // Node has the methods of kernel.Client.
 type Node interface {
 	RepairSettings(ctx context.Context, repaired func(what string)) error
 	RepairGuardAndDevice(context.Context) error
+	AnsweredARP() bool
 }
 
 // Delivery has the methods of route.Delivery.
@@ -156,7 +159,11 @@ func (r *Repairer) poll(ctx context.Context) error {
 	if r.SyncStopped(ctx) && r.Director.RepairSync() {
 		r.Report("the IPVS sync daemons")
 	}
-	return errors.Join(r.Node.RepairSettings(ctx, r.Report), r.pollServices(ctx))
+	err := r.Node.RepairSettings(ctx, r.Report)
+	if r.Node.AnsweredARP() {
+		r.Director.RepairNeighbors()
+	}
+	return errors.Join(err, r.pollServices(ctx))
 }
 
 // pollServices reconciles each VIP whose IPVS services have changed, and once more after the next

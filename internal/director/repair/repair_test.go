@@ -23,6 +23,8 @@ func (r *recorder) record(call string) error {
 	return nil
 }
 
+func (r *recorder) AnsweredARP() bool                                  { return false }
+func (r *recorder) RepairNeighbors()                                   { _ = r.record("neighbors") }
 func (r *recorder) InPool() bool                                       { return !r.left }
 func (r *recorder) RepairSync() bool                                   { return false }
 func (r *recorder) Needs(drift.Change) bool                            { return true }

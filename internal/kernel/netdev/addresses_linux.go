@@ -143,6 +143,36 @@ func (l *Links) ensureLocalRoute(link netlink.Link, addr, source netip.Addr) err
 	return nil
 }
 
+func (l *Links) localRoutes(link netlink.Link) ([]netlink.Route, error) {
+	filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index}
+	return l.ns.Dumps.RouteListFiltered(unix.AF_INET, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
+}
+
+// HasIPv4VIPs reports whether netstate.DummyLink has any.
+func (l *Links) HasIPv4VIPs() bool {
+	link, err := l.ByName(netstate.DummyLink)
+	if err != nil {
+		return false
+	}
+	routes, _ := l.localRoutes(link)
+	return len(routes) > 0
+}
+
+// deleteShadowedRoutes deletes the local routes that the kernel appends to ours when a link comes up.
+func (l *Links) deleteShadowedRoutes(link netlink.Link) error {
+	routes, _ := l.localRoutes(link) // No packet uses such a route, so a missed one is harmless.
+	for i := 1; i < len(routes); i++ {
+		route := &routes[i]
+		if route.Dst == nil || !route.Src.Equal(route.Dst.IP) || routes[i-1].Dst.String() != route.Dst.String() {
+			continue
+		}
+		if err := l.ns.Route.RouteDel(route); err != nil && !errors.Is(err, unix.ESRCH) {
+			return fmt.Errorf("deleting the second local route of %s: %w", route.Src, err)
+		}
+	}
+	return nil
+}
+
 // localRoute looks up the local route of an IPv4 address on one link, without dumping the table.
 func (l *Links) localRoute(link netlink.Link, addr netip.Addr) (netlink.Route, bool, error) {
 	routes, err := l.ns.Route.RouteGetWithOptions(net.IP(addr.AsSlice()), &netlink.RouteGetOptions{

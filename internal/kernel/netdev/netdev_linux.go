@@ -192,7 +192,10 @@ func (l *Links) EnsureDummy() error {
 	if err != nil && !netns.IsErrno(err, unix.EAFNOSUPPORT, unix.EOPNOTSUPP) {
 		return err
 	}
-	return l.ns.Route.LinkSetUp(link)
+	if err := l.ns.Route.LinkSetUp(link); err != nil {
+		return err
+	}
+	return l.deleteShadowedRoutes(link)
 }
 
 // ByName returns a link, or an error that wraps ErrNoLink.

@@ -55,6 +55,15 @@ func (s Tree) spread(name string, all int) error {
 	return s.Set(ConfPath("all", name), "0")
 }
 
+// AnswersAnyARP reports whether the kernel answers ARP on a link for the addresses of other links.
+func (s Tree) AnswersAnyARP(link string) bool {
+	isZero := func(link string) bool {
+		value, _ := s.Read(ConfPath(link, ARPIgnore))
+		return value == "0"
+	}
+	return isZero(link) && isZero("all")
+}
+
 // PrepareDirector applies the settings that a director's VIPs need.
 //
 // On the announcement interface (Documentation/networking/ip-sysctl.rst):

@@ -64,7 +64,7 @@ func describe(s Settings) nft.Table {
 	t.Unused = []*nftables.Chain{ingress.Chain}
 	t.Chains = append(t.Chains,
 		ingress,
-		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP()...)...),
+		classifyChain.For(nft.IPv4).In(table, append(ignoreOthers(s), classifyARP(s)...)...),
 		classifyChain.For(nft.IPv6).In(table, append(ignoreOthers(s), classifyNDP()...)...),
 		requestChain.For(nft.IPv4).In(table, awaitRepetition(s, nft.IPv4, arpTargetIP)...),
 		requestChain.For(nft.IPv6).In(table, awaitRepetition(s, nft.IPv6, ndpTarget)...),
@@ -86,11 +86,13 @@ func ignoreOthers(s Settings) []nft.Rule {
 	}
 }
 
-func classifyARP() []nft.Rule {
+func classifyARP(s Settings) []nft.Rule {
 	vips := armed.of(nft.IPv4)
 	return []nft.Rule{
 		nft.NewRule("not for an armed VIP", nft.SkipInCopies(), arpTargetIP.NotIn(vips), nft.Accept()),
-		nft.NewRule("announced by another host", nft.SkipInCopies(), arpSenderIP.In(vips), arpSenderIP.DeleteFrom(vips), nft.Accept()),
+		nft.NewRule("a standby points to this node", arpSenderMAC.Is(s.MAC[:]), nft.Accept()),
+		nft.NewRule("announced by another host", nft.SkipInCopies(),
+			arpSenderIP.In(vips), arpSenderIP.DeleteFrom(vips), nft.Accept()),
 		nft.NewRule("probe of a director", arpTargetMAC.Is(ethernet.ProbeMAC[:]), nft.Accept()),
 		nft.NewRule("request", arpOperation.Is(uint16(ethernet.ARPRequest)), requestChain.For(nft.IPv4).Goto()),
 	}
