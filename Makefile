@@ -163,7 +163,7 @@ e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (
 
 .PHONY: test-release
 test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
-	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=v0.1.0 first, and pass the same VERSION."; exit 2; }
+	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=v0.4.0 first, and pass the same VERSION."; exit 2; }
 	$(GO) test -tags release -count=1 -timeout 60m ./test/release -args -release $(RELEASE)
 	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args -lab $(LAB) -release $(RELEASE)
 
@@ -261,5 +261,5 @@ image: ## Build the image for amd64 and arm64 as out/image, and for this host as
 	@hack/progress.sh image $(GO) run ./hack/image -o $(OUT)/image.tar -layout $(OUT)/image $(if $(ARCH),-arch $(ARCH) -layout-arch $(ARCH))
 
 .PHONY: release
-release: ## Build all artifacts of VERSION=v0.1.0 into out/release. REGISTRY=HOST/PATH also pushes the image.
+release: ## Build all artifacts of VERSION=v0.4.0 into out/release. REGISTRY=HOST/PATH also pushes the image.
 	$(GO) run ./hack/release -version '$(VERSION)' -registry '$(REGISTRY)' -download-url '$(DOWNLOAD_URL)'

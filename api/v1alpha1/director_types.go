@@ -126,7 +126,7 @@ type DirectorStatus struct {
 	// +optional
 	BGPPeers []BGPPeerStatus `json:"bgpPeers,omitempty"`
 
-	// version is the version of the director's program, such as v0.1.0. Directors of earlier
+	// version is the version of the director's program, such as v0.4.0. Directors of earlier
 	// versions leave it empty.
 	// +kubebuilder:validation:MaxLength=64
 	// +optional

@@ -3,6 +3,6 @@ name: lvs-operator
 description: Linux Virtual Server directors for Kubernetes
 type: application
 # make release sets both versions in the packaged chart.
-version: 0.0.0
-appVersion: dev
+version: 0.4.0
+appVersion: v0.4.0
 kubeVersion: ">=1.33.0-0"

@@ -3,7 +3,7 @@
 image:
   # Image name without the tag. The registry lvs-operator.local is a placeholder; use your own.
   repository: lvs-operator.local/lvs-operator
-  # Image tag. Defaults to the chart's appVersion.
+  # Image tag. Defaults to dev, and in a packaged chart to its appVersion.
   tag: ""
   pullPolicy: IfNotPresent
 

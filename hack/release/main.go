@@ -50,7 +50,7 @@ type release struct {
 }
 
 func main() {
-	version := flag.String("version", "", "version of the release, such as v0.1.0")
+	version := flag.String("version", "", "version of the release, such as v0.4.0")
 	out := flag.String("o", "", "output `directory` (default out/release/VERSION)")
 	registry := flag.String("registry", "", "registry and path to push the image to, such as registry.example.com/team")
 	url := flag.String("download-url", "", "`URL` under which you will publish the files, for the krew manifest")
@@ -67,7 +67,7 @@ func main() {
 
 func (r *release) run(ctx context.Context, registry, out string) (err error) {
 	if !validVersion.MatchString(r.version) {
-		return fmt.Errorf("the version %q is not of the form v0.1.0 or v0.1.0-rc.1; run make release VERSION=v0.1.0", r.version)
+		return fmt.Errorf("the version %q is not of the form v0.4.0 or v0.4.0-rc.1; run make release VERSION=v0.4.0", r.version)
 	}
 	if r.image, err = name.NewTag(strings.TrimSuffix(cmp.Or(registry, placeholderRegistry), "/")+"/lvs-operator:"+r.version, name.StrictValidation); err != nil {
 		return fmt.Errorf("the registry %q: %w", registry, err)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+
+	source "github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
 const placeholderImage = placeholderRegistry + "/lvs-operator"
@@ -29,7 +31,9 @@ func (r *release) buildChart(context.Context) error {
 	version := strings.TrimPrefix(r.version, "v")
 	chart["lvs-operator/LICENSE"], err = r.read("LICENSE")
 	if err := errors.Join(err,
-		chart.replace("lvs-operator/Chart.yaml", "version: 0.0.0\nappVersion: dev", "version: "+version+"\nappVersion: "+r.version),
+		chart.replace("lvs-operator/Chart.yaml", "version: "+source.Source, "version: "+version),
+		chart.replace("lvs-operator/Chart.yaml", "appVersion: v"+source.Source, "appVersion: "+r.version),
+		chart.replace("lvs-operator/templates/_helpers.tpl", `.Values.image.tag | default "dev"`, ".Values.image.tag | default .Chart.AppVersion"),
 		chart.replace("lvs-operator/values.yaml", placeholderImage, r.image.Context().Name()),
 	); err != nil {
 		return err

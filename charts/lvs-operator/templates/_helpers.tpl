@@ -143,7 +143,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 
 {{/* The image reference. Helm parses an all-digit tag as a number, and would print a long one as 6.7e+11. */}}
 {{- define "lvs-operator.image" -}}
-{{- $tag := .Values.image.tag | default .Chart.AppVersion }}
+{{- $tag := .Values.image.tag | default "dev" }}
 {{- if not (kindIs "string" $tag) }}{{ $tag = $tag | int64 | toString }}{{ end }}
 {{- printf "%s:%s" .Values.image.repository $tag }}
 {{- end }}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
 
 // hostile has a status message that would clear the screen and forge a result.
@@ -33,7 +35,7 @@ func TestRun(t *testing.T) {
 		want   string
 	}{
 		{"--help", 0, "kubectl lvs [command]"},
-		{"--version", 0, "kubectl-lvs dev ("},
+		{"--version", 0, "kubectl-lvs v" + version.Source + "+"},
 		{"stauts", 2, "\nstatus"},
 		{"why", 2, "one argument is required: kubectl lvs why (ADDRESS"},
 		{"why web", 2, `"web" is not ADDRESS`},

@@ -7,19 +7,26 @@ import (
 	"runtime/debug"
 )
 
+// Source is the version of this source tree. The chart and the changelog have the same one.
+const Source = "0.4.0"
+
 // release is set by the linker in a release build.
 var release string
 
-// Get returns the release, such as "v0.1.0". Other builds return the module version that the go
-// command recorded, or "dev" if there is none.
+// Get returns the release, such as "v0.4.0". Other builds return Source with the commit that the go
+// command recorded, such as "v0.4.0+1a2b3c4", or else with "+dev".
 func Get() string {
 	if release != "" {
 		return release
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
-		return info.Main.Version
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range info.Settings {
+			if setting.Key == "vcs.revision" {
+				return fmt.Sprintf("v%s+%.7s", Source, setting.Value)
+			}
+		}
 	}
-	return "dev"
+	return "v" + Source + "+dev"
 }
 
 // Line returns the output of a program's --version flag, without a newline.

@@ -1,0 +1,22 @@
+package docs
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/version"
+)
+
+func TestSourceVersionIsNamedEverywhere(t *testing.T) {
+	for file, want := range map[string]string{
+		"charts/lvs-operator/Chart.yaml": "\nversion: " + version.Source + "\nappVersion: v" + version.Source + "\n",
+		"CHANGELOG.md":                   "\n## " + version.Source + "\n",
+		"docs/upgrade.md":                "\n| " + version.Source + " |",
+	} {
+		if text, err := os.ReadFile(filepath.Join("../..", file)); err != nil || !strings.Contains(string(text), want) {
+			t.Errorf("%s lacks %q: %v", file, want, err)
+		}
+	}
+}
