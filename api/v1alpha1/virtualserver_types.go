@@ -202,7 +202,8 @@ type VirtualServerSpec struct {
 	ServiceName string `json:"serviceName,omitempty"`
 
 	// healthChecks are run by each director against every real server. A server receives new
-	// connections only while all checks pass. Without checks, servers are assumed to be healthy.
+	// connections only while all checks pass. Without checks, only passive detection and the
+	// readiness of pods take a server out of service.
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=8

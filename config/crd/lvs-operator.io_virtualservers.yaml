@@ -158,7 +158,8 @@ spec:
               healthChecks:
                 description: |-
                   healthChecks are run by each director against every real server. A server receives new
-                  connections only while all checks pass. Without checks, servers are assumed to be healthy.
+                  connections only while all checks pass. Without checks, only passive detection and the
+                  readiness of pods take a server out of service.
                 items:
                   description: |-
                     HealthCheck is a probe that each director runs periodically against every real server. Probes of

@@ -38,8 +38,10 @@ func followsREADME(t *testing.T, s *suite) {
 		}
 		s.deleteManagerLease(t)
 	})
-	if err := s.deployment.Helm(t.Context(), install...); err != nil {
-		t.Fatal(err)
+	for _, arguments := range [][]string{install, readme.Command(t, "helm upgrade")} {
+		if err := s.deployment.Helm(t.Context(), arguments...); err != nil {
+			t.Fatal(err)
+		}
 	}
 
 	pods := deploy.Farm("readme", director1, 1)

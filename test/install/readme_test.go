@@ -18,6 +18,7 @@ import (
 func TestREADMEExampleIsAccepted(t *testing.T) {
 	c := newCluster(t)
 	c.install(t)
+	c.run(t, "HELM", readme.Command(t, "helm upgrade")...)
 	example := readme.Example(t)
 	if err := client.WithFieldValidation(c.Client, "Strict").Create(t.Context(), example); err != nil {
 		t.Fatal(err)

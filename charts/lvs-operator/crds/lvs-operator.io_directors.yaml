@@ -487,7 +487,7 @@ spec:
                 type: string
               version:
                 description: |-
-                  version is the version of the director's program, such as v0.1.0. Directors of earlier
+                  version is the version of the director's program, such as v0.4.0. Directors of earlier
                   versions leave it empty.
                 maxLength: 64
                 type: string

@@ -19,23 +19,21 @@ type line struct {
 	// baselineCount virtual servers.
 	baselineSystem system
 	baselineCount  int
-	// goal is the largest acceptable ratio, or 0 if there is no goal.
-	goal float64
 }
 
 func lines() []line {
 	return []line{
-		{name: "from nothing", figure: fromNothing, baselineSystem: ipvsadm, goal: 2},
-		{name: "one change", figure: oneChange, baselineCount: 10, goal: 2},
+		{name: "from nothing", figure: fromNothing, baselineSystem: ipvsadm},
+		{name: "one change", figure: oneChange, baselineCount: 10},
 		{name: "restart, requests lost", figure: restart},
 		{name: "restart, entries written", figure: restartWrites},
-		{name: "statuses", figure: statuses, baselineSystem: bare, goal: 2},
+		{name: "statuses", figure: statuses, baselineSystem: bare},
 		{name: "memory", figure: memory},
 		{name: "memory, peak", figure: memoryPeak},
 		{name: "CPU", figure: idleCPU, baselineCount: 500},
 		{name: "requests", figure: idleRequests, baselineCount: 500},
 		{name: "takeover, first", figure: takeoverFirst, baselineCount: 10},
-		{name: "takeover, all", figure: takeover, minus: takeoverFirst, baselineSystem: bare, goal: 2},
+		{name: "takeover, all", figure: takeover, minus: takeoverFirst, baselineSystem: bare},
 	}
 }
 
@@ -66,17 +64,13 @@ func report(rows []row) string {
 	var b strings.Builder
 	origin, _ := harness.Summarize(origins...)
 	b.WriteString(origin + " Values are medians; × is the ratio to the baseline.\n\n")
-	b.WriteString("| figure | goal |")
+	b.WriteString("| figure |")
 	for _, count := range counts {
 		fmt.Fprintf(&b, " %d |", count)
 	}
-	b.WriteString("\n|---|---|" + strings.Repeat("---|", len(counts)) + "\n")
+	b.WriteString("\n|---|" + strings.Repeat("---|", len(counts)) + "\n")
 	for _, l := range lines() {
-		goal := ""
-		if l.goal > 0 {
-			goal = fmt.Sprintf("%g×", l.goal)
-		}
-		fmt.Fprintf(&b, "| %s | %s |", l.name, goal)
+		fmt.Fprintf(&b, "| %s |", l.name)
 		for _, count := range counts {
 			fmt.Fprintf(&b, " %s |", l.cell(rows, count))
 		}
@@ -88,7 +82,7 @@ func report(rows []row) string {
 		{name: "keepalived: takeover, first", figure: takeoverFirst},
 		{name: "keepalived: takeover, all", figure: takeover, minus: takeoverFirst},
 	} {
-		fmt.Fprintf(&b, "| %s | |", l.name)
+		fmt.Fprintf(&b, "| %s |", l.name)
 		for _, count := range counts {
 			fmt.Fprintf(&b, " %s |", format(l.value(rows, keepalived, count), units(l.figure)))
 		}

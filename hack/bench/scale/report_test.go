@@ -21,12 +21,12 @@ func TestReportShowsRatiosToBaselines(t *testing.T) {
 	})
 	for _, want := range []string{
 		"Measured on 2026-01-02 at commit abc. Hardware: a machine.",
-		"| figure | goal | 10 | 500 |\n",
-		"| from nothing | 2× | 5 s (2.5×) |  |\n",
-		"| one change | 2× | 0.1 s | 0.25 s (2.5×) |\n",
-		"| restart, requests lost |  |  | 0 |\n",
-		"| takeover, all | 2× |  | 3 s (1.5×) |\n",
-		"| keepalived: memory | |  | 1234 MB |\n",
+		"| figure | 10 | 500 |\n",
+		"| from nothing | 5 s (2.5×) |  |\n",
+		"| one change | 0.1 s | 0.25 s (2.5×) |\n",
+		"| restart, requests lost |  | 0 |\n",
+		"| takeover, all |  | 3 s (1.5×) |\n",
+		"| keepalived: memory |  | 1234 MB |\n",
 	} {
 		if !strings.Contains(table, want) {
 			t.Errorf("the table lacks %q:\n%s", want, table)
