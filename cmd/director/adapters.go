@@ -118,7 +118,8 @@ func (p forwarder) Report(probe health.Probe) health.Report {
 func (p forwarder) Address(addr netip.Addr) conditions.Address {
 	outcome, _ := p.c.director.Plans.Outcome(netstate.Key{Addr: addr})
 	address := conditions.Address{
-		Programmed: outcome.Programmed, Failure: report.Failure(outcome.Err), State: outcome.State, Draining: outcome.Draining, Ejected: outcome.Ejected,
+		Programmed: outcome.Programmed, Failure: report.Failure(outcome.Err), State: outcome.State,
+		Draining: outcome.Draining, Ejected: outcome.Ejected,
 		QuorumLost: outcome.QuorumLost, Overruled: outcome.Overruled, Group: p.Group(addr), Refused: map[netstate.ServiceKey]conditions.Failure{},
 	}
 	for service, err := range outcome.ServiceErrors {

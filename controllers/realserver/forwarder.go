@@ -212,7 +212,11 @@ func dropWithoutTunnel(next *nodeplan.Plan, hop netstate.LastHop, servers []v1al
 // accepted, because directors start sending as soon as they read it. Lingering VirtualServers are
 // included, so that an uninstallation waits for them.
 func (f *Forwarder) outcome() conditions.NodeOutcome {
-	outcome := conditions.NodeOutcome{Capabilities: f.last.capabilities, Tracking: f.conntrack.status(f.Now()), Unnumbered: f.Replies.Unnumbered()}
+	outcome := conditions.NodeOutcome{
+		Capabilities: f.last.capabilities,
+		Tracking:     f.conntrack.status(f.Now()),
+		Unnumbered:   f.Replies.Unnumbered(),
+	}
 	for name := range f.last.applied.VirtualServers {
 		outcome.ForwardedVirtualServers = append(outcome.ForwardedVirtualServers, name.String())
 	}

@@ -260,7 +260,8 @@ func (s *session) onTransition(t roles.Transition) {
 func (s *session) onDamping(group int, damped bool) {
 	s.director.metrics.damped.WithLabelValues(s.name, strconv.Itoa(group)).Set(gaugeValue(damped))
 	if damped {
-		s.director.cfg.Log.Warn("Delaying takeovers from a live holder: this director lost the Lease repeatedly. Check its CPU and the API server's latency",
+		s.director.cfg.Log.Warn(
+			"Delaying takeovers from a live holder: this director lost the Lease repeatedly. Check its CPU and the API server's latency",
 			"pool", s.name, "group", group)
 		return
 	}

@@ -209,7 +209,8 @@ func (r *resolver) checkReachable(addr netip.Addr, method forwarding.Method) *ad
 			addr, reach.Gateway)
 	case reach.Link == "":
 		return admission.Deny(v1alpha1.ReasonNotAdjacent, "the director has no route to %s; direct routing requires a directly connected network", addr)
-	case r.isDirector(addr) && r.snapshot.LocalNode.Interface != "" && reach.Link != r.snapshot.LocalNode.Interface && reach.Link != r.snapshot.LocalNode.Connected.Of(addr).Link:
+	case r.isDirector(addr) && r.snapshot.LocalNode.Interface != "" &&
+		reach.Link != r.snapshot.LocalNode.Interface && reach.Link != r.snapshot.LocalNode.Connected.Of(addr).Link:
 		return admission.Deny(v1alpha1.ReasonNotAdjacent,
 			"the route to director %s uses interface %s, but directors must reach each other through the announcement interface %s",
 			r.snapshot.Directors[addr], reach.Link, r.snapshot.LocalNode.Interface)

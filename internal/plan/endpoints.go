@@ -115,7 +115,14 @@ func (i *podIndex) podOf(e *Endpoint, namespace string) (*Pod, bool) {
 // An endpoint that refers to an unknown pod is always excluded. The pod may be deleted or not
 // cached yet, and is not known to have the VIP.
 func (r *resolver) hostCandidate(e *Endpoint, vs *parsed.VirtualServer) *candidate {
-	next := &candidate{addr: e.Addr, source: fromEndpoint, uid: e.Pod, weight: parsed.DefaultWeight, admin: newAdminState(), method: vs.HostMethod}
+	next := &candidate{
+		addr:   e.Addr,
+		source: fromEndpoint,
+		uid:    e.Pod,
+		weight: parsed.DefaultWeight,
+		admin:  newAdminState(),
+		method: vs.HostMethod,
+	}
 	next.unready, next.quiesced = r.unreadyDirector(e.Addr)
 	next.admin.applyDrained(e.Addr, &vs.Drained)
 	switch {

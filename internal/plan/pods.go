@@ -59,7 +59,14 @@ func (r *resolver) addSelected(vs *parsed.VirtualServer, add func(*candidate)) {
 // podCandidate returns the candidate for one address of a pod. ports are those of its
 // EndpointSlices, if any.
 func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualServer, ports [][]EndpointPort) *candidate {
-	next := &candidate{addr: addr, source: fromPod, pod: pod, uid: pod.UID, admin: newAdminState(), method: r.snapshot.methodForPod(vs, pod, addr, ports)}
+	next := &candidate{
+		addr:   addr,
+		source: fromPod,
+		pod:    pod,
+		uid:    pod.UID,
+		admin:  newAdminState(),
+		method: r.snapshot.methodForPod(vs, pod, addr, ports),
+	}
 	if vs.HostMethod.HostsOnly {
 		next.method = vs.HostMethod // CheckPod excludes the pod, and its node must not forward to it.
 	}

@@ -138,7 +138,7 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 	// A local server simulates the cluster's proxy: it answers everything that reaches the node.
 	d.ns.ServeTCP(":80", "proxy")
 	wantNotEnforced(d.program(base + proxied + ranges))
-	if d.worker.MayAnnounce(key) {
+	if d.worker.Store.MayAnnounce(key) {
 		t.Error("the VIP may be announced although the cluster's proxy would answer every client")
 	}
 	if _, err := d.kernel.Syncer.SyncConnections(t.Context(), ipvs.Sync{SyncDaemon: ipvs.SyncDaemon{Interface: "eth0"}}); err == nil {
@@ -149,7 +149,7 @@ func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {
 	unblock()
 	d.prepare().awaitProgrammed()
 	l.wantWeb(true, false)
-	if !d.worker.MayAnnounce(key) {
+	if !d.worker.Store.MayAnnounce(key) {
 		t.Error("the VIP may not be announced after the module was loaded")
 	}
 }

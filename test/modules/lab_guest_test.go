@@ -132,7 +132,7 @@ func (d *director) program(text string) (outcome programmer.Outcome) {
 	d.t.Helper()
 	d.worker.Program(plan.Desired{Key: key, State: kerneltest.Parse(d.t, text)})
 	eventually(d.t, "programming", func() error {
-		outcome, _ = d.worker.Outcome(key)
+		outcome, _ = d.worker.Store.Outcome(key)
 		if !outcome.Programmed && outcome.Err == nil {
 			return errors.New("there is no outcome")
 		}
@@ -152,7 +152,7 @@ func (d *director) mustProgram(text string) {
 func (d *director) awaitProgrammed() {
 	d.t.Helper()
 	eventually(d.t, "programming again", func() error {
-		outcome, _ := d.worker.Outcome(key)
+		outcome, _ := d.worker.Store.Outcome(key)
 		return outcome.Err
 	})
 }

@@ -231,10 +231,10 @@ func (s *scenario) snapshot(key netstate.Key) plan.Snapshot {
 		return found
 	})
 	if s.site.Source != "" {
-		snapshot.Source = netip.MustParseAddr(s.site.Source)
+		snapshot.LocalNode.Source = netip.MustParseAddr(s.site.Source)
 	}
 	s.workload.addTo(&snapshot)
-	snapshot.Reach = s.site.reach
+	snapshot.LocalNode.Reach = s.site.reach
 	return snapshot
 }
 

@@ -143,9 +143,9 @@ func (l *Links) ensureLocalRoute(link netlink.Link, addr, source netip.Addr) err
 	return nil
 }
 
-func (l *Links) localRoutes(link netlink.Link) ([]netlink.Route, error) {
+func localRoutes(handle *netlink.Handle, link netlink.Link) ([]netlink.Route, error) {
 	filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index}
-	return l.ns.Dumps.RouteListFiltered(unix.AF_INET, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
+	return handle.RouteListFiltered(unix.AF_INET, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
 }
 
 // HasIPv4VIPs reports whether netstate.DummyLink has any.
@@ -154,19 +154,19 @@ func (l *Links) HasIPv4VIPs() bool {
 	if err != nil {
 		return false
 	}
-	routes, _ := l.localRoutes(link)
+	routes, _ := localRoutes(l.ns.Dumps, link)
 	return len(routes) > 0
 }
 
 // deleteShadowedRoutes deletes the local routes that the kernel appends to ours when a link comes up.
-func (l *Links) deleteShadowedRoutes(link netlink.Link) error {
-	routes, _ := l.localRoutes(link) // No packet uses such a route, so a missed one is harmless.
+func deleteShadowedRoutes(handle *netlink.Handle, link netlink.Link) error {
+	routes, _ := localRoutes(handle, link) // No packet uses such a route, so a missed one is harmless.
 	for i := 1; i < len(routes); i++ {
 		route := &routes[i]
 		if route.Dst == nil || !route.Src.Equal(route.Dst.IP) || routes[i-1].Dst.String() != route.Dst.String() {
 			continue
 		}
-		if err := l.ns.Route.RouteDel(route); err != nil && !errors.Is(err, unix.ESRCH) {
+		if err := handle.RouteDel(route); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("deleting the second local route of %s: %w", route.Src, err)
 		}
 	}

@@ -195,7 +195,7 @@ func (l *Links) EnsureDummy() error {
 	if err := l.ns.Route.LinkSetUp(link); err != nil {
 		return err
 	}
-	return l.deleteShadowedRoutes(link)
+	return deleteShadowedRoutes(l.ns.Dumps, link)
 }
 
 // ByName returns a link, or an error that wraps ErrNoLink.

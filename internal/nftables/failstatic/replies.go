@@ -73,5 +73,6 @@ func adjustChecksum() nft.Rule {
 }
 
 func sendBack(s Settings) nft.Rule {
-	return nft.NewRule("send it back", etherDestination.SetTo(nft.EtherSaddr), nft.EtherSaddr.Set(s.MAC[:]), nft.DupToDevice(s.Index), nft.Drop())
+	return nft.NewRule("send it back", etherDestination.SetTo(nft.EtherSaddr),
+		nft.EtherSaddr.Set(s.MAC[:]), nft.DupToDevice(s.Index), nft.Drop())
 }

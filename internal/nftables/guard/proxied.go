@@ -17,7 +17,8 @@ func acceptProxied(f nft.Family) nft.Rule {
 // acceptInternal does the same only for local clients, which localClients matches. where describes
 // that match in the rule's comment.
 func acceptInternal(f nft.Family, where string, localClients nft.Expr) nft.Rule {
-	return f.Rule("local clients left to the cluster's proxy, "+where, localClients, f.Service().In("internal"+f.Version), nft.Counter(), nft.Accept())
+	return f.Rule("local clients left to the cluster's proxy, "+where, localClients,
+		f.Service().In("internal"+f.Version), nft.Counter(), nft.Accept())
 }
 
 // KubeProxyRules returns "iptables" or "nftables", depending on which kube-proxy rules the node

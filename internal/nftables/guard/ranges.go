@@ -34,6 +34,7 @@ func acceptOwnReplies(s Settings) []nft.Rule {
 	return []nft.Rule{
 		nft.IPv6.Rule("replies to local clients", nft.CTStatus.HasAny(nft.StatusSNAT), nft.Accept()),
 		// IPVS untracks a reply when it translates it.
-		nft.IPv6.Rule("translated replies to local clients", nft.IPv6.FromVIP(), nft.Not(nft.IsTagged()), nft.Not(nft.SocketIsWildcard()), nft.Accept()),
+		nft.IPv6.Rule("translated replies to local clients",
+			nft.IPv6.FromVIP(), nft.Not(nft.IsTagged()), nft.Not(nft.SocketIsWildcard()), nft.Accept()),
 	}
 }

@@ -115,7 +115,9 @@ func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
 		f.Rule("unknown connection by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),
 		f.Rule("no pod for this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.Drop()),
 		// The sender chose this node. If the local IPVS chose the sender's, the packet would loop.
-		f.Rule("unknown connection of a stateless service", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.Service().In(statelessSet(f).Name), reset),
+		f.Rule("unknown connection of a stateless service",
+			nft.IsFromDirector(), nft.IsTCPWithoutSYN(), f.Service().In(statelessSet(f).Name), reset),
+
 		// The local IPVS may know a connection that another director relayed.
 		f.Rule("unknown connection by a director", nft.IsFromDirector(), nft.IsTCPWithoutSYN(), nft.Accept()),
 		// Clients retransmit.
@@ -140,7 +142,8 @@ func replyMarking(links []string) (t nft.Table) {
 		return t
 	}
 	returning := nft.CTMark.HasAny(netstate.ReplyMark)
-	replies := replyMarkChain.In(podsTable(), nft.NewRule("route replies through the incoming interface", nft.IsReply(), returning, setPacketMark(netstate.ReplyMark)))
+	replies := replyMarkChain.In(podsTable(),
+		nft.NewRule("route replies through the incoming interface", nft.IsReply(), returning, setPacketMark(netstate.ReplyMark)))
 	requests := replyLinkChain.In(podsTable())
 	for index := uint32(1); int(index) < len(links); index++ {
 		requests.Add(nft.NewRule("arrives on "+links[index],

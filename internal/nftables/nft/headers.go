@@ -100,7 +100,14 @@ const tcpFlagsOffset = 13
 
 // TCP returns the fields of a packet that is not encapsulated.
 func (f Family) TCP() TCPPacket {
-	return TCPPacket{Match: IsTCP(), Saddr: f.Saddr(), Daddr: f.Daddr(), SPort: SPort, DPort: DPort, Flags: TransportHeader.Byte(tcpFlagsOffset)}
+	return TCPPacket{
+		Match: IsTCP(),
+		Saddr: f.Saddr(),
+		Daddr: f.Daddr(),
+		SPort: SPort,
+		DPort: DPort,
+		Flags: TransportHeader.Byte(tcpFlagsOffset),
+	}
 }
 
 // InnerTCP returns the fields of an encapsulated packet. It assumes that there are no IP options.

@@ -168,12 +168,14 @@ func (t Table) HasRules(conn *nftables.Conn) bool {
 			continue
 		}
 		rules, err := conn.GetRules(c.Chain.Table, c.Chain)
-		if err != nil || !slices.EqualFunc(rules, c.Rules, func(have *nftables.Rule, want Rule) bool { return bytes.Equal(have.UserData, want.userData()) }) {
+		if err != nil || !slices.EqualFunc(rules, c.Rules, isRule) {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(t.Unused, func(chain *nftables.Chain) bool { return HasChain(conn, chain) })
 }
+
+func isRule(have *nftables.Rule, want Rule) bool { return bytes.Equal(have.UserData, want.userData()) }
 
 // HasChain reports whether a chain exists.
 func HasChain(conn *nftables.Conn, chain *nftables.Chain) bool {

@@ -69,6 +69,7 @@ func Alt(key netstate.Key) netstate.ServiceKey {
 func WithAlt(d plan.Desired, server netip.Addr) plan.Desired {
 	d.State.Services[Alt(d.Key)] = netstate.Service{Scheduler: "twos"}
 	d.State.Guard[netstate.GuardKey{VIP: d.Key.Addr, Protocol: netstate.TCP, Port: 8080}] = netstate.Present{}
-	d.State.Destinations[netstate.DestinationKey{Service: Alt(d.Key), Addr: server, Port: 8080}] = netstate.Destination{Method: netstate.DR, Weight: 1}
+	destination := netstate.DestinationKey{Service: Alt(d.Key), Addr: server, Port: 8080}
+	d.State.Destinations[destination] = netstate.Destination{Method: netstate.DR, Weight: 1}
 	return d
 }

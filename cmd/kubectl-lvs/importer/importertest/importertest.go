@@ -67,7 +67,7 @@ func Table(result importer.Result) (rules []string, err error) {
 	}
 	s := plan.Snapshot{Pool: result.Pool, NamespaceLabels: map[string]map[string]string{"default": {corev1.LabelMetadataName: "default"}}}
 	for _, gateway := range plan.GatewayKeys(result.Pool) {
-		s.Connected = append(s.Connected, netstate.Network{Link: "eth0", Address: netip.PrefixFrom(gateway.Addr, 8)})
+		s.LocalNode.Connected = append(s.LocalNode.Connected, netstate.Network{Link: "eth0", Address: netip.PrefixFrom(gateway.Addr, 8)})
 	}
 	for s.Key, s.VirtualServers = range byVIP {
 		desired, rejections := plan.For(s)
