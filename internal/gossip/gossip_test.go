@@ -201,10 +201,12 @@ func TestKeyRotationKeepsMembersAlive(t *testing.T) {
 	two.await("lb-1 claims", sees("lb-1", 3))
 	for _, d := range []*director{one, two} {
 		for _, m := range d.View().Members {
-			if m.Dead {
+			// lb-3 could not answer probes in the old key.
+			if m.Dead && m.Node != "lb-3" {
 				t.Errorf("%s considers %s dead", d.node, m.Node)
 			}
 		}
+		d.await("lb-3 is alive", sees("lb-3", 0))
 	}
 	if err := one.SetKeys([][]byte{[]byte("short")}); err == nil {
 		t.Error("SetKeys() accepted a short key")
