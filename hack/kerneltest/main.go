@@ -67,7 +67,7 @@ func parse(args []string, usage io.Writer) (options, error) {
 	flags.StringVar(&opts.where, "in", "auto", "where to run: guest, host or auto (host if it has IPVS and the user is root)")
 	kernel := flags.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
 	accelerator := flags.String("accelerator", string(guest.Auto), "QEMU accelerator: kvm, tcg or auto (KVM if a trial boot succeeds)")
-	flags.IntVar(&opts.memoryMiB, "memory", 1024, "the guest's memory in `MiB`")
+	flags.IntVar(&opts.memoryMiB, "memory", 2048, "the guest's memory in `MiB`")
 	flags.IntVar(&opts.cpus, "cpus", 0, "number of guest CPUs; 0 chooses the fastest for the accelerator")
 	flags.DurationVar(&opts.timeout, "timeout", 10*time.Minute, "stop the guest after this time")
 	err := flags.Parse(args)
