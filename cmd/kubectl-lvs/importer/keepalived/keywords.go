@@ -130,7 +130,7 @@ var checkKeywords = []keyword{
 	{udpCheck, 0, "payload require_reply", imported, "`udp.payload`, `udp.reply` and `udp.replyBegins`, without wildcards"},
 	{realServer, list, "MISC_CHECK", source.Error, model.NoScriptTest + ", with `http.weight` for misc_dynamic"},
 	{realServer, list, "FILE_CHECK", source.Error, "directors read no files; use `kubectl lvs drain`, or `realServers[].weight`"},
-	{realServer, list, "BFD_CHECK", source.Error, "there is no BFD; use a short `interval`"},
+	{realServer, list, "BFD_CHECK", source.Error, "there is no BFD check; use a short `interval`"},
 	{top, list, "SSL", source.Error, "checks send no client certificate; `tls.caBundle` verifies the server"},
 	{anyCheck, 0, "fwmark", source.Error, "probes carry no mark; `target: VirtualAddress` tests the path of direct routing"},
 	{httpURL, 0, "regex_min_offset regex_max_offset", source.Error, "expressions apply to the whole body"},
