@@ -8,7 +8,6 @@ import (
 	"net/netip"
 
 	"github.com/vishvananda/netlink"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
@@ -76,8 +75,7 @@ func (c *Client) digestAddresses(ctx context.Context, sums map[netstate.Key]uint
 		return err
 	}
 	routes, err := netns.Dump(ctx, "listing local routes", func() ([]netlink.Route, error) {
-		return c.ns.Dumps.RouteListFiltered(unix.AF_INET, &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index},
-			netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
+		return netdev.LocalRoutes(c.ns.Dumps, link)
 	})
 	for i := range routes {
 		if routes[i].Dst != nil {

@@ -143,7 +143,8 @@ func (l *Links) ensureLocalRoute(link netlink.Link, addr, source netip.Addr) err
 	return nil
 }
 
-func localRoutes(handle *netlink.Handle, link netlink.Link) ([]netlink.Route, error) {
+// LocalRoutes dumps the IPv4 routes of a link in the local table.
+func LocalRoutes(handle *netlink.Handle, link netlink.Link) ([]netlink.Route, error) {
 	filter := &netlink.Route{Table: unix.RT_TABLE_LOCAL, LinkIndex: link.Attrs().Index}
 	return handle.RouteListFiltered(unix.AF_INET, filter, netlink.RT_FILTER_TABLE|netlink.RT_FILTER_OIF)
 }
@@ -154,13 +155,13 @@ func (l *Links) HasIPv4VIPs() bool {
 	if err != nil {
 		return false
 	}
-	routes, _ := localRoutes(l.ns.Dumps, link)
+	routes, _ := LocalRoutes(l.ns.Dumps, link)
 	return len(routes) > 0
 }
 
 // deleteShadowedRoutes deletes the local routes that the kernel appends to ours when a link comes up.
 func deleteShadowedRoutes(handle *netlink.Handle, link netlink.Link) error {
-	routes, _ := localRoutes(handle, link) // No packet uses such a route, so a missed one is harmless.
+	routes, _ := LocalRoutes(handle, link) // No packet uses such a route, so a missed one is harmless.
 	for i := 1; i < len(routes); i++ {
 		route := &routes[i]
 		if route.Dst == nil || !route.Src.Equal(route.Dst.IP) || routes[i-1].Dst.String() != route.Dst.String() {

@@ -59,8 +59,8 @@ func describe(s Settings) nft.Table {
 			classifyChain.For(nft.IPv6).Goto()),
 		nft.NewRule("ARP", etherType.Is(unix.ETH_P_ARP), classifyChain.For(nft.IPv4).Goto()))
 	ingress.Chain.Device = s.Interface
-	// An existing chain may be attached to an earlier device of this name.
 	t := nft.NewTable(table)
+	// An existing chain may be attached to an earlier device of this name.
 	t.Unused = []*nftables.Chain{ingress.Chain}
 	t.Chains = append(t.Chains,
 		ingress,

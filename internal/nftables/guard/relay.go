@@ -79,9 +79,9 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 		// The node's own processes connect from the VIP, so their replies are addressed to it.
 		rules = append(rules, nft.NewRule("replies to local clients", nft.SourceIsLocal(), nft.Accept()))
 	}
-	// dup decrements the hop limit but does not check it, so without that match a packet could
-	// loop forever between two directors that do not know each other's MAC addresses.
 	previous := f.Daddr().Map("relay" + f.Version)
+	// dup decrements the hop limit but does not check it, so without the first match a packet could
+	// loop forever between two directors that do not know each other's MAC addresses.
 	forward := nft.All(f.HopLimit().Above(1), nft.DupTo(previous.Counted(), r.Index), nft.DropUncounted())
 	// IPVS also passes on packets for which it chose this node, and these look like unknown ones.
 	// So a marked service is not relayed if a local process listens on its port. Without socket

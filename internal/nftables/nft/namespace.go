@@ -25,7 +25,7 @@ type Namespace struct {
 // Connect opens a connection for one transaction.
 func (n Namespace) Connect() (*nftables.Conn, error) { return n.connect() }
 
-// Session opens a connection for many reads and at most one transaction. Connect opens a socket for
+// Session opens a connection for many reads, and for transactions until one fails. Connect opens a socket for
 // each request, and closing one can wait for an RCU grace period.
 func (n Namespace) Session() (conn *nftables.Conn, done func(), err error) {
 	const timeouts = 3
