@@ -28,7 +28,7 @@ func (s site) showsStatus(t *testing.T) {
 	s.Hold(t, rigtest.HTTP(webVIP), 6)
 	s.Hold(t, shopAddress, 6)
 	awaitLVS(t, "status", 0,
-		`director\d +default +Active +192.168.11.2\d +dev`, `director\d \(Active\):`, `director\d \(Standby\):`,
+		`director\d +default +Active +192.168.11.2\d +v[\d.]+\+dev`, `director\d \(Active\):`, `director\d \(Standby\):`,
 		webVIP+`:80/TCP +default/web +director\d +wrr +6 `, `-> `+rigtest.RS2IP+`:80 +- +- +DR +2 +[3-5] +\d+ +Up`,
 		`-> 10.244.21.2:80 +shop-a +director1 +Node +1 +[2-4] `, `-> 10.244.31.2:80 +shop-b +worker1 +Node +1 +[2-4] `)
 	awaitOutput(t, 0, s.worker.Name, "nft list ruleset", "10.244.31.2 . 80 counter packets", true)
@@ -130,7 +130,7 @@ func (s site) writesBugReport(t *testing.T) {
 	wantLVS(t, "bug-report -f "+file, 2, "file exists")
 	content := rigtest.Sh(t, "", "busybox zcat "+file)
 	for text, want := range map[string]bool{
-		secret: false, "name: Authorization": true, "url: REDACTED": true, "msg=Starting version=dev": true,
+		secret: false, "name: Authorization": true, "url: REDACTED": true, "msg=Starting version=v": true,
 		"holderIdentity: director": true, "reason: RoleChanged": true, "pod: shop-b": true,
 	} {
 		if got := strings.Contains(content, text); got != want {
