@@ -160,7 +160,9 @@ func install(t *testing.T, api client.Client) {
 
 // announce writes the status of each new VirtualServer as an announcing director would.
 func announce(ctx context.Context, api client.WithWatch) {
-	servers, err := api.Watch(ctx, &v1alpha1.VirtualServerList{})
+	// With an etcd that lacks progress notifications, a watch from the latest version can time out.
+	anyVersion := &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: "0"}}
+	servers, err := api.Watch(ctx, &v1alpha1.VirtualServerList{}, anyVersion)
 	if err != nil {
 		return // The test then fails, because no Service gets an address.
 	}
