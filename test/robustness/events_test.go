@@ -27,6 +27,7 @@ func (s *site) play(t *testing.T, schedule robustness.Schedule, now func() time.
 	records := make([]robustness.Record, len(schedule))
 	done := make([]sync.WaitGroup, len(schedule))
 	slots := make(chan struct{}, robustness.MaxOverlap)
+	defer s.superviseManager(t)()
 	for i, e := range schedule {
 		time.Sleep(e.At - now())
 		for j, earlier := range schedule[:i] {
@@ -48,6 +49,11 @@ func (s *site) play(t *testing.T, schedule robustness.Schedule, now func() time.
 }
 
 func (s *site) perform(t *testing.T, e robustness.Event, now func() time.Duration) robustness.Record {
+	if e.Stops(robustness.Manager) && slices.Contains(e.Hosts, managerHost) {
+		s.managerMu.Lock()
+		defer s.managerMu.Unlock()
+		s.restartManager(t)
+	}
 	r := robustness.Record{Event: e, Began: now()}
 	var undos []func()
 	if netem, ok := apiFaults[e.Kind]; ok {
@@ -65,7 +71,11 @@ func (s *site) perform(t *testing.T, e robustness.Event, now func() time.Duratio
 	r.Undone = now()
 	for _, host := range e.Hosts {
 		for program, daemon := range s.daemons(host) {
-			if e.Stops(program) {
+			switch {
+			case !e.Stops(program):
+			case program == robustness.Manager:
+				s.awaitManager(t)
+			default:
 				daemon.AwaitReady(t)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -39,6 +40,8 @@ type site struct {
 	nodes map[string]*rigtest.Node
 	hosts map[string]*server
 	pods  map[string]*pod
+	// managerMu is held by whoever stops or starts the manager.
+	managerMu sync.Mutex
 }
 
 func newSite(t *testing.T) *site {

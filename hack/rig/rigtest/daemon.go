@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,7 +64,7 @@ func (d *Daemon) probe(ctx context.Context, pod *corev1.Pod) {
 	var written corev1.ConditionStatus
 	for failures := failureThreshold; ctx.Err() == nil; {
 		failures++
-		if d.ready(ctx) == nil {
+		if d.Ready(ctx) == nil {
 			failures = 0
 		}
 		status, interval := corev1.ConditionTrue, probeInterval
@@ -96,11 +97,6 @@ func (d *Daemon) get(ctx context.Context, port int, path string) (string, error)
 	return body, nil
 }
 
-func (d *Daemon) ready(ctx context.Context) error {
-	_, err := d.get(ctx, d.healthPort, "/readyz")
-	return err
-}
-
 // AwaitReady waits until the readiness probe succeeds.
 func (d *Daemon) AwaitReady(t *testing.T) {
 	t.Helper()
@@ -108,8 +104,23 @@ func (d *Daemon) AwaitReady(t *testing.T) {
 		if exited(d.process) {
 			t.Fatalf("the %s on %s has exited", d.component, d.node)
 		}
-		return d.ready(t.Context())
+		return d.Ready(t.Context())
 	})
+}
+
+// RestartIfLogged starts the process again if it has exited, and its log ends with a message.
+func (d *Daemon) RestartIfLogged(t *testing.T, message string) {
+	t.Helper()
+	log := filepath.Join(network.LogDir, d.node.Name+"-"+d.component+".log")
+	if exited(d.process) && strings.Contains(Sh(t, "", "tail -n 30 "+log), message) {
+		d.Start(t)
+	}
+}
+
+// Ready runs the readiness probe once.
+func (d *Daemon) Ready(ctx context.Context) error {
+	_, err := d.get(ctx, d.healthPort, "/readyz")
+	return err
 }
 
 // Stop deletes the pod gracefully: it marks the pod as terminating, sends SIGTERM, waits for the
