@@ -127,5 +127,9 @@ func (v *View) suspect(d Decision) (node string, since time.Time) {
 		// Keep probing, to notice when the network is back.
 		return v.Network.Probe.Node, at
 	}
+	if !apiDown && !v.PeerReports.any(PeerReport.live) {
+		// A director that was replaced while it was isolated has never seen the holder's claim.
+		return v.detector().lastDead(v.ranking().candidates())
+	}
 	return "", since
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
+	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
 )
 
@@ -80,6 +82,14 @@ func TestKernelIsArmedOnlyOnLastActiveDirector(t *testing.T) {
 			f.seeAnnouncement()
 			f.Hold(vip)
 		}, time.Hour, false},
+		"isolated": {func(f *fixture) {
+			f.env.SetGroup(0, state.Group{Decision: election.Decision{Isolated: true}})
+			f.Hold(vip)
+		}, 0, false},
+		"unplugged": {func(f *fixture) {
+			f.env.Update(func(v *state.View) { v.Links = []state.Link{{Interface: "eth0", Link: netdev.Link{Index: 2}}} })
+			f.Hold(vip)
+		}, 0, false},
 		"terminated after a handover": {func(f *fixture) {
 			f.env.SetGroup(0, state.Group{Role: state.Role{Holder: "lb-2"}})
 			f.stop()

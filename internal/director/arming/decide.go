@@ -38,7 +38,7 @@ type poolState struct {
 	enabled bool
 	// complete means that all plans are known.
 	complete bool
-	// taken holds the groups that a running peer announces.
+	// taken holds the groups that a running peer announces, or may announce unnoticed.
 	taken programmer.GroupSet
 }
 
@@ -52,6 +52,11 @@ func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 	}
 	p.settings.MAC, _ = ethernet.MACFrom(link.MAC)
 	p.settings.Directors, _ = set.MACs()
+	for group, g := range view.Groups {
+		if missesAnnouncements(g, link.Running) {
+			p.taken = p.taken.With(group)
+		}
+	}
 	for _, member := range set.Gossip.Members {
 		for _, claim := range member.DirectClaims {
 			if member.Alive && !member.Silent && !claim.Yielding && supersedes(view, claim.Group, claim.Epoch) {
@@ -60,6 +65,12 @@ func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 		}
 	}
 	return p
+}
+
+// missesAnnouncements reports whether the kernel cannot see a successor's announcement, which would
+// disarm it. It would otherwise compete with that successor's kernel when the network returns.
+func missesAnnouncements(g *state.Group, carrier bool) bool {
+	return !g.Leader && (!carrier || g.Decision.Isolated)
 }
 
 func supersedes(view *state.View, group int, epoch int64) bool {
