@@ -88,19 +88,19 @@ func (r restrictions) with(changes map[netstate.GuardKey]bool) restrictions {
 func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 	var chains nft.Table
 	written := map[string]bool{}
-	remove, add := map[string][]nftables.SetElement{}, map[string][]nftables.SetElement{}
+	remove, add := map[entrySet][]nftables.SetElement{}, map[entrySet][]nftables.SetElement{}
 	for service, next := range after {
 		f := nft.FamilyOf(service.VIP)
-		name := setFor(restrictedSet, service)
+		set := restrictedKind.setFor(service)
 		element := elementOf(service)
 		if r[service].chain != "" {
-			remove[name] = append(remove[name], element)
+			remove[set] = append(remove[set], element)
 		}
 		if next.chain == "" {
 			continue
 		}
 		element.VerdictData = nft.ChainSpec{Name: next.chain}.JumpVerdict()
-		add[name] = append(add[name], element)
+		add[set] = append(add[set], element)
 		if !written[next.chain] {
 			written[next.chain] = true
 			chains.AddChain(inetTable(), nft.ChainSpec{Name: next.chain}, f.DropClients(next.clients)...)
@@ -110,7 +110,7 @@ func (r restrictions) queue(conn *nftables.Conn, after restrictions) error {
 		return err
 	}
 	for _, s := range entrySets(Ranges) {
-		if err := nft.QueueElements(conn, s.Set, remove[s.Set.Name], add[s.Set.Name]); err != nil {
+		if err := nft.QueueElements(conn, s.describe(), remove[s], add[s]); err != nil {
 			return err
 		}
 	}
@@ -152,7 +152,7 @@ func (g Guard) readRestrictions(ctx context.Context, entries []netstate.GuardKey
 	}
 	defer conn.Close() //nolint:errcheck // nothing was written
 	for service := range found {
-		reply, err := g.getEntry(ctx, conn, setFor(restrictedSet, service), service)
+		reply, err := g.getEntry(ctx, conn, restrictedKind.setFor(service), service)
 		if err != nil {
 			return nil, fmt.Errorf("reading the source ranges of %s: %w", service, err)
 		}

@@ -36,7 +36,7 @@ func migrateRefusedSets(conn *nftables.Conn) ([]netstate.GuardKey, error) {
 		}
 		conn.DelSet(old)
 		// After a downgrade and a new upgrade, the map's elements are outdated.
-		conn.FlushSet(entrySet(restrictedSet + f.Version))
+		conn.FlushSet(entrySet{kind: restrictedKind, family: f}.describe())
 	}
 	return entries, nil
 }

@@ -8,7 +8,6 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -61,16 +60,16 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 		return err
 	}
 	type elements struct{ remove, add []nftables.SetElement }
-	of := map[string]*elements{}
+	of := map[entrySet]*elements{}
 	for k, present := range desired {
-		for name, element := range g.elements(k) {
-			if of[name] == nil {
-				of[name] = &elements{}
+		for set, element := range g.elements(k) {
+			if of[set] == nil {
+				of[set] = &elements{}
 			}
 			if present {
-				of[name].add = append(of[name].add, element)
+				of[set].add = append(of[set].add, element)
 			} else {
-				of[name].remove = append(of[name].remove, element)
+				of[set].remove = append(of[set].remove, element)
 			}
 		}
 	}
@@ -78,8 +77,8 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	if err != nil {
 		return err
 	}
-	for name, e := range of {
-		if err := nft.QueueElements(conn, entrySet(name), e.remove, e.add); err != nil {
+	for set, e := range of {
+		if err := nft.QueueElements(conn, set.describe(), e.remove, e.add); err != nil {
 			return err
 		}
 	}
@@ -92,28 +91,6 @@ func (g Guard) write(ctx context.Context, desired map[netstate.GuardKey]bool) er
 	}
 	before.deleteUnused(conn, after)
 	return nil
-}
-
-// setName returns the name of the set that holds an entry.
-func setName(k netstate.GuardKey) string {
-	name := "vips"
-	switch {
-	case k.Marked:
-		name = "marks"
-	case k.Proxied:
-		name = "proxied"
-	case k.Internal:
-		name = "internal"
-	case k.Masqueraded:
-		name = "masqueraded"
-	case k.Stateful:
-		name = "stateful"
-	case k.Remote:
-		name = "remote"
-	case k.Protocol != 0 || k.Port != 0:
-		name = "services"
-	}
-	return setFor(name, k)
 }
 
 // elementKey returns the set key of an entry: its VIP, or its service if it has one.
@@ -145,10 +122,10 @@ func parsePorts(e nftables.SetElement) (netstate.GuardKey, bool) {
 // the only record of which of the ports that share a mark identifies the service.
 const extraPortComment = "for protocol %d port %d"
 
-// elements yields the set names and elements of an entry. An additional port has two elements: one
+// elements yields the sets and elements of an entry. An additional port has two elements: one
 // sets the mark and one accepts the packet. Refused clients have none: see restrictions.
-func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetElement] {
-	return func(yield func(string, nftables.SetElement) bool) {
+func (g Guard) elements(k netstate.GuardKey) iter.Seq2[entrySet, nftables.SetElement] {
+	return func(yield func(entrySet, nftables.SetElement) bool) {
 		if k.Refused != "" {
 			return
 		}
@@ -159,9 +136,9 @@ func (g Guard) elements(k netstate.GuardKey) iter.Seq2[string, nftables.SetEleme
 		if k.IsExtraPort() {
 			element.Comment = fmt.Sprintf(extraPortComment, k.For.Protocol, k.For.Number)
 		}
-		if yield(setName(k), element) && k.IsExtraPort() {
+		if yield(setOf(k), element) && k.IsExtraPort() {
 			element.Val = nil
-			yield(setFor("services", k), element)
+			yield(serviceKind.setFor(k), element)
 		}
 	}
 }
@@ -205,7 +182,7 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 	var keys []netstate.GuardKey
 	existing := setNames(conn)
 	for _, set := range entrySets(Ranges) {
-		s := set.Set
+		s := set.describe()
 		if s.Interval && existing != nil && !existing[s.Name] {
 			continue
 		}
@@ -221,7 +198,7 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 		if err != nil {
 			return nil, fmt.Errorf("listing the guard's entries: %w", err)
 		}
-		entries, err := g.entriesOf(s, elements)
+		entries, err := g.entriesOf(set.kind, elements)
 		if err != nil {
 			return nil, err
 		}
@@ -231,13 +208,13 @@ func (g Guard) List(ctx context.Context) ([]netstate.GuardKey, error) {
 }
 
 // entriesOf returns the entries that the elements of a set represent.
-func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]netstate.GuardKey, error) {
-	if strings.Contains(s.Name, restrictedSet) {
+func (g Guard) entriesOf(kind *kind, elements []nftables.SetElement) ([]netstate.GuardKey, error) {
+	if kind == restrictedKind {
 		return g.listRestricted(elements)
 	}
 	var entries []netstate.GuardKey
 	for _, e := range elements {
-		if k, ok := g.entryOf(s, e); ok {
+		if k, ok := g.entryOf(kind, e); ok {
 			entries = append(entries, k)
 		}
 	}
@@ -245,18 +222,15 @@ func (g Guard) entriesOf(s *nftables.Set, elements []nftables.SetElement) ([]net
 }
 
 // entryOf returns the entry that an element represents, if any.
-func (g Guard) entryOf(s *nftables.Set, e nftables.SetElement) (netstate.GuardKey, bool) {
+func (g Guard) entryOf(kind *kind, e nftables.SetElement) (netstate.GuardKey, bool) {
 	k, ok := parsePorts(e)
-	k.Masqueraded = strings.Contains(s.Name, "masqueraded")
-	k.Remote = strings.Contains(s.Name, "remote")
-	k.Stateful = strings.Contains(s.Name, "stateful")
-	k.Proxied = strings.Contains(s.Name, "proxied")
-	k.Internal = strings.Contains(s.Name, "internal")
+	if kind.flag != nil {
+		*kind.flag(&k) = true
+	}
 	k.For = parseExtraPort(e.Comment)
-	if k.IsExtraPort() && !s.IsMap {
+	if k.IsExtraPort() && !k.Marked {
 		return k, false // The element in the mark map represents both.
 	}
-	k.Marked = s.IsMap
 	if ok && k.Marked && len(e.Val) == 4 {
 		g.Marks.Learn(k, binaryutil.NativeEndian.Uint32(e.Val))
 	}
@@ -309,9 +283,9 @@ func (g Guard) Read(ctx context.Context, entries iter.Seq[netstate.GuardKey]) (m
 
 // hasEntry reports whether all elements of an entry exist.
 func (g Guard) hasEntry(ctx context.Context, conn *mdnetlink.Conn, k netstate.GuardKey) (bool, error) {
-	reply, err := g.getEntry(ctx, conn, setName(k), k)
+	reply, err := g.getEntry(ctx, conn, setOf(k), k)
 	if len(reply) > 0 && k.IsExtraPort() {
-		reply, err = g.getEntry(ctx, conn, setName(serviceOf(k)), k)
+		reply, err = g.getEntry(ctx, conn, serviceKind.setFor(k), k)
 	}
 	return len(reply) > 0, err
 }

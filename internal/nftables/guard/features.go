@@ -31,21 +31,7 @@ func (f Features) Has(other Features) bool { return f&other == other }
 // FeaturesOf returns the features that entries need.
 func FeaturesOf(entries ...netstate.GuardKey) (features Features) {
 	for _, k := range entries {
-		switch {
-		case k.Refused != "":
-			features |= Restricted
-		case k.Marked:
-			features |= Marked
-		case k.Proxied:
-			features |= Proxied
-		case k.Stateful:
-			features |= Stateful
-		case k.Masqueraded:
-			features |= Masqueraded
-		}
-		if k.EndPort != 0 {
-			features |= Ranges
-		}
+		features |= setOf(k).features()
 	}
 	return features
 }
@@ -58,24 +44,13 @@ func (f Features) withExisting(conn *nftables.Conn) Features {
 		if !f.Has(Restricted) && nft.HasSet(conn, formerRefusedSet(family)) {
 			f |= Restricted
 		}
-		for _, used := range []struct {
-			set      string
-			features Features
-		}{
-			{"marks", Marked},
-			{restrictedSet, Restricted},
-			{"proxied", Proxied},
-			{"masqueraded", Masqueraded},
-			{"stateful", Stateful},
-			{rangesPrefix + "stateful", Ranges | Stateful},
-			{serversSet, Translated},
-			{rangesPrefix + "marks", Ranges | Marked},
-			{rangesPrefix + restrictedSet, Ranges | Restricted},
-			{rangesPrefix + "masqueraded", Ranges | Masqueraded},
-		} {
-			if name := used.set + family.Version; !f.Has(used.features) && mayHaveElements(conn, existing, name) {
-				f |= used.features
-			}
+		if !f.Has(Translated) && mayHaveElements(conn, existing, serverSet(family)) {
+			f |= Translated
+		}
+	}
+	for _, set := range entrySets(Ranges) {
+		if set.kind.feature != 0 && !f.Has(set.features()) && mayHaveElements(conn, existing, set.describe()) {
+			f |= set.features()
 		}
 	}
 	return f
@@ -94,11 +69,11 @@ func setNames(conn *nftables.Conn) map[string]bool {
 	return names
 }
 
-func mayHaveElements(conn *nftables.Conn, existing map[string]bool, name string) bool {
-	if existing != nil && !existing[name] {
+func mayHaveElements(conn *nftables.Conn, existing map[string]bool, set *nftables.Set) bool {
+	if existing != nil && !existing[set.Name] {
 		return false
 	}
-	elements, err := conn.GetSetElements(entrySet(name))
+	elements, err := conn.GetSetElements(set)
 	return err != nil || len(elements) > 0
 }
 

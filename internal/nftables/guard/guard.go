@@ -3,7 +3,8 @@
 //
 // Start with table.go, which lists the sets and the chains in the order that a packet traverses
 // them. Each feature has its rules in one file and a line in describe. entries.go adds and removes
-// the entries for VIPs and services. Package nft provides the building blocks and writes the table.
+// the entries for VIPs and services, which kinds.go maps to sets. Package nft provides the building
+// blocks and writes the table.
 //
 // The package does not read IPVS. Its only inputs are the entries and the Settings.
 package guard
@@ -98,7 +99,7 @@ func (g Guard) Ensure(
 		return nil, err
 	}
 	var added []netstate.GuardKey
-	if nft.HasSet(conn, entrySet("vips4")) {
+	if nft.HasSet(conn, entrySet{kind: vipKind, family: nft.IPv4}.describe()) {
 		want.Features = want.Features.withExisting(conn)
 	} else if added, err = entries(ctx); err != nil {
 		return nil, fmt.Errorf("building the guard: %w", err)
@@ -109,8 +110,8 @@ func (g Guard) Ensure(
 		return nil, nil
 	}
 	for _, k := range added {
-		for name, element := range g.elements(k) {
-			addElement(&t, name, element)
+		for set, element := range g.elements(k) {
+			addElement(&t, set.name(), element)
 		}
 	}
 	if err := write(conn, t, added); err != nil {

@@ -54,9 +54,9 @@ func (g Guard) getElement(ctx context.Context, conn *mdnetlink.Conn, set string,
 
 // getEntry is getElement for an entry. An interval set returns any range that contains the key, so
 // the bounds are compared.
-func (g Guard) getEntry(ctx context.Context, conn *mdnetlink.Conn, set string, k netstate.GuardKey) ([]mdnetlink.Message, error) {
+func (g Guard) getEntry(ctx context.Context, conn *mdnetlink.Conn, set entrySet, k netstate.GuardKey) ([]mdnetlink.Message, error) {
 	want := elementOf(k)
-	reply, err := g.getElement(ctx, conn, set, want.Key)
+	reply, err := g.getElement(ctx, conn, set.name(), want.Key)
 	if k.EndPort == 0 || bytes.Equal(elementField(reply, unix.NFTA_SET_ELEM_KEY, unix.NFTA_DATA_VALUE), want.Key) &&
 		bytes.Equal(elementField(reply, nftables.NFTA_SET_ELEM_KEY_END, unix.NFTA_DATA_VALUE), want.KeyEnd) {
 		return reply, err

@@ -3,7 +3,6 @@ package guard
 import (
 	"github.com/google/nftables"
 
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
@@ -16,14 +15,6 @@ const rangesPrefix = "range-"
 
 // rangeSet returns the second set of a set of single ports.
 func rangeSet(single *nftables.Set) *nftables.Set { return nft.RangeSet(rangesPrefix, single) }
-
-// setFor returns the full name of the set for an entry's family and kind of port.
-func setFor(base string, k netstate.GuardKey) string {
-	if k.EndPort != 0 {
-		base = rangesPrefix + base
-	}
-	return base + nft.FamilyOf(k.VIP).Version
-}
 
 // acceptOwnReplies returns the rule that lets replies reach the node's processes. With IPv6 their
 // sockets are bound to the VIP, and the port that the kernel chose may be in a range.

@@ -1,8 +1,6 @@
 package guard
 
 import (
-	"strings"
-
 	"github.com/google/nftables"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
@@ -72,7 +70,9 @@ var (
 // describe returns the desired table, without the rules that need a missing module.
 func describe(s Settings) nft.Table {
 	t := nft.NewTable(tables()...)
-	t.Sets = entrySets(s.Features)
+	for _, set := range entrySets(s.Features) {
+		t.Sets = append(t.Sets, nft.Set{Set: set.describe()})
+	}
 	removeFormer(&t, s)
 	s.uplinks().addSets(&t)
 	addTracking(&t, s)
@@ -99,38 +99,4 @@ func describe(s Settings) nft.Table {
 	}
 	t.OmitUnsupported(s.Missing)
 	return t
-}
-
-// entrySets returns the sets that hold entries.
-func entrySets(features Features) (sets []nft.Set) {
-	for _, f := range nft.Families {
-		for _, name := range []string{"vips", "services", "marks", "proxied", "internal", "masqueraded", "remote", "stateful", restrictedSet} {
-			sets = append(sets, nft.Set{Set: entrySet(name + f.Version)})
-			if features.Has(Ranges) && name != "vips" && name != "proxied" {
-				sets = append(sets, nft.Set{Set: entrySet(rangesPrefix + name + f.Version)})
-			}
-		}
-	}
-	return sets
-}
-
-// entrySet returns one of entrySets by its full name.
-func entrySet(name string) *nftables.Set {
-	if single, found := strings.CutPrefix(name, rangesPrefix); found {
-		return rangeSet(entrySet(single))
-	}
-	f, base := nft.IPv6, name[:len(name)-1]
-	if name == base+nft.IPv4.Version {
-		f = nft.IPv4
-	}
-	switch base {
-	case "vips":
-		return f.NewSet(inetTable(), base, f.AddressType)
-	case "marks":
-		return f.NewMap(inetTable(), base, f.ServiceType(), nftables.TypeMark)
-	case restrictedSet:
-		return f.NewMap(inetTable(), base, f.ServiceType(), nftables.TypeVerdict)
-	default:
-		return f.NewSet(inetTable(), base, f.ServiceType())
-	}
 }
