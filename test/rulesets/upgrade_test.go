@@ -13,10 +13,36 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/nftables"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
+
+// saveAndLoad returns a new node that has loaded the ruleset of another.
+func saveAndLoad(t *testing.T, before *netlab.NS) *netlab.NS {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "nftables.conf")
+	if err := os.WriteFile(file, []byte(run(t, before, "list", "ruleset")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	rebooted := newNode(t)
+	run(t, rebooted, "-f", file)
+	return rebooted
+}
+
+func TestAgentWithoutPodsDeletesSavedCopy(t *testing.T) {
+	before := newNode(t)
+	write(t, before, "node-pods")
+	rebooted := saveAndLoad(t, before)
+	if err := (&lasthop.LastHop{NetNS: rebooted.FD(), Timeout: time.Minute}).Remove(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(list(t, rebooted), lasthop.TableName) {
+		t.Error("the copy remains")
+	}
+}
 
 func TestSavedRulesetLoadsDormantAndIsReplaced(t *testing.T) {
 	for node := range nodes {
@@ -24,13 +50,7 @@ func TestSavedRulesetLoadsDormantAndIsReplaced(t *testing.T) {
 			before := newNode(t)
 			write(t, before, node)
 			run(t, before, "add table inet filter; add chain inet filter input { type filter hook input priority 0; }")
-			file := filepath.Join(t.TempDir(), "nftables.conf")
-			if err := os.WriteFile(file, []byte(run(t, before, "list", "ruleset")), 0o644); err != nil {
-				t.Fatal(err)
-			}
-
-			rebooted := newNode(t)
-			run(t, rebooted, "-f", file)
+			rebooted := saveAndLoad(t, before)
 			tables := tablePattern.FindAllStringSubmatch(list(t, rebooted), -1)
 			if len(tables) < 2 {
 				t.Fatalf("%d tables were loaded", len(tables))

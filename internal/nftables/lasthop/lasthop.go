@@ -143,10 +143,13 @@ func (h *LastHop) Remove(ctx context.Context) error {
 
 func (h *LastHop) remove() error {
 	h.written = nil
-	if !h.Exists() {
+	// Unlike Exists, this finds a saved copy too.
+	conn, err := h.namespace().Connect()
+	found := err == nil && nft.HasSet(conn, vipSet(nft.IPv4))
+	if !found {
 		return nil
 	}
-	err := h.write(func(w *writer) error { w.conn.DelTable(podsTable()); return nil })
+	err = h.write(func(w *writer) error { w.conn.DelTable(podsTable()); return nil })
 	if err != nil && !nft.IsUnsupported(err) {
 		return fmt.Errorf("removing the nftables table for local pods: %w", err)
 	}
