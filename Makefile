@@ -21,7 +21,7 @@ CLUSTER := $(GO) run ./hack/lab
 tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
-KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/route ./internal/nftables/guard ./internal/nftables/lasthop
+KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/guard ./internal/nftables/lasthop
 KERNEL_PACKAGES_2 := ./internal/director/checks ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
 FUZZTIME ?= 10s
 

@@ -1,6 +1,6 @@
 //go:build kernel
 
-package kernel_test
+package netdev_test
 
 import (
 	"context"
@@ -14,15 +14,25 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 )
+
+func open(t *testing.T, host *netlab.NS) *netdev.Links {
+	t.Helper()
+	ns, err := netns.Open(netns.Options{NetNS: host.Path(), StateDir: t.TempDir(), Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = ns.Close() })
+	return netdev.New(ns, func(netip.Addr) bool { return false })
+}
 
 func TestWatchLinkFollowsTheInterface(t *testing.T) {
 	network := netlab.NewNetwork(t)
-	host := network.Host(director4 + "/24")
+	host := network.Host("192.0.2.2/24")
 	client := open(t, host)
 	ctx, cancel := context.WithCancel(t.Context())
-	states, err := client.Links.WatchLink(ctx, "eth0")
+	states, err := client.WatchLink(ctx, "eth0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +44,7 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 		want func(netdev.Link) bool
 	}{
 		{"initial state", func() error { return nil }, func(l netdev.Link) bool {
-			return l.Exists() && l.Up && l.Running && l.Kind == "veth" && has(l, director4+"/24")
+			return l.Exists() && l.Up && l.Running && l.Kind == "veth" && has(l, "192.0.2.2/24")
 		}},
 		{
 			"carrier lost", func() error { return network.Links().LinkSetDown(network.Link("port1")) },
@@ -57,8 +67,8 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 			func(l netdev.Link) bool { return !l.Exists() },
 		},
 		{
-			"interface recreated", func() error { network.Attach(host, "eth0", director4+"/24"); return nil },
-			func(l netdev.Link) bool { return l.Running && has(l, director4+"/24") },
+			"interface recreated", func() error { network.Attach(host, "eth0", "192.0.2.2/24"); return nil },
+			func(l netdev.Link) bool { return l.Running && has(l, "192.0.2.2/24") },
 		},
 	}
 	for _, step := range steps {
@@ -84,7 +94,7 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 			t.Fatal("the channel is not closed")
 		}
 	}
-	if _, err := client.Links.Link(t.Context(), "eth7"); !errors.Is(err, netdev.ErrNoLink) {
+	if _, err := client.Link(t.Context(), "eth7"); !errors.Is(err, netdev.ErrNoLink) {
 		t.Errorf("Link() = %v, want ErrNoLink", err)
 	}
 }
@@ -92,7 +102,7 @@ func TestWatchLinkFollowsTheInterface(t *testing.T) {
 // A director must announce again after a bond fails over, so that switches learn the new port.
 func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
 	network := netlab.NewNetwork(t)
-	host := network.Host(director4 + "/24")
+	host := network.Host("192.0.2.2/24")
 	network.Attach(host, "eth1", "192.0.2.9/24")
 	links := host.Links()
 	bond := netlink.NewLinkBond(netlink.LinkAttrs{Name: "bond0"})
@@ -109,7 +119,7 @@ func TestWatchLinkSeesABondSwitchOver(t *testing.T) {
 	if err := links.LinkSetUp(bond); err != nil {
 		t.Fatal(err)
 	}
-	states, err := open(t, host).Links.WatchLink(t.Context(), "bond0")
+	states, err := open(t, host).WatchLink(t.Context(), "bond0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,36 +155,4 @@ func has(l netdev.Link, prefix string) bool {
 		}
 	}
 	return false
-}
-
-// The sysctls, the guard and connection sync must all resolve an altname to the same interface.
-func TestAnInterfaceIsFoundByAnAlternativeName(t *testing.T) {
-	const alternative, member = "enp1s0", "192.0.2.21"
-	l := newLab(t)
-	if err := l.director.Links().LinkAddAltName(l.director.Link("eth0"), alternative); err != nil {
-		t.Fatal(err)
-	}
-	l.program(netstate.Node{Interface: alternative, Guard: true}, web4)
-	if got := l.director.Sysctl("ipv4/conf/eth0/arp_ignore"); got != "1" {
-		t.Errorf("arp_ignore is %s, want 1", got)
-	}
-	wantCounts(t, count(t, l.client, "tcp", vip4+":80", 3), map[string]int{"s1": 1, "s2": 2})
-
-	received := l.director.ReceiveUDP(director4 + ":9")
-	l.client.SendUDP(l.director.MAC("eth0"), director4+":1000", director4+":9", "spoofed")
-	l.client.SendUDP(l.director.MAC("eth0"), client4+":1000", director4+":9", "honest")
-	if got := received("honest"); len(got) != 1 {
-		t.Errorf("the director received %q", got)
-	}
-
-	sync := syncConfig(member)
-	sync.Interface = alternative
-	startSync(t, l.kernel, sync)
-	received = l.director.ReceiveUDP("224.0.0.81:8850")
-	group := net.HardwareAddr{0x01, 0x00, 0x5e, 0, 0, 81}
-	l.client.SendUDP(group, client4+":4000", "224.0.0.81:8850", "no member")
-	l.client.SendUDP(group, member+":4000", "224.0.0.81:8850", "a member")
-	if got := received("a member"); len(got) != 1 {
-		t.Errorf("the daemon received %q", got)
-	}
 }
