@@ -3,6 +3,7 @@ package conditions
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -169,6 +170,9 @@ func TestAddressConflictNamesTheHost(t *testing.T) {
 		got := Director(in)
 		if message := meta.FindStatusCondition(got.Conditions, v1alpha1.ConditionAddressConflict).Message; message != want {
 			t.Errorf("message = %q, want %q", message, want)
+		}
+		if listed := slices.Equal(got.ConflictingAddresses, []string{vip.String()}); listed != (who.Peer == "") {
+			t.Errorf("for %v, the conflicting addresses are %v", who, got.ConflictingAddresses)
 		}
 	}
 }

@@ -56,3 +56,19 @@ func TestPortsListsEveryKindOfServer(t *testing.T) {
 		t.Errorf("servers (-want +got):\n%s", diff)
 	}
 }
+
+func TestPortsNamesCauseAndCommand(t *testing.T) {
+	service := netstate.ServiceKey{Key: netstate.Key{Addr: vip}, Protocol: netstate.TCP, Port: 21}
+	key := netstate.DestinationKey{Service: service, Addr: vip.Next(), Port: 21}
+	state := netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{key: {Method: netstate.NAT, Weight: 1}}}
+	failure := NATFailure{Reason: "SomeReason", Message: "any text", Command: "modprobe -r ip_vs_ftp"}
+	address := Address{
+		State:   state,
+		Desired: plan.Desired{State: state, Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Name: "ftp"}}},
+		Broken:  map[netstate.DestinationKey]NATFailure{key: failure},
+	}
+	got := Ports(address, func(health.Probe) health.Report { return health.Report{} })[0].Servers[0]
+	if got.Cause != failure.Reason || got.Command != failure.Command {
+		t.Errorf("the server has the cause %q and the command %q, want those of %+v", got.Cause, got.Command, failure)
+	}
+}

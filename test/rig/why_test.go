@@ -218,9 +218,10 @@ func (s site) networkFaults() []fault {
 			stage: shell("sysctl -w net.ipv4.ip_forward=0", "sysctl -w net.ipv4.ip_forward=1", worker),
 		},
 		{step: "last hop", cause: "DroppedOnNode", change: onWorker, stage: dropping("inet", "forward", "iifname eth0", worker), inCI: true},
-		{step: "last hop", cause: "NotForwarded", change: onWorker, stage: func(t *testing.T, vip string) {
-			rigtest.Sh(t, worker, "nft flush chain inet lvs-operator-pods tcp-"+vip+"-80")
-		}},
+		// The agent would repair its own rules, so another table keeps the packets from them.
+		{step: "last hop", cause: "NotForwarded", change: onWorker, stage: shell(
+			"nft 'table inet fault { chain c { type filter hook prerouting priority -400; ip daddr VIP tcp dport 80 drop; }; }'",
+			"nft delete table inet fault", worker)},
 		{step: "return path", cause: "AnswersLost", change: onWorker, stage: dropping("bridge", "forward", "ip saddr VIP", ""), inCI: true},
 		{step: "return path", cause: "NoReturnRoute", stage: func(t *testing.T, vip string) {
 			shell("ip route del 192.168.12.0/24", "ip route add 192.168.12.0/24 via 192.168.11.1", network.RS1)(t, vip)
