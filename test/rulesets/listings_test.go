@@ -30,10 +30,15 @@ const (
 func newNode(t *testing.T) *netlab.NS {
 	t.Helper()
 	ns := netlab.New(t)
+	addUplink(t, ns)
+	return ns
+}
+
+func addUplink(t *testing.T, ns *netlab.NS) {
+	t.Helper()
 	if err := ns.Links().LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "eth0", Index: uplinkIndex}}); err != nil {
 		t.Fatal(err)
 	}
-	return ns
 }
 
 func write(t *testing.T, ns *netlab.NS, node string) {

@@ -27,8 +27,13 @@ func saveAndLoad(t *testing.T, before *netlab.NS) *netlab.NS {
 		t.Fatal(err)
 	}
 
-	rebooted := newNode(t)
+	// A bond or a VLAN appears only after the firewall has loaded.
+	rebooted := netlab.New(t)
 	run(t, rebooted, "-f", file)
+	if strings.Contains(list(t, rebooted), `device "eth0"`) {
+		t.Error("the copy has a hook on a missing device, which only new kernels accept")
+	}
+	addUplink(t, rebooted)
 	return rebooted
 }
 

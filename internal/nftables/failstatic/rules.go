@@ -57,7 +57,8 @@ func describe(s Settings) nft.Table {
 		// The frame's own type excludes the interface's VLANs.
 		nft.NewRule("ICMPv6", nft.IPv6.IsICMP(), etherType.Is(unix.ETH_P_IPV6),
 			classifyChain.For(nft.IPv6).Goto()),
-		nft.NewRule("ARP", etherType.Is(unix.ETH_P_ARP), classifyChain.For(nft.IPv4).Goto()))
+		nft.NewRule("ARP", etherType.Is(unix.ETH_P_ARP), classifyChain.For(nft.IPv4).Goto()),
+		nft.AcceptAtIngress())
 	ingress.Chain.Device = s.Interface
 	t := nft.NewTable(table)
 	// An existing chain may be attached to an earlier device of this name.

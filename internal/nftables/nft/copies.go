@@ -9,10 +9,12 @@ import (
 // Administrators save their firewall with "nft list ruleset", and load it with "nft -f" at boot. The
 // copy of a table must not make that file fail, and must not act: its pods and VIPs are outdated, and
 // nft does not list every match. nftables has no flag for this. It does print strings verbatim, so
-// the two constants below read as syntax when a listing is loaded. Both affect only their own table.
+// the constants below read as syntax when a listing is loaded. They affect only their own table.
 const (
 	// dormantComment closes its chain, marks the table as dormant, and opens the chain again.
 	dormantComment = `only a copy that nft -f loads is dormant"; }; flags dormant; chain saved-copy { #`
+	// rehookComment replaces the hook of its chain.
+	rehookComment = `a copy needs no device"; type filter hook ingress device "lo" priority 0; #`
 	// skipName turns the rest of its line into a comment. No interface can have a name with a space.
 	skipName = `-" #`
 )
@@ -29,6 +31,9 @@ func NewTable(tables ...*nftables.Table) Table {
 // SkipInCopies matches every packet, and makes "nft -f" ignore the rest of the rule. It must precede
 // whatever nft can list but not load, such as the lookup of a raw field in a set of addresses.
 func SkipInCopies() Expr { return OIFName.IsNot(skipName) }
+
+// AcceptAtIngress is the last rule of an ingress chain. It lets a copy load before the device exists.
+func AcceptAtIngress() Rule { return NewRule(rehookComment, Accept()) }
 
 // IsCopy reports whether a table is dormant. Our own tables have no flags.
 func IsCopy(conn *nftables.Conn, table *nftables.Table) bool {
