@@ -37,12 +37,11 @@ func compareRest(ctx context.Context, o options, out io.Writer) error {
 			return fmt.Errorf("measuring %s: %w", o.source, err)
 		}
 	}
-	table := restTable(all)
-	fmt.Fprint(out, table)
+	fmt.Fprint(out, restComparison(all))
 	if o.docs == "" {
 		return nil
 	}
-	return harness.BenchmarkSection("rest", "bench-rest").Write(o.docs, table)
+	return harness.BenchmarkSection("rest", "bench-rest").Write(o.docs, all[len(all)-1].table())
 }
 
 func (s *restSamples) measure(ctx context.Context, m *measurement) error {
@@ -72,7 +71,17 @@ func (s *restSamples) measure(ctx context.Context, m *measurement) error {
 	return errors.Join(err, m.profile(ctx, active, idle))
 }
 
-func restTable(all []restSamples) string {
+func (s *restSamples) table() string {
+	var table strings.Builder
+	origin, _ := harness.Summarize(s.origin)
+	fmt.Fprint(&table, origin, "\n\n| director | CPU | context switches per second |\n|---|---|---|\n")
+	for role, name := range restRoles {
+		fmt.Fprintf(&table, "| %s | %.1f %% | %.0f |\n", name, median(s.cpu[role]), median(s.switches[role]))
+	}
+	return table.String()
+}
+
+func restComparison(all []restSamples) string {
 	var table strings.Builder
 	origin, _ := harness.Summarize(all[len(all)-1].origin)
 	fmt.Fprint(&table, origin, "\n\n| director | commit | CPU | context switches per second |\n|---|---|---|---|\n")
