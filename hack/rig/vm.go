@@ -32,6 +32,9 @@ const (
 	guestCPUs = 2
 	// bootTimeout is for one attempt. A boot takes less than 10 s on an idle machine.
 	bootTimeout = 90 * time.Second
+	// keepIngressHook keeps a takeover from removing the guest's last ingress hook. Linux would patch its
+	// receive path, and a guest can panic if another emulated CPU runs that code at the same time.
+	keepIngressHook = `nft 'table netdev rig { chain keep { type filter hook ingress device lo priority 0; }; }' || exit`
 )
 
 // Needs lists the Debian packages that a rig requires. Start installs them if it runs as root.
@@ -63,6 +66,10 @@ func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir, f
 	// restrict=on isolates the guest.
 	netdev := "user,id=uplink,ipv6=off,restrict=on,net=10.99.0.0/24,host=10.99.0.2,dns=10.99.0.3" + forwards
 	args := append(machineConfig.Arguments(), "-netdev", netdev, "-device", "virtio-net-pci,netdev=uplink,romfile=")
+	script := network.BootScript() + "\nln -s " + node.ImagesDir + " " + network.BinDir + "\n"
+	if machineConfig.CPUs > 1 && machineConfig.Accelerator != guest.KVM {
+		script += keepIngressHook + "\n"
+	}
 	// On a busy machine an emulated timer can stop while the kernel boots, so a boot is tried twice.
 	for attempt := 1; ; attempt++ {
 		v, err := startQEMU(g, args)
@@ -70,7 +77,7 @@ func boot(ctx context.Context, tools *toolchain.Toolchain, config Config, dir, f
 			return nil, err
 		}
 		booting, cancel := context.WithTimeout(ctx, bootTimeout)
-		_, err = g.Output(booting, "sh", "-c", network.BootScript()+"\nln -s "+node.ImagesDir+" "+network.BinDir+"\n"+relayScript)
+		_, err = g.Output(booting, "sh", "-c", script+relayScript)
 		cancel()
 		if err == nil {
 			return v, nil
