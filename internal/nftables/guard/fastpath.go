@@ -2,6 +2,7 @@ package guard
 
 import (
 	"net"
+	"net/netip"
 
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -9,7 +10,7 @@ import (
 
 // Nearly all packets come from an external client, are for a service, and leave through IPVS. The
 // rules in this file give them the same result as the rules in tracking.go, with a single set
-// lookup. A packet that they do not accept continues with those rules.
+// lookup. The node's other traffic leaves next. A packet that they do not accept continues with those rules.
 
 // maxComparedDirectors is the number of comparisons that cost about as much as one set lookup.
 const maxComparedDirectors = 4
@@ -40,13 +41,34 @@ func addFastPath(t *nft.Table, s Settings, prerouting, output *nft.Chain) {
 		}
 		t.Chains = append(t.Chains, checks)
 		prerouting.Add(f.Rule(comment+" external clients", match, verdict))
+		if s.Features.Has(Translated) {
+			prerouting.Add(untrackReplies(f))
+		}
+		prerouting.Add(acceptOtherIncoming(f))
 	}
 	comment, next := "forwarded for a client", handshakes.Chain
 	if s.Features.Has(Translated) {
-		prerouting.Add(untrackReplies(nft.IPv4), untrackReplies(nft.IPv6))
 		comment, next = "forwarded or translated for a client", translatedChain
 	}
 	output.Add(nft.NewRule(comment, nft.IsUntracked(), nft.Not(nft.IsTagged()), nft.Not(leavesByLoopback()), next.Goto()))
+	for _, f := range nft.Families {
+		other := nft.All(nft.Not(f.ToVIP()), nft.Not(f.FromVIP()), nft.IsTCPOrUDP())
+		if s.Features.Has(Translated) {
+			other = nft.All(other, nft.Not(nft.IsTagged()))
+		}
+		output.Add(f.Rule("other traffic", other, nft.Accept()))
+	}
+}
+
+// acceptOtherIncoming accepts the packets that no rule of preroutingRules would match. With IPv4, those
+// rules also filter connection sync and spoofed sources.
+func acceptOtherIncoming(f nft.Family) nft.Rule {
+	other := nft.All(nft.Not(f.ToVIP()), nft.Not(f.FromVIP()))
+	if f == nft.IPv4 {
+		multicast := netip.MustParsePrefix("224.0.0.0/4")
+		other = nft.All(other, nft.Not(nft.InNetwork(f.Daddr(), multicast)), nft.Not(nft.SourceIsLocal()))
+	}
+	return f.Rule("other traffic", other, nft.Accept())
 }
 
 // senderIsClient matches packets that no other director sent.

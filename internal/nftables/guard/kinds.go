@@ -101,7 +101,7 @@ func (s entrySet) describe() *nftables.Set {
 	case s.ranges:
 		return rangeSet(entrySet{kind: s.kind, family: f}.describe())
 	case s.kind == vipKind:
-		return f.NewSet(inetTable(), s.kind.name, f.AddressType)
+		return f.VIPSet(inetTable())
 	case s.kind.value != nil:
 		return f.NewMap(inetTable(), s.kind.name, f.ServiceType(), *s.kind.value)
 	default:

@@ -10,8 +10,7 @@ func isService(f nft.Family) nft.Expr { return f.Service().In("services" + f.Ver
 
 func destIsNotLocal() nft.Expr { return nft.DestType.IsNot(unix.RTN_LOCAL) }
 
-// leavesByLoopback relies on lo having the index 1 in every network namespace (LOOPBACK_IFINDEX).
-func leavesByLoopback() nft.Expr { return nft.OIF.Is(1) }
+func leavesByLoopback() nft.Expr { return nft.OIF.Is(nft.LoopbackIndex) }
 
 func protocolHasPorts() nft.Expr { return nft.L4Proto.In("protocols") }
 

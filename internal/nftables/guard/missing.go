@@ -29,7 +29,8 @@ const (
 // lookups, these cannot be distinguished from packets for this node, so nothing is dropped.
 func addMissingServiceDrop(t *nft.Table, s Settings) {
 	waits := waitingChain.In(inetTable())
-	drops := missingChain.In(inetTable(), acceptOwnReplies(s)...)
+	drops := missingChain.In(inetTable(), nft.IPv4.Rule("other traffic", nft.Not(nft.IPv4.ToVIP()), nft.Accept()))
+	drops.Add(acceptOwnReplies(s)...)
 	for _, f := range nft.Families {
 		drops.Add(f.Rule("not for a service", nft.Not(isService(f)), nft.Accept()))
 	}

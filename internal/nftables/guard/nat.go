@@ -41,7 +41,7 @@ func addNAT(t *nft.Table, s Settings) {
 			}
 		}
 		t.Sets = slices.Concat(t.Sets, []nft.Set{servers}, replySets(inetTable(), f, s), replySets(familyTable(f), f, s))
-		t.Chains = append(t.Chains, replyRelay(f, s))
+		t.AddIfUsed(replyRelay(f, s))
 	}
 	t.Append(outputChain, nft.NewRule("redirects", redirectChain.Jump()))
 	if s.tracksLocalClients() {

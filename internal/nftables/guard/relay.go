@@ -44,7 +44,7 @@ func addRelay(t *nft.Table, s Settings) {
 			unknown.Rules = r.rules(f, len(to.Elements) > 0, s)
 			t.Sets = append(t.Sets, to, moving)
 		}
-		t.Chains = append(t.Chains, unknown)
+		t.AddIfUsed(unknown)
 	}
 }
 
@@ -71,7 +71,8 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 	if !hasVIPs || r.Index == 0 || missing.HasAny(dupModule(f)) {
 		return nil
 	}
-	var rules []nft.Rule
+	// Conntrack never sees both directions of a connection that another director scheduled.
+	rules := []nft.Rule{nft.NewRule("other traffic", nft.CTState.Is(nft.StateEstablished), nft.Accept())}
 	for _, mac := range r.Directors {
 		rules = append(rules, nft.NewRule("relayed by "+mac.String(), nft.EtherSaddr.Is(mac), on.match(), nft.Accept()))
 	}

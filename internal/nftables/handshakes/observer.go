@@ -46,6 +46,8 @@ type Observer struct {
 	// conn stays open between reads. It is nil while the rules may be missing.
 	conn        *netlink.Conn
 	installedAt time.Time
+	// idle marks the families without completed handshakes. A dump visits every bucket of an unused set.
+	idle [len(nft.Families)]bool
 }
 
 // AfterIPVS returns the Observer of a table that sends the packets from IPVS to Chain.
@@ -60,7 +62,7 @@ func AfterDNAT(namespace nft.Namespace, table *nftables.Table, isPod PodMatcher)
 }
 
 // Waiting returns the paths that have completed no handshake since a SYN, with the age of that SYN.
-// The age starts over after 3 s.
+// The age starts over after 3 s. It omits a family in which the last call of Completed found nothing.
 func (o *Observer) Waiting() (map[netstate.Path]time.Duration, error) { return o.read(waiting) }
 
 // Completed returns the paths that have completed a handshake within the last minute, with the age
@@ -95,10 +97,17 @@ func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
 		}
 	}
 	ages := map[netstate.Path]time.Duration{}
-	for _, f := range nft.Families {
+	for i, f := range nft.Families {
+		if s == waiting && o.idle[i] {
+			continue
+		}
+		before := len(ages)
 		if err := o.dump(s, f, ages); err != nil {
 			o.Close() // The table may have been replaced.
 			return nil, fmt.Errorf("reading the set %s%s: %w", s.name, f.Version, err)
+		}
+		if s == completed {
+			o.idle[i] = len(ages) == before
 		}
 	}
 	return ages, nil

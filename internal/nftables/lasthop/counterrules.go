@@ -20,7 +20,7 @@ func describeCounters(f nft.Family, singles, ranges []nftables.SetElement) nft.T
 	t.AddChain(table, count, countingRules(f, len(ranges) > 0)...)
 	// The output chain has already counted packets that arrive on lo.
 	t.AddChain(table, nft.ChainSpec{Name: "prerouting", Hook: nftables.ChainHookPrerouting, Priority: countPriority},
-		nft.NewRule("translated", nft.IsDNATed(), nft.IIFName.IsNot("lo"), count.Goto()))
+		nft.NewRule("translated", nft.IsDNATed(), nft.IIF.IsNot(nft.LoopbackIndex), count.Goto()))
 	t.AddChain(table, nft.ChainSpec{Name: "output", Hook: nftables.ChainHookOutput, Priority: countPriority},
 		nft.NewRule("translated", nft.IsDNATed(), count.Goto()))
 	return t
@@ -36,7 +36,7 @@ func countingRules(f nft.Family, hasRanges bool) (rules []nft.Rule) {
 	isFirst := nft.Not(nft.CTStatus.HasAny(nft.StatusConfirmed))
 	if !hasRanges {
 		return []nft.Rule{
-			nft.NewRule("replies", isReply, fromPod.In(sentSet+f.Version)),
+			nft.NewRule("replies", isReply, fromPod.In(sentSet+f.Version), nft.Accept()),
 			nft.NewRule("requests and connections", isRequest, toPod.In(receivedSet+f.Version), isFirst, toPod.In(connectionsSet+f.Version)),
 		}
 	}

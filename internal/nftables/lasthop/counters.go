@@ -20,6 +20,8 @@ const (
 	// countPriority is after DNAT, and before the reverse translation of replies. Packets in both
 	// directions then carry the pod's address.
 	countPriority = -90
+	// counterCapacity makes the sets plain hash tables. It has room to replace all of an agent's 4,096 counters at once.
+	counterCapacity = 12000
 )
 
 // The sets of a family. They have the same elements, each with a counter.
@@ -155,6 +157,7 @@ func counterSet(f nft.Family, name string) *nftables.Set {
 	set := f.NewSet(countersTable(f), name,
 		nftables.MustConcatSetType(f.AddressType, nftables.TypeInetProto, nftables.TypeInetService, f.AddressType, nftables.TypeInetService))
 	set.Counter = true
+	set.Size = counterCapacity
 	return set
 }
 

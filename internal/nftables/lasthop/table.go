@@ -36,7 +36,7 @@ func familySet(f nft.Family, name string, key nftables.SetDatatype) *nftables.Se
 }
 
 // vipSet and deliveredSet hold the VIPs and services that any node forwards to its pods.
-func vipSet(f nft.Family) *nftables.Set       { return familySet(f, "vips", f.AddressType) }
+func vipSet(f nft.Family) *nftables.Set       { return f.VIPSet(podsTable()) }
 func deliveredSet(f nft.Family) *nftables.Set { return familySet(f, "delivered", f.ServiceType()) }
 
 // localSet holds the services with a local pod. It has the same keys as chainMap, because a rule

@@ -56,6 +56,17 @@ func (f Family) NewSet(table *nftables.Table, name string, key nftables.SetDatat
 	return &nftables.Set{Table: table, Name: name + f.Version, KeyType: key, KeyByteOrder: binaryutil.BigEndian}
 }
 
+// maxVIPs is the capacity of a VIPSet. It takes 1 MiB of buckets.
+const maxVIPs = 98000
+
+// VIPSet returns the set for ToVIP and FromVIP. Its size makes it a plain hash table, which is several
+// times faster than a growing one. A set that an earlier version created keeps its kind.
+func (f Family) VIPSet(table *nftables.Table) *nftables.Set {
+	s := f.NewSet(table, "vips", f.AddressType)
+	s.Size = maxVIPs
+	return s
+}
+
 // NewMap is like NewSet, but returns a map.
 func (f Family) NewMap(table *nftables.Table, name string, key, value nftables.SetDatatype) *nftables.Set {
 	s := f.NewSet(table, name, key)

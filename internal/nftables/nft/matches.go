@@ -49,6 +49,9 @@ func HasSocket() Expr { return socket(expr.SocketKeyTransparent).Exists() }
 // and time-wait sockets never match (nft_socket.c).
 func SocketIsWildcard() Expr { return socket(expr.SocketKeyWildcard).Is(1) }
 
+// IsTCPOrUDP also matches the unused protocols between the two. It does not match ICMP or a tunnel.
+func IsTCPOrUDP() Expr { return L4Proto.Between(unix.IPPROTO_TCP, unix.IPPROTO_UDP) }
+
 // IsICMP matches the family's version of ICMP.
 func (f Family) IsICMP() Expr { return L4Proto.Is(f.icmp) }
 

@@ -14,6 +14,7 @@ var (
 	Protocol   = meta(expr.MetaKeyPROTOCOL, uint16Type)
 	PacketType = meta(expr.MetaKeyPKTTYPE, byteType)
 	Mark       = meta(expr.MetaKeyMARK, hostUint32Type)
+	IIF        = meta(expr.MetaKeyIIF, hostUint32Type)
 	IIFName    = meta(expr.MetaKeyIIFNAME, nameType)
 	IIFType    = meta(expr.MetaKeyIIFTYPE, dataType[uint16]{2, binaryutil.NativeEndian.PutUint16})
 	OIF        = meta(expr.MetaKeyOIF, hostUint32Type)
@@ -22,6 +23,9 @@ var (
 	nfproto  = meta(expr.MetaKeyNFPROTO, byteType)
 	priority = meta(expr.MetaKeyPRIORITY, hostUint32Type)
 )
+
+// LoopbackIndex is the index of lo in every network namespace (LOOPBACK_IFINDEX).
+const LoopbackIndex = 1
 
 // Properties of a packet's connection, named as in "ct state". An untracked packet has only a state.
 var (
@@ -35,9 +39,10 @@ var (
 
 // Values of CTState.
 const (
-	StateNew       = expr.CtStateBitNEW
-	StateInvalid   = expr.CtStateBitINVALID
-	StateUntracked = expr.CtStateBitUNTRACKED
+	StateNew         = expr.CtStateBitNEW
+	StateEstablished = expr.CtStateBitESTABLISHED
+	StateInvalid     = expr.CtStateBitINVALID
+	StateUntracked   = expr.CtStateBitUNTRACKED
 )
 
 // Bits of CTStatus (linux/netfilter/nf_conntrack_common.h).

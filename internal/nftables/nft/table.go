@@ -43,6 +43,16 @@ func (t *Table) AddChain(table *nftables.Table, chain ChainSpec, rules ...Rule) 
 	t.Chains = append(t.Chains, chain.In(table, rules...))
 }
 
+// AddIfUsed adds a base chain that has rules, and omits one that has none. With KeepRules it does neither.
+func (t *Table) AddIfUsed(c Chain) {
+	switch {
+	case len(c.Rules) > 0:
+		t.Chains = append(t.Chains, c)
+	case !c.KeepRules:
+		t.Unused = append(t.Unused, c.Chain)
+	}
+}
+
 // Set is a named set with its desired elements.
 type Set struct {
 	Set      *nftables.Set
