@@ -86,6 +86,8 @@ func (a spiedAnnouncer) Repeat(vips ...netip.Addr) {
 	a.spy.locked(func() { a.spy.repeated = append(a.spy.repeated, vips...) })
 }
 
+func (a spiedAnnouncer) RepeatAll() { a.Repeat(netip.Addr{}) }
+
 func (a spiedAnnouncer) Defend(netip.Addr) error {
 	a.spy.locked(func() { a.spy.defended++ })
 	return nil

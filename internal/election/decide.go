@@ -139,6 +139,12 @@ func (v *View) decideStandby() Decision {
 	return d
 }
 
+// anticipates reports whether the director announces before its write has taken a dead holder's Lease.
+// Only the first in rank does, because the others write at least rankDelay later.
+func (v *View) anticipates(d Decision) bool {
+	return d.Reason == HolderDead && d.Write == Acquire && v.takeoverDelay() == 0
+}
+
 // decideRestarted handles a Lease that names an earlier pod on this node. The director takes it
 // at once, candidate or not, and announces without waiting if the API server is unreachable.
 func (v *View) decideRestarted() Decision {

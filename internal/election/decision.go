@@ -11,6 +11,9 @@ type Decision struct {
 	Announce bool
 	// Confirmed means that Announce is backed by an unexpired Lease of this process.
 	Confirmed bool
+	// Anticipated means that Announce lasts only while Write is in flight, and that it may lose. Decide
+	// leaves it false, and the Elector sets it.
+	Anticipated bool
 	// Write is ignored while another write is in flight.
 	Write Write
 	// Successor is the node that a Release names, if any, and HandoverReason the reason for it.

@@ -29,6 +29,17 @@ func (f failureDetector) holderLostAt() time.Time {
 	return r.lostSince(f.lease.ChangedAt)
 }
 
+// holderSuspectedAt returns the time after which a probe of the holder must start, or zero if none is needed.
+func (f failureDetector) holderSuspectedAt() time.Time {
+	r := f.reports.find(f.lease.Holder)
+	lostAt := f.holderLostAt()
+	early := r.Overdue && r.Claim.Epoch == f.lease.Epoch && r.lostSince(time.Time{}).IsZero()
+	if early || !lostAt.IsZero() && r.Overdue && f.network.Probe.confirms(r, lostAt) {
+		return r.LastSeen
+	}
+	return lostAt
+}
+
 func (f failureDetector) holderDead() bool {
 	return f.reports.find(f.lease.Holder).dead() && !f.holderLostAt().IsZero()
 }
@@ -40,7 +51,7 @@ func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
 	if !f.holderDead() {
 		return time.Time{}
 	}
-	at := f.network.downSince(f.now, f.lease.Holder, f.holderLostAt())
+	at := f.network.downSince(f.now, f.reports.find(f.lease.Holder), f.holderLostAt())
 	if !at.IsZero() && (f.network.Probe.HostsProbed == 0 || stalled) {
 		return later(at, f.lease.ChangedAt.Add(f.duration/2))
 	}
@@ -76,7 +87,7 @@ func (f failureDetector) provisionalTakeoverAt() time.Time {
 	if !r.dead() {
 		return time.Time{}
 	}
-	at := f.network.downSince(f.now, node, r.lostSince(time.Time{}))
+	at := f.network.downSince(f.now, r, r.lostSince(time.Time{}))
 	if !at.IsZero() && r.DeadAt.Equal(r.SilentAt) && r.Claim.Confirmed && node == f.lease.Holder {
 		// Only a probe, not gossip, found the holder dead. If it was merely paused, it ignores
 		// provisional claims until its Lease expires.
@@ -120,7 +131,7 @@ func (v *View) suspect(d Decision) (node string, since time.Time) {
 	case apiDown && v.Self.Candidate && !v.PeerReports.any(PeerReport.visiblyClaims):
 		return v.detector().lastActive()
 	}
-	if at := v.detector().holderLostAt(); !at.IsZero() && v.Self.Candidate && !apiDown {
+	if at := v.detector().holderSuspectedAt(); !at.IsZero() && v.Self.Candidate && !apiDown {
 		return v.Lease.Holder, at
 	}
 	if at := v.Network.Silence.IsolatedSince; !at.IsZero() {

@@ -100,6 +100,9 @@ func (l *loop) publishRole(now time.Time, d Decision) {
 		}
 		l.tracker.acquired = acquisition{}
 	}
+	if d.Anticipated {
+		change.Gap = now.Sub(l.tracker.cache.lease.ChangedAt)
+	}
 	if d.Announce != l.active && l.options.OnRole != nil {
 		l.options.OnRole(change)
 	}

@@ -42,6 +42,13 @@ func (p NetworkProbe) isolated() bool {
 // nodeDown reports whether neither the node nor the VIP replied, and this node is not isolated.
 func (p NetworkProbe) nodeDown() bool { return !p.NodeReplied && !p.VIPReplied && !p.isolated() }
 
+// confirms reports whether the probe found a peer down that gossip lost at lostAt. The probe may have
+// started while the peer was only overdue.
+func (p NetworkProbe) confirms(r PeerReport, lostAt time.Time) bool {
+	overlaps := r.Overdue && p.Start.After(r.LastSeen) && !p.End.Before(lostAt)
+	return p.Node == r.Node && p.nodeDown() && (p.Start.After(lostAt) || overlaps)
+}
+
 // Network accumulates the results of consecutive probes of the L2 network.
 type Network struct {
 	// Probe is the latest result.
@@ -100,11 +107,11 @@ func (n *Network) isolated(now time.Time) bool {
 }
 
 // downSince returns since when probes confirm that a node, which gossip lost at lostAt, is down.
-// It returns zero unless the latest probe is fresh and started after lostAt.
-func (n *Network) downSince(now time.Time, node string, lostAt time.Time) time.Time {
+// It returns zero unless the latest probe is fresh and confirms the loss.
+func (n *Network) downSince(now time.Time, r PeerReport, lostAt time.Time) time.Time {
 	p, s := n.Probe, n.Silence
 	fresh := now.Before(p.End.Add(probeTTL))
-	if p.Node != node || !p.Start.After(lostAt) || !p.nodeDown() || !fresh || s.Node != node || s.NodeSince.IsZero() {
+	if !p.confirms(r, lostAt) || !fresh || s.Node != r.Node || s.NodeSince.IsZero() {
 		return time.Time{}
 	}
 	return later(s.NodeSince, lostAt)

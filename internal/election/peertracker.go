@@ -59,7 +59,7 @@ func (t *peerTracker) recordProbe(p NetworkProbe) {
 	switch {
 	case p.NodeReplied, p.VIPReplied:
 		h.deadAt = time.Time{}
-	case p.nodeDown() && !r.SilentAt.IsZero() && p.Start.After(r.SilentAt):
+	case !r.SilentAt.IsZero() && p.confirms(*r, r.SilentAt):
 		h.deadAt = r.SilentAt
 		trackSince(&r.DeadAt, true, r.SilentAt)
 	}

@@ -16,10 +16,12 @@ type PeerReport struct {
 	// LastSeen is when a message last came directly from the peer. It is zero for an expected peer
 	// that has sent none, or has left. Such a peer is neither live nor dead.
 	LastSeen time.Time
+	// Overdue means that the peer will be silent by the end of a NetworkProbe that starts now.
+	Overdue bool
 	// SilentAt is since when several consecutive messages are missing, or zero.
 	SilentAt time.Time
 	// DeadAt is since when the peer is dead, or zero. Either gossip declared it dead, or it is
-	// silent and did not answer a later NetworkProbe.
+	// silent and did not answer a NetworkProbe.
 	DeadAt time.Time
 	// APIReachable and APIUnreachable are both false if the peer's state was only relayed.
 	APIReachable, APIUnreachable bool

@@ -71,6 +71,9 @@ func (t *tracker) decide(now time.Time) Decision {
 	if !d.Announce {
 		own.Handover.finish()
 	}
+	// This comes last, so that no later decision takes the director for one that was active.
+	d.Anticipated = v.anticipates(d)
+	d.Announce = d.Announce || d.Anticipated
 	return d
 }
 
@@ -105,6 +108,8 @@ func (t *tracker) onAnnouncement(now, at time.Time) {
 func (t *tracker) onGossip(now time.Time, reports []PeerReport) {
 	t.catchUp(now)
 	t.gossip.update(t.self.Node, reports)
+	// A probe that overlaps the suspicion time can end before gossip reports the silence.
+	t.gossip.recordProbe(t.network.Probe)
 	for _, r := range reports {
 		if r.Node != t.self.Node && r.Claim.Epoch < maxEpoch {
 			t.own.PeerEpoch = max(t.own.PeerEpoch, r.Claim.Epoch)

@@ -96,9 +96,9 @@ type Peer struct {
 type Gossip struct {
 	cfg     Config
 	started int64
-	// sendNow wakes the sender, and rejoin the loop that contacts missing directors.
-	sendNow, rejoin wakeup.Signal
-	warnings        throttledLog
+	// sendNow wakes the sender, rejoin the loop that contacts missing directors, and late the probes.
+	sendNow, rejoin, late wakeup.Signal
+	warnings              throttledLog
 
 	mu      sync.Mutex
 	members *memberTable
@@ -142,7 +142,7 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	return &Gossip{
 		cfg: cfg, started: time.Now().UnixNano(),
-		sendNow: wakeup.NewSignal(), rejoin: wakeup.NewSignal(),
+		sendNow: wakeup.NewSignal(), rejoin: wakeup.NewSignal(), late: wakeup.NewSignal(),
 		warnings: throttledLog{log: cfg.Log, interval: time.Minute},
 		members:  newMemberTable(cfg.Node, cfg.ProbeInterval*7/4), keys: newKeyRotation(cfg.Keys),
 	}, nil
@@ -269,9 +269,12 @@ func (g *Gossip) checkLiveness() time.Duration {
 	now := g.now()
 	view := View{Members: g.members.list(now, g.resumedAt), ResumedAt: g.resumedAt}
 	changed := !view.ResumedAt.Equal(g.checked.ResumedAt) || !slices.EqualFunc(view.Members, g.checked.Members, func(a, b Member) bool {
-		return a.Node == b.Node && a.Alive == b.Alive && a.Dead == b.Dead && a.Left == b.Left && a.Silent == b.Silent
+		return a.Node == b.Node && a.Alive == b.Alive && a.Dead == b.Dead && a.Left == b.Left && a.Silent == b.Silent && a.Overdue == b.Overdue
 	})
 	g.checked = view
+	if g.members.anyLate(now) {
+		g.late.Notify()
+	}
 	next := activeInterval
 	if at := g.members.nextSilence(now, g.resumedAt); !at.IsZero() {
 		next = min(next, at.Sub(now))

@@ -1,23 +1,25 @@
 package gossip
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"log"
 	"log/slog"
-	"net"
 	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
 	// minSuspicion is the minimum time that a suspected member has to refute its death.
 	minSuspicion = 300 * time.Millisecond
+	// maxProbePause is the time between probes while no message is late.
+	maxProbePause = 2 * time.Second
 	// streamTimeout bounds a TCP exchange.
 	streamTimeout = time.Second
 	// packetSize fits an Ethernet frame and leaves room for tunnel headers.
@@ -34,13 +36,11 @@ func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
 		return nil, nil, fmt.Errorf("preparing the keys: %w", err)
 	}
 	logger := log.New(g.memberlistLog(), "", 0)
-	network, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-		BindAddrs: []string{g.cfg.Bind.String()}, BindPort: int(g.cfg.Port), Logger: logger,
-	})
+	network, err := listen(netip.AddrPortFrom(g.cfg.Bind, g.cfg.Port))
 	if err != nil {
 		return nil, nil, fmt.Errorf("binding: %w", err)
 	}
-	var transport memberlist.NodeAwareTransport = boundTransport{network, g.cfg.Bind}
+	var transport memberlist.NodeAwareTransport = network
 	if g.cfg.wrap != nil {
 		transport = g.cfg.wrap(transport)
 	}
@@ -51,6 +51,7 @@ func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
 	listener := delegate{g}
 	config.Delegate = listener
 	config.Events = listener
+	config.Ping = probePause{g.late, network.closed}
 	config.Conflict = listener
 	list, err := memberlist.Create(config)
 	if err != nil {
@@ -86,23 +87,24 @@ func memberlistConfig(cfg Config) *memberlist.Config {
 	return c
 }
 
-// boundTransport opens TCP connections from the address that the other members know.
-type boundTransport struct {
-	*memberlist.NetTransport
-	addr netip.Addr
+// probePause implements memberlist.PingDelegate. A member is dead only if its state messages are missing
+// too, so probes prove nothing while they all arrive, and would take a third of a director's CPU time.
+type probePause struct {
+	late   wakeup.Signal
+	closed <-chan struct{}
 }
 
-// DialAddressTimeout implements memberlist.NodeAwareTransport.
-func (b boundTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	ctx, done := context.WithTimeout(context.Background(), timeout)
-	defer done()
-	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(b.addr, 0))}
-	return dialer.DialContext(ctx, "tcp", a.Addr)
-}
+// AckPayload implements memberlist.PingDelegate.
+func (probePause) AckPayload() []byte { return nil }
 
-// DialTimeout implements memberlist.Transport.
-func (b boundTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	return b.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
+// NotifyPingComplete delays the next probe until a message is late. memberlist calls it from its probe
+// loop, without a lock.
+func (p probePause) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
+	select {
+	case <-p.late:
+	case <-p.closed:
+	case <-time.After(wakeup.NextTick(maxProbePause)):
+	}
 }
 
 // delegate receives memberlist's callbacks. They run under memberlist's locks, so they must not

@@ -20,6 +20,11 @@ const (
 	// maxMissed consecutive missing messages make a member silent. The last one may be half an
 	// interval late.
 	maxMissed = 3
+	// overdueLead is how long before its silence a member is overdue. It is the duration of an ARP probe.
+	overdueLead = 100 * time.Millisecond
+	// overduePause is how long after a late message a member is not overdue again. It bounds the probes
+	// that a lossy link or a busy peer causes.
+	overduePause = 2 * time.Second
 )
 
 // Member is another director that has been seen in gossip.
@@ -35,6 +40,8 @@ type Member struct {
 	// LastSeen is when its last direct message arrived, or zero. Relayed messages and TCP do not
 	// count, because the UDP path that carries claims may be blocked.
 	LastSeen time.Time
+	// Overdue means that it claims a group, and is silent or about to be.
+	Overdue bool
 	// Silent means that several consecutive messages are missing, since SilentAt. The member may
 	// only be busy or losing packets.
 	Silent   bool
@@ -94,7 +101,9 @@ type record struct {
 	// direct is its newest direct message, which arrived at lastSeen.
 	direct   stateMessage
 	lastSeen time.Time
-	health   healthCache
+	// lateAt is when a message last arrived too late. See overduePause.
+	lateAt time.Time
+	health healthCache
 	// acceptedAt is when its port last accepted a connection from ProcessExists.
 	acceptedAt time.Time
 
@@ -110,6 +119,17 @@ func (r *record) silentAt(resumedAt time.Time, minSilence time.Duration) time.Ti
 	}
 	return laterOf(r.lastSeen, resumedAt).Add(max(maxMissed*r.direct.Interval+r.direct.Interval/2, minSilence))
 }
+
+// overdueAt returns when the member becomes overdue without another message, or zero.
+func (r *record) overdueAt(resumedAt time.Time, minSilence time.Duration) time.Time {
+	if len(r.direct.Claims) == 0 || r.left || r.lastSeen.Before(r.lateAt.Add(overduePause)) {
+		return time.Time{}
+	}
+	return r.silentAt(resumedAt, minSilence).Add(-overdueLead)
+}
+
+// passed reports whether a deadline is set and has been reached.
+func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
 // diedAt reports whether the member is dead, and since when. It must have failed its probes and,
 // if it ever sent a direct message, have missed two.
@@ -203,12 +223,16 @@ func (t *memberTable) applyState(m stateMessage, raw []byte, direct bool, now ti
 	if direct {
 		r.direct, r.lastSeen = m, now
 	}
+	late := direct && passed(before.overdueAt(time.Time{}, t.minSilence), now)
+	if late {
+		r.lateAt = now
+	}
 	if m.Started < r.newest.Started || m.compare(r.newest) > 0 {
 		r.newest = m
 		r.raw = slices.Clone(raw)
 		r.left = m.Leaving
 	}
-	recovered := direct && !before.lastSeen.IsZero() && !now.Before(before.silentAt(time.Time{}, t.minSilence))
+	recovered := late || direct && passed(before.silentAt(time.Time{}, t.minSilence), now)
 	changed := recovered || before.newest.Number == 0 || !before.newest.equal(r.newest.State) || before.relayed() != r.relayed() || before.left != r.left
 	return receipt{changed: changed, needsJoin: direct && !r.joined && !r.left}
 }
@@ -224,15 +248,27 @@ func (t *memberTable) retain(nodes map[string]bool) (forgot bool) {
 	return forgot
 }
 
-// nextSilence returns when the next member becomes silent without another message, or zero.
+// nextSilence returns when the next member becomes overdue or silent without another message, or zero.
 func (t *memberTable) nextSilence(now, resumedAt time.Time) time.Time {
 	var next time.Time
 	for _, r := range t.records {
-		if at := r.silentAt(resumedAt, t.minSilence); !r.left && at.After(now) && (next.IsZero() || at.Before(next)) {
-			next = at
+		for _, at := range [...]time.Time{r.overdueAt(resumedAt, t.minSilence), r.silentAt(resumedAt, t.minSilence)} {
+			if !r.left && at.After(now) && (next.IsZero() || at.Before(next)) {
+				next = at
+			}
 		}
 	}
 	return next
+}
+
+// anyLate reports whether the next message of a current member should have arrived.
+func (t *memberTable) anyLate(now time.Time) bool {
+	for _, r := range t.records {
+		if r.joined && now.Sub(r.lastSeen) >= r.direct.Interval+activeInterval/2 {
+			return true
+		}
+	}
+	return false
 }
 
 // targets returns the addresses of all members that have not left, including dead ones.
@@ -270,7 +306,8 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 		if r.left {
 			m.State.Claims, m.DirectClaims = nil, nil
 		}
-		if at := r.silentAt(resumedAt, t.minSilence); !at.IsZero() && !r.left && !now.Before(at) {
+		m.Overdue = passed(r.overdueAt(resumedAt, t.minSilence), now)
+		if at := r.silentAt(resumedAt, t.minSilence); !r.left && passed(at, now) {
 			m.Silent, m.SilentAt = true, at
 		}
 		if at, dead := r.diedAt(now, resumedAt); dead {

@@ -26,6 +26,9 @@ type State struct {
 	APIReachable bool
 	// Claims lists the groups that it announces, sorted and unique.
 	Claims []Claim
+	// Retractions counts how often its process announced a group and then did not get the Lease. The
+	// holder must announce again after each.
+	Retractions uint64
 	// Directors lists the MAC addresses of the peers that its guard knows: sorted, unique and at
 	// most MaxDirectors. Nil means unknown, unlike an empty list.
 	Directors []MAC
@@ -61,7 +64,7 @@ type Claim struct {
 func (s State) equal(t State) bool {
 	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidate == t.Candidate &&
 		s.Impaired == t.Impaired && s.Cordoned == t.Cordoned && s.Cold == t.Cold && s.APIReachable == t.APIReachable &&
-		s.Excluded == t.Excluded && s.Priority == t.Priority && slices.Equal(s.Claims, t.Claims) &&
+		s.Excluded == t.Excluded && s.Priority == t.Priority && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
 		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches)
 }
 
@@ -120,11 +123,12 @@ const (
 	fieldMAC        protowire.Number = 9
 	fieldClaim      protowire.Number = 10 // repeated
 	// 11 and 12 belong to health messages.
-	fieldDirectors protowire.Number = 13 // 6 bytes each
-	fieldReaches   protowire.Number = 14 // a MAC address and a flags byte each
-	claimGroup     protowire.Number = 1
-	claimEpoch     protowire.Number = 2
-	claimFlags     protowire.Number = 3
+	fieldDirectors   protowire.Number = 13 // 6 bytes each
+	fieldReaches     protowire.Number = 14 // a MAC address and a flags byte each
+	fieldRetractions protowire.Number = 15
+	claimGroup       protowire.Number = 1
+	claimEpoch       protowire.Number = 2
+	claimFlags       protowire.Number = 3
 )
 
 // encodeState rejects what decodeState would reject.
@@ -141,6 +145,7 @@ func encodeState(m stateMessage) ([]byte, error) {
 	buf = appendNumber(buf, fieldFlags, packFlags(m.Candidate, m.Impaired, m.Cordoned, m.Cold, m.APIReachable, m.Leaving, m.Excluded))
 	buf = appendNumber(buf, fieldPriority, protowire.EncodeZigZag(int64(m.Priority)))
 	buf = appendString(buf, fieldMAC, m.MAC)
+	buf = appendNumber(buf, fieldRetractions, m.Retractions)
 	for _, claim := range m.Claims {
 		inner := appendNumber(nil, claimGroup, uint64(claim.Group))
 		inner = appendNumber(inner, claimEpoch, uint64(claim.Epoch))
@@ -220,6 +225,8 @@ func decodeState(buf []byte) (stateMessage, error) {
 			var claim Claim
 			claim, err = v.claim()
 			m.Claims = append(m.Claims, claim)
+		case fieldRetractions:
+			m.Retractions, err = v.number(math.MaxUint64)
 		case fieldDirectors:
 			m.Directors, err = v.macs()
 		case fieldReaches:

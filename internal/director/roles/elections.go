@@ -195,6 +195,9 @@ func (e *Elections) decide(number int, d election.Decision) {
 	if moved {
 		e.env.Reevaluate()
 	}
+	if current.Decision.Anticipated && !d.Announce {
+		e.cfg.Gossip.Publish(func(s *gossip.State) { s.Retractions++ })
+	}
 	e.publish()
 	if d.Probe != "" {
 		e.cfg.RequestProbe()
@@ -203,7 +206,7 @@ func (e *Elections) decide(number int, d election.Decision) {
 		e.cfg.OnDamping(number, d.Damped)
 	}
 	settled := !current.PendingSince.IsZero() && next.PendingSince.IsZero()
-	if moved || settled || d.Epoch != current.Decision.Epoch || d.Confirmed != current.Decision.Confirmed {
+	if moved || settled || d.Epoch != current.Decision.Epoch || d.Claim != current.Decision.Claim {
 		e.cfg.Persist()
 		e.env.Changed(netstate.Key{})
 	}
@@ -345,9 +348,8 @@ func (e *Elections) Checkpoint() []checkpoint.Group {
 	defer e.mu.Unlock()
 	var all []checkpoint.Group
 	for number, g := range e.env.View().Groups {
-		all = append(all, checkpoint.Group{
-			Group: number, Epoch: g.Decision.Epoch, Active: g.Leader || e.groups[number].unreleased, Previous: g.Previous,
-		})
+		active := g.Leader && !g.Decision.Anticipated || e.groups[number].unreleased
+		all = append(all, checkpoint.Group{Group: number, Epoch: g.Decision.Epoch, Active: active, Previous: g.Previous})
 	}
 	return all
 }

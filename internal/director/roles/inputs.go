@@ -127,6 +127,7 @@ func peerReport(peer election.Peer, m gossip.Member, group int) election.PeerRep
 		return r
 	}
 	r.LastSeen = m.LastSeen
+	r.Overdue = m.Overdue
 	if m.Silent {
 		r.SilentAt = m.SilentAt
 	}

@@ -163,6 +163,13 @@ func (a *Announcer) Repeat(vips ...netip.Addr) {
 	a.restartSchedules(ethernet.NormalizeAll(vips))
 }
 
+// RepeatAll is Repeat for all advertised VIPs.
+func (a *Announcer) RepeatAll() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.restartSchedules(a.vips.advertised())
+}
+
 // restartSchedules sorts vips and restarts the schedules of the advertised ones. The caller holds mu.
 func (a *Announcer) restartSchedules(vips []netip.Addr) {
 	slices.SortFunc(vips, netip.Addr.Compare)

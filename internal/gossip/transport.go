@@ -1,0 +1,113 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+)
+
+// errorBackoff is the pause after a failed read or accept.
+const errorBackoff = 50 * time.Millisecond
+
+// sockets implements memberlist.NodeAwareTransport. The library's own allocates 64 KiB for each packet,
+// and does not connect from the address that the other members know.
+type sockets struct {
+	addr    netip.AddrPort
+	udp     *net.UDPConn
+	tcp     *net.TCPListener
+	packets chan *memberlist.Packet
+	streams chan net.Conn
+	closed  chan struct{}
+}
+
+func listen(addr netip.AddrPort) (*sockets, error) {
+	tcp, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(addr))
+	if err != nil {
+		return nil, err
+	}
+	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	if err != nil {
+		return nil, errors.Join(err, tcp.Close())
+	}
+	_ = udp.SetReadBuffer(2 << 20) // Health reports arrive in bursts. The default size also works.
+	s := &sockets{addr: addr, udp: udp, tcp: tcp}
+	s.packets = make(chan *memberlist.Packet)
+	s.streams = make(chan net.Conn)
+	s.closed = make(chan struct{})
+	buffer := make([]byte, 1<<16)
+	go pump(s.packets, s.closed, func() (*memberlist.Packet, error) {
+		size, from, err := udp.ReadFrom(buffer)
+		return &memberlist.Packet{Buf: slices.Clone(buffer[:size]), From: from, Timestamp: time.Now()}, err
+	})
+	go pump(s.streams, s.closed, tcp.Accept)
+	return s, nil
+}
+
+// pump passes the results of next to a channel until the socket is closed.
+func pump[T any](to chan<- T, closed <-chan struct{}, next func() (T, error)) {
+	for {
+		item, err := next()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			time.Sleep(errorBackoff)
+			continue
+		}
+		select {
+		case to <- item:
+		case <-closed:
+			return
+		}
+	}
+}
+
+// FinalAdvertiseAddr implements memberlist.Transport.
+func (s *sockets) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return s.addr.Addr().AsSlice(), int(s.addr.Port()), nil
+}
+
+// PacketCh implements memberlist.Transport.
+func (s *sockets) PacketCh() <-chan *memberlist.Packet { return s.packets }
+
+// StreamCh implements memberlist.Transport.
+func (s *sockets) StreamCh() <-chan net.Conn { return s.streams }
+
+// WriteTo implements memberlist.Transport.
+func (s *sockets) WriteTo(packet []byte, addr string) (time.Time, error) {
+	to, err := netip.ParseAddrPort(addr)
+	if err == nil {
+		_, err = s.udp.WriteToUDPAddrPort(packet, to)
+	}
+	return time.Now(), err
+}
+
+// WriteToAddress implements memberlist.NodeAwareTransport.
+func (s *sockets) WriteToAddress(packet []byte, to memberlist.Address) (time.Time, error) {
+	return s.WriteTo(packet, to.Addr)
+}
+
+// DialTimeout implements memberlist.Transport.
+func (s *sockets) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: timeout, LocalAddr: &net.TCPAddr{IP: s.addr.Addr().AsSlice()}}
+	return dialer.DialContext(context.Background(), "tcp", addr)
+}
+
+// DialAddressTimeout implements memberlist.NodeAwareTransport.
+func (s *sockets) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	return s.DialTimeout(to.Addr, timeout)
+}
+
+// Shutdown implements memberlist.Transport. It may be called again.
+func (s *sockets) Shutdown() error {
+	if err := s.udp.Close(); err != nil {
+		return err
+	}
+	close(s.closed)
+	return s.tcp.Close()
+}
