@@ -21,8 +21,9 @@ CLUSTER := $(GO) run ./hack/lab
 tool     = $$($(CLUSTER) tools $(1))
 
 # Packages whose tests need a kernel with IPVS: they run in two guests.
-KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/guard ./internal/nftables/lasthop
+KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler
 KERNEL_PACKAGES_2 := ./internal/director/checks ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
+CHECK_BPF = $(GO) test -tags programs -count=1 ./internal/flowcache/program -run TestObjectMatchesSource
 FUZZTIME ?= 10s
 
 # The oldest version whose directors can share a pool with the current ones.
@@ -121,13 +122,13 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
 .PHONY: test-rig
-test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=6.1, 6.12 or new selects the kernel.
-	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness.
+	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: robustness
 robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
 	cd test/robustness && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -replay '$(abspath $(REPLAY))' \
-	  $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+	  $(if $(FLOW_CACHE),-flow-cache) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part.
@@ -218,6 +219,7 @@ verify: ## Generate everything, lint, and fail on any difference or untracked fi
 	if [[ "$$before" != "$$after" || ( -n "$${CI:-}" && -n "$$after" ) ]]; then \
 	  echo "make generate changed the tree, or it holds untracked files:"; git status --short; git --no-pager diff | head -50; exit 1; fi
 	$(GO) mod tidy -diff
+	$(CHECK_BPF)
 	$(GO) build -tags noagent -o /dev/null ./cmd/realserver
 	GOOS=darwin $(GO) build ./api/... ./internal/plan/... ./internal/netstate ./internal/health ./internal/conditions
 
@@ -231,6 +233,10 @@ generate: ## Generate deep copies, CRDs and the chart's copies of them.
 .PHONY: rulesets
 rulesets: ## Rewrite the listings in test/rulesets/testdata. Needs root and the nft of Debian 12.
 	$(GO) test -tags kernel -count=1 ./test/rulesets -run TestListings -update
+
+.PHONY: bpf
+bpf: ## Compile the flow cache into its committed object file. Installs Debian's clang-19 and libbpf-dev.
+	$(CHECK_BPF) -update
 
 .PHONY: lint
 lint: ## Run the linters.

@@ -41,6 +41,10 @@ const (
 	// that a node forwards to its pods. It is absent from a RealServerNode that forwards none.
 	ConditionConnectionsTracked = "ConnectionsTracked"
 
+	// ConditionFlowCache indicates whether a node's flow cache works on all interfaces that need it. It is
+	// absent from a RealServerNode if the cache is disabled, or if the node forwards nothing.
+	ConditionFlowCache = "FlowCache"
+
 	// ConditionAlive indicates whether the director is running. The director that holds the Lease
 	// of group 0 writes it for all directors. While it is False, the rest of the status is stale,
 	// including the active groups.
@@ -261,6 +265,17 @@ const (
 
 	// ReasonConnectionsTracked means that connection tracking on the node has no known problem.
 	ReasonConnectionsTracked = "ConnectionsTracked"
+
+	// ReasonFlowCacheAttached means that the flow cache is attached to all interfaces that need it.
+	ReasonFlowCacheAttached = "FlowCacheAttached"
+
+	// ReasonFlowCacheFailed means that the flow cache could not be loaded or attached. Traffic takes the
+	// default path.
+	ReasonFlowCacheFailed = "FlowCacheFailed"
+
+	// ReasonOtherDataPlane means that another program uses tc, tcx or XDP on an interface. Traffic there
+	// takes the default path, because the flow cache could bypass that program.
+	ReasonOtherDataPlane = "OtherDataPlane"
 
 	// ReasonAnswersLost means that the node forwards connections to its pods, but no reply has left
 	// it from a VIP for at least 30 seconds. Either the network plugin bypasses connection

@@ -53,7 +53,7 @@ type RealServerNodeSpec struct {
 
 // RealServerNodeStatus is the observed state of a node and its pods.
 type RealServerNodeStatus struct {
-	// conditions are Ready and ConnectionsTracked.
+	// conditions are Ready, ConnectionsTracked and FlowCache.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16

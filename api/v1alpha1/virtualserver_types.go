@@ -235,6 +235,12 @@ type VirtualServerSpec struct {
 	// +optional
 	PassiveDetection PassiveDetection `json:"passiveDetection,omitempty"`
 
+	// flowCache has an effect only if the chart value flowCache.enabled is set. With Enabled, the default,
+	// most packets of open flows bypass IPVS and netfilter. Set Disabled if flows have only a few packets,
+	// as with DNS, or if firewall rules must see every packet.
+	// +optional
+	FlowCache FlowCache `json:"flowCache,omitempty"`
+
 	// quorum is the total weight of healthy real servers below which the VirtualServer is not Ready
 	// and the sorry server takes over. If omitted, one healthy server is enough.
 	// +optional

@@ -125,6 +125,11 @@ realServer:
   podAnnotations: {}
   podLabels: {}
 
+flowCache:
+  # Forward the packets of open flows with eBPF, past IPVS and netfilter. The agents run the cache, so
+  # director nodes need one too. It changes conntrack settings: see docs/guides/flow-cache.md.
+  enabled: false
+
 # See docs/guides/monitoring.md.
 monitoring:
   # Limit for the series about VirtualServers and real servers, on each director and agent. A port

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -15,6 +16,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/inspect"
 	"github.com/lvs-operator/lvs-operator/internal/director/repair"
+	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
+	"github.com/lvs-operator/lvs-operator/internal/flowcache/tcfilter"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
@@ -66,12 +69,13 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	group.Go(func() error { cluster.api.Run(ctx, log, cluster.cacheOptions, cluster.setup); return nil })
 	group.Go(func() error { cluster.notifications.Run(notifyCtx); return nil })
 	inspector := &inspect.Inspector{Node: o.node, Director: forwarder{cluster}, Kernel: client.IPVS(), Link: cluster.director.LinkOf}
-	traffic := &export.Collector{Source: inspector, MaxSeries: int(o.maxSeries), Log: log}
+	source := &hits.Source{Source: inspector, AgentDir: filepath.Join(o.stateDir, "agent"), OwnDir: o.stateDir}
+	traffic := &export.Collector{Source: source, MaxSeries: int(o.maxSeries), Log: log}
 	group.Go(func() error {
 		return listen.Serve(ctx, o.metrics, listen.Metrics("director", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, o.health, export.Handler(inspector, healthHandler(cluster.director)))
+		return listen.Serve(ctx, o.health, export.Handler(source, healthHandler(cluster.director)))
 	})
 	if err := group.Wait(); err != nil {
 		return err
@@ -79,7 +83,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	return cleanupIfRemoved(context.WithoutCancel(ctx), cluster.director, cluster.live, o.node, cluster.installation(cluster.live), log)
 }
 
-// cleanup removes what directors left on the node. It also removes the agent's tables, which would
+// cleanup removes what directors left on the node. It also removes the agent's tables and filters, which would
 // go stale without an agent. A running agent recreates them.
 func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	lock, err := checkpoint.Acquire(o.stateDir, "director cleanup")
@@ -94,7 +98,7 @@ func cleanup(ctx context.Context, o options, stdout io.Writer) error {
 	defer func() { _ = client.Close() }()
 	for _, remove := range []func(context.Context) error{
 		client.Restore, (&lasthop.LastHop{Timeout: netns.DefaultTimeout}).Remove, lasthop.TunnelFilter{Timeout: netns.DefaultTimeout}.Remove,
-		lasthop.Counters{Timeout: netns.DefaultTimeout}.Remove,
+		lasthop.Counters{Timeout: netns.DefaultTimeout}.Remove, tcfilter.RemoveAll,
 	} {
 		if err := remove(ctx); err != nil {
 			return fmt.Errorf("cleaning up the node: %w", err)

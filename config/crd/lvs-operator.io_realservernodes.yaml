@@ -97,7 +97,7 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               conditions:
-                description: conditions are Ready and ConnectionsTracked.
+                description: conditions are Ready, ConnectionsTracked and FlowCache.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

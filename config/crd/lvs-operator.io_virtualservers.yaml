@@ -126,6 +126,15 @@ spec:
                       rule: duration(self) >= duration('0s') && duration(self) <=
                         duration('24h')
                 type: object
+              flowCache:
+                description: |-
+                  flowCache has an effect only if the chart value flowCache.enabled is set. With Enabled, the default,
+                  most packets of open flows bypass IPVS and netfilter. Set Disabled if flows have only a few packets,
+                  as with DNS, or if firewall rules must see every packet.
+                enum:
+                - Enabled
+                - Disabled
+                type: string
               forwardingMethod:
                 description: |-
                   forwardingMethod determines how connections reach real servers. By default, hosts and pods on

@@ -51,6 +51,8 @@ type Controller struct {
 	Node      string
 	Agent     Agent
 	Forwarder *Forwarder
+	// FlowCache is nil if it is disabled.
+	FlowCache FlowCache
 	// Reserved describes addresses that cannot be VIPs, besides those of nodes and directors.
 	Reserved map[netip.Addr]string
 	// Addresses returns the node's own addresses, or none while they are unknown.
@@ -90,6 +92,10 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 
 	state := nodeState{desired: c.vips.applied, observed: observed, starting: c.Now().Before(c.startupEnd)}
 	state.outcome = c.Forwarder.outcome()
+	if c.FlowCache != nil {
+		c.FlowCache.SetDesired(desiredFlowCache(in, c.Forwarder.last.applied))
+		state.outcome.FlowCache = c.FlowCache.Status()
+	}
 	state.outcome.Addresses, state.outcome.Now = in.addresses, c.Now()
 	state.outcome.Namespaces, state.namespacesKnown = c.Agent.ManagedNamespaces()
 	writeErr := statusWriter{client: c.Client, events: c.Events, node: c.Node}.write(ctx, state)

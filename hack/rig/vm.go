@@ -32,9 +32,10 @@ const (
 	guestCPUs = 2
 	// bootTimeout is for one attempt. A boot takes less than 10 s on an idle machine.
 	bootTimeout = 90 * time.Second
-	// keepIngressHook keeps a takeover from removing the guest's last ingress hook. Linux would patch its
-	// receive path, and a guest can panic if another emulated CPU runs that code at the same time.
-	keepIngressHook = `nft 'table netdev rig { chain keep { type filter hook ingress device lo priority 0; }; }' || exit`
+	// keepIngressHook keeps takeovers and flow caches from removing the guest's last hook. Linux would patch its
+	// packet path, and a guest can panic if another emulated CPU runs that code at the same time.
+	keepIngressHook = `nft 'table netdev rig { chain keep { type filter hook ingress device lo priority 0; }; }' &&
+		tc qdisc add dev lo clsact || exit`
 )
 
 // Needs lists the Debian packages that a rig requires. Start installs them if it runs as root.

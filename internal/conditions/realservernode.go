@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/flowcache"
 )
 
 // RealServerNodeManager is the field manager that an agent uses for its RealServerNode's status and
@@ -59,6 +60,7 @@ type NodeOutcome struct {
 	// Capabilities are those that the agent has enabled.
 	Capabilities []v1alpha1.Capability
 	Tracking     Tracking
+	FlowCache    flowcache.Status
 	Now          time.Time
 }
 
@@ -136,8 +138,19 @@ func RealServerNode(in NodeOutcome) v1alpha1.RealServerNodeStatus {
 	if len(in.ForwardedVirtualServers) > 0 {
 		set.tracked(in.Tracking)
 	}
+	set.flowCache(in.FlowCache)
 	status.Conditions = set.conditions
 	return status
+}
+
+func (s *conditionSet) flowCache(cache flowcache.Status) {
+	switch cache.Reason {
+	case "":
+	case v1alpha1.ReasonFlowCacheAttached:
+		s.set(v1alpha1.ConditionFlowCache, metav1.ConditionTrue, cache.Reason, cache.Message)
+	default:
+		s.set(v1alpha1.ConditionFlowCache, metav1.ConditionFalse, cache.Reason, cache.Message)
+	}
 }
 
 // tracked sets the ConnectionsTracked condition.

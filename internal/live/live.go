@@ -185,6 +185,8 @@ type Traffic struct {
 	Connections uint64 `json:"connections"`
 	// Received counts packets from clients.
 	Received Volume `json:"received"`
+	// Cached is the part of Received that the flow cache forwarded. It is nil without hits.
+	Cached *Volume `json:"cached,omitempty"`
 	// Sent counts replies. It is nil if they bypass the reporter.
 	Sent *Volume `json:"sent,omitempty"`
 	// Active counts established connections, on a director also handshakes, and Inactive all
@@ -201,11 +203,32 @@ type Volume struct {
 	Bytes   uint64 `json:"bytes"`
 }
 
+// Plus returns the sum of two volumes.
+func (v Volume) Plus(other Volume) Volume {
+	return Volume{Packets: v.Packets + other.Packets, Bytes: v.Bytes + other.Bytes}
+}
+
+// Minus returns the difference, or 0 where it would be negative.
+func (v Volume) Minus(other Volume) Volume {
+	return Volume{Packets: v.Packets - min(v.Packets, other.Packets), Bytes: v.Bytes - min(v.Bytes, other.Bytes)}
+}
+
 // Rate is the traffic from clients per second.
 type Rate struct {
 	Connections float64 `json:"connections"`
 	Packets     float64 `json:"packets"`
 	Bytes       float64 `json:"bytes"`
+	// CachedPackets is the part of Packets that the flow cache forwards.
+	CachedPackets float64 `json:"cachedPackets,omitempty"`
+}
+
+// Plus returns the sum of two rates.
+func (r Rate) Plus(other Rate) Rate {
+	r.Connections += other.Connections
+	r.Packets += other.Packets
+	r.Bytes += other.Bytes
+	r.CachedPackets += other.CachedPackets
+	return r
 }
 
 // Statistics is the traffic of one IPVS service.

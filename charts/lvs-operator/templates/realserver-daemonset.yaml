@@ -1,3 +1,6 @@
+{{- if and (.Values.flowCache).enabled (not (.Values.realServer).enabled) }}
+{{- fail "flowCache.enabled requires realServer.enabled, because the agents run the cache" }}
+{{- end }}
 {{- with .Values.realServer }}
 {{- if .enabled }}
 apiVersion: apps/v1
@@ -72,6 +75,9 @@ spec:
         - --proc-sys-net=/host/proc/sys/net
         - --state-dir=/run/lvs-operator/agent
         - --log-level={{ .logLevel }}
+        {{- if ($.Values.flowCache).enabled }}
+        - --flow-cache
+        {{- end }}
         {{- with .criSocket }}
         - --cri-socket={{ . }}
         {{- end }}

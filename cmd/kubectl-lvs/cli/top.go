@@ -28,7 +28,8 @@ func (s *session) topCommand() *cobra.Command {
 		Use: "top [ADDRESS[:PORT] | vs/NAME | svc/NAME]", Short: "Show current traffic rates",
 		Long: `Show the traffic from clients for each port and real server, busiest first.
 
-Directors average their rates over about 8 seconds. Replies bypass them and are not included.`,
+Directors average their rates over about 8 seconds. Replies bypass them and are not included.
+With the flow cache, the column CACHED has its share of the packets.`,
 		Example: "  kubectl lvs top -A --watch",
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: s.complete(s.queries),
 		RunE: s.connected(func(ctx context.Context, args []string) error {
@@ -78,7 +79,7 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 		}
 		return t.Rate.Packets
 	}
-	rows := [][]string{{"ADDRESS", "NAME", "NODE", "ACTIVE", "CONN/S", "PACKETS/S", "BYTES/S"}}
+	rows := [][]string{{"ADDRESS", "NAME", "NODE", "ACTIVE", "CONN/S", "PACKETS/S", "BYTES/S", "CACHED"}}
 	slices.SortStableFunc(o.Ports, func(a, b overview.Port) int { return cmp.Compare(packets(b.Traffic), packets(a.Traffic)) })
 	for _, port := range o.Ports {
 		rows = append(rows, append([]string{port.Name(), port.Namespace + "/" + port.VirtualServer, orDash(port.Director)}, rateCells(port.Traffic)...))
@@ -88,17 +89,31 @@ func printTop(out io.Writer, o *overview.Overview, redraw bool) {
 			}
 		}
 	}
+	// The last column appears only with the flow cache.
+	last := len(rows[0]) - 1
+	if !slices.ContainsFunc(rows[1:], func(row []string) bool { return row[last] != "-" }) {
+		for i := range rows {
+			rows[i] = rows[i][:last]
+		}
+	}
 	printTable(out, rows)
+}
+
+func hitRate(t *live.Traffic) string {
+	if t.Cached == nil && t.Rate.CachedPackets == 0 || t.Rate.Packets == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f%%", 100*t.Rate.CachedPackets/t.Rate.Packets)
 }
 
 func rateCells(t *live.Traffic) []string {
 	switch {
 	case t == nil:
-		return []string{"-", "-", "-", "-"}
+		return []string{"-", "-", "-", "-", "-"}
 	case t.Rate == nil:
-		return []string{fmt.Sprint(t.Active), "-", "-", "-"}
+		return []string{fmt.Sprint(t.Active), "-", "-", "-", "-"}
 	default:
-		return []string{fmt.Sprint(t.Active), scaled(t.Rate.Connections), scaled(t.Rate.Packets), scaled(t.Rate.Bytes)}
+		return []string{fmt.Sprint(t.Active), scaled(t.Rate.Connections), scaled(t.Rate.Packets), scaled(t.Rate.Bytes), hitRate(t)}
 	}
 }
 

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"net/netip"
@@ -52,6 +53,9 @@ func (o *Overview) AddRates(earlier *Overview) {
 			Packets:     float64(now.Received.Packets-then.Received.Packets) / seconds,
 			Bytes:       float64(now.Received.Bytes-then.Received.Bytes) / seconds,
 		}
+		if now.Cached != nil {
+			now.Rate.CachedPackets = float64(now.Cached.Minus(*cmp.Or(then.Cached, &live.Volume{})).Packets) / seconds
+		}
 	}
 }
 
@@ -62,7 +66,7 @@ type rateSums map[netip.AddrPort]live.Rate
 func (r rateSums) add(port *live.Port) {
 	add := func(key netip.AddrPort, t *live.Traffic) {
 		if sum := r[key]; t != nil && t.Rate != nil {
-			r[key] = live.Rate{Connections: sum.Connections + t.Rate.Connections, Packets: sum.Packets + t.Rate.Packets, Bytes: sum.Bytes + t.Rate.Bytes}
+			r[key] = sum.Plus(*t.Rate)
 		}
 	}
 	add(netip.AddrPort{}, port.Traffic)

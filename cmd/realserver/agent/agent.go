@@ -18,6 +18,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	"github.com/lvs-operator/lvs-operator/internal/flowcache/hits"
+	"github.com/lvs-operator/lvs-operator/internal/flowcache/reconciler"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
@@ -113,7 +115,17 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	}
 	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
 	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
-	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run)
+	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, c.newFlowCache().Run)
+}
+
+func (c *cluster) newFlowCache() *reconciler.Reconciler {
+	o := c.options
+	log := slog.New(logging.WithoutRepeats(c.log.Handler()))
+	cache := reconciler.New(reconciler.Config{Enabled: o.flowCache, StateDir: o.stateDir, Sysctls: o.sysctls, Changed: c.changed.Notify, Log: log})
+	if o.flowCache {
+		c.flowCache = cache
+	}
+	return cache
 }
 
 var podCounters = lasthop.Counters{Timeout: netns.DefaultTimeout}
@@ -123,7 +135,8 @@ func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(cont
 	group, ctx := errgroup.WithContext(ctx)
 	meter := podtraffic.New(podCounters, func(vip netip.Addr) bool { return sysctl.Forwards(c.options.sysctls, vip) })
 	node.counters = meter.Rebuild
-	traffic := &export.Collector{Source: meter, Agent: true, MaxSeries: int(c.options.maxSeries), Log: c.log}
+	source := &hits.Source{Source: meter, AgentDir: c.options.stateDir, OwnDir: c.options.stateDir}
+	traffic := &export.Collector{Source: source, Agent: true, MaxSeries: int(c.options.maxSeries), Log: c.log}
 	c.ejector.Register(metrics.Registry, "lvs_realserver")
 	c.forwarder.Ejected = c.ejector.Ejected
 	c.forwarder.OnApplied = func(applied nodeplan.Plan) {
@@ -138,7 +151,7 @@ func (c *cluster) runAll(ctx context.Context, node *repairer, loops ...func(cont
 		return listen.Serve(ctx, c.options.metrics, listen.Metrics("realserver", metrics.Registry, traffic))
 	})
 	group.Go(func() error {
-		return listen.Serve(ctx, c.options.health, export.Handler(meter, listen.Health(c.alive, c.ready)))
+		return listen.Serve(ctx, c.options.health, export.Handler(source, listen.Health(c.alive, c.ready)))
 	})
 	return group.Wait()
 }

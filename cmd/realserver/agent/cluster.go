@@ -27,6 +27,7 @@ type cluster struct {
 	pods controller.Agent
 	// forwarder is a template. Each controller gets a copy, and so starts without state.
 	forwarder controller.Forwarder
+	flowCache controller.FlowCache
 	repairs   *ctrlmanager.Repairs
 	ejector   *podEjector
 	addresses func() []netip.Prefix
@@ -51,7 +52,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 	reconciler := &controller.Controller{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: c.options.node, Agent: c.pods, Forwarder: &forwarder,
 		Reserved: reserved, Addresses: c.addresses, Changed: c.changed, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
-		OnSynced: func() { c.synced.Store(true) },
+		OnSynced: func() { c.synced.Store(true) }, FlowCache: c.flowCache,
 	}
 	c.ejector.events.Store(&reconciler.Events)
 	own := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}

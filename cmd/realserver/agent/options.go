@@ -29,6 +29,7 @@ type options struct {
 	criSocket, netns  string
 	metrics, health   string
 	sysctls, stateDir string
+	flowCache         bool
 	maxSeries         uint32
 	logLevel          slog.Level
 	// apiServer is the value of KUBERNETES_SERVICE_HOST.
@@ -56,6 +57,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port for /healthz, /readyz and the live data of kubectl lvs; 0 disables them")
 	f.StringVar(&o.sysctls, "proc-sys-net", netns.DefaultSysctls, "mount point of the node's /proc/sys/net")
 	f.StringVar(&o.stateDir, "state-dir", defaultStateDir, "directory that records the original settings; it must survive a restart of the process and be cleared by a reboot")
+	f.BoolVar(&o.flowCache, "flow-cache", false, "forward the packets of open flows with eBPF, also for this node's director; needs Linux 5.11")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	o.flags = f
 	if err := f.Parse(args); err != nil {

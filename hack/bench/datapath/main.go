@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -31,7 +30,7 @@ To find out where a director spends its instructions:
 
 const (
 	// syncConnections and profilePackets are the loads for the sync daemons and for a profile.
-	syncConnections, profilePackets = "2000", "20000"
+	syncConnections, profilePackets = "2000", "10000"
 	// syncPath has a standby that receives its connections.
 	syncPath = "dr"
 	logFile  = "out/bench/datapath.log"
@@ -41,7 +40,8 @@ type options struct {
 	vips    []int
 	paths   []string
 	rounds  int
-	profile bool
+	profile string
+	worst   bool
 	source  string
 	docs    string
 }
@@ -55,13 +55,17 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags.IntSliceVar(&o.vips, "vips", []int{1, 2000}, "numbers of VIPs")
 	flags.StringSliceVar(&o.paths, "paths", names, "paths to measure; "+plan.Bare+" is always included")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds per path and workload")
-	flags.BoolVar(&o.profile, "profile", false, "print the kernel functions in which each path spends a UDP packet's instructions")
+	flags.BoolVar(&o.worst, "worst-cases", true, "with 1 VIP, also measure all misses and 10,000 flows")
+	flags.StringVar(&o.profile, "profile", "", "print the kernel functions in which each path spends the instructions of a `workload`")
+	flags.Lookup("profile").NoOptDefVal = string(plan.Datagram)
 	flags.StringVar(&o.source, "source", "", "checkout whose director and agent are measured (default: the current one)")
 	flags.StringVar(&o.docs, "docs", "", "Markdown page to write the tables into")
 	err := flags.Parse(args)
 	switch {
 	case err != nil:
 		return o, err
+	case o.profile != "" && !slices.Contains(plan.Workloads(), plan.Workload(o.profile)):
+		return o, fmt.Errorf("--profile=%s: must be one of %q", o.profile, plan.Workloads())
 	case o.rounds < 1:
 		return o, fmt.Errorf("--rounds %d: must be at least 1", o.rounds)
 	case len(o.vips) == 0 || slices.Min(o.vips) < 1 || slices.Max(o.vips) > plan.MaxVIPs:
@@ -73,9 +77,6 @@ func parse(args []string, help io.Writer) (options, error) {
 		o.paths = append(o.paths, plan.BaselineOf(name))
 	}
 	o.paths, err = harness.Select("paths", append(o.paths, plan.Bare), names)
-	if inCluster := len(plan.Select(o.selected(), true)); err == nil && o.profile && inCluster > 0 && inCluster < len(o.paths)-1 {
-		err = errors.New("--profile: select only paths in the cluster, or only others, with --paths")
-	}
 	return o, err
 }
 
@@ -90,7 +91,7 @@ func (o options) rigConfig(ctx context.Context, out io.Writer) (harness.Config, 
 		Directors: []network.Host{plan.Director, plan.DirectorWithAgent},
 		VIPs:      []v1alpha1.AddressRange{plan.VIPs4, plan.VIPs6}, RealServers: []v1alpha1.AddressRange{"192.168.11.0/24", "fd00:11::/64"},
 	}
-	if o.profile {
+	if o.profile != "" {
 		config.Debian = append(config.Debian, programs.Perf)
 	}
 	if len(plan.Select(o.selected(), true)) == 0 {
@@ -116,11 +117,8 @@ func compare(ctx context.Context, o options, out io.Writer) error {
 			return errors.Join(fmt.Errorf("%w\nThe logs are in %s", err, logFile), rig.SaveLogs(ctx, logFile))
 		}
 		fmt.Fprint(out, "\n", text)
-		if o.profile {
-			err = profile(ctx, rig, o.selected(), out)
-		}
 		if o.docs != "" {
-			err = errors.Join(err, harness.BenchmarkSection("datapath", "bench-datapath").Write(o.docs, text))
+			err = harness.BenchmarkSection("datapath", "bench-datapath").Write(o.docs, text)
 		}
 		return err
 	})
@@ -139,17 +137,18 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 			o.paths = slices.DeleteFunc(slices.Clone(o.paths), func(name string) bool { return plan.BaselineOf(name) == plan.BareNAT })
 		}
 		fmt.Fprintf(out, "programming %s\n", countVIPs(vips))
-		if err := errors.Join(rig.API.DeleteDirectorState(ctx), createIdleVIPs(ctx, rig.API, vips)); err != nil {
-			return "", err
+		r := round{rig: rig, options: o, vips: vips, out: out}
+		// The default path comes last, because the sync daemons are measured on it.
+		for _, cached := range []bool{true, false} {
+			paths := slices.DeleteFunc(o.selected(), func(p plan.Path) bool { return p.Cached != cached })
+			if err := r.run(ctx, paths); err != nil {
+				return "", err
+			}
 		}
-		if err := rig.Step(ctx, nil, append([]string{"up", strconv.Itoa(vips)}, o.paths...)...); err != nil {
-			return "", err
+		parts = append(parts, r.samples.table(vips, o.selected()))
+		if o.worst && vips == 1 {
+			parts = append(parts, r.samples.worstCaseTable(o.selected()))
 		}
-		measured, err := samplePaths(ctx, rig, o)
-		if err != nil {
-			return "", err
-		}
-		parts = append(parts, measured.table(vips, o.selected()))
 	}
 	if slices.Contains(o.paths, syncPath) {
 		var cost plan.SyncCost
@@ -162,42 +161,9 @@ func measure(ctx context.Context, rig *harness.Rig, o options, out io.Writer) (s
 	return strings.Join(parts, "\n"), nil
 }
 
-// samplePaths measures the paths without kube-proxy, and then those in the cluster.
-func samplePaths(ctx context.Context, rig *harness.Rig, o options) (samples, error) {
-	var alone, inCluster samples
-	step := []string{"measure", strconv.Itoa(o.rounds)}
-	if err := rig.Step(ctx, &alone, slices.Concat(step, namesOf(plan.Select(o.selected(), false)))...); err != nil {
-		return nil, err
-	}
-	names := namesOf(plan.Select(o.selected(), true))
-	if len(names) == 0 {
-		return alone, nil
-	}
-	if err := rig.Step(ctx, nil, "join"); err != nil {
-		return nil, err
-	}
-	err := rig.Step(ctx, &inCluster, slices.Concat(step, names)...)
-	return append(alone, inCluster...), err
-}
-
 func namesOf(paths []plan.Path) (names []string) {
 	for _, path := range paths {
 		names = append(names, path.Name)
 	}
 	return names
-}
-
-// profile prints perf's report for each path. With one sample per profilePackets instructions, a
-// function's number of samples equals its instructions per packet.
-func profile(ctx context.Context, rig *harness.Rig, paths []plan.Path, out io.Writer) error {
-	script := fmt.Sprintf(`cd /run && $%s record -o perf.data -qBN -e cpu-clock -c %s %s flood %[2]s "$0" &&
-		$%[1]s report -i perf.data -q --stdio -F sample,sym | head -n 40`, programs.Perf.Env(), profilePackets, programs.Runner)
-	for _, path := range slices.DeleteFunc(paths, func(p plan.Path) bool { return p.TCPOnly }) {
-		report, err := rig.Output(ctx, "sh", "-c", script, path.Name)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "\nApproximate instructions per UDP packet on path %s, including client and server:\n%s", path.Name, report)
-	}
-	return nil
 }

@@ -59,6 +59,28 @@ func (s samples) table(vips int, paths []plan.Path) string {
 	return text.String()
 }
 
+// worstCaseTable compares each path that has the flow cache with the same path without it.
+func (s samples) worstCaseTable(paths []plan.Path) string {
+	var text strings.Builder
+	workloads := plan.WorstCases()
+	fmt.Fprintf(&text, "| Worst cases; IPv4; ratio to the default path | %s |\n", strings.Join(harness.Names(workloads), " | "))
+	fmt.Fprintf(&text, "%s|\n", strings.Repeat("|---", 1+len(workloads)))
+	for _, path := range withWorstCases(paths) {
+		fmt.Fprintf(&text, "| %s |", path.Title)
+		for _, workload := range workloads {
+			total, _ := s.median(path.Name, workload, plan.IPv4)
+			direct, _ := s.median(plan.Direct().Name, workload, plan.IPv4)
+			fmt.Fprintf(&text, " %d", total-direct)
+			if uncached, found := s.median(strings.TrimSuffix(path.Name, "-cache"), workload, plan.IPv4); found && path.Cached {
+				fmt.Fprintf(&text, " (%.2f×)", float64(total-direct)/float64(uncached-direct))
+			}
+			text.WriteString(" |")
+		}
+		text.WriteString("\n")
+	}
+	return text.String()
+}
+
 func countVIPs(n int) string {
 	if n == 1 {
 		return "1 VIP"

@@ -47,12 +47,12 @@ func Start(host, log string, command ...string) (*Process, error) {
 	return &Process{PID: cmd.Process.Pid, Exited: exited}, nil
 }
 
-// AgentCommand returns the command line of a node's agent.
-func AgentCommand(host string) []string {
-	return []string{
+// AgentCommand returns the command line of a node's agent. As in the chart, its state is inside the director's.
+func AgentCommand(host string, flags ...string) []string {
+	return append([]string{
 		BinDir + "/realserver", "agent", "--node-name", host, "--kubeconfig", Kubeconfig("realserver"),
-		"--state-dir", filepath.Join(StateDir(host), "agent"),
-	}
+		"--state-dir", filepath.Join(StateDir(host), "director", "agent"),
+	}, flags...)
 }
 
 // DirectorCommand returns the command line of a node's director.

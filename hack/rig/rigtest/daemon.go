@@ -34,11 +34,21 @@ type Daemon struct {
 	pod         *corev1.Pod
 	process     *network.Process
 	cancelProbe func()
+	// startedEarly is set for an agent that runs only because of the flag -flow-cache.
+	startedEarly bool
 }
 
 // Start starts the process. It creates a pod first, unless the process was killed in an existing one.
 func (d *Daemon) Start(t *testing.T) {
 	t.Helper()
+	if agent := d.node.Agent; *flowCache && d == d.node.Director && agent.process == nil {
+		agent.Start(t)
+		agent.startedEarly = true
+	}
+	if d.startedEarly && !exited(d.process) {
+		d.startedEarly = false
+		return
+	}
 	if d.pod == nil {
 		d.pod = objects.OperatorPod(d.component, d.node.Host)
 		Must(t, d.node.api.AddPod(context.Background(), d.pod))

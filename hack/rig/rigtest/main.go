@@ -26,10 +26,11 @@ import (
 )
 
 var (
-	all     = flag.Bool("all", false, "also run the long scenarios")
-	product = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
-	inGuest = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
-	kernel  = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
+	all       = flag.Bool("all", false, "also run the long scenarios")
+	product   = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
+	flowCache = flag.Bool("flow-cache", false, "enable the flow cache, and run an agent beside each director")
+	inGuest   = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
+	kernel    = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
 )
 
 // MissingScheduler is the IPVS scheduler whose module Main removes from the guest.

@@ -23,6 +23,8 @@ const conntrackRules = `table inet kube-proxy {
 type Node struct {
 	network.Host
 	Director, Agent, Manager *Daemon
+	// FlowCache applies to the next start of the agent.
+	FlowCache bool
 
 	api  objects.Client
 	pods int
@@ -42,11 +44,14 @@ func (r *Rig) AddDirector(t *testing.T) *Node {
 func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string) *Node {
 	t.Helper()
 	host.Sysctls = append(host.Sysctls, "net.ipv4.ip_forward=1")
-	n := &Node{Host: host, api: r.API}
+	n := &Node{Host: host, api: r.API, FlowCache: *flowCache}
 	n.Director = &Daemon{node: n, component: "director", metricsPort: 7957, healthPort: 7958, command: func(pod *corev1.Pod) []string {
 		return network.DirectorCommand(n.Name, "--pod-uid", string(pod.UID))
 	}}
 	n.Agent = &Daemon{node: n, component: "realserver", metricsPort: 7960, healthPort: 7961, command: func(*corev1.Pod) []string {
+		if n.FlowCache {
+			return network.AgentCommand(n.Name, "--flow-cache")
+		}
 		return network.AgentCommand(n.Name)
 	}}
 	n.Manager = &Daemon{node: n, component: "manager", metricsPort: 7962, healthPort: 7963, command: func(*corev1.Pod) []string {

@@ -35,6 +35,7 @@ func describeServer(name, help string, labels ...string) *prometheus.Desc {
 var (
 	portConnections = describe("lvs_virtualserver_connections_total", "Connections that this director scheduled.")
 	portPackets     = describe("lvs_virtualserver_received_packets_total", "Packets from clients that this director forwarded.")
+	portCached      = describe("lvs_virtualserver_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
 	portBytes       = describe("lvs_virtualserver_received_bytes_total", "Bytes from clients that this director forwarded.")
 	portActive      = describe("lvs_virtualserver_active_connections", "Established connections. Only the active director reports them.")
 	portServers     = describe("lvs_virtualserver_ready_servers", "Real servers that get new connections. Only the active director reports them.")
@@ -42,6 +43,7 @@ var (
 
 	serverConnections = describeServer("lvs_server_connections_total", "Connections forwarded to the real server.")
 	serverPackets     = describeServer("lvs_server_received_packets_total", "Packets forwarded to the real server.")
+	serverCached      = describeServer("lvs_server_cached_packets_total", "The part of the received packets that the flow cache forwarded.")
 	serverBytes       = describeServer("lvs_server_received_bytes_total", "Bytes forwarded to the real server.")
 	serverSentPackets = describeServer("lvs_server_sent_packets_total", "Packets in the server's replies. Absent with DR and TUN.")
 	serverSentBytes   = describeServer("lvs_server_sent_bytes_total", "Bytes in the server's replies. Absent with DR and TUN.")
@@ -98,6 +100,10 @@ func (c *Collector) Collect(out chan<- prometheus.Metric) {
 		port := &ports[i]
 		to := series{out, []string{port.Namespace, port.VirtualServer, port.Service, port.VIP.String(), strconv.Itoa(int(port.Port)), port.Protocol}}
 		to.port(port)
+		if t := port.Traffic; t != nil && t.Cached != nil && budget > 0 {
+			budget--
+			to.counter(portCached, t.Cached.Packets)
+		}
 		if needed := serverSeries(port); needed <= budget {
 			budget, omitted = budget-needed, omitted-1
 			to.servers(port, c.Agent)
@@ -111,6 +117,9 @@ func serverSeries(port *live.Port) (count int) {
 	for i := range port.Servers {
 		if server := &port.Servers[i]; server.Kind != live.Node {
 			count += seriesPerServer + seriesPerCheck*len(server.Checks)
+			if server.Traffic != nil && server.Traffic.Cached != nil {
+				count++
+			}
 			if server.Method == netstate.NAT.String() {
 				count += 2 // The packets and bytes of its replies.
 			}
@@ -190,6 +199,9 @@ func (s series) serverTraffic(t *live.Traffic, withActive bool) {
 	s.counter(serverConnections, t.Connections)
 	s.counter(serverPackets, t.Received.Packets)
 	s.counter(serverBytes, t.Received.Bytes)
+	if t.Cached != nil {
+		s.counter(serverCached, t.Cached.Packets)
+	}
 	if t.Sent != nil {
 		s.counter(serverSentPackets, t.Sent.Packets)
 		s.counter(serverSentBytes, t.Sent.Bytes)

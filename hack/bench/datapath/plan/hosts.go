@@ -30,7 +30,7 @@ var (
 	SyncingIPVS = network.Plain("ipvs-sync", 42)
 	Keepalived  = network.Plain("keepalived", 43)
 	HAProxy     = network.Plain("haproxy", 44)
-	// Director has no agent. An agent installs rules only on a node with pods.
+	// Director has an agent only for the flow cache. An agent installs rules only on a node with pods.
 	Director          = network.Director(1)
 	DirectorWithAgent = network.Director(2)
 	Worker            = network.Worker(1)

@@ -4,6 +4,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
@@ -22,6 +23,8 @@ type Path struct {
 	TCPOnly bool
 	// InCluster is set if all nodes on the path also have kube-proxy's rules.
 	InCluster bool
+	// Cached is set if all nodes on the path run the flow cache.
+	Cached bool
 }
 
 // Bare is the name of the path to which the others are compared.
@@ -29,7 +32,7 @@ const Bare = "ipvs"
 
 // BaselineOf returns the name of the path to which a path is compared.
 func BaselineOf(name string) string {
-	if name == "nat" || name == BareNAT {
+	if strings.HasPrefix(name, "nat") || name == BareNAT {
 		return BareNAT
 	}
 	return Bare
@@ -39,7 +42,20 @@ func BaselineOf(name string) string {
 func Direct() Path { return Path{Name: "direct", Via: Server, VIP: HostVIP, Server: Server.Name} }
 
 // Paths returns the paths in the order of the table.
-func Paths() []Path {
+func Paths() (paths []Path) {
+	for _, path := range defaultPaths() {
+		paths = append(paths, path)
+		if title, ours := strings.CutSuffix(path.Title, "**"); ours {
+			path.Name += "-cache"
+			path.Title = title + ", flow cache**"
+			path.Cached = true
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func defaultPaths() []Path {
 	toHost := func(name, title string, via network.Host) Path {
 		return Path{Name: name, Title: title, Via: via, VIP: HostVIP, Server: Server.Name, TCPOnly: via.Name == HAProxy.Name}
 	}
@@ -82,10 +98,24 @@ const (
 	Connection Workload = "TCP connection"
 	// Foreign is an Exchange with a process on the load balancer's node, by the node's own address.
 	Foreign Workload = "other traffic"
+	// SparseDatagram and SparseExchange belong to flows that IPVS knows, but that the flow cache has forgotten.
+	SparseDatagram Workload = "UDP packet, all misses"
+	SparseExchange Workload = "TCP exchange, all misses"
+	// Concurrent is a Datagram of one of ConcurrentFlows, which take turns.
+	Concurrent Workload = "UDP packet, 10,000 flows"
 )
 
 // Workloads returns the workloads in the order of the table.
 func Workloads() []Workload { return []Workload{Datagram, Exchange, Connection, Foreign} }
+
+// ConcurrentFlows is the number of flows of the workload Concurrent.
+const ConcurrentFlows = 10000
+
+// WorstCases returns the workloads that are hardest for the flow cache.
+func WorstCases() []Workload { return []Workload{SparseDatagram, SparseExchange, Concurrent} }
+
+// IsUDP reports whether the workload sends datagrams.
+func (w Workload) IsUDP() bool { return strings.HasPrefix(string(w), "UDP") }
 
 // Sample is the result of one round of a workload.
 type Sample struct {

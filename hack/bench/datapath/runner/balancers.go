@@ -26,6 +26,9 @@ const readyTimeout = 2 * time.Minute
 // settleTime lets directors and agents add the rules that only observe traffic.
 const settleTime = 8 * time.Second
 
+// cacheDelay is how long an agent may take to cache a new VirtualServer without pods.
+const cacheDelay = 12 * time.Second
+
 // up programs the load balancers of the paths, except kube-proxy. It then stops all their processes except HAProxy,
 // because only the kernel forwards.
 func up(ctx context.Context, vips int, paths []plan.Path) error {
@@ -48,8 +51,11 @@ func up(ctx context.Context, vips int, paths []plan.Path) error {
 		if len(own) == 0 {
 			continue
 		}
-		if err := balancer.start(ctx, vips); err != nil {
+		if err := errors.Join(startAgents(balancer.hosts, own[0].Cached), balancer.start(ctx, vips)); err != nil {
 			return err
+		}
+		if own[0].Cached {
+			time.Sleep(cacheDelay)
 		}
 		if err := errors.Join(awaitPaths(ctx, own), stopControlPlane(balancer.hosts)); err != nil {
 			return err
@@ -115,10 +121,24 @@ func start(host network.Host, command ...string) error {
 	return err
 }
 
+// startAgents starts the agents of the nodes with pods, and with the flow cache those of all directors too.
+func startAgents(hosts []network.Host, cached bool) (err error) {
+	needed := map[string]bool{plan.Worker.Name: true, plan.DirectorWithAgent.Name: true, plan.Director.Name: cached, plan.NATDirector.Name: cached}
+	var flags []string
+	if cached {
+		flags = []string{"--flow-cache"}
+	}
+	for _, host := range hosts {
+		if needed[host.Name] {
+			err = errors.Join(err, start(host, network.AgentCommand(host.Name, flags...)...))
+		}
+	}
+	return err
+}
+
 func startOperator(ctx context.Context, vips int) error {
 	directors := []network.Host{plan.Director, plan.DirectorWithAgent}
-	err := errors.Join(
-		start(plan.Worker, network.AgentCommand(plan.Worker.Name)...), start(plan.DirectorWithAgent, network.AgentCommand(plan.DirectorWithAgent.Name)...))
+	var err error
 	for _, host := range directors {
 		err = errors.Join(err, start(host, programs.DirectorCommand(host.Name)...))
 	}

@@ -18,7 +18,8 @@ const usage = `usage: runner up VIPS PATH...         create the hosts and progra
        runner join                    give all nodes the rules of kube-proxy
        runner measure ROUNDS PATH...  print the samples as JSON
        runner sync CONNECTIONS PATH   print the cost of the sync daemons as JSON
-       runner flood PACKETS PATH      send datagrams, for a profile`
+       runner worst 1 PATH...         print the samples of the worst cases as JSON
+       runner flood N PATH WORKLOAD   repeat an operation, for a profile`
 
 func main() { programs.Main(run) }
 
@@ -39,10 +40,12 @@ func run(ctx context.Context, args []string) error {
 	case "up":
 		return up(ctx, count, paths)
 	case "flood":
-		_, err = sample(paths[0], plan.Datagram, plan.IPv4, count)
+		_, err = sample(paths[0], plan.Workload(args[len(args)-1]), plan.IPv4, count)
 		return err
 	case "measure":
 		result, err = measure(count, paths)
+	case "worst":
+		result, err = measureWorstCases(ctx, paths)
 	case "sync":
 		result, err = measureSync(ctx, count, paths[0])
 	default:

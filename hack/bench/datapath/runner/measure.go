@@ -23,12 +23,16 @@ const (
 	syncFlushDelay = 4 * time.Second
 )
 
-// measure takes a sample of every path before it repeats one.
-func measure(rounds int, paths []plan.Path) (samples []plan.Sample, err error) {
-	// The Go runtime's own threads would interrupt most operations.
+// excludeRuntime keeps the Go runtime's own threads from interrupting the caller's operations.
+func excludeRuntime() error {
 	runtime.LockOSThread()
 	debug.SetGCPercent(-1)
-	if err := setRealTime(0, 1); err != nil {
+	return setRealTime(0, 1)
+}
+
+// measure takes a sample of every path before it repeats one.
+func measure(rounds int, paths []plan.Path) (samples []plan.Sample, err error) {
+	if err := excludeRuntime(); err != nil {
 		return nil, err
 	}
 	for _, workload := range slices.Repeat(plan.Workloads(), rounds) {

@@ -42,7 +42,7 @@ func listen(path plan.Path, workload plan.Workload, f plan.Family) (*endpoints, 
 	if f == plan.IPv4 {
 		e.domain, e.to, wildcard = unix.AF_INET, &unix.SockaddrInet4{Addr: addr.As4(), Port: port}, &unix.SockaddrInet4{Port: port}
 	}
-	if workload == plan.Datagram {
+	if workload.IsUDP() {
 		e.kind = unix.SOCK_DGRAM
 	}
 	return e, network.Do(host, func() (err error) {

@@ -1,0 +1,43 @@
+// Package flowcache defines the desired and the observed state of a node's flow cache: eBPF programs that
+// repeat for one second what the kernel did with an earlier packet of a flow.
+//
+// Start with package reconciler, which runs in the agent. It loads package program, attaches it with
+// package tcfilter, and publishes its counters with package hits. See docs/dev/design-flow-cache.md.
+package flowcache
+
+import (
+	"net/netip"
+
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+)
+
+// Service is a port or a range of ports of a VIP.
+type Service struct {
+	VIP   netip.Addr
+	Ports netstate.PortRange
+	// NAT means that IPVS translates the packets, and not the node's rules for its pods.
+	NAT bool
+}
+
+// Target returns the first port.
+func (s Service) Target() live.Target {
+	return live.Target{VIP: s.VIP, Port: s.Ports.First, Protocol: s.Ports.Protocol.String()}
+}
+
+// Desired is the desired state of a node's cache.
+type Desired struct {
+	// Services are all that the node forwards. The value is true for those whose flows may be cached.
+	Services map[Service]bool
+	// Pods maps each address of a pod behind the node to whether it gets new connections.
+	Pods map[netip.Addr]bool
+	// Addresses are the node's own.
+	Addresses []netip.Prefix
+}
+
+// Status is the observed state of a node's cache. The zero value means that none is needed.
+type Status struct {
+	// Reason is that of v1alpha1.ConditionFlowCache.
+	Reason  string
+	Message string
+}
