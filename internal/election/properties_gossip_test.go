@@ -57,7 +57,7 @@ func (w *world) expectHolders(t *rapid.T, holders []*participant, period time.Du
 	}
 }
 
-// awaitAnnounced runs until each group has an announcer on the network, and fails after limit.
+// awaitAnnounced runs until each group has a lasting announcer on the network, and fails after limit.
 func (w *world) awaitAnnounced(t *rapid.T, limit time.Duration) {
 	t.Helper()
 	for end := w.now.Add(limit); !w.allAnnounced(); {
@@ -70,7 +70,7 @@ func (w *world) awaitAnnounced(t *rapid.T, limit time.Duration) {
 
 func (w *world) allAnnounced() bool {
 	return !slices.ContainsFunc(w.groups, func(g *group) bool {
-		return !slices.ContainsFunc(g.announcers(), func(p *participant) bool { return !p.host.unplugged })
+		return !slices.ContainsFunc(g.announcers(), func(p *participant) bool { return !p.host.unplugged && !p.decision.Anticipated })
 	})
 }
 
@@ -165,7 +165,8 @@ func TestFrozenNodeYieldsOnResume(t *testing.T) {
 	})
 }
 
-// While its Lease is valid, the holder would ignore a provisional claim when it resumes.
+// While its Lease is valid, the holder would ignore a provisional claim when it resumes. A standby whose
+// write is in flight announces only until the next gossip message.
 func TestFrozenNodeKeepsValidLeaseDuringOutage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -179,10 +180,11 @@ func TestFrozenNodeKeepsValidLeaseDuringOutage(t *testing.T) {
 		w.run(time.Duration(rapid.IntRange(200, 350).Draw(t, "frozen")) * time.Millisecond)
 		n.host.down = false
 		n.resume()
+		noticed := w.now.Add(gossipInterval + 10*time.Millisecond + tick)
 		for end := w.now.Add(2 * duration); w.now.Before(end); {
 			w.run(tick / 5)
 			for _, p := range holder.group.parts {
-				if p != holder && p.announces() {
+				if p != holder && p.announces() && (!p.decision.Anticipated || w.now.After(noticed)) {
 					t.Fatalf("%s announces %s too, or instead of %s: %v", p.name, p.group.name, holder.name, w.state())
 				}
 			}

@@ -148,6 +148,7 @@ func (p *participant) receiveGossip() {
 			r.dead = w.now
 		}
 		report := PeerReport{Peer: r.peer, LastSeen: r.at, DeadAt: r.dead, APIReachable: r.api, APIUnreachable: !r.api}
+		report.Overdue = w.now.Sub(r.at) >= silentAfter-probeTime
 		if at := r.at.Add(silentAfter); !w.now.Before(at) {
 			report.SilentAt = at
 		}

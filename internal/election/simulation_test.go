@@ -299,7 +299,7 @@ func (p *participant) decide() {
 	if begins {
 		p.startAnnouncing(p.starts)
 	}
-	p.restored = Restored{Epoch: p.tracker.own.Epoch, Active: d.Announce}
+	p.restored = Restored{Epoch: p.tracker.own.Epoch, Active: d.Announce && !d.Anticipated}
 	if d.Confirmed {
 		p.checkEpoch()
 	}

@@ -309,11 +309,11 @@ func TestSilenceIsDetectedOnTime(t *testing.T) {
 	g.receive(buf, true)
 	g.checkLiveness()
 	changed, now = 0, noon.Add(160*time.Millisecond)
-	if next := g.checkLiveness(); next != 15*time.Millisecond || changed != 0 {
-		t.Errorf("next check in %s, after %d changes; want 15 ms and 0", next, changed)
+	if next := g.checkLiveness(); next != 15*time.Millisecond || changed != 1 {
+		t.Errorf("next check in %s, after %d changes; want 15 ms, and 1 for the overdue member", next, changed)
 	}
 	now = now.Add(15 * time.Millisecond)
-	if next := g.checkLiveness(); next != activeInterval || changed != 1 {
-		t.Errorf("next check in %s, after %d changes; want one tick and 1", next, changed)
+	if next := g.checkLiveness(); next != activeInterval || changed != 2 {
+		t.Errorf("next check in %s, after %d changes; want one tick and 2", next, changed)
 	}
 }

@@ -155,7 +155,7 @@ func TestMissingMessagesCauseSilence(t *testing.T) {
 	b.markJoined("lb-2", peerAddr)
 	expect(time.Hour, "never seen", -1)
 	b.applyState(stateOf(1, 1), nil, true, after(0))
-	if next := b.nextSilence(after(20*time.Millisecond), resumedAt); !next.Equal(after(175 * time.Millisecond)) {
+	if next := b.nextSilence(after(80*time.Millisecond), resumedAt); !next.Equal(after(175 * time.Millisecond)) {
 		t.Errorf("nextSilence() = %s, want 175 ms after the message", next)
 	}
 	expect(174*time.Millisecond, "two are missing, and the third is late", -1)
@@ -251,5 +251,26 @@ func TestMembersAreBounded(t *testing.T) {
 	}
 	if n := len(b.list(noon, time.Time{})); n != maxMembers {
 		t.Errorf("%d members", n)
+	}
+}
+
+func TestLossyMemberIsRarelyOverdue(t *testing.T) {
+	b := newMemberTable("lb-1", 0)
+	b.markJoined("lb-2", peerAddr)
+	overdue := 0
+	for i := range 50 {
+		// Every second message is lost.
+		at := after(time.Duration(i) * 2 * activeInterval)
+		b.applyState(stateOf(1, uint64(i+1)), nil, true, at)
+		late := at.Add(75 * time.Millisecond)
+		if b.list(late, time.Time{})[0].Overdue {
+			overdue++
+		}
+		if b.anyLate(at.Add(activeInterval)) || !b.anyLate(late) {
+			t.Fatal("probes must resume exactly when a message is late")
+		}
+	}
+	if overdue != 3 {
+		t.Errorf("the member was overdue %d times in 5 s, want 3", overdue)
 	}
 }

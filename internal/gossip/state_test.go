@@ -100,6 +100,7 @@ func TestLargestStateFitsPacket(t *testing.T) {
 
 func TestReachesRoundTrip(t *testing.T) {
 	want := example()
+	want.Retractions = 3
 	want.Reaches = []Reach{{MAC: MAC{1}}, {MAC: MAC{2}, Drops: true}}
 	encoded, err := encodeState(want)
 	if err != nil {
