@@ -56,6 +56,9 @@ func up(ctx context.Context, vips int, paths []plan.Path) error {
 		}
 		if own[0].Cached {
 			time.Sleep(cacheDelay)
+			if _, err := network.Run(ctx, own[0].Via.Name, "", "sh", "-c", "tc filter show dev eth0 ingress | grep lvs-operator"); err != nil {
+				return fmt.Errorf("the flow cache is not attached: %w", err)
+			}
 		}
 		if err := errors.Join(awaitPaths(ctx, own), stopControlPlane(balancer.hosts)); err != nil {
 			return err

@@ -90,9 +90,12 @@ volatile __u8 vip_filter[FILTER_SIZE];
 // server_filter holds for the target of a translation until when its replies are expected. See seconds.
 volatile __u32 server_filter[FILTER_SIZE];
 
-static __always_inline __u16 filter_index(__be32 last_word, __be16 port)
+static __always_inline __u32 filter_index(__be32 last_word, __be16 port)
 {
-	return last_word ^ (last_word >> 16) ^ port;
+	__u32 index = last_word ^ (last_word >> 16) ^ port;
+	// The verifier of Linux 6.1 loses the bounds in an XOR, so the compiler must keep the mask.
+	asm volatile("" : "+r"(index));
+	return index % FILTER_SIZE;
 }
 
 // seconds converts nanoseconds approximately.
