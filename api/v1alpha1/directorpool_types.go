@@ -225,6 +225,10 @@ type AllowRule struct {
 	// +optional
 	RealServers []AddressRange `json:"realServers,omitempty"`
 
+	// nodes allows VirtualServers to use nodeSelector. If omitted, no node is allowed.
+	// +optional
+	Nodes *NodeGrant `json:"nodes,omitempty"`
+
 	// namespaceSelector selects the namespaces that may use this entry. Defaults to all namespaces.
 	// +kubebuilder:default={}
 	// +optional

@@ -28,7 +28,8 @@ type HealthCheck struct {
 	// type is the kind of probe. TCP, the default, opens and closes a connection (keepalived:
 	// TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
 	// service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
-	// sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK).
+	// sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK). APIServer requests /readyz from
+	// this cluster's API server on a selected node, if the DirectorPool allows that.
 	// +kubebuilder:default=TCP
 	// +optional
 	Type HealthCheckType `json:"type,omitempty"`
@@ -133,7 +134,7 @@ type HealthCheck struct {
 
 // HealthCheckType is a kind of health check.
 //
-// +kubebuilder:validation:Enum=TCP;HTTP;GRPC;SMTP;DNS;UDP;ICMP
+// +kubebuilder:validation:Enum=TCP;HTTP;GRPC;SMTP;DNS;UDP;ICMP;APIServer
 type HealthCheckType string
 
 // Values of HealthCheckType.
@@ -152,6 +153,8 @@ const (
 	HealthCheckUDP HealthCheckType = "UDP"
 	// HealthCheckICMP sends an echo request.
 	HealthCheckICMP HealthCheckType = "ICMP"
+	// HealthCheckAPIServer requests /readyz from an API server of this cluster.
+	HealthCheckAPIServer HealthCheckType = "APIServer"
 )
 
 // HealthCheckTarget selects the address that a check connects to.

@@ -5,3 +5,7 @@ package v1alpha1
 // of a later installation ignore it. `director uninstall` sets it, and the operator never removes
 // it.
 const AnnotationRemoval = "lvs-operator.io/removal"
+
+// AnnotationAllowUninstall with the value "true" lets the operator be uninstalled although the annotated
+// VirtualServer is the VIP of the API server.
+const AnnotationAllowUninstall = "lvs-operator.io/allow-uninstall"

@@ -57,6 +57,13 @@ type AddressStatus struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Director string `json:"director,omitempty"`
+
+	// activeServer is the real server that a floating address chose last. Without failback, directors return
+	// to it after they have all rebooted.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=45
+	// +optional
+	ActiveServer string `json:"activeServer,omitempty"`
 }
 
 // RealServerCounts summarizes the real servers of a VirtualServer. A dual-stack pod counts once.
@@ -120,7 +127,8 @@ type RealServerStatus struct {
 	// +optional
 	Since metav1.Time `json:"since,omitzero"`
 
-	// pod is the name of the real server's pod in the VirtualServer's namespace, if it is a pod.
+	// pod is the name of the real server's pod in the VirtualServer's namespace, if it is a pod. A
+	// selected node appears as node/NAME.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Pod string `json:"pod,omitempty"`

@@ -30,7 +30,7 @@ type VirtualServer struct {
 	// +required
 	Spec VirtualServerSpec `json:"spec,omitzero"`
 
-	// status is the state observed by the directors. It affects forwarding only if two namespaces
+	// status is the state observed by the directors. It affects forwarding only through activeServer, and if two namespaces
 	// use the same address: a rejected VirtualServer then stays rejected.
 	// +optional
 	Status VirtualServerStatus `json:"status,omitzero"`
@@ -51,7 +51,7 @@ type VirtualServerList struct {
 // +kubebuilder:validation:XValidation:rule="self.addresses == oldSelf.addresses",message="addresses is immutable: create a new VirtualServer"
 // +kubebuilder:validation:XValidation:rule="self.directorPoolName == oldSelf.directorPoolName",message="directorPoolName is immutable: create a new VirtualServer"
 // +kubebuilder:validation:XValidation:rule="!has(self.schedulerFlags) || self.schedulerFlags.size() == 0 || self.scheduler in ['sh', 'mh']",message="schedulerFlags can be set only with the schedulers sh and mh"
-// +kubebuilder:validation:XValidation:rule="has(self.realServers) || has(self.podSelector) || has(self.serviceName)",message="at least one of realServers, podSelector and serviceName is required"
+// +kubebuilder:validation:XValidation:rule="has(self.realServers) || has(self.podSelector) || has(self.serviceName) || has(self.nodeSelector)",message="at least one of realServers, podSelector and serviceName is required, or nodeSelector"
 // +kubebuilder:validation:XValidation:rule="!has(self.internalClients) || self.internalClients != 'ClusterProxy' || has(self.serviceName)",message="internalClients ClusterProxy requires serviceName"
 // +kubebuilder:validation:XValidation:rule="!has(self.slowStart) || !(self.scheduler in ['fo', 'ovf'])",message="slowStart cannot be set with the schedulers fo and ovf, which do not distribute connections in proportion to weight"
 // +kubebuilder:validation:XValidation:rule="(!has(self.realServers) || self.realServers.all(r, r.port == 0)) && (!has(self.sorryServer) || !has(self.sorryServer.port)) || has(self.forwardingMethod) && self.forwardingMethod == 'NAT' && self.ports.size() == 1 && !has(self.ports[0].endPort)",message="realServers[].port must be omitted or 0, and sorryServer.port omitted, except with forwardingMethod NAT and a single port"
@@ -69,6 +69,10 @@ type VirtualServerList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.addresses.all(a, self.sourceRanges.exists(r, r.contains(':') == a.contains(':')))",message="sourceRanges must have an entry for the address family of every VIP; use 0.0.0.0/0 or ::/0 to allow all clients"
 // +kubebuilder:validation:XValidation:rule="!has(self.sourceRanges) || self.sourceRanges.size() * self.ports.size() * self.addresses.size() <= 16384",message="the product of the numbers of sourceRanges, ports and addresses must be at most 16384: split the VirtualServer"
 // +kubebuilder:validation:XValidation:rule="!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName) || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))",message="http.endpoint cannot be combined with podSelector or serviceName"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodeSelector) || !has(self.realServers) && !has(self.podSelector) && !has(self.serviceName)",message="nodeSelector cannot be combined with realServers, podSelector or serviceName"
+// +kubebuilder:validation:XValidation:rule="!has(self.nodeSelector) || (!has(self.forwardingMethod) || self.forwardingMethod == 'Node') && !(self.scheduler in ['dh', 'fo', 'ovf'])",message="nodeSelector supports only forwardingMethod Node, and not the schedulers dh, fo and ovf"
+// +kubebuilder:validation:XValidation:rule="!has(self.floating) || !has(self.podSelector) && !has(self.serviceName) && !has(self.persistence) && !has(self.slowStart) && self.scheduler == 'wlc'",message="floating cannot be combined with podSelector, serviceName, persistence, slowStart or a scheduler"
+// +kubebuilder:validation:XValidation:rule="!has(self.floating) || has(self.healthChecks) && self.healthChecks.size() > 0",message="floating requires a health check"
 type VirtualServerSpec struct {
 	// directorPoolName is the name of the DirectorPool that handles this VirtualServer. Defaults to
 	// "default". It is immutable.
@@ -170,7 +174,7 @@ type VirtualServerSpec struct {
 	// +optional
 	Persistence *Persistence `json:"persistence,omitempty"`
 
-	// realServers lists backend hosts by address. At least one of realServers, podSelector and
+	// realServers lists backend hosts by address. Without nodeSelector, one of realServers, podSelector and
 	// serviceName is required, and their servers are combined. If several of them select the same
 	// address, the entry in this list applies. An empty list is valid; without other real servers,
 	// the VirtualServer is not Ready.
@@ -200,6 +204,20 @@ type VirtualServerSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	// +optional
 	ServiceName string `json:"serviceName,omitempty"`
+
+	// nodeSelector selects nodes as real servers. Connections reach targetPort, or else port, on a node's
+	// InternalIP, with the client's address. The DirectorPool must grant the nodes and the ports, and each node
+	// needs an agent. The node annotations lvs-operator.io/weight and lvs-operator.io/state apply as for pods.
+	// +kubebuilder:validation:XValidation:rule="(!has(self.matchLabels) || self.matchLabels.size() <= 64) && (!has(self.matchExpressions) || self.matchExpressions.size() <= 64 && self.matchExpressions.all(e, !has(e.values) || e.values.size() <= 64))",message="must have at most 64 labels, 64 expressions and 64 values per expression"
+	// +kubebuilder:validation:XValidation:rule="!has(self.matchExpressions) || self.matchExpressions.all(e, e.operator in ['In', 'NotIn'] ? has(e.values) && e.values.size() > 0 : e.operator in ['Exists', 'DoesNotExist'] && (!has(e.values) || e.values.size() == 0))",message="each operator must be In or NotIn with values, or Exists or DoesNotExist without values"
+	// +optional
+	NodeSelector *metav1.LabelSelector `json:"nodeSelector,omitempty"`
+
+	// floating sends the new connections of all ports to the one healthy real server with the highest weight,
+	// and among equals to the lowest address. Several ports cannot have a targetPort. If omitted, connections
+	// are balanced.
+	// +optional
+	Floating *Floating `json:"floating,omitempty"`
 
 	// healthChecks are run by each director against every real server. A server receives new
 	// connections only while all checks pass. Without checks, only passive detection and the

@@ -15,6 +15,15 @@ imagePullSecrets: []
 # Setting it installs the manager and adds the addresses to the DirectorPool.
 range: ""
 
+# A VIP for this cluster's API servers. Read docs/guides/control-plane.md first.
+controlPlane:
+  # The VIP. Setting it installs the manager, which makes all control plane nodes directors.
+  address: ""
+  # The port of the API servers and of the VIP.
+  port: 6443
+  # Further TCP ports of the control plane nodes, such as [9345] for RKE2.
+  extraPorts: []
+
 services:
   # Install the manager even without range, for ranges in pool.allow or your own DirectorPools.
   enabled: false
@@ -167,7 +176,7 @@ uninstall:
   # --timeout to helm uninstall.
   timeout: 4m30s
 
-# The DirectorPool that the chart creates if range or pool.allow is set. There are no values for
+# The DirectorPool that the chart creates if range, controlPlane.address or pool.allow is set. There are no values for
 # spec.guard, spec.ipvs, spec.passiveDetection and spec.announcement; edit the pool or create your own.
 pool:
   name: default

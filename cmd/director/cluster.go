@@ -36,6 +36,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/notify"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -64,11 +65,14 @@ type cluster struct {
 	planner atomic.Pointer[virtualserver.Planner]
 }
 
-func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error) {
+func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logger) (*cluster, error) {
 	if err := disableWatchList(); err != nil {
 		return nil, err
 	}
 	api, err := ctrlmanager.Load(o.kubeconfig)
+	if err == nil {
+		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, StateDir: o.stateDir, Director: true, Log: log})
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +96,7 @@ func newCluster(o options, k *kernel.Client, log *slog.Logger) (*cluster, error)
 		Namespace:             o.namespace,
 		Kernel:                kernelOf(k),
 		Network:               director.Network{Announcer: announcerFactory(k), FailStatic: k.FailStatic(), Delivers: checks.ProbeDelivery},
+		APIServerCheck:        controlplane.NewReadiness(api.Config),
 		Leases:                &c.leases,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,

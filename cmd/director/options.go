@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
@@ -23,6 +25,7 @@ type options struct {
 
 	node, namespace, podUID string
 	kubeconfig              string
+	controlPlane            netip.AddrPort
 	apiServer               string
 	metrics, health         string
 	sysctls, stateDir       string
@@ -46,6 +49,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.namespace, "namespace", "lvs-operator-system", "namespace of the operator and its Leases")
 	f.StringVar(&o.podUID, "pod-uid", "", "UID of this pod, which distinguishes it from earlier pods on the node (default: node name and process ID)")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
+	controlplane.AddFlag(f, &o.controlPlane)
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7957", "address and port for /metrics; 0 disables it")
 	f.Uint32Var(&o.maxSeries, "metrics-max-series", export.DefaultMaxSeries, "limit for the series about VirtualServers and real servers; 0 disables them")
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7958", "address and port for /healthz, /readyz and the live data of kubectl lvs; 0 disables them")

@@ -43,7 +43,7 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return fmt.Errorf("connecting to the kernel: %w", err)
 	}
 	defer func() { _ = client.Close() }()
-	cluster, err := newCluster(o, client, log)
+	cluster, err := newCluster(ctx, o, client, log)
 	if err != nil {
 		return err
 	}

@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"io"
+	"log/slog"
 
 	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/lvs-operator/lvs-operator/controllers/uninstall"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 )
 
@@ -16,6 +18,9 @@ import (
 func uninstallAll(ctx context.Context, o options, stdout io.Writer) error {
 	ctrl.SetLogger(logr.Discard())
 	api, err := ctrlmanager.Load(o.kubeconfig)
+	if err == nil {
+		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, Log: slog.Default()})
+	}
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/controllers/service"
 	"github.com/lvs-operator/lvs-operator/controllers/servicestatus"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -77,8 +78,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // runManager runs the controllers until ctx is canceled or the Lease is lost.
 func runManager(ctx context.Context, o options, stderr io.Writer) error {
-	logging.Start(stderr, o.logLevel)
+	log := logging.Start(stderr, o.logLevel)
 	api, err := ctrlmanager.Load(o.kubeconfig)
+	if err == nil {
+		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, Log: log})
+	}
 	if err != nil {
 		return err
 	}
@@ -126,7 +130,7 @@ func addControllers(mgr manager.Manager, o options) error {
 	if o.directors > 0 {
 		chooser := &directornodes.Controller{
 			Client: mgr.GetClient(), Labels: o.directorLabels, Count: o.directors, Networks: nodes.Networks,
-			Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now,
+			Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, ControlPlane: o.controlPlane.IsValid(),
 		}
 		if err := chooser.SetupWithManager(mgr); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/service"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 )
 
@@ -21,6 +23,7 @@ import (
 type options struct {
 	flags                  *pflag.FlagSet
 	namespace, kubeconfig  string
+	controlPlane           netip.AddrPort
 	internalClients        v1alpha1.InternalClients
 	withoutClass           bool
 	dialects, extraClasses []string
@@ -50,6 +53,7 @@ func parse(args []string) (options, error) {
 		"number of nodes to label as director nodes, unless you have labeled any yourself; 0 disables this")
 	f.StringToStringVar(&o.directorLabels, "director-labels", map[string]string{"lvs-operator.io/director": "true"}, "labels that mark director nodes")
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
+	controlplane.AddFlag(f, &o.controlPlane)
 	f.StringVar(&o.metrics, "metrics-bind-address", ":7962", "address and port for /metrics; 0 disables it")
 	f.StringVar(&o.health, "health-bind-address", ":7963", "address and port for /healthz and /readyz; 0 disables them")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")

@@ -158,6 +158,108 @@ spec:
                           type: object
                       type: object
                       x-kubernetes-map-type: atomic
+                    nodes:
+                      description: nodes allows VirtualServers to use nodeSelector.
+                        If omitted, no node is allowed.
+                      properties:
+                        apiServerCheck:
+                          description: |-
+                            apiServerCheck determines whether health checks may have the type APIServer, which uses the operator's
+                            credentials. Defaults to Denied. Allow it only for the operator's own namespace.
+                          enum:
+                          - Allowed
+                          - Denied
+                          type: string
+                        ports:
+                          description: ports are the nodes' own ports. Clients of
+                            a VIP can reach whatever listens there.
+                          items:
+                            description: GrantedPort is a port or a range of ports
+                              of nodes.
+                            properties:
+                              endPort:
+                                description: endPort is the last port of the range.
+                                  Defaults to port.
+                                format: int32
+                                maximum: 65535
+                                minimum: 1
+                                type: integer
+                              port:
+                                description: port is the port, or the first of the
+                                  range.
+                                format: int32
+                                maximum: 65535
+                                minimum: 1
+                                type: integer
+                              protocol:
+                                default: TCP
+                                description: protocol is the transport protocol. Defaults
+                                  to TCP.
+                                enum:
+                                - TCP
+                                - UDP
+                                - SCTP
+                                type: string
+                            required:
+                            - port
+                            type: object
+                            x-kubernetes-validations:
+                            - message: endPort must not be less than port
+                              rule: '!has(self.endPort) || self.endPort >= self.port'
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        selector:
+                          description: selector selects the nodes. Defaults to all
+                            nodes.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      required:
+                      - ports
+                      type: object
                     realServers:
                       description: |-
                         realServers are the allowed real server addresses, as single addresses, FIRST-LAST ranges or

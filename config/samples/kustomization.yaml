@@ -11,3 +11,4 @@ resources:
 - pods.yaml
 - service.yaml
 - script-check.yaml
+- floating.yaml

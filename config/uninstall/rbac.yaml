@@ -18,6 +18,10 @@ rules:
 - apiGroups: [lvs-operator.io]
   resources: [directors, realservernodes]
   verbs: [list]
+# The Job refuses to remove the API server's VIP.
+- apiGroups: [lvs-operator.io]
+  resources: [virtualservers]
+  verbs: [list]
 # The Job checks whether each Director's node exists and is selected, and finds the nodes that the
 # manager labeled.
 - apiGroups: [""]

@@ -21,6 +21,8 @@ type choice struct {
 	labels, required map[string]string
 	// count is the desired number of director nodes.
 	count int
+	// controlPlane adds all control plane nodes, unless count is 0.
+	controlPlane bool
 	// canAnnounce reports whether a node is on the network of the pools' addresses.
 	canAnnounce func(node string) bool
 	// directorGone reports whether a node no longer has a Director.
@@ -30,6 +32,22 @@ type choice struct {
 
 // next returns one node to label or one to unlabel. Both are nil if nothing must change.
 func (c choice) next(nodes []corev1.Node) (label, unlabel *corev1.Node) {
+	for i := range nodes {
+		if node := &nodes[i]; c.isNeeded(node) && !c.isLabeled(node) && c.mayLabel(node) {
+			return node, nil
+		}
+	}
+	return c.nextByCount(nodes)
+}
+
+// isNeeded reports whether a node must be a director even if it is not Ready. After a power failure, only
+// control plane nodes can start a pod without the API server's VIP.
+func (c choice) isNeeded(node *corev1.Node) bool {
+	_, found := node.Labels[v1alpha1.LabelControlPlane]
+	return found && c.controlPlane && c.count > 0
+}
+
+func (c choice) nextByCount(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	var chosen, others []*corev1.Node
 	for i := range nodes {
 		node := &nodes[i]
@@ -60,7 +78,7 @@ func (c choice) next(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 		return nil, nil
 	}
 	for i := len(chosen) - 1; i >= c.count; i-- {
-		if c.count > 0 || c.directorGone(chosen[i].Name) {
+		if !c.isNeeded(chosen[i]) && (c.count > 0 || c.directorGone(chosen[i].Name)) {
 			return nil, chosen[i]
 		}
 	}
@@ -72,17 +90,22 @@ func (c choice) isLabeled(node *corev1.Node) bool {
 	return matches(c.labels, node) && matches(c.required, node)
 }
 
-// isEligible reports whether a node can become a director. A user opts a node out by giving a
-// written label another value. A node that is excluded from load balancers is eligible only if
-// there are no other directors.
-func (c choice) isEligible(node *corev1.Node, others bool) bool {
+// mayLabel reports whether the written labels would make a node a director. A user opts a node out by giving
+// one of them another value.
+func (c choice) mayLabel(node *corev1.Node) bool {
 	for key := range c.labels {
 		if _, ok := node.Labels[key]; ok {
 			return false
 		}
 	}
-	return matches(c.required, node) && isReady(node) && !node.Spec.Unschedulable && node.DeletionTimestamp == nil &&
-		node.Labels[corev1.LabelOSStable] == "linux" && (!others || !isExcluded(node)) && c.canAnnounce(node.Name)
+	return matches(c.required, node) && node.DeletionTimestamp == nil && c.canAnnounce(node.Name)
+}
+
+// isEligible reports whether a node can be chosen. A node that is excluded from load balancers is eligible
+// only if there are no other directors.
+func (c choice) isEligible(node *corev1.Node, others bool) bool {
+	return c.mayLabel(node) && isReady(node) && !node.Spec.Unschedulable &&
+		node.Labels[corev1.LabelOSStable] == "linux" && (!others || !isExcluded(node))
 }
 
 func matches(selector labels.Set, node *corev1.Node) bool {
@@ -110,7 +133,7 @@ func (c choice) isLost(node *corev1.Node) bool {
 	return node.DeletionTimestamp != nil || !isReady(node) && c.now.Sub(readiness(node).LastTransitionTime.Time) >= lostAfter
 }
 
-// compare sorts the better node first: not lost, then not excluded from load balancers, then Ready
+// compare sorts the better node first: not lost, then needed, then not excluded from load balancers, then Ready
 // for longer.
 func (c choice) compare(a, b *corev1.Node) int {
 	last := func(b bool) int {
@@ -119,6 +142,6 @@ func (c choice) compare(a, b *corev1.Node) int {
 		}
 		return 0
 	}
-	return cmp.Or(last(c.isLost(a))-last(c.isLost(b)), last(isExcluded(a))-last(isExcluded(b)),
+	return cmp.Or(last(c.isLost(a))-last(c.isLost(b)), last(c.isNeeded(b))-last(c.isNeeded(a)), last(isExcluded(a))-last(isExcluded(b)),
 		readiness(a).LastTransitionTime.Compare(readiness(b).LastTransitionTime.Time), cmp.Compare(a.Name, b.Name))
 }

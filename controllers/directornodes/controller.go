@@ -34,6 +34,8 @@ type Controller struct {
 	// Labels is the node selector of the directors. See splitSelector for which keys are written.
 	Labels map[string]string
 	Count  int
+	// ControlPlane also makes every control plane node a director.
+	ControlPlane bool
 	// Networks returns the networks that each node has reported.
 	Networks func() map[string][]netip.Prefix
 	Events   events.EventRecorder
@@ -135,7 +137,7 @@ func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPool
 // choice reads the criteria. Without a DirectorPool no director is needed. During an
 // uninstallation, a node is unlabeled once its director has left.
 func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList, networks map[string][]netip.Prefix) (choice, error) {
-	ch := choice{now: c.Now()}
+	ch := choice{now: c.Now(), controlPlane: c.ControlPlane}
 	ch.labels, ch.required = splitSelector(c.Labels)
 	var directors v1alpha1.DirectorList
 	if err := c.Client.List(ctx, &directors); err != nil {

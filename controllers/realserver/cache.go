@@ -25,7 +25,7 @@ func CacheOptions(node string) map[client.Object]cache.ByObject {
 			Field:     fields.OneTermEqualSelector("spec.nodeName", node),
 			Transform: ctrlmanager.Transform(snapshot.SlimPod),
 		},
-		&corev1.Node{}:               {Transform: ctrlmanager.Transform(slimNode)},
+		&corev1.Node{}:               {Transform: ctrlmanager.Transform(func(n *corev1.Node) *corev1.Node { return slimNode(n, node) })},
 		&corev1.Namespace{}:          {Transform: strip},
 		&v1alpha1.VirtualServer{}:    {Transform: ctrlmanager.Transform(slimVirtualServer)},
 		&v1alpha1.Director{}:         {Transform: ctrlmanager.Transform(slimDirector)},
@@ -43,9 +43,13 @@ func identity(from metav1.ObjectMeta) metav1.ObjectMeta {
 	}
 }
 
-func slimNode(node *corev1.Node) *corev1.Node {
+// slimNode keeps what a nodeSelector needs only for the agent's own node.
+func slimNode(node *corev1.Node, own string) *corev1.Node {
 	slim := &corev1.Node{ObjectMeta: identity(node.ObjectMeta)}
 	slim.Status.Addresses = node.Status.Addresses
+	if node.Name == own {
+		slim.Labels = node.Labels
+	}
 	return slim
 }
 

@@ -230,10 +230,21 @@ func (f *Forwarder) outcome() conditions.NodeOutcome {
 	slices.Sort(outcome.ForwardedPods)
 	outcome.ForwardedVirtualServers = slices.Compact(outcome.ForwardedVirtualServers)
 	if f.cilium.problem != "" && len(outcome.ForwardedVirtualServers) > 0 {
-		// Directors must not send to pods whose replies would be lost.
-		outcome.ForwardedVirtualServers = nil
-		outcome.ForwardedPods = nil
+		// Directors must not send to pods whose replies would be lost. The node's own replies are not affected.
+		outcome.ForwardedVirtualServers = selectingNode(f.last.applied)
+		outcome.ForwardedPods = slices.DeleteFunc(outcome.ForwardedPods, func(uid string) bool { return !plan.IsNodeServer(uid) })
 		outcome.ForwardingProblem = f.cilium.problem
 	}
 	return outcome
+}
+
+// selectingNode returns the sorted VirtualServers for which the node itself is a real server.
+func selectingNode(applied nodeplan.Plan) (names []string) {
+	for _, e := range applied.Endpoints {
+		if _, forwarded := applied.VirtualServers[e.VirtualServer]; forwarded && plan.IsNodeServer(e.Pod) {
+			names = append(names, e.VirtualServer.String())
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

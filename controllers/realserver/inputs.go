@@ -181,7 +181,7 @@ func (in *inputs) localNamespaces() map[string]bool {
 }
 
 // buildSnapshots returns one snapshot for each group of VirtualServers that share addresses, if one
-// of them can select a pod of the node. The rest of the group matters because an older
+// of them can select the node or its pods. The rest of the group matters because an older
 // VirtualServer can cause a newer one to be rejected. The snapshots omit the state that only
 // directors use, such as excluded nodes and directors that have not started.
 func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
@@ -195,7 +195,7 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 	covered := map[types.NamespacedName]bool{}
 	for i := range in.servers {
 		vs := &in.servers[i]
-		if !local[vs.Namespace] || !selectsPods(vs) {
+		if !local[vs.Namespace] && vs.Spec.NodeSelector == nil || !needsAgents(vs) {
 			continue
 		}
 		keys := plan.Keys(vs)
@@ -216,6 +216,9 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 			ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT),
 		}
 		s.Pods, s.Endpoints = index.candidates(s.VirtualServers, in.endpoints), in.endpoints
+		if own, found := group.NodeServers[in.node]; found {
+			s.NodeServers = map[string]plan.Pod{in.node: own}
+		}
 		snapshots = append(snapshots, s)
 	}
 	return snapshots

@@ -66,7 +66,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 		Watches(&v1alpha1.DirectorPool{}, all, builder.WithPredicates(
 			predicate.Or(predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{}))).
 		Watches(&corev1.Namespace{}, all, builder.WithPredicates(predicate.LabelChangedPredicate{})).
-		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return node.Status.Addresses }))).
+		Watches(&corev1.Node{}, all, builder.WithPredicates(changed(func(node *corev1.Node) any { return versionless(node.DeepCopy()) }))).
 		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(changed(func(d *v1alpha1.Director) any {
 			return []any{d.Status.Address, d.Status.IPv6Address, d.Status.Addresses, d.Status.SecondaryInterfaces, d.Status.Capabilities, dead(d)}
 		}))).
@@ -110,14 +110,14 @@ func (v *vipSet) update(snapshots []plan.Snapshot) {
 // VirtualServers, so hundreds of new ones for external hosts would keep every agent busy.
 func (v *vipSet) delayFor(object client.Object) time.Duration {
 	vs, ok := object.(*v1alpha1.VirtualServer)
-	if keys := v.keys.Load(); !ok || keys == nil || selectsPods(vs) || keys.HasAny(plan.Keys(vs)...) {
+	if keys := v.keys.Load(); !ok || keys == nil || needsAgents(vs) || keys.HasAny(plan.Keys(vs)...) {
 		return batchDelay
 	}
 	return unrelatedDelay
 }
 
-func selectsPods(vs *v1alpha1.VirtualServer) bool {
-	return vs.Spec.PodSelector != nil || vs.Spec.ServiceName != ""
+func needsAgents(vs *v1alpha1.VirtualServer) bool {
+	return vs.Spec.PodSelector != nil || vs.Spec.ServiceName != "" || vs.Spec.NodeSelector != nil
 }
 
 // signalSource calls enqueue for each value that it receives from signal.

@@ -104,6 +104,10 @@ func (c *Cluster) addForNodeChange(ctx context.Context, keys Keys, node string, 
 		})
 	}
 	c.Servers.addForServers(keys, change.forwarded)
+	prepared := slices.ContainsFunc(change.pods, func(uid types.UID) bool { return plan.IsNodeServer(string(uid)) })
+	if prepared || change.server || change.state || change.allWorkloads || len(change.directors) > 0 {
+		c.Servers.addForNodeSelectors(keys)
+	}
 	if change.state {
 		c.addForPodsOn(ctx, keys, node, client.MatchingFields{podNodeIndex: node})
 	}

@@ -46,6 +46,9 @@ func requiredKinds(servers []v1alpha1.VirtualServer) Kinds {
 		if servers[i].Spec.PodSelector != nil {
 			required |= Pods | RealServerNodes
 		}
+		if servers[i].Spec.NodeSelector != nil {
+			required |= RealServerNodes
+		}
 		if len(plan.Services(&servers[i].Spec)) > 0 {
 			required |= Pods | RealServerNodes | EndpointSlices
 		}

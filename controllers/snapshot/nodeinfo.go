@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // nodeInfo is the part of a Node that plans depend on.
@@ -21,6 +22,7 @@ type nodeInfo struct {
 	// state is the value of v1alpha1.AnnotationState, if hasState is set.
 	state    string
 	hasState bool
+	server   plan.Pod
 }
 
 func parseNode(node *corev1.Node) nodeInfo {
@@ -36,6 +38,11 @@ func parseNode(node *corev1.Node) nodeInfo {
 			info.external = append(info.external, addr.Unmap())
 		}
 	}
+	var annotations map[string]string
+	if weight, set := node.Annotations[v1alpha1.AnnotationWeight]; set {
+		annotations = map[string]string{v1alpha1.AnnotationWeight: weight}
+	}
+	info.server = plan.NodeServer(node.Name, node.Labels, annotations, info.internal)
 	return info
 }
 

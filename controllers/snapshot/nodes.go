@@ -3,6 +3,7 @@ package snapshot
 import (
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync"
 
@@ -27,6 +28,7 @@ type NodeStore struct {
 	// change that outdates one resets it to nil.
 	states    map[string]string
 	planNodes map[string]plan.Node
+	servers   map[string]plan.Pod
 	byPool    map[string]poolDirectors
 	networks  []netip.Prefix
 	reserved  map[netip.Addr]string
@@ -58,6 +60,8 @@ type nodeChange struct {
 	pods      []types.UID
 	// state is set if the node's state annotation changed. It applies to all pods of the node.
 	state bool
+	// server is set if the node may have changed as a real server.
+	server bool
 }
 
 // NewNodeStore returns an empty NodeStore.
@@ -113,6 +117,9 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	s.Reserved = n.reservedAt(site)
 	s.NodeStates = n.nodeStates()
 	s.Nodes = n.agentNodes()
+	if slices.ContainsFunc(s.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return vs.Spec.NodeSelector != nil }) {
+		s.NodeServers = n.nodeServers()
+	}
 }
 
 func (n *NodeStore) update(object client.Object, exists bool) nodeChange {
@@ -146,6 +153,10 @@ func (n *NodeStore) updateNode(node *corev1.Node, exists bool) nodeChange {
 	var change nodeChange
 	if !slices.Equal(old.internal, info.internal) {
 		n.planNodes, change.allWorkloads = nil, true
+	}
+	if !reflect.DeepEqual(old.server, info.server) {
+		n.servers = nil
+		change.server = true
 	}
 	if old.state != info.state || old.hasState != info.hasState {
 		n.states, change.state = nil, true
@@ -286,6 +297,16 @@ func (n *NodeStore) nodeStates() map[string]string {
 		}
 	}
 	return n.states
+}
+
+func (n *NodeStore) nodeServers() map[string]plan.Pod {
+	if n.servers == nil {
+		n.servers = make(map[string]plan.Pod, len(n.nodes))
+		for name, node := range n.nodes {
+			n.servers[name] = node.server
+		}
+	}
+	return n.servers
 }
 
 func (n *NodeStore) agentNodes() map[string]plan.Node {

@@ -28,6 +28,8 @@ type ServerIndex struct {
 	byNamespace  index[string]
 	// withSelector has the VirtualServers with a podSelector, by namespace.
 	withSelector index[string]
+	// withNodes has those with a nodeSelector.
+	withNodes index[struct{}]
 }
 
 // entry lets a status update replace the object without touching the indexes. The object is shared
@@ -55,6 +57,7 @@ func newServerIndex() *ServerIndex {
 	return &ServerIndex{
 		byName: map[types.NamespacedName]*entry{}, byVIP: index[Key]{}, byRealServer: index[netip.Addr]{},
 		byService: index[types.NamespacedName]{}, byNamespace: index[string]{}, withSelector: index[string]{},
+		withNodes: index[struct{}]{},
 	}
 }
 
@@ -192,6 +195,9 @@ func (x *ServerIndex) reindex(e *entry, exists bool) {
 	for _, name := range plan.Services(&vs.Spec) {
 		x.byService.update(types.NamespacedName{Namespace: vs.Namespace, Name: name}, e, exists)
 	}
+	if vs.Spec.NodeSelector != nil {
+		x.withNodes.update(struct{}{}, e, exists)
+	}
 	if vs.Spec.PodSelector != nil {
 		x.withSelector.update(vs.Namespace, e, exists)
 	}
@@ -273,6 +279,14 @@ func (x *ServerIndex) addForServers(keys Keys, names []types.NamespacedName) {
 		if e := x.byName[name]; e != nil {
 			keys.add(keysOf(e.vs)...)
 		}
+	}
+}
+
+func (x *ServerIndex) addForNodeSelectors(keys Keys) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, e := range x.withNodes[struct{}{}] {
+		keys.add(keysOf(e.vs)...)
 	}
 }
 

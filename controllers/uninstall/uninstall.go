@@ -43,7 +43,8 @@ var ErrIncomplete = errors.New("not all nodes are cleaned up")
 // Leases. After a minute it skips Directors whose Node does not exist or is not selected by the
 // DaemonSet. It retries API errors.
 //
-// An error wraps ErrIncomplete unless ctx was canceled. The pools then stay marked, and Run can be
+// An error other than ErrControlPlane wraps ErrIncomplete unless ctx was canceled.
+// The pools then stay marked, and Run can be
 // called again.
 func Run(ctx context.Context, o Options) error {
 	ctx, done := context.WithTimeout(ctx, o.Timeout)
@@ -56,6 +57,8 @@ func Run(ctx context.Context, o Options) error {
 		remains, err := o.poll(ctx)
 		output := remains.String()
 		switch {
+		case errors.Is(err, ErrControlPlane):
+			return err
 		case err != nil:
 			output = "Retrying: " + err.Error()
 		case remains.finished(time.Now().Before(strayDeadline)):
@@ -111,6 +114,9 @@ func (o Options) mark(ctx context.Context, uid string) error {
 	var pools v1alpha1.DirectorPoolList
 	if err := o.list(ctx, &pools); err != nil {
 		return fmt.Errorf("listing DirectorPools: %w", err)
+	}
+	if err := o.protectControlPlane(ctx, pools.Items, uid); err != nil {
+		return err
 	}
 	for i := range pools.Items {
 		pool := &pools.Items[i]

@@ -177,6 +177,9 @@ func (t *serviceSummary) emptySources(spec *v1alpha1.VirtualServerSpec) string {
 	if spec.ServiceName != "" {
 		empty = append(empty, fmt.Sprintf("Service %s has no endpoints with an %s address", spec.ServiceName, family))
 	}
+	if spec.NodeSelector != nil {
+		empty = append(empty, fmt.Sprintf("nodeSelector matches no node with an %s InternalIP", family))
+	}
 	if len(empty) == 0 {
 		return "spec.realServers is empty"
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -127,7 +128,7 @@ func (e entry) status(in Outcome, before *v1alpha1.RealServerStatus) v1alpha1.Re
 
 // removalReason is the reason for a draining server that has left the plan.
 func removalReason(in Outcome) string {
-	if in.VirtualServer.Spec.PodSelector == nil && in.VirtualServer.Spec.ServiceName == "" {
+	if spec := &in.VirtualServer.Spec; spec.PodSelector == nil && spec.ServiceName == "" && spec.NodeSelector == nil {
 		return "removed from the spec"
 	}
 	return "no longer selected"
@@ -139,4 +140,15 @@ func severity(state v1alpha1.ObservedState) int {
 		v1alpha1.ObservedDown, v1alpha1.ObservedUnknown, v1alpha1.ObservedDraining,
 		v1alpha1.ObservedDisabled, v1alpha1.ObservedUp,
 	}, state)
+}
+
+// activeServer returns the chosen server of a floating address. While there is none, the last one stays.
+func activeServer(vs *v1alpha1.VirtualServer, vip netip.Addr, address *Address) string {
+	if vs.Spec.Floating == nil {
+		return ""
+	}
+	if active := address.Desired.ActiveServer(types.NamespacedName{Namespace: vs.Namespace, Name: vs.Name}, address.State); active.IsValid() {
+		return active.String()
+	}
+	return byAddress(vs.Status.Addresses)[vip.String()].ActiveServer
 }

@@ -229,9 +229,10 @@ func addressStatuses(in Outcome) []v1alpha1.AddressStatus {
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	var statuses []v1alpha1.AddressStatus
 	for _, addr := range addresses {
-		if address := in.Addresses[addr]; address.Director != "" {
+		address := in.Addresses[addr]
+		if active := activeServer(in.VirtualServer, addr, &address); address.Director != "" || active != "" {
 			statuses = append(statuses, v1alpha1.AddressStatus{
-				Address: addr.String(), Group: address.Group, Director: address.Director,
+				Address: addr.String(), Group: address.Group, Director: address.Director, ActiveServer: active,
 			})
 		}
 	}

@@ -57,7 +57,7 @@ func stateOf(status v1alpha1.VirtualServerStatus) map[string]string {
 		gist["condition "+condition.Type] = string(condition.Status) + condition.Reason
 	}
 	for _, address := range status.Addresses {
-		gist["address "+address.Address] = address.Director
+		gist["address "+address.Address] = address.Director + " " + address.ActiveServer
 	}
 	for _, server := range status.RealServers {
 		gist[fmt.Sprintf("real server %s:%d", server.Address, server.Port)] = string(server.State)

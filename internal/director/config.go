@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
@@ -72,8 +73,10 @@ type Config struct {
 	// BGP is called only for a pool that uses BGP.
 	BGP routes.StartSpeaker
 	// Leases is a dedicated client for the Leases in the operator's Namespace.
-	Leases    election.Leases
-	Namespace string
+	Leases election.Leases
+	// APIServerCheck runs the health checks of that type. It may be nil.
+	APIServerCheck health.Checker
+	Namespace      string
 	// StateDir holds state that must survive a restart of the process, but not a reboot.
 	StateDir string
 	// ListDesired lists the desired VIPs from the API server, bypassing caches. Nothing is removed while

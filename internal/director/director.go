@@ -35,6 +35,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -101,8 +102,12 @@ func New(cfg Config) *Director {
 		poolChanged: wakeup.NewSignal(),
 		loaded:      make(chan struct{}),
 	}
+	checkers := d.checks.Checkers()
+	if cfg.APIServerCheck != nil {
+		checkers[health.APIServer] = cfg.APIServerCheck
+	}
 	d.Plans = plans.New(plans.Config{
-		Kernel: cfg.Kernel, Checkers: d.checks.Checkers(), ListDesired: cfg.ListDesired,
+		Kernel: cfg.Kernel, Checkers: checkers, ListDesired: cfg.ListDesired,
 		PeerHealth: d.peerHealth, Changed: d.vipChanged, LinksChanged: d.recheckNode, Persist: d.store.Changed,
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,
 	})

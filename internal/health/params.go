@@ -44,6 +44,9 @@ func Parse(check *v1alpha1.HealthCheck) (Type, Params, error) {
 	if kind == "" {
 		kind = TCP
 	}
+	if kind == APIServer {
+		return kind, Params{}, nil
+	}
 	parse := parsers[kind]
 	if parse == nil {
 		return "", Params{}, fmt.Errorf("the type %q is unknown", check.Type)

@@ -149,6 +149,7 @@ func (r *resolver) candidates(vs *parsed.VirtualServer) []*candidate {
 	r.addStatic(vs, add)
 	r.addSelected(vs, add)
 	r.addEndpoints(vs, add)
+	r.addNodes(vs, add)
 	all := slices.SortedFunc(maps.Values(found), func(a, b *candidate) int { return cmp.Or(a.addr.Compare(b.addr), cmp.Compare(a.port, b.port)) })
 	all = limitServers(vs, all)
 	r.excludeDirectors(all)

@@ -25,6 +25,8 @@ type Memory struct {
 	QuorumLost map[netstate.ServiceKey]bool
 	// Overruled is the set of services whose failed health checks are being ignored.
 	Overruled map[netstate.ServiceKey]struct{}
+	// Chose is the set of floating services that have had a server in service.
+	Chose map[netstate.ServiceKey]bool
 	// Ejected is the part of Desired.Ejected that is in effect.
 	Ejected ejection.Set
 }
@@ -45,7 +47,7 @@ type Memory struct {
 //
 // A delivered pod is evaluated like a destination, and its node gets the sum of the weights. With a
 // netstate.Ordered scheduler, down and unchecked servers of a TCP service stay at weight 0, so that
-// all directors have the same hash table. See also drain, keepCounterparts and leaveToProxy.
+// all directors have the same hash table. See also float, drain, keepCounterparts and leaveToProxy.
 func Evaluate(
 	desired Desired, have netstate.Observation, statusOf func(health.Probe) health.Status, memory Memory, now time.Time,
 ) (netstate.State, Memory, time.Duration) {
@@ -67,6 +69,7 @@ func Evaluate(
 	e.overrule(conditions, statusOf)
 	e.later.QuorumLost = e.quorums(conditions)
 	e.eject(conditions)
+	e.float(conditions)
 	for key, condition := range conditions {
 		e.setWeight(key, condition)
 	}
@@ -115,6 +118,8 @@ const (
 	up
 	// ejected is up according to its checks, but its new connections fail.
 	ejected
+	// spare is not the chosen server of a floating service.
+	spare
 )
 
 func (e *evaluation) conditions(statusOf func(health.Probe) health.Status) map[netstate.DestinationKey]condition {
@@ -146,7 +151,7 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 		destination.Weight = e.rampWeight(key, destination.Weight)
 	case adopted:
 		destination.Weight = e.adoptedWeight(key, destination.Weight)
-	case ejected:
+	case ejected, spare:
 		destination.Weight = 0
 	case down:
 		if !e.desired.Policy(key.Service).Quiesce && !e.keepsPlace(key.Service) {

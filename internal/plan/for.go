@@ -92,6 +92,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 		policy.SorryProblem = problem
 		policy.Proxied = vs.Proxied()
 		policy.NoEjection, policy.SeveralPorts = !s.ejects(vs) || first.Fixed, first.Fixed
+		policy.setFloating(vs, s)
 		policy.setHostMethod(vs, key, first)
 		d.Policies[key] = &policy
 		d.scale(servers, policy.Scale)

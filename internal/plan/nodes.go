@@ -33,7 +33,7 @@ func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwa
 	if denial != nil {
 		return netip.Addr{}, method, denial
 	}
-	if node.Problem != "" {
+	if node.Problem != "" && vs.Selection.Nodes == nil {
 		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "node %s: %s", pod.Node, node.Problem)
 	}
 	if !node.PortRanges && vs.HasFixedPorts() {

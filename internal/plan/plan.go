@@ -78,6 +78,8 @@ type Workloads struct {
 	Pods []Pod
 	// Endpoints is keyed by Service.
 	Endpoints map[types.NamespacedName][]Endpoint
+	// NodeServers holds a NodeServer for each node name, if a VirtualServer has a nodeSelector.
+	NodeServers map[string]Pod
 	// NodeStates maps node names to the value of v1alpha1.AnnotationState, where it is set.
 	NodeStates map[string]string
 	// Prepared holds the agents' reports about Pods.
@@ -121,6 +123,8 @@ type Desired struct {
 	Gateway netip.Prefix
 	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
 	Ejected ejection.Set
+	// Followed is set like Ejected. It holds the servers that the active director chose for floating services.
+	Followed map[netstate.DestinationKey]bool
 }
 
 // Policy controls how a service treats real servers that fail, recover or are removed.
@@ -151,6 +155,11 @@ type Policy struct {
 	Proxied bool `json:",omitempty"`
 	// Overrule ignores failed health checks while all servers are down.
 	Overrule bool `json:",omitempty"`
+	// Floating gives new connections to one server only. With NoFailback, that server keeps them while it is up.
+	Floating   bool `json:",omitempty"`
+	NoFailback bool `json:",omitempty"`
+	// LastActive is the server that the status names for a floating service. It applies if the kernel has none.
+	LastActive netip.Addr `json:",omitzero"`
 	// NoEjection disables passive failure detection.
 	NoEjection bool `json:",omitempty"`
 }

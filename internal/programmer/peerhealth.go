@@ -17,17 +17,17 @@ import (
 // With an Ordered scheduler (mh, Maglev hashing), all directors must give each destination the same
 // weight, or their hash tables differ. Standbys therefore use the health that the active director gossips.
 // Pods that are reached through their node share one destination, whose weight is the sum of its
-// healthy pods, so reports cover those pods as well.
+// healthy pods, so reports cover those pods as well. The report on a floating service names its chosen server.
 
 // serverList is a sorted list of one service's destinations, or of its pods in
 // plan.Desired.Delivered. A report identifies the list by its hash, and each server by its position.
 type serverList []netstate.DestinationKey
 
-// listsOf groups the keys of servers by service, for the Ordered services of a plan.
+// listsOf groups the keys of servers by service, for the shared services of a plan.
 func listsOf[V any](desired plan.Desired, servers map[netstate.DestinationKey]V) map[netstate.ServiceKey]serverList {
 	lists := map[netstate.ServiceKey]serverList{}
 	for key := range servers {
-		if desired.State.Services[key.Service].Ordered() {
+		if isShared(desired, key.Service) {
 			lists[key.Service] = append(lists[key.Service], key)
 		}
 	}
@@ -88,20 +88,25 @@ func gossipService(key netstate.ServiceKey) gossip.Service {
 	return gossip.Service{VIP: key.Key.Addr, Protocol: uint8(key.Protocol), Port: key.Port, Marked: key.Marked}
 }
 
-func hasOrdered(desired plan.Desired) bool {
-	for _, service := range desired.State.Services {
-		if service.Ordered() {
+// isShared reports whether standbys follow the active director's view of a service.
+func isShared(desired plan.Desired, service netstate.ServiceKey) bool {
+	return desired.State.Services[service].Ordered() || desired.Policy(service).Floating
+}
+
+func hasShared(desired plan.Desired) bool {
+	for service := range desired.State.Services {
+		if isShared(desired, service) {
 			return true
 		}
 	}
 	return false
 }
 
-// HealthReportsIn returns a report for each Ordered service of the plan that is in have. A server
+// HealthReportsIn returns a report for each shared service of the plan that is in have. A server
 // without weight there counts as down, whatever the cause.
 // memory shows which pods own their node's weight.
 func HealthReportsIn(desired plan.Desired, have netstate.State, memory plan.Memory) []gossip.HealthReport {
-	if !hasOrdered(desired) {
+	if !hasShared(desired) {
 		return nil
 	}
 	_, shares := desired.ExpandPods(netstate.Observation{State: have}, func(pod netstate.DestinationKey) bool {
@@ -160,7 +165,15 @@ func (p PeerStatuses) override(desired plan.Desired, own func(health.Probe) heal
 	expanded, _ := desired.ExpandPods(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
 	reported := podHealthByNode(expanded, p.Statuses, own)
 	maps.Copy(reported, p.Statuses)
+	desired.Followed = map[netstate.DestinationKey]bool{}
 	for key, status := range reported {
+		if desired.Policy(key.Service).Floating {
+			// A spare is reported like a server that is down.
+			if status == health.Down || p.OwnFirst {
+				continue
+			}
+			desired.Followed[key] = true
+		}
 		if local, _ := expanded.CombinedHealth(key, own); p.OwnFirst && local != health.Unknown {
 			continue
 		}

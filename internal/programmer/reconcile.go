@@ -163,7 +163,7 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
 	desired := j.entry.desired
-	if source := r.peerHealth.Load(); source != nil && *source != nil && hasOrdered(desired) {
+	if source := r.peerHealth.Load(); source != nil && *source != nil && hasShared(desired) {
 		desired = (*source)(desired).override(desired, r.statusOf)
 	}
 	if r.feedbackOf != nil {

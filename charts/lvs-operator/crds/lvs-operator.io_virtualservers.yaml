@@ -126,6 +126,21 @@ spec:
                       rule: duration(self) >= duration('0s') && duration(self) <=
                         duration('24h')
                 type: object
+              floating:
+                description: |-
+                  floating sends the new connections of all ports to the one healthy real server with the highest weight,
+                  and among equals to the lowest address. Several ports cannot have a targetPort. If omitted, connections
+                  are balanced.
+                properties:
+                  failback:
+                    description: |-
+                      failback determines what happens when a server with a higher weight becomes healthy. With Enabled,
+                      the default, new connections move to it. With Disabled, they stay on the current server until that fails.
+                    enum:
+                    - Enabled
+                    - Disabled
+                    type: string
+                type: object
               flowCache:
                 description: |-
                   flowCache has an effect only if the chart value flowCache.enabled is set. With Enabled, the default,
@@ -530,7 +545,8 @@ spec:
                         type is the kind of probe. TCP, the default, opens and closes a connection (keepalived:
                         TCP_CHECK). HTTP requests a page (HTTP_GET, or SSL_GET with tls). GRPC calls the gRPC health
                         service. SMTP greets a mail server (SMTP_CHECK). DNS queries a name server (DNS_CHECK). UDP
-                        sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK).
+                        sends a datagram (UDP_CHECK). ICMP sends an echo request (PING_CHECK). APIServer requests /readyz from
+                        this cluster's API server on a selected node, if the DirectorPool allows that.
                       enum:
                       - TCP
                       - HTTP
@@ -539,6 +555,7 @@ spec:
                       - DNS
                       - UDP
                       - ICMP
+                      - APIServer
                       type: string
                     udp:
                       description: |-
@@ -628,6 +645,68 @@ spec:
                     - Masqueraded
                     type: string
                 type: object
+              nodeSelector:
+                description: |-
+                  nodeSelector selects nodes as real servers. Connections reach targetPort, or else port, on a node's
+                  InternalIP, with the client's address. The DirectorPool must grant the nodes and the ports, and each node
+                  needs an agent. The node annotations lvs-operator.io/weight and lvs-operator.io/state apply as for pods.
+                properties:
+                  matchExpressions:
+                    description: matchExpressions is a list of label selector requirements.
+                      The requirements are ANDed.
+                    items:
+                      description: |-
+                        A label selector requirement is a selector that contains values, a key, and an operator that
+                        relates the key and values.
+                      properties:
+                        key:
+                          description: key is the label key that the selector applies
+                            to.
+                          type: string
+                        operator:
+                          description: |-
+                            operator represents a key's relationship to a set of values.
+                            Valid operators are In, NotIn, Exists and DoesNotExist.
+                          type: string
+                        values:
+                          description: |-
+                            values is an array of string values. If the operator is In or NotIn,
+                            the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                            the values array must be empty. This array is replaced during a strategic
+                            merge patch.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                      map is equivalent to an element of matchExpressions, whose key field is "key", the
+                      operator is "In", and the values array contains only "value". The requirements are ANDed.
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
+                x-kubernetes-validations:
+                - message: must have at most 64 labels, 64 expressions and 64 values
+                    per expression
+                  rule: (!has(self.matchLabels) || self.matchLabels.size() <= 64)
+                    && (!has(self.matchExpressions) || self.matchExpressions.size()
+                    <= 64 && self.matchExpressions.all(e, !has(e.values) || e.values.size()
+                    <= 64))
+                - message: each operator must be In or NotIn with values, or Exists
+                    or DoesNotExist without values
+                  rule: '!has(self.matchExpressions) || self.matchExpressions.all(e,
+                    e.operator in [''In'', ''NotIn''] ? has(e.values) && e.values.size()
+                    > 0 : e.operator in [''Exists'', ''DoesNotExist''] && (!has(e.values)
+                    || e.values.size() == 0))'
               onFailure:
                 default: Remove
                 description: |-
@@ -877,7 +956,7 @@ spec:
                     || self.hysteresis < int(self.minimumWeight)'
               realServers:
                 description: |-
-                  realServers lists backend hosts by address. At least one of realServers, podSelector and
+                  realServers lists backend hosts by address. Without nodeSelector, one of realServers, podSelector and
                   serviceName is required, and their servers are combined. If several of them select the same
                   address, the entry in this list applies. An empty list is valid; without other real servers,
                   the VirtualServer is not Ready.
@@ -1108,8 +1187,9 @@ spec:
               rule: '!has(self.schedulerFlags) || self.schedulerFlags.size() == 0
                 || self.scheduler in [''sh'', ''mh'']'
             - message: at least one of realServers, podSelector and serviceName is
-                required
+                required, or nodeSelector
               rule: has(self.realServers) || has(self.podSelector) || has(self.serviceName)
+                || has(self.nodeSelector)
             - message: internalClients ClusterProxy requires serviceName
               rule: '!has(self.internalClients) || self.internalClients != ''ClusterProxy''
                 || has(self.serviceName)'
@@ -1173,9 +1253,25 @@ spec:
             - message: http.endpoint cannot be combined with podSelector or serviceName
               rule: '!has(self.healthChecks) || !has(self.podSelector) && !has(self.serviceName)
                 || self.healthChecks.all(c, !has(c.http) || !has(c.http.endpoint))'
+            - message: nodeSelector cannot be combined with realServers, podSelector
+                or serviceName
+              rule: '!has(self.nodeSelector) || !has(self.realServers) && !has(self.podSelector)
+                && !has(self.serviceName)'
+            - message: nodeSelector supports only forwardingMethod Node, and not the
+                schedulers dh, fo and ovf
+              rule: '!has(self.nodeSelector) || (!has(self.forwardingMethod) || self.forwardingMethod
+                == ''Node'') && !(self.scheduler in [''dh'', ''fo'', ''ovf''])'
+            - message: floating cannot be combined with podSelector, serviceName,
+                persistence, slowStart or a scheduler
+              rule: '!has(self.floating) || !has(self.podSelector) && !has(self.serviceName)
+                && !has(self.persistence) && !has(self.slowStart) && self.scheduler
+                == ''wlc'''
+            - message: floating requires a health check
+              rule: '!has(self.floating) || has(self.healthChecks) && self.healthChecks.size()
+                > 0'
           status:
             description: |-
-              status is the state observed by the directors. It affects forwarding only if two namespaces
+              status is the state observed by the directors. It affects forwarding only through activeServer, and if two namespaces
               use the same address: a rejected VirtualServer then stays rejected.
             properties:
               addresses:
@@ -1185,6 +1281,13 @@ spec:
                 items:
                   description: AddressStatus identifies the active director of a VIP.
                   properties:
+                    activeServer:
+                      description: |-
+                        activeServer is the real server that a floating address chose last. Without failback, directors return
+                        to it after they have all rebooted.
+                      maxLength: 45
+                      minLength: 1
+                      type: string
                     address:
                       description: address is the VIP.
                       maxLength: 45
@@ -1350,8 +1453,9 @@ spec:
                       minLength: 2
                       type: string
                     pod:
-                      description: pod is the name of the real server's pod in the
-                        VirtualServer's namespace, if it is a pod.
+                      description: |-
+                        pod is the name of the real server's pod in the VirtualServer's namespace, if it is a pod. A
+                        selected node appears as node/NAME.
                       maxLength: 253
                       type: string
                     port:

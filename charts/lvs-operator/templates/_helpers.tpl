@@ -37,7 +37,7 @@ app.kubernetes.io/component: manager
 
 {{/* Non-empty if the manager is installed. */}}
 {{- define "lvs-operator.hasManager" -}}
-{{- if or .Values.range .Values.services.enabled }}yes{{ end -}}
+{{- if or .Values.range .Values.services.enabled (.Values.controlPlane).address }}yes{{ end -}}
 {{- end }}
 
 {{/* Non-empty if the manager labels director nodes. */}}
@@ -161,4 +161,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{/* A name that changes with .spec. kubectl apply cannot change the spec of a Job. */}}
 {{- define "lvs-operator.nameForSpec" -}}
 {{- .name | trunc 56 | trimSuffix "-" }}-{{ .spec | sha256sum | trunc 6 }}
+{{- end }}
+
+{{/* The flag for controlPlane.address, on a line of its own in a container's args. */}}
+{{- define "lvs-operator.controlPlaneFlag" -}}
+{{- with (.Values.controlPlane).address | default "" | trim }}
+        - --control-plane={{ contains ":" . | ternary (printf "[%s]" .) . }}:{{ $.Values.controlPlane.port | default 6443 }}
+{{- end }}
 {{- end }}

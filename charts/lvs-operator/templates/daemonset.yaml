@@ -62,6 +62,7 @@ spec:
         - --node-name=$(NODE_NAME)
         - --namespace=$(NAMESPACE)
         - --pod-uid=$(POD_UID)
+        {{- include "lvs-operator.controlPlaneFlag" $ }}
         - --metrics-bind-address=[$(HOST_IP)]:{{ .Values.director.metricsPort }}
         - --metrics-max-series={{ include "lvs-operator.maxSeries" . }}
         - --health-bind-address=127.0.0.1:{{ .Values.director.healthPort }}

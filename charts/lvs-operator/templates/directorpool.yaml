@@ -1,5 +1,5 @@
 {{- with .Values.pool }}
-{{- if or .allow $.Values.range }}
+{{- if or .allow $.Values.range ($.Values.controlPlane).address }}
 apiVersion: lvs-operator.io/v1alpha1
 kind: DirectorPool
 metadata:
@@ -46,6 +46,21 @@ spec:
     {{- range (kindIs "slice" . | ternary . (list .)) }}
     - {{ include "lvs-operator.range" . | quote }}
     {{- end }}
+  {{- end }}
+  {{- with ($.Values.controlPlane).address }}
+  - name: control-plane
+    addresses: [{{ trim . | lower | quote }}]
+    namespaceSelector:
+      matchLabels: {kubernetes.io/metadata.name: {{ $.Release.Namespace | quote }}}
+    nodes:
+      selector:
+        matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      apiServerCheck: Allowed
+      ports:
+      - port: {{ $.Values.controlPlane.port | default 6443 }}
+      {{- range $.Values.controlPlane.extraPorts }}
+      - port: {{ . }}
+      {{- end }}
   {{- end }}
   {{- with .allow }}
   {{- toYaml . | nindent 2 }}

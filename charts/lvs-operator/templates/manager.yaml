@@ -33,7 +33,12 @@ spec:
       nodeSelector:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with $manager.tolerations }}
+      {{- $tolerations := $manager.tolerations | default list }}
+      {{- if (.Values.controlPlane).address }}
+      {{- /* No node is Ready before the network plugin runs, which may need the VIP. */}}
+      {{- $tolerations = append $tolerations (dict "key" "node.kubernetes.io/not-ready" "operator" "Exists" "effect" "NoSchedule") }}
+      {{- end }}
+      {{- with $tolerations }}
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -59,6 +64,7 @@ spec:
         command: [/manager]
         args:
         - --namespace=$(NAMESPACE)
+        {{- include "lvs-operator.controlPlaneFlag" $ }}
         - --metrics-bind-address=[$(HOST_IP)]:{{ $manager.metricsPort }}
         - --health-bind-address=127.0.0.1:{{ $manager.healthPort }}
         - --read-annotations={{ join "," .Values.services.readAnnotations }}

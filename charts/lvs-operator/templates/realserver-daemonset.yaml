@@ -69,6 +69,7 @@ spec:
         - agent
         - --node-name=$(NODE_NAME)
         - --pod=$(POD_NAMESPACE)/$(POD_NAME)
+        {{- include "lvs-operator.controlPlaneFlag" $ }}
         - --metrics-bind-address=[$(HOST_IP)]:{{ .metricsPort }}
         - --metrics-max-series={{ include "lvs-operator.maxSeries" $ }}
         - --health-bind-address=127.0.0.1:{{ .healthPort }}

@@ -26,6 +26,10 @@ rules:
 - apiGroups: [lvs-operator.io]
   resources: [directors, realservernodes]
   verbs: [list]
+# The Job refuses to remove the API server's VIP.
+- apiGroups: [lvs-operator.io]
+  resources: [virtualservers]
+  verbs: [list]
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]
@@ -113,6 +117,14 @@ spec:
       restartPolicy: Never
       nodeSelector:
         kubernetes.io/os: linux
+      {{- if (.Values.controlPlane).address }}
+      # A worker's kubelet could not report the result once the VIP is gone.
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+            - matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      {{- end }}
       tolerations:
       {{- toYaml .Values.director.tolerations | nindent 6 }}
       # Reaches the API server without depending on the pod network.
@@ -132,6 +144,7 @@ spec:
         args:
         - uninstall
         - --namespace=$(NAMESPACE)
+        {{- include "lvs-operator.controlPlaneFlag" $ }}
         - --daemonset={{ include "lvs-operator.director" . }}
         - --realserver-daemonset={{ include "lvs-operator.realserver" . }}
         - --timeout={{ .Values.uninstall.timeout }}

@@ -28,6 +28,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nodeaddresses"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
@@ -93,6 +94,9 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	}
 	defer func() { _ = replies.Close() }()
 	api, err := ctrlmanager.Load(o.kubeconfig)
+	if err == nil {
+		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, StateDir: o.stateDir, Log: log})
+	}
 	if err != nil {
 		return err
 	}
@@ -101,7 +105,9 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	changed := wakeup.NewSignal()
 	agent := pods.New(pods.Options{Runtime: runtime, OpenHost: pods.OpenKernel(o.sysctls), StateDir: o.stateDir, Changed: changed.Notify, Log: log})
 	addresses := &nodeaddresses.Watcher{Changed: changed.Notify, Log: log}
-	checks := health.NewScheduler(health.Options{Checkers: health.Standard(), OnChange: func(string) { changed.Notify() }})
+	checkers := health.Standard()
+	checkers[health.APIServer] = controlplane.NewReadiness(api.Config)
+	checks := health.NewScheduler(health.Options{Checkers: checkers, OnChange: func(string) { changed.Notify() }})
 	defer checks.Close()
 	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout}
 	counters := connections{LastHop: hop, sysctls: o.sysctls}

@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podnetns"
 )
@@ -25,6 +27,7 @@ type options struct {
 	flags *pflag.FlagSet
 
 	node, kubeconfig  string
+	controlPlane      netip.AddrPort
 	pod               types.NamespacedName
 	criSocket, netns  string
 	metrics, health   string
@@ -52,6 +55,7 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.netns, "netns-dir", "",
 		"directory of the pods' network namespaces, if the container runtime does not use "+podnetns.DefaultNetNS)
 	f.StringVar(&o.kubeconfig, "kubeconfig", "", "kubeconfig file (default: the pod's service account)")
+	controlplane.AddFlag(f, &o.controlPlane)
 	f.StringVar(&o.metrics, "metrics-bind-address", "127.0.0.1:7960", "address and port for /metrics; 0 disables it")
 	f.Uint32Var(&o.maxSeries, "metrics-max-series", export.DefaultMaxSeries, "limit for the series about VirtualServers and real servers; 0 disables them")
 	f.StringVar(&o.health, "health-bind-address", "127.0.0.1:7961", "address and port for /healthz, /readyz and the live data of kubectl lvs; 0 disables them")

@@ -96,7 +96,7 @@ func (a *Admitter) Admit(obj *v1alpha1.VirtualServer) (*parsed.VirtualServer, *D
 		return nil, Deny(v1alpha1.ReasonGuardDisabled,
 			"spec.%s requires the guard, which DirectorPool %q disables; enable the guard or remove %[1]s", field, a.in.Pool.Name)
 	}
-	if denial := a.checkHosts(&vs); denial != nil {
+	if denial := cmp.Or(a.checkHosts(&vs), a.checkNodePorts(&vs)); denial != nil {
 		return nil, denial
 	}
 	if denial := a.checkConflicts(&vs, obj); denial != nil {
@@ -117,6 +117,10 @@ func needsGuard(vs *parsed.VirtualServer) string {
 		return "forwardingMethod NAT"
 	case vs.HasRanges():
 		return "ports[].endPort"
+	case vs.Selection.Nodes != nil:
+		return "nodeSelector"
+	case vs.HasFixedPorts() && vs.Policy.Floating != nil:
+		return "floating"
 	case vs.HasFixedPorts():
 		return "persistence.scope"
 	}
@@ -342,6 +346,7 @@ func checkSize(vs *parsed.VirtualServer) *Denial {
 // allowance holds the addresses that a DirectorPool allows in one namespace.
 type allowance struct {
 	addresses, realServers iprange.Ranges
+	nodes                  []*v1alpha1.NodeGrant
 }
 
 // allowance returns the union of the pool's allow rules that select the namespace. As with RBAC,
@@ -358,6 +363,9 @@ func (a *Admitter) allowance(namespace string) allowance {
 		}
 		sum.addresses = append(sum.addresses, iprange.ParseAll(rule.Addresses)...)
 		sum.realServers = append(sum.realServers, iprange.ParseAll(rule.RealServers)...)
+		if rule.Nodes != nil {
+			sum.nodes = append(sum.nodes, rule.Nodes)
+		}
 	}
 	a.allowed[namespace] = sum
 	return sum

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
@@ -19,6 +21,8 @@ type Check struct {
 	Port        uint16
 	Schedule    health.Schedule
 	InitiallyUp bool
+	// Protocol is that of Port.
+	Protocol netstate.Protocol
 	// ReportsWeight means that the response carries the server's weight.
 	ReportsWeight bool
 	// Endpoint is the address to probe instead of the real server, if valid. If Service is set, the
@@ -66,6 +70,10 @@ func readCheck(h *v1alpha1.HealthCheck) (Check, error) {
 		return Check{}, fmt.Errorf("health check %q has a negative threshold", c.Name)
 	}
 	c.Port = uint16(h.Port)
+	c.Protocol = netstate.TCP
+	if h.Type == v1alpha1.HealthCheckUDP || h.Type == v1alpha1.HealthCheckDNS {
+		c.Protocol = netstate.UDP
+	}
 	var err error
 	if c.Type, c.Question, err = health.Parse(h); err != nil {
 		return Check{}, fmt.Errorf("health check %q: %w", c.Name, err)
@@ -95,4 +103,9 @@ func (c *Check) readHTTP(httpCheck *v1alpha1.HTTPCheck) error {
 	}
 	c.Endpoint = at
 	return nil
+}
+
+// IsControlPlane reports whether a VirtualServer balances over the cluster's API servers.
+func IsControlPlane(spec *v1alpha1.VirtualServerSpec) bool {
+	return slices.ContainsFunc(spec.HealthChecks, func(c v1alpha1.HealthCheck) bool { return c.Type == v1alpha1.HealthCheckAPIServer })
 }

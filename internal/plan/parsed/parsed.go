@@ -54,11 +54,11 @@ type VirtualServer struct {
 	Service netstate.Service
 	// prefix4 and prefix6 are the persistence prefixes of each family.
 	prefix4, prefix6 uint8
-	// sharesPersistence means that several ports form one IPVS service.
-	sharesPersistence bool
-	Selection         Selection
-	Policy            Policy
-	Drained           DrainedServers
+	// oneService means that several ports form one IPVS service.
+	oneService bool
+	Selection  Selection
+	Policy     Policy
+	Drained    DrainedServers
 	// SourceRanges is empty if all clients may connect.
 	SourceRanges iprange.Ranges
 	// ProxiesInternal means that the cluster's service proxy handles clients on a director's node.
@@ -207,7 +207,7 @@ func readRealServers(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error 
 			return err
 		}
 		if server.Port != 0 && vs.HasFixedPorts() {
-			return fmt.Errorf("real server %s cannot have a port, because of endPort or persistence.scope", server.Addr)
+			return fmt.Errorf("real server %s cannot have a port, because of floating, endPort or persistence.scope", server.Addr)
 		}
 		vs.RealServers = append(vs.RealServers, server)
 	}

@@ -35,6 +35,8 @@ type Policy struct {
 	// SorryPort is 0 unless the spec sets one.
 	SorryPort uint16
 	Overrule  bool
+	// Floating is nil unless only one server gets new connections.
+	Floating *v1alpha1.Floating
 	// PassiveDetection is empty if the pool decides.
 	PassiveDetection v1alpha1.PassiveDetection
 	// MaxReportedWeight is the largest weight that a health check response may report.
@@ -61,6 +63,7 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		return fmt.Errorf("unknown whenAllFail %q", spec.WhenAllFail)
 	}
 	p.DrainTimeout, p.PassiveDetection = DefaultDrainTimeout, spec.PassiveDetection
+	p.Floating = spec.Floating
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
 		p.DrainTimeout = spec.Drain.Timeout.Duration
 	}

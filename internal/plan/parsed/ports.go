@@ -50,7 +50,7 @@ func (vs *VirtualServer) HasFixedPorts() bool {
 
 // PortGroups returns the ports of each IPVS service. The first port of a group names its service.
 func (vs *VirtualServer) PortGroups() [][]Port {
-	if vs.sharesPersistence {
+	if vs.oneService {
 		return [][]Port{vs.Ports}
 	}
 	return slices.Collect(slices.Chunk(vs.Ports, 1))
@@ -60,9 +60,10 @@ func readPorts(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 	if len(spec.Ports) == 0 {
 		return errors.New("spec.ports is empty")
 	}
-	vs.sharesPersistence = len(spec.Ports) > 1 && spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer
+	sharesPersistence := spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer
+	vs.oneService = len(spec.Ports) > 1 && (sharesPersistence || spec.Floating != nil)
 	for _, p := range spec.Ports {
-		port, err := readPort(p, vs.sharesPersistence)
+		port, err := readPort(p, vs.oneService)
 		if err != nil {
 			return err
 		}
@@ -93,7 +94,7 @@ func readPort(p v1alpha1.Port, shared bool) (Port, error) {
 	case p.TargetPort.IntVal < 0 || p.TargetPort.IntVal > maxPort:
 		return port, fmt.Errorf("targetPort %d is out of range", p.TargetPort.IntVal)
 	case port.Fixed && port.Remapped():
-		return port, fmt.Errorf("port %s cannot have a targetPort, because of endPort or persistence.scope", port)
+		return port, fmt.Errorf("port %s cannot have a targetPort, because of floating, endPort or persistence.scope", port)
 	}
 	return port, nil
 }
@@ -118,4 +119,9 @@ func checkRanges(ports []Port) error {
 
 var protocols = map[v1alpha1.Protocol]netstate.Protocol{
 	"": netstate.TCP, v1alpha1.ProtocolTCP: netstate.TCP, v1alpha1.ProtocolUDP: netstate.UDP, v1alpha1.ProtocolSCTP: netstate.SCTP,
+}
+
+// GrantedRange converts a port of a v1alpha1.NodeGrant.
+func GrantedRange(p v1alpha1.GrantedPort) netstate.PortRange {
+	return netstate.PortRange{Protocol: protocols[p.Protocol], First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 }

@@ -1,6 +1,7 @@
 package parsed
 
 import (
+	"errors"
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -15,11 +16,23 @@ type Selection struct {
 	Selector labels.Selector
 	// Service is the serviceName, if any.
 	Service string
+	// Nodes is nil without a nodeSelector.
+	Nodes labels.Selector
 }
 
 func readSelection(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) (err error) {
 	vs.Selection, err = SelectionOf(spec)
-	return err
+	if err != nil || spec.NodeSelector == nil {
+		return err
+	}
+	if spec.PodSelector != nil || spec.ServiceName != "" || len(spec.RealServers) > 0 || vs.Method != "" && vs.Method != v1alpha1.ForwardingMethodNode {
+		return errors.New("nodeSelector cannot be combined with other real servers, or with a forwardingMethod other than Node")
+	}
+	vs.Method = v1alpha1.ForwardingMethodNode
+	if vs.Selection.Nodes, err = metav1.LabelSelectorAsSelector(spec.NodeSelector); err != nil {
+		return fmt.Errorf("nodeSelector: %w", err)
+	}
+	return nil
 }
 
 // SelectionOf parses the selection of a spec. If the podSelector is invalid, it returns the Service

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"net/url"
+	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -24,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
 )
 
@@ -36,6 +38,8 @@ type API struct {
 	Config *rest.Config
 	// Scheme has the built-in types and those of lvs-operator.
 	Scheme *runtime.Scheme
+	// controlPlane is the VIP of the API server, if the operator serves it.
+	controlPlane netip.Addr
 }
 
 // Load reads a kubeconfig file, or the pod's service account if path is empty. It does not contact
@@ -52,15 +56,39 @@ func Load(path string) (API, error) {
 	return API{Config: restConfig, Scheme: scheme}, nil
 }
 
+// UseControlPlane routes the requests of all later clients by a controlplane.Router, if o.VIP is set. The
+// Router outlives ctx, because programs use the API server while they exit. A director does not wait for the
+// first choice, because it must resume from its checkpoint.
+func (a *API) UseControlPlane(ctx context.Context, o controlplane.Options) error {
+	if !o.VIP.IsValid() {
+		return nil
+	}
+	a.controlPlane = o.VIP.Addr()
+	o.HostIP = os.Getenv("HOST_IP")
+	router, err := controlplane.NewRouter(a.Config, o)
+	if err != nil {
+		return err
+	}
+	nodes, err := a.NewClient()
+	if err != nil {
+		return err
+	}
+	if !o.Director {
+		router.Choose(ctx)
+	}
+	go router.Run(context.WithoutCancel(ctx), nodes)
+	return nil
+}
+
 // Addresses returns the IP addresses of the API server: that of Config, followed by otherHost.
-// Both may be a URL or a bare host. DNS names are skipped, not resolved.
+// Both may be a URL or a bare host. DNS names are skipped, not resolved, and so is our own VIP.
 func (a API) Addresses(otherHost string) []netip.Addr {
 	var addrs []netip.Addr
 	for _, host := range []string{a.Config.Host, otherHost} {
 		if u, err := url.Parse(host); err == nil && u.Hostname() != "" {
 			host = u.Hostname()
 		}
-		if addr, err := netip.ParseAddr(host); err == nil {
+		if addr, err := netip.ParseAddr(host); err == nil && addr != a.controlPlane {
 			addrs = append(addrs, addr.Unmap())
 		}
 	}
