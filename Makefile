@@ -136,7 +136,9 @@ e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PA
 
 .PHONY: $(PARTS:%=e2e-%) e2e-rollback
 e2e-rig:
-	$(RIG) -timeout 150m ./test/rig -args -all
+	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
+	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
+	$(RIG) -timeout 150m ./test/rig -args -all -previous $(abspath out/previous/bin)
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,6 +30,12 @@ import (
 // startTimeout allows for a machine that is compiling at the same time.
 const startTimeout = 3 * time.Minute
 
+const (
+	serviceRanges = "10.96.0.0/16,fd00:96::/112"
+	// No node controller would remove the taint of a new Node.
+	disabledPlugins = "ServiceAccount,TaintNodesByCondition"
+)
+
 // apiServer is etcd and kube-apiserver on the loopback interface, and an HTTP endpoint through
 // which the guest stops and starts kube-apiserver.
 type apiServer struct {
@@ -40,6 +47,7 @@ type apiServer struct {
 	mu          sync.Mutex
 	environment *envtest.Environment
 	stopped     bool
+	replicas    [len(network.APIReplicas)]replica
 }
 
 // newAPIServer reserves the ports, so that the guest can boot while the API server starts.
@@ -51,6 +59,11 @@ func newAPIServer(ctx context.Context, dir string) (*apiServer, error) {
 	s := &apiServer{dir: dir, port: port, tokens: map[string]string{}}
 	for _, user := range []string{"admin", "director", "realserver", "manager"} {
 		s.tokens[user] = rand.Text()
+	}
+	for i := range s.replicas {
+		if s.replicas[i].port, err = freePort(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if s.control, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
 		return nil, err
@@ -71,11 +84,15 @@ func portOf(listener net.Listener) string {
 	return port
 }
 
-// forwards returns the options of QEMU's user network that let the guest reach both servers. QEMU
+// forwards returns the options of QEMU's user network that let the guest reach the servers. QEMU
 // runs the command once per connection.
 func (s *apiServer) forwards() string {
 	const forward = ",guestfwd=tcp:%s-cmd:/bin/busybox nc 127.0.0.1 %s"
-	return fmt.Sprintf(forward+forward, network.APIServer, s.port, network.RigControl, portOf(s.control))
+	options := fmt.Sprintf(forward+forward, network.APIServer, s.port, network.RigControl, portOf(s.control))
+	for i, address := range network.APIReplicas {
+		options += fmt.Sprintf(forward, address, s.replicas[i].port)
+	}
+	return options
 }
 
 func (s *apiServer) kubeconfig() string { return filepath.Join(s.dir, "kubeconfig") }
@@ -90,16 +107,15 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 	server.Configure().
 		Set("token-auth-file", tokenFile).
 		Set("kubelet-preferred-address-types", "InternalDNS").Set("kubelet-port", kubeletPort).
-		Set("service-cluster-ip-range", "10.96.0.0/16,fd00:96::/112").
-		// No node controller would remove the taint of a new Node.
-		Set("disable-admission-plugins", "ServiceAccount,TaintNodesByCondition").
+		Set("service-cluster-ip-range", serviceRanges).
+		Set("disable-admission-plugins", disabledPlugins).
 		// Without this a restart waits for the clients to close their watches.
 		Set("shutdown-watch-termination-grace-period", "1s")
 	if err := errors.Join(os.Mkdir(server.CertDir, 0o700), os.WriteFile(tokenFile, s.tokenFile(), 0o600)); err != nil {
 		return objects.Client{}, err
 	}
 	s.environment = &envtest.Environment{
-		ControlPlane: envtest.ControlPlane{APIServer: server}, BinaryAssetsDirectory: assets,
+		ControlPlane: envtest.ControlPlane{APIServer: server, Etcd: &envtest.Etcd{DataDir: filepath.Join(s.dir, "etcd")}}, BinaryAssetsDirectory: assets,
 		CRDDirectoryPaths: []string{filepath.Join(product, "config", "crd")}, ErrorIfCRDPathMissing: true,
 		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: startTimeout},
 		ControlPlaneStartTimeout: startTimeout, ControlPlaneStopTimeout: startTimeout,
@@ -181,6 +197,8 @@ func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.stopped, err = true, server.Stop()
 	case r.URL.Path == "/start" && s.stopped:
 		s.stopped, err = false, server.Start()
+	case strings.Count(r.URL.Path, "/") > 1:
+		err = s.controlReplicas(r.URL.Path)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -191,6 +209,9 @@ func (s *apiServer) close() error {
 	_ = s.control.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for i := range s.replicas {
+		s.replicas[i].kill()
+	}
 	if s.environment == nil {
 		return nil
 	}

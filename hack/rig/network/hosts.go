@@ -34,6 +34,9 @@ const (
 	GuestIP = "10.99.0.15"
 )
 
+// APIReplicas are further API servers, which run only on request.
+var APIReplicas = [...]string{ControlPlane + ":6451", ControlPlane + ":6452"}
+
 // Paths in the guest.
 const (
 	// BinDir holds the programs and files of rig.Config.

@@ -1,6 +1,7 @@
 package rigtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -26,6 +27,10 @@ const probeInterval = 2 * time.Second
 // Daemon is one of the operator's programs on a node, together with its Pod object. It does the
 // kubelet's part, except that only the test restarts a process.
 type Daemon struct {
+	// Flags are added to the command line, and Program replaces its first word if it is set.
+	Flags   []string
+	Program string
+
 	node                    *Node
 	component               string
 	metricsPort, healthPort int
@@ -55,7 +60,8 @@ func (d *Daemon) Start(t *testing.T) {
 	}
 	// The chart sets these, so that a program notices a silent API server.
 	env := []string{"env", "HTTP2_READ_IDLE_TIMEOUT_SECONDS=5", "HTTP2_PING_TIMEOUT_SECONDS=5"}
-	command := slices.Concat(env, d.command(d.pod), []string{fmt.Sprintf("--metrics-bind-address=:%d", d.metricsPort)})
+	command := slices.Concat(env, d.command(d.pod), []string{fmt.Sprintf("--metrics-bind-address=:%d", d.metricsPort)}, d.Flags)
+	command[len(env)] = cmp.Or(d.Program, command[len(env)])
 	var err error
 	d.process, err = network.Start(d.node.Name, d.node.Name+"-"+d.component, command...)
 	Must(t, err)

@@ -22,10 +22,10 @@ const (
 // one names their directory in the guest.
 var debianPrograms = map[string][]string{
 	"keepalived": {"/usr/sbin/keepalived"}, "prometheus": {"/usr/bin/prometheus"}, "vsftpd": {"/usr/sbin/vsftpd"},
-	"bird2": {"/usr/sbin/bird", "birdc"}, "frr": {"/usr/lib/frr/zebra", "bgpd", "bfdd"},
+	"haproxy": {"/usr/sbin/haproxy"}, "bird2": {"/usr/sbin/bird", "birdc"}, "frr": {"/usr/lib/frr/zebra", "bgpd", "bfdd"},
 }
 
-// Debian returns the command line that runs bird, keepalived, prometheus or vsftpd in the guest.
+// Debian returns the command line that runs bird, haproxy, keepalived, prometheus or vsftpd in the guest.
 func Debian(program string, args ...string) []string {
 	return append(machine.BundleCommand(filepath.Join(network.BinDir, program), program), args...)
 }
@@ -39,6 +39,10 @@ func guestFiles(ctx context.Context) (map[string]string, error) {
 	}
 	files := map[string]string{filepath.Base(MonitoringDir): filepath.Join(tools.Root, "charts/lvs-operator/monitoring")}
 	files[filepath.Base(bgpGuide)] = filepath.Join(tools.Root, "docs/guides/bgp.md")
+	files[filepath.Base(FloatingSample)] = filepath.Join(tools.Root, "config/samples/floating.yaml")
+	if files[filepath.Base(ControlPlaneObjects)], err = renderControlPlane(ctx, tools); err != nil {
+		return nil, err
+	}
 	for name, programs := range debianPrograms {
 		bundle, err := machine.UnpackProgram(ctx, tools.Cache, name, programs[0], os.Stdout, programs[1:]...)
 		if err != nil {

@@ -29,6 +29,7 @@ var (
 	all       = flag.Bool("all", false, "also run the long scenarios")
 	product   = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
 	flowCache = flag.Bool("flow-cache", false, "enable the flow cache, and run an agent beside each director")
+	previous  = flag.String("previous", "", "`directory` with the director and realserver of the last release, for rollbacks")
 	inGuest   = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
 	kernel    = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
 )
@@ -45,6 +46,15 @@ func Long(t *testing.T) {
 	if !*all {
 		t.Skip("long scenario: make e2e-all runs it")
 	}
+}
+
+// Previous returns the path of a program of the last release. It skips the test without the flag -previous.
+func Previous(t *testing.T, program string) string {
+	t.Helper()
+	if *previous == "" {
+		t.Skip("needs the programs of the last release: make e2e-all builds them")
+	}
+	return filepath.Join(network.BinDir, "previous", program)
 }
 
 // Options configure the rig of a test package.
@@ -80,6 +90,9 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	files, err := guestFiles(ctx)
 	if err != nil {
 		return 0, err
+	}
+	if *previous != "" {
+		files["previous"] = *previous
 	}
 	if options.File != "" {
 		files[filepath.Base(options.File)] = options.File

@@ -1,0 +1,60 @@
+package rig
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// replica is a further kube-apiserver on the same etcd, without anonymous access. It runs only on request.
+type replica struct {
+	port    string
+	process *exec.Cmd
+}
+
+func (r *replica) start(s *apiServer) error {
+	if r.process != nil {
+		return nil
+	}
+	first := s.environment.ControlPlane.APIServer
+	process := exec.Command(first.Path,
+		"--bind-address=127.0.0.1", "--secure-port="+r.port, "--etcd-servers="+first.EtcdURL.String(), "--cert-dir="+first.CertDir,
+		"--anonymous-auth=false", "--token-auth-file="+filepath.Join(s.dir, "tokens.csv"), "--authorization-mode=RBAC",
+		"--service-account-issuer=https://localhost", "--service-account-key-file="+filepath.Join(first.CertDir, "sa-signer.crt"),
+		"--service-account-signing-key-file="+filepath.Join(first.CertDir, "sa-signer.key"),
+		"--service-cluster-ip-range="+serviceRanges, "--disable-admission-plugins="+disabledPlugins, "--endpoint-reconciler-type=none")
+	if err := process.Start(); err != nil {
+		return err
+	}
+	r.process = process
+	return nil
+}
+
+func (r *replica) kill() {
+	if r.process != nil {
+		_ = r.process.Process.Kill()
+		_ = r.process.Wait()
+		r.process = nil
+	}
+}
+
+// controlReplicas handles the paths /replica/N/start, /replica/N/kill, /etcd/stop and /etcd/start.
+func (s *apiServer) controlReplicas(path string) error {
+	for i := range s.replicas {
+		switch strings.TrimPrefix(path, fmt.Sprint("/replica/", i)) {
+		case "/start":
+			return s.replicas[i].start(s)
+		case "/kill":
+			s.replicas[i].kill()
+		}
+	}
+	switch etcd := s.environment.ControlPlane.Etcd; path {
+	case "/etcd/stop":
+		return etcd.Stop()
+	case "/etcd/start":
+		return etcd.Start()
+	default:
+		return nil
+	}
+}
