@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -11,11 +12,15 @@ import (
 
 func (s *session) checkCommand() *cobra.Command {
 	var texts []string
+	var controlPlane netip.Addr
 	cmd := &cobra.Command{
 		Use: "check", Short: "Check a cluster before you install the operator",
 		Long: `Check the Kubernetes version, the nodes, Pod Security, other load balancers, kube-proxy,
 Cilium and the operator's ports. The command only reads API objects, so it cannot see
 kernel modules or host firewalls; directors report those after the installation.
+
+For a control plane VIP, the command also warns of a deadlock after a power failure, and
+of names that the API server's certificate lacks.
 
 Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`,
 		Example: "  kubectl lvs check --range 192.168.11.240-192.168.11.250",
@@ -25,7 +30,7 @@ Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`,
 			if err != nil {
 				return err
 			}
-			facts, err := preflight.Gather(ctx, s.client)
+			facts, err := preflight.Gather(ctx, s.client, controlPlane.Unmap().WithZone(""))
 			if err != nil {
 				return err
 			}
@@ -48,6 +53,8 @@ Exit status: 0 nothing prevents the installation; 1 something does; 2 unknown.`,
 		}),
 	}
 	cmd.Flags().StringSliceVar(&texts, "range", nil, "Addresses that you plan to use, as FIRST-LAST or a CIDR")
+	cmd.Flags().TextVar(&controlPlane, "control-plane-address", netip.Addr{},
+		"The `IP` that you plan to use as controlPlane.address; defaults to the installed one")
 	s.addOutputFlag(cmd)
 	return cmd
 }

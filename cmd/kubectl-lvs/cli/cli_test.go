@@ -52,6 +52,7 @@ func TestRun(t *testing.T) {
 		{"enable 192.0.2.9", 2, "no VirtualServer has the real server 192.0.2.9"},
 		{"status -o json", 0, `"web"`},
 		{"check --range 192.0.2.9-1", 2, "--range"},
+		{"check --control-plane-address 192.0.2.1:6443", 2, `invalid argument "192.0.2.1:6443"`},
 		{"__complete why vs", 0, "vs/web\n:4"},
 	} {
 		var out strings.Builder

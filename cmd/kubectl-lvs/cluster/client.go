@@ -6,6 +6,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -41,6 +42,8 @@ type Client struct {
 	Operator string
 	// tunnel sends a request for the host POD:PORT to that pod in the operator's namespace.
 	tunnel *http.Transport
+	// api sends the requests whose TLS state the typed clients would hide.
+	api *http.Client
 }
 
 // Connect returns a Client without sending a request. The caller must close it.
@@ -54,7 +57,7 @@ func Connect(config *rest.Config, operator string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, types := &Client{Operator: operator}, runtime.NewScheme()
+	c, types := &Client{Operator: operator, api: httpClient}, runtime.NewScheme()
 	if err := errors.Join(scheme.AddToScheme(types), v1alpha1.AddToScheme(types)); err != nil {
 		return nil, err
 	}
@@ -95,6 +98,24 @@ func mapper() meta.RESTMapper {
 	add(meta.RESTScopeNamespace, coordinationv1.SchemeGroupVersion, "Lease")
 	add(meta.RESTScopeNamespace, discoveryv1.SchemeGroupVersion, "EndpointSlice")
 	return m
+}
+
+// ServerCertificate returns the certificate that the kubeconfig's server presents.
+func (c *Client) ServerCertificate(ctx context.Context) (*x509.Certificate, error) {
+	url := c.Core.RESTClient().Get().AbsPath("/version").URL()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url.String(), http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	response, err := c.api.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	_ = response.Body.Close() // Only the handshake matters.
+	if response.TLS == nil {
+		return nil, errors.New("the connection does not use TLS")
+	}
+	return response.TLS.PeerCertificates[0], nil
 }
 
 // ServerVersion returns the API server's version, such as "v1.33.4".

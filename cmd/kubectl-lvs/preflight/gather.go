@@ -2,6 +2,8 @@ package preflight
 
 import (
 	"context"
+	"crypto/x509"
+	"net/netip"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -9,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/cilium"
 )
@@ -29,11 +32,24 @@ type Facts struct {
 	KubeProxy         Fact[corev1.ConfigMap]
 	Cilium            Fact[map[string]string]
 	// CalicoBPF is true if Calico uses its eBPF data plane.
-	CalicoBPF Fact[bool]
+	CalicoBPF    Fact[bool]
+	ControlPlane ControlPlane
+}
+
+// ControlPlane holds the facts about a VIP for the API servers. It is empty if none is known.
+type ControlPlane struct {
+	VIP netip.Addr
+	// Installed is false while the VIP is only planned.
+	Installed bool
+	// Pods are the operator's own.
+	Pods        Fact[corev1.PodList]
+	Kubeadm     Fact[corev1.ConfigMap]
+	Certificate Fact[*x509.Certificate]
 }
 
 // Gather reads the facts. It returns an error only if the API server does not respond.
-func Gather(ctx context.Context, c *cluster.Client) (f *Facts, err error) {
+// planned is the control plane VIP, or the zero Addr to use the installed one.
+func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Facts, err error) {
 	f = &Facts{Operator: c.Operator}
 	if f.Version, err = c.ServerVersion(ctx); err != nil {
 		return nil, err
@@ -52,5 +68,25 @@ func Gather(ctx context.Context, c *cluster.Client) (f *Facts, err error) {
 	felix.SetGroupVersionKind(cluster.FelixConfiguration)
 	f.CalicoBPF.Gap = cluster.Gap(get("", "default", &felix), "get felixconfiguration default")
 	f.CalicoBPF.Value, _, _ = unstructured.NestedBool(felix.Object, "spec", "bpfEnabled")
+	f.ControlPlane = gatherControlPlane(ctx, c, planned)
 	return f, nil
+}
+
+func gatherControlPlane(ctx context.Context, c *cluster.Client, planned netip.Addr) (cp ControlPlane) {
+	var servers v1alpha1.VirtualServerList
+	err := client.IgnoreNotFound(c.List(ctx, &servers, client.InNamespace(c.Operator)))
+	cp.VIP, cp.Installed = controlPlaneVIP(servers.Items, planned)
+	if !cp.VIP.IsValid() {
+		return cp // Most clusters have no such VIP, so a missing permission is not worth a warning.
+	}
+	cp.Pods.Gap = cluster.Gap(err, "list virtualservers.lvs-operator.io in namespace "+c.Operator)
+	if cp.Installed {
+		err = c.List(ctx, &cp.Pods.Value, client.InNamespace(c.Operator), client.MatchingLabels{"app.kubernetes.io/name": "lvs-operator"})
+		cp.Pods.Gap = cluster.Gap(err, "list pods in namespace "+c.Operator)
+	}
+	err = c.Get(ctx, client.ObjectKey{Namespace: metav1.NamespaceSystem, Name: "kubeadm-config"}, &cp.Kubeadm.Value)
+	cp.Kubeadm.Gap = cluster.Gap(client.IgnoreNotFound(err), "get configmap kubeadm-config in namespace kube-system")
+	cp.Certificate.Value, err = c.ServerCertificate(ctx)
+	cp.Certificate.Gap = cluster.Gap(err, "read the API server's certificate")
+	return cp
 }
