@@ -24,8 +24,8 @@ type drainOptions struct {
 func (s *session) drainCommand() *cobra.Command {
 	o := &drainOptions{drained: true}
 	cmd := s.stateCommand(o, &cobra.Command{
-		Use: "drain (ADDRESS | pod/NAME | node/NAME)", Short: "Stop new connections to a real server, a pod or a node's pods",
-		Long: `Stop new connections to a real server, to a pod, or to all pods of a node. Open connections
+		Use: "drain (ADDRESS | pod/NAME | node/NAME)", Short: "Stop new connections to a real server, a pod, or a node and its pods",
+		Long: `Stop new connections to a real server, to a pod, or to a node and its pods. Open connections
 continue. The command sets an annotation, which kubectl lvs enable removes.
 
 Exit status: 0 success; 1 --wait timed out; 2 error.`,
@@ -43,7 +43,7 @@ func (s *session) enableCommand() *cobra.Command {
 		Long:    "Remove the annotation that kubectl lvs drain has set.\n\nExit status: 0 success; 1 --wait timed out; 2 error.",
 		Example: "  kubectl lvs enable 192.168.11.135 --wait",
 	})
-	cmd.Flags().BoolVar(&o.wait, "wait", false, "Wait until the servers get new connections")
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "Wait until the servers get new connections, or are spares")
 	return cmd
 }
 

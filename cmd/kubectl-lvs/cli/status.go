@@ -141,5 +141,8 @@ func serverCells(server *overview.Server) []string {
 		address = server.Address.Addr().String()
 	}
 	name := map[live.Kind]string{live.RealServer: server.Pod, live.SorryServer: "(sorry server)", live.Node: "(node)"}[server.Kind]
+	if server.Spare {
+		name = strings.TrimSpace(name + " (spare)")
+	}
 	return []string{"  -> " + address, orDash(name), orDash(server.Node)}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // Values of the label app.kubernetes.io/component.
@@ -173,7 +174,7 @@ func portGroups(spec *v1alpha1.VirtualServerSpec) [][]live.PortRange {
 		ports[i] = live.PortRange{Protocol: string(cmp.Or(p.Protocol, v1alpha1.ProtocolTCP)), First: uint16(p.Port), Last: uint16(max(p.Port, p.EndPort))}
 	}
 	size := 1
-	if spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer {
+	if spec.Floating != nil || spec.Persistence != nil && spec.Persistence.Scope == v1alpha1.PersistenceScopeVirtualServer {
 		slices.SortFunc(ports, live.PortRange.Compare)
 		size = max(len(ports), 1)
 	}
@@ -202,6 +203,12 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *live.Port) (port live.Port, 
 		Target: target.Target, Ranges: target.Ranges, Owner: live.Owner{Namespace: vs.Namespace, VirtualServer: vs.Name, Service: vs.Spec.ServiceName},
 		Scheduler: string(vs.Spec.Scheduler), Proxied: vs.Spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy,
 	}
+	var address v1alpha1.AddressStatus
+	for _, status := range vs.Status.Addresses {
+		if status.Address == target.VIP.String() {
+			address = status
+		}
+	}
 	for _, status := range vs.Status.RealServers {
 		addr, err := netip.ParseAddr(status.Address)
 		if err != nil || addr.Is4() != target.VIP.Is4() {
@@ -210,15 +217,26 @@ func FromStatus(vs *v1alpha1.VirtualServer, target *live.Port) (port live.Port, 
 		server := live.Server{
 			Kind: live.RealServer, Address: netip.AddrPortFrom(addr, uint16(status.Port)), Pod: status.Pod, State: string(status.State), Reason: status.Reason,
 		}
-		if status.State == v1alpha1.ObservedUp {
+		// The status has a spare's configured weight, and not its weight in the kernel.
+		chosen := vs.Spec.Floating == nil || status.Address == address.ActiveServer
+		if status.State == v1alpha1.ObservedUp && chosen {
 			server.Weight = uint32(status.Weight)
 		}
 		port.Servers = append(port.Servers, server)
 	}
-	for _, status := range vs.Status.Addresses {
-		if status.Address == target.VIP.String() {
-			director = status.Director
-		}
+	return port, address.Director
+}
+
+// SelectedNode returns the name of the node that is itself the real server, or "" for a pod or a host.
+func SelectedNode(server *live.Server) string {
+	if !plan.IsNodeServer(server.Pod) {
+		return ""
 	}
-	return port, director
+	_, name, _ := strings.Cut(server.Pod, "/")
+	return name
+}
+
+// IsSpare reports whether a server has weight 0 only because a floating address has chosen another.
+func IsSpare(vs *v1alpha1.VirtualServer, server *live.Server) bool {
+	return vs.Spec.Floating != nil && server.State == string(v1alpha1.ObservedUp) && server.Weight == 0
 }

@@ -30,6 +30,10 @@ func (e *evidence) remedy(f finding) finding {
 	case v1alpha1.ReasonNoDirectorPool:
 		return fix("Create that pool, or recreate the VirtualServer for one of these", "kubectl get directorpools")
 	case v1alpha1.ReasonAddressNotAllowed, v1alpha1.ReasonRealServerNotAllowed:
+		if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && selectsNodes(e.vs) {
+			return fix("If the namespace may use these servers and ports, grant them in spec.allow; see its field nodes",
+				"kubectl edit directorpool %s", pool)
+		}
 		if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && len(e.vs.Spec.RealServers) == 0 {
 			return fix("Add the host to realServers in spec.allow", "kubectl edit directorpool %s", pool)
 		}
@@ -56,7 +60,8 @@ func (e *evidence) remedy(f finding) finding {
 				return fix(node.Status.HandOnProblem, "kubectl describe realservernode %s", node.Name)
 			}
 		}
-		return fix("Make sure that an agent runs on each pod's node", "kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
+		return fix("Make sure that an agent runs on each real server's node",
+			"kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
 	case v1alpha1.ReasonNoGateway:
 		return f.fix(sectionNAT, "Add a free address of the servers' network to spec.gateways", "kubectl edit directorpool %s", pool)
 	case v1alpha1.ReasonForwardingDisabled:

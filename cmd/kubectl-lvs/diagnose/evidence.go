@@ -77,6 +77,19 @@ func (e *evidence) rejected() bool {
 	return e.condition(v1alpha1.ConditionAccepted).Status == metav1.ConditionFalse
 }
 
+// selectsNodes reports whether the real servers are nodes. They cannot be combined with pods or hosts.
+func selectsNodes(vs *v1alpha1.VirtualServer) bool {
+	return vs.Spec.NodeSelector != nil
+}
+
+// backends names the destinations of a node's last hop in messages.
+func backends(vs *v1alpha1.VirtualServer) string {
+	if selectsNodes(vs) {
+		return "own ports"
+	}
+	return "pods"
+}
+
 // kubectl returns a command for the VirtualServer.
 func (e *evidence) kubectl(verb string) string {
 	return fmt.Sprintf("kubectl -n %s %s virtualserver %s", e.vs.Namespace, verb, e.vs.Name)

@@ -100,12 +100,23 @@ func (e *evidence) lastHop() finding {
 	case len(problems) > 0:
 		return firstOf(problems)
 	case len(untested) > 0:
-		return found(Unknown, "%d of %d nodes reach their pods", len(hops)-len(untested), len(hops)).with(untested...)
+		return found(Unknown, "%d of %d nodes reach their %s", len(hops)-len(untested), len(hops), backends(e.vs)).with(untested...)
 	case !e.port.CanProbe():
-		return found(OK, "%d nodes have rules for their pods; only a health check can test a %s port", len(hops), e.target.Protocol)
+		return found(OK, "%d nodes have rules for their %s; only a health check can test a %s port", len(hops), backends(e.vs), e.target.Protocol)
 	default:
-		return found(OK, "%d of %[1]d nodes reach their pods", len(hops))
+		return found(OK, "%d of %[1]d nodes reach their %s", len(hops), backends(e.vs))
 	}
+}
+
+func (e *evidence) notListening(h *hop, server *live.Server) finding {
+	port := server.Address.Port()
+	if cluster.SelectedNode(server) != "" {
+		f := failure(CauseNotListening, "%s accepts no connection to port %d", nameOf(server), port)
+		return e.drain(server, f, "Make the application listen on the node's InternalIP")
+	}
+	return failure(CausePodNotListening, "%s on %s is Ready, but accepts no connection to port %d", nameOf(server), h.name, port).
+		fix(sectionNode, "Compare the targetPort with the port that the pod listens on",
+			"kubectl -n %s describe pod %s", e.vs.Namespace, server.Pod)
 }
 
 func (e *evidence) brokenHop(h *hop) (finding, bool) {
@@ -116,15 +127,15 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 		}
 		// A network policy may admit clients and drop the node's own connections.
 		if reply := probeOf(h.fromAgent, pod.Address).Direct; reply == live.Refused || reply == live.Silent && h.fromDirector.VIP != live.Accepted {
-			return failure(CausePodNotListening, "%s on %s is Ready, but accepts no connection to port %d", nameOf(pod), h.name, pod.Address.Port()).
-				fix(sectionNode, "Compare the targetPort with the port that the pod listens on", "kubectl -n %s describe pod %s", e.vs.Namespace, pod.Pod), true
+			return e.notListening(h, pod), true
 		}
 	}
 	setting := "net.ipv4.ip_forward"
 	if e.target.VIP.Is6() {
 		setting = "net.ipv6.conf.all.forwarding"
 	}
-	routes := slices.ContainsFunc(h.pods, func(pod live.Server) bool { return e.state.NodeOf(pod.Address.Addr()) == nil })
+	routes := !selectsNodes(e.vs) &&
+		slices.ContainsFunc(h.pods, func(pod live.Server) bool { return e.state.NodeOf(pod.Address.Addr()) == nil })
 	switch {
 	case h.fromDirector.Absent:
 		return failure(CauseServerUnreachable, "node %s gets connections, but does not answer ARP or NDP", h.name).
@@ -136,13 +147,16 @@ func (e *evidence) brokenHop(h *hop) (finding, bool) {
 	case h.tracking.Reason == v1alpha1.ReasonTrackingTableFull:
 		return failure(h.tracking.Reason, "%s: %s", h.name, h.tracking.Message).fix(sectionNode, "Enlarge the table on "+h.name,
 			"sysctl -w net.netfilter.nf_conntrack_max=$((2 * $(sysctl -n net.netfilter.nf_conntrack_max)))"), true
+	case h.dropped() && selectsNodes(e.vs):
+		return failure(CauseDroppedOnNode, "%s translates packets for its own port, but a firewall drops them", h.name).
+			fix(sectionNode, "Find the rule on "+h.name+" that drops clients' packets", "nft list ruleset"), true
 	case h.dropped():
 		// The command is no firewall rule, because that could precede and disable Calico's policies.
 		return failure(CauseDroppedOnNode, "%s translates packets for its pods, but a firewall or a NetworkPolicy keeps them from the pods", h.name).
 			fix(sectionNode, "Admit clients in the network policies, or let the firewall of "+h.name+" forward to pods",
 				"kubectl -n %s describe networkpolicies", e.vs.Namespace), true
 	default:
-		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its pods", h.name).
+		return failure(CauseNotForwarded, "%s does not forward a connection to the VIP to its %s", h.name, backends(e.vs)).
 			fix(sectionNode, "Restart the agent, which rewrites its rules",
 				"kubectl -n %s delete pod -l app.kubernetes.io/component=realserver --field-selector spec.nodeName=%s", e.state.Operator, h.name), true
 	}
@@ -192,7 +206,7 @@ func (e *evidence) lostOnNode() (finding, bool) {
 	working := map[string]bool{}
 	for _, h := range e.hops() {
 		if h.repliesLost() {
-			return lost(h.name, "its pods reply, but the replies do not arrive")
+			return lost(h.name, "its "+backends(e.vs)+" reply, but the replies do not arrive")
 		}
 		working[h.name] = h.fromDirector.VIP == live.Accepted
 	}

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/live"
 )
 
@@ -94,15 +95,19 @@ func enableCommand(ctx context.Context, api client.Reader, vs *v1alpha1.VirtualS
 			return enable + " --virtualserver " + vs.Name + " " + addr.String()
 		}
 	}
-	var pod corev1.Pod
-	if server.Pod == "" || api.Get(ctx, client.ObjectKey{Namespace: vs.Namespace, Name: server.Pod}, &pod) != nil {
-		return ""
-	}
-	if isDrained(&pod) {
-		return enable + " pod/" + pod.Name
+	nodeName := cluster.SelectedNode(server)
+	if nodeName == "" {
+		var pod corev1.Pod
+		if server.Pod == "" || api.Get(ctx, client.ObjectKey{Namespace: vs.Namespace, Name: server.Pod}, &pod) != nil {
+			return ""
+		}
+		if isDrained(&pod) {
+			return enable + " pod/" + pod.Name
+		}
+		nodeName = pod.Spec.NodeName
 	}
 	var node corev1.Node
-	if api.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &node) == nil && isDrained(&node) {
+	if api.Get(ctx, client.ObjectKey{Name: nodeName}, &node) == nil && isDrained(&node) {
 		return enable + " node/" + node.Name
 	}
 	return ""

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/live"
 )
 
@@ -147,6 +148,9 @@ func (p *Path) add(name string, f finding) {
 }
 
 func nameOf(server *live.Server) string {
+	if node := cluster.SelectedNode(server); node != "" {
+		return fmt.Sprintf("node %s (%s)", node, server.Address.Addr())
+	}
 	if server.Pod != "" {
 		return fmt.Sprintf("pod %s (%s)", server.Pod, server.Address.Addr())
 	}

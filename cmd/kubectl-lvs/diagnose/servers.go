@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/live"
 )
 
@@ -35,6 +36,8 @@ func (e *evidence) servers() finding {
 			fix(sectionNotReady, "Restore the servers, or lower the quorum", `%s --type=merge -p '{"spec":{"quorum":{"minimumWeight":1}}}'`, e.kubectl("patch"))
 	case up > 0 && e.port.QuorumLost:
 		return found(OK, "%d of %d real servers get connections, which is below the quorum", up, len(all)).with(details...)
+	case up == 1 && e.vs.Spec.Floating != nil:
+		return floating(e.vs, e.inService(live.RealServer)[0], all).with(details...)
 	case up > 0:
 		return found(OK, "%d of %d real servers get connections", up, len(all)).with(details...)
 	case !e.isLive && ready.Status == metav1.ConditionTrue:
@@ -44,6 +47,17 @@ func (e *evidence) servers() finding {
 	default:
 		return e.noServer(all).with(details...)
 	}
+}
+
+// floating names the chosen server, because "1 of 2" would suggest a fault.
+func floating(vs *v1alpha1.VirtualServer, chosen live.Server, all []live.Server) finding {
+	var spares []string
+	for i := range all {
+		if cluster.IsSpare(vs, &all[i]) {
+			spares = append(spares, nameOf(&all[i])+" is a spare, and was not tested")
+		}
+	}
+	return found(OK, "%s gets all new connections", nameOf(&chosen)).with(spares...)
 }
 
 // describeServers lists the servers that are not up, with the result of each check.
@@ -72,6 +86,9 @@ func describeServers(servers []live.Server) (details []string) {
 func (e *evidence) noServer(all []live.Server) finding {
 	if len(all) == 0 {
 		f := failure(v1alpha1.ReasonNoRealServers, "the VirtualServer has no real servers of the VIP's address family")
+		if selectsNodes(e.vs) {
+			return f.fix(sectionNotReady, "Label the nodes, or correct nodeSelector", "%s", e.kubectl("edit"))
+		}
 		if service := e.vs.Spec.ServiceName; service != "" {
 			return f.fix(sectionNotReady, "Start the pods, or correct the Service's selector", "kubectl -n %s edit service %s", e.vs.Namespace, service)
 		}
@@ -87,7 +104,7 @@ func (e *evidence) noServer(all []live.Server) finding {
 	}
 	if i := first(v1alpha1.ObservedDown); i >= 0 {
 		f := failure(v1alpha1.ReasonAllRealServersDown, "no real server is up")
-		if all[i].Pod != "" {
+		if all[i].Pod != "" && cluster.SelectedNode(&all[i]) == "" {
 			return f.fix(sectionNotReady, "Repair the pods or the health check", "kubectl -n %s describe pod %s", e.vs.Namespace, all[i].Pod)
 		}
 		return f.fix(sectionNotReady, "Repair the servers, or correct the health check", "%s", e.kubectl("edit"))

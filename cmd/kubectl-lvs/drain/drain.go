@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
 	"github.com/lvs-operator/lvs-operator/internal/live"
 )
@@ -50,7 +51,15 @@ func ParseSubject(text, namespace, virtualServer string) (*Subject, error) {
 
 func (s *Subject) matches(port *overview.Port, server *overview.Server) bool {
 	byAddress := server.Address.Addr() == s.Address && (s.VirtualServer == "" || s.VirtualServer == port.VirtualServer)
+	if node := cluster.SelectedNode(&server.Server); node != "" {
+		return byAddress || node == s.Node
+	}
 	return server.Kind == live.RealServer && (byAddress || s.pods[types.NamespacedName{Namespace: port.Namespace, Name: server.Pod}])
+}
+
+// usable includes a spare, because it can get new connections at any time.
+func usable(server *overview.Server) bool {
+	return server.Weight > 0 || server.Spare
 }
 
 // LastServerOf returns the ports that a drain would leave without a real server.
@@ -58,7 +67,7 @@ func (s *Subject) LastServerOf(o *overview.Overview) (ports []string) {
 	for i := range o.Ports {
 		port, inService := &o.Ports[i], map[bool]int{}
 		for _, server := range port.Servers {
-			if server.Kind == live.RealServer && server.Weight > 0 {
+			if server.Kind == live.RealServer && usable(&server) {
 				inService[s.matches(port, &server)]++
 			}
 		}
@@ -83,7 +92,7 @@ func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, don
 			}
 		}
 	}
-	pending := slices.IndexFunc(selected, func(server overview.Server) bool { return (server.Weight > 0) == drained })
+	pending := slices.IndexFunc(selected, func(server overview.Server) bool { return usable(&server) == drained })
 	switch connections := established(selected); {
 	case len(selected) == 0 && drained && len(o.Gaps) > 0:
 		return "It is not among the real servers that could be read.", false
@@ -93,6 +102,8 @@ func (s *Subject) Progress(o *overview.Overview, drained bool) (text string, don
 		return "Waiting for the directors to stop new connections.", false
 	case pending >= 0:
 		return fmt.Sprintf("%s is %s: %s", selected[pending].Address.Addr(), selected[pending].State, selected[pending].Reason), false
+	case !drained && !slices.ContainsFunc(selected, func(server overview.Server) bool { return !server.Spare }):
+		return "It is a spare of a floating address.", true
 	case !drained:
 		return "It gets new connections.", true
 	case uncounted:

@@ -151,7 +151,8 @@ func lacksControlPlaneFlag(pod corev1.Pod) bool {
 func (cp *ControlPlane) certificateNames() (Status, string) {
 	switch certificate := cp.Certificate.Value; {
 	case certificate.VerifyHostname(serviceName) != nil:
-		return Warning, "it lacks " + serviceName + ", which the operator verifies; if your kubeconfig names a proxy, check through a node's address"
+		return Warning, "it lacks " + serviceName + ", which the operator verifies; " +
+			"if your kubeconfig names a proxy, check through a node's address"
 	case certificate.VerifyHostname(cp.VIP.String()) != nil:
 		return Warning, fmt.Sprintf("it lacks %s, so clients that use this address reject it; "+
 			"add it to apiServer.certSANs (kubeadm, Talos) or tls-san (K3s, RKE2)", cp.VIP)

@@ -1,0 +1,32 @@
+package cli
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+func TestSpareNodeDoesNotAppearAsDraining(t *testing.T) {
+	var vs v1alpha1.VirtualServer
+	vs.Spec.Addresses = []v1alpha1.IPAddress{"192.0.2.1"}
+	vs.Spec.Ports = []v1alpha1.Port{{Port: 80}}
+	vs.Spec.Floating = &v1alpha1.Floating{}
+	node := netip.MustParseAddrPort("192.0.2.9:80")
+	port := cluster.SpecPorts(&vs)[0]
+	port.Servers = []live.Server{
+		{Kind: live.Node, Address: node, State: "Draining"},
+		{Kind: live.RealServer, Address: node, State: "Up", Pod: "node/b", Via: node.Addr()},
+	}
+	state := &cluster.State{VirtualServers: []v1alpha1.VirtualServer{vs}, Directors: make([]v1alpha1.Director, 1)}
+	var out strings.Builder
+	printStatus(&out, overview.Build(state, cluster.Ports{{Component: cluster.Director}: {port}}, nil, time.Time{}))
+	if got := out.String(); !strings.Contains(got, "node/b (spare)") || strings.Contains(got, "Draining") {
+		t.Errorf("node b is not shown as a spare:\n%s", got)
+	}
+}
