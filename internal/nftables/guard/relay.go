@@ -71,8 +71,11 @@ func (r Relay) rules(f nft.Family, hasVIPs bool, s Settings) []nft.Rule {
 	if !hasVIPs || r.Index == 0 || missing.HasAny(dupModule(f)) {
 		return nil
 	}
-	// Conntrack never sees both directions of a connection that another director scheduled.
-	rules := []nft.Rule{nft.NewRule("other traffic", nft.CTState.Is(nft.StateEstablished), nft.Accept())}
+	var rules []nft.Rule
+	if !missing.HasAny(nft.ModuleConntrack) {
+		// Conntrack never sees both directions of a connection that another director scheduled.
+		rules = append(rules, nft.NewRule("other traffic", nft.CTState.Is(nft.StateEstablished), nft.Accept()))
+	}
 	for _, mac := range r.Directors {
 		rules = append(rules, nft.NewRule("relayed by "+mac.String(), nft.EtherSaddr.Is(mac), on.match(), nft.Accept()))
 	}
