@@ -33,8 +33,12 @@ type options struct {
 	version                 bool
 	logLevel                slog.Level
 	kubeProxyExcludesVIPs   bool
-	daemonSet, agents       string
-	timeout                 time.Duration
+	uninstall               uninstallOptions
+}
+
+type uninstallOptions struct {
+	daemonSet, agents string
+	timeout           time.Duration
 }
 
 // parse reads the command line. Only the API server's address comes from the environment.
@@ -57,9 +61,9 @@ func parse(args []string, getenv func(string) string) (options, error) {
 	f.StringVar(&o.stateDir, "state-dir", netns.DefaultStateDir, "directory for state that must survive a restart of the process, but not a reboot")
 	f.BoolVar(&o.kubeProxyExcludesVIPs, "kube-proxy-excludes-vips", false,
 		"deprecated and unnecessary: do not use firewall marks beside kube-proxy in ipvs mode, because its --ipvs-exclude-cidrs cover the VIPs")
-	f.StringVar(&o.daemonSet, "daemonset", "lvs-operator-director", "uninstall: name of the directors' DaemonSet")
-	f.StringVar(&o.agents, "realserver-daemonset", "lvs-operator-realserver", "uninstall: name of the real-server agents' DaemonSet")
-	f.DurationVar(&o.timeout, "timeout", 270*time.Second, "uninstall: how long to wait for directors and agents to clean up")
+	f.StringVar(&o.uninstall.daemonSet, "daemonset", "lvs-operator-director", "uninstall: name of the directors' DaemonSet")
+	f.StringVar(&o.uninstall.agents, "realserver-daemonset", "lvs-operator-realserver", "uninstall: name of the real-server agents' DaemonSet")
+	f.DurationVar(&o.uninstall.timeout, "timeout", 270*time.Second, "uninstall: how long to wait for directors and agents to clean up")
 	f.StringVar(&level, "log-level", level, "debug, info, warn or error")
 	f.BoolVar(&o.version, "version", false, "print the version and exit")
 	o.flags = f
@@ -87,13 +91,13 @@ func (o *options) validate() error {
 	if errs := validation.IsDNS1123Label(o.namespace); len(errs) > 0 {
 		return fmt.Errorf("--namespace %q is not a valid namespace name: %s", o.namespace, strings.Join(errs, "; "))
 	}
-	for flag, name := range map[string]string{"daemonset": o.daemonSet, "realserver-daemonset": o.agents} {
+	for flag, name := range map[string]string{"daemonset": o.uninstall.daemonSet, "realserver-daemonset": o.uninstall.agents} {
 		if errs := validation.IsDNS1123Subdomain(name); len(errs) > 0 {
 			return fmt.Errorf("--%s %q is not a valid DaemonSet name: %s", flag, name, strings.Join(errs, "; "))
 		}
 	}
-	if o.timeout <= 0 {
-		return fmt.Errorf("--timeout %s is not positive", o.timeout)
+	if o.uninstall.timeout <= 0 {
+		return fmt.Errorf("--timeout %s is not positive", o.uninstall.timeout)
 	}
 	for flag, path := range map[string]string{"proc-sys-net": o.sysctls, "state-dir": o.stateDir} {
 		if !filepath.IsAbs(path) {

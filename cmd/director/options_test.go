@@ -33,7 +33,7 @@ func TestParse(t *testing.T) {
 
 func TestParseUninstall(t *testing.T) {
 	o, err := parse([]string{"uninstall", "--node-name=lb-1", "--namespace=lvs", "--daemonset=edge-director", "--timeout=10m"}, environment(nil))
-	if err != nil || o.command != "uninstall" || o.daemonSet != "edge-director" || o.timeout != 10*time.Minute || o.namespace != "lvs" {
+	if err != nil || o.command != "uninstall" || o.uninstall.daemonSet != "edge-director" || o.uninstall.timeout != 10*time.Minute || o.namespace != "lvs" {
 		t.Errorf("options = %+v, err = %v", o, err)
 	}
 }

@@ -29,7 +29,7 @@ func uninstallAll(ctx context.Context, o options, stdout io.Writer) error {
 		return err
 	}
 	return uninstall.Run(ctx, uninstall.Options{
-		Client: live, DaemonSet: types.NamespacedName{Namespace: o.namespace, Name: o.daemonSet},
-		Agents: types.NamespacedName{Namespace: o.namespace, Name: o.agents}, Timeout: o.timeout, Progress: stdout,
+		Client: live, DaemonSet: types.NamespacedName{Namespace: o.namespace, Name: o.uninstall.daemonSet},
+		Agents: types.NamespacedName{Namespace: o.namespace, Name: o.uninstall.agents}, Timeout: o.uninstall.timeout, Progress: stdout,
 	})
 }

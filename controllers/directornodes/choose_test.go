@@ -1,6 +1,7 @@
 package directornodes
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -143,5 +144,30 @@ func TestAffectsChoice(t *testing.T) {
 		if got := affectsChoice(event.UpdateEvent{ObjectOld: &before, ObjectNew: after}); got != tc.want {
 			t.Errorf("%s: affectsChoice = %t", name, got)
 		}
+	}
+}
+
+func TestAllControlPlaneNodesBecomeDirectors(t *testing.T) {
+	role := func(node *corev1.Node) { node.Labels[v1alpha1.LabelControlPlane] = "" }
+	nodes := []corev1.Node{
+		newNode("worker", corev1.ConditionTrue, time.Hour, chosen),
+		newNode("ready", corev1.ConditionTrue, time.Minute, role, excluded),
+		newNode("new", corev1.ConditionFalse, time.Hour, role, excluded, cordoned),
+		newNode("refused", corev1.ConditionTrue, time.Hour, role, optedOut),
+	}
+	c := choose(1)
+	c.controlPlane = true
+	var got []string
+	for range 4 {
+		label, unlabel := c.next(nodes)
+		got = append(got, nameOf(label)+"/"+nameOf(unlabel))
+		if label != nil {
+			chosen(label)
+		} else if unlabel != nil {
+			*unlabel = newNode(unlabel.Name, corev1.ConditionTrue, time.Hour)
+		}
+	}
+	if want := []string{"ready/", "new/", "/worker", "/"}; !slices.Equal(got, want) {
+		t.Errorf("labeled/unlabeled = %q, want %q", got, want)
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	noSource           = "at least one of realServers, podSelector and serviceName is required"
+	noSource           = "at least one of realServers, podSelector and serviceName is required, or nodeSelector"
 	fixedWeights       = "slowStart cannot be set with the schedulers fo and ovf, which do not distribute connections in proportion to weight"
 	mixedSorry         = "sorryServer and all addresses must have the same address family"
 	sorryIsRealServer  = "the sorry server cannot be one of the real servers"

@@ -127,7 +127,9 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 func (c *cluster) newFlowCache() *reconciler.Reconciler {
 	o := c.options
 	log := slog.New(logging.WithoutRepeats(c.log.Handler()))
-	cache := reconciler.New(reconciler.Config{Enabled: o.flowCache, StateDir: o.stateDir, Sysctls: o.sysctls, Changed: c.changed.Notify, Log: log})
+	cache := reconciler.New(reconciler.Config{
+		Enabled: o.flowCache, StateDir: o.stateDir, Sysctls: o.sysctls, Changed: c.changed.Notify, Log: log,
+	})
 	if o.flowCache {
 		c.flowCache = cache
 	}

@@ -202,7 +202,8 @@ func (r *Reconciler) attach(t topology) (flowcache.Status, error) {
 	case len(foreign) > 0:
 		const listed = 3
 		names := strings.Join(foreign[:min(len(foreign), listed)], ", ")
-		message := fmt.Sprintf("traffic on %d of %d interfaces takes the default path, because %s: %s", len(foreign), len(selected), tcfilter.ErrForeign, names)
+		message := fmt.Sprintf("traffic on %d of %d interfaces takes the default path, because %s: %s",
+			len(foreign), len(selected), tcfilter.ErrForeign, names)
 		return flowcache.Status{Reason: v1alpha1.ReasonOtherDataPlane, Message: message}, errs
 	default:
 		return flowcache.Status{Reason: v1alpha1.ReasonFlowCacheAttached, Message: "the flow cache is attached"}, errs

@@ -51,7 +51,8 @@ func (a *Admitter) NodeCheck(vs *parsed.VirtualServer) func(labels.Set) *Denial 
 		if slices.ContainsFunc(granted, func(s labels.Selector) bool { return s.Matches(node) }) {
 			return nil
 		}
-		return Deny(v1alpha1.ReasonRealServerNotAllowed, "DirectorPool %q does not allow this node with these ports in namespace %s", a.in.Pool.Name, vs.Name.Namespace)
+		return Deny(v1alpha1.ReasonRealServerNotAllowed,
+			"DirectorPool %q does not allow this node with these ports in namespace %s", a.in.Pool.Name, vs.Name.Namespace)
 	}
 }
 

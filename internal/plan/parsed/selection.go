@@ -25,7 +25,8 @@ func readSelection(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) (err err
 	if err != nil || spec.NodeSelector == nil {
 		return err
 	}
-	if spec.PodSelector != nil || spec.ServiceName != "" || len(spec.RealServers) > 0 || vs.Method != "" && vs.Method != v1alpha1.ForwardingMethodNode {
+	hasOthers := spec.PodSelector != nil || spec.ServiceName != "" || len(spec.RealServers) > 0
+	if hasOthers || vs.Method != "" && vs.Method != v1alpha1.ForwardingMethodNode {
 		return errors.New("nodeSelector cannot be combined with other real servers, or with a forwardingMethod other than Node")
 	}
 	vs.Method = v1alpha1.ForwardingMethodNode

@@ -77,7 +77,8 @@ func NewRouter(config *rest.Config, o Options) (*Router, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Router{options: o, probe: NewReadiness(config).probe, failed: wakeup.NewSignal(), fallbacks: []string{configured.Host, o.VIP.String()}}
+	r := &Router{options: o, probe: NewReadiness(config).probe, failed: wakeup.NewSignal()}
+	r.fallbacks = []string{configured.Host, o.VIP.String()}
 	r.own = []string{r.endpointAt("127.0.0.1")}
 	if o.HostIP != "" {
 		r.own = append(r.own, r.endpointAt(o.HostIP))
