@@ -60,20 +60,22 @@ func (s *session) importCommand() *cobra.Command {
 	return cmd
 }
 
-func (s *session) runImport(ctx context.Context, files []string, options importer.Options) (err error) {
-	// A read from a terminal or a pipe cannot be canceled, and Ctrl-C must still end the command.
-	var result importer.Result
+// runImport returns as soon as ctx ends. Reading, converting and writing to a pipe cannot be canceled,
+// so they run in a goroutine that ends with the process.
+func (s *session) runImport(ctx context.Context, files []string, options importer.Options) error {
 	done := make(chan error, 1)
-	go func() {
-		var err error
-		result, err = importer.Import(files, options)
-		done <- err
-	}()
+	go func() { done <- s.writeImport(files, options) }()
 	select {
 	case <-ctx.Done():
-		err = ctx.Err()
-	case err = <-done:
+		// A message could block on the same pipe.
+		return exitUnknown
+	case err := <-done:
+		return err
 	}
+}
+
+func (s *session) writeImport(files []string, options importer.Options) error {
+	result, err := importer.Import(files, options)
 	if err != nil {
 		return err
 	}
@@ -87,10 +89,13 @@ func (s *session) runImport(ctx context.Context, files []string, options importe
 	for _, line := range result.Messages() {
 		printLine(s.stderr, "%s", line)
 	}
+	failures := result.Report.Count(source.Error)
+	if result.Pool == nil && failures > 0 {
+		return exitUnknown // The messages already give the cause.
+	}
 	if result.Pool == nil {
 		return errors.New("the input has no virtual server or address pool that can be imported")
 	}
-	failures := result.Report.Count(source.Error)
 	printLine(s.stderr, "VirtualServers: %d, errors: %d, warnings: %d. If DirectorPool %s exists, merge it with the output before you apply.",
 		len(result.VirtualServers), failures, result.Report.Count(source.Warning), result.Pool.Name)
 	if failures > 0 {

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"context"
+	"io"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestImport(t *testing.T) {
@@ -25,5 +28,27 @@ func TestImport(t *testing.T) {
 		if status != tc.status || !strings.Contains(stdout.String(), tc.stdout) || !strings.Contains(stderr.String(), tc.stderr) || status == 2 && stdout.Len() > 0 {
 			t.Errorf("want %+v, got the status %d:\n%s%s", tc, status, &stdout, &stderr)
 		}
+	}
+}
+
+func TestImportStopsWhileOutputIsBlocked(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	reader, writer := io.Pipe()
+	t.Cleanup(func() { _ = reader.Close() })
+	done := make(chan int, 1)
+	args := []string{"import", "../importer/importertest/testdata/classic/master.conf"}
+	go func() { done <- Run(ctx, args, writer, writer) }()
+	if _, err := reader.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	cancel()
+	select {
+	case status := <-done:
+		if status != 2 {
+			t.Errorf("got the status %d, want 2", status)
+		}
+	case <-time.After(5 * time.Second):
+		t.Error("the import is still running")
 	}
 }
