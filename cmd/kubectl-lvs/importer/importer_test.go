@@ -176,7 +176,7 @@ func TestIncludesOfCopiedDirectory(t *testing.T) {
 		"lb1/d/.old.conf": {Data: []byte(web(server(6, "")))},
 		"lb1/d/servers":   {Data: []byte("\n" + server(5, "uthreshold 9"))},
 	}}))
-	if got := result.Messages(); len(got) != 1 || !strings.HasPrefix(got[0], "lb1/d/servers:2: error: uthreshold") {
+	if got := result.Messages(); result.Report.Count(source.Error) != 1 || !strings.HasPrefix(got[len(got)-1], "lb1/d/servers:2: error: uthreshold") {
 		t.Errorf("got %q, want one error about the innermost file", got)
 	}
 }

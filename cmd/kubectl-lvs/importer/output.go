@@ -2,6 +2,7 @@ package importer
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -25,7 +26,7 @@ func (r Result) YAML() ([]byte, error) {
 	return out, err
 }
 
-// Messages returns a line for each distinct diagnostic, with all its positions. Errors come last,
+// Messages returns a line for each distinct diagnostic, with its first positions. Errors come last,
 // where a terminal still shows them.
 func (r Result) Messages() (lines []string) {
 	diagnostics := r.Report.Sorted()
@@ -43,10 +44,18 @@ func (r Result) Messages() (lines []string) {
 		}
 		for _, d := range first {
 			if others := positions[d.Message][1:]; len(others) > 0 {
-				d.Message += " (also " + strings.Join(others, ", ") + ")"
+				d.Message += " (also " + abbreviate(others) + ")"
 			}
 			lines = append(lines, d.String())
 		}
 	}
 	return lines
+}
+
+func abbreviate(positions []string) string {
+	const maxPositions = 5
+	if len(positions) <= maxPositions {
+		return strings.Join(positions, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(positions[:maxPositions], ", "), len(positions)-maxPositions)
 }

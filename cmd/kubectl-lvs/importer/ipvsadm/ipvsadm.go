@@ -174,7 +174,8 @@ func (r *reader) addService(at source.Pos, k key, rule rule) error {
 		s.Flags = strings.Split(flags, ",")
 	}
 	if text, found := rule.take("-p"); found {
-		seconds, err := strconv.ParseUint(cmp.Or(text, "300"), 10, 31)
+		// The manual gives 300 s as the default, but ipvsadm uses IPVS_SVC_PERSISTENT_TIMEOUT.
+		seconds, err := strconv.ParseUint(cmp.Or(text, "360"), 10, 31)
 		if err != nil {
 			return fmt.Errorf("%.40q is not a timeout", text)
 		}

@@ -38,7 +38,7 @@ func readExpression(n *node) (expression string) {
 	for _, child := range n.settings("regex") {
 		expression = unquote(child)
 		if expression == "" {
-			child.errorf("keepalived ignores this regex: it must be one word, or one quoted string")
+			child.warnf("keepalived ignores this regex: it must be one word, or one quoted string")
 		}
 	}
 	if expression == "" {

@@ -143,14 +143,14 @@ func readHTTP(n *node, o checkOptions) (checks []model.Check) {
 	}
 	urls := n.all("url")
 	if len(urls) == 0 {
-		n.skipf("it has no url, so keepalived ignores it too")
+		n.ignore("it has no url")
 	}
 	for _, page := range urls {
 		c := o.check(page, v1alpha1.HealthCheckHTTP)
 		c.TLS = tls
 		c.HTTP = &v1alpha1.HTTPCheck{Path: page.text("path", ""), Host: page.text("virtualhost", o.host), Body: readBody(page)}
 		if c.HTTP.Path == "" {
-			page.skipf("it has no path, so keepalived ignores it too")
+			page.ignore("it has no path")
 			continue
 		}
 		for _, child := range page.all("status_code") {

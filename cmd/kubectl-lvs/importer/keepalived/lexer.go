@@ -35,6 +35,22 @@ func stripComment(line string) string {
 	return strings.Trim(out.String(), " \t")
 }
 
+// markdownComment matches a line up to a word outside quotes that starts with `\#`.
+var markdownComment = regexp.MustCompile(`^((?:(?:[^"#!]|"[^"]*")*?[\s{}])??)\\#`)
+
+// cutMarkdownComment removes a comment whose "#" a Markdown editor has escaped.
+func cutMarkdownComment(line string) (string, bool) {
+	if !strings.Contains(line, `\#`) {
+		return line, false
+	}
+	m := markdownComment.FindStringSubmatch(line)
+	// A regular expression needs the backslash to match "#".
+	if m == nil || strings.Contains(m[1], "regex") {
+		return line, false
+	}
+	return m[1], true
+}
+
 func startsComment(c byte) bool { return c == '#' || c == '!' }
 
 // token matches a quoted string, a template's delimiter, a brace or a word.

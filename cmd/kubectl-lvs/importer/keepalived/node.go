@@ -74,6 +74,23 @@ func (n *node) skipf(format string, args ...any) {
 	n.children, n.args = nil, nil
 }
 
+// ignore reports a block that has no effect in keepalived either.
+func (n *node) ignore(reason string) {
+	n.warnf("%s is not imported: %s, so keepalived ignores it too", n.name, reason)
+	n.children, n.args = nil, nil
+}
+
+// inert reports whether a keyword of parent is empty, or set so that it changes nothing.
+func (n *node) inert(parent *node) bool {
+	switch n.name {
+	case "uthreshold", "lthreshold", "fwmark", "regex_min_offset":
+		return n.arg(0) == "0"
+	case "ops":
+		return strings.EqualFold(parent.text("protocol", ""), "TCP") && parent.arg(0) != "fwmark"
+	}
+	return n.keyword.opens == list && len(n.entries)+len(n.args) == 0
+}
+
 // text returns the argument of a child, or value if there is none.
 func (n *node) text(name, value string) string {
 	for _, child := range n.settings(name) {
@@ -186,6 +203,8 @@ func (n *node) reportUnread() {
 				child.warnf("keepalived ignores the rest of the line after %s, starting at %.40q", child.name, child.args[child.argsRead])
 			}
 			child.reportUnread()
+		case k.severity == source.Error && child.inert(n):
+			n.report.Notef(child.pos, "%s is not imported: as written, it has no effect", child.name)
 		case k.severity == imported:
 			child.warnf("%s has no effect here", child.name)
 		default:

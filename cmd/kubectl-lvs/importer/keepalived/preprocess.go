@@ -54,13 +54,19 @@ func preprocess(file source.File, configID string, loader *source.Loader, report
 func (p *preprocessor) file(file source.File) error {
 	p.stack = append(p.stack, filepath.Clean(file.Name))
 	defer func() { p.stack = p.stack[:len(p.stack)-1] }()
-	for at, raw := range file.Lines() {
+	warned := false
+	for at, text := range file.Lines() {
+		raw, escaped := cutMarkdownComment(text)
+		if escaped && !warned {
+			p.Warnf(at, `this file has Markdown's backslash before "#"; unlike keepalived, the import reads the rest of such a line as a comment`)
+			warned = true
+		}
 		line := stripComment(source.Plain(raw))
 		// Converting to runes replaces invalid bytes as Plain does.
 		if line != "" && (line != stripComment(string([]rune(raw))) || file.HadBOM && at.Line == 1) {
 			p.Warnf(at, "keepalived misreads the typographic or invisible characters of this line; it is imported as plain text")
 		}
-		if raw == "" {
+		if text == "" {
 			p.continued = ""
 		}
 		if line == "" {

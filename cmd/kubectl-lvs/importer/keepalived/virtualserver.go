@@ -37,7 +37,7 @@ func readVirtualServer(n *node, groups map[string]*node) (services []model.Servi
 	s := model.Service{Pos: n.pos}
 	readServers(n, &s)
 	if len(s.Servers) == 0 {
-		n.skipf("it has no valid real_server, so keepalived ignores it too")
+		n.ignore("it has no valid real_server")
 		return nil
 	}
 	targets := frontends(n, groups)

@@ -56,6 +56,7 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 	for _, n := range root.all("vrrp_sync_group") {
 		n.arg(0) // Its name does not matter.
 	}
+	readSync(root, instances, &pool.ConnectionSync)
 	slices.SortStableFunc(instances, func(a, b *node) int { return cmp.Compare(a.arg(0), b.arg(0)) })
 	for i, n := range instances {
 		priority, preemption := readElection(n)
@@ -67,9 +68,6 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", n.arg(0), config.PriorityPos)
 		}
 		refresh = n.integer("garp_master_refresh", refresh, 0, maxRefresh)
-		for _, child := range n.settings("lvs_sync_daemon_interface") {
-			readSyncInterface(child, &pool.ConnectionSync)
-		}
 		config.Floating = append(config.Floating, readAddresses(n)...)
 		if len(config.Floating) > model.MaxServices {
 			return fmt.Errorf("%s: the input exceeds the limit of %d addresses", n.pos, model.MaxServices)
@@ -142,9 +140,29 @@ func readGlobals(globals *node, pool *v1alpha1.DirectorPoolSpec) {
 			}
 		}
 	}
-	for _, n := range globals.settings("lvs_sync_daemon") {
-		readSyncInterface(n, &pool.ConnectionSync)
-		readSyncOptions(n, &pool.ConnectionSync)
+}
+
+// readSync reads the first setting for connection sync in the file. keepalived ignores later ones.
+func readSync(root *node, instances []*node, sync *v1alpha1.ConnectionSync) {
+	var settings []*node
+	for _, block := range root.children {
+		found := block.all("lvs_sync_daemon", "lvs_sync_daemon_interface")
+		if len(found) > 0 && (block.name == "global_defs" || slices.Contains(instances, block)) {
+			settings = append(settings, found...)
+		}
+	}
+	if len(settings) == 0 {
+		return
+	}
+	first := settings[0]
+	readSyncInterface(first, sync)
+	if first.name == "lvs_sync_daemon" {
+		readSyncOptions(first, sync)
+	}
+	for _, n := range settings[1:] {
+		if !slices.Equal(n.allArgs(), first.args) {
+			n.warnf("keepalived ignores %s %.40q, and keeps the setting of %s", n.name, n.arg(0), first.pos)
+		}
 	}
 }
 

@@ -61,7 +61,7 @@ func (s *section) service(f model.Frontend) model.Service {
 		Flags:       strings.FieldsFunc(s.text("schedflags", ""), func(r rune) bool { return r == ',' }),
 		Persistence: s.number("persistent", 0, 31), Netmask: s.text("netmask", ""),
 	}
-	if s.text("ops", "no", "yes", "no") == "yes" {
+	if s.text("ops", "no", "yes", "no") == "yes" && f.Protocol != v1alpha1.ProtocolTCP {
 		s.Errorf(s.find("ops").pos, "ops is not imported: %s", model.NoOnePacket)
 	}
 	for _, d := range s.servers {

@@ -4,7 +4,6 @@ package metallb
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -58,7 +57,7 @@ func Read(files []source.File, report source.Report) (*model.Config, error) {
 		if !r.hasAdvertisements {
 			r.Warnf(p.pos, "the input has no advertisements; assuming that MetalLB announces this pool in layer 2 mode")
 		} else if !slices.ContainsFunc(r.advertisements, func(a advertisement) bool { return a.selects(p.object) }) {
-			r.Errorf(p.pos, "IPAddressPool %s is not imported: no advertisement selects it", p.Metadata.Name)
+			r.Warnf(p.pos, "IPAddressPool %s is not imported, so Services get no addresses from it: no advertisement selects it", p.Metadata.Name)
 			continue
 		}
 		config.Pool.Allow = r.appendRules(config.Pool.Allow, p)
@@ -101,7 +100,10 @@ func (r *reader) add(o object) {
 	case "metallb.io/Community":
 		r.addAliases(o)
 		return
-	case "metallb.io/AddressPool", "v1/ConfigMap":
+	case "v1/ConfigMap":
+		r.addConfigMap(o)
+		return
+	case "metallb.io/AddressPool":
 		reason = "convert MetalLB's old configuration to IPAddressPools first"
 	default:
 		if o.Kind != "" && group != "" && group != "metallb.io" {
@@ -110,30 +112,4 @@ func (r *reader) add(o object) {
 		}
 	}
 	r.Errorf(o.pos, "%.40s %.60q is not imported: %s", cmp.Or(o.Kind, "object"), o.Metadata.Name, reason)
-}
-
-// readPlacement sets the nodes and the interface, if all advertisements agree on them.
-func (r *reader) readPlacement(spec *v1alpha1.DirectorPoolSpec) {
-	sameNodes, sameInterfaces := true, true
-	for _, a := range r.advertisements {
-		sameNodes = sameNodes && reflect.DeepEqual(a.nodes.merged(), r.advertisements[0].nodes.merged())
-		sameInterfaces = sameInterfaces && slices.Equal(a.interfaces, r.advertisements[0].interfaces)
-		for _, name := range a.pools {
-			if !slices.ContainsFunc(r.pools, func(p pool) bool { return p.Metadata.Name == name }) {
-				r.Errorf(a.at("ipAddressPools"), "the input has no valid IPAddressPool %.60q", name)
-			}
-		}
-	}
-	for _, a := range r.advertisements {
-		if nodes := a.nodes.merged(); sameNodes && len(nodes) == 1 {
-			spec.NodeSelector = nodes[0]
-		} else if len(a.nodes) > 0 {
-			r.Errorf(a.at("nodeSelectors"), "nodeSelectors is not imported: a DirectorPool has one selector; create one pool for each set of nodes")
-		}
-		if sameInterfaces && len(a.interfaces) == 1 && model.IsInterface(a.interfaces[0]) {
-			spec.Interface = &v1alpha1.Interface{Name: a.interfaces[0]}
-		} else if len(a.interfaces) > 0 {
-			r.Warnf(a.at("interfaces"), "interfaces is not imported: each VIP is announced on the interface whose network contains it")
-		}
-	}
 }

@@ -34,6 +34,7 @@ type object struct {
 	}
 	Spec  map[string]yaml.Node
 	Items []yaml.Node
+	Data  yaml.Node
 
 	pos source.Pos
 }
@@ -97,6 +98,9 @@ func (o object) at(field string) source.Pos {
 func (o object) readSpec(fields map[string]any, report source.Report) bool {
 	valid := true
 	for name, node := range o.Spec {
+		if fields[name] == nil && isEmpty(&node) {
+			continue
+		}
 		if fields[name] == nil {
 			report.Errorf(o.at(name), "spec.%.40s is not imported: it has no equivalent", name)
 		} else if err := decodeStrictly(&node, fields[name]); err != nil {
@@ -105,6 +109,17 @@ func (o object) readSpec(fields map[string]any, report source.Report) bool {
 		}
 	}
 	return valid
+}
+
+func isEmpty(node *yaml.Node) bool {
+	return node.Tag == "!!null" || node.Value == "" && len(node.Content) == 0
+}
+
+// unrendered explains a variable of Flux or envsubst, or a Helm template.
+const unrendered = "it contains a variable; render the manifest first, or import the output of kubectl get"
+
+func hasVariable(text string) bool {
+	return strings.Contains(text, "$") || strings.Contains(text, "{{")
 }
 
 // decodeStrictly goes through JSON, for the field names of Kubernetes types.

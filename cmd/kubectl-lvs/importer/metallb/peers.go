@@ -20,6 +20,7 @@ type peer struct {
 	object
 	myASN, localASN, asn     uint32
 	address, source, profile string
+	vrf                      string
 	port                     uint16
 	holdTime                 metav1.Duration
 	nodes                    selectors
@@ -36,7 +37,7 @@ func (r *reader) addPeer(o object) {
 		"myASN": &p.myASN, "localASN": &p.localASN, "peerASN": &p.asn, "peerAddress": &p.address, "sourceAddress": &p.source, "peerPort": &p.port,
 		"holdTime": &p.holdTime, "nodeSelectors": &p.nodes, "bfdProfile": &p.profile, "ebgpMultiHop": &p.multihop, "dualStackAddressFamily": &p.dualStack,
 		"password": &password, "passwordSecret": &secret, "enableGracefulRestart": &gracefulRestart, "disableMP": &disableMP,
-		"keepaliveTime": &ignored, "connectTime": &ignored, "routerID": &ignored,
+		"keepaliveTime": &ignored, "connectTime": &ignored, "routerID": &ignored, "vrf": &p.vrf,
 	}, r.Report) {
 		return
 	}
@@ -79,6 +80,10 @@ func (r *reader) appendPeer(to *v1alpha1.BGP, p *peer) {
 	source, _ := netip.ParseAddr(p.source)
 	nodes, problem := p.nodes.merged(), ""
 	switch {
+	case p.vrf != "" && p.vrf != "default":
+		problem = "it is in a VRF, and directors peer only in the default VRF"
+	case hasVariable(p.address):
+		problem = unrendered
 	case !addr.IsGlobalUnicast() || addr.Zone() != "" || p.source != "" && !source.IsValid():
 		problem = "it needs a peerAddress that is not link-local, and its sourceAddress must be valid"
 	case min(p.asn, p.localASN) == 0 || max(p.asn, p.localASN) == math.MaxUint32:

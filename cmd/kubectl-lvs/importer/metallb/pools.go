@@ -49,8 +49,8 @@ func (r *reader) appendRules(rules []v1alpha1.AllowRule, p pool) []v1alpha1.Allo
 	namespaces, services := namespaces.merged(), p.allocation.ServiceSelectors.merged()
 	lists := slices.Collect(slices.Chunk(r.ranges(p), model.MaxRuleAddresses))
 	count := len(lists) * len(namespaces) * len(services)
-	if count == 0 || len(rules)+count > model.MaxRules {
-		r.Errorf(p.pos, "IPAddressPool %s is not imported: it has no valid addresses, or spec.allow would exceed %d entries", p.Metadata.Name, model.MaxRules)
+	if len(rules)+count > model.MaxRules {
+		r.Errorf(p.pos, "IPAddressPool %s is not imported: spec.allow would exceed %d entries", p.Metadata.Name, model.MaxRules)
 		return rules
 	}
 	taken := func(name string) bool {
@@ -90,7 +90,14 @@ func freeName(name string, taken func(string) bool) string {
 // ranges returns a pool's addresses in the canonical form that the API requires.
 func (r *reader) ranges(p pool) (ranges []v1alpha1.AddressRange) {
 	seen := map[string]bool{}
+	if len(p.addresses) == 0 {
+		r.Warnf(p.pos, "IPAddressPool %s is not imported: it has no addresses", p.Metadata.Name)
+	}
 	for _, text := range p.addresses {
+		if hasVariable(text) {
+			r.Errorf(p.at("addresses"), "%.100q is not imported: %s", text, unrendered)
+			continue
+		}
 		text = strings.ReplaceAll(text, " ", "")
 		prefix, _ := netip.ParsePrefix(text)
 		if prefix.IsValid() {

@@ -59,6 +59,9 @@ func (r *reader) readBGP(pools []pool) *v1alpha1.BGP {
 	}
 	for i := range r.routes {
 		switch a, communities := &r.routes[i], r.communitiesOf(&r.routes[i]); {
+		case len(r.peers) == 0 && len(r.advertisements) > len(r.routes):
+			// With only BGPAdvertisements, the peers are more likely missing from the input.
+			r.Warnf(a.pos, "BGPAdvertisement %s is not imported: it has no effect without a BGPPeer", a.Metadata.Name)
 		case len(settings.Peers) == 0:
 			r.Errorf(a.pos, "BGPAdvertisement %s is not imported: the input has no valid BGPPeer for it", a.Metadata.Name)
 		case i == 0:
@@ -77,7 +80,7 @@ func (r *reader) readBGP(pools []pool) *v1alpha1.BGP {
 func (r *reader) receivesRoutes(p *peer, pools []pool) bool {
 	own := slices.DeleteFunc(slices.Clone(r.routes), func(a routes) bool { return len(a.peers) > 0 && !slices.Contains(a.peers, p.Metadata.Name) })
 	if len(own) == 0 {
-		r.Errorf(p.pos, "BGPPeer %s is not imported: no BGPAdvertisement selects it", p.Metadata.Name)
+		r.Warnf(p.pos, "BGPPeer %s is not imported: no BGPAdvertisement selects it", p.Metadata.Name)
 		return false
 	}
 	for i := range pools {

@@ -32,6 +32,7 @@ type builder struct {
 	source.Report
 	vips     map[netip.Addr]bool
 	floating []Floating
+	hasVRRP  bool
 	gateways map[netip.Addr]bool
 	// taken holds the ports that VirtualServers already use.
 	taken map[netip.Addr][]v1alpha1.Port
@@ -54,6 +55,7 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 		if entries > maxTotalEntries {
 			return Objects{}, fmt.Errorf("%s: all directors together exceed the limit of %d real servers and checks", c.Pos.File, maxTotalEntries)
 		}
+		b.hasVRRP = b.hasVRRP || c.Priority != 0
 		b.floating = append(b.floating, c.Floating...)
 		services = append(services, b.resolveMarks(c.Services)...)
 	}
@@ -63,6 +65,7 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 		copies[s.Frontend] = append(copies[s.Frontend], s)
 	}
 	b.reportUnshared(configs)
+	b.reportFixedAddresses(services)
 	b.floating = slices.DeleteFunc(b.floating, func(f Floating) bool { return b.vips[f.Prefix.Addr()] })
 	var objects Objects
 	for _, frontend := range slices.SortedFunc(maps.Keys(copies), lookupOrder) {
@@ -70,6 +73,7 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 			objects.VirtualServers = append(objects.VirtualServers, *vs)
 		}
 	}
+	b.reportClosedPorts(services)
 	var err error
 	objects.Pool, err = b.pool(configs, objects.VirtualServers)
 	return objects, err
@@ -103,13 +107,10 @@ func (b *builder) resolveMarks(services []Service) (resolved []Service) {
 	return resolved
 }
 
-// reportUnshared reports the services that not all VRRP routers have, or whose address none moves.
+// reportUnshared reports the services that not all VRRP routers have.
 func (b *builder) reportUnshared(configs []*Config) {
 	routers := slices.DeleteFunc(slices.Clone(configs), func(c *Config) bool { return c.Priority == 0 })
-	floats, count := map[netip.Addr]bool{}, map[Frontend]int{}
-	for _, f := range b.floating {
-		floats[f.Prefix.Addr()] = true
-	}
+	count := map[Frontend]int{}
 	for _, c := range routers {
 		for _, s := range c.Services {
 			count[s.Frontend]++
@@ -120,10 +121,37 @@ func (b *builder) reportUnshared(configs []*Config) {
 			if count[s.Frontend] < len(routers) {
 				b.Warnf(s.Pos, "only some directors have this virtual server; all of them will have it")
 			}
-			if s.Mark == 0 && !floats[s.Addr] {
-				b.Warnf(s.Pos, "%s is in no virtual_ipaddress block; directors will announce it, so it must not be a host's own address", s.Addr)
-			}
 		}
+	}
+}
+
+// reportFixedAddresses reports the VIPs that VRRP does not move, which can be a host's own address.
+func (b *builder) reportFixedAddresses(services []Service) {
+	floats := map[netip.Addr]bool{}
+	for _, f := range b.floating {
+		floats[f.Prefix.Addr()] = true
+	}
+	for _, s := range services {
+		switch {
+		case floats[s.Addr]:
+		case b.hasVRRP:
+			b.Warnf(s.Pos, "%s is in no virtual_ipaddress block; directors will announce it, so it must not be a host's own address", s.Addr)
+		default:
+			b.Warnf(s.Pos, "directors will announce the VIP, so it must not be a host's own address")
+		}
+	}
+}
+
+// reportClosedPorts warns once for each VIP. IPVS leaves other ports to the host's programs, but the guard drops them.
+func (b *builder) reportClosedPorts(services []Service) {
+	seen := map[netip.Addr]bool{}
+	for _, s := range services {
+		taken := b.taken[s.Addr]
+		if !seen[s.Addr] && len(taken) > 0 && len(unusedPorts(taken)) > 0 {
+			b.Warnf(s.Pos, "the VIP stops answering on all other ports and protocols; if clients reach a program of the host through it, "+
+				"such as DNS or SSH, add a VirtualServer for that port")
+		}
+		seen[s.Addr] = true
 	}
 }
 

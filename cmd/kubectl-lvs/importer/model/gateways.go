@@ -17,7 +17,11 @@ func (b *builder) chooseReturnPath(at source.Pos, spec *v1alpha1.VirtualServerSp
 	}
 	if len(spec.RealServers) == 1 {
 		// Database pairs list the keepalived host itself, which the file does not reveal.
-		b.Warnf(at, "if the only real server is a director, change forwardingMethod to DR; directors refuse NAT to each other")
+		advice := "change forwardingMethod to DR"
+		if spec.RealServers[0].Port != 0 {
+			advice = "choose other nodes as directors"
+		}
+		b.Warnf(at, "if the only real server is a director, %s; directors refuse NAT to each other", advice)
 	}
 	gateways := maps.Clone(b.gateways)
 	for _, host := range hosts(spec) {

@@ -36,7 +36,7 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1
 		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
 		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
 	}
-	spec.Allow = append(spec.Allow, b.allow(servers)...)
+	spec.Allow = append(spec.Allow, b.allow(configs, servers, MaxRules-len(spec.Allow))...)
 	if len(spec.Allow) == 0 {
 		return nil, nil
 	}
@@ -85,13 +85,18 @@ func (b *builder) election(configs []*Config) v1alpha1.Election {
 	return election
 }
 
-// allow grants the namespace exactly the addresses that its VirtualServers use.
-func (b *builder) allow(servers []v1alpha1.VirtualServer) []v1alpha1.AllowRule {
+// allow grants the namespace the addresses that its VirtualServers use, and more only if they do not fit into maxRules.
+func (b *builder) allow(configs []*Config, servers []v1alpha1.VirtualServer, maxRules int) []v1alpha1.AllowRule {
 	var backends []netip.Addr
 	for i := range servers {
 		backends = append(backends, hosts(&servers[i].Spec)...)
 	}
-	vips, realServers := rangeLists(slices.Collect(maps.Keys(b.taken))), rangeLists(backends)
+	vips, widerVIPs := rangeLists(slices.Collect(maps.Keys(b.taken)), maxRules)
+	realServers, widerServers := rangeLists(backends, maxRules)
+	if widerVIPs || widerServers {
+		b.Errorf(configs[0].Pos, "spec.allow cannot list this many separate addresses, so its ranges include addresses between them; "+
+			"check that the namespace may use those")
+	}
 	rules := make([]v1alpha1.AllowRule, max(len(vips), len(realServers)))
 	for i := range rules {
 		rules[i].NamespaceSelector.MatchLabels = map[string]string{corev1.LabelMetadataName: b.Namespace}
@@ -105,18 +110,30 @@ func (b *builder) allow(servers []v1alpha1.VirtualServer) []v1alpha1.AllowRule {
 	return rules
 }
 
-// rangeLists joins consecutive addresses, and returns as many lists as the ranges need rules.
-func rangeLists(addresses []netip.Addr) [][]v1alpha1.AddressRange {
+// rangeLists joins consecutive addresses, and returns as many lists as the ranges need rules. If that
+// exceeds maxRules, it also joins the addresses within ever larger networks.
+func rangeLists(addresses []netip.Addr, maxRules int) (lists [][]v1alpha1.AddressRange, widened bool) {
 	slices.SortFunc(addresses, netip.Addr.Compare)
-	var ranges []v1alpha1.AddressRange
+	addresses = slices.Compact(addresses)
+	for hostBits := 0; ; hostBits++ {
+		if ranges := joinAddresses(addresses, hostBits); len(ranges) <= max(maxRules, 1)*MaxRuleAddresses {
+			return slices.Collect(slices.Chunk(ranges, MaxRuleAddresses)), hostBits > 0
+		}
+	}
+}
+
+// joinAddresses joins sorted addresses that are consecutive, or differ only in their last hostBits.
+func joinAddresses(addresses []netip.Addr, hostBits int) (ranges []v1alpha1.AddressRange) {
 	var first, last netip.Addr
-	for _, addr := range slices.Compact(addresses) {
-		if addr == last.Next() {
+	for _, addr := range addresses {
+		network := netip.PrefixFrom(addr, max(addr.BitLen()-hostBits, 0))
+		if addr == last.Next() || network.Contains(last) {
 			ranges[len(ranges)-1] = v1alpha1.AddressRange(first.String() + "-" + addr.String())
 		} else {
-			first, ranges = addr, append(ranges, v1alpha1.AddressRange(addr.String()))
+			first = addr
+			ranges = append(ranges, v1alpha1.AddressRange(addr.String()))
 		}
 		last = addr
 	}
-	return slices.Collect(slices.Chunk(ranges, MaxRuleAddresses))
+	return ranges
 }

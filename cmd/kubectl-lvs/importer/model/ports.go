@@ -56,3 +56,8 @@ func singlePort(spec *v1alpha1.VirtualServerSpec) int32 {
 	}
 	return 0
 }
+
+// unusedPorts returns all TCP and UDP ports that are not taken.
+func unusedPorts(taken []v1alpha1.Port) []v1alpha1.Port {
+	return append(remainingPorts(v1alpha1.ProtocolTCP, taken), remainingPorts(v1alpha1.ProtocolUDP, taken)...)
+}

@@ -175,6 +175,9 @@ func (b *builder) setSorryServer(s Service, spec *v1alpha1.VirtualServerSpec) {
 	if slices.ContainsFunc(spec.RealServers, func(r v1alpha1.RealServer) bool { return r.Address == address }) {
 		problem = "it is also a real server; consider whenAllFail: Overrule"
 	}
+	if s.Sorry.Addr.IsLoopback() {
+		problem = "it cannot follow the active director, so clients get no fallback; replace the loopback address with that of a host, or with DR of one director"
+	}
 	if problem != "" {
 		b.Errorf(s.Sorry.Pos, "the sorry server is not imported: %s", problem)
 		return

@@ -53,7 +53,6 @@ spec:
   ebgpMultiHop: true
   passwordSecret: {}
   nodeSelectors: [{matchLabels: {kubernetes.io/hostname: lb-1}}]
-  vrf: red
 ---
 apiVersion: metallb.io/v1beta2
 kind: BGPPeer
