@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/importertest"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
@@ -74,6 +75,8 @@ func (c checker) compare(ctx context.Context, dir, subdir, name string) (o outco
 		return o, err
 	}
 	stripped, err := importer.Import([]string{name}, importer.Options{FS: os.DirFS(filepath.Join(c.stripped, subdir))})
+	// keepalived creates no IPVS service for a floating address.
+	stripped.VirtualServers = slices.DeleteFunc(stripped.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return vs.Spec.Floating != nil })
 	ours, planErr := importertest.Table(stripped)
 	theirs, _, runErr := c.runKeepalived(ctx, path.Join("stripped", subdir, name), "--check")
 	hasServers := slices.ContainsFunc(theirs, func(rule string) bool { return strings.HasPrefix(rule, "-a") })
@@ -84,4 +87,6 @@ func (c checker) compare(ctx context.Context, dir, subdir, name string) (o outco
 	return o, errors.Join(err, planErr, runErr)
 }
 
-func succeeded(r importer.Result) bool { return r.Pool != nil && r.Report.Count(source.Error) == 0 }
+func succeeded(r importer.Result) bool {
+	return len(r.VirtualServers) > 0 && r.Report.Count(source.Error) == 0
+}

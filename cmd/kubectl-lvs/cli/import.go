@@ -27,6 +27,9 @@ else. Standard error lists those places, and everything that is left out, by fil
   warning   the output works, but perhaps not as you expect
   note      the setting is not needed
 
+A VRRP address without a virtual server becomes a floating address. Its VirtualServer is
+commented out if a health check, a host or a priority is missing.
+
 VirtualServers go into the namespace "default" unless you set --namespace. If the cluster
 already has the DirectorPool, merge the two: applying the output replaces its spec.allow.
 
@@ -34,10 +37,11 @@ Exit status: 0 no errors; 1 the output needs manual work; 2 there is no output.`
 
 func (s *session) importCommand() *cobra.Command {
 	options := importer.Options{FS: source.HostFS{}, Options: model.Options{Marks: model.Marks{}}}
-	var marks []string
+	var marks, hosts []string
 	cmd := &cobra.Command{
 		Use: "import FILE...", Short: "Convert a keepalived, ldirectord, ipvsadm or MetalLB configuration", Long: importHelp,
 		Example: `  kubectl lvs import lb1/keepalived.conf lb2/keepalived.conf > lvs.yaml
+  kubectl lvs import keepalived.conf --vrrp-host 192.0.2.11=150,192.0.2.12=100
   kubectl lvs import ldirectord.cf --fwmark 1=192.0.2.1:21,1=192.0.2.1:50000-50100
   ssh lb1 ipvsadm -S -n | kubectl lvs import -
   kubectl get ipaddresspools,l2advertisements,bgpadvertisements,bgppeers.metallb.io,bfdprofiles,communities -A -o yaml | kubectl lvs import -`,
@@ -50,6 +54,13 @@ func (s *session) importCommand() *cobra.Command {
 					return fmt.Errorf("--fwmark %w", err)
 				}
 			}
+			for _, text := range hosts {
+				host, err := model.ParseHost(text, files)
+				if err != nil {
+					return fmt.Errorf("--vrrp-host %w", err)
+				}
+				options.Hosts = append(options.Hosts, host)
+			}
 			options.Namespace, options.Stdin = *s.config.Namespace, cmd.InOrStdin()
 			return s.runImport(cmd.Context(), files, options)
 		},
@@ -57,6 +68,7 @@ func (s *session) importCommand() *cobra.Command {
 	cmd.Flags().StringVar(&options.Pool, "pool", "default", "Name of the DirectorPool")
 	cmd.Flags().StringSliceVar(&marks, "fwmark", nil, "Traffic that the firewall marks, as MARK=ADDRESS:PORT[-PORT][/PROTOCOL]")
 	cmd.Flags().StringSliceVar(&options.ConfigIDs, "config-id", nil, "Hosts for which to evaluate keepalived's @ conditions (default: all that they name)")
+	cmd.Flags().StringSliceVar(&hosts, "vrrp-host", nil, "Hosts of a floating address, as ADDRESS=FILE or ADDRESS=PRIORITY")
 	return cmd
 }
 

@@ -21,6 +21,9 @@ func TestImport(t *testing.T) {
 		{"ipvsadm/rules --fwmark 2=192.0.2.7", 2, "", "is not MARK=ADDRESS:PORT"},
 		{"ipvsadm/rules --pool Edge", 2, "", "lowercase"},
 		{"classic/master.conf missing", 2, "", "open missing"},
+		{"floating/proxy1.conf", 1, "weight: PRIORITY", "--vrrp-host 10.1.0.3=PRIORITY"},
+		{"floating/proxy1.conf --vrrp-host 10.1.0.3=70", 0, "weight: 70", "VirtualServers: 1,"},
+		{"floating/proxy1.conf --vrrp-host 10.1.0.3=256", 2, "", "from 1 to 255"},
 		{"", 2, "", "is required"},
 	} {
 		var stdout, stderr strings.Builder

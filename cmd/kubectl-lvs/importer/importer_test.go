@@ -22,7 +22,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite testdata/*.golden")
 
-var examples = []string{"classic", "features", "misread", "ldirectord", "ipvsadm", "metallb", "metallb-bgp"}
+var examples = []string{"classic", "features", "misread", "floating", "floating-shared", "ldirectord", "ipvsadm", "metallb", "metallb-bgp"}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -153,7 +153,7 @@ func TestDiagnostics(t *testing.T) {
 		{"vrrp_instance a {\n@x priority 9\n}\n" + web("@x "+one, "@y "+server(6, "")), `f:4: error: .*differs .* in realServers.*-r 192.0.2.6:80`},
 		{"vrrp_instance a { state MASTER }\nvrrp_instance a { }\n" + web(one), `priority: 255.*priority: 100`},
 		{"vrrp_instance a { nopreempt }\n" + web(one), `f:2: warning: .*in no virtual_ipaddress.*policy: Never`},
-		{"vrrp_instance a { virtual_ipaddress { 192.0.2.9 } }", `f:1: error: 192.0.2.9 is not imported`},
+		{"vrrp_instance a { virtual_ipaddress { 192.0.2.9 } }", `f:1: error: .*needs a check.*- 192.0.2.9\n.*# kind: VirtualServer`},
 		{"vrrp_script a {\n" + web(one), `f:2: error: .*inside vrrp_script`},
 		{"include conf.d/*", `f:1: error: .*matches no file`},
 		{"-A -t 192.0.2.2:21\n-a -t 192.0.2.2:21 -r 192.0.2.5", `f:1: error: FTP`},
@@ -207,7 +207,9 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func FuzzKeepalived(f *testing.F)     { fuzz(f, "classic", "features", "misread") }
+func FuzzKeepalived(f *testing.F) {
+	fuzz(f, "classic", "features", "misread", "floating", "floating-shared")
+}
 func FuzzLdirectord(f *testing.F)     { fuzz(f, "ldirectord") }
 func FuzzIPVSAdm(f *testing.F)        { fuzz(f, "ipvsadm") }
 func FuzzMetalLBWithBGP(f *testing.F) { fuzz(f, "metallb-bgp") }

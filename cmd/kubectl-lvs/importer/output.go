@@ -1,12 +1,13 @@
 package importer
 
 import (
-	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/model"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/importer/source"
 )
 
@@ -17,13 +18,37 @@ func (r Result) YAML() ([]byte, error) {
 		return nil, nil
 	}
 	out, err := yaml.Marshal(r.Pool)
-	for i := 0; err == nil && i < len(r.VirtualServers); i++ {
-		var document []byte
-		document, err = yaml.Marshal(&r.VirtualServers[i])
-		// The Go type cannot omit the default of realServers[].port, which is a list key.
-		out = append(append(out, "---\n"...), bytes.ReplaceAll(document, []byte("\n    port: 0\n"), []byte("\n"))...)
+	if err != nil {
+		return nil, err
 	}
-	return out, err
+	for i, vs := range slices.Concat(r.VirtualServers, r.Drafts) {
+		data, err := yaml.Marshal(&vs)
+		if err != nil {
+			return nil, err
+		}
+		// The Go type cannot omit the default of realServers[].port, which is a list key.
+		document := "---\n" + strings.ReplaceAll(string(data), "\n    port: 0\n", "\n")
+		if i >= len(r.VirtualServers) {
+			document = commentOut(document)
+		}
+		out = append(out, document...)
+	}
+	return out, nil
+}
+
+var placeholders = strings.NewReplacer(
+	fmt.Sprintf(" port: %d\n", model.Unknown), " port: PORT\n",
+	fmt.Sprintf(" weight: %d\n", model.Unknown), " weight: PRIORITY\n",
+)
+
+// commentOut turns a draft into a comment. Its heading remains a comment when the user uncomments all lines.
+func commentOut(document string) string {
+	var out strings.Builder
+	out.WriteString("# # Incomplete: resolve the errors of the import, then uncomment this VirtualServer.\n")
+	for line := range strings.Lines(placeholders.Replace(document)) {
+		out.WriteString("# " + line)
+	}
+	return out.String()
 }
 
 // Messages returns a line for each distinct diagnostic, with its first positions. Errors come last,

@@ -47,6 +47,7 @@ type keyword struct {
 const imported source.Severity = ""
 
 const (
+	floatingHosts     = "the `realServers` of a floating address"
 	noVRRP            = "directors use a Lease instead of VRRP"
 	ownAnnouncements  = "directors time their announcements by themselves"
 	ownTracking       = "directors watch the interfaces of their VIPs and gateways, and no others"
@@ -148,14 +149,16 @@ var vrrpKeywords = []keyword{
 	{top, vrrpInstance, "vrrp_instance", imported, "the DirectorPool"},
 	{
 		vrrpInstance, list, "virtual_ipaddress virtual_ipaddress_excluded",
-		imported, "`allow[].addresses` for a VIP, and `gateways` for an address on the network of NAT servers",
+		imported, "`allow[].addresses` for a VIP, `gateways` for an address on the network of NAT servers, and otherwise a floating address",
 	},
 	{vrrpInstance, 0, "priority", imported, "`election.priorities`"},
 	{vrrpInstance, 0, "state preempt nopreempt preempt_delay", imported, "`election.preemption`"},
 	{vrrpInstance, 0, "garp_master_refresh", imported, "`announcement.refreshInterval`"},
 	{vrrpInstance, 0, "lvs_sync_daemon_interface", imported, "`connectionSync.interface`"},
 	{top, syncGroup, "vrrp_sync_group", imported, "not needed: all VIPs and gateways of a pool move together"},
-	{syncGroup, list, "group", source.Note, "all instances form one group"},
+	{syncGroup, list, "group", imported, "the floating addresses of its instances get the same checks"},
+	{vrrpInstance, 0, "unicast_src_ip mcast_src_ip", imported, floatingHosts},
+	{vrrpInstance, list, "unicast_peer", imported, floatingHosts},
 	{
 		vrrpInstance, 0, "interface",
 		source.Note, "each VIP is announced on the interface whose network contains it; if there is none, set the DirectorPool's `interface.name`",
@@ -164,9 +167,9 @@ var vrrpKeywords = []keyword{
 		vrrpInstance, 0, "advert_int down_timer_adverts",
 		source.Note, "the DirectorPool's `gossip.probeInterval` and `election.leaseDuration` determine the takeover time",
 	},
-	{vrrpInstance, list, "authentication auth_hmac unicast_peer", source.Note, "directors find and authenticate each other through the API server"},
+	{vrrpInstance, list, "authentication auth_hmac", source.Note, "directors find and authenticate each other through the API server"},
 	{
-		vrrpInstance, 0, "virtual_router_id version native_ipv6 mcast_src_ip mcast_dst_ip unicast_src_ip unicast_ttl unicast_fault_no_peer " +
+		vrrpInstance, 0, "virtual_router_id version native_ipv6 mcast_dst_ip unicast_ttl unicast_fault_no_peer " +
 			"check_unicast_src track_src_ip old_unicast_checksum v3_checksum_as_v2 skip_check_adv_addr strict_mode " +
 			"lower_prio_no_advert higher_prio_send_advert owner_ignore_adverts timer_expired_backup thread_timer_expired " +
 			"kernel_rx_buf_size no_virtual_ipaddress debug",
@@ -191,7 +194,7 @@ var vrrpKeywords = []keyword{
 	{top, list, "linkbeat_interfaces interface_up_down_delays", source.Note, ownTracking},
 	{
 		vrrpInstance | syncGroup, list, "track_script track_process track_file track_bfd",
-		source.Error, "applications do not affect the election; make them real servers with `healthChecks`, or run `kubectl lvs handover`",
+		imported, "the `healthChecks` of a floating address, for a script that tests a URL or port; otherwise an error",
 	},
 	{
 		top, list, "vrrp_script vrrp_track_process vrrp_track_file track_file bfd_instance track_group",

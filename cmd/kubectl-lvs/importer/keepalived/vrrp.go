@@ -38,23 +38,25 @@ func readRouters(root *node, services model.Config) (configs []*model.Config, er
 		}
 		routers[i] = append(routers[i], n)
 	}
-	for _, instances := range routers {
+	for host, instances := range routers {
 		config := services
-		configs, err = append(configs, &config), cmp.Or(err, readVRRP(root, instances, &config))
+		configs = append(configs, &config)
+		err = cmp.Or(err, readVRRP(root, instances, findScripts(root, host), &config))
 	}
 	return configs, err
 }
 
 // readVRRP reads global_defs and the VRRP instances. A pool has one election, which follows the
 // first instance by name, so that all files use the same one.
-func readVRRP(root *node, instances []*node, config *model.Config) error {
+func readVRRP(root *node, instances []*node, defined scripts, config *model.Config) error {
 	pool, refresh := &config.Pool, int32(0)
 	for _, n := range root.all("global_defs") {
 		readGlobals(n, pool)
 		refresh = n.integer("vrrp_garp_master_refresh", refresh, 0, maxRefresh)
 	}
-	for _, n := range root.all("vrrp_sync_group") {
-		n.arg(0) // Its name does not matter.
+	trackers, err := readTrackers(root, instances, defined)
+	if err != nil {
+		return err
 	}
 	readSync(root, instances, &pool.ConnectionSync)
 	slices.SortStableFunc(instances, func(a, b *node) int { return cmp.Compare(a.arg(0), b.arg(0)) })
@@ -64,13 +66,18 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 			config.Priority = priority
 			config.PriorityPos = n.pos
 			pool.Election.Preemption = preemption
-		} else if priority != config.Priority || !reflect.DeepEqual(preemption, pool.Election.Preemption) {
+		} else if len(config.Services) > 0 && (priority != config.Priority || !reflect.DeepEqual(preemption, pool.Election.Preemption)) {
 			n.warnf("%.40s gets the priority and preemption of %s, because all VIPs move together; election.groups spreads them over the directors", n.arg(0), config.PriorityPos)
 		}
 		refresh = n.integer("garp_master_refresh", refresh, 0, maxRefresh)
-		config.Floating = append(config.Floating, readAddresses(n)...)
-		if len(config.Floating) > model.MaxServices {
-			return fmt.Errorf("%s: the input exceeds the limit of %d addresses", n.pos, model.MaxServices)
+		instance := &model.Instance{Pos: n.pos, File: config.Pos.File, Priority: priority, Preemption: preemption, Trackers: trackers[n.arg(0)]}
+		instance.NoAccept = slices.ContainsFunc(n.children, func(child *node) bool { return child.name == "no_accept" })
+		readHosts(n, instance)
+		for _, address := range readAddresses(n) {
+			address.Instance = instance
+			if err := config.AddFloating(address); err != nil {
+				return err
+			}
 		}
 	}
 	pool.Announcement.RefreshInterval = model.Seconds(int(refresh))
@@ -80,6 +87,26 @@ func readVRRP(root *node, instances []*node, config *model.Config) error {
 		pool.ConnectionSync.Interface = nil
 	}
 	return nil
+}
+
+func readHosts(n *node, instance *model.Instance) {
+	parse := func(at *node, text string) netip.Addr {
+		addr, err := netip.ParseAddr(text)
+		if err != nil {
+			at.warnf("%.60q is not an IP address, and is ignored", text)
+		}
+		return addr
+	}
+	for _, child := range n.settings("unicast_src_ip", "mcast_src_ip") {
+		instance.Source = parse(child, child.arg(0))
+	}
+	for _, block := range n.all("unicast_peer") {
+		for _, entry := range block.entries {
+			if addr := parse(entry, entry.name); addr.IsValid() {
+				instance.Peers = append(instance.Peers, addr)
+			}
+		}
+	}
 }
 
 func readElection(n *node) (priority int32, preemption v1alpha1.Preemption) {

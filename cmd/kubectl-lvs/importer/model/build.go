@@ -19,12 +19,15 @@ import (
 type Options struct {
 	Namespace, Pool string
 	Marks           Marks
+	Hosts           []Host
 }
 
 // Objects are the result of an import. Pool is nil if nothing could be imported.
 type Objects struct {
 	Pool           *v1alpha1.DirectorPool
 	VirtualServers []v1alpha1.VirtualServer
+	// Drafts are floating addresses that lack a fact. Unknown and UnknownAddress stand for it.
+	Drafts []v1alpha1.VirtualServer
 }
 
 type builder struct {
@@ -34,6 +37,8 @@ type builder struct {
 	floating []Floating
 	hasVRRP  bool
 	gateways map[netip.Addr]bool
+	// unknownMarks means that an address may have a virtual server that is not imported.
+	unknownMarks bool
 	// taken holds the ports that VirtualServers already use.
 	taken map[netip.Addr][]v1alpha1.Port
 }
@@ -74,8 +79,10 @@ func Build(configs []*Config, options Options, report source.Report) (Objects, e
 		}
 	}
 	b.reportClosedPorts(services)
+	b.reportElectionTrackers(configs)
+	b.addFloating(&objects)
 	var err error
-	objects.Pool, err = b.pool(configs, objects.VirtualServers)
+	objects.Pool, err = b.pool(configs, slices.Concat(objects.VirtualServers, objects.Drafts))
 	return objects, err
 }
 
@@ -94,6 +101,7 @@ func (b *builder) resolveMarks(services []Service) (resolved []Service) {
 		}
 		addresses := b.Marks[s.Mark]
 		if len(addresses) == 0 {
+			b.unknownMarks = true
 			b.Errorf(s.Pos, "firewall mark %d is not imported, because its addresses and ports are in the firewall; name them with --fwmark %[1]d=ADDRESS:PORT", s.Mark)
 		}
 		if len(addresses) > 1 && s.Persistence > 0 {
@@ -175,9 +183,13 @@ func (b *builder) merge(copies []Service) *v1alpha1.VirtualServer {
 		}
 	}
 	b.chooseReturnPath(first.Pos, &spec)
+	return b.object(first.Addr, suffix, spec)
+}
+
+func (b *builder) object(vip netip.Addr, suffix string, spec v1alpha1.VirtualServerSpec) *v1alpha1.VirtualServer {
 	return &v1alpha1.VirtualServer{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.GroupVersion.String(), Kind: "VirtualServer"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: "vip-" + hyphens.Replace(first.Addr.String()) + "-" + strings.ToLower(suffix)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: b.Namespace, Name: "vip-" + hyphens.Replace(vip.String()) + "-" + strings.ToLower(suffix)},
 		Spec:       spec,
 	}
 }

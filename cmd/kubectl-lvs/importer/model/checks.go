@@ -123,7 +123,7 @@ func (b *builder) validChecks(server Server, defaultPort int32) (valid []Check) 
 		c.Timeout.Duration = clamp(b, c.Pos, "timeout", c.Timeout.Duration, 10*time.Millisecond, 5*time.Minute)
 		c.RetryInterval.Duration = clamp(b, c.Pos, "retryInterval", c.RetryInterval.Duration, 10*time.Millisecond, time.Hour)
 		c.FailureThreshold = clamp(b, c.Pos, "failureThreshold", c.FailureThreshold, 1, 100)
-		c.SuccessThreshold = 1
+		c.SuccessThreshold = clamp(b, c.Pos, "successThreshold", cmp.Or(c.SuccessThreshold, 1), 1, 100)
 		valid = append(valid, c)
 	}
 	return valid

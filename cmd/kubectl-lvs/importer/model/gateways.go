@@ -53,14 +53,11 @@ func (f Floating) network() netip.Prefix {
 	}
 }
 
-// poolGateways returns the chosen gateways, and reports each floating address that is not a VIP.
+// poolGateways returns and reports the chosen gateways.
 func (b *builder) poolGateways() (gateways []v1alpha1.Gateway) {
 	for _, f := range b.floating {
 		if addr := f.Prefix.Addr(); b.gateways[addr] {
 			b.Warnf(f.Pos, "%s becomes a gateway, because it has no virtual server and is on the network of NAT servers; it accepts no connections", addr)
-		} else {
-			b.Errorf(f.Pos, "%s is not imported, because no virtual server uses it; create a VirtualServer for the ports that it answers on, "+
-				"or add it to the DirectorPool's spec.gateways", addr)
 		}
 	}
 	for _, addr := range slices.SortedFunc(maps.Keys(b.gateways), netip.Addr.Compare) {

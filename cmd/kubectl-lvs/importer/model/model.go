@@ -48,10 +48,48 @@ func (c *Config) Add(s Service) error {
 	return nil
 }
 
+// AddFloating adds a VRRP address. It fails if the configuration becomes too large.
+func (c *Config) AddFloating(f Floating) error {
+	c.entries += len(f.Instance.Peers) + len(f.Instance.Trackers)
+	if len(c.Floating) == MaxServices || len(f.Instance.Peers) > MaxServers || c.entries > maxEntries {
+		return fmt.Errorf("%s: the input exceeds the limit of %d addresses, %d peers, or %d real servers and checks",
+			f.Pos, MaxServices, MaxServers, maxEntries)
+	}
+	c.Floating = append(c.Floating, f)
+	return nil
+}
+
 // Floating is an address that moves between directors.
 type Floating struct {
-	Pos    source.Pos
-	Prefix netip.Prefix
+	Pos      source.Pos
+	Prefix   netip.Prefix
+	Instance *Instance
+}
+
+// Instance is one host's definition of a VRRP instance.
+type Instance struct {
+	Pos source.Pos
+	// File is the host's main file, which may include that of Pos.
+	File       string
+	Priority   int32
+	Preemption v1alpha1.Preemption
+	// Source and Peers are the unicast addresses of this host and of the others, if the file has them.
+	Source   netip.Addr
+	Peers    []netip.Addr
+	Trackers []Tracker
+	// NoAccept means that the host drops connections to the instance's addresses.
+	NoAccept bool
+}
+
+// Tracker is a script, process, file or BFD session on which an Instance depends.
+type Tracker struct {
+	Pos  source.Pos
+	Name string
+	// Check is nil unless the tracker is a script that only tests a URL or port of the address Target.
+	Check  *v1alpha1.HealthCheck
+	Target netip.Addr
+	// Weighted means that a failure changes the priority instead of releasing the addresses.
+	Weighted bool
 }
 
 // Frontend identifies an IPVS service, either by Mark or by the other fields.

@@ -40,7 +40,10 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1
 	if len(spec.Allow) == 0 {
 		return nil, nil
 	}
-	spec.Election = b.election(configs)
+	// Without virtual servers, the VRRP hosts become real servers, and their priorities rank no directors.
+	if len(b.vips) > 0 {
+		spec.Election = b.election(configs)
+	}
 	if len(spec.Allow) > MaxRules || len(spec.Election.Priorities) > maxPriorities {
 		return nil, fmt.Errorf("the input exceeds a DirectorPool's limit of %d entries in spec.allow, with %d ranges each, or of %d priorities",
 			MaxRules, MaxRuleAddresses, maxPriorities)

@@ -176,7 +176,8 @@ func (b *builder) setSorryServer(s Service, spec *v1alpha1.VirtualServerSpec) {
 		problem = "it is also a real server; consider whenAllFail: Overrule"
 	}
 	if s.Sorry.Addr.IsLoopback() {
-		problem = "it cannot follow the active director, so clients get no fallback; replace the loopback address with that of a host, or with DR of one director"
+		problem = "it cannot follow the active director, so clients get no fallback; " +
+			"replace the loopback address with that of a host, or with DR of one director"
 	}
 	if problem != "" {
 		b.Errorf(s.Sorry.Pos, "the sorry server is not imported: %s", problem)
@@ -188,7 +189,9 @@ func (b *builder) setSorryServer(s Service, spec *v1alpha1.VirtualServerSpec) {
 // hosts returns the addresses of the real servers and the sorry server.
 func hosts(spec *v1alpha1.VirtualServerSpec) (addresses []netip.Addr) {
 	for _, server := range spec.RealServers {
-		addresses = append(addresses, netip.MustParseAddr(string(server.Address)))
+		if server.Address != UnknownAddress {
+			addresses = append(addresses, netip.MustParseAddr(string(server.Address)))
+		}
 	}
 	if spec.SorryServer != nil {
 		addresses = append(addresses, netip.MustParseAddr(string(spec.SorryServer.Address)))
