@@ -180,7 +180,7 @@ func (c *controlPlane) observe(t *testing.T, endpoint string, event func()) (fai
 	watches := map[string]watch.Interface{}
 	for range 6 {
 		core, local := apiClient(t, network.Client, endpoint)
-		w, err := core.Secrets(marker.Namespace).Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + marker.Name})
+		w, err := core.Secrets(marker.Namespace).Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=" + marker.Name, ResourceVersion: "0"})
 		rigtest.Must(t, err)
 		watches[fmt.Sprint(local.Load())] = w
 	}

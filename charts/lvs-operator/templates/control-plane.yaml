@@ -22,6 +22,8 @@ spec:
   {{- range .extraPorts }}
   - port: {{ . }}
   {{- end }}
+  # wlc would avoid a restarted server, because directors do not see the resets that ended its connections.
+  scheduler: wrr
   nodeSelector:
     matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
   healthChecks:
