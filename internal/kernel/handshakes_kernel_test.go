@@ -38,11 +38,11 @@ func observeHandshakes(t *testing.T, o *handshakes.Observer) *handshakes.Observe
 
 func wantHandshakes(t *testing.T, o *handshakes.Observer, waiting []string, completed ...string) {
 	t.Helper()
-	if got := pathsOf(t, o.Waiting); !slices.Equal(got, waiting) {
-		t.Errorf("waiting: %q, want %q", got, waiting)
-	}
 	if got := pathsOf(t, o.Completed); !slices.Equal(got, completed) {
 		t.Errorf("completed: %q, want %q", got, completed)
+	}
+	if got := pathsOf(t, o.Waiting); !slices.Equal(got, waiting) {
+		t.Errorf("waiting: %q, want %q", got, waiting)
 	}
 }
 
