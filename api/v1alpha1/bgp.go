@@ -6,8 +6,11 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 const BGPSecret = "lvs-bgp"
 
 // BGP configures how directors advertise VIPs to routers.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.ranges) || self.ranges.all(r, !has(r.peers) || r.peers.all(n, self.peers.exists(p, p.name == n)))",message="ranges[].peers must be names in peers"
+// +kubebuilder:validation:XValidation:rule="!has(self.ranges) || self.ranges.all(r, !has(r.aggregate) || !has(r.aggregate.peers) || r.aggregate.peers.all(n, self.peers.exists(p, p.name == n)))",message="ranges[].aggregate.peers must be names in peers"
 type BGP struct {
-	// localASN is the AS number of all directors. Changing it restarts all sessions. The valid range
+	// localASN is the directors' AS number, unless a peer sets another. Changing it restarts all sessions. The valid range
 	// is 1 to 4294967294.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4294967294
@@ -36,6 +39,24 @@ type BGP struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +required
 	Peers []BGPPeer `json:"peers,omitempty"`
+
+	// withdraw determines whether a VIP without a usable real server loses its route. Defaults to Never.
+	// +optional
+	Withdraw BGPWithdraw `json:"withdraw,omitempty"`
+
+	// ranges override these settings for some VIPs. The first range that contains a VIP applies.
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +optional
+	Ranges []BGPRange `json:"ranges,omitempty"`
+
+	// rackLabel is the key of a node label whose value names the node's L2 network. Setting it lets directors
+	// be on several networks, between which they use IP tunnels. Setting or removing it can end open connections.
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=317
+	// +kubebuilder:validation:Pattern=`^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9][-A-Za-z0-9_.]{0,62}$`
+	// +optional
+	RackLabel string `json:"rackLabel,omitempty"`
 }
 
 // BGPCommunity is a community (RFC 1997) or a large community (RFC 8092).
@@ -45,7 +66,7 @@ type BGP struct {
 // +kubebuilder:validation:XValidation:rule="self in ['no-export', 'no-advertise'] || self.matches('^[0-9]{1,10}(:[0-9]{1,10}){1,2}$') && self.split(':', 3).all(n, int(n) <= (self.indexOf(':') == self.lastIndexOf(':') ? 65535 : 4294967295))",message="must be A:B with numbers up to 65535, A:B:C with numbers up to 4294967295, no-export or no-advertise"
 type BGPCommunity string
 
-// BGPPeer is a router. Changing its address, asn, port, families, sourceNetwork, hops or password
+// BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops or password
 // restarts its sessions.
 type BGPPeer struct {
 	// name identifies the peer in statuses and metrics.
@@ -66,6 +87,12 @@ type BGPPeer struct {
 	// +required
 	ASN int64 `json:"asn,omitempty"`
 
+	// localASN is the directors' AS number in this session. Defaults to the pool's. The valid range is 1 to 4294967294.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=4294967294
+	// +optional
+	LocalASN int64 `json:"localASN,omitempty"`
+
 	// port is the router's TCP port. Defaults to 179.
 	// +kubebuilder:default=179
 	// +kubebuilder:validation:Minimum=1
@@ -78,7 +105,8 @@ type BGPPeer struct {
 	NodeSelector *metav1.LabelSelector `json:"nodeSelector,omitempty"`
 
 	// families are the families of the VIPs that the peer receives. Defaults to the family of its
-	// address. The next hop is the director's address of that family on its primary interface.
+	// address. The next hop is the director's address of that family on its primary interface, or on
+	// the network that it shares with a router in another AS.
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=2
 	// +optional
@@ -98,6 +126,11 @@ type BGPPeer struct {
 	// +kubebuilder:validation:Maximum=255
 	// +optional
 	Hops int32 `json:"hops,omitempty"`
+
+	// ttlSecurity set to Enabled sends a TTL of 255, and accepts only packets from within hops (RFC 5082). The
+	// router must do the same. Defaults to Disabled.
+	// +optional
+	TTLSecurity TTLSecurity `json:"ttlSecurity,omitempty"`
 
 	// passwordKey is a key of the Secret lvs-bgp in the operator's namespace. Its value, of at most
 	// 80 bytes, is the TCP MD5 password. Directors do not connect while the key is missing.
@@ -122,6 +155,17 @@ type BGPPeer struct {
 	// +optional
 	BFD *BFD `json:"bfd,omitempty"`
 }
+
+// TTLSecurity enables or disables the Generalized TTL Security Mechanism.
+//
+// +kubebuilder:validation:Enum=Enabled;Disabled
+type TTLSecurity string
+
+// Values of TTLSecurity.
+const (
+	TTLSecurityEnabled  TTLSecurity = "Enabled"
+	TTLSecurityDisabled TTLSecurity = "Disabled"
+)
 
 // BGPFamily is an address family.
 //
@@ -153,79 +197,3 @@ type BFD struct {
 	// +optional
 	Multiplier int32 `json:"multiplier,omitempty"`
 }
-
-// BGPPeerStatus is the state of a director's session with one router.
-type BGPPeerStatus struct {
-	// name is the peer's name in the DirectorPool.
-	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=63
-	// +required
-	Name string `json:"name,omitempty"`
-
-	// address is the router's address, if it is known.
-	// +kubebuilder:validation:MaxLength=45
-	// +optional
-	Address string `json:"address,omitempty"`
-
-	// state is Established, Connecting, or Idle if the director cannot attempt to connect.
-	// +kubebuilder:validation:MaxLength=32
-	// +optional
-	State string `json:"state,omitempty"`
-
-	// since is when the session was established or lost, or when the director first tried to connect.
-	// +optional
-	Since metav1.Time `json:"since,omitzero"`
-
-	// bfd is Up, Down, or PortTaken if another program on the node uses BFD. It is empty without BFD.
-	// +kubebuilder:validation:MaxLength=32
-	// +optional
-	BFD string `json:"bfd,omitempty"`
-
-	// families are the families that both sides support and for which the director has a next hop.
-	// +listType=set
-	// +kubebuilder:validation:MaxItems=2
-	// +optional
-	Families []BGPFamily `json:"families,omitempty"`
-
-	// routes is the number of VIPs that are advertised to the router. Its policy may reject them.
-	// +kubebuilder:validation:Minimum=0
-	// +optional
-	Routes int32 `json:"routes,omitempty"`
-
-	// lastError is why the last session or attempt failed. It stays after the session has recovered.
-	// +kubebuilder:validation:MaxLength=512
-	// +optional
-	LastError string `json:"lastError,omitempty"`
-}
-
-// Values of BGPPeerStatus.State.
-const (
-	BGPEstablished = "Established"
-	BGPConnecting  = "Connecting"
-	BGPIdle        = "Idle"
-)
-
-// Conditions that a Director has only if its pool uses BGP.
-const (
-	// ConditionRoutesAdvertised is True while at least one peer receives the director's routes.
-	// Otherwise the director hands over to one that has a peer.
-	ConditionRoutesAdvertised = "RoutesAdvertised"
-	// ConditionTablesMatch is False if a service with the scheduler mh has had other servers or
-	// weights than on the active director for 10 seconds.
-	ConditionTablesMatch = "TablesMatch"
-)
-
-// Reasons that concern BGP.
-const (
-	// ReasonAdvertised means that routers may send the director its share of the traffic.
-	ReasonAdvertised = "Advertised"
-	// ReasonLastResort means that routers prefer the other directors.
-	ReasonLastResort = "LastResort"
-	// ReasonNoBGPSession means that no session is established, or none for a VIP's family.
-	ReasonNoBGPSession = "NoBGPSession"
-	// ReasonDifferentNetwork means that the director is not on the active director's L2 network.
-	ReasonDifferentNetwork = "DifferentNetwork"
-	// ReasonTablesMatch and ReasonTablesDiffer are the reasons of ConditionTablesMatch.
-	ReasonTablesMatch  = "TablesMatch"
-	ReasonTablesDiffer = "TablesDiffer"
-)

@@ -20,3 +20,6 @@ const CapabilityFailStatic Capability = "FailStatic"
 // CapabilityDeliveryProbe means that a node's forwarding rules answer the probe with which directors
 // verify that the rules exist.
 const CapabilityDeliveryProbe Capability = "DeliveryProbe"
+
+// CapabilityRoutePolicy means that a director applies withdraw, ranges and rackLabel of spec.bgp.
+const CapabilityRoutePolicy Capability = "RoutePolicy"

@@ -137,10 +137,9 @@ func (p forwarder) Address(addr netip.Addr) conditions.Address {
 	location := p.c.director.Locate(addr)
 	addLocation(&address, location, p.c.options.node)
 	switch role := p.c.director.Role(int(address.Group)); {
-	case role.Leader && location.Unrouted:
-		address.Failure = cmp.Or(address.Failure, conditions.Failure{
-			Reason: v1alpha1.ReasonNoBGPSession, Message: "the active director " + p.c.options.node + " has no BGP session for the family of this address",
-		})
+	case role.Leader && location.Unreachable.Reason != "":
+		location.Unreachable.Message = "the active director " + p.c.options.node + " " + location.Unreachable.Message
+		address.Failure = cmp.Or(address.Failure, location.Unreachable)
 	case p.c.director.Announces(addr):
 		address.Director = p.c.options.node
 	case !role.Leader && role.Holder != p.c.options.node:

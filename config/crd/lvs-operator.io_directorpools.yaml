@@ -409,7 +409,7 @@ spec:
                     x-kubernetes-list-type: set
                   localASN:
                     description: |-
-                      localASN is the AS number of all directors. Changing it restarts all sessions. The valid range
+                      localASN is the directors' AS number, unless a peer sets another. Changing it restarts all sessions. The valid range
                       is 1 to 4294967294.
                     format: int64
                     maximum: 4294967294
@@ -429,7 +429,7 @@ spec:
                       and accept neither connections nor routes.
                     items:
                       description: |-
-                        BGPPeer is a router. Changing its address, asn, port, families, sourceNetwork, hops or password
+                        BGPPeer is a router. Changing its address, AS numbers, port, families, sourceNetwork, hops or password
                         restarts its sessions.
                       properties:
                         address:
@@ -485,7 +485,8 @@ spec:
                         families:
                           description: |-
                             families are the families of the VIPs that the peer receives. Defaults to the family of its
-                            address. The next hop is the director's address of that family on its primary interface.
+                            address. The next hop is the director's address of that family on its primary interface, or on
+                            the network that it shares with a router in another AS.
                           items:
                             description: BGPFamily is an address family.
                             enum:
@@ -514,6 +515,14 @@ spec:
                             The valid range is 1 to 255.
                           format: int32
                           maximum: 255
+                          minimum: 1
+                          type: integer
+                        localASN:
+                          description: localASN is the directors' AS number in this
+                            session. Defaults to the pool's. The valid range is 1
+                            to 4294967294.
+                          format: int64
+                          maximum: 4294967294
                           minimum: 1
                           type: integer
                         name:
@@ -594,6 +603,14 @@ spec:
                           x-kubernetes-validations:
                           - message: must be a network in CIDR notation
                             rule: isCIDR(self)
+                        ttlSecurity:
+                          description: |-
+                            ttlSecurity set to Enabled sends a TTL of 255, and accepts only packets from within hops (RFC 5082). The
+                            router must do the same. Defaults to Disabled.
+                          enum:
+                          - Enabled
+                          - Disabled
+                          type: string
                       required:
                       - asn
                       - name
@@ -604,10 +621,195 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  rackLabel:
+                    description: |-
+                      rackLabel is the key of a node label whose value names the node's L2 network. Setting it lets directors
+                      be on several networks, between which they use IP tunnels. Setting or removing it can end open connections.
+                    maxLength: 317
+                    minLength: 1
+                    pattern: ^([a-z0-9][-a-z0-9.]*/)?[A-Za-z0-9][-A-Za-z0-9_.]{0,62}$
+                    type: string
+                  ranges:
+                    description: ranges override these settings for some VIPs. The
+                      first range that contains a VIP applies.
+                    items:
+                      description: BGPRange is the routing policy for some VIPs. It
+                        grants no addresses.
+                      properties:
+                        addresses:
+                          description: addresses are single addresses, FIRST-LAST
+                            ranges or CIDRs.
+                          items:
+                            description: |-
+                              AddressRange is a set of addresses of one family: a single address ("192.168.11.200"), an
+                              inclusive range ("192.168.11.200-192.168.11.220") or a CIDR ("192.168.11.0/24"). A range whose
+                              end precedes its start is empty.
+                            maxLength: 91
+                            minLength: 2
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be an address in canonical form, a range
+                                ADDRESS-ADDRESS or a network ADDRESS/LENGTH
+                              rule: self.matches('[-/]') || isIP(self) && ip.isCanonical(self)
+                            - message: must be a network in CIDR notation, in canonical
+                                form and without host bits
+                              rule: '!self.contains(''/'') || isCIDR(self) && string(cidr(self).masked())
+                                == self'
+                            - message: must begin with an address in canonical form
+                              rule: '!self.contains(''-'') || isIP(self.substring(0,
+                                self.indexOf(''-''))) && ip.isCanonical(self.substring(0,
+                                self.indexOf(''-'')))'
+                            - message: must end with an address in canonical form
+                              rule: '!self.contains(''-'') || isIP(self.substring(self.indexOf(''-'')
+                                + 1)) && ip.isCanonical(self.substring(self.indexOf(''-'')
+                                + 1))'
+                            - message: must begin and end with addresses of the same
+                                family
+                              rule: '!self.contains(''-'') || self.substring(0, self.indexOf(''-'')).contains('':'')
+                                == self.substring(self.indexOf(''-'') + 1).contains('':'')'
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: set
+                        aggregate:
+                          description: aggregate adds a route for each network that
+                            contains an advertised VIP. The host routes stay.
+                          properties:
+                            communities:
+                              description: communities are attached in addition to
+                                the pool's. Those of the range do not apply.
+                              items:
+                                description: BGPCommunity is a community (RFC 1997)
+                                  or a large community (RFC 8092).
+                                maxLength: 32
+                                minLength: 3
+                                type: string
+                                x-kubernetes-validations:
+                                - message: must be A:B with numbers up to 65535, A:B:C
+                                    with numbers up to 4294967295, no-export or no-advertise
+                                  rule: 'self in [''no-export'', ''no-advertise'']
+                                    || self.matches(''^[0-9]{1,10}(:[0-9]{1,10}){1,2}$'')
+                                    && self.split('':'', 3).all(n, int(n) <= (self.indexOf('':'')
+                                    == self.lastIndexOf('':'') ? 65535 : 4294967295))'
+                              maxItems: 16
+                              type: array
+                              x-kubernetes-list-type: set
+                            ipv4PrefixLength:
+                              description: ipv4PrefixLength is the length in bits,
+                                from 8 to 31. If omitted, IPv4 has no aggregate.
+                              format: int32
+                              maximum: 31
+                              minimum: 8
+                              type: integer
+                            ipv6PrefixLength:
+                              description: ipv6PrefixLength is the length in bits,
+                                from 16 to 127. If omitted, IPv6 has no aggregate.
+                              format: int32
+                              maximum: 127
+                              minimum: 16
+                              type: integer
+                            localPreference:
+                              description: localPreference replaces the pool's. The
+                                valid range is 1 to 4294967295.
+                              format: int64
+                              maximum: 4294967295
+                              minimum: 1
+                              type: integer
+                            peers:
+                              description: peers are the names of the peers that receive
+                                the routes. Defaults to the range's.
+                              items:
+                                maxLength: 63
+                                type: string
+                              maxItems: 32
+                              minItems: 1
+                              type: array
+                              x-kubernetes-list-type: set
+                          type: object
+                          x-kubernetes-validations:
+                          - message: ipv4PrefixLength or ipv6PrefixLength is required
+                            rule: has(self.ipv4PrefixLength) || has(self.ipv6PrefixLength)
+                        announce:
+                          description: announce is L2 for ARP and NDP only, BGP for
+                            routes only, or Both, the default.
+                          enum:
+                          - L2
+                          - BGP
+                          - Both
+                          type: string
+                        communities:
+                          description: communities are attached in addition to the
+                            pool's.
+                          items:
+                            description: BGPCommunity is a community (RFC 1997) or
+                              a large community (RFC 8092).
+                            maxLength: 32
+                            minLength: 3
+                            type: string
+                            x-kubernetes-validations:
+                            - message: must be A:B with numbers up to 65535, A:B:C
+                                with numbers up to 4294967295, no-export or no-advertise
+                              rule: 'self in [''no-export'', ''no-advertise''] ||
+                                self.matches(''^[0-9]{1,10}(:[0-9]{1,10}){1,2}$'')
+                                && self.split('':'', 3).all(n, int(n) <= (self.indexOf('':'')
+                                == self.lastIndexOf('':'') ? 65535 : 4294967295))'
+                          maxItems: 16
+                          type: array
+                          x-kubernetes-list-type: set
+                        localPreference:
+                          description: localPreference replaces the pool's. The valid
+                            range is 1 to 4294967295.
+                          format: int64
+                          maximum: 4294967295
+                          minimum: 1
+                          type: integer
+                        peers:
+                          description: peers are the names of the peers that receive
+                            the routes. Defaults to all.
+                          items:
+                            maxLength: 63
+                            type: string
+                          maxItems: 32
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: set
+                        withdraw:
+                          description: withdraw replaces the pool's setting.
+                          enum:
+                          - Never
+                          - WhenUnavailable
+                          type: string
+                      required:
+                      - addresses
+                      type: object
+                      x-kubernetes-validations:
+                      - message: announce L2 cannot be combined with settings for
+                          routes
+                        rule: '!has(self.announce) || self.announce != ''L2'' || !has(self.peers)
+                          && !has(self.communities) && !has(self.localPreference)
+                          && !has(self.aggregate) && !has(self.withdraw)'
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  withdraw:
+                    description: withdraw determines whether a VIP without a usable
+                      real server loses its route. Defaults to Never.
+                    enum:
+                    - Never
+                    - WhenUnavailable
+                    type: string
                 required:
                 - localASN
                 - peers
                 type: object
+                x-kubernetes-validations:
+                - message: ranges[].peers must be names in peers
+                  rule: '!has(self.ranges) || self.ranges.all(r, !has(r.peers) ||
+                    r.peers.all(n, self.peers.exists(p, p.name == n)))'
+                - message: ranges[].aggregate.peers must be names in peers
+                  rule: '!has(self.ranges) || self.ranges.all(r, !has(r.aggregate)
+                    || !has(r.aggregate.peers) || r.aggregate.peers.all(n, self.peers.exists(p,
+                    p.name == n)))'
               connectionSync:
                 default: {}
                 description: |-

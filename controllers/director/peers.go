@@ -88,7 +88,7 @@ func (p *Peers) Reconcile(ctx context.Context, _ reconcile.Request) (reconcile.R
 	}
 	var own peers.Rank
 	if node := cluster.node(p.Node); node != nil {
-		own = cluster.rankOf(node, pool.Spec.Election.Priorities)
+		own = cluster.rankOf(node, &pool.Spec)
 	}
 	p.Director.SetPeers(own, cluster.peersOf(p.Node, &pool))
 	return reconcile.Result{}, nil
@@ -126,7 +126,7 @@ func (v clusterState) peersOf(self string, pool *v1alpha1.DirectorPool) (others 
 		}
 		peer := peerOf(director)
 		if node := v.node(director.Name); node != nil {
-			peer.Rank = v.rankOf(node, pool.Spec.Election.Priorities)
+			peer.Rank = v.rankOf(node, &pool.Spec)
 			peer.Live = nodeReady(node) && v.podReady(director.Name) &&
 				meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionReady)
 		}
@@ -145,13 +145,16 @@ func (v clusterState) node(name string) *corev1.Node {
 
 // rankOf returns a node's rank. The first matching priority applies, and an invalid selector
 // matches nothing.
-func (v clusterState) rankOf(node *corev1.Node, priorities []v1alpha1.NodePriority) peers.Rank {
+func (v clusterState) rankOf(node *corev1.Node, pool *v1alpha1.DirectorPoolSpec) peers.Rank {
 	_, excluded := node.Labels[corev1.LabelNodeExcludeBalancers]
 	standby := slices.ContainsFunc(v.directors, func(d v1alpha1.Director) bool {
 		return d.Name == node.Name && metav1.HasAnnotation(d.ObjectMeta, v1alpha1.AnnotationStandby)
 	})
 	rank := peers.Rank{Cordoned: standby || cordoned(node), Excluded: excluded}
-	for _, entry := range priorities {
+	if pool.BGP != nil {
+		rank.Rack = node.Labels[pool.BGP.RackLabel]
+	}
+	for _, entry := range pool.Election.Priorities {
 		selector, err := metav1.LabelSelectorAsSelector(&entry.NodeSelector)
 		if err == nil && selector.Matches(labels.Set(node.Labels)) {
 			if entry.Priority != nil {
@@ -176,19 +179,24 @@ func peerOf(director *v1alpha1.Director) peers.Peer {
 	addr6, _ := netip.ParseAddr(director.Status.IPv6Address)
 	syncAddr, _ := netip.ParseAddr(director.Status.SyncAddress)
 	return peers.Peer{
-		Node:          director.Name,
-		SyncAddress:   syncAddr,
-		Address:       addr,
-		IPv6Address:   addr6,
-		MAC:           director.Status.MAC,
-		Secondary:     secondaryOf(director),
-		Candidate:     meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionCandidate),
-		Impaired:      impaired(director),
-		KernelAnswers: meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionKernelAnswers),
-		Cold:          cold(director),
-		// A new Director has no status yet.
-		LacksFailStatic: director.Status.Version != "" && !slices.Contains(director.Status.Capabilities, v1alpha1.CapabilityFailStatic),
+		Node:             director.Name,
+		SyncAddress:      syncAddr,
+		Address:          addr,
+		IPv6Address:      addr6,
+		MAC:              director.Status.MAC,
+		Secondary:        secondaryOf(director),
+		Candidate:        meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionCandidate),
+		Impaired:         impaired(director),
+		KernelAnswers:    meta.IsStatusConditionTrue(director.Status.Conditions, v1alpha1.ConditionKernelAnswers),
+		Cold:             cold(director),
+		LacksFailStatic:  lacks(director, v1alpha1.CapabilityFailStatic),
+		LacksRoutePolicy: lacks(director, v1alpha1.CapabilityRoutePolicy),
 	}
+}
+
+// lacks is false for a new Director, which has no status yet.
+func lacks(director *v1alpha1.Director, capability v1alpha1.Capability) bool {
+	return director.Status.Version != "" && !slices.Contains(director.Status.Capabilities, capability)
 }
 
 func secondaryOf(director *v1alpha1.Director) (all []peers.Interface) {
@@ -210,9 +218,10 @@ func parsePrefixes(texts []string) (prefixes []netip.Prefix) {
 }
 
 func impaired(director *v1alpha1.Director) bool {
+	routes := meta.FindStatusCondition(director.Status.Conditions, v1alpha1.ConditionRoutesAdvertised)
 	return meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionFullyProgrammed) ||
 		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionInterfacesReady) ||
-		meta.IsStatusConditionFalse(director.Status.Conditions, v1alpha1.ConditionRoutesAdvertised)
+		routes != nil && (routes.Status == metav1.ConditionFalse || routes.Reason == v1alpha1.ReasonSessionMissing)
 }
 
 // cold reports whether a director's connection sync is still catching up. A director whose sync has

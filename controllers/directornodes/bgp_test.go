@@ -1,8 +1,14 @@
 package directornodes
 
 import (
+	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"pgregory.net/rapid"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 )
@@ -26,4 +32,35 @@ func TestDirectorsAreChosenBesideTheirRouter(t *testing.T) {
 			t.Errorf("%+v: a is eligible = %t, b = %t", tc, a, b)
 		}
 	}
+}
+
+func TestDirectorsSpreadOverRacks(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c := choose(rapid.IntRange(1, 9).Draw(t, "count"))
+		c.rackLabel = "rack"
+		nodes := make([]corev1.Node, 9)
+		for i := range nodes {
+			nodes[i] = newNode(fmt.Sprint(i), corev1.ConditionTrue, time.Hour)
+			nodes[i].Labels["rack"] = fmt.Sprint(i / 3)
+			if rapid.Bool().Draw(t, "chosen") {
+				chosen(&nodes[i])
+			}
+		}
+		for range 2 * len(nodes) {
+			if label, unlabel := c.next(nodes); label != nil {
+				chosen(label)
+			} else if unlabel != nil {
+				delete(unlabel.Labels, "director")
+				clear(unlabel.Annotations)
+			}
+		}
+		counts := make([]int, 3)
+		for i := range nodes {
+			counts[i/3] += len(nodes[i].Annotations)
+		}
+		label, unlabel := c.next(nodes)
+		if label != unlabel || slices.Max(counts)-slices.Min(counts) > 1 || counts[0]+counts[1]+counts[2] != c.count {
+			t.Fatalf("the racks have %v directors, and the next change is %q", counts, nameOf(label)+nameOf(unlabel))
+		}
+	})
 }

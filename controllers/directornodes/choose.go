@@ -23,6 +23,8 @@ type choice struct {
 	count int
 	// controlPlane adds all control plane nodes, unless count is 0.
 	controlPlane bool
+	// rackLabel is the key by whose values directors are spread, or empty.
+	rackLabel string
 	// canAnnounce reports whether a node is on the network of the pools' addresses.
 	canAnnounce func(node string) bool
 	// directorGone reports whether a node no longer has a Director.
@@ -64,19 +66,12 @@ func (c choice) nextByCount(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 		}
 	}
 	slices.SortFunc(chosen, c.compare)
-	working := 0
-	for _, node := range chosen {
-		if !c.isLost(node) {
-			working++
-		}
+	working := slices.DeleteFunc(slices.Clone(chosen), c.isLost)
+	others = slices.DeleteFunc(others, func(node *corev1.Node) bool { return !c.isEligible(node, len(working) > 0) })
+	if addition := c.addition(working, others); addition != nil || len(working) < c.count {
+		return addition, nil
 	}
-	if working < c.count {
-		others = slices.DeleteFunc(others, func(node *corev1.Node) bool { return !c.isEligible(node, working > 0) })
-		if len(others) > 0 {
-			return slices.MinFunc(others, c.compare), nil
-		}
-		return nil, nil
-	}
+	c.interleaveRacks(chosen[:len(working)])
 	for i := len(chosen) - 1; i >= c.count; i-- {
 		if !c.isNeeded(chosen[i]) && (c.count > 0 || c.directorGone(chosen[i].Name)) {
 			return nil, chosen[i]
@@ -104,7 +99,8 @@ func (c choice) mayLabel(node *corev1.Node) bool {
 // isEligible reports whether a node can be chosen. A node that is excluded from load balancers is eligible
 // only if there are no other directors.
 func (c choice) isEligible(node *corev1.Node, others bool) bool {
-	return c.mayLabel(node) && isReady(node) && !node.Spec.Unschedulable &&
+	inRack := c.rackLabel == "" || node.Labels[c.rackLabel] != ""
+	return inRack && c.mayLabel(node) && isReady(node) && !node.Spec.Unschedulable &&
 		node.Labels[corev1.LabelOSStable] == "linux" && (!others || !isExcluded(node))
 }
 

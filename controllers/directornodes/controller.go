@@ -153,6 +153,10 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 			continue
 		}
 		ch.count = c.Count
+		if bgp := pools.Items[i].Spec.BGP; bgp != nil && bgp.RackLabel != "" {
+			ch.rackLabel = bgp.RackLabel
+			anywhere = true
+		}
 		needed, unrestricted := neededNetworks(&pools.Items[i].Spec, networks)
 		addresses, anywhere = append(addresses, needed...), anywhere || unrestricted
 	}

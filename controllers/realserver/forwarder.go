@@ -46,6 +46,8 @@ type Replies interface {
 	Prepare(ctx context.Context, networks []netip.Prefix) ([]string, error)
 	// Unnumbered returns the networks to which the node has only a link route, as of the last Prepare.
 	Unnumbered() []netip.Prefix
+	// Uplinks returns the sorted interfaces on the networks of the last Prepare.
+	Uplinks() []string
 }
 
 // Forwarder programs the last hop: the node forwards traffic from directors to the pods that
@@ -193,6 +195,7 @@ func (f *Forwarder) prepareRoutes(ctx context.Context, in *inputs, hop *netstate
 	if hop.Returning, err = f.Replies.Prepare(ctx, networks); err != nil {
 		log.FromContext(ctx).Error(err, "Failed to set up reply routes; replies of pods use the default route")
 	}
+	hop.Uplinks = f.Replies.Uplinks()
 	return tunnelErr
 }
 

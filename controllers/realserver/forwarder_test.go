@@ -275,3 +275,5 @@ func TestReplyRoutesFollowDirectorNetworks(t *testing.T) {
 		t.Errorf("networks without a pod = %v, want none", replies.networks)
 	}
 }
+
+func (*fakeReplies) Uplinks() []string { return nil }

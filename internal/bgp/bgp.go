@@ -18,6 +18,11 @@ type Settings struct {
 	// FirstPeer is the address of the first of Peers, or else of the pool's first peer. The zero Addr
 	// stands for the default gateway.
 	FirstPeer netip.Addr `json:"firstPeer,omitzero"`
+	// Withdraw applies to the VIPs outside Ranges.
+	Withdraw bool    `json:"withdraw,omitempty"`
+	Ranges   []Range `json:"ranges,omitempty"`
+	// Racks means that directors may be on several L2 networks.
+	Racks bool `json:"racks,omitempty"`
 }
 
 // Peer is a router, as the DirectorPool describes it.
@@ -32,6 +37,9 @@ type Peer struct {
 	Hops          uint8         `json:"hops,omitempty"`
 	PasswordKey   string        `json:"passwordKey,omitempty"`
 	HoldTime      time.Duration `json:"holdTime"`
+	TTLSecurity   bool          `json:"ttlSecurity,omitempty"`
+	// LocalASN is 0 for that of the Settings.
+	LocalASN uint32 `json:"localASN,omitempty"`
 	// BFDInterval is 0 without BFD.
 	BFDInterval   time.Duration `json:"bfdInterval,omitempty"`
 	BFDMultiplier uint8         `json:"bfdMultiplier,omitempty"`
@@ -44,6 +52,8 @@ type Neighbor struct {
 	Source      netip.Addr
 	Password    string
 	MultihopBFD bool
+	// NextHop4 and NextHop6 replace Attributes.NextHop if they are valid.
+	NextHop4, NextHop6 netip.Addr
 }
 
 // Families is a set of address families.
@@ -78,7 +88,18 @@ type Attributes struct {
 	// Metric is the MULTI_EXIT_DISC. The lowest wins.
 	Metric, LocalPreference uint32
 	Communities             []Community
+	// Peers are the names of the neighbors that receive the route, or empty for all.
+	Peers []string
+	// Prepends is how often the AS path is lengthened by PrependStep for other ASes, up to MaxPrepends.
+	Prepends int
 }
+
+const (
+	// PrependStep exceeds the four ASes between two leaves of a five-stage Clos network.
+	PrependStep = 6
+	// MaxPrepends is the limit of Attributes.Prepends.
+	MaxPrepends = 3
+)
 
 // Session is the observed state of a Neighbor.
 type Session struct {

@@ -130,8 +130,10 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.gatewaysReady(in.Gateways)
 	bgpPeers := set.routing(in.Routing)
 	status := v1alpha1.DirectorStatus{
-		KubeProxyMode:        in.KubeProxyMode,
-		Capabilities:         []v1alpha1.Capability{v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic},
+		KubeProxyMode: in.KubeProxyMode,
+		Capabilities: []v1alpha1.Capability{
+			v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy,
+		},
 		Conditions:           set.conditions,
 		Interface:            in.Interface,
 		MAC:                  in.MAC,

@@ -22,6 +22,11 @@ type Routing struct {
 	RemoteLeader string
 	// Differing are the VIPs whose hash tables differ from the active director's, sorted.
 	Differing []netip.Addr
+	// LacksSession is true if the director hands over because some sessions are down.
+	LacksSession bool
+	// HasPolicy is true if the pool has settings that the directors in Older ignore.
+	HasPolicy bool
+	Older     []string
 }
 
 // routing sets the conditions of BGP, and returns the peers for the status. in may be nil.
@@ -30,6 +35,7 @@ func (s *conditionSet) routing(in *Routing) (peers []v1alpha1.BGPPeerStatus) {
 		return nil
 	}
 	s.routesAdvertised(in)
+	s.routePolicy(in)
 	if len(in.Differing) > 0 {
 		s.set(v1alpha1.ConditionTablesMatch, metav1.ConditionFalse, v1alpha1.ReasonTablesDiffer,
 			"the active director has other real servers or weights for "+firstFew(texts(in.Differing, len(in.Differing)))+"; compare them with kubectl lvs status")
@@ -57,7 +63,7 @@ func (s *conditionSet) routesAdvertised(in *Routing) {
 	switch {
 	case in.RemoteLeader != "":
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonDifferentNetwork,
-			"the active director "+in.RemoteLeader+" is on another network; all directors of a pool must share one L2 network")
+			"the active director "+in.RemoteLeader+" is on another network; directors must share one L2 network unless the pool sets bgp.rackLabel")
 	case !in.Started:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStarting, "the director has found no address on its interface yet")
 	case len(in.Peers) == 0:
@@ -66,9 +72,23 @@ func (s *conditionSet) routesAdvertised(in *Routing) {
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStarting, "the director is connecting to its peers")
 	case len(problems) == len(in.Peers):
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoBGPSession, firstFew(problems))
+	case in.LacksSession:
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonSessionMissing, summary+"; NAT through a gateway prefers a director that has all sessions")
 	case in.Handicap != "":
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonLastResort, summary+", but prefer other directors because this one "+in.Handicap)
 	default:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAdvertised, summary)
+	}
+}
+
+func (s *conditionSet) routePolicy(in *Routing) {
+	const kind = v1alpha1.ConditionRoutePolicyEnforced
+	switch {
+	case !in.HasPolicy:
+	case len(in.Older) > 0:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonOlderDirector,
+			"older directors ignore withdraw, ranges and rackLabel, and send every route to every peer; upgrade "+firstFew(in.Older))
+	default:
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonEnforced, "all directors apply the pool's BGP settings")
 	}
 }

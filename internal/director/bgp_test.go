@@ -37,14 +37,14 @@ func (s *fakeSpeaker) SetNeighbors(_ context.Context, all []bgp.Neighbor) error 
 	return nil
 }
 
-func (s *fakeSpeaker) Advertise(a bgp.Attributes, vips []netip.Addr) error {
+func (s *fakeSpeaker) Advertise(a bgp.Attributes, vips []netip.Prefix) error {
 	if len(vips) > 0 {
 		s.locked(func() { s.metric, s.sentAt = a.Metric, time.Now() })
 	}
 	return nil
 }
 
-func (s *fakeSpeaker) Withdraw([]netip.Addr) error { return nil }
+func (s *fakeSpeaker) Withdraw([]netip.Prefix) error { return nil }
 
 func (s *fakeSpeaker) Close() { s.locked(func() { s.running, s.idle = false, time.Since(s.sentAt) }) }
 

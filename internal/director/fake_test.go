@@ -462,3 +462,5 @@ func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
+
+func (*fakeNode) SourceTo(netip.Addr) netip.Addr { return netip.Addr{} }

@@ -8,8 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/bgp"
+	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
+	"github.com/lvs-operator/lvs-operator/internal/director/report"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -168,8 +169,8 @@ type Location struct {
 	// Note is set if the address is not on a network of its interface.
 	Note  string
 	Fault state.Fault
-	// Unrouted is true if clients need a route to the address, and no BGP peer receives one.
-	Unrouted bool
+	// Unreachable is why clients cannot reach the address while this director is active.
+	Unreachable conditions.Failure
 }
 
 // Locate returns the Location of an address, or the zero value without a pool.
@@ -179,10 +180,12 @@ func (d *Director) Locate(vip netip.Addr) Location {
 		return Location{}
 	}
 	view := s.env.View()
-	if view.Routed(vip) {
-		return Location{Fault: view.FaultOf(vip), Unrouted: !s.routes.Status().Families.Has(bgp.FamilyOf(vip))}
+	desired, _ := d.Plans.Plan(netstate.Key{Addr: vip})
+	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.routes.Status(), vip, desired.Rack)}
+	if !view.Routed(vip) {
+		at.Note = uplink.Misplaced(view.Placement, vip)
 	}
-	return Location{Note: uplink.Misplaced(view.Placement, vip), Fault: view.FaultOf(vip)}
+	return at
 }
 
 // IsGateway reports whether an address is a gateway of the director's pool.

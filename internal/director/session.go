@@ -65,9 +65,12 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 		Node: cfg.Node, Instance: cfg.Instance, Pool: pool.Name, Log: cfg.Log, Now: s.env.Clock.Now,
 		Changed: func() { s.forwardGossip(); s.evaluate.Notify() }, Count: sh.metrics.countGossip,
 	}, cfg.Gossip)
-	s.vips = advertise.NewTable(pool.GroupCount(), worker.Store.MayAnnounce, cfg.Changed)
+	byL2 := func(key netstate.Key) bool {
+		return worker.Store.MayAnnounce(key) && !s.env.View().Pool.BGP.RangeOf(key.Addr).NoL2
+	}
+	s.vips = advertise.NewTable(pool.GroupCount(), byL2, cfg.Changed)
 	s.vips.Sync(worker.Store.Announceable()...)
-	s.routes = routes.New(s.env, routes.Config{Start: cfg.BGP, Store: worker.Store, Passwords: sh.bgpPasswords})
+	s.routes = routes.New(s.env, routes.Config{Start: cfg.BGP, Store: worker.Store, SourceTo: cfg.Kernel.SourceTo, Passwords: sh.bgpPasswords})
 	s.relay = handoff.NewRelay(s.env, cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return sh.Plans.Planned(pool.Name) })
 	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
@@ -129,6 +132,9 @@ func (s *session) configure(pool state.Pool) {
 	s.elections.Configure(pool)
 	before := s.env.View().Pool
 	s.env.Update(func(v *state.View) { v.Pool = pool })
+	if before.BGP.RestrictsL2() || pool.BGP.RestrictsL2() {
+		s.vips.Sync(s.director.Plans.Worker.Store.Announceable()...)
+	}
 	if !before.SameLinkSettings(pool) {
 		s.relink.Notify()
 		return
@@ -159,7 +165,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		result, changed := s.candidacy.evaluate()
 		s.elections.SetFitness(roles.Fitness{
 			Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold, Rejected: result.rejected,
-			Firewalled: len(s.firewall.Dropped()) > 0, Unrouted: s.routes.Status().Unrouted(),
+			Firewalled: len(s.firewall.Dropped()) > 0, Unrouted: s.routes.Status().Unrouted(), LacksSession: s.routes.Status().LacksSession,
 		})
 		s.routes.Recheck()
 		s.forwardGossip()

@@ -183,6 +183,9 @@ func (d *Director) Group(vip netip.Addr) int {
 // Announces reports whether the director leads a VIP's group and has the VIP in its kernel.
 func (d *Director) Announces(vip netip.Addr) bool {
 	s := d.current()
+	if s != nil && s.env.View().Pool.BGP.RangeOf(vip).NoL2 {
+		return d.Role(d.Group(vip)).Leader && d.Plans.Worker.Store.MayAnnounce(netstate.Key{Addr: vip})
+	}
 	return s != nil && s.vips.Advertises(vip)
 }
 

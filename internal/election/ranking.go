@@ -51,23 +51,32 @@ type ranking struct {
 	reports PeerReports
 	// apiAnswers means that the API server answered this director within the last lease duration.
 	apiAnswers bool
+	activeRack string
 }
 
 func (v *View) ranking() ranking {
 	s := v.Self
 	self := Peer{
 		Node: s.Node, Candidate: s.Candidate, Impaired: s.Impaired, Cordoned: s.Cordoned,
-		Cold: s.Cold, Excluded: s.Excluded, Priority: s.Priority, Held: s.Held,
+		Cold: s.Cold, Excluded: s.Excluded, Priority: s.Priority, Held: s.Held, Rack: s.Rack,
 	}
-	return ranking{v.Group, self, v.Peers, v.PeerReports, v.Contact.answeredWithin(v.Now, v.LeaseDuration)}
+	return ranking{v.Group, self, v.Peers, v.PeerReports, v.Contact.answeredWithin(v.Now, v.LeaseDuration), s.ActiveRack}
 }
 
-// compare sorts the preferred director first: by penalty, then priority, then rendezvous hash.
+// compare sorts the preferred director first: by penalty, then priority, then rack, then rendezvous hash.
 func (r ranking) compare(a, b Peer) int {
 	if order := cmp.Or(cmp.Compare(a.penalty(), b.penalty()), cmp.Compare(b.Priority, a.Priority)); order != 0 {
 		return order
 	}
-	return cmp.Or(compareHashes(r.group, a.Node, b.Node), cmp.Compare(a.Node, b.Node))
+	return cmp.Or(r.distance(a)-r.distance(b), compareHashes(r.group, a.Node, b.Node), cmp.Compare(a.Node, b.Node))
+}
+
+// distance is 0 within the active rack, which has the group's connections.
+func (r ranking) distance(p Peer) int {
+	if p.Rack == r.activeRack {
+		return 0
+	}
+	return 1
 }
 
 func (r ranking) outranksSelf(p Peer) bool { return r.compare(p, r.self) < 0 }

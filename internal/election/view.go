@@ -61,6 +61,8 @@ type Candidacy struct {
 	Excluded bool
 	// Priority is higher for preferred directors.
 	Priority int32
+	// Rack is the director's rack, and ActiveRack that of the group's last holder. Both are empty without racks.
+	Rack, ActiveRack string
 	// Held is the number of the pool's Leases that the director holds.
 	Held int
 	// Rebalance means that Distribution.GroupToRequest chose this group.
@@ -69,7 +71,7 @@ type Candidacy struct {
 
 // Peer is another live director of the pool. The fields are those of Candidacy.
 type Peer struct {
-	Node                          string
+	Node, Rack                    string
 	Candidate, Impaired, Cordoned bool
 	Cold, Excluded                bool
 	Priority                      int32

@@ -42,7 +42,7 @@ func (c *Client) Prepare(ctx context.Context, node netstate.Node) error {
 	}
 	c.uplinks.Store(new(append([]string{node.Interface}, node.Secondary...)))
 	c.Guard.setNode(&node)
-	c.Delivery.SetUplinks(node.Interface, node.Secondary)
+	c.Delivery.SetUplinks(node.Interface, node.Secondary, node.Racks)
 
 	// The guard comes first: a VIP must never exist without it.
 	if err := c.Guard.reconcile(ctx); err != nil {

@@ -23,6 +23,8 @@ type LastHop struct {
 	// Returning are the sorted interfaces whose connections get ReplyMark, so that replies leave on
 	// the same interface.
 	Returning []string
+	// Uplinks are the sorted interfaces on the directors' networks.
+	Uplinks []string
 	// Bridged are the sorted addresses of local pods on the directors' network. Their packets
 	// arrive on the same interface as those from directors, so only the source address identifies
 	// them.
@@ -112,7 +114,7 @@ func (b Backends) Preferred() []Backend {
 // Equal reports whether two configurations are the same.
 func (h LastHop) Equal(other LastHop) bool {
 	return maps.Equal(h.Delivered, other.Delivered) && maps.EqualFunc(h.Services, other.Services, Backends.Equal) &&
-		maps.EqualFunc(h.Ports, other.Ports, slices.Equal) &&
+		maps.EqualFunc(h.Ports, other.Ports, slices.Equal) && slices.Equal(h.Uplinks, other.Uplinks) &&
 		maps.Equal(h.Tunneled, other.Tunneled) && slices.Equal(h.Returning, other.Returning) && slices.Equal(h.Bridged, other.Bridged)
 }
 

@@ -254,6 +254,8 @@ type Node struct {
 	// Links are the sorted interfaces of local pods that are real servers. They must accept packets
 	// from a VIP. Missing interfaces are skipped.
 	Links []string `json:",omitempty"`
+	// Racks lets delivery addresses stand for nodes behind a router.
+	Racks bool `json:"-"`
 	// Sloppy is left unchanged if nil.
 	Sloppy *Sloppy `json:",omitempty"`
 }

@@ -55,7 +55,7 @@ type candidate struct {
 	// method is how packets reach the candidate. node is set if they go through its node.
 	method forwarding.Method
 	node   netip.Addr
-	// delivery is the delivery address of a node that direct routing reaches.
+	// delivery is the delivery address of a node that direct routing reaches, or of any node with racks.
 	delivery netip.Addr
 	// excluded is why the candidate cannot be used, or nil.
 	excluded *admission.Denial

@@ -37,6 +37,7 @@ func For(s Snapshot) (Desired, []Rejection) {
 	}
 	desired.addGateway(&s)
 	desired.addRouters(res)
+	desired.Rack = s.rack()
 	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections
@@ -93,6 +94,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 		policy.Proxied = vs.Proxied()
 		policy.NoEjection, policy.SeveralPorts = !s.ejects(vs) || first.Fixed, first.Fixed
 		policy.setFloating(vs, s)
+		policy.setRacks(s, candidates)
 		policy.setHostMethod(vs, key, first)
 		d.Policies[key] = &policy
 		d.scale(servers, policy.Scale)
@@ -164,7 +166,7 @@ func (d *Desired) put(key netstate.DestinationKey, destination netstate.Destinat
 		return
 	}
 	via := c.node
-	if via.IsValid() && c.method.Kernel == netstate.DR {
+	if via.IsValid() && c.delivery.IsValid() {
 		via = c.delivery
 		d.Nodes[via] = c.node
 	}

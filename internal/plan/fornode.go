@@ -65,7 +65,7 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 	s := res.snapshot
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
-		Tunneled: len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
+		Tunneled: s.hasRacks() || len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
 	}
 	if v.Ejected != nil {
 		service.Ejected = v.Ejected(s.Key)

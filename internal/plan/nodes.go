@@ -50,26 +50,42 @@ func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwa
 
 // routeToNode chooses direct routing for a node on the directors' network, and a tunnel otherwise.
 func (r *resolver) routeToNode(name string, node Node) (netip.Addr, forwarding.Method, *admission.Denial) {
-	if addr := r.snapshot.adjacentAddress(node.Addresses); addr.IsValid() {
-		if others := r.nodesAt(r.snapshot.deliveryAddress(addr)); len(others) > 1 {
-			return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotAdjacent,
-				"the addresses of nodes %s differ only in the first 4 bits, which directors ignore; renumber one node", strings.Join(others, " and "))
-		}
-		return addr, forwarding.Node, nil
+	if r.snapshot.hasRacks() {
+		return r.routeAcrossRacks(name, node)
 	}
-	at := slices.IndexFunc(node.Internal, func(addr netip.Addr) bool { return r.ofFamily(addr) && slices.Contains(node.Addresses, addr) })
+	if addr := r.snapshot.adjacentAddress(node.Addresses); addr.IsValid() {
+		return addr, forwarding.Node, r.checkUnique(r.snapshot.deliveryAddress(addr))
+	}
+	internal := r.internalIP(node)
 	switch {
 	case len(r.snapshot.Networks) == 0:
 		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotAdjacent, "no director has reported its network yet")
 	case r.hasDirector(name):
 		// IPVS cannot tunnel to its own node.
 		return netip.Addr{}, forwarding.NodeTunnel, admission.Deny(v1alpha1.ReasonNotAdjacent, "director %s has no address of the VIP's IP family on the directors' network", name)
-	case at < 0:
+	case !internal.IsValid():
 		return netip.Addr{}, forwarding.NodeTunnel, admission.Deny(v1alpha1.ReasonNotAdjacent,
 			"node %s is outside the directors' network and has no InternalIP of the VIP's IP family to tunnel to", name)
 	default:
-		return node.Internal[at], forwarding.NodeTunnel, nil
+		return internal, forwarding.NodeTunnel, nil
 	}
+}
+
+func (r *resolver) internalIP(node Node) netip.Addr {
+	for _, addr := range node.Internal {
+		if r.ofFamily(addr) && slices.Contains(node.Addresses, addr) {
+			return addr
+		}
+	}
+	return netip.Addr{}
+}
+
+func (r *resolver) checkUnique(delivery netip.Addr) *admission.Denial {
+	if others := r.nodesAt(delivery); len(others) > 1 {
+		return admission.Deny(v1alpha1.ReasonNotAdjacent,
+			"the addresses of nodes %s differ only in the first 4 bits, which directors ignore; renumber one node", strings.Join(others, " and "))
+	}
+	return nil
 }
 
 // adjacentAddress returns a node's first address in the VIP's secondary network, or else of the VIP's
@@ -115,7 +131,8 @@ func (r *resolver) nodesAt(addr netip.Addr) []string {
 		r.nodeNames = map[netip.Addr][]string{}
 		for name, node := range r.snapshot.Nodes {
 			for _, own := range node.Addresses {
-				if to := r.snapshot.deliveryAddress(own); (r.snapshot.onNetwork(own) || r.snapshot.besideVIP(own)) && !slices.Contains(r.nodeNames[to], name) {
+				used := r.snapshot.hasRacks() || r.snapshot.onNetwork(own) || r.snapshot.besideVIP(own)
+				if to := r.deliveryAddress(node, own); used && !slices.Contains(r.nodeNames[to], name) {
 					r.nodeNames[to] = append(r.nodeNames[to], name)
 				}
 			}

@@ -121,6 +121,8 @@ type Desired struct {
 	Routers map[netip.Addr]netip.Addr
 	// Gateway is valid if Key is one of the pool's gateways. It has the prefix length of its network.
 	Gateway netip.Prefix
+	// Rack is the network of the rack that contains the VIP, if the pool has racks. The checkpoint omits it.
+	Rack netip.Prefix
 	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
 	Ejected ejection.Set
 	// Followed is set like Ejected. It holds the servers that the active director chose for floating services.
@@ -160,6 +162,9 @@ type Policy struct {
 	NoFailback bool `json:",omitempty"`
 	// LastActive is the server that the status names for a floating service. It applies if the kernel has none.
 	LastActive netip.Addr `json:",omitzero"`
+	// RackBound means that direct routing ties some servers to a rack, and OutOfReach that all are in other racks.
+	RackBound  bool `json:",omitempty"`
+	OutOfReach bool `json:",omitempty"`
 	// NoEjection disables passive failure detection.
 	NoEjection bool `json:",omitempty"`
 }

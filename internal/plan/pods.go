@@ -97,7 +97,9 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 	}
 	if next.excluded == nil && next.method.ViaNode {
 		next.node, next.method, next.excluded = r.nodeOf(pod, vs)
-		next.delivery = r.snapshot.deliveryAddress(next.node)
+		if next.method.Kernel == netstate.DR || r.snapshot.hasRacks() {
+			next.delivery = r.deliveryAddress(r.snapshot.Nodes[pod.Node], next.node)
+		}
 		if next.method.Kernel == netstate.TUN {
 			r.addReplyLink(addr)
 		}

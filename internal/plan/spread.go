@@ -10,7 +10,7 @@ import (
 // the request.
 func (d Desired) Spreads() bool {
 	for key, service := range d.State.Services {
-		if policy := d.Policy(key); !service.Stateless() || policy.Proxied || policy.HostMethod == netstate.NAT {
+		if policy := d.Policy(key); !service.Stateless() || policy.Proxied || policy.RackBound || policy.HostMethod == netstate.NAT {
 			return false
 		}
 	}

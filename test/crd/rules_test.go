@@ -30,7 +30,7 @@ type rule struct {
 // rules returns the test cases for all CEL rules.
 func rules() []rule {
 	return slices.Concat(virtualServerRules(), workloadRules(), policyRules(), healthCheckRules(), probeRules(),
-		directorPoolRules(), directorRules(), realServerNodeRules(), serviceRules(), forwardingRules(), bgpRules(), nodeRules())
+		directorPoolRules(), directorRules(), realServerNodeRules(), serviceRules(), forwardingRules(), bgpRules(), bgpRangeRules(), nodeRules())
 }
 
 func TestRules(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/racks"
 )
 
 // nodes writes the tables of each configuration. The names are those of the files in testdata.
@@ -32,6 +33,7 @@ var nodes = map[string]func(context.Context, *netlab.NS) error{
 	"node-pods":             routedPods,
 	"node-affinity":         affinityAndDiversion,
 	"node-traffic":          trafficCounters,
+	"director-racks":        otherRacks,
 	"host-tunnels":          tunnels,
 }
 
@@ -214,4 +216,9 @@ func tunnels(ctx context.Context, ns *netlab.NS) error {
 		MSS4:      1440,
 		MSS6:      1400,
 	})
+}
+
+func otherRacks(_ context.Context, ns *netlab.NS) error {
+	nodes := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(peer4): peer4, netstate.DeliveryAddress(peer6): peer6}
+	return racks.Tunnels(namespace(ns)).Set(nodes, false)
 }

@@ -154,8 +154,8 @@ spec:
                       minLength: 1
                       type: string
                     routes:
-                      description: routes is the number of VIPs that are advertised
-                        to the router. Its policy may reject them.
+                      description: routes is the number of VIPs and aggregates that
+                        are advertised to the router. Its policy may reject them.
                       format: int32
                       minimum: 0
                       type: integer
@@ -193,7 +193,7 @@ spec:
                 description: |-
                   conditions are Ready, Candidate, APIReachable, AddressConflict, AnnouncementsSeen,
                   KernelAnswers, IPVSAvailable, FullyProgrammed, ConnectionsSynced and Alive, and where they apply
-                  InterfacesReady, GatewaysReady, RoutesAdvertised and TablesMatch. The active director writes Alive
+                  InterfacesReady, GatewaysReady, RoutesAdvertised, RoutePolicyEnforced and TablesMatch. The active director writes Alive
                   for all directors. While Alive is False, the rest of the status is stale.
                 items:
                   description: Condition contains details for one aspect of the current

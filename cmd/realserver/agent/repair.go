@@ -65,6 +65,13 @@ func (r repairedReplies) Unnumbered() []netip.Prefix {
 	return r.replies.Unnumbered()
 }
 
+// Uplinks implements controller.Replies.
+func (r repairedReplies) Uplinks() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.replies.Uplinks()
+}
+
 func affectsRules(c drift.Change) bool { return c.Kind == drift.Table && c.Name == lasthop.TableName }
 
 func affectsCounters(c drift.Change) bool {

@@ -21,6 +21,8 @@ const (
 	connectRetrySeconds, resetPauseSeconds = 3, 1
 	// maxReceived limits the routes per neighbor and family, because rejected routes take memory too.
 	maxReceived = 50_000
+	// maxIdle cuts short the pause after a notification, which GoBGP doubles up to 120 s.
+	maxIdle = 5 * time.Second
 	// overLimitPause is the time until a neighbor that exceeded maxReceived is tried again.
 	overLimitPause = 30 * time.Second
 )
@@ -39,6 +41,7 @@ func (s *Speaker) SetNeighbors(ctx context.Context, desired []bgp.Neighbor) erro
 			s.history.remove(addr)
 		}
 	}
+	errs = append(errs, s.updateExport(ctx, desired))
 	s.withoutBFD = map[netip.Addr]bool{}
 	for _, n := range desired {
 		s.ownsBFD = s.ownsBFD || n.BFDInterval > 0 && bfdPortsFree()
@@ -81,7 +84,7 @@ func bfdPortsFree() bool {
 func peerOf(n bgp.Neighbor) *api.Peer {
 	hold, interval := uint64(n.HoldTime.Seconds()), uint32(n.BFDInterval.Microseconds())
 	peer := &api.Peer{
-		Conf:      &api.PeerConf{NeighborAddress: n.Address.String(), PeerAsn: n.ASN, AuthPassword: n.Password},
+		Conf:      &api.PeerConf{NeighborAddress: n.Address.String(), PeerAsn: n.ASN, LocalAsn: n.LocalASN, AuthPassword: n.Password},
 		Transport: &api.Transport{RemotePort: uint32(n.Port)},
 		Timers: &api.Timers{Config: &api.TimersConfig{
 			HoldTime: hold, KeepaliveInterval: hold / 3, ConnectRetry: connectRetrySeconds, IdleHoldTimeAfterReset: resetPauseSeconds,
@@ -90,11 +93,13 @@ func peerOf(n bgp.Neighbor) *api.Peer {
 	if n.Source.IsValid() {
 		peer.Transport.LocalAddress = n.Source.String()
 	}
-	if interval > 0 && n.Hops > 1 {
+	if interval > 0 && n.Hops > 1 && !n.TTLSecurity {
 		// GoBGP expects BFD packets that started with a TTL of 255 within this many hops. BIRD's start with 64.
 		n.Hops = math.MaxUint8
 	}
-	if n.Hops > 1 {
+	if n.TTLSecurity {
+		peer.TtlSecurity = &api.TtlSecurity{Enabled: true, TtlMin: 256 - uint32(max(n.Hops, 1))}
+	} else if n.Hops > 1 {
 		peer.EbgpMultihop = &api.EbgpMultihop{Enabled: true, MultihopTtl: uint32(n.Hops)}
 	}
 	if interval > 0 {
@@ -118,6 +123,7 @@ func peerOf(n bgp.Neighbor) *api.Peer {
 func (s *Speaker) Sessions(ctx context.Context) (map[netip.Addr]bgp.Session, error) {
 	sessions := map[netip.Addr]bgp.Session{}
 	var restarting error
+	idle := map[netip.Addr]time.Time{}
 	err := s.server.ListPeer(ctx, &api.ListPeerRequest{}, func(peer *api.Peer) {
 		addr, _ := netip.ParseAddr(peer.GetConf().GetNeighborAddress()) // It comes from peerOf.
 		state, n := peer.GetState(), s.neighbors[addr]
@@ -139,10 +145,23 @@ func (s *Speaker) Sessions(ctx context.Context) (map[netip.Addr]bgp.Session, err
 			if time.Since(session.Since) > overLimitPause {
 				restarting = errors.Join(restarting, s.server.EnablePeer(ctx, &api.EnablePeerRequest{Address: addr.String()}))
 			}
+		} else if state.GetSessionState() == api.PeerState_SESSION_STATE_IDLE {
+			idle[addr] = cmp.Or(s.idleSince[addr], time.Now())
 		}
 		sessions[addr] = session
 	})
-	return sessions, errors.Join(err, restarting)
+	s.idleSince = idle
+	return sessions, errors.Join(err, restarting, s.endBackoffs(ctx))
+}
+
+func (s *Speaker) endBackoffs(ctx context.Context) (err error) {
+	for addr, since := range s.idleSince {
+		if time.Since(since) > maxIdle {
+			delete(s.idleSince, addr)
+			err = errors.Join(err, s.server.ResetPeer(ctx, &api.ResetPeerRequest{Address: addr.String()}))
+		}
+	}
+	return err
 }
 
 // familiesOf returns the families that a router offers. One that names none has IPv4 (RFC 4760).

@@ -23,7 +23,7 @@ import (
 // batchSize bounds the routes of one request, during which GoBGP processes no received message.
 const batchSize = 256
 
-// Speaker advertises host routes. It is not safe for concurrent use.
+// Speaker advertises routes. It is not safe for concurrent use.
 type Speaker struct {
 	server    *server.BgpServer
 	history   *history
@@ -34,19 +34,23 @@ type Speaker struct {
 	// that wait for that.
 	ownsBFD    bool
 	withoutBFD map[netip.Addr]bool
+	export     export
+	// idleSince holds the neighbors that wait before their next attempt.
+	idleSince map[netip.Addr]time.Time
 }
 
 // Start returns a Speaker without neighbors. It calls changed, which must not block, when a session
 // is established or fails.
 func Start(ctx context.Context, id bgp.Identity, log *slog.Logger, changed func()) (*Speaker, error) {
 	s := &Speaker{history: newHistory(log, changed), neighbors: map[netip.Addr]bgp.Neighbor{}}
+	s.export.asn = id.ASN
 	s.server = server.NewBgpServer(server.LoggerOption(slog.New(handler{history: s.history}), nil))
 	go s.server.Serve()
 	ctx, s.stopWatch = context.WithCancel(ctx)
 	err := s.server.StartBgp(ctx, &api.StartBgpRequest{Global: &api.Global{Asn: id.ASN, RouterId: id.RouterID.String(), ListenPort: -1}})
 	if err == nil {
 		onPeer := func(*apiutil.WatchEventMessage_PeerEvent, time.Time) { changed() }
-		err = errors.Join(s.rejectReceived(ctx), s.server.WatchEvent(ctx, server.WatchEventMessageCallbacks{OnPeerUpdate: onPeer}, server.WatchPeer()))
+		err = errors.Join(s.assignPolicies(ctx), s.server.WatchEvent(ctx, server.WatchEventMessageCallbacks{OnPeerUpdate: onPeer}, server.WatchPeer()))
 	}
 	if err != nil {
 		s.Close()
@@ -55,32 +59,16 @@ func Start(ctx context.Context, id bgp.Identity, log *slog.Logger, changed func(
 	return s, nil
 }
 
-// rejectReceived keeps the Speaker from passing one router's routes to another. GoBGP applies the
-// import policy to local routes too.
-func (s *Speaker) rejectReceived(ctx context.Context) error {
-	local := &api.Policy{Name: "local", Statements: []*api.Statement{{
-		Name:       "local",
-		Conditions: &api.Conditions{RouteType: api.Conditions_ROUTE_TYPE_LOCAL},
-		Actions:    &api.Actions{RouteAction: api.RouteAction_ROUTE_ACTION_ACCEPT},
-	}}}
-	if err := s.server.AddPolicy(ctx, &api.AddPolicyRequest{Policy: local}); err != nil {
-		return err
-	}
-	return s.server.SetPolicyAssignment(ctx, &api.SetPolicyAssignmentRequest{Assignment: &api.PolicyAssignment{
-		Name: "global", Direction: api.PolicyDirection_POLICY_DIRECTION_IMPORT,
-		Policies: []*api.Policy{local}, DefaultAction: api.RouteAction_ROUTE_ACTION_REJECT,
-	}})
-}
-
 // Close ends all sessions with a notification, so that routers remove the routes at once.
 func (s *Speaker) Close() {
 	s.stopWatch()
 	s.server.Stop()
 }
 
-// Advertise adds or replaces the routes to VIPs of the next hop's family.
-func (s *Speaker) Advertise(attributes bgp.Attributes, vips []netip.Addr) error {
-	for batch := range slices.Chunk(vips, batchSize) {
+// Advertise adds or replaces routes of the next hop's family.
+func (s *Speaker) Advertise(attributes bgp.Attributes, routes []netip.Prefix) error {
+	attributes.Communities = slices.Concat(attributes.Communities, s.export.tags(attributes))
+	for batch := range slices.Chunk(routes, batchSize) {
 		paths, err := pathsTo(batch)
 		for _, path := range paths {
 			hop, invalid := packet.NewPathAttributeMpReachNLRI(path.Family, []packet.PathNLRI{{NLRI: path.Nlri}}, attributes.NextHop)
@@ -96,9 +84,9 @@ func (s *Speaker) Advertise(attributes bgp.Attributes, vips []netip.Addr) error 
 	return nil
 }
 
-// Withdraw removes the routes to VIPs, if there are any.
-func (s *Speaker) Withdraw(vips []netip.Addr) error {
-	for batch := range slices.Chunk(vips, batchSize) {
+// Withdraw removes routes, if there are any.
+func (s *Speaker) Withdraw(routes []netip.Prefix) error {
+	for batch := range slices.Chunk(routes, batchSize) {
 		paths, err := pathsTo(batch)
 		for _, path := range paths {
 			path.Withdrawal = true
@@ -113,15 +101,15 @@ func (s *Speaker) Withdraw(vips []netip.Addr) error {
 	return nil
 }
 
-func pathsTo(vips []netip.Addr) ([]*apiutil.Path, error) {
-	paths := make([]*apiutil.Path, len(vips))
-	for i, vip := range vips {
-		prefix, err := packet.NewIPAddrPrefix(netip.PrefixFrom(vip, vip.BitLen()))
+func pathsTo(routes []netip.Prefix) ([]*apiutil.Path, error) {
+	paths := make([]*apiutil.Path, len(routes))
+	for i, route := range routes {
+		prefix, err := packet.NewIPAddrPrefix(route)
 		if err != nil {
 			return nil, err
 		}
 		paths[i] = (&apiutil.Path{Family: packet.RF_IPv6_UC, Nlri: prefix})
-		if vip.Is4() {
+		if route.Addr().Is4() {
 			paths[i].Family = packet.RF_IPv4_UC
 		}
 	}

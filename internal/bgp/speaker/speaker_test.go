@@ -23,7 +23,6 @@ func must[T any](value T, err error) T {
 // The errors come from GoBGP's log messages, which a new version may change. The rig tests working
 // sessions against BIRD and FRR.
 func TestSessionsNameTheirErrors(t *testing.T) {
-	local := netip.MustParseAddr("127.0.0.1")
 	for want, reply := range map[string]*packet.BGPMessage{
 		"connecting: connection refused":   nil,
 		"the router closed the connection": nil,

@@ -132,7 +132,9 @@ func (p *Prober) probeAndReport(ctx context.Context, network Network, node strin
 // results by group. All groups that the node holds are affected, because their electors notice
 // its death one after another.
 func (p *Prober) probe(ctx context.Context, network Network, node string) (map[int]election.NetworkProbe, error) {
-	addresses := p.env.Peers().ByNode(node).Addresses()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	addresses, remoteReplied := p.reach(ctx, p.env.Peers().ByNode(node))
 	references := p.responsiveReferences(addresses)
 	targets, vips := slices.Concat(addresses, references), map[int]netip.Addr{}
 	for number, g := range p.env.View().Groups {
@@ -160,7 +162,7 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 		includeLost := view.Groups[number].Decision.Reason != election.HoldingUnconfirmed
 		results[number] = election.NetworkProbe{
 			Node: node, Start: p.env.Clock.FromBoot(found.Begun), End: p.env.Clock.FromBoot(found.Ended),
-			NodeReplied: countAnswered(found, addresses) > 0, VIPReplied: set.AnyRunning(found.Answers[vip], includeLost),
+			NodeReplied: countAnswered(found, addresses) > 0 || remoteReplied.Load(), VIPReplied: set.AnyRunning(found.Answers[vip], includeLost),
 			HostsProbed: len(references), HostsReplied: countAnswered(found, references),
 		}
 	}

@@ -152,13 +152,13 @@ func consume(ctx context.Context, claims <-chan announce.Claim, handle func(anno
 // outlive the process. A crash gives no warning, so the kernel answers as soon as the leader is
 // alone. It stops when a peer appears or another director holds the Lease. Until either is known,
 // the setting of the previous process stays. It never answers where another program would take the VIPs
-// for the node's addresses.
+// for the node's addresses, or if a range is only for BGP.
 func KernelAnswers(view *state.View, set peers.Set) programmer.KernelAnswers {
 	alone, link := len(set.Electorate()) == 0, view.Primary().Name
 	answers := programmer.KernelAnswers{Groups: len(view.Groups)}
 	for number, g := range view.Groups {
 		switch reason := g.Decision.Reason; {
-		case view.Host.Facts.AdoptsAddresses(),
+		case view.Host.Facts.AdoptsAddresses(), view.Pool.BGP.RestrictsL2(),
 			!alone || reason == election.HeldByOther || reason == election.Expired || reason == election.HolderDead:
 			answers.Decided = answers.Decided.With(number)
 		case set.Known && g.Leader && view.Host.Err == nil && link != "":

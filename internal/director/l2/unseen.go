@@ -46,11 +46,13 @@ func (m *Monitor) Unseen() []Unseen {
 
 // updateUnseen reports whether the result of Unseen has changed.
 func (m *Monitor) updateUnseen(view *state.View) bool {
-	members, now := m.env.Peers().Gossip, time.Now()
+	set, now := m.env.Peers(), time.Now()
 	timeout := max(unseenRefreshes*cmp.Or(view.Pool.Refresh, announce.DefaultRefresh), minUnseenTimeout)
 	observable := make([]bool, len(view.Groups))
 	for number, g := range view.Groups {
-		observable[number] = !g.Leader && view.Link(m.cfg.Interface).Running && m.cfg.VIPs.Representative(number).IsValid()
+		leader, _ := remoteLeader(set.Gossip, number)
+		observable[number] = !g.Leader && !view.InOtherRack(set.ByNode(leader)) &&
+			view.Link(m.cfg.Interface).Running && m.cfg.VIPs.Representative(number).IsValid()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -61,7 +63,7 @@ func (m *Monitor) updateUnseen(view *state.View) bool {
 		// After a stall, frames that arrived in the meantime may still be unread.
 		recent := now.Sub(last.checkedAt) < maxSightingGap
 		if observable[number] {
-			next.node, next.mac = remoteLeader(members, number)
+			next.node, next.mac = remoteLeader(set.Gossip, number)
 			if next.node == "" && recent {
 				next = last
 			}

@@ -36,7 +36,9 @@ type Peer struct {
 	KernelAnswers bool `json:"kernelAnswers,omitempty"`
 	// LacksFailStatic is true if its version predates v1alpha1.CapabilityFailStatic.
 	LacksFailStatic bool `json:"-"`
-	Rank            Rank `json:"rank,omitzero"`
+	// LacksRoutePolicy is the same for v1alpha1.CapabilityRoutePolicy.
+	LacksRoutePolicy bool `json:"-"`
+	Rank             Rank `json:"rank,omitzero"`
 }
 
 // Interface is a secondary interface of a peer.
@@ -53,6 +55,8 @@ type Rank struct {
 	Cordoned bool
 	// Excluded is true if the node has the label node.kubernetes.io/exclude-from-external-load-balancers.
 	Excluded bool
+	// Rack is the value of the pool's rackLabel.
+	Rack string `json:"-"`
 }
 
 // Durable returns the peer without the fields that would be stale after a restart.
@@ -63,6 +67,12 @@ func (p Peer) Durable() Peer {
 // Addresses returns the peer's distinct, valid addresses on its announcement interface.
 func (p Peer) Addresses() []netip.Addr {
 	return slices.Compact(slices.DeleteFunc([]netip.Addr{p.Address, p.IPv6Address}, func(a netip.Addr) bool { return !a.IsValid() }))
+}
+
+// Outside reports whether the peer is known to have no address in the networks.
+func (p Peer) Outside(networks []netip.Prefix) bool {
+	theirs := slices.DeleteFunc(p.Addresses(), netip.Addr.IsLinkLocalUnicast)
+	return len(theirs) > 0 && !slices.ContainsFunc(networks, func(n netip.Prefix) bool { return slices.ContainsFunc(theirs, n.Contains) })
 }
 
 // MACs returns the distinct MAC addresses of all its interfaces. VLANs usually share one.

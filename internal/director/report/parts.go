@@ -3,18 +3,15 @@ package report
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
-	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -108,36 +105,4 @@ func Syncing(s handoff.SyncStatus) conditions.Syncing {
 		syncing.Failure = conditions.Failure{Reason: v1alpha1.ReasonSyncFailed, Message: s.Err.Error()}
 	}
 	return syncing
-}
-
-// BGPFamilies maps the API's address families to those of package bgp.
-var BGPFamilies = map[v1alpha1.BGPFamily]bgp.Families{v1alpha1.BGPFamilyIPv4: bgp.IPv4, v1alpha1.BGPFamilyIPv6: bgp.IPv6}
-
-// Routing converts the state of BGP, or returns nil if the pool does not use it.
-func Routing(s *routes.Status, differing []netip.Addr) *conditions.Routing {
-	if !s.Enabled {
-		return nil
-	}
-	routing := &conditions.Routing{Started: s.Started, Handicap: s.Handicap, RemoteLeader: s.RemoteLeader, Differing: differing}
-	for _, peer := range s.Peers {
-		status := v1alpha1.BGPPeerStatus{
-			Name: peer.Name, State: v1alpha1.BGPConnecting, Since: Time(peer.Since),
-			BFD: string(peer.BFD), Routes: int32(peer.Routes), LastError: peer.LastError,
-		}
-		if peer.Address.IsValid() {
-			status.Address = peer.Address.String()
-		}
-		if peer.Idle {
-			status.State = v1alpha1.BGPIdle
-		} else if peer.Established {
-			status.State = v1alpha1.BGPEstablished
-		}
-		for _, family := range []v1alpha1.BGPFamily{v1alpha1.BGPFamilyIPv4, v1alpha1.BGPFamilyIPv6} {
-			if peer.Families.Has(BGPFamilies[family]) {
-				status.Families = append(status.Families, family)
-			}
-		}
-		routing.Peers = append(routing.Peers, status)
-	}
-	return routing
 }

@@ -26,6 +26,8 @@ type Fitness struct {
 	Firewalled bool
 	// Unrouted is true if the pool uses BGP and this director has no session.
 	Unrouted bool
+	// LacksSession is routes.Status.LacksSession.
+	LacksSession bool
 	// Rejected lists the VIPs that the kernel persistently rejects.
 	Rejected []programmer.Failure
 }
@@ -46,8 +48,9 @@ func (e *Elections) SetFitness(f Fitness) {
 		others = append(others, other)
 	}
 	grace, faulty := faultGrace[view.WorstFault().Kind]
+	impaired := faulty || f.Firewalled || f.Unrouted || len(f.Rejected) > 0
 	self := toElection(peers.Peer{
-		Node: e.env.Node, Candidate: f.Candidate, Impaired: faulty || f.Firewalled || f.Unrouted || len(f.Rejected) > 0, Cold: f.Cold, Rank: set.Rank,
+		Node: e.env.Node, Candidate: f.Candidate, Impaired: impaired || f.LacksSession, Cold: f.Cold, Rank: set.Rank,
 	})
 	own := election.Candidacy{
 		Candidate: self.Candidate, Unfit: unfit(view), Impaired: self.Impaired, ImpairedGrace: grace, Cold: self.Cold,
@@ -58,10 +61,18 @@ func (e *Elections) SetFitness(f Fitness) {
 		standing := own
 		standing.Impaired = faulty || f.Impairs(view, number)
 		standing.Rebalance = ok && requested == number
+		standing.Rack = set.Rank.Rack
+		standing.ActiveRack = set.Rank.Rack
+		if holder := view.Groups[number].LastHolder; holder != e.env.Node {
+			standing.ActiveRack = set.ByNode(holder).Rank.Rack
+		}
 		elector.SetPeers(others)
 		elector.SetCandidacy(standing)
 	}
-	e.env.Update(func(v *state.View) { v.Standing = own })
+	e.env.Update(func(v *state.View) {
+		v.Standing = own
+		v.OnlyLacksSession = f.LacksSession && !impaired
+	})
 	e.publish()
 }
 
@@ -69,7 +80,7 @@ func (e *Elections) SetFitness(f Fitness) {
 // rejected VIPs of that group. A standby is impaired by any, because its peers see a single flag
 // for all groups and would dismiss its requests.
 func (f Fitness) Impairs(view *state.View, group int) bool {
-	return f.Firewalled || f.Unrouted || slices.ContainsFunc(f.Rejected, func(r programmer.Failure) bool {
+	return f.Firewalled || f.Unrouted || f.LacksSession || slices.ContainsFunc(f.Rejected, func(r programmer.Failure) bool {
 		return !view.Groups[group].Leader || view.GroupOf(r.Key.Addr) == group
 	})
 }
@@ -84,7 +95,7 @@ func unfit(view *state.View) bool {
 func toElection(p peers.Peer) election.Peer {
 	return election.Peer{
 		Node: p.Node, Candidate: p.Candidate, Impaired: p.Impaired, Cold: p.Cold,
-		Cordoned: p.Rank.Cordoned, Excluded: p.Rank.Excluded, Priority: p.Rank.Priority,
+		Cordoned: p.Rank.Cordoned, Excluded: p.Rank.Excluded, Priority: p.Rank.Priority, Rack: p.Rank.Rack,
 	}
 }
 

@@ -1,9 +1,11 @@
 package routes
 
 import (
-	"cmp"
+	"maps"
 	"net/netip"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
@@ -12,39 +14,96 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
-// oneVIP is a Store whose VIP has a plan unless desired is nil.
-type oneVIP struct {
-	Store
-	desired   *plan.Desired
-	withdrawn bool
+// fakeStore has the plans of the programmed VIPs, whose servers are all up. An adopted VIP has the zero plan.
+type fakeStore map[netstate.Key]plan.Desired
+
+func (s fakeStore) Announceable() []netstate.Key { return slices.Collect(maps.Keys(s)) }
+
+func (s fakeStore) MayAnnounce(key netstate.Key) bool { return slices.Contains(s.Announceable(), key) }
+
+func (s fakeStore) Plan(key netstate.Key) (plan.Desired, bool) { return s[key], s[key].Key == key }
+
+func (s fakeStore) Outcome(key netstate.Key) (programmer.Outcome, bool) {
+	return programmer.Outcome{State: s[key].State}, true
 }
 
-func (s oneVIP) MayAnnounce(netstate.Key) bool { return !s.withdrawn }
+var (
+	first  = netstate.Key{Addr: netip.MustParseAddr("192.0.2.100")}
+	second = netstate.Key{Addr: first.Addr.Next()}
+	server = netip.MustParseAddr("192.0.2.7")
+	both   = [][2]netip.Addr{{first.Addr, second.Addr}}
+)
 
-func (s oneVIP) Plan(netstate.Key) (plan.Desired, bool) {
-	return *cmp.Or(s.desired, &plan.Desired{}), s.desired != nil
+func viewWith(policy bgp.Range) *state.View {
+	return &state.View{Pool: state.Pool{BGP: &bgp.Settings{Ranges: []bgp.Range{policy}}}, Groups: []*state.Group{{}}}
 }
 
 func TestClassify(t *testing.T) {
-	key := netstate.Key{Addr: netip.MustParseAddr("192.0.2.100")}
-	weighted := plantest.Plan(key, key.Addr.Next())
+	weighted, empty := fakeStore{first: plantest.Plan(first, server)}, fakeStore{first: plantest.Plan(first)}
+	withdraw := bgp.Range{Spans: both, Withdraw: true}
 	for name, tc := range map[string]struct {
-		store    oneVIP
+		store    fakeStore
 		gateways []netip.Addr
+		policy   bgp.Range
 		want     class
 	}{
-		"wrr":       {store: oneVIP{desired: &weighted}, want: class{bgp.IPv4, 0}},
-		"adopted":   {want: class{bgp.IPv4, spread}},
-		"withdrawn": {store: oneVIP{desired: &weighted, withdrawn: true}},
-		"gateway":   {store: oneVIP{desired: &weighted}, gateways: []netip.Addr{key.Addr}},
+		"wrr":                {store: weighted, want: class{family: bgp.IPv4}},
+		"adopted":            {store: fakeStore{first: {}}, want: class{family: bgp.IPv4, group: spread}},
+		"removed":            {},
+		"gateway":            {store: weighted, gateways: []netip.Addr{first.Addr}},
+		"only L2":            {store: weighted, policy: bgp.Range{Spans: both, NoBGP: true}},
+		"no server":          {store: empty, want: class{family: bgp.IPv4}},
+		"withdrawn":          {store: empty, policy: withdraw},
+		"one port is served": {store: fakeStore{first: plantest.WithAlt(plantest.Plan(first), server)}, policy: withdraw, want: class{family: bgp.IPv4, policy: 1}},
 	} {
-		a := &Advertiser{cfg: Config{Store: tc.store}, table: newTable()}
-		a.table.set(key.Addr, class{bgp.IPv4, 5})
-		a.classify(&state.View{Pool: state.Pool{Gateways: tc.gateways}, Groups: []*state.Group{{}}}, key)
-		if got := a.table.classes[key.Addr]; got != tc.want {
+		s, view, route := newSelection(tc.store), viewWith(tc.policy), netip.PrefixFrom(first.Addr, 32)
+		view.Pool.Gateways = tc.gateways
+		s.table.set(route, class{family: bgp.IPv4, group: 5})
+		s.update(view, nil)
+		if got := s.table.classes[route]; got != tc.want {
 			t.Errorf("%s: class = %+v, want %+v", name, got, tc.want)
+		}
+	}
+}
+
+func TestAnAggregateLeavesWithItsLastVIP(t *testing.T) {
+	store := fakeStore{first: {}, second: {}}
+	s, view := newSelection(store), viewWith(bgp.Range{Spans: both, Length4: 24})
+	for _, removed := range []netstate.Key{{}, first, second} {
+		delete(store, removed)
+		s.update(view, map[netstate.Key]struct{}{removed: {}})
+		if got := s.table.classes[netip.MustParsePrefix("192.0.2.0/24")]; got.aggregate != (len(store) > 0) {
+			t.Errorf("with %d VIPs, the routes are %v", len(store), s.table.classes)
+		}
+	}
+}
+
+func TestWithdrawalIsDamped(t *testing.T) {
+	var a availability
+	now := time.Now()
+	// The route follows after a number of seconds, or not at all for -1.
+	for i, step := range []struct {
+		usable         bool
+		lasts, follows int
+	}{
+		{false, 9, 0}, {true, 9, 0}, {false, 1, -1}, {true, 9, 0},
+		{false, 9, 2}, {true, 9, 0},
+		{false, 9, 2}, {true, 9, -1}, {false, 1, 0}, {true, 30, 10},
+		{false, 9, 2}, {true, 700, 20},
+		{false, 9, 2}, {true, 9, 0},
+	} {
+		follows := -1
+		for elapsed := range step.lasts {
+			now = now.Add(time.Second)
+			if a = a.observe(step.usable, now); follows < 0 && a.advertised == step.usable {
+				follows = elapsed
+			}
+		}
+		if follows != step.follows {
+			t.Errorf("step %d: the route followed after %d s, want %d", i, follows, step.follows)
 		}
 	}
 }

@@ -1,8 +1,11 @@
 package routes
 
 import (
+	"cmp"
 	"hash/fnv"
+	"slices"
 
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 )
 
@@ -44,7 +47,7 @@ func handicapOf(view *state.View, stops bool) handicap {
 		return stopping
 	case !own.Candidate || own.Unfit || view.Any(func(g *state.Group) bool { return g.Decision.Isolated }):
 		return unready
-	case own.Impaired:
+	case own.Impaired && !view.OnlyLacksSession:
 		return impaired
 	case own.Cold:
 		return cold
@@ -85,4 +88,47 @@ func hash(node string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(node))
 	return h.Sum32()
+}
+
+func attributesOf(c class, view *state.View, here site, h handicap) bgp.Attributes {
+	settings := view.Pool.BGP
+	export := settings.Numbered(c.policy).Hosts
+	if c.aggregate {
+		export = settings.Numbered(c.policy).Aggregates
+	}
+	a := bgp.Attributes{
+		NextHop:         here.nextHop(c.family),
+		Metric:          spreadMetric(h),
+		LocalPreference: cmp.Or(export.LocalPreference, settings.LocalPreference),
+		Communities:     slices.Concat(settings.Communities, export.Communities),
+		Peers:           export.Peers,
+	}
+	remote := false
+	if c.group != spread {
+		g := view.Groups[c.group]
+		a.Metric = singleMetric(h, g, here.node)
+		remote = view.InOtherRack(here.peers.ByNode(g.LastHolder))
+	}
+	if a.Metric >= lastResort {
+		a.Communities = append(a.Communities, bgp.GracefulShutdown())
+	}
+	if settings.Racks {
+		a.Prepends = prepends(a.Metric, remote)
+	}
+	return a
+}
+
+// prepends carries the order of the metrics beyond a leaf's AS. Standbys in the leader's rack come before
+// remote ones, because only they have its connections.
+func prepends(metric uint32, remote bool) int {
+	switch {
+	case metric <= preferred:
+		return 0
+	case metric >= lastResort:
+		return bgp.MaxPrepends
+	case remote:
+		return 2
+	default:
+		return 1
+	}
 }

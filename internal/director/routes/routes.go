@@ -1,5 +1,5 @@
-// Package routes advertises a director's VIPs by BGP. Every director advertises every VIP that it has
-// programmed, and only the metric differs: see metric.go. Start with Advertiser.sync.
+// Package routes advertises a director's VIPs by BGP. selection.go decides which VIPs get a route, and
+// metric.go which director routers prefer. Start with Advertiser.sync.
 package routes
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
 // drainTime is how long routers get to move the traffic before a director closes its sessions.
@@ -25,8 +26,8 @@ const drainTime = 2 * time.Second
 // Speaker speaks BGP. See speaker.Speaker for its methods.
 type Speaker interface {
 	SetNeighbors(context.Context, []bgp.Neighbor) error
-	Advertise(bgp.Attributes, []netip.Addr) error
-	Withdraw([]netip.Addr) error
+	Advertise(bgp.Attributes, []netip.Prefix) error
+	Withdraw([]netip.Prefix) error
 	Sessions(context.Context) (map[netip.Addr]bgp.Session, error)
 	Close()
 }
@@ -39,12 +40,15 @@ type Store interface {
 	Announceable() []netstate.Key
 	MayAnnounce(netstate.Key) bool
 	Plan(netstate.Key) (plan.Desired, bool)
+	Outcome(netstate.Key) (programmer.Outcome, bool)
 }
 
 // Config configures an Advertiser.
 type Config struct {
 	Start StartSpeaker
 	Store Store
+	// SourceTo returns the address that the kernel would connect from, or the zero Addr.
+	SourceTo func(netip.Addr) netip.Addr
 	// Passwords returns the passwords by their keys in the Secret.
 	Passwords func() map[string][]byte
 }
@@ -58,10 +62,10 @@ type Advertiser struct {
 	stopping atomic.Bool
 	status   atomic.Pointer[Status]
 
-	// The remaining fields belong to Run. identity and table are valid if speaker is not nil.
-	speaker  Speaker
-	identity bgp.Identity
-	table    *table
+	// The remaining fields belong to Run. identity and selection are valid if speaker is not nil.
+	speaker   Speaker
+	identity  bgp.Identity
+	selection *selection
 	// remoteLeader is Status.RemoteLeader. It stays unchanged while the Lease is vacant.
 	remoteLeader string
 }
@@ -117,25 +121,27 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 		return Status{}, nil
 	}
 	here, h := a.site(view), handicapOf(view, a.stopping.Load())
-	a.locateLeader(view.Groups[0], here)
+	a.locateLeader(view, here)
 	status := Status{Enabled: true, RemoteLeader: a.remoteLeader}
+	status.addEnforcement(view.Pool.BGP, a.env.Peers().List)
 	if a.remoteLeader != "" || len(here.own) == 0 || view.Host.Facts.Release == "" {
 		a.stopSpeaker()
 		return status, nil
 	}
-	if err := a.ensureSpeaker(ctx, view, bgp.Identity{ASN: view.Pool.BGP.ASN, RouterID: here.routerID()}); err != nil {
+	if err := a.ensureSpeaker(ctx, bgp.Identity{ASN: view.Pool.BGP.ASN, RouterID: here.routerID()}); err != nil {
 		return status, err
 	}
-	for key := range changed {
-		a.classify(view, key)
-	}
+	a.selection.unrouted = a.Status().Unrouted()
+	a.selection.update(view, changed)
 	neighbors, configured := here.resolve(view.Pool.BGP.Peers)
 	err := errors.Join(
-		a.table.flush(a.speaker, func(c class) bgp.Attributes { return attributesOf(c, view, here, h) }),
+		a.selection.table.flush(a.speaker, func(c class) bgp.Attributes { return attributesOf(c, view, here, h) }),
 		a.speaker.SetNeighbors(ctx, neighbors))
 	sessions, unknown := a.speaker.Sessions(ctx)
 	status.Started, status.Peers = true, configured
-	status.addSessions(sessions, here, a.table)
+	status.addSessions(sessions, here, a.selection.table)
+	status.Damped = a.selection.damped()
+	status.LacksSession = len(view.Pool.Gateways) > 0 && slices.ContainsFunc(status.Peers, func(p PeerStatus) bool { return !p.Established })
 	if h != fit {
 		status.Handicap = h.String()
 	}
@@ -147,29 +153,45 @@ func (a *Advertiser) site(view *state.View) site {
 	here := site{
 		node: a.env.Node, link: link.Interface, passwords: a.cfg.Passwords(),
 		own: a.env.WithoutVIPs(link.Addresses), all: a.env.WithoutVIPs(facts.Addresses),
+		networks: view.Placement.Connected, routers: facts.Gateways, asn: view.Pool.BGP.ASN, sourceTo: a.sourceTo,
 	}
 	for _, route := range slices.Backward(facts.DefaultRoutes) {
 		if route.Link == link.Interface && route.Gateway.IsGlobalUnicast() {
 			here.gateway = route.Gateway
 		}
 	}
+	if view.Pool.BGP.Racks {
+		here.peers = a.env.Peers()
+	}
 	return here
 }
 
-func (a *Advertiser) locateLeader(g *state.Group, here site) {
-	switch {
-	case g.Leader, len(here.own) == 0:
+// sourceTo keeps the address of an established session, because another would restart it.
+func (a *Advertiser) sourceTo(peer netip.Addr) netip.Addr {
+	for _, p := range a.Status().Peers {
+		if p.Address == peer && p.Established && p.Source.IsValid() {
+			return p.Source
+		}
+	}
+	return a.cfg.SourceTo(peer)
+}
+
+// locateLeader ensures that only the leader's network attracts traffic, unless the pool has racks.
+func (a *Advertiser) locateLeader(view *state.View, here site) {
+	switch g := view.Groups[0]; {
+	case g.Leader, view.Pool.BGP.Racks, len(here.own) == 0:
 		a.remoteLeader = ""
 	case g.Holder == "":
-	case here.apartFrom(a.env.Peers().ByNode(g.Holder)):
+	case a.env.Peers().ByNode(g.Holder).Outside(here.own):
 		a.remoteLeader = g.Holder
 	default:
 		a.remoteLeader = ""
 	}
 }
 
-func (a *Advertiser) ensureSpeaker(ctx context.Context, view *state.View, id bgp.Identity) error {
-	if a.speaker != nil && a.identity == id {
+// ensureSpeaker keeps the router ID of a running Speaker, because a new one would end all sessions.
+func (a *Advertiser) ensureSpeaker(ctx context.Context, id bgp.Identity) error {
+	if a.speaker != nil && a.identity.ASN == id.ASN {
 		return nil
 	}
 	a.stopSpeaker()
@@ -179,43 +201,15 @@ func (a *Advertiser) ensureSpeaker(ctx context.Context, view *state.View, id bgp
 	}
 	a.speaker = speaker
 	a.identity = id
-	a.table = newTable()
-	for _, key := range a.cfg.Store.Announceable() {
-		a.classify(view, key)
-	}
+	a.selection = newSelection(a.cfg.Store)
 	return nil
 }
 
 func (a *Advertiser) stopSpeaker() {
 	if a.speaker != nil {
 		a.speaker.Close()
-		a.speaker, a.table = nil, nil
+		a.speaker, a.selection = nil, nil
 	}
-}
-
-// classify updates the table for one VIP. A VIP that was adopted from the kernel may be spread, so
-// it must not outbid the other directors before its plan is known.
-func (a *Advertiser) classify(view *state.View, key netstate.Key) {
-	switch desired, planned := a.cfg.Store.Plan(key); {
-	case !key.Addr.IsValid() || !a.cfg.Store.MayAnnounce(key) || slices.Contains(view.Pool.Gateways, key.Addr):
-		a.table.remove(key.Addr)
-	case !planned || desired.Spreads():
-		a.table.set(key.Addr, class{bgp.FamilyOf(key.Addr), spread})
-	default:
-		a.table.set(key.Addr, class{bgp.FamilyOf(key.Addr), view.GroupOf(key.Addr)})
-	}
-}
-
-func attributesOf(c class, view *state.View, here site, h handicap) bgp.Attributes {
-	settings := view.Pool.BGP
-	a := bgp.Attributes{NextHop: here.nextHop(c.family), Metric: spreadMetric(h), LocalPreference: settings.LocalPreference, Communities: settings.Communities}
-	if c.group != spread {
-		a.Metric = singleMetric(h, view.Groups[c.group], here.node)
-	}
-	if a.Metric >= lastResort {
-		a.Communities = append(slices.Clip(a.Communities), bgp.GracefulShutdown())
-	}
-	return a
 }
 
 func (a *Advertiser) publish(status Status) {
@@ -224,7 +218,13 @@ func (a *Advertiser) publish(status Status) {
 		return
 	}
 	a.env.Changed(netstate.Key{})
-	if before.Families != status.Families || before.Enabled != status.Enabled {
+	for _, vips := range []map[netip.Addr]bool{before.Damped, status.Damped} {
+		for vip := range vips {
+			a.env.Changed(netstate.Key{Addr: vip})
+		}
+	}
+	sameFamilies := func(a, b PeerStatus) bool { return a.Families == b.Families }
+	if !slices.EqualFunc(before.Peers, status.Peers, sameFamilies) || before.Enabled != status.Enabled {
 		a.env.Reevaluate()
 		for _, key := range a.cfg.Store.Announceable() {
 			a.env.Changed(key)

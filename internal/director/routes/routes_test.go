@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 func TestOnlyAFitDirectorAttractsSpreadTraffic(t *testing.T) {
@@ -20,7 +21,7 @@ func TestOnlyAFitDirectorAttractsSpreadTraffic(t *testing.T) {
 		{Candidate: true}, {Candidate: true, Excluded: true}, {Candidate: true, Cordoned: true}, {Candidate: true, Cold: true}, {Candidate: true, Impaired: true}, {},
 	} {
 		view := &state.View{Standing: standing, Pool: state.Pool{BGP: &bgp.Settings{}}}
-		got := attributesOf(class{bgp.IPv4, spread}, view, site{}, handicapOf(view, false))
+		got := attributesOf(class{family: bgp.IPv4, group: spread}, view, site{}, handicapOf(view, false))
 		if got.Metric <= previous || got.Metric >= spreadMetric(handicapOf(view, true)) || (len(got.Communities) == 0) != (i == 0) {
 			t.Errorf("%+v has the attributes %+v, want a metric above %d and below that of a stopping director", standing, got, previous)
 		}
@@ -41,7 +42,7 @@ func TestOtherTrafficFollowsTheElection(t *testing.T) {
 
 func TestUnusablePeersAreIdle(t *testing.T) {
 	router, own := netip.MustParseAddr("192.0.2.1"), []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")}
-	here := site{own: own, all: own, passwords: map[string][]byte{"long": make([]byte, maxPassword+1)}}
+	here := site{own: own, all: own, sourceTo: netip.Addr.Next, passwords: map[string][]byte{"long": make([]byte, maxPassword+1)}}
 	for want, peer := range map[string]bgp.Peer{
 		"no default gateway": {},
 		"same address":       {Address: router},
@@ -58,12 +59,12 @@ func TestUnusablePeersAreIdle(t *testing.T) {
 // rib is a Speaker that keeps the metric of each route.
 type rib struct {
 	Speaker
-	metrics map[netip.Addr]uint32
+	metrics map[netip.Prefix]uint32
 	writes  int
 	err     error
 }
 
-func (r *rib) Advertise(a bgp.Attributes, vips []netip.Addr) error {
+func (r *rib) Advertise(a bgp.Attributes, vips []netip.Prefix) error {
 	for _, vip := range vips {
 		r.writes++
 		if r.err != nil {
@@ -77,11 +78,11 @@ func (r *rib) Advertise(a bgp.Attributes, vips []netip.Addr) error {
 	return nil
 }
 
-func (r *rib) Withdraw(vips []netip.Addr) error { return r.Advertise(bgp.Attributes{}, vips) }
+func (r *rib) Withdraw(vips []netip.Prefix) error { return r.Advertise(bgp.Attributes{}, vips) }
 
 func TestTableSendsExactlyTheChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		routes, to, groups, metrics := newTable(), &rib{metrics: map[netip.Addr]uint32{}}, map[netip.Addr]int{}, [3]uint32{1, 1, 1}
+		routes, to, groups, metrics := newTable(), &rib{metrics: map[netip.Prefix]uint32{}}, map[netip.Prefix]int{}, [3]uint32{1, 1, 1}
 		attributes := func(c class) bgp.Attributes {
 			if metrics[c.group] == 0 {
 				return bgp.Attributes{}
@@ -89,11 +90,12 @@ func TestTableSendsExactlyTheChanges(t *testing.T) {
 			return bgp.Attributes{NextHop: netip.MustParseAddr("192.0.2.9"), Metric: metrics[c.group]}
 		}
 		for range 30 {
-			vip, group := netip.AddrFrom4([4]byte{203, 0, 113, rapid.ByteMax(5).Draw(t, "vip")}), rapid.IntRange(0, 2).Draw(t, "group")
+			vip := netip.PrefixFrom(netip.AddrFrom4([4]byte{203, 0, 113, rapid.ByteMax(5).Draw(t, "vip")}), 32)
+			group := rapid.IntRange(0, 2).Draw(t, "group")
 			limit, behind := 1, to.err != nil
 			switch rapid.IntRange(0, 2).Draw(t, "change") {
 			case 0:
-				routes.set(vip, class{bgp.IPv4, group})
+				routes.set(vip, class{family: bgp.IPv4, group: group})
 				groups[vip] = group
 			case 1:
 				routes.remove(vip)
@@ -105,7 +107,7 @@ func TestTableSendsExactlyTheChanges(t *testing.T) {
 			if routes.flush(to, attributes) != nil {
 				continue
 			}
-			want := map[netip.Addr]uint32{}
+			want := map[netip.Prefix]uint32{}
 			for vip, group := range groups {
 				if metrics[group] != 0 {
 					want[vip] = metrics[group]
@@ -116,4 +118,17 @@ func TestTableSendsExactlyTheChanges(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNextHopsAreOnTheRoutersNetwork(t *testing.T) {
+	lower, lan, other := netip.MustParsePrefix("10.9.9.9/24"), netip.MustParsePrefix("192.0.2.9/24"), netip.MustParsePrefix("198.51.100.9/24")
+	here := site{
+		link: "eth0", asn: 1, own: []netip.Prefix{lower, lan}, all: []netip.Prefix{lower, lan, other}, sourceTo: netip.Addr.Prev,
+		networks: netstate.Networks{{Link: "eth0", Address: lan}, {Link: "eth1", Address: other}},
+	}
+	for _, want := range []netip.Addr{lan.Addr(), other.Addr()} {
+		if got, _ := here.neighbor(bgp.Peer{Address: want.Next(), ASN: 2}); got.NextHop4 != want || got.Source != want {
+			t.Errorf("got %+v, want the next hop and source %s", got, want)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // maxPassword is TCP_MD5SIG_MAXKEYLEN.
@@ -24,10 +25,37 @@ type site struct {
 	// gateway is the default gateway on link, or the zero Addr.
 	gateway   netip.Addr
 	passwords map[string][]byte
+	networks  netstate.Networks
+	// routers are the next hops of the node's routes.
+	routers  []netip.Addr
+	asn      uint32
+	sourceTo func(peer netip.Addr) netip.Addr
+	// peers is set only for a pool with racks.
+	peers peers.Set
 }
 
-func (s site) nextHop(family bgp.Families) netip.Addr {
-	return state.Source(s.own, func(addr netip.Addr) bool { return bgp.FamilyOf(addr) == family })
+func (s site) nextHop(family bgp.Families) netip.Addr { return s.addressIn(s.own, family) }
+
+// addressIn prefers a network with a router, which may have no route to the others.
+func (s site) addressIn(addresses []netip.Prefix, family bgp.Families) netip.Addr {
+	ofFamily := func(addr netip.Addr) bool { return bgp.FamilyOf(addr) == family }
+	routed := slices.DeleteFunc(slices.Clone(addresses), func(p netip.Prefix) bool { return !slices.ContainsFunc(s.routers, p.Contains) })
+	return cmp.Or(state.Source(routed, ofFamily), state.Source(addresses, ofFamily))
+}
+
+// setNextHops gives an adjacent router in another AS next hops on its own link, because it would ignore others
+// (RFC 4271, section 6.3).
+func (s site) setNextHops(n *bgp.Neighbor) {
+	if n.MultihopBFD || n.ASN == cmp.Or(n.LocalASN, s.asn) {
+		return
+	}
+	addresses := s.own
+	if link := s.networks.Of(n.Address).Link; link != "" && link != s.link {
+		addresses = s.networks.On(link)
+	}
+	s.routers = append(slices.DeleteFunc(slices.Clone(s.routers), func(addr netip.Addr) bool { return addr.Is4() == n.Address.Is4() }), n.Address)
+	n.NextHop4 = s.addressIn(addresses, bgp.IPv4)
+	n.NextHop6 = s.addressIn(addresses, bgp.IPv6)
 }
 
 // routerID is the director's IPv4 address, or else derived from its name. Some routers accept only
@@ -43,7 +71,11 @@ func (s site) resolve(configured []bgp.Peer) (neighbors []bgp.Neighbor, statuses
 		if i := slices.IndexFunc(neighbors, func(other bgp.Neighbor) bool { return other.Address == n.Address }); i >= 0 {
 			problem = "the peer " + neighbors[i].Name + " has the same address"
 		}
-		statuses = append(statuses, PeerStatus{Name: peer.Name, Address: n.Address, Idle: problem != "", Session: bgp.Session{LastError: problem}})
+		status := PeerStatus{Name: peer.Name, Address: n.Address, Idle: problem != "", Session: bgp.Session{LastError: problem}}
+		if !peer.SourceNetwork.IsValid() {
+			status.Source = n.Source
+		}
+		statuses = append(statuses, status)
 		if problem == "" {
 			neighbors = append(neighbors, n)
 		}
@@ -58,6 +90,11 @@ func (s site) neighbor(peer bgp.Peer) (n bgp.Neighbor, problem string) {
 		Peer: peer, Source: state.Source(s.all, peer.SourceNetwork.Contains), Password: string(s.passwords[peer.PasswordKey]),
 		MultihopBFD: peer.Hops > 1 || !contains(s.all, peer.Address),
 	}
+	if peer.Address.IsValid() && !peer.SourceNetwork.IsValid() {
+		// Without a source, GoBGP starts BFD after BGP, whereas some routers wait for BFD.
+		n.Source = s.sourceTo(peer.Address)
+	}
+	s.setNextHops(&n)
 	switch {
 	case !peer.Address.IsValid():
 		problem = s.link + " has no default gateway with a global address; set the peer's address"
@@ -67,13 +104,6 @@ func (s site) neighbor(peer bgp.Peer) (n bgp.Neighbor, problem string) {
 		problem = fmt.Sprintf("the Secret %s has no key %s with 1 to %d bytes", v1alpha1.BGPSecret, peer.PasswordKey, maxPassword)
 	}
 	return n, problem
-}
-
-// apartFrom reports whether another director is known to be on a different network. Connection sync
-// and direct routing do not cross a router, so only the leader's network may attract traffic.
-func (s site) apartFrom(leader peers.Peer) bool {
-	theirs := slices.DeleteFunc(leader.Addresses(), netip.Addr.IsLinkLocalUnicast)
-	return len(theirs) > 0 && !slices.ContainsFunc(theirs, func(addr netip.Addr) bool { return contains(s.own, addr) })
 }
 
 func contains(networks []netip.Prefix, addr netip.Addr) bool {

@@ -2,10 +2,12 @@ package routes
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 )
 
 // Status is the state of a director's routes. The zero value is for a pool without BGP.
@@ -19,12 +21,22 @@ type Status struct {
 	Handicap string
 	// RemoteLeader names the active director if it is on another L2 network. There is no session then.
 	RemoteLeader string
+	// LacksSession is true if the pool has gateways and a peer has no session. That router would send requests to a
+	// standby, whose replies the active director cannot translate.
+	LacksSession bool
+	// Damped are the VIPs that have a server again, but no route yet.
+	Damped map[netip.Addr]bool
+	// HasPolicy is true if the pool has settings that the directors in Older ignore.
+	HasPolicy bool
+	Older     []string
 }
 
 // PeerStatus is the state of one peer.
 type PeerStatus struct {
 	Name    string
 	Address netip.Addr
+	// Source is the local address, if the kernel chose it.
+	Source netip.Addr
 	// Idle means that the director cannot attempt to connect, for the reason in LastError.
 	Idle bool
 	bgp.Session
@@ -33,6 +45,23 @@ type PeerStatus struct {
 
 // Unrouted reports whether the pool uses BGP, but no router receives this director's routes.
 func (s *Status) Unrouted() bool { return s.Enabled && s.Families == 0 }
+
+// Carries reports whether a peer that may receive a VIP's route or its aggregate has a session for its family.
+func (s *Status) Carries(vip netip.Addr, policy *bgp.Range) bool {
+	return slices.ContainsFunc(s.Peers, func(p PeerStatus) bool {
+		permitted := policy.Hosts.Reaches(p.Name) || policy.Aggregate(vip).IsValid() && policy.Aggregates.Reaches(p.Name)
+		return permitted && p.Families.Has(bgp.FamilyOf(vip))
+	})
+}
+
+func (s *Status) addEnforcement(settings *bgp.Settings, others []peers.Peer) {
+	s.HasPolicy = settings.Withdraw || settings.Racks || len(settings.Ranges) > 0
+	for _, peer := range others {
+		if peer.LacksRoutePolicy {
+			s.Older = append(s.Older, peer.Node)
+		}
+	}
+}
 
 func (s *Status) addSessions(sessions map[netip.Addr]bgp.Session, here site, t *table) {
 	var withNextHop bgp.Families
@@ -45,7 +74,7 @@ func (s *Status) addSessions(sessions map[netip.Addr]bgp.Session, here site, t *
 		if peer := &s.Peers[i]; !peer.Idle {
 			peer.Session = sessions[peer.Address]
 			peer.Families &= withNextHop
-			peer.Routes = t.count(peer.Families)
+			peer.Routes = t.count(peer.Families, peer.Name)
 			s.Families |= peer.Families
 		}
 	}

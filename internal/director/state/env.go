@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -61,6 +62,7 @@ func (e *Env) Update(change func(*View)) {
 // SetGroup publishes a View in which one group is replaced.
 func (e *Env) SetGroup(number int, group Group) {
 	e.Update(func(v *View) {
+		group.LastHolder = cmp.Or(group.Holder, v.Groups[number].LastHolder)
 		v.Groups = slices.Clone(v.Groups)
 		v.Groups[number] = &group
 	})

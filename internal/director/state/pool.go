@@ -66,7 +66,8 @@ func (p Pool) Is(q Pool) bool { return p.Name == q.Name && p.GroupCount() == q.G
 // SameLinkSettings reports whether p and q agree on all settings that cannot change without
 // restarting the work on the announcement interface.
 func (p Pool) SameLinkSettings(q Pool) bool {
-	return p.Interface == q.Interface && p.Refresh == q.Refresh && p.Guard == q.Guard && p.Timeouts == q.Timeouts
+	return p.Interface == q.Interface && p.Refresh == q.Refresh && p.Guard == q.Guard && p.Timeouts == q.Timeouts &&
+		p.BGP.HasRacks() == q.BGP.HasRacks()
 }
 
 // Equal reports whether q is the same pool with the same settings.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
@@ -28,6 +29,8 @@ type View struct {
 	// fields that differ between groups.
 	Groups   []*Group
 	Standing election.Candidacy
+	// OnlyLacksSession is true if Standing is impaired for no other reason than roles.Fitness.LacksSession.
+	OnlyLacksSession bool
 	// Links, Placement and Host are written by package uplink. The first link is the primary, which carries
 	// gossip, connection sync and the election's probes.
 	Links []Link
@@ -62,6 +65,8 @@ type Role struct {
 type Group struct {
 	Role
 	Decision election.Decision
+	// LastHolder is Holder, or the one before while the Lease is vacant. Env.SetGroup maintains it.
+	LastHolder string
 	// PendingSince is when the decision became pending, or zero if it is not.
 	PendingSince time.Time
 }
@@ -98,7 +103,12 @@ func (v *View) Placed() bool {
 // Routed reports whether a VIP is on none of the node's networks, and clients reach it by BGP alone.
 // A router may answer ARP for it by proxy, so an answer does not indicate another owner.
 func (v *View) Routed(vip netip.Addr) bool {
-	return v.Pool.BGP != nil && v.Placement.Connected.Of(vip).Link == ""
+	return !v.Pool.BGP.RangeOf(vip).NoBGP && v.Placement.Connected.Of(vip).Link == ""
+}
+
+// InOtherRack reports whether the pool has racks, and only a router leads to a peer.
+func (v *View) InOtherRack(peer peers.Peer) bool {
+	return v.Pool.BGP.HasRacks() && peer.Outside(v.Primary().Addresses)
 }
 
 // GroupOf returns the number of a VIP's group.

@@ -32,6 +32,8 @@ type LinkKernel interface {
 	WatchLink(context.Context, string) (<-chan netdev.Link, error)
 	// Reach looks up the route to an address.
 	Reach(context.Context, netip.Addr) (route.Reach, error)
+	// SourceTo returns the source address for a destination, or the zero Addr.
+	SourceTo(netip.Addr) netip.Addr
 	Facts(context.Context) (kernel.Facts, error)
 	// Networks lists the networks on which VIPs could be announced.
 	Networks(context.Context) (netstate.Networks, error)
@@ -159,7 +161,7 @@ func (w Watcher) Run(ctx context.Context) {
 			w.Env.Log.Error("Failed to watch the announcement interface", "interface", w.Interface, "error", err)
 		} else {
 			for link := range links {
-				w.update(link)
+				w.update(w.withStableOrder(ctx, link))
 			}
 		}
 		loop.Sleep(ctx, rewatchDelay)

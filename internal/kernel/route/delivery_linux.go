@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/sysctl"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/racks"
 )
 
 // The veth pair to the node's own pods is created with fixed MAC addresses. Otherwise udev would
@@ -52,6 +53,7 @@ type Delivery struct {
 	mu        sync.Mutex
 	uplink    string
 	secondary []string
+	racks     bool
 	nodes     map[netip.Addr]netip.Addr
 	// complete is set by SetNodes. The routes of an earlier process stay until then.
 	complete bool
@@ -62,11 +64,13 @@ func NewDelivery(ns *netns.Namespace, links *netdev.Links) *Delivery {
 	return &Delivery{ns: ns, links: links}
 }
 
-// SetUplinks selects the announcement interfaces. It takes effect with the next Repair or SetNodes.
-func (d *Delivery) SetUplinks(primary string, secondary []string) {
+// SetUplinks selects the announcement interfaces, and whether nodes may be in other racks.
+// It takes effect with the next Repair or SetNodes.
+func (d *Delivery) SetUplinks(primary string, secondary []string, hasRacks bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.uplink, d.secondary = primary, secondary
+	d.racks = hasRacks
 }
 
 // SetNodes routes each delivery address to a node's address on an uplink, and deletes the routes
@@ -106,6 +110,9 @@ func (d *Delivery) Repair(ctx context.Context) error {
 	if nodes == nil || uplink == "" {
 		return nil
 	}
+	if err := d.updateTunnels(); err != nil {
+		return err
+	}
 	have, err := d.deliveryRoutes()
 	if err != nil || len(nodes)+len(have) == 0 {
 		return err
@@ -124,6 +131,14 @@ func (d *Delivery) Repair(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (d *Delivery) updateTunnels() error {
+	tunnels := racks.Tunnels{NetNS: d.ns.FD(), Timeout: d.ns.Timeout}
+	if !d.racks {
+		return tunnels.Remove()
+	}
+	return tunnels.Set(d.nodes, d.complete)
 }
 
 // addRoutes adds or corrects the routes that differ from have.
@@ -157,7 +172,11 @@ func (d *Delivery) addRoutes(ctx context.Context, uplink string, secondary []str
 				return err
 			}
 			desired.LinkIndex = other.Attrs().Index
-		case to != netstate.DeliveryAddress(via):
+		case d.racks && (reach.Gateway.IsValid() || reach.Link != uplink):
+			// The route only gives IPVS a source and an MTU. The packet is routed again with the node's address.
+			desired.Gw = nil
+			desired.Flags = 0
+		case !d.racks && to != netstate.DeliveryAddress(via):
 			continue // The secondary interface is down, and IPv6 may reject its neighbors on the primary.
 		}
 		if before, ok := have[to]; ok && before.LinkIndex == desired.LinkIndex && before.Gw.Equal(desired.Gw) {
@@ -291,6 +310,10 @@ func (d *Delivery) Remove() error {
 	d.secondary = nil
 	d.nodes = nil
 	d.complete = false
+	d.racks = false
+	if err := d.updateTunnels(); err != nil {
+		return err
+	}
 	have, err := d.deliveryRoutes()
 	if err != nil {
 		return err

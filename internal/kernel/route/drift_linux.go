@@ -8,6 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/nftables/racks"
 )
 
 // AffectsTunnels reports whether a change may need a repair by TunnelEnd.Prepare.
@@ -40,6 +41,8 @@ func (r *Replies) ReportSettings(report func(what string)) { r.sysctls.OnSet = r
 func AffectsDelivery(c drift.Change) bool {
 	addr := c.Prefix.Addr()
 	switch c.Kind {
+	case drift.Table:
+		return c.Name == racks.TableName
 	case drift.Link:
 		return c.Name == netstate.OwnPodsLink || c.Name == netstate.OwnPodsEnd
 	case drift.Address:

@@ -27,6 +27,7 @@ type Replies struct {
 	ns         *netns.Namespace
 	sysctls    sysctl.Tree
 	unnumbered []netip.Prefix
+	links      []string
 }
 
 // repliesTable holds the return route of the first interface, and the following tables those of the
@@ -69,6 +70,7 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 	if err != nil {
 		return nil, err
 	}
+	r.links = namesOf(all)
 	uplinks, err := r.withoutDefault(slices.Clone(all))
 	if err != nil {
 		return nil, err
@@ -103,6 +105,17 @@ func (r *Replies) Prepare(ctx context.Context, networks []netip.Prefix) ([]strin
 
 // Unnumbered returns the networks to which the node has only a link route, as of the last Prepare.
 func (r *Replies) Unnumbered() []netip.Prefix { return r.unnumbered }
+
+// Uplinks returns the sorted interfaces on the networks of the last Prepare.
+func (r *Replies) Uplinks() []string { return r.links }
+
+func namesOf(uplinks []uplink) (names []string) {
+	for _, u := range uplinks {
+		names = append(names, u.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 func (r *Replies) readUnnumbered(ctx context.Context) error {
 	networks, err := netdev.New(r.ns, nil).UnnumberedNetworks(ctx)

@@ -64,6 +64,18 @@ func (r *Resolver) Reach(ctx context.Context, addr netip.Addr) (Reach, error) {
 	}
 }
 
+// SourceTo returns the address from which the kernel would connect to addr, or the zero Addr.
+func (r *Resolver) SourceTo(addr netip.Addr) netip.Addr {
+	if !addr.IsValid() {
+		return addr
+	}
+	routes, err := r.ns.Lookups.RouteGet(addr.AsSlice())
+	if err != nil || len(routes) == 0 {
+		return netip.Addr{}
+	}
+	return netdev.FromIP(routes[0].Src).Unmap()
+}
+
 func lookUp(ns *netns.Namespace, addr netip.Addr) (Reach, error) {
 	routes, err := ns.Lookups.RouteGet(addr.AsSlice())
 	if isNoRoute(err) {

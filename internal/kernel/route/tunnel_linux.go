@@ -82,7 +82,7 @@ func (e *TunnelEnd) Prepare(ctx context.Context, vips, directors []netip.Addr) (
 	sizes := map[netip.Addr]uint16{}
 	for _, kind := range opened {
 		familyVIPs := slices.DeleteFunc(slices.Clone(vips), func(vip netip.Addr) bool { return !kind.carries(vip) })
-		mtu, err := e.mtuTo(familyVIPs[0])
+		mtu, err := e.mtuTo(e.beyondRouter(familyVIPs[0], directors))
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("preparing for tunnels (%s): looking up the MTU to %s: %w", kind.kind, familyVIPs[0], err))
 			continue
@@ -334,6 +334,19 @@ func (k tunnelKind) device() netlink.Link {
 		return &netlink.Iptun{LinkAttrs: attrs, Proto: unix.IPPROTO_IPIP}
 	}
 	return &netlink.Ip6tnl{LinkAttrs: attrs, Proto: unix.IPPROTO_IPV6}
+}
+
+// beyondRouter returns the VIP, unless this node is a director and has it. It then returns a director in another rack.
+func (e *TunnelEnd) beyondRouter(vip netip.Addr, directors []netip.Addr) netip.Addr {
+	if reach, _ := lookUp(e.ns, vip); !reach.Local {
+		return vip
+	}
+	for _, addr := range directors {
+		if reach, _ := lookUp(e.ns, addr); addr.Is4() == vip.Is4() && reach.Gateway.IsValid() {
+			return addr
+		}
+	}
+	return vip
 }
 
 // mtuTo returns the MTU of the route to addr.

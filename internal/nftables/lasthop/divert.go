@@ -54,7 +54,8 @@ func divertPods(f nft.Family) []nft.Rule {
 	return []nft.Rule{
 		f.Rule("divert bridged pods", nft.IIFName.IsNot(netstate.OwnPodsEnd), isBridged(f), divert),
 		f.Rule("divert routed pods",
-			nft.IIFName.IsNot(netstate.OwnPodsEnd), nft.Not(nft.IsFromDirector()), nft.Not(arrivedByTunnel(f)), nft.Not(routesBackOut()), divert,
+			nft.IIFName.IsNot(netstate.OwnPodsEnd), nft.Not(nft.IsFromDirector()), nft.Not(arrivedByTunnel(f)),
+			nft.Not(arrivedByUplink()), nft.Not(routesBackOut()), divert,
 		),
 	}
 }

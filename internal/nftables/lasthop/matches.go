@@ -41,6 +41,9 @@ func arrivedDirectly() nft.Expr {
 // nft_fib_ipv4.c). Other packets for a local address have no output interface.
 func routesBackOut() nft.Expr { return nft.All(nft.IIFName.IsNot("lo"), nft.RouteOnIIF.IsNot(0)) }
 
+// arrivedByUplink complements routesBackOut for a routed VIP, whose route may use another interface.
+func arrivedByUplink() nft.Expr { return nft.IIFName.In(uplinkSet().Name) }
+
 // clampMSS lowers the TCP MSS to the value for the source VIP.
 func clampMSS(f nft.Family) nft.Expr {
 	return nft.All(nft.SkipInCopies(), nft.MSS.SetTo(f.Saddr().Map(mssMap(f).Name)))

@@ -3,6 +3,8 @@ package lasthop
 import (
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/handshakes"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
@@ -110,6 +112,7 @@ func resetOrDrop(noReset bool) nft.Expr {
 // untranslatedRules handle packets for a VIP that got no pod.
 func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
 	reset := resetOrDrop(noReset)
+	forwarded := nft.All(arrivedByUplink(), nft.DestType.IsNot(unix.RTN_LOCAL))
 	return []nft.Rule{
 		// The local IPVS chose this node, so the packet must not return to it.
 		f.Rule("unknown connection by this node's IPVS", nft.IIFName.Is(netstate.OwnPodsEnd), nft.IsTCPWithoutSYN(), reset),
@@ -128,6 +131,8 @@ func untranslatedRules(f nft.Family, noReset bool) []nft.Rule {
 		f.Rule("a bridged pod connects to a director", isBridged(f), nft.Accept()),
 		f.Rule("unknown connection", isDelivered(f), routesBackOut(), nft.IsTCPWithoutSYN(), reset),
 		f.Rule("no pod", isDelivered(f), routesBackOut(), nft.Drop()),
+		f.Rule("unknown connection by an uplink", isDelivered(f), forwarded, nft.IsTCPWithoutSYN(), reset),
+		f.Rule("no pod by an uplink", isDelivered(f), forwarded, nft.Drop()),
 	}
 }
 

@@ -66,6 +66,9 @@ func returningSet() *nftables.Set {
 	return nft.InterfaceSet(podsTable(), "returning").Set
 }
 
+// uplinkSet holds netstate.LastHop.Uplinks.
+func uplinkSet() *nftables.Set { return nft.InterfaceSet(podsTable(), "uplinks").Set }
+
 // fixedSets returns the sets that do not depend on services.
 func fixedSets() []nft.Set {
 	var sets []nft.Set
@@ -77,5 +80,5 @@ func fixedSets() []nft.Set {
 			sets = append(sets, nft.Set{Set: s})
 		}
 	}
-	return append(sets, nft.Set{Set: returningSet()})
+	return append(sets, nft.Set{Set: returningSet()}, nft.Set{Set: uplinkSet()})
 }

@@ -117,6 +117,7 @@ func difference(one, other netstate.LastHop) netstate.LastHop {
 	part := netstate.LastHop{
 		Delivered: map[netstate.ServiceKey]netstate.Present{}, Services: map[netstate.ServiceKey]netstate.Backends{}, Tunneled: map[netip.Addr]uint16{},
 		Ports: one.Ports, Returning: without(one.Returning, other.Returning), Bridged: without(one.Bridged, other.Bridged),
+		Uplinks: without(one.Uplinks, other.Uplinks),
 	}
 	for vip, size := range one.Tunneled {
 		if other.Tunneled[vip] != size {
@@ -156,6 +157,9 @@ func setElements(of netstate.LastHop) map[string]map[string]nftables.SetElement 
 	}
 	for _, link := range of.Returning {
 		add(returningSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
+	}
+	for _, link := range of.Uplinks {
+		add(uplinkSet(), nftables.SetElement{Key: nft.InterfaceName(link)})
 	}
 	for vip, size := range of.Tunneled {
 		add(mssMap(nft.FamilyOf(vip)), nftables.SetElement{Key: vip.AsSlice(), Val: binaryutil.BigEndian.PutUint16(size)})

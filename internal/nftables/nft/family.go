@@ -103,3 +103,12 @@ func (f Family) NextHop() Value {
 
 // Service is "ip daddr . meta l4proto . th dport".
 func (f Family) Service() Value { return Key(f.Daddr(), L4Proto, DPort) }
+
+// Readdress is "ip daddr set" or "ip6 daddr set" for a packet without a transport checksum.
+func (f Family) Readdress(to Operand) Expr {
+	header := NetworkHeader
+	if f == IPv4 {
+		header.checksum = 10
+	}
+	return header.Address(f, f.dest).SetTo(to)
+}
