@@ -126,9 +126,9 @@ test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTE
 	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: robustness
-robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
+robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. RACKS=1 uses two racks, REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
 	cd test/robustness && $(RIG) -timeout 0 -v -args -seed $(or $(SEED),1) -for $(or $(FOR),10m) -replay '$(abspath $(REPLAY))' \
-	  $(if $(FLOW_CACHE),-flow-cache) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+	  $(if $(FLOW_CACHE),-flow-cache) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
 e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part.

@@ -37,8 +37,8 @@ func (m *model) allowedOutages(s Service) periods {
 	var all periods
 	for _, gap := range m.when(func(t time.Duration) bool { return !m.hasPath(s, t) }) {
 		bound := silentBound
-		if s == BGP {
-			bound = sessionBound
+		if s.Routed() {
+			bound = sessionBound + m.damping(s, gap)
 		}
 		all = append(all, period{gap.from, m.deadline(gap.to, bound, m.hasDirector)})
 	}
@@ -50,12 +50,23 @@ func (m *model) allowedOutages(s Service) periods {
 	return all
 }
 
+// damping returns how long a route may stay withdrawn after a gap, because of earlier ones without a server.
+func (m *model) damping(s Service, gap period) (hold time.Duration) {
+	withdrawals := m.when(func(t time.Duration) bool { return !m.hasServer(s, t) })
+	for _, earlier := range withdrawals {
+		if earlier.to < gap.from && withdrawals.overlap(gap) {
+			hold = min(max(2*hold, 10*time.Second), 160*time.Second)
+		}
+	}
+	return hold
+}
+
 // outageEnd returns until when an event may make requests fail, or 0.
 func (m *model) outageEnd(r Record, s Service) time.Duration {
 	if r.is(Tamper) {
 		return m.repairEnd(r)
 	}
-	if s == Node && r.is(ServerDown, PodRollout) && r.hits(PodNodes...) {
+	if s.hasPods() && r.is(ServerDown, PodRollout) && r.hits(PodNodes...) {
 		// Only the API server reports the state of pods.
 		informed := func(t time.Duration) bool {
 			return m.hasAPI(t) && m.runs(Agent, r.Hosts[0], t) && !m.during(at(t), disturbsDirector)
@@ -80,11 +91,11 @@ func detectionBound(e Event, s Service) time.Duration {
 	server := e.hits(s.Servers()...) && (e.disconnects() || e.is(ServerDown))
 	director := e.hits(Directors...) && e.disconnects()
 	switch {
-	case server && s != Node, director && e.is(LoseInbound, LoseOutbound):
+	case server && !s.hasPods(), director && e.is(LoseInbound, LoseOutbound):
 		return silentBound
 	case server:
 		return nodeBound
-	case director && s == BGP:
+	case director && s.Routed():
 		return bfdBound
 	case director:
 		return observableBound
@@ -135,6 +146,8 @@ func (m *model) mayEnd(c Connection) bool {
 	}
 	return slices.ContainsFunc(m.records, func(r Record) bool {
 		switch {
+		case c.Service == Racks && changesServers(r, c) && m.during(period{c.LastResponse - sessionBound, c.Ended}, movesTraffic):
+			return true // Only equal hash tables carry a connection to another rack.
 		case r.is(Tamper):
 			return silence.overlaps(period{r.Began, m.repairEnd(r)})
 		case !silence.overlaps(period{r.Began, r.Recovered}):
@@ -146,6 +159,13 @@ func (m *model) mayEnd(c Connection) bool {
 		}
 	})
 }
+
+// changesServers reports whether an event changed the usable pods during a connection's life.
+func changesServers(r Record, c Connection) bool {
+	return r.hits(PodNodes...) && (r.disconnects() || r.is(ServerDown, PodRollout)) && period{r.Began, r.Recovered + silentBound}.overlaps(period{c.Opened, c.Ended})
+}
+
+func movesTraffic(r Record) bool { return disturbsDirector(r) || r.is(Drain) }
 
 // synced reports whether all other directors knew a connection when one of them was lost.
 func (m *model) synced(c Connection, loss Record) bool {

@@ -63,7 +63,7 @@ func Check(h History) *Report {
 		report.Notes = append(report.Notes,
 			finding(r.Began, "%s (applied at %.2f, undone at %.2f, recovered at %.2f)", r.Event, r.Applied.Seconds(), r.Undone.Seconds(), r.Recovered.Seconds()))
 	}
-	for _, s := range Services {
+	for _, s := range h.Services() {
 		requests := slices.DeleteFunc(slices.Clone(h.Requests), func(r Request) bool { return r.Service != s })
 		slices.SortFunc(requests, func(a, b Request) int { return cmp.Compare(a.Start, b.Start) })
 		m.checkOutages(report, s, requests)

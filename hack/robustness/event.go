@@ -73,15 +73,22 @@ const (
 	Node Service = "node"
 	NAT  Service = "nat"
 	BGP  Service = "bgp"
+	// Racks is the only service of the site with two racks.
+	Racks Service = "racks"
 )
 
-// Services lists all services.
+// Services lists the services of the site with one network.
 var Services = []Service{DR, Node, NAT, BGP}
 
 // Servers returns the hosts that answer for the service. A pod answers with the name of its node.
 func (s Service) Servers() []string {
-	return map[Service][]string{DR: DRHosts, BGP: DRHosts, Node: PodNodes, NAT: NATHosts}[s]
+	return map[Service][]string{DR: DRHosts, BGP: DRHosts, Node: PodNodes, Racks: PodNodes, NAT: NATHosts}[s]
 }
+
+func (s Service) hasPods() bool { return s == Node || s == Racks }
+
+// Routed reports whether clients reach the service by BGP.
+func (s Service) Routed() bool { return s == BGP || s == Racks }
 
 // Event is one entry of a Schedule.
 type Event struct {

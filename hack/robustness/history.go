@@ -8,11 +8,21 @@ import (
 type History struct {
 	Length  time.Duration
 	Records []Record
+	// Racks is true for the site with two racks.
+	Racks bool
 	// Requests come from permitted clients, and Forbidden from outside sourceRanges. Controls go to a
 	// server that no director and no event touches.
 	Requests, Forbidden, Controls []Request
 	Connections                   []Connection
 	Conditions                    []Condition
+}
+
+// Services returns the services of the site.
+func (h History) Services() []Service {
+	if h.Racks {
+		return []Service{Racks}
+	}
+	return Services
 }
 
 // Record holds the actual times of an event.

@@ -72,7 +72,7 @@ func (m *model) hasServer(s Service, t time.Duration) bool {
 // hasPath reports whether a working path exists. Directors' kernels forward without a process, but
 // routers need a BGP session.
 func (m *model) hasPath(s Service, t time.Duration) bool {
-	return m.hasServer(s, t) && (s != BGP || m.hasDirector(t))
+	return m.hasServer(s, t) && (!s.Routed() || m.hasDirector(t))
 }
 
 // hasAPI reports whether all programs have had time to reconnect to a fast API server.

@@ -103,6 +103,11 @@ func Generate(seed uint64, length time.Duration) Schedule {
 	return schedule
 }
 
+// OnNodes omits the events for external hosts, which the site with racks lacks.
+func (s Schedule) OnNodes() Schedule {
+	return slices.DeleteFunc(slices.Clone(s), func(e Event) bool { return !e.hits(Nodes...) })
+}
+
 // String returns the text that Parse reads.
 func (s Schedule) String() string {
 	var text strings.Builder

@@ -32,7 +32,7 @@ var Tamperings = map[string]Tampering{
 	"flush-vips":         {Hosts: Directors, Program: Director, Script: "ip address flush dev dummy-lvs"},
 	"delete-local-route": {Hosts: Directors, Program: Director, Script: "ip route del table local 203.0.113.10"},
 	"delete-veth":        {Hosts: Directors, Program: Director, Script: "ip link del veth-lvs0"},
-	"delete-node-route":  {Hosts: Directors, Program: Director, Script: "ip route del 240.168.11.31"},
+	"delete-node-route":  {Hosts: Directors, Program: Director, Script: "ip route del 240.168.11.31 || ip route del 250.99.0.31"},
 	"strict-rp-filter":   {Hosts: Directors, Program: Director, Script: "echo 1 >/proc/sys/net/ipv4/conf/veth-lvs1/rp_filter"},
 	"flush-ipvs":         {Hosts: Directors, Program: Director, Script: "ipvsadm -C"},
 	"flush-ruleset":      {Hosts: Directors, Program: Director, Script: "nft flush ruleset", Rules: true},

@@ -30,9 +30,13 @@ func TestBGPAtRest(t *testing.T) {
 
 func TestBGPWithFRR(t *testing.T) {
 	rigtest.Long(t)
-	s := newBGPSite(t, 2)
-	rigtest.StartFRR(t, rigtest.GuideExample(t, "frr"))
-	s.changesDirectors(t)
+	for _, suite := range rigtest.FRRSuites {
+		t.Run(suite, func(t *testing.T) {
+			s := newBGPSite(t, 2)
+			rigtest.StartFRR(t, suite, rigtest.GuideExample(t, "frr"))
+			s.changesDirectors(t)
+		})
+	}
 }
 
 func (s bgpSite) changesDirectors(t *testing.T) {
@@ -99,7 +103,7 @@ func (s bgpSite) staysQuiet(t *testing.T) {
 		awaitPeer(t, node, "router", "Established Up")
 		defer node.Director.AwaitMetric(t, 0, drops, node.Director.Metrics(t)[drops])
 	}
-	read, stop := recordFlows(t, spreadVIP), rigtest.Traffic(t, network.Far, load.Options{Address: spreadAddress, Rate: connectionRate})
+	read, stop := s.recordFlows(t, spreadVIP), rigtest.Traffic(t, network.Far, load.Options{Address: spreadAddress, Rate: connectionRate})
 	time.Sleep(10 * time.Minute)
 	wantNoFailures(t, stop())
 	flows, shares := read(), map[string]float64{}

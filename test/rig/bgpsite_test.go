@@ -35,13 +35,17 @@ const (
 )
 
 // bgpSite is a pool with the settings of the BGP guide.
-type bgpSite struct{ pool }
+type bgpSite struct {
+	pool
+	// routers are those beside directors.
+	routers []string
+}
 
 func newBGPSite(t *testing.T, directors int, changes ...func(*v1alpha1.DirectorPoolSpec)) bgpSite {
 	t.Helper()
 	var example v1alpha1.DirectorPool
 	rigtest.Must(t, yaml.UnmarshalStrict([]byte(rigtest.GuideExample(t, "yaml")), &example))
-	s := bgpSite{pool{rigtest.New(t, slices.Insert(changes, 0, func(spec *v1alpha1.DirectorPoolSpec) {
+	s := bgpSite{routers: []string{network.Router}, pool: pool{rigtest.New(t, slices.Insert(changes, 0, func(spec *v1alpha1.DirectorPoolSpec) {
 		example.Spec.Allow[0].RealServers = spec.Allow[0].RealServers
 		spec.Allow, spec.BGP, spec.Election.Preemption.Delay = example.Spec.Allow, example.Spec.BGP, new(seconds(5))
 	})...)}}
@@ -123,18 +127,25 @@ func awaitPeer(t *testing.T, node *rigtest.Node, name, pattern string) {
 	})
 }
 
-var flowPattern = regexp.MustCompile(`(\d+) \. (192\.168\.11\.\d+)`)
+var flowPattern = regexp.MustCompile(`(\d+) \. (192\.168\.1[13]\.\d+)`)
 
 // recordFlows records where the router sends the packets for an IPv4 VIP. The returned function
 // yields the directors that each client port has used.
-func recordFlows(t *testing.T, vip string) (read func() map[int][]string) {
+func (s bgpSite) recordFlows(t *testing.T, vip string) (read func() map[int][]string) {
 	t.Helper()
-	rigtest.Sh(t, network.Router, "nft 'table ip flows { set seen { type inet_service . ipv4_addr; flags dynamic; }; "+
-		"chain out { type filter hook postrouting priority 0; ip daddr "+vip+" add @seen { tcp sport . rt ip nexthop }; }; }'")
-	t.Cleanup(func() { rigtest.Sh(t, network.Router, "nft delete table ip flows") })
+	onRouters := func(script string) string {
+		var outputs []string
+		for _, router := range s.routers {
+			outputs = append(outputs, rigtest.Sh(t, router, script))
+		}
+		return strings.Join(outputs, "\n")
+	}
+	onRouters("nft 'table ip flows { set seen { type inet_service . ipv4_addr; flags dynamic; }; " +
+		"chain out { type filter hook postrouting priority 0; ip daddr " + vip + " add @seen { tcp sport . rt ip nexthop }; }; }'")
+	t.Cleanup(func() { onRouters("nft delete table ip flows") })
 	return func() map[int][]string {
 		flows := map[int][]string{}
-		for _, match := range flowPattern.FindAllStringSubmatch(rigtest.Sh(t, network.Router, "nft -n list set ip flows seen"), -1) {
+		for _, match := range flowPattern.FindAllStringSubmatch(onRouters("nft -n list set ip flows seen"), -1) {
 			port, _ := strconv.Atoi(match[1])
 			flows[port] = append(flows[port], match[2])
 		}
@@ -147,7 +158,7 @@ func recordFlows(t *testing.T, vip string) (read func() map[int][]string) {
 func (s bgpSite) keepsConnections(t *testing.T, address string, event func()) load.Summary {
 	t.Helper()
 	vip, _, _ := strings.Cut(address, ":")
-	flows, held := recordFlows(t, vip), s.HoldFrom(t, network.Far, address, heldConnections)
+	flows, held := s.recordFlows(t, vip), s.HoldFrom(t, network.Far, address, heldConnections)
 	ctx, stopProbing := context.WithCancel(t.Context())
 	defer stopProbing()
 	failures := held.StartProbing(ctx, 4*time.Second, rigtest.SlowResponse)

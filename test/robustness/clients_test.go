@@ -46,9 +46,11 @@ func startClients(t *testing.T, s *site) *clients {
 	ctx, cancel := context.WithCancel(t.Context())
 	c := &clients{zero: time.Now().Add(leadTime), cancel: cancel}
 	h := &c.history
-	for service, addresses := range vips {
+	h.Racks = *racks
+	for _, service := range h.Services() {
+		addresses := vips[service]
 		host := network.Client
-		if service == robustness.BGP {
+		if service.Routed() {
 			host = network.Far
 		}
 		c.send(ctx, &h.Requests, requestInterval, host, service, addresses, "tcp", "udp")
@@ -56,11 +58,13 @@ func startClients(t *testing.T, s *site) *clients {
 			c.running.Go(func() { c.hold(ctx, host, service, vip) })
 		}
 	}
-	c.send(ctx, &h.Forbidden, 3*requestInterval, network.Far, robustness.DR, vips[robustness.DR], "tcp", "udp")
 	control := []string{"192.168.11.1"}
 	startServer(t, network.Router, network.Router, control)
 	c.send(ctx, &h.Controls, robustness.ControlInterval, network.Client, "", control, "udp")
-	c.running.Go(func() { expireNeighbors(ctx, t) })
+	if !*racks {
+		c.send(ctx, &h.Forbidden, 3*requestInterval, network.Far, robustness.DR, vips[robustness.DR], "tcp", "udp")
+		c.running.Go(func() { expireNeighbors(ctx, t) })
+	}
 	c.running.Go(func() { c.readConditions(ctx, t, s) })
 	return c
 }
@@ -194,7 +198,7 @@ func (c *clients) readConditions(ctx context.Context, t *testing.T, s *site) {
 			name, _, _ := strings.Cut(vs.Name, "-")
 			service := robustness.Service(name)
 			if belongsToService(vs) {
-				service = robustness.Node
+				service = podService()
 			}
 			record(c, &c.history.Conditions, robustness.Condition{Service: service, At: at, Ready: meta.IsStatusConditionTrue(vs.Status.Conditions, v1alpha1.ConditionReady)})
 		}

@@ -58,8 +58,12 @@ func (s *site) afterHealing(t *testing.T, fresh map[string][]string) (problems [
 	if diff != "" {
 		problems = append(problems, "the kernels differ (-fresh +healed):\n"+diff)
 	}
-	if macs := rigtest.Announcers(t, network.Client, "eth0", vips[robustness.DR][0]); len(macs) != 1 {
-		problems = append(problems, fmt.Sprintf("the hosts %v answer ARP for a VIP, want one", macs))
+	vip, want := vips[robustness.DR][0], 1
+	if *racks {
+		vip, want = vips[robustness.Racks][0], 0
+	}
+	if macs := rigtest.Announcers(t, network.Client, "eth0", vip); len(macs) != want {
+		problems = append(problems, fmt.Sprintf("the hosts %v answer ARP for a VIP, want %d", macs, want))
 	}
 	return problems
 }

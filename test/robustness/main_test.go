@@ -19,6 +19,7 @@ var (
 	seed   = flag.Uint64("seed", 1, "the seed of the schedule")
 	length = flag.Duration("for", 3*time.Minute, "the length of the schedule")
 	replay = flag.String("replay", "", "run the schedule in this `file`, or each one in this directory, instead")
+	racks  = flag.Bool("racks", false, "use a site with two racks")
 	shrink = flag.Bool("shrink", false, "after a violation, look for the events that cause it")
 	logs   = flag.Bool("logs", false, "print the programs' complete logs")
 )
@@ -52,6 +53,9 @@ func TestRobustness(t *testing.T) {
 }
 
 func test(t *testing.T, name string, schedule robustness.Schedule) {
+	if *racks {
+		schedule = schedule.OnNodes()
+	}
 	if len(schedule) == 0 {
 		t.Fatalf("the schedule %s has no events", name)
 	}

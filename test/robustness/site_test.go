@@ -26,10 +26,11 @@ import (
 
 // vips has an IPv4 and an IPv6 address for each service.
 var vips = map[robustness.Service][]string{
-	robustness.Node: {"192.168.11.200", "fd00:11::200"},
-	robustness.DR:   {"192.168.11.201", "fd00:11::201"},
-	robustness.NAT:  {"192.168.11.202", "fd00:11::202"},
-	robustness.BGP:  {"203.0.113.10", "2001:db8:113::10"},
+	robustness.Node:  {"192.168.11.200", "fd00:11::200"},
+	robustness.DR:    {"192.168.11.201", "fd00:11::201"},
+	robustness.NAT:   {"192.168.11.202", "fd00:11::202"},
+	robustness.Racks: {"203.0.113.10", "2001:db8:113::10"},
+	robustness.BGP:   {"203.0.113.10", "2001:db8:113::10"},
 }
 
 var gateways = []string{"10.70.0.1", "fd00:70::1"}
@@ -49,7 +50,11 @@ func newSite(t *testing.T) *site {
 	s.Create(t, &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: v1alpha1.BGPSecret}, StringData: map[string]string{"router": "PASSWORD"},
 	})
-	rigtest.StartBIRD(t, network.Router, rigtest.GuideExample(t, "bird"))
+	if *racks {
+		rigtest.StartFabric(t)
+	} else {
+		rigtest.StartBIRD(t, network.Router, rigtest.GuideExample(t, "bird"))
+	}
 	for i := range robustness.Directors {
 		host := network.Director(i + 1)
 		host.Back = network.BackAddresses(21 + i)
@@ -57,9 +62,11 @@ func newSite(t *testing.T) *site {
 	}
 	s.Directors[0].Director.Start(t)
 	for i := range robustness.Workers {
-		s.addNode(t, network.Worker(i+1), nil)
+		s.addNode(t, network.Worker(i+1), map[string]string{})
 	}
-	s.addHosts(t)
+	if !*racks {
+		s.addHosts(t)
+	}
 	s.addService(t)
 	s.AwaitHolder(t, s.Directors[0])
 	for _, name := range robustness.Nodes {
@@ -79,6 +86,10 @@ func poolSpec(t *testing.T) func(*v1alpha1.DirectorPoolSpec) {
 	return func(spec *v1alpha1.DirectorPoolSpec) {
 		spec.BGP = example.Spec.BGP
 		spec.Election.Preemption.Delay = &metav1.Duration{Duration: 13 * time.Second}
+		if *racks {
+			useRacks(spec)
+			return
+		}
 		for _, gateway := range gateways {
 			spec.Gateways = append(spec.Gateways, v1alpha1.Gateway{Address: v1alpha1.IPAddress(gateway)})
 		}
@@ -100,6 +111,10 @@ func convert[T ~string](texts []string) (all []T) {
 }
 
 func (s *site) addNode(t *testing.T, host network.Host, labels map[string]string) *rigtest.Node {
+	if *racks {
+		host = host.InRack(rackOf[host.Name])
+		labels[rigtest.RackLabel] = fmt.Sprint(rackOf[host.Name])
+	}
 	host.Sysctls = []string{"net.ipv6.conf.all.forwarding=1"}
 	s.nodes[host.Name] = s.AddNode(t, host, labels)
 	mountStateDir(t, host.Name)
@@ -201,7 +216,10 @@ func (s *site) awaitSteady(t *testing.T) {
 	rigtest.Eventually(t, 2*time.Minute, func() error {
 		rigtest.Must(t, s.API.List(t.Context(), &list))
 		route := rigtest.Sh(t, network.Router, "ip route show "+vips[robustness.BGP][0])
-		if !slices.ContainsFunc(list.Items, belongsToService) || strings.Count(route, "via") != len(s.Directors) {
+		if *racks {
+			route += rigtest.Sh(t, network.SecondLeaf, "ip route show "+vips[robustness.Racks][0])
+		}
+		if !slices.ContainsFunc(list.Items, belongsToService) || strings.Count(route, "via 192.168") != len(s.Directors) {
 			return fmt.Errorf("there are %d VirtualServers, and the router has the route %q", len(list.Items), route)
 		}
 		return nil

@@ -90,13 +90,17 @@ func copyWithLibraries(ctx context.Context, program, libraryPath, draft string) 
 	if err != nil {
 		return fmt.Errorf("listing the libraries of %s: %w", program, err)
 	}
-	for _, part := range append(parseLdd(listing), program) {
+	return copyFiles(append(parseLdd(listing), program), draft)
+}
+
+func copyFiles(files []string, draft string) error {
+	for _, part := range files {
 		content, err := os.ReadFile(part)
 		if err == nil {
 			err = os.WriteFile(filepath.Join(draft, filepath.Base(part)), content, 0o755)
 		}
 		if err != nil {
-			return fmt.Errorf("copying the files of %s: %w", program, err)
+			return fmt.Errorf("copying %s: %w", part, err)
 		}
 	}
 	return nil
@@ -116,17 +120,15 @@ func unpackWithDependencies(ctx context.Context, name, dir string) error {
 	if err != nil {
 		return fmt.Errorf("downloading %s: %w", name, err)
 	}
-	packages, err := filepath.Glob(filepath.Join(download, "*.deb"))
-	if err != nil {
-		return fmt.Errorf("downloading %s: %w", name, err)
-	}
-	var failed error
+	return unpackAll(ctx, download, dir)
+}
+
+// unpackAll extracts the packages of one directory into another.
+func unpackAll(ctx context.Context, from, to string) error {
+	packages, failed := filepath.Glob(filepath.Join(from, "*.deb"))
 	for _, file := range packages {
-		_, err := Run(ctx, "", "dpkg", "-x", file, dir)
+		_, err := Run(ctx, "", "dpkg", "-x", file, to)
 		failed = errors.Join(failed, err)
 	}
-	if failed != nil {
-		return fmt.Errorf("unpacking %s: %w", name, failed)
-	}
-	return nil
+	return failed
 }

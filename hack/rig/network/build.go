@@ -18,6 +18,7 @@ const (
 	lanBridge        = "lan"
 	remoteBridge     = "remote"
 	backBridge       = "back"
+	rackBridge       = "rack"
 	managementBridge = "management"
 	uplink           = "eth0"
 )
@@ -47,7 +48,7 @@ func BootScript() string {
 		// New namespaces must not inherit the guest's settings, and the bridges must stay silent.
 		"sysctl -qw net.core.devconf_inherit_init_net=2 net.ipv6.conf.default.disable_ipv6=1 net.ipv6.conf.all.disable_ipv6=1",
 	}
-	for _, bridge := range []string{lanBridge, remoteBridge, backBridge} {
+	for _, bridge := range []string{lanBridge, remoteBridge, backBridge, rackBridge} {
 		script = append(script, "ip link add "+bridge+" arp off up type bridge forward_delay 0 mcast_snooping 0")
 	}
 	return strings.Join(append(script,
@@ -90,14 +91,18 @@ func (h Host) cabling() []string {
 	connect := func(prefix, bridge, peer string) {
 		commands = append(commands, fmt.Sprintf("link add %s%s master %s up type veth peer name %s netns %[2]s", prefix, h.Name, bridge, peer))
 	}
+	lan := lanBridge
+	if h.SecondRack {
+		lan = rackBridge
+	}
 	switch {
 	case h.Management != "":
-		connect(nodePort, lanBridge, "eth0 address "+h.MAC)
+		connect(nodePort, lan, "eth0 address "+h.MAC)
 		connect(managementPort, managementBridge, "eth1 address 52:54:00:99"+h.MAC[11:])
 	case h.Remote:
 		connect(hostPort, remoteBridge, "eth0 address "+h.MAC)
 	default:
-		connect(hostPort, lanBridge, "eth0 address "+h.MAC)
+		connect(hostPort, lan, "eth0 address "+h.MAC)
 	}
 	if len(h.Back) > 0 {
 		connect(backPort, backBridge, "eth2 address "+h.BackMAC())

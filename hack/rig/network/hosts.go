@@ -64,6 +64,8 @@ type Host struct {
 	Back []string
 	// Remote attaches eth0 to the network behind the router instead of the LAN.
 	Remote bool
+	// SecondRack attaches it to the network of SecondLeaf.
+	SecondRack bool
 	// Sysctls are set before the interfaces come up, as "net.ipv4.ip_forward=1".
 	Sysctls []string
 	// Setup are further commands of "ip -batch".

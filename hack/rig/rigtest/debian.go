@@ -22,7 +22,7 @@ const (
 // one names their directory in the guest.
 var debianPrograms = map[string][]string{
 	"keepalived": {"/usr/sbin/keepalived"}, "prometheus": {"/usr/bin/prometheus"}, "vsftpd": {"/usr/sbin/vsftpd"},
-	"haproxy": {"/usr/sbin/haproxy"}, "bird2": {"/usr/sbin/bird", "birdc"}, "frr": {"/usr/lib/frr/zebra", "bgpd", "bfdd"},
+	"haproxy": {"/usr/sbin/haproxy"}, "bird2": {"/usr/sbin/bird", "birdc"},
 }
 
 // Debian returns the command line that runs bird, haproxy, keepalived, prometheus or vsftpd in the guest.
@@ -50,6 +50,9 @@ func guestFiles(ctx context.Context) (map[string]string, error) {
 		}
 		files[filepath.Base(programs[0])] = bundle.Dir
 	}
+	if err := addFRR(ctx, tools, files); err != nil {
+		return nil, err
+	}
 	tree, err := machine.UnpackTree(ctx, tools.Cache, "keepalived", os.Stdout)
 	if err != nil {
 		return nil, err
@@ -61,4 +64,21 @@ func guestFiles(ctx context.Context) (map[string]string, error) {
 	files[filepath.Base(KeepalivedSamples)] = filepath.Join(tree, samples)
 	files[filepath.Base(KeepalivedSample)] = filepath.Join(tree, "etc/keepalived/keepalived.conf.sample")
 	return files, nil
+}
+
+// FRRSuites are the Debian suites whose FRR the long scenarios can run.
+var FRRSuites = []string{"bookworm", "trixie"}
+
+func addFRR(ctx context.Context, tools *toolchain.Toolchain, files map[string]string) error {
+	if !All() {
+		return nil
+	}
+	for _, suite := range FRRSuites {
+		bundle, err := machine.UnpackProgramOf(ctx, tools.Cache, suite, "frr", "/usr/lib/frr/zebra", "/usr/lib/frr/bgpd", "/usr/lib/frr/bfdd")
+		if err != nil {
+			return err
+		}
+		files["frr-"+suite] = bundle.Dir
+	}
+	return nil
 }

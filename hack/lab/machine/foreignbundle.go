@@ -1,0 +1,63 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
+)
+
+// UnpackProgramOf is UnpackProgram for the package of any Debian suite, with that suite's libraries.
+func UnpackProgramOf(ctx context.Context, dir cache.Dir, suite, name string, programs ...string) (Bundle, error) {
+	root, err := dir.Fill(ctx, "program/"+name+"-"+suite, func(draft string) error {
+		tree, err := os.MkdirTemp("", "lvs-lab-program-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(tree)
+		if err := unpackFromSuite(ctx, suite, name, tree); err != nil {
+			return err
+		}
+		libraries := filepath.Join(tree, "usr/lib", multiarchDir)
+		// Debian 12 has the loader and some libraries outside /usr.
+		base := filepath.Join(tree, "lib", multiarchDir)
+		if !present(filepath.Join(base, loader)) {
+			base = libraries
+		}
+		path := strings.Join([]string{base, libraries, filepath.Join(libraries, name)}, ":")
+		for _, program := range programs {
+			file := filepath.Join(tree, program)
+			listing, err := Run(ctx, "", filepath.Join(base, loader), "--library-path", path, "--list", file)
+			if err != nil {
+				return err
+			}
+			// The suite's loader comes last, and replaces the host's.
+			if err := copyFiles(append(parseLdd(listing), file, filepath.Join(base, loader)), draft); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return Bundle{}, fmt.Errorf("getting %s of %s: %w", name, suite, err)
+	}
+	return Bundle{Dir: root, program: filepath.Base(programs[0])}, nil
+}
+
+func unpackFromSuite(ctx context.Context, suite, name, tree string) error {
+	options, err := privateSources(ctx, suite, tree)
+	if err != nil {
+		return err
+	}
+	options = append(options, "-o", "Dir::State::status="+filepath.Join(tree, "status"), "-o", "Dir::Cache::archives="+tree)
+	if err := aptGet(ctx, "", append(options, "update")...); err != nil {
+		return err
+	}
+	if err := aptGet(ctx, "", append(options, "install", "-y", "--no-install-recommends", "--download-only", name)...); err != nil {
+		return err
+	}
+	return unpackAll(ctx, tree, tree)
+}
