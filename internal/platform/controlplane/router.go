@@ -115,21 +115,30 @@ func (r *Router) Choose(ctx context.Context) bool {
 	if i := slices.Index(others, current); i > 0 {
 		others[0], others[i] = others[i], others[0]
 	}
-	for _, endpoint := range slices.Concat(r.own, others, r.fallbacks) {
-		probing, cancel := context.WithTimeout(ctx, probeTimeout)
-		err := r.probe(probing, endpoint)
-		cancel()
-		if err != nil {
-			r.options.Log.Debug("An API server is not ready", "endpoint", endpoint, "error", err)
+	order := slices.Concat(r.own, others, r.fallbacks)
+	for i, endpoint := range order {
+		if !r.ready(ctx, endpoint) {
 			continue
 		}
-		if endpoint != current {
+		// A switch restarts all watches, so one timeout on an overloaded node is not enough.
+		recovered := slices.Contains(order[:i], current) && r.ready(ctx, current)
+		if endpoint != current && !recovered {
 			r.options.Log.Info("Using another API server", "endpoint", endpoint)
 			r.use(endpoint)
 		}
 		return true
 	}
 	return false
+}
+
+func (r *Router) ready(ctx context.Context, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	err := r.probe(ctx, endpoint)
+	if err != nil {
+		r.options.Log.Debug("An API server is not ready", "endpoint", endpoint, "error", err)
+	}
+	return err == nil
 }
 
 // Run keeps the choice current until ctx ends. nodes must use the Router.
