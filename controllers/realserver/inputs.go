@@ -216,8 +216,8 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 			ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT),
 		}
 		s.Pods, s.Endpoints = index.candidates(s.VirtualServers, in.endpoints), in.endpoints
-		if own, found := group.NodeServers[in.node]; found {
-			s.NodeServers = map[string]plan.Pod{in.node: own}
+		if own, found := group.NodeObjects.Servers[in.node]; found {
+			s.NodeObjects.Servers = map[string]plan.Pod{in.node: own}
 		}
 		snapshots = append(snapshots, s)
 	}

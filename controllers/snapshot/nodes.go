@@ -115,10 +115,10 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	s.SecondaryNetworks = directors.secondary
 	s.Marked = site.NeedsMarks || directors.needsMarks
 	s.Reserved = n.reservedAt(site)
-	s.NodeStates = n.nodeStates()
+	s.NodeObjects.States = n.nodeStates()
 	s.Nodes = n.agentNodes()
 	if slices.ContainsFunc(s.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return vs.Spec.NodeSelector != nil }) {
-		s.NodeServers = n.nodeServers()
+		s.NodeObjects.Servers = n.nodeServers()
 	}
 }
 

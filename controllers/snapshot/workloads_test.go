@@ -120,7 +120,7 @@ func TestSnapshotHasPodsEndpointsAndPreparations(t *testing.T) {
 	if diff := cmp.Diff(wantPrepared, s.Prepared, addresses); diff != "" {
 		t.Errorf("prepared (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(map[string]string{"node-1": "Drained"}, s.NodeStates); diff != "" {
+	if diff := cmp.Diff(map[string]string{"node-1": "Drained"}, s.NodeObjects.States); diff != "" {
 		t.Errorf("states of nodes (-want +got):\n%s", diff)
 	}
 	if reach, known := s.LocalNode.Reach(addr("10.0.0.1")); !known || reach.Link != "eth0" {

@@ -23,7 +23,7 @@ func TestEveryMetricIsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	registry := prometheus.NewRegistry()
-	d := New(Config{Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
+	d := New(Config{Kernel: newNode(11), Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
 	d.Join(pool())
 	s := d.nextSession()
 	s.onTransition(roles.Transition{Active: true, Reason: "Holding"})

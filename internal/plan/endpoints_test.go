@@ -50,7 +50,7 @@ func TestForEndpointsThatArePods(t *testing.T) {
 			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 7, State: "Enabled"}, Destination: 7},
 		},
 		"it is drained with its node": {
-			change: func(s *Snapshot) { s.NodeStates = map[string]string{"node-1": "Drained"} },
+			change: func(s *Snapshot) { s.NodeObjects.States = map[string]string{"node-1": "Drained"} },
 			want:   plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Drained"}}, wantWhy: "drained by an annotation on node node-1",
 		},
 		"it needs no allow rule": {

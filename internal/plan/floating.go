@@ -12,17 +12,26 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
+// Floating gives the new connections of a service to one server only.
+type Floating struct {
+	Enabled bool
+	// NoFailback lets that server keep them while it is up.
+	NoFailback bool `json:",omitempty"`
+	// LastActive is the server that the status names. It applies if the kernel has none.
+	LastActive netip.Addr `json:",omitzero"`
+}
+
 func (p *Policy) setFloating(vs *parsed.VirtualServer, s *Snapshot) {
 	if vs.Policy.Floating == nil {
 		return
 	}
-	p.Floating = true
-	p.NoFailback = vs.Policy.Floating.Failback == v1alpha1.FailbackDisabled
+	p.Floating.Enabled = true
+	p.Floating.NoFailback = vs.Policy.Floating.Failback == v1alpha1.FailbackDisabled
 	p.NoEjection = true // An ejection needs a second server with traffic.
 	for i := range s.VirtualServers {
 		for _, status := range s.VirtualServers[i].Status.Addresses {
-			if vip, _ := netip.ParseAddr(status.Address); p.NoFailback && vip == s.Key.Addr && nameOf(&s.VirtualServers[i]) == vs.Name {
-				p.LastActive, _ = netip.ParseAddr(status.ActiveServer)
+			if vip, _ := netip.ParseAddr(status.Address); p.Floating.NoFailback && vip == s.Key.Addr && nameOf(&s.VirtualServers[i]) == vs.Name {
+				p.Floating.LastActive, _ = netip.ParseAddr(status.ActiveServer)
 			}
 		}
 	}
@@ -33,7 +42,7 @@ func (p *Policy) setFloating(vs *parsed.VirtualServer, s *Snapshot) {
 func (e *evaluation) float(conditions map[netstate.DestinationKey]condition) {
 	usable := map[netstate.ServiceKey][]netstate.DestinationKey{}
 	for key, condition := range conditions {
-		if condition != down && e.desired.Policy(key.Service).Floating && e.desired.State.Destinations[key].Weight > 0 {
+		if condition != down && e.desired.Policy(key.Service).Floating.Enabled && e.desired.State.Destinations[key].Weight > 0 {
 			usable[key.Service] = append(usable[key.Service], key)
 		}
 	}
@@ -57,10 +66,10 @@ func (e *evaluation) choose(servers []netstate.DestinationKey, conditions map[ne
 	pending := func(key netstate.DestinationKey) bool {
 		return anyInService && conditions[key] != up && !inService(key)
 	}
-	stays := func(key netstate.DestinationKey) bool { return policy.NoFailback && inService(key) }
+	stays := func(key netstate.DestinationKey) bool { return policy.Floating.NoFailback && inService(key) }
 	// The status is outdated once this director has programmed the service.
 	starting := !e.memory.Chose[servers[0].Service]
-	returns := func(key netstate.DestinationKey) bool { return starting && key.Addr == policy.LastActive }
+	returns := func(key netstate.DestinationKey) bool { return starting && key.Addr == policy.Floating.LastActive }
 	chosen := slices.MinFunc(servers, func(a, b netstate.DestinationKey) int {
 		return cmp.Or(
 			first(e.desired.Followed[a], e.desired.Followed[b]),
@@ -85,7 +94,7 @@ func (e *evaluation) choose(servers []netstate.DestinationKey, conditions map[ne
 func (d Desired) ActiveServer(owner types.NamespacedName, have netstate.State) netip.Addr {
 	expanded, seen := d.ExpandPods(netstate.Observation{State: have}, func(netstate.DestinationKey) bool { return false })
 	for key := range expanded.State.Destinations {
-		if d.Owners[key.Service] == owner && d.Policy(key.Service).Floating && seen.Destinations[key].Weight > 0 {
+		if d.Owners[key.Service] == owner && d.Policy(key.Service).Floating.Enabled && seen.Destinations[key].Weight > 0 {
 			return key.Addr
 		}
 	}

@@ -77,13 +77,18 @@ type Workloads struct {
 	// Pods must include those that are selected or referenced by an endpoint. Others are ignored.
 	Pods []Pod
 	// Endpoints is keyed by Service.
-	Endpoints map[types.NamespacedName][]Endpoint
-	// NodeServers holds a NodeServer for each node name, if a VirtualServer has a nodeSelector.
-	NodeServers map[string]Pod
-	// NodeStates maps node names to the value of v1alpha1.AnnotationState, where it is set.
-	NodeStates map[string]string
+	Endpoints   map[types.NamespacedName][]Endpoint
+	NodeObjects NodeObjects
 	// Prepared holds the agents' reports about Pods.
 	Prepared map[types.UID]Preparation
+}
+
+// NodeObjects holds what users set on Nodes, by node name.
+type NodeObjects struct {
+	// Servers holds each NodeServer, if a VirtualServer has a nodeSelector.
+	Servers map[string]Pod
+	// States holds the value of v1alpha1.AnnotationState, where it is set.
+	States map[string]string
 }
 
 // Desired is the plan of one VIP. It holds everything that a director needs to keep working without
@@ -156,12 +161,8 @@ type Policy struct {
 	// node. The service then has no real servers and cannot lose its quorum.
 	Proxied bool `json:",omitempty"`
 	// Overrule ignores failed health checks while all servers are down.
-	Overrule bool `json:",omitempty"`
-	// Floating gives new connections to one server only. With NoFailback, that server keeps them while it is up.
-	Floating   bool `json:",omitempty"`
-	NoFailback bool `json:",omitempty"`
-	// LastActive is the server that the status names for a floating service. It applies if the kernel has none.
-	LastActive netip.Addr `json:",omitzero"`
+	Overrule bool     `json:",omitempty"`
+	Floating Floating `json:",omitzero"`
 	// RackBound means that direct routing ties some servers to a rack, and OutOfReach that all are in other racks.
 	RackBound  bool `json:",omitempty"`
 	OutOfReach bool `json:",omitempty"`

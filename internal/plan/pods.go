@@ -134,7 +134,7 @@ func (c *candidate) readAnnotations(pod *Pod) *admission.Denial {
 // readNodeState applies the state annotation of the pod's node. An invalid value is only reported,
 // since it would otherwise exclude all pods on the node.
 func (r *resolver) readNodeState(node string, to *adminState) {
-	text, ok := r.snapshot.NodeStates[node]
+	text, ok := r.snapshot.NodeObjects.States[node]
 	if !ok {
 		return
 	}

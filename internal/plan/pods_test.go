@@ -18,7 +18,7 @@ func TestForPods(t *testing.T) {
 		return func(s *Snapshot) { s.Pods[0].Annotations[name] = value }
 	}
 	onNode := func(value string) func(*Snapshot) {
-		return func(s *Snapshot) { s.NodeStates = map[string]string{"node-1": value, "node-2": "Disabled"} }
+		return func(s *Snapshot) { s.NodeObjects.States = map[string]string{"node-1": value, "node-2": "Disabled"} }
 	}
 	serving := plannedServer{Server: Server{Pod: "web-1", Weight: 1, State: "Enabled"}, Destination: 1}
 	excluded := func(reason string) plannedServer {

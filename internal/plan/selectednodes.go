@@ -46,7 +46,7 @@ func (r *resolver) addNodes(vs *parsed.VirtualServer, add func(*candidate)) {
 	}
 	deny := r.admitter.NodeCheck(vs)
 	usable := func(addr netip.Addr) bool { return r.ofFamily(addr) && !slices.Contains(vs.Addresses, addr) }
-	for _, node := range r.snapshot.NodeServers {
+	for _, node := range r.snapshot.NodeObjects.Servers {
 		at := slices.IndexFunc(node.Addresses, usable)
 		if at < 0 || !vs.Selection.Nodes.Matches(labels.Set(node.Labels)) {
 			continue

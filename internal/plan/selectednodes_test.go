@@ -28,14 +28,14 @@ func nodeSnapshot(change func(*v1alpha1.VirtualServerSpec)) Snapshot {
 	}
 	s.Networks = []netip.Prefix{netip.MustParsePrefix("192.168.11.0/24")}
 	s.Nodes = map[string]Node{}
-	s.NodeServers = map[string]Pod{}
+	s.NodeObjects.Servers = map[string]Pod{}
 	for name, labels := range map[string]map[string]string{"192.168.11.31": granted, "192.168.11.32": nil} {
 		addresses := []netip.Addr{netip.MustParseAddr(name)}
-		s.NodeServers[name] = NodeServer(name, labels, nil, addresses)
+		s.NodeObjects.Servers[name] = NodeServer(name, labels, nil, addresses)
 		s.Nodes[name] = Node{
 			Addresses: addresses, Internal: addresses, PortRanges: true,
 			Forwards: map[types.NamespacedName]struct{}{webService: {}},
-			Pods:     map[types.UID]struct{}{s.NodeServers[name].UID: {}},
+			Pods:     map[types.UID]struct{}{s.NodeObjects.Servers[name].UID: {}},
 		}
 	}
 	return s

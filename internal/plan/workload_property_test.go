@@ -46,7 +46,7 @@ func drawWorkload(t *rapid.T, s *Snapshot) {
 			}
 		}
 	}
-	s.NodeStates = map[string]string{"node-2": rapid.SampledFrom([]string{"Enabled", "Drained", "Disabled", "gone"}).Draw(t, "state of node-2")}
+	s.NodeObjects.States = map[string]string{"node-2": rapid.SampledFrom([]string{"Enabled", "Drained", "Disabled", "gone"}).Draw(t, "state of node-2")}
 	s.Endpoints = map[types.NamespacedName][]Endpoint{}
 	for _, namespace := range []string{"shop", "blog"} {
 		name := types.NamespacedName{Namespace: namespace, Name: "web"}
@@ -334,7 +334,7 @@ func FuzzForWorkload(f *testing.F) {
 			return
 		}
 		s := testSnapshot("192.168.11.200", drawn.VirtualServer)
-		s.Pods, s.NodeStates, s.Prepared, s.LocalNode.Reach = uniquePods(drawn.Pods), drawn.NodeStates, drawn.Prepared, routed
+		s.Pods, s.NodeObjects.States, s.Prepared, s.LocalNode.Reach = uniquePods(drawn.Pods), drawn.NodeStates, drawn.Prepared, routed
 		s.Endpoints = map[types.NamespacedName][]Endpoint{
 			{Namespace: drawn.VirtualServer.Namespace, Name: drawn.VirtualServer.Spec.ServiceName}: drawn.Endpoints,
 		}

@@ -90,7 +90,7 @@ func gossipService(key netstate.ServiceKey) gossip.Service {
 
 // isShared reports whether standbys follow the active director's view of a service.
 func isShared(desired plan.Desired, service netstate.ServiceKey) bool {
-	return desired.State.Services[service].Ordered() || desired.Policy(service).Floating
+	return desired.State.Services[service].Ordered() || desired.Policy(service).Floating.Enabled
 }
 
 func hasShared(desired plan.Desired) bool {
@@ -167,7 +167,7 @@ func (p PeerStatuses) override(desired plan.Desired, own func(health.Probe) heal
 	maps.Copy(reported, p.Statuses)
 	desired.Followed = map[netstate.DestinationKey]bool{}
 	for key, status := range reported {
-		if desired.Policy(key.Service).Floating {
+		if desired.Policy(key.Service).Floating.Enabled {
 			// A spare is reported like a server that is down.
 			if status == health.Down || p.OwnFirst {
 				continue

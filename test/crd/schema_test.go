@@ -15,7 +15,7 @@ func unbounded(path string) bool {
 		return true
 	}
 	return strings.Contains(path, "odeSelector") || strings.Contains(path, "namespaceSelector") || strings.Contains(path, "serviceSelector") ||
-		strings.Contains(path, "podSelector.match")
+		strings.Contains(path, "podSelector.match") || strings.Contains(path, "nodes.selector.match")
 }
 
 // longLists may have more than 256 items. Their rules must have linear cost.

@@ -34,7 +34,7 @@ func newWorkload() workload {
 }
 
 func (w *workload) addTo(s *plan.Snapshot) {
-	s.Pods, s.Endpoints, s.NodeStates, s.Prepared = w.pods, w.endpoints, w.nodeStates, w.prepared
+	s.Pods, s.Endpoints, s.NodeObjects.States, s.Prepared = w.pods, w.endpoints, w.nodeStates, w.prepared
 }
 
 // readObject adds an object to the workload. It returns false for other kinds.

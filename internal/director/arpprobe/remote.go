@@ -31,7 +31,7 @@ func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.
 	to := netip.AddrPortFrom(peer.Address, cmp.Or(view.Pool.Gossip.Port, gossip.DefaultPort))
 	for i := range remoteAttempts {
 		time.AfterFunc(time.Duration(i)*remoteInterval, func() {
-			if !replied.Load() && answers(ctx, to) {
+			if !replied.Load() && kernelReplies(ctx, to) {
 				replied.Store(true)
 			}
 		})
@@ -39,7 +39,7 @@ func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.
 	return nil, replied
 }
 
-func answers(ctx context.Context, to netip.AddrPort) bool {
+func kernelReplies(ctx context.Context, to netip.AddrPort) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
