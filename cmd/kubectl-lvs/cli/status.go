@@ -72,34 +72,28 @@ func (s *session) warnAbout(o *overview.Overview) {
 }
 
 func printStatus(out io.Writer, o *overview.Overview) {
-	rows := [][]string{{"DIRECTOR", "POOL", "ROLE", "ADDRESS", "VERSION", "PROBLEM"}}
+	rows := [][]string{{"DIRECTOR", "POOL", "ROLE", "ADDRESS", "VERSION", "RACK", "PROBLEM"}}
 	for _, d := range o.Directors {
 		if d.Held {
 			d.Role += ",Held"
 		}
-		rows = append(rows, []string{d.Name, d.Pool, d.Role, orDash(d.Address), orDash(d.Version), d.Problem})
+		rows = append(rows, []string{d.Name, d.Pool, d.Role, orDash(d.Address), orDash(d.Version), orDash(d.Rack), d.Problem})
+	}
+	if !slices.ContainsFunc(o.Directors, func(d overview.Director) bool { return d.Rack != "" }) {
+		column := slices.Index(rows[0], "RACK")
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], column, column+1)
+		}
 	}
 	if len(o.Directors) > 0 {
 		printTable(out, rows)
 	}
 	printPeers(out, o.Directors)
+	printRanges(out, o.Ranges)
 	for _, d := range o.Directors {
 		printPorts(out, fmt.Sprintf("%s (%s)", d.Name, d.Role), d.Ports)
 	}
 	printPorts(out, "From the VirtualServers' status", slices.DeleteFunc(slices.Clone(o.Ports), func(p overview.Port) bool { return p.Live }))
-}
-
-func printPeers(out io.Writer, directors []overview.Director) {
-	rows := [][]string{{"DIRECTOR", "BGP PEER", "ADDRESS", "STATE", "BFD", "ROUTES", "LAST ERROR"}}
-	for _, d := range directors {
-		for _, peer := range d.BGPPeers {
-			rows = append(rows, []string{d.Name, peer.Name, orDash(peer.Address), peer.State, orDash(peer.BFD), fmt.Sprint(peer.Routes), peer.LastError})
-		}
-	}
-	if len(rows) > 1 {
-		fmt.Fprintln(out)
-		printTable(out, rows)
-	}
 }
 
 func printPorts(out io.Writer, title string, ports []overview.Port) {
@@ -117,6 +111,9 @@ func printPorts(out io.Writer, title string, ports []overview.Port) {
 		state, scheduler := "Ready", port.Scheduler
 		if port.Problem != "" {
 			state = "NotReady: " + port.Problem
+		}
+		if port.Withdrawn {
+			state += " (route withdrawn)"
 		}
 		if port.Proxied {
 			scheduler = string(v1alpha1.ForwardingMethodClusterProxy)

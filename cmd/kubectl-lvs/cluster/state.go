@@ -37,6 +37,10 @@ type State struct {
 	VirtualServers  []v1alpha1.VirtualServer
 	Directors       []v1alpha1.Director
 	RealServerNodes []v1alpha1.RealServerNode
+	// BGP has the settings of the readable pools that use BGP, by name.
+	BGP map[string]*v1alpha1.BGP
+	// Racks has the value of the pool's rackLabel for each director whose Node is readable.
+	Racks map[string]string
 	// Pods are the operator's own.
 	Pods []corev1.Pod
 	// AllNamespaces, SeesDirectors and SeesPods mean that VirtualServers, Directors and Pods are complete.
@@ -79,6 +83,9 @@ func (c *Client) State(ctx context.Context, namespaces ...string) (*State, error
 	s.SeesDirectors = directorsGap == ""
 	s.SeesPods = podGap == ""
 	s.Gaps = MergeGaps(s.Gaps, directorsGap, nodesGap, podGap)
+	if slices.ContainsFunc(s.Directors, UsesBGP) {
+		c.readBGP(ctx, s)
+	}
 	return s, nil
 }
 

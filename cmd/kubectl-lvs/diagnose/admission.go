@@ -62,6 +62,10 @@ func (e *evidence) remedy(f finding) finding {
 		}
 		return fix("Make sure that an agent runs on each real server's node",
 			"kubectl -n %s get pods -l app.kubernetes.io/component=realserver -o wide", e.state.Operator)
+	case v1alpha1.ReasonNoBGPSession:
+		return routingOf(e).compareWithRouter(f)
+	case v1alpha1.ReasonNotAdjacent:
+		return e.notAdjacent(f)
 	case v1alpha1.ReasonNoGateway:
 		return f.fix(sectionNAT, "Add a free address of the servers' network to spec.gateways", "kubectl edit directorpool %s", pool)
 	case v1alpha1.ReasonForwardingDisabled:

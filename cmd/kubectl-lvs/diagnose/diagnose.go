@@ -3,7 +3,7 @@
 //
 // Start with Run, which gathers the evidence. The steps that evaluate it do no I/O: allocation.go
 // and admission.go cover the API objects, director.go and routes.go the way into IPVS, servers.go the real
-// servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN.
+// servers, lasthop.go the nodes and the replies, and hosts.go NAT and TUN. policy.go and racks.go add BGP's settings.
 // Live data takes precedence over a status,
 // which can be stale.
 package diagnose
@@ -134,7 +134,7 @@ func (e *evidence) follow() Path {
 		{"allocated", e.allocated},
 		{"accepted", e.accepted},
 		{"announced", e.announced},
-		{"routed", e.routed},
+		{"routed", routingOf(e).routed},
 		{"firewall", e.firewall},
 		{"programmed", e.programmed},
 		{"servers", e.servers},

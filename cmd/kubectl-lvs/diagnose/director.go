@@ -19,6 +19,8 @@ func (e *evidence) announced() finding {
 		return f
 	}
 	switch programmed := e.condition(v1alpha1.ConditionProgrammed); {
+	case programmed.Reason == v1alpha1.ReasonDifferentNetwork:
+		return e.preferRack(failure(programmed.Reason, "%s", programmed.Message))
 	case e.active == "" && programmed.Status == metav1.ConditionFalse:
 		return found(Skipped, "a VIP is announced only after it has been programmed")
 	case e.active == "":
@@ -27,7 +29,10 @@ func (e *evidence) announced() finding {
 	if ready := e.condition(v1alpha1.ConditionReady); ready.Reason == v1alpha1.ReasonLinkDown || ready.Reason == v1alpha1.ReasonNeighborsSilent {
 		return failure(ready.Reason, "%s", ready.Message).fix(sectionToDirector, "Repair the interface that the condition InterfacesReady names", "kubectl describe directors")
 	}
-	if e.usesBGP && !onLink(e.pool, e.target.VIP) {
+	if e.policy.Announce == v1alpha1.AnnounceBGP {
+		return found(Skipped, "the VIP's range is announced only by BGP")
+	}
+	if e.usesBGP && e.policy.Announce != v1alpha1.AnnounceL2 && !onLink(e.pool, e.target.VIP) {
 		return found(Skipped, "the VIP is on none of the directors' networks, so clients do not use ARP or NDP")
 	}
 	if f, conflict := e.conflict(); conflict {
@@ -132,6 +137,8 @@ func (e *evidence) seenByStandby() finding {
 		}
 	}
 	switch {
+	case len(blind) > 0 && routingOf(e).policyHidden():
+		return found(Unknown, "ARP or NDP requests get no reply, but the DirectorPool may announce this range only by BGP")
 	case len(blind) > 0:
 		return failure(CauseNotResolved, "%s should announce the VIP, but ARP or NDP requests from %s get no reply", e.active, strings.Join(blind, ", ")).
 			fix(sectionToDirector, "Allow the VIP in the port security of the switch or hypervisor. Until then, try another director",

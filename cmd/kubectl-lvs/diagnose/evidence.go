@@ -27,6 +27,7 @@ type evidence struct {
 	// The remaining fields are set by choosePort. active is the announcing director, or "".
 	pool    []v1alpha1.Director
 	usesBGP bool
+	policy  v1alpha1.BGPRange
 	active  string
 	port    live.Port
 	// isLive means that port is from a director and not from the status.
@@ -41,13 +42,14 @@ func directorOn(node string) cluster.Reporter {
 func (e *evidence) choosePort() {
 	e.pool = e.state.Pool(e.vs.Spec.DirectorPoolName)
 	e.usesBGP = usesBGP(e.pool, e.condition(v1alpha1.ConditionProgrammed))
+	e.policy = e.state.Policy(e.vs.Spec.DirectorPoolName, e.target.VIP)
 	e.port, e.active = cluster.FromStatus(e.vs, &e.port)
 	if e.ports.Find(directorOn(e.active), e.target) != nil {
 		e.active = "" // That director's own report decides.
 	}
 	for i := range e.pool {
 		port := e.ports.Find(directorOn(e.pool[i].Name), e.target)
-		if port == nil || e.port.Announced {
+		if port == nil || e.port.Announced || !port.Announced && e.inOtherRack(&e.pool[i]) {
 			continue
 		}
 		e.port, e.isLive = *port, true
@@ -55,6 +57,7 @@ func (e *evidence) choosePort() {
 			e.active = e.pool[i].Name
 		}
 	}
+	e.dropRemoteProbes()
 }
 
 // conditionOf returns the zero Condition if there is none of that type.
@@ -122,6 +125,9 @@ func (e *evidence) probed(server netip.AddrPort) live.ServerProbe {
 
 // through returns the best reply that a standby got through the active director, and that standby.
 func (e *evidence) through() (reply live.Reply, from string) {
+	if e.policy.Announce == v1alpha1.AnnounceBGP {
+		return "", "" // Only a host other than the director can have answered ARP or NDP.
+	}
 	for i := range e.pool {
 		node := e.pool[i].Name
 		if got := e.probes[directorOn(node)].Through; node != e.active && got != "" && reply != live.Accepted {

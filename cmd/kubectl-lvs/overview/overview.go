@@ -22,6 +22,8 @@ type Overview struct {
 	Directors []Director `json:"directors"`
 	// Ports shows each port as its active director does, or else as its status does.
 	Ports []Port `json:"ports"`
+	// Ranges has the BGP policies of each pool, in their order of precedence.
+	Ranges []Range `json:"ranges,omitempty"`
 	// Gaps lists the data that was unavailable.
 	Gaps []string `json:"gaps,omitempty"`
 }
@@ -40,6 +42,8 @@ type Director struct {
 	Role    string `json:"role"`
 	Address string `json:"address,omitempty"`
 	Version string `json:"version,omitempty"`
+	// Rack is the value of the pool's rackLabel, or the director's network if that value is unknown.
+	Rack string `json:"rack,omitempty"`
 	// Problem is the message of its first unhealthy condition.
 	Problem string `json:"problem,omitempty"`
 	// Held means that kubectl lvs handover keeps it on standby.
@@ -57,6 +61,8 @@ type Port struct {
 	Director string `json:"director,omitempty"`
 	// Live is false if the port was derived from the VirtualServer's status.
 	Live bool `json:"live"`
+	// Withdrawn means that the VIP has no host route, because it lacks a usable server. It needs live data.
+	Withdrawn bool `json:"withdrawn,omitempty"`
 	// Problem is the reason why the VirtualServer is not Ready.
 	Problem string   `json:"problem,omitempty"`
 	Servers []Server `json:"servers,omitempty"`
@@ -76,7 +82,8 @@ func Build(state *cluster.State, ports cluster.Ports, gaps []string, now time.Ti
 	for i := range state.Directors {
 		o.Directors = append(o.Directors, directorOf(state, &state.Directors[i]))
 	}
-	b := builder{state: state, ports: ports, nodes: map[netip.Addr]string{}}
+	o.Ranges = rangesOf(state)
+	b := builder{state: state, ports: ports, nodes: map[netip.Addr]string{}, withdrawn: state.Withdrawn(ports, state.Directors...)}
 	for i := range state.VirtualServers {
 		vs := &state.VirtualServers[i]
 		for _, target := range cluster.SpecPorts(vs) {
@@ -90,7 +97,7 @@ func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
 	status := &object.Status
 	d := Director{
 		Name: object.Name, Pool: object.Spec.DirectorPoolName, Role: Standby, Address: status.Address, Version: status.Version,
-		Held: metav1.HasAnnotation(object.ObjectMeta, v1alpha1.AnnotationStandby),
+		Held: metav1.HasAnnotation(object.ObjectMeta, v1alpha1.AnnotationStandby), Rack: rackOf(state, object),
 	}
 	for _, kind := range []string{
 		v1alpha1.ConditionAlive, v1alpha1.ConditionReady, v1alpha1.ConditionCandidate, v1alpha1.ConditionFullyProgrammed, v1alpha1.ConditionAnnouncementsSeen,
@@ -117,8 +124,9 @@ func directorOf(state *cluster.State, object *v1alpha1.Director) Director {
 }
 
 type builder struct {
-	state *cluster.State
-	ports cluster.Ports
+	state     *cluster.State
+	ports     cluster.Ports
+	withdrawn map[netip.Addr]bool
 	// nodes caches State.NodeOf.
 	nodes map[netip.Addr]string
 }
@@ -151,7 +159,7 @@ func (b *builder) addPort(directors []Director, vs *v1alpha1.VirtualServer, targ
 }
 
 func (b *builder) convert(vs *v1alpha1.VirtualServer, from *live.Port) Port {
-	port := Port{Port: *from}
+	port := Port{Port: *from, Withdrawn: b.withdrawn[from.VIP]}
 	port.Port.Servers = nil
 	for _, kind := range []string{v1alpha1.ConditionAccepted, v1alpha1.ConditionProgrammed, v1alpha1.ConditionReady} {
 		if c := meta.FindStatusCondition(vs.Status.Conditions, kind); c == nil {

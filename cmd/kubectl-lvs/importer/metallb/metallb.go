@@ -52,7 +52,7 @@ func Read(files []source.File, report source.Report) (*model.Config, error) {
 	slices.SortStableFunc(r.pools, func(a, b pool) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
-	var advertised []pool
+	config.Pool.BGP = r.readBGP()
 	for _, p := range r.pools {
 		if !r.hasAdvertisements {
 			r.Warnf(p.pos, "the input has no advertisements; assuming that MetalLB announces this pool in layer 2 mode")
@@ -60,10 +60,11 @@ func Read(files []source.File, report source.Report) (*model.Config, error) {
 			r.Warnf(p.pos, "IPAddressPool %s is not imported, so Services get no addresses from it: no advertisement selects it", p.Metadata.Name)
 			continue
 		}
-		config.Pool.Allow = r.appendRules(config.Pool.Allow, p)
-		advertised = append(advertised, p)
+		rules := r.appendRules(config.Pool.Allow, p)
+		if len(rules) > len(config.Pool.Allow) && r.addPolicy(config.Pool.BGP, p) {
+			config.Pool.Allow = rules
+		}
 	}
-	config.Pool.BGP = r.readBGP(advertised)
 	r.readPlacement(&config.Pool)
 	return config, nil
 }

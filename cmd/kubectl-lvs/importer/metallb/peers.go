@@ -26,6 +26,8 @@ type peer struct {
 	nodes                    selectors
 	multihop, dualStack      bool
 	hasPassword              bool
+	// entries are its names in the DirectorPool, which has an entry for each node selector.
+	entries []string
 }
 
 func (r *reader) addPeer(o object) {
@@ -88,8 +90,6 @@ func (r *reader) appendPeer(to *v1alpha1.BGP, p *peer) {
 		problem = "it needs a peerAddress that is not link-local, and its sourceAddress must be valid"
 	case min(p.asn, p.localASN) == 0 || max(p.asn, p.localASN) == math.MaxUint32:
 		problem = "myASN and peerASN must be from 1 to 4294967294"
-	case to.LocalASN != 0 && to.LocalASN != int64(p.localASN):
-		problem = "its myASN differs from that of the first peer, and all directors of a pool share one AS"
 	case len(to.Peers)+len(nodes) > maxPeers:
 		problem = "a DirectorPool has at most 32 peers"
 	}
@@ -97,12 +97,15 @@ func (r *reader) appendPeer(to *v1alpha1.BGP, p *peer) {
 		r.Errorf(p.pos, "BGPPeer %s is not imported: %s", p.Metadata.Name, problem)
 		return
 	}
-	to.LocalASN = int64(p.localASN)
+	to.LocalASN = cmp.Or(to.LocalASN, int64(p.localASN))
 	taken := func(name string) bool {
 		return slices.ContainsFunc(to.Peers, func(other v1alpha1.BGPPeer) bool { return other.Name == name })
 	}
 	converted := r.sessionOf(p, freeName(p.Metadata.Name, taken))
 	converted.Address = v1alpha1.IPAddress(addr.Unmap().String())
+	if to.LocalASN != int64(p.localASN) {
+		converted.LocalASN = int64(p.localASN)
+	}
 	if source.IsValid() {
 		converted.SourceNetwork = netip.PrefixFrom(source.Unmap(), source.Unmap().BitLen()).String()
 	}
@@ -112,6 +115,7 @@ func (r *reader) appendPeer(to *v1alpha1.BGP, p *peer) {
 			converted.NodeSelector = &nodes[i]
 		}
 		to.Peers = append(to.Peers, converted)
+		p.entries = append(p.entries, converted.Name)
 	}
 }
 

@@ -9,29 +9,32 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 )
 
-// maxCommunities is the limit of a DirectorPool.
-const maxCommunities = 16
-
 // routes is a BGPAdvertisement.
 type routes struct {
 	advertisement
 	peers, communities []string
 	localPreference    uint32
+	length4, length6   int32
+	// receivers are the entries of bgp.peers that it selects.
+	receivers []string
+}
+
+func (a routes) reaches(p *peer) bool {
+	return len(a.peers) == 0 || slices.Contains(a.peers, p.Metadata.Name)
 }
 
 func (r *reader) addRoutes(o object) {
-	a := routes{advertisement: advertisement{object: o}}
-	length4 := 32
-	length6 := 128
+	a := routes{advertisement: advertisement{object: o}, length4: 32, length6: 128}
 	r.hasAdvertisements = true
 	if !o.readSpec(map[string]any{
 		"ipAddressPools": &a.pools, "ipAddressPoolSelectors": &a.poolSelectors, "nodeSelectors": &a.nodes, "peers": &a.peers,
-		"communities": &a.communities, "localPref": &a.localPreference, "aggregationLength": &length4, "aggregationLengthV6": &length6,
+		"communities": &a.communities, "localPref": &a.localPreference, "aggregationLength": &a.length4, "aggregationLengthV6": &a.length6,
 	}, r.Report) {
 		return
 	}
-	if length4 != 32 || length6 != 128 {
-		r.Errorf(o.at("aggregationLength"), "the aggregation length is not imported: directors advertise host routes, so aggregate them on the router")
+	if a.length4 < 8 || a.length4 > 32 || a.length6 < 16 || a.length6 > 128 {
+		r.Errorf(o.pos, "BGPAdvertisement %s is not imported: the aggregation length must be 8 to 32, or 16 to 128 for IPv6", o.Metadata.Name)
+		return
 	}
 	r.routes = append(r.routes, a)
 	r.advertisements = append(r.advertisements, a.advertisement)
@@ -46,49 +49,39 @@ func (r *reader) addAliases(o object) {
 	}
 }
 
-// readBGP returns the BGP settings for the imported pools, or nil. A DirectorPool advertises all its
-// VIPs to all its peers with the same attributes, so anything narrower is reported.
-func (r *reader) readBGP(pools []pool) *v1alpha1.BGP {
-	settings := &v1alpha1.BGP{}
+// readBGP returns the BGP settings without ranges, or nil if no peer can be imported.
+func (r *reader) readBGP() *v1alpha1.BGP {
+	// MetalLB always withdraws the route of a Service without endpoints.
+	settings := &v1alpha1.BGP{Withdraw: v1alpha1.WithdrawWhenUnavailable}
 	slices.SortStableFunc(r.peers, func(a, b peer) int { return cmp.Compare(a.Metadata.Name, b.Metadata.Name) })
 	slices.SortStableFunc(r.routes, func(a, b routes) int { return cmp.Compare(a.Metadata.Name, b.Metadata.Name) })
 	for i := range r.peers {
-		if p := &r.peers[i]; r.receivesRoutes(p, pools) {
+		if p := &r.peers[i]; slices.ContainsFunc(r.routes, func(a routes) bool { return a.reaches(p) }) {
 			r.appendPeer(settings, p)
+		} else {
+			r.Warnf(p.pos, "BGPPeer %s is not imported: no BGPAdvertisement selects it", p.Metadata.Name)
 		}
 	}
 	for i := range r.routes {
-		switch a, communities := &r.routes[i], r.communitiesOf(&r.routes[i]); {
+		a := &r.routes[i]
+		for j := range r.peers {
+			if a.reaches(&r.peers[j]) {
+				a.receivers = append(a.receivers, r.peers[j].entries...)
+			}
+		}
+		switch {
 		case len(r.peers) == 0 && len(r.advertisements) > len(r.routes):
 			// With only BGPAdvertisements, the peers are more likely missing from the input.
 			r.Warnf(a.pos, "BGPAdvertisement %s is not imported: it has no effect without a BGPPeer", a.Metadata.Name)
-		case len(settings.Peers) == 0:
+		case len(a.receivers) == 0:
 			r.Errorf(a.pos, "BGPAdvertisement %s is not imported: the input has no valid BGPPeer for it", a.Metadata.Name)
-		case i == 0:
-			settings.Communities, settings.LocalPreference = communities, int64(a.localPreference)
-		case !slices.Equal(communities, settings.Communities) || a.localPreference != r.routes[0].localPreference:
-			r.Errorf(a.pos, "the communities and localPref are not imported: all routes get those of BGPAdvertisement %s", r.routes[0].Metadata.Name)
 		}
 	}
 	if len(settings.Peers) == 0 {
 		return nil
 	}
+	settings.RackLabel = r.rackLabel(settings.Peers)
 	return settings
-}
-
-// receivesRoutes reports whether MetalLB advertises anything to a peer, and which pools it does not.
-func (r *reader) receivesRoutes(p *peer, pools []pool) bool {
-	own := slices.DeleteFunc(slices.Clone(r.routes), func(a routes) bool { return len(a.peers) > 0 && !slices.Contains(a.peers, p.Metadata.Name) })
-	if len(own) == 0 {
-		r.Warnf(p.pos, "BGPPeer %s is not imported: no BGPAdvertisement selects it", p.Metadata.Name)
-		return false
-	}
-	for i := range pools {
-		if !slices.ContainsFunc(own, func(a routes) bool { return a.selects(pools[i].object) }) {
-			r.Errorf(p.pos, "BGPPeer %s will also receive the addresses of IPAddressPool %s; filter them on the router", p.Metadata.Name, pools[i].Metadata.Name)
-		}
-	}
-	return true
 }
 
 func (r *reader) communitiesOf(a *routes) (all []v1alpha1.BGPCommunity) {
@@ -99,10 +92,5 @@ func (r *reader) communitiesOf(a *routes) (all []v1alpha1.BGPCommunity) {
 			all = append(all, v1alpha1.BGPCommunity(community.String()))
 		}
 	}
-	slices.Sort(all)
-	all = slices.Compact(all)
-	if len(all) > maxCommunities {
-		r.Errorf(a.at("communities"), "only %d communities are imported", maxCommunities)
-	}
-	return all[:min(len(all), maxCommunities)]
+	return all
 }

@@ -36,6 +36,11 @@ func (b *builder) pool(configs []*Config, servers []v1alpha1.VirtualServer) (*v1
 		adopt(b, c, "connectionSync", &spec.ConnectionSync, c.Pool.ConnectionSync)
 		adopt(b, c, "announcement", &spec.Announcement, c.Pool.Announcement)
 	}
+	for _, c := range configs {
+		if spec.BGP != nil && c.Pool.BGP == nil {
+			b.Warnf(c.Pos, "MetalLB's BGP peers will also receive this file's VIPs, unless an entry of spec.bgp.ranges sets announce: L2")
+		}
+	}
 	spec.Allow = append(spec.Allow, b.allow(configs, servers, MaxRules-len(spec.Allow))...)
 	if len(spec.Allow) == 0 {
 		return nil, nil

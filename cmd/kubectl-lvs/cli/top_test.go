@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/overview"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+func TestCachedColumn(t *testing.T) {
+	at := func(seconds int64, packets uint64, cached *live.Volume) *overview.Overview {
+		pod := live.Server{Via: netip.MustParseAddr("192.0.2.31"), Traffic: &live.Traffic{Received: live.Volume{Packets: packets}, Cached: cached}}
+		return &overview.Overview{Time: time.Unix(seconds, 0), Ports: []overview.Port{{Servers: []overview.Server{{Server: pod}}}}}
+	}
+	for name, tc := range map[string]struct {
+		before, after *live.Volume
+		want          string
+	}{
+		"no cache":   {nil, nil, ""},
+		"first hits": {nil, &live.Volume{Packets: 50}, " 25%"},
+		"steady":     {&live.Volume{Packets: 50}, &live.Volume{Packets: 200}, " 75%"},
+		"reset":      {&live.Volume{Packets: 50}, &live.Volume{Packets: 10}, " 0%"},
+	} {
+		o := at(2, 300, tc.after)
+		o.AddRates(at(0, 100, tc.before))
+		var out strings.Builder
+		printTop(&out, o, false)
+		if got := out.String(); strings.Contains(got, "CACHED") != (tc.want != "") || !strings.HasSuffix(got, tc.want+"\n") {
+			t.Errorf("%s: want the share %q, got:\n%s", name, tc.want, got)
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+)
+
+// UsesBGP reports whether a director's pool uses BGP, without the permission to read the pool.
+func UsesBGP(d v1alpha1.Director) bool {
+	return meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionRoutesAdvertised) != nil
+}
+
+func (c *Client) readBGP(ctx context.Context, s *State) {
+	var pools v1alpha1.DirectorPoolList
+	s.Gaps = MergeGaps(s.Gaps, Gap(c.List(ctx, &pools), "list directorpools.lvs-operator.io"))
+	s.BGP = map[string]*v1alpha1.BGP{}
+	for i := range pools.Items {
+		if pool := &pools.Items[i]; pool.Spec.BGP != nil {
+			s.BGP[pool.Name] = pool.Spec.BGP
+		}
+	}
+	s.Racks = map[string]string{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for i := range s.Directors {
+		d := &s.Directors[i]
+		if !s.HasRacks(d.Spec.DirectorPoolName) {
+			continue
+		}
+		wg.Go(func() {
+			var node corev1.Node
+			// A failure is not a gap, because the director's network identifies the rack too.
+			if c.Get(ctx, client.ObjectKey{Name: d.Name}, &node) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				s.Racks[d.Name] = node.Labels[s.BGP[d.Spec.DirectorPoolName].RackLabel]
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// HasRacks reports whether a pool is known to set rackLabel.
+func (s *State) HasRacks(pool string) bool {
+	return s.BGP[pool] != nil && s.BGP[pool].RackLabel != ""
+}
+
+// NetworkOf returns the network of a director's primary address, or the zero Prefix.
+func NetworkOf(d *v1alpha1.Director) netip.Prefix {
+	for _, text := range d.Status.Addresses {
+		if network, err := netip.ParsePrefix(text); err == nil && network.Addr().String() == cmp.Or(d.Status.Address, d.Status.IPv6Address) {
+			return network.Masked()
+		}
+	}
+	return netip.Prefix{}
+}
+
+// Policy returns the range that applies to a VIP, with the pool's default for withdraw. It is empty for an unreadable pool.
+func (s *State) Policy(pool string, vip netip.Addr) (policy v1alpha1.BGPRange) {
+	settings := s.BGP[pool]
+	if settings == nil {
+		return policy
+	}
+	if i := slices.IndexFunc(settings.Ranges, func(r v1alpha1.BGPRange) bool { return iprange.ParseAll(r.Addresses).Contains(vip) }); i >= 0 {
+		policy = settings.Ranges[i]
+	}
+	if policy.Announce != v1alpha1.AnnounceL2 {
+		policy.Withdraw = cmp.Or(policy.Withdraw, settings.Withdraw)
+	}
+	return policy
+}
+
+// Withdrawn returns the VIPs whose routes all responding directors withdraw for lack of a server. Directors do
+// not report that, so this applies their rule to their tables.
+func (s *State) Withdrawn(ports Ports, directors ...v1alpha1.Director) map[netip.Addr]bool {
+	withdrawn := map[netip.Addr]bool{}
+	for i := range directors {
+		d := &directors[i]
+		// An older director lacks the condition, and withdraws nothing.
+		capable := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionRoutePolicyEnforced) != nil
+		for _, port := range ports[Reporter{Director, d.Name}] {
+			if before, seen := withdrawn[port.VIP]; seen && !before {
+				continue
+			}
+			usable := port.Proxied || slices.ContainsFunc(port.Servers, func(server live.Server) bool { return server.Weight > 0 })
+			withdrawn[port.VIP] = capable && !usable && s.Policy(d.Spec.DirectorPoolName, port.VIP).Withdraw == v1alpha1.WithdrawWhenUnavailable
+		}
+	}
+	return withdrawn
+}

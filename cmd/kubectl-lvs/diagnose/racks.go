@@ -1,0 +1,46 @@
+package diagnose
+
+import (
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
+	"github.com/lvs-operator/lvs-operator/internal/live"
+)
+
+// inOtherRack compares a director's network with the active director's, because few users may read the Nodes' labels.
+func (e *evidence) inOtherRack(d *v1alpha1.Director) bool {
+	i := slices.IndexFunc(e.pool, func(other v1alpha1.Director) bool { return other.Name == e.active })
+	if !e.usesBGP || i < 0 {
+		return false
+	}
+	own := cluster.NetworkOf(d)
+	active := cluster.NetworkOf(&e.pool[i])
+	return own.IsValid() && active.IsValid() && !own.Overlaps(active)
+}
+
+// dropRemoteProbes discards the probes from other racks. They cannot reach the active director by its MAC
+// address, and they bypass its tunnels.
+func (e *evidence) dropRemoteProbes() {
+	for i := range e.pool {
+		if e.inOtherRack(&e.pool[i]) {
+			delete(e.probes, directorOn(e.pool[i].Name))
+		}
+	}
+}
+
+func (e *evidence) preferRack(f finding) finding {
+	return f.fix(sectionNotReady, "Give the directors of that rack a higher priority", "kubectl edit directorpool %s", e.vs.Spec.DirectorPoolName)
+}
+
+// notAdjacent names a director in another rack that reaches the servers, because clients may then see no fault.
+func (e *evidence) notAdjacent(f finding) finding {
+	for i := range e.pool {
+		d := &e.pool[i]
+		port := e.ports.Find(directorOn(d.Name), e.target)
+		if port != nil && e.inOtherRack(d) && slices.ContainsFunc(port.Servers, func(s live.Server) bool { return s.Weight > 0 }) {
+			return e.preferRack(f.with(d.Name + " in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
+		}
+	}
+	return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))
+}
