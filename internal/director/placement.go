@@ -87,6 +87,7 @@ func (s *session) awaitChange(ctx context.Context, failure error) bool {
 // siteChanged reports a change of the node's addresses or routes.
 func (s *session) siteChanged() {
 	s.links.outdated.Notify()
+	s.preparer.Recheck()
 	s.director.cfg.SiteChanged()
 }
 

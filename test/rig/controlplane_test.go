@@ -136,6 +136,7 @@ func TestControlPlaneColdStart(t *testing.T) {
 			worker.Agent.Start(t)
 		}
 		c.awaitChosen(t, node)
+		t.Logf("the manager has chosen %s", node)
 		node.Director.Start(t)
 	}
 	// The worst case: the Lease belongs to a node that cannot start without the VIP, and so does the manager.
@@ -177,9 +178,10 @@ func TestControlPlaneColdStart(t *testing.T) {
 	c.StopEtcd(t)
 	time.Sleep(10 * time.Second)
 	stop := connectOften(t, apiEndpoint)
+	time.Sleep(time.Second) // The client must know the holder's MAC address.
 	holder.PowerOff(t)
 	time.Sleep(maxOutage + 3*time.Second)
-	if failing := stop(); failing > maxOutage {
+	if failing := stop(); failing == 0 || failing > maxOutage {
 		t.Errorf("connections failed for %s", failing)
 	}
 }
@@ -204,7 +206,11 @@ func (c *controlPlane) takeOver(t *testing.T, release func()) {
 	release()
 	c.awaitStatus(t, v1alpha1.ReasonReady, 2)
 	awaitAPI(t, network.Client, apiEndpoint)
-	t.Logf("connections failed for %s", stop())
+	failing := stop()
+	t.Logf("connections failed for %s", failing)
+	if failing > 10*time.Second {
+		t.Error("want a handover within 10 s")
+	}
 }
 
 // deleteVIP deletes the VirtualServer, and returns a function that creates it through a node's address.

@@ -88,8 +88,9 @@ type Preparer struct {
 	recheck, reset wakeup.Signal
 	// serverLinks lists the prepared interfaces other than the announcement interface.
 	serverLinks []string
-	// placement is that of the last attempt.
+	// placement and addresses are those of the last attempt.
 	placement *netstate.Placement
+	addresses []netip.Prefix
 }
 
 // NewPreparer returns a Preparer.
@@ -97,7 +98,7 @@ func NewPreparer(env *state.Env, cfg PreparerConfig) *Preparer {
 	return &Preparer{env: env, cfg: cfg, recheck: wakeup.NewSignal(), reset: wakeup.NewSignal(), serverLinks: cfg.ServerLinks}
 }
 
-// Recheck prepares the node again if the sloppy mode, the placement or the interfaces to real servers changed.
+// Recheck prepares the node again if the sloppy mode, the placement, the addresses or the interfaces to real servers changed.
 func (p *Preparer) Recheck() { p.recheck.Notify() }
 
 // Reset prepares the node again and audits all VIPs, because kernel state was lost.
@@ -160,11 +161,20 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration) (deleted bool)
 			if !loop.Sleep(ctx, loop.Debounce) || !slices.Equal(p.serverLinks, p.desiredLinks(p.serverLinks)) {
 				return false
 			}
-			if _, applied := p.cfg.Sloppy(); !applied || p.placement != p.env.View().Placement {
+			if _, applied := p.cfg.Sloppy(); !applied || p.placement != p.env.View().Placement || !slices.Equal(p.addresses, p.linkAddresses()) {
 				return false
 			}
 		}
 	}
+}
+
+// linkAddresses returns the node's own addresses on the announcement interfaces. One that
+// keepalived releases must not stay reserved until the next audit.
+func (p *Preparer) linkAddresses() (all []netip.Prefix) {
+	for _, link := range p.env.View().Links {
+		all = append(all, p.env.WithoutVIPs(link.Addresses)...)
+	}
+	return all
 }
 
 // desiredLinks returns the sorted interfaces through which the plans reach real servers. It keeps
@@ -180,6 +190,7 @@ func (p *Preparer) desiredLinks(previous []string) []string {
 
 func (p *Preparer) prepare(ctx context.Context, pool state.Pool) (kernel.Facts, error) {
 	p.placement = p.env.View().Placement
+	p.addresses = p.linkAddresses()
 	facts, err := p.cfg.Kernel.Facts(ctx)
 	if err != nil {
 		return kernel.Facts{}, fmt.Errorf("inspecting the node: %w", err)
