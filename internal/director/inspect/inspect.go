@@ -4,6 +4,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -86,13 +87,12 @@ func (i *Inspector) Measure(ctx context.Context, ports []live.Port) error {
 			continue
 		}
 		port.Traffic = &statistics.Total
+		deliveries := i.deliveriesOf(port.VIP)
 		for m := range port.Servers {
 			server := &port.Servers[m]
-			for _, addr := range destinationsOf(server) {
-				if traffic, found := statistics.Destinations[netip.AddrPortFrom(addr, server.Address.Port())]; found && !server.Via.IsValid() {
-					server.Traffic = &traffic
-					break
-				}
+			destination := netip.AddrPortFrom(deliveries.destinationOf(server), server.Address.Port())
+			if traffic, found := statistics.Destinations[destination]; found && !server.Via.IsValid() {
+				server.Traffic = &traffic
 			}
 		}
 	}
@@ -105,11 +105,23 @@ func keyOf(port *live.Port) netstate.ServiceKey {
 	return key
 }
 
-// destinationsOf returns the addresses by which IPVS may know a server, the most specific first.
-func destinationsOf(server *live.Server) []netip.Addr {
-	addr := server.Address.Addr()
-	if server.Kind == live.Node && server.Method == netstate.DR.String() {
-		return []netip.Addr{netstate.SecondaryDeliveryAddress(addr), netstate.DeliveryAddress(addr)}
+// deliveries maps the addresses of nodes to their delivery addresses.
+type deliveries map[netip.Addr]netip.Addr
+
+func (i *Inspector) deliveriesOf(vip netip.Addr) deliveries {
+	desired, _ := i.Director.Plan(vip)
+	all := deliveries{}
+	for delivery, node := range desired.Nodes {
+		all[node] = delivery
 	}
-	return []netip.Addr{addr}
+	return all
+}
+
+// destinationOf returns the address by which IPVS knows a server.
+func (d deliveries) destinationOf(server *live.Server) netip.Addr {
+	addr := server.Address.Addr()
+	if server.Kind == live.Node {
+		return cmp.Or(d[addr], addr)
+	}
+	return addr
 }

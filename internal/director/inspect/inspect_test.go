@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/live"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // partialKernel fails after it has read one service.
@@ -20,6 +21,15 @@ type partialKernel struct {
 
 func (k partialKernel) Statistics(_ context.Context, keys []netstate.ServiceKey) (map[netstate.ServiceKey]live.Statistics, error) {
 	return map[netstate.ServiceKey]live.Statistics{keys[0]: k.first}, context.DeadlineExceeded
+}
+
+type oneNode struct {
+	Director
+	addr netip.Addr
+}
+
+func (d oneNode) Plan(netip.Addr) (plan.Desired, bool) {
+	return plan.Desired{Nodes: map[netip.Addr]netip.Addr{netstate.DeliveryAddress(d.addr): d.addr}}, true
 }
 
 func TestMeasureAttributesTrafficToHostsAndNodes(t *testing.T) {
@@ -34,7 +44,7 @@ func TestMeasureAttributesTrafficToHostsAndNodes(t *testing.T) {
 		{Kind: live.RealServer, Address: host, Via: node.Addr()},
 	}
 	ports := []live.Port{{Target: target(79), Proxied: true}, {Target: target(80), Marked: true, Servers: servers}, {Target: target(81)}}
-	inspector := Inspector{Kernel: partialKernel{first: live.Statistics{Destinations: map[netip.AddrPort]live.Traffic{
+	inspector := Inspector{Director: oneNode{addr: node.Addr()}, Kernel: partialKernel{first: live.Statistics{Destinations: map[netip.AddrPort]live.Traffic{
 		host: {Connections: 1},
 		netip.AddrPortFrom(netstate.DeliveryAddress(node.Addr()), 80): {Connections: 2},
 	}}}}

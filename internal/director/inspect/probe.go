@@ -56,10 +56,9 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 		handshakes, err = i.Kernel.Handshakes(ctx, port.Key(), func(client netip.Addr) bool { return !p.onLink(client) })
 	}
 	wg.Wait()
+	deliveries := i.deliveriesOf(port.VIP)
 	for n := range servers {
-		for _, addr := range destinationsOf(&servers[n]) {
-			result.Servers[n].Routed = cmp.Or(result.Servers[n].Routed, handshakes[addr])
-		}
+		result.Servers[n].Routed = handshakes[deliveries.destinationOf(&servers[n])]
 	}
 	return result, errors.Join(err, ctx.Err())
 }
