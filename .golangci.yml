@@ -118,6 +118,7 @@ linters:
             - k8s.io/api
             - k8s.io/apimachinery
             - github.com/lvs-operator/lvs-operator/api
+            - github.com/lvs-operator/lvs-operator/internal/flowcache$
             - github.com/lvs-operator/lvs-operator/internal/health
             - github.com/lvs-operator/lvs-operator/internal/live
             - github.com/lvs-operator/lvs-operator/internal/netstate

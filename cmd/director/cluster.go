@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -71,7 +72,9 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 	}
 	api, err := ctrlmanager.Load(o.kubeconfig)
 	if err == nil {
-		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, StateDir: o.stateDir, Director: true, Log: log})
+		err = api.UseControlPlane(ctx, controlplane.Options{
+			VIP: o.controlPlane, HostIP: os.Getenv("HOST_IP"), StateDir: o.stateDir, Director: true, Log: log,
+		})
 	}
 	if err != nil {
 		return nil, err

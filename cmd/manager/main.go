@@ -81,7 +81,9 @@ func runManager(ctx context.Context, o options, stderr io.Writer) error {
 	log := logging.Start(stderr, o.logLevel)
 	api, err := ctrlmanager.Load(o.kubeconfig)
 	if err == nil {
-		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, Log: log})
+		err = api.UseControlPlane(ctx, controlplane.Options{
+			VIP: o.controlPlane, HostIP: os.Getenv("HOST_IP"), Log: log,
+		})
 	}
 	if err != nil {
 		return err

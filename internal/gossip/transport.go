@@ -56,7 +56,10 @@ func pump[T any](to chan<- T, closed <-chan struct{}, next func() (T, error)) {
 			return
 		}
 		if err != nil {
-			time.Sleep(errorBackoff)
+			select {
+			case <-time.After(errorBackoff):
+			case <-closed:
+			}
 			continue
 		}
 		select {

@@ -22,7 +22,8 @@ func (r *resolver) identity(node Node) netip.Addr {
 // routeAcrossRacks is routeToNode for a pool with racks.
 func (r *resolver) routeAcrossRacks(name string, node Node) (netip.Addr, forwarding.Method, *admission.Denial) {
 	if !r.identity(node).IsValid() {
-		return netip.Addr{}, forwarding.NodeTunnel, admission.Deny(v1alpha1.ReasonNotAdjacent, "node %s has no InternalIP of the VIP's IP family", name)
+		return netip.Addr{}, forwarding.NodeTunnel, admission.Deny(v1alpha1.ReasonNotAdjacent,
+			"node %s has no InternalIP of the VIP's IP family", name)
 	}
 	addr := r.snapshot.adjacentAddress(node.Addresses)
 	if denial := r.checkUnique(r.deliveryAddress(node, addr)); denial != nil {

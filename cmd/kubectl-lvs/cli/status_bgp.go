@@ -14,7 +14,9 @@ func printPeers(out io.Writer, directors []overview.Director) {
 	rows := [][]string{{"DIRECTOR", "BGP PEER", "ADDRESS", "STATE", "BFD", "ROUTES", "LAST ERROR"}}
 	for _, d := range directors {
 		for _, peer := range d.BGPPeers {
-			rows = append(rows, []string{d.Name, peer.Name, orDash(peer.Address), peer.State, orDash(peer.BFD), fmt.Sprint(peer.Routes), peer.LastError})
+			rows = append(rows, []string{
+				d.Name, peer.Name, orDash(peer.Address), peer.State, orDash(peer.BFD), fmt.Sprint(peer.Routes), peer.LastError,
+			})
 		}
 	}
 	if len(rows) > 1 {
@@ -28,7 +30,10 @@ func printRanges(out io.Writer, ranges []overview.Range) {
 	for _, r := range ranges {
 		route := []string{"-", "-", "-", "-", "-"}
 		if r.Announce != v1alpha1.AnnounceL2 {
-			route = []string{listCell(r.Peers, "(all)"), listCell(r.Communities, "-"), fmt.Sprint(r.LocalPreference), aggregateCell(r.Aggregate), string(r.Withdraw)}
+			route = []string{
+				listCell(r.Peers, "(all)"), listCell(r.Communities, "-"), fmt.Sprint(r.LocalPreference),
+				aggregateCell(r.Aggregate), string(r.Withdraw),
+			}
 		}
 		rows = append(rows, append([]string{r.Pool, listCell(r.Addresses, "(default)"), string(r.Announce)}, route...))
 	}

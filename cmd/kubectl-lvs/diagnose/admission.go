@@ -30,15 +30,7 @@ func (e *evidence) remedy(f finding) finding {
 	case v1alpha1.ReasonNoDirectorPool:
 		return fix("Create that pool, or recreate the VirtualServer for one of these", "kubectl get directorpools")
 	case v1alpha1.ReasonAddressNotAllowed, v1alpha1.ReasonRealServerNotAllowed:
-		if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && selectsNodes(e.vs) {
-			return fix("If the namespace may use these servers and ports, grant them in spec.allow; see its field nodes",
-				"kubectl edit directorpool %s", pool)
-		}
-		if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && len(e.vs.Spec.RealServers) == 0 {
-			return fix("Add the host to realServers in spec.allow", "kubectl edit directorpool %s", pool)
-		}
-		return fix("If the namespace may use these addresses and hosts, grant them",
-			`kubectl patch directorpool %s --type=json -p '[{"op":"add","path":"/spec/allow/-","value":%s}]'`, pool, grantFor(e.vs))
+		return suggestGrant(f, e.vs)
 	case v1alpha1.ReasonAddressReserved, v1alpha1.ReasonAddressInUse:
 		return fix("Addresses are immutable, so save the VirtualServer and recreate it with another", "%s -o yaml", e.kubectl("get"))
 	case v1alpha1.ReasonAddressClaimed:
@@ -65,7 +57,7 @@ func (e *evidence) remedy(f finding) finding {
 	case v1alpha1.ReasonNoBGPSession:
 		return routingOf(e).compareWithRouter(f)
 	case v1alpha1.ReasonNotAdjacent:
-		return e.notAdjacent(f)
+		return notAdjacent(e, f)
 	case v1alpha1.ReasonNoGateway:
 		return f.fix(sectionNAT, "Add a free address of the servers' network to spec.gateways", "kubectl edit directorpool %s", pool)
 	case v1alpha1.ReasonForwardingDisabled:
@@ -75,6 +67,19 @@ func (e *evidence) remedy(f finding) finding {
 	default:
 		return fix("Correct the VirtualServer", "%s", e.kubectl("edit"))
 	}
+}
+
+func suggestGrant(f finding, vs *v1alpha1.VirtualServer) finding {
+	pool := vs.Spec.DirectorPoolName
+	if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && selectsNodes(vs) {
+		return f.fix(sectionNotReady, "If the namespace may use these servers and ports, grant them in spec.allow; see its field nodes",
+			"kubectl edit directorpool %s", pool)
+	}
+	if f.problem.Cause == v1alpha1.ReasonRealServerNotAllowed && len(vs.Spec.RealServers) == 0 {
+		return f.fix(sectionNotReady, "Add the host to realServers in spec.allow", "kubectl edit directorpool %s", pool)
+	}
+	return f.fix(sectionNotReady, "If the namespace may use these addresses and hosts, grant them",
+		`kubectl patch directorpool %s --type=json -p '[{"op":"add","path":"/spec/allow/-","value":%s}]'`, pool, grantFor(vs))
 }
 
 // grantFor returns the narrowest entry of spec.allow that permits a VirtualServer, as JSON.

@@ -57,7 +57,7 @@ func (e *evidence) choosePort() {
 			e.active = e.pool[i].Name
 		}
 	}
-	e.dropRemoteProbes()
+	dropRemoteProbes(e)
 }
 
 // conditionOf returns the zero Condition if there is none of that type.

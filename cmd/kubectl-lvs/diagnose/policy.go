@@ -20,7 +20,8 @@ func (r *routing) policyHidden() bool {
 // unenforced is a detail and not a failure, because surplus routes do not stop the VIP from answering.
 func (r *routing) unenforced() []string {
 	for i := range r.pool {
-		if c := conditionOf(r.pool[i].Status.Conditions, v1alpha1.ConditionRoutePolicyEnforced); c.Status == metav1.ConditionFalse && r.runs(&r.pool[i]) {
+		c := conditionOf(r.pool[i].Status.Conditions, v1alpha1.ConditionRoutePolicyEnforced)
+		if c.Status == metav1.ConditionFalse && r.runs(&r.pool[i]) {
 			return []string{c.Reason + ": " + c.Message}
 		}
 	}

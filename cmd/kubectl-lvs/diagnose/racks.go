@@ -21,7 +21,7 @@ func (e *evidence) inOtherRack(d *v1alpha1.Director) bool {
 
 // dropRemoteProbes discards the probes from other racks. They cannot reach the active director by its MAC
 // address, and they bypass its tunnels.
-func (e *evidence) dropRemoteProbes() {
+func dropRemoteProbes(e *evidence) {
 	for i := range e.pool {
 		if e.inOtherRack(&e.pool[i]) {
 			delete(e.probes, directorOn(e.pool[i].Name))
@@ -29,17 +29,18 @@ func (e *evidence) dropRemoteProbes() {
 	}
 }
 
-func (e *evidence) preferRack(f finding) finding {
-	return f.fix(sectionNotReady, "Give the directors of that rack a higher priority", "kubectl edit directorpool %s", e.vs.Spec.DirectorPoolName)
+func preferRack(vs *v1alpha1.VirtualServer, f finding) finding {
+	return f.fix(sectionNotReady, "Give the directors of that rack a higher priority",
+		"kubectl edit directorpool %s", vs.Spec.DirectorPoolName)
 }
 
 // notAdjacent names a director in another rack that reaches the servers, because clients may then see no fault.
-func (e *evidence) notAdjacent(f finding) finding {
+func notAdjacent(e *evidence, f finding) finding {
 	for i := range e.pool {
 		d := &e.pool[i]
 		port := e.ports.Find(directorOn(d.Name), e.target)
 		if port != nil && e.inOtherRack(d) && slices.ContainsFunc(port.Servers, func(s live.Server) bool { return s.Weight > 0 }) {
-			return e.preferRack(f.with(d.Name + " in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
+			return preferRack(e.vs, f.with(d.Name+" in another rack reaches the servers, and can forward the VIP; with DR, it is not spread"))
 		}
 	}
 	return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))

@@ -93,21 +93,15 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	defer func() { _ = replies.Close() }()
-	api, err := ctrlmanager.Load(o.kubeconfig)
-	if err == nil {
-		err = api.UseControlPlane(ctx, controlplane.Options{VIP: o.controlPlane, StateDir: o.stateDir, Log: log})
-	}
+	api, err := connect(ctx, o, log)
 	if err != nil {
 		return err
 	}
-	api.Config.QPS, api.Config.Burst = 20, 50
 
 	changed := wakeup.NewSignal()
 	agent := pods.New(pods.Options{Runtime: runtime, OpenHost: pods.OpenKernel(o.sysctls), StateDir: o.stateDir, Changed: changed.Notify, Log: log})
 	addresses := &nodeaddresses.Watcher{Changed: changed.Notify, Log: log}
-	checkers := health.Standard()
-	checkers[health.APIServer] = controlplane.NewReadiness(api.Config)
-	checks := health.NewScheduler(health.Options{Checkers: checkers, OnChange: func(string) { changed.Notify() }})
+	checks := newChecks(api, changed)
 	defer checks.Close()
 	hop := &lasthop.LastHop{Timeout: netns.DefaultTimeout}
 	counters := connections{LastHop: hop, sysctls: o.sysctls}
@@ -122,6 +116,26 @@ func run(ctx context.Context, o options, stderr io.Writer) error {
 	c.ejector = newPodEjector(hop.Handshakes(), checks, changed, log)
 	defer c.cleanUp(hop.Remove, podCounters.Remove, tunnels.Restore, replies.Restore)
 	return c.runAll(ctx, node, addresses.Run, agent.Run, c.run, c.ejector.Run, node.run, c.newFlowCache().Run)
+}
+
+func connect(ctx context.Context, o options, log *slog.Logger) (ctrlmanager.API, error) {
+	api, err := ctrlmanager.Load(o.kubeconfig)
+	if err == nil {
+		err = api.UseControlPlane(ctx, controlplane.Options{
+			VIP: o.controlPlane, HostIP: os.Getenv("HOST_IP"), StateDir: o.stateDir, Log: log,
+		})
+	}
+	if err != nil {
+		return api, err
+	}
+	api.Config.QPS, api.Config.Burst = 20, 50
+	return api, nil
+}
+
+func newChecks(api ctrlmanager.API, changed wakeup.Signal) *health.Scheduler {
+	checkers := health.Standard()
+	checkers[health.APIServer] = controlplane.NewReadiness(api.Config)
+	return health.NewScheduler(health.Options{Checkers: checkers, OnChange: func(string) { changed.Notify() }})
 }
 
 func (c *cluster) newFlowCache() *reconciler.Reconciler {

@@ -50,7 +50,8 @@ func Start(ctx context.Context, id bgp.Identity, log *slog.Logger, changed func(
 	err := s.server.StartBgp(ctx, &api.StartBgpRequest{Global: &api.Global{Asn: id.ASN, RouterId: id.RouterID.String(), ListenPort: -1}})
 	if err == nil {
 		onPeer := func(*apiutil.WatchEventMessage_PeerEvent, time.Time) { changed() }
-		err = errors.Join(s.assignPolicies(ctx), s.server.WatchEvent(ctx, server.WatchEventMessageCallbacks{OnPeerUpdate: onPeer}, server.WatchPeer()))
+		err = errors.Join(s.assignPolicies(ctx),
+			s.server.WatchEvent(ctx, server.WatchEventMessageCallbacks{OnPeerUpdate: onPeer}, server.WatchPeer()))
 	}
 	if err != nil {
 		s.Close()

@@ -60,7 +60,9 @@ func Unreachable(view *state.View, s *routes.Status, vip netip.Addr, rack netip.
 	case needsRoute && !s.Carries(vip, policy):
 		return conditions.Failure{Reason: v1alpha1.ReasonNoBGPSession, Message: "has no BGP session for the family and range of this address"}
 	case needsRoute && s.Damped[vip]:
-		return conditions.Failure{Reason: v1alpha1.ReasonRouteDamped, Message: "delays the route by up to 160 s, because it was withdrawn repeatedly"}
+		return conditions.Failure{
+			Reason: v1alpha1.ReasonRouteDamped, Message: "delays the route by up to 160 s, because it was withdrawn repeatedly",
+		}
 	default:
 		return conditions.Failure{}
 	}

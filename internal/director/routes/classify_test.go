@@ -89,11 +89,20 @@ func TestWithdrawalIsDamped(t *testing.T) {
 		usable         bool
 		lasts, follows int
 	}{
-		{false, 9, 0}, {true, 9, 0}, {false, 1, -1}, {true, 9, 0},
-		{false, 9, 2}, {true, 9, 0},
-		{false, 9, 2}, {true, 9, -1}, {false, 1, 0}, {true, 30, 10},
-		{false, 9, 2}, {true, 700, 20},
-		{false, 9, 2}, {true, 9, 0},
+		{false, 9, 0},
+		{true, 9, 0},
+		{false, 1, -1},
+		{true, 9, 0},
+		{false, 9, 2},
+		{true, 9, 0},
+		{false, 9, 2},
+		{true, 9, -1},
+		{false, 1, 0},
+		{true, 30, 10},
+		{false, 9, 2},
+		{true, 700, 20},
+		{false, 9, 2},
+		{true, 9, 0},
 	} {
 		follows := -1
 		for elapsed := range step.lasts {

@@ -53,7 +53,8 @@ func (s site) setNextHops(n *bgp.Neighbor) {
 	if link := s.networks.Of(n.Address).Link; link != "" && link != s.link {
 		addresses = s.networks.On(link)
 	}
-	s.routers = append(slices.DeleteFunc(slices.Clone(s.routers), func(addr netip.Addr) bool { return addr.Is4() == n.Address.Is4() }), n.Address)
+	sameFamily := func(addr netip.Addr) bool { return addr.Is4() == n.Address.Is4() }
+	s.routers = append(slices.DeleteFunc(slices.Clone(s.routers), sameFamily), n.Address)
 	n.NextHop4 = s.addressIn(addresses, bgp.IPv4)
 	n.NextHop6 = s.addressIn(addresses, bgp.IPv6)
 }

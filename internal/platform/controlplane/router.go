@@ -149,7 +149,10 @@ func (r *Router) Run(ctx context.Context, nodes client.Reader) {
 				r.options.Log.Warn("Failed to record the control plane nodes", "error", err)
 			}
 		}
-		time.Sleep(minInterval)
+		select {
+		case <-ctx.Done():
+		case <-time.After(minInterval):
+		}
 		select {
 		case <-ctx.Done():
 			return

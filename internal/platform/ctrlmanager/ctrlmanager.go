@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"net/url"
-	"os"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -64,7 +63,6 @@ func (a *API) UseControlPlane(ctx context.Context, o controlplane.Options) error
 		return nil
 	}
 	a.controlPlane = o.VIP.Addr()
-	o.HostIP = os.Getenv("HOST_IP")
 	router, err := controlplane.NewRouter(a.Config, o)
 	if err != nil {
 		return err

@@ -78,14 +78,17 @@ func (r *reader) policyOf(p pool, is6 bool) v1alpha1.BGPRange {
 		return policy
 	}
 	covering := r.combine(p, aggregates)
-	policy.Aggregate = &v1alpha1.BGPAggregate{Peers: covering.Peers, Communities: covering.Communities, LocalPreference: covering.LocalPreference}
+	policy.Aggregate = &v1alpha1.BGPAggregate{
+		Peers: covering.Peers, Communities: covering.Communities, LocalPreference: covering.LocalPreference,
+	}
 	if is6 {
 		policy.Aggregate.IPv6PrefixLength = aggregates[0].length6
 	} else {
 		policy.Aggregate.IPv4PrefixLength = aggregates[0].length4
 	}
 	if len(hosts) == 0 {
-		r.Warnf(p.pos, "the peers of IPAddressPool %s will also receive host routes, which select the directors; they get the community no-advertise",
+		r.Warnf(p.pos,
+			"the peers of IPAddressPool %s will also receive host routes, which select the directors; they get the community no-advertise",
 			p.Metadata.Name)
 		policy.Peers = covering.Peers
 		policy.Communities = []v1alpha1.BGPCommunity{"no-advertise"}
@@ -137,7 +140,9 @@ func (r *reader) combine(p pool, all []*routes) (merged v1alpha1.BGPRange) {
 		differs = differs || preferences[name] != merged.LocalPreference || !slices.Equal(communities[name], merged.Communities)
 	}
 	if differs {
-		r.Errorf(p.pos, "the advertisements of IPAddressPool %s differ, but all peers of a range get all communities and the first localPref", p.Metadata.Name)
+		r.Errorf(p.pos,
+			"the advertisements of IPAddressPool %s differ, but all peers of a range get all communities and the first localPref",
+			p.Metadata.Name)
 	}
 	if len(merged.Communities) > maxCommunities {
 		r.Errorf(p.pos, "only %d communities are imported for IPAddressPool %s", maxCommunities, p.Metadata.Name)

@@ -30,7 +30,8 @@ func (r *reader) rackLabel(peers []v1alpha1.BGPPeer) string {
 		}
 	}
 	if len(keys) != 1 {
-		r.Warnf(at, "nodes have different peers, but no single label names their racks; set bgp.rackLabel unless all directors share one L2 network")
+		r.Warnf(at,
+			"nodes have different peers, but no single label names their racks; set bgp.rackLabel unless all directors share one L2 network")
 		return ""
 	}
 	r.Warnf(at, "bgp.rackLabel becomes %s, which needs IP tunnels between the racks and limits ARP and NDP to the active director's rack; "+
