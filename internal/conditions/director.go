@@ -100,10 +100,11 @@ type Answering int
 
 // The values of Answering.
 const (
-	AnsweringStandby Answering = iota // no: the director is not active
-	AnsweringPeer                     // no: a peer could take over
-	AnsweringAlone                    // yes: no peer could take over
-	AnsweringUnsafe                   // no: another program would take the VIPs for the node's addresses
+	AnsweringStandby    Answering = iota // no: the director is not active
+	AnsweringPeer                        // no: a peer could take over
+	AnsweringAlone                       // yes: no peer could take over
+	AnsweringUnsafe                      // no: another program would take the VIPs for the node's addresses
+	AnsweringRestricted                  // no: some VIPs are only for BGP
 )
 
 // Conflict is a VIP that another host answers for.
@@ -318,6 +319,8 @@ func (s *conditionSet) kernelAnswers(answering Answering) {
 	case AnsweringUnsafe:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressDetection,
 			"Talos or Cilium would take the VIPs for addresses of the node, so only the director process answers for them")
+	case AnsweringRestricted:
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonEnforced, "a range is only for BGP, so only the director process answers for the other VIPs")
 	case AnsweringStandby:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the director is a standby and does not answer for the VIPs")
 	}

@@ -115,6 +115,8 @@ func (s *session) describeRoles(view *state.View, status *conditions.DirectorOut
 		status.Answering = conditions.AnsweringStandby
 	case view.Host.Facts.AdoptsAddresses():
 		status.Answering = conditions.AnsweringUnsafe
+	case view.Pool.BGP.RestrictsL2():
+		status.Answering = conditions.AnsweringRestricted
 	default:
 		status.Answering = conditions.AnsweringPeer
 	}
