@@ -175,6 +175,13 @@ func (m multihomed) announcesPortChange(t *testing.T) {
 
 func (m multihomed) movesWithoutCarrier(t *testing.T) {
 	active, standby := m.roles(t)
+	// A standby that probed just before it saw the first Lease holds the VIP back for 8 s.
+	rigtest.Eventually(t, 20*time.Second, func() error {
+		if occupied := standby.DirectorStatus(t).OccupiedAddresses; len(occupied) > 0 {
+			return fmt.Errorf("%s takes %v for another host's", standby, occupied)
+		}
+		return nil
+	})
 	heal := active.Cut(t, network.Cable)
 	m.wantMove(t, standby, time.Now(), time.Second, "vlan10", "vlan20", "eth0")
 	m.awaitInterfaces(t, v1alpha1.ReasonLinkDown, active)

@@ -53,7 +53,7 @@ func (site) showsRates(t *testing.T) {
 		}
 		return nil
 	})
-	awaitLVS(t, "top", 0, `BYTES/S\n`+shopAddress, `shop-b +worker1 +\d+ +[1-9]`)
+	awaitLVS(t, "top", 0, `BYTES/S( +CACHED)?\n`+shopAddress, `shop-b +worker1 +\d+ +[1-9]`)
 }
 
 func (s site) drains(t *testing.T) {
