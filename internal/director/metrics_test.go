@@ -82,7 +82,7 @@ func TestGroupMetricsAreDeletedOnLeave(t *testing.T) {
 
 func TestIsolatedMetricFollowsAnyGroup(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	d := New(Config{Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
+	d := New(Config{Kernel: newNode(11), Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler), Metrics: registry})
 	d.Join(poolWithGroups(2))
 	s := d.nextSession()
 	for want, isolated := range []bool{false, true} {

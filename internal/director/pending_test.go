@@ -116,7 +116,7 @@ func TestProgrammedVIPIsReportedAsAnnounced(t *testing.T) {
 }
 
 func TestRoleIsPendingBeforeFirstDecision(t *testing.T) {
-	d := New(Config{Node: "lb-1", Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler)})
+	d := New(Config{Kernel: newNode(11), Node: "lb-1", Changed: func(netstate.Key) {}, SiteChanged: func() {}, Log: slog.New(slog.DiscardHandler)})
 	if d.Status().RolePending {
 		t.Error("the role is pending without a pool")
 	}
