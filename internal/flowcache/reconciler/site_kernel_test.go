@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/vishvananda/netlink"
 
@@ -124,10 +125,18 @@ func (s *site) hits() (requests, replies uint64) {
 func (s *site) wantCached(conn *netlab.Conn, want bool) {
 	s.t.Helper()
 	s.hits()
-	for range 10 {
-		s.must(conn.EchoMany(20000))
+	use := func() (requests, replies uint64) {
+		for range 10 {
+			s.must(conn.EchoMany(20000))
+		}
+		return s.hits()
 	}
-	if requests, replies := s.hits(); requests > 0 != want || replies > 0 != want {
+	requests, replies := use()
+	// A flow may have to expire before it is learned again.
+	for began := time.Now(); want && min(requests, replies) == 0 && time.Since(began) < 5*time.Second; {
+		requests, replies = use()
+	}
+	if requests > 0 != want || replies > 0 != want {
 		s.t.Errorf("%d requests and %d replies were hits, want hits = %t", requests, replies, want)
 	}
 }
