@@ -320,7 +320,8 @@ func (s *conditionSet) kernelAnswers(answering Answering) {
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNodeAddressDetection,
 			"Talos or Cilium would take the VIPs for addresses of the node, so only the director process answers for them")
 	case AnsweringRestricted:
-		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonEnforced, "a range is only for BGP, so only the director process answers for the other VIPs")
+		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonEnforced,
+			"a range is only for BGP, so only the director process answers for the other VIPs")
 	case AnsweringStandby:
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonStandby, "the director is a standby and does not answer for the VIPs")
 	}
