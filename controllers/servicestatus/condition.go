@@ -122,7 +122,7 @@ func serverResult(vs *v1alpha1.VirtualServer) metav1.Condition {
 }
 
 // proxyResult checks the endpoints of a VirtualServer that is left to the cluster's service proxy.
-// Directors do not read those endpoints, so the VirtualServer is Ready without any.
+// Unless its route depends on them, the VirtualServer is Ready without any.
 func proxyResult(vs *v1alpha1.VirtualServer, endpoints []discoveryv1.EndpointSlice) metav1.Condition {
 	if vs.Spec.ForwardingMethod != v1alpha1.ForwardingMethodClusterProxy || len(vs.Spec.Addresses) == 0 {
 		return ready()

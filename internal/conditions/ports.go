@@ -40,7 +40,7 @@ func Ports(address Address, report func(health.Probe) health.Report) []live.Port
 		ports = append(ports, live.Port{
 			Target: live.TargetOf(key), Owner: live.Owner{Namespace: owner.Namespace, VirtualServer: owner.Name},
 			Scheduler: address.State.Services[key].Scheduler, Marked: key.Marked, Proxied: address.Desired.Policy(key).Proxied,
-			Ranges: rangesOf(address.Desired, key), QuorumLost: lost, Servers: servers[key],
+			Ranges: rangesOf(address.Desired, key), QuorumLost: lost, Servers: servers[key], NoEndpoints: address.Desired.Policy(key).NoEndpoints,
 		})
 	}
 	slices.SortFunc(ports, func(a, b live.Port) int { return a.Compare(b.Target) })

@@ -74,10 +74,7 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	programmed := set.programmed(in, accepted)
 	ready := survey.readiness(&vs.Spec)
 	if proxied(&vs.Spec) {
-		ready = readiness{
-			metav1.ConditionTrue, v1alpha1.ReasonReady,
-			"connections are handled by the cluster's service proxy; servers may see a node's address instead of the client's",
-		}
+		ready = proxyReadiness(in)
 	} else if ready.status == metav1.ConditionTrue {
 		ready.message = fmt.Sprintf("%d of %d real servers are receiving new connections", counts.Ready, counts.Total)
 	}
@@ -99,10 +96,22 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	return status
 }
 
-// proxied reports whether the cluster's service proxy handles the connections. Directors then know
-// nothing about the real servers.
+// proxied reports whether the cluster's service proxy handles the connections. Directors then have
+// no real servers.
 func proxied(spec *v1alpha1.VirtualServerSpec) bool {
 	return spec.ForwardingMethod == v1alpha1.ForwardingMethodClusterProxy
+}
+
+func proxyReadiness(in Outcome) readiness {
+	for _, service := range servicesOf(in) {
+		if in.Addresses[service.Key.Addr].Desired.Policy(service).NoEndpoints {
+			return readiness{metav1.ConditionFalse, v1alpha1.ReasonNoReadyEndpoints, "the Service has no ready endpoint for " + describe(service)}
+		}
+	}
+	return readiness{
+		metav1.ConditionTrue, v1alpha1.ReasonReady,
+		"connections are handled by the cluster's service proxy; servers may see a node's address instead of the client's",
+	}
 }
 
 func (s *conditionSet) accepted(in Outcome) metav1.Condition {

@@ -84,6 +84,8 @@ type Port struct {
 	Marked bool `json:"marked,omitempty"`
 	// Proxied means that kube-proxy handles the connections, so there are no servers.
 	Proxied bool `json:"proxied,omitempty"`
+	// NoEndpoints means that kube-proxy has no endpoint to use. It is set only if the VIP's route depends on it.
+	NoEndpoints bool `json:"noEndpoints,omitempty"`
 	// Announced means that this director announces the VIP.
 	Announced  bool `json:"announced,omitempty"`
 	QuorumLost bool `json:"quorumLost,omitempty"`

@@ -160,6 +160,8 @@ type Policy struct {
 	// Proxied means that the cluster's service proxy handles the connections on the director's
 	// node. The service then has no real servers and cannot lose its quorum.
 	Proxied bool `json:",omitempty"`
+	// NoEndpoints means that the proxy has no endpoint to use. It is set only if the VIP's route depends on it.
+	NoEndpoints bool `json:",omitempty"`
 	// Overrule ignores failed health checks while all servers are down.
 	Overrule bool     `json:",omitempty"`
 	Floating Floating `json:",omitzero"`

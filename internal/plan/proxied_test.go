@@ -83,3 +83,37 @@ func TestInternalClientsClusterProxyAddsOnlyAGuardEntry(t *testing.T) {
 		t.Errorf("the plan lacks %v", ops)
 	}
 }
+
+func TestClusterProxyWithoutEndpoints(t *testing.T) {
+	const vip = "192.168.11.200"
+	pod := netip.MustParseAddr("10.244.1.7")
+	withdraw := &v1alpha1.BGP{Withdraw: v1alpha1.WithdrawWhenUnavailable}
+	withRange := func(r v1alpha1.BGPRange) *v1alpha1.BGP {
+		r.Addresses = []v1alpha1.AddressRange{vip}
+		return &v1alpha1.BGP{Withdraw: withdraw.Withdraw, Ranges: []v1alpha1.BGPRange{r}}
+	}
+	for name, tc := range map[string]struct {
+		bgp       *v1alpha1.BGP
+		endpoints []Endpoint
+		want      bool
+	}{
+		"no endpoint":             {withdraw, nil, true},
+		"unready":                 {withdraw, []Endpoint{{Addr: pod}}, true},
+		"ready":                   {withdraw, []Endpoint{{Addr: pod}, {Addr: pod.Next(), Ready: true}}, false},
+		"terminating but serving": {withdraw, []Endpoint{{Addr: pod, Serving: true, Terminating: true}}, false},
+		"the other family":        {withdraw, []Endpoint{{Addr: netip.MustParseAddr("fd00::7"), Ready: true}}, true},
+		"no BGP":                  {nil, nil, false},
+		"no withdrawal":           {&v1alpha1.BGP{}, nil, false},
+		"the range inherits":      {withRange(v1alpha1.BGPRange{}), nil, true},
+		"the range opts out":      {withRange(v1alpha1.BGPRange{Withdraw: v1alpha1.WithdrawNever}), nil, false},
+		"the range has no routes": {withRange(v1alpha1.BGPRange{Announce: v1alpha1.AnnounceL2}), nil, false},
+	} {
+		snapshot := testSnapshot(vip, spectest.NewServer("shop", "web", 0).With(useClusterProxy).Object())
+		snapshot.Pool.Spec.BGP = tc.bgp
+		snapshot.Endpoints = map[types.NamespacedName][]Endpoint{{Namespace: "shop", Name: "web"}: tc.endpoints}
+		desired, _ := For(snapshot)
+		if got := desired.Policy(serviceKey(vip, 80, netstate.TCP)); !got.Proxied || got.NoEndpoints != tc.want {
+			t.Errorf("%s: policy = %+v, want NoEndpoints = %t", name, got, tc.want)
+		}
+	}
+}

@@ -93,7 +93,10 @@ func (s *State) Withdrawn(ports Ports, directors ...v1alpha1.Director) map[netip
 			if before, seen := withdrawn[port.VIP]; seen && !before {
 				continue
 			}
-			usable := port.Proxied || slices.ContainsFunc(port.Servers, func(server live.Server) bool { return server.Weight > 0 })
+			usable := slices.ContainsFunc(port.Servers, func(server live.Server) bool { return server.Weight > 0 })
+			if port.Proxied {
+				usable = !port.NoEndpoints
+			}
 			withdrawn[port.VIP] = capable && !usable && s.Policy(d.Spec.DirectorPoolName, port.VIP).Withdraw == v1alpha1.WithdrawWhenUnavailable
 		}
 	}

@@ -125,7 +125,7 @@ func (e *evidence) proxied() finding {
 			`kubectl -n %s patch service %s -p '{"spec":{"externalTrafficPolicy":"Cluster"}}'`, e.vs.Namespace, e.vs.Spec.ServiceName)
 	case fromStandby == live.Accepted, local == live.Accepted:
 		return found(OK, "kube-proxy on %s accepts connections", e.active)
-	case failed(local):
+	case failed(local), e.port.NoEndpoints:
 		return failure(v1alpha1.ReasonNoReadyEndpoints, "kube-proxy handles this port, and does not accept a connection on %s", e.active).
 			fix(sectionNotReady, "Check that the Service has the VIP and ready endpoints", "kubectl -n %s describe service %s", e.vs.Namespace, e.vs.Spec.ServiceName)
 	default:

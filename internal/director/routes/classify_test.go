@@ -69,6 +69,18 @@ func TestClassify(t *testing.T) {
 	}
 }
 
+func TestAProxiedPortIsServedByItsEndpoints(t *testing.T) {
+	for _, want := range []bool{false, true} {
+		desired := plantest.Plan(first, server)
+		for key := range desired.State.Services {
+			desired.Policies = map[netstate.ServiceKey]*plan.Policy{key: {Proxied: true, NoEndpoints: !want}}
+		}
+		if got := serves(desired, desired.State); got != want {
+			t.Errorf("serves = %t, want %t", got, want)
+		}
+	}
+}
+
 func TestAnAggregateLeavesWithItsLastVIP(t *testing.T) {
 	store := fakeStore{first: {}, second: {}}
 	s, view := newSelection(store), viewWith(bgp.Range{Spans: both, Length4: 24})

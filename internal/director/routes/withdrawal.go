@@ -56,12 +56,13 @@ func (a availability) pending() bool { return a.usable != a.advertised }
 // the API server nor on this process's health results, because unchecked servers keep their weights.
 func serves(desired plan.Desired, kernel netstate.State) bool {
 	for _, policy := range desired.Policies {
-		if policy.Proxied {
+		if policy.Proxied && !policy.NoEndpoints {
 			return true
 		}
 	}
-	for _, destination := range kernel.Destinations {
-		if destination.Weight > 0 {
+	for key, destination := range kernel.Destinations {
+		// The destinations of kube-proxy in ipvs mode change without a notification, so they may be outdated.
+		if destination.Weight > 0 && !desired.Policy(key.Service).Proxied {
 			return true
 		}
 	}
