@@ -115,6 +115,17 @@ type Policy struct {
 	HostMethod   netstate.Method     `json:"hostMethod,omitempty"`
 	SorryPort    uint16              `json:"sorryPort,omitempty"`
 	SeveralPorts bool                `json:"severalPorts,omitempty"`
+	Floating     Floating            `json:"floating,omitzero"`
+	RackBound    bool                `json:"rackBound,omitempty"`
+	OutOfReach   bool                `json:"outOfReach,omitempty"`
+	NoEndpoints  bool                `json:"noEndpoints,omitempty"`
+}
+
+// Floating is the stored form of a plan.Floating.
+type Floating struct {
+	Enabled    bool       `json:"enabled"`
+	NoFailback bool       `json:"noFailback,omitempty"`
+	LastActive netip.Addr `json:"lastActive,omitzero"`
 }
 
 // Unready is a destination that must receive no new connections, with the reason.

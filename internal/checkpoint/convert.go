@@ -107,6 +107,7 @@ func KeyOf(d plan.Desired) Key {
 			Service: service, Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
 			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
 			HostMethod: p.HostMethod, SorryPort: p.SorryPort, SeveralPorts: p.SeveralPorts,
+			Floating: Floating(p.Floating), RackBound: p.RackBound, OutOfReach: p.OutOfReach, NoEndpoints: p.NoEndpoints,
 		})
 	}
 	for destination, why := range d.Unready {
@@ -158,6 +159,7 @@ func (k Key) Plan() plan.Desired {
 			Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
 			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
 			HostMethod: p.HostMethod, SorryPort: p.SorryPort, SeveralPorts: p.SeveralPorts,
+			Floating: plan.Floating(p.Floating), RackBound: p.RackBound, OutOfReach: p.OutOfReach, NoEndpoints: p.NoEndpoints,
 		}
 	}
 	for _, unready := range k.Unready {

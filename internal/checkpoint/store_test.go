@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -28,7 +29,7 @@ func examplePlan() plan.Desired {
 	service, destination := key.Owners[0].Service, key.Checks[0].Destination
 	delivery := netip.MustParseAddr("198.18.0.1")
 	return plan.Desired{
-		Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"},
+		Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"}, Gateway: netip.PrefixFrom(key.Key.Addr, 24),
 		Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}},
 		Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
 			Name: "default", InitiallyUp: true, Weighs: true,
@@ -44,10 +45,35 @@ func examplePlan() plan.Desired {
 			Quiesce: true, DrainTimeout: time.Minute, SlowStart: 30 * time.Second, Scale: 100, Quorum: 200, Hysteresis: 50,
 			Sorry: netip.MustParseAddr("192.168.11.250"), Proxied: true, Overrule: true,
 			SorryPort: 81, HostMethod: netstate.NAT, SeveralPorts: true, NoEjection: true,
+			Floating:  plan.Floating{Enabled: true, NoFailback: true, LastActive: destination.Addr},
+			RackBound: true, OutOfReach: true, NoEndpoints: true,
 		}},
 		Unready:   map[netstate.DestinationKey]string{destination: "its pod is not Ready"},
 		Delivered: map[netstate.DestinationKey]plan.Delivered{destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true}},
 		Nodes:     map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")},
+	}
+}
+
+// A restarted director programs the stored plan, so a field that the checkpoint omits changes its forwarding.
+func TestNewFieldsOfAPlanAreStored(t *testing.T) {
+	omitted := []string{"Local", "Servers", "Routers", "Rack", "Ejected", "Followed", "SorryProblem"}
+	restored := KeyOf(examplePlan()).Plan()
+	values := []any{restored}
+	for _, policy := range restored.Policies {
+		values = append(values, *policy)
+	}
+	for _, checks := range restored.Checks {
+		values = append(values, checks[0], checks[0].Probe.Target)
+	}
+	for _, delivered := range restored.Delivered {
+		values = append(values, delivered)
+	}
+	for _, value := range values {
+		for field, content := range reflect.ValueOf(value).Fields() {
+			if content.IsZero() && !slices.Contains(omitted, field.Name) {
+				t.Errorf("%T.%s is not restored: store it and set it in examplePlan, or list it as omitted", value, field.Name)
+			}
+		}
 	}
 }
 

@@ -68,6 +68,16 @@ func TestFloatingAddress(t *testing.T) {
 		t.Errorf("the failback ended connections: %v", lost)
 	}
 
+	t.Run("a restart without the API server", func(t *testing.T) {
+		rigtest.Long(t)
+		p.StopAPI(t)
+		for _, node := range p.Directors {
+			node.Director.Kill(t)
+			node.Director.Start(t)
+		}
+		time.Sleep(20 * time.Second) // The new processes find both servers healthy.
+		wantAnswers(t, floatingVIP+":80", map[string]int{network.RS1: 12})
+	})
 	t.Run("without failback", func(t *testing.T) {
 		rigtest.Long(t)
 		p.Patch(t, vs, `{"spec":{"floating":{"failback":"Disabled"}}}`)

@@ -15,6 +15,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/rigtest"
 )
 
+// checkpointDelay is longer than a director takes to store a change.
+const checkpointDelay = 3 * time.Second
+
 func TestMain(m *testing.M) { rigtest.Main(m, rigtest.Options{}) }
 
 // wantNoFailures fails the test unless requests were sent and all were answered.
