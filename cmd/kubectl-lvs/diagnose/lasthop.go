@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 	"github.com/lvs-operator/lvs-operator/internal/live"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 // minHalfOpen is the number of half-open connections, without any completed one, that indicates
@@ -19,6 +20,8 @@ const minHalfOpen = 3
 // hop is the evidence about one node that forwards to its pods.
 type hop struct {
 	name string
+	// tunneled is true for a node behind a router. Only clients' handshakes test its tunnel.
+	tunneled bool
 	// pods are those that get new connections.
 	pods     []live.Server
 	tracking metav1.Condition
@@ -33,7 +36,7 @@ type hop struct {
 func (e *evidence) hops() (hops []hop) {
 	for _, server := range e.inService(live.Node) {
 		addr := server.Address.Addr()
-		h := hop{name: addr.String(), fromDirector: e.probed(server.Address)}
+		h := hop{name: addr.String(), tunneled: server.Method == netstate.TUN.String(), fromDirector: e.probed(server.Address)}
 		h.pods = slices.DeleteFunc(e.inService(live.RealServer), func(pod live.Server) bool { return pod.Via != addr })
 		if node := e.state.NodeOf(addr); node != nil {
 			h.name = node.Name
@@ -104,7 +107,7 @@ func (e *evidence) lastHop() finding {
 	case !e.port.CanProbe():
 		return found(OK, "%d nodes have rules for their %s; only a health check can test a %s port", len(hops), backends(e.vs), e.target.Protocol)
 	default:
-		return found(OK, "%d of %[1]d nodes reach their %s", len(hops), backends(e.vs))
+		return found(OK, "%d of %[1]d nodes reach their %s", len(hops), backends(e.vs)).with(unusedTunnels(hops)...)
 	}
 }
 
@@ -207,6 +210,9 @@ func (e *evidence) lostOnNode() (finding, bool) {
 	for _, h := range e.hops() {
 		if h.repliesLost() {
 			return lost(h.name, "its "+backends(e.vs)+" reply, but the replies do not arrive")
+		}
+		if routed := h.fromDirector.Routed; h.tunneled && routed.HalfOpen >= minHalfOpen && routed.Completed == 0 {
+			return brokenTunnel(h.name, routed.HalfOpen), true
 		}
 		working[h.name] = h.fromDirector.VIP == live.Accepted
 	}

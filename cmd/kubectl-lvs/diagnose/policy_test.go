@@ -54,6 +54,25 @@ func serverDown(director, cause string) func(*world) {
 	}
 }
 
+func proxyWithoutEndpoints(w *world) {
+	w.vs.Spec.ServiceName = "web"
+	w.Reader = drainedObject{}
+	for node, port := range w.ports {
+		port.Proxied = true
+		port.NoEndpoints = true
+		w.probes[node].Through = ""
+	}
+}
+
+func tunnelToNode(handshakes live.Handshakes) func(*world) {
+	return func(w *world) {
+		node := live.Server{Kind: live.Node, Address: netip.MustParseAddrPort("10.0.0.7:80"), Method: "TUN", Weight: 1}
+		w.Reader = drainedObject{}
+		w.ports["a"].Servers = append(w.ports["a"].Servers, node)
+		w.probes["a"].Servers = append(w.probes["a"].Servers, live.ServerProbe{Address: node.Address, Routed: handshakes})
+	}
+}
+
 func TestPolicyAndRacks(t *testing.T) {
 	type policy = v1alpha1.BGPRange
 	type changes = []func(*world)
@@ -69,6 +88,8 @@ func TestPolicyAndRacks(t *testing.T) {
 		"restricted":            {policy{Peers: onlyB}, nil, "ok", "advertised by b;"},
 		"aggregate":             {policy{Aggregate: &v1alpha1.BGPAggregate{IPv4PrefixLength: 28, Peers: onlyB}}, nil, "ok", "b receives the host route and the aggregate 192.0.2.0/28"},
 		"withdrawn":             {policy{}, changes{serverDown("a", ""), serverDown("b", "")}, "AllRealServersDown", "is withdrawn"},
+		"no endpoint to proxy":  {policy{}, changes{proxyWithoutEndpoints}, "NoReadyEndpoints", "is withdrawn"},
+		"broken tunnel":         {policy{}, changes{tunnelToNode(live.Handshakes{HalfOpen: 3})}, "TunnelBroken", "drain node/10.0.0.7"},
 		"damped":                {policy{}, changes{asTenant, notProgrammed("RouteDamped")}, "RouteDamped", "Wait"},
 		"hidden policy":         {policy{}, changes{hiddenPool, noARP}, "unknown", "may announce"},
 		"no ARP in one rack":    {policy{}, changes{noARP}, "NotResolved", ""},

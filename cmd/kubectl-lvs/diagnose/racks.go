@@ -45,3 +45,18 @@ func notAdjacent(e *evidence, f finding) finding {
 	}
 	return f.fix(sectionNotReady, "Correct the VirtualServer", "%s", e.kubectl("edit"))
 }
+
+func brokenTunnel(node string, halfOpen int) finding {
+	return failure(CauseTunnelBroken, "clients recently opened %d connections through the tunnel to %s, and none acknowledged a reply", halfOpen, node).
+		fix(sectionNAT, "Allow IP protocols 4 and 41 to the node, and the VIP as a source from it. Until then, drain the node",
+			"kubectl lvs drain node/%s", node)
+}
+
+func unusedTunnels(hops []hop) (details []string) {
+	for i := range hops {
+		if h := &hops[i]; h.tunneled && h.fromDirector.Routed.Completed == 0 {
+			details = append(details, "the tunnel to "+h.name+" was not tested; connect from behind a router, and try again")
+		}
+	}
+	return details
+}

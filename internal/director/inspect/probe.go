@@ -33,9 +33,7 @@ func (i *Inspector) Probe(ctx context.Context, port live.Port) (result live.Prob
 	if !ready {
 		return result, errors.New("the announcement interface is not ready")
 	}
-	servers := slices.DeleteFunc(slices.Clone(port.Servers), func(s live.Server) bool {
-		return s.Weight == 0 || s.Via.IsValid() || s.Kind == live.Node && s.Method != netstate.DR.String()
-	})
+	servers := slices.DeleteFunc(slices.Clone(port.Servers), func(s live.Server) bool { return s.Weight == 0 || s.Via.IsValid() })
 	servers = servers[:min(len(servers), live.MaxProbedServers)]
 	if err := p.resolve(ctx, servers); err != nil {
 		return result, err
