@@ -33,7 +33,7 @@ func TestBGPWithFRR(t *testing.T) {
 	for _, suite := range rigtest.FRRSuites {
 		t.Run(suite, func(t *testing.T) {
 			s := newBGPSite(t, 2)
-			rigtest.StartFRR(t, suite, rigtest.GuideExample(t, "frr"))
+			rigtest.StartFRR(t, network.Router, suite, rigtest.GuideExample(t, "frr"))
 			s.changesDirectors(t)
 		})
 	}

@@ -8,6 +8,10 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 	"github.com/lvs-operator/lvs-operator/hack/rig/objects"
@@ -90,6 +94,58 @@ func (s bgpSite) withdraws(t *testing.T) {
 		s.Patch(t, vs, `{"spec":{"sorryServer":{"address":"`+rigtest.RS1IP+`"}}}`)
 		s.AwaitCondition(t, vs.Name, v1alpha1.ConditionProgrammed, reason)
 		awaitNextHops(t, spreadVIP, s.Directors...)
+	}
+}
+
+func TestBGPWithdrawsAServiceWithoutPods(t *testing.T) {
+	const vip = "203.0.113.1"
+	s := newTwoRouterSite(t, 1)
+	node := s.Directors[0]
+	node.Manager.Start(t)
+	serveService(t, s.Rig, "shop", vip, map[string]*rigtest.Node{"shop": node})
+	var service corev1.Service
+	var slice discoveryv1.EndpointSlice
+	for _, object := range []client.Object{&service, &slice} {
+		rigtest.Must(t, s.API.Get(t.Context(), client.ObjectKey{Namespace: "default", Name: "shop"}, object))
+	}
+	endpoints := slice.DeepCopy().Endpoints
+	for _, tc := range []struct{ method, reason string }{
+		{"Node", v1alpha1.ReasonNoRealServers},
+		{"ClusterProxy", v1alpha1.ReasonNoReadyEndpoints},
+	} {
+		t.Run(tc.method, func(t *testing.T) {
+			s.Patch(t, &service, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationForwardingMethod, tc.method))
+			awaitNextHops(t, vip, node)
+			s.Patch(t, &slice, `{"endpoints":[]}`)
+			var servers v1alpha1.VirtualServerList
+			rigtest.Must(t, s.API.List(t.Context(), &servers))
+			s.AwaitCondition(t, servers.Items[0].Name, v1alpha1.ConditionReady, tc.reason)
+			awaitNextHops(t, vip)
+			awaitLVS(t, "why "+vip, 1, "the host route is withdrawn")
+			slice.Endpoints = endpoints
+			rigtest.Must(t, s.API.Update(t.Context(), slice.DeepCopy()))
+			awaitNextHops(t, vip, node)
+		})
+	}
+}
+
+// The guide tells users to disable redirects. The second case shows why.
+func TestBGPWithClientsBesideTheDirectors(t *testing.T) {
+	s := newTwoRouterSite(t, 2)
+	s.Serve(t, rigtest.Web("single", singleVIP))
+	s.AwaitCandidates(t)
+	rigtest.Sh(t, network.Client, "ip route replace default via 192.168.11.1")
+	rigtest.Must(t, network.Sysctl(network.Client, "net.ipv4.conf.all.accept_redirects=1"))
+	for _, redirects := range []string{"0", "1"} {
+		rigtest.Must(t, network.Sysctl(network.Router,
+			"net.ipv4.conf.all.send_redirects="+redirects, "net.ipv4.conf.eth0.send_redirects="+redirects))
+		active, standby := s.roles(t)
+		awaitNextHops(t, singleVIP, active)
+		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(singleVIP), 10))
+		active.Cordon(t, true)
+		awaitNextHops(t, singleVIP, standby)
+		awaitOutput(t, 0, network.Client, "ip route get "+singleVIP, "via "+active.IP(), redirects == "1")
+		active.Cordon(t, false)
 	}
 }
 

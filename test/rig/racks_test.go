@@ -23,7 +23,7 @@ type rackSite struct{ bgpSite }
 
 var rackClients = []string{"client1", "client2"}
 
-func newRackSite(t *testing.T) rackSite {
+func newRackSite(t *testing.T, spine rigtest.SpineProgram) rackSite {
 	t.Helper()
 	rigtest.Long(t)
 	s := rackSite{newBGPSite(t, 0, func(spec *v1alpha1.DirectorPoolSpec) {
@@ -31,7 +31,7 @@ func newRackSite(t *testing.T) rackSite {
 		spec.Allow[0].Addresses = append(spec.Allow[0].Addresses, webVIP)
 	})}
 	s.routers = network.Leaves[:]
-	rigtest.StartFabric(t)
+	rigtest.StartFabric(t, spine)
 	for rack, name := range rackClients {
 		rigtest.Must(t, network.Add(t.Context(), network.Plain(name, 12+rack).InRack(rack)))
 	}
@@ -101,7 +101,7 @@ func wantBothRacks(t *testing.T, vips ...string) {
 }
 
 func TestRacksKeepConnections(t *testing.T) {
-	s := newRackSite(t)
+	s := newRackSite(t, rigtest.FRR)
 	s.AwaitHolder(t, s.addDirector(t))
 	s.addDirector(t)
 	s.addDirector(t)
@@ -143,7 +143,7 @@ func TestRacksKeepConnections(t *testing.T) {
 // The pods are on directors' nodes, which both send and receive tunneled packets.
 func TestRacksLoseAWholeRack(t *testing.T) {
 	const limit = 900*time.Millisecond + 2*time.Second
-	s := newRackSite(t)
+	s := newRackSite(t, rigtest.BIRD)
 	for range 4 {
 		s.addDirector(t)
 	}
@@ -174,7 +174,9 @@ func TestRacksLoseAWholeRack(t *testing.T) {
 }
 
 func TestRacksReportWhatNeedsOneNetwork(t *testing.T) {
-	s := newRackSite(t)
+	s := newRackSite(t, rigtest.BIRD)
+	// A withdrawal would hide the route of a director that cannot reach the hosts.
+	s.PatchPool(t, `{"spec":{"bgp":{"withdraw":"Never"}}}`)
 	home, away := s.addDirector(t), s.addDirector(t)
 	away.Cordon(t, true)
 	s.AwaitHolder(t, home)
@@ -187,4 +189,34 @@ func TestRacksReportWhatNeedsOneNetwork(t *testing.T) {
 	awaitLVS(t, "why vs/hosts", 1, "NotAdjacent")
 	s.awaitForwarders(t, spreadVIP, home)
 	wantSource(t, network.Far, spreadAddress, "192.168.12.10")
+
+	t.Run("a restart without the API server", func(t *testing.T) {
+		s.Create(t, rigtest.Web("tunneled", singleVIP, func(spec *v1alpha1.VirtualServerSpec) {
+			spec.ForwardingMethod = v1alpha1.ForwardingMethodTUN
+		}))
+		s.awaitForwarders(t, singleVIP, away)
+		time.Sleep(checkpointDelay)
+		s.StopAPI(t)
+		routes := rigtest.BIRDScript(network.SecondLeaf, "show route where from = "+away.IP())
+		away.Director.Kill(t)
+		awaitOutput(t, time.Minute, network.SecondLeaf, routes, singleVIP, false)
+		away.Director.Start(t)
+		awaitOutput(t, time.Minute, network.SecondLeaf, routes, singleVIP, true)
+		time.Sleep(3 * time.Second) // Each VIP gets its route separately.
+		awaitOutput(t, 0, network.SecondLeaf, routes, spreadVIP, false)
+	})
+}
+
+func TestRacksWithoutTunnels(t *testing.T) {
+	s := newRackSite(t, rigtest.BIRD)
+	s.addDirector(t)
+	s.servePods(t, s.AddNode(t, network.Worker(1).InRack(1), nil))
+	awaitLVS(t, "status", 0, `RACK`, `director1 .* 0\s`)
+	awaitLVS(t, "why vs/single", 0, "the tunnel to worker1 was not tested")
+	rigtest.Sh(t, network.Spine, "nft 'table ip acl { chain transit { type filter hook forward priority 0; ip protocol 4 drop; }; }'")
+	stop := rigtest.Traffic(t, network.Far, load.Options{Address: rigtest.HTTP(singleVIP), Rate: 2})
+	defer stop()
+	awaitLVS(t, "why vs/single", 1, "TunnelBroken", "tunnel to worker1")
+	rigtest.Sh(t, network.Spine, "nft delete table ip acl")
+	awaitLVS(t, "why vs/single", 0, "recently completed")
 }

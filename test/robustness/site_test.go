@@ -51,7 +51,7 @@ func newSite(t *testing.T) *site {
 		ObjectMeta: metav1.ObjectMeta{Namespace: objects.Namespace, Name: v1alpha1.BGPSecret}, StringData: map[string]string{"router": "PASSWORD"},
 	})
 	if *racks {
-		rigtest.StartFabric(t)
+		rigtest.StartFabric(t, rigtest.BIRD)
 	} else {
 		rigtest.StartBIRD(t, network.Router, rigtest.GuideExample(t, "bird"))
 	}

@@ -43,6 +43,15 @@ func TestBGPPolicy(t *testing.T) {
 	}
 }
 
+func TestTooManyCommunities(t *testing.T) {
+	var communities []string
+	for i := range 17 {
+		communities = append(communities, fmt.Sprintf(`"1:%d"`, i))
+	}
+	routes := manifest("BGPAdvertisement", "communities: ["+strings.Join(communities, ", ")+"]")
+	expect(t, must(importertest.Import(addressPool+router(1, "")+routes)), 1, `only 16 communities`)
+}
+
 func TestOtherFilesGainRoutes(t *testing.T) {
 	files := fstest.MapFS{
 		"metallb":    {Data: []byte(addressPool + manifest("BGPAdvertisement", "") + router(1, ""))},

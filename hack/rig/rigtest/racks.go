@@ -27,11 +27,41 @@ template bgp fabric {
 template bgp director from fabric { passive; ttl security; ipv4 { export none; }; ipv6 { export none; }; }
 `
 
+// spineFRR has the setting that the guide to racks requires.
+const spineFRR = `router bgp 65000
+ bgp router-id 192.168.12.1
+ no bgp ebgp-requires-policy
+ bgp bestpath as-path multipath-relax
+ neighbor leaves peer-group
+ neighbor leaves remote-as external
+ neighbor leaves bfd
+ neighbor leaves timers 3 9
+ neighbor leaves timers connect 2
+ neighbor 10.0.0.2 peer-group leaves
+ neighbor 10.0.1.2 peer-group leaves
+ address-family ipv4 unicast
+  network 192.168.12.0/24
+ exit-address-family
+ address-family ipv6 unicast
+  network fd00:12::/64
+  neighbor leaves activate
+ exit-address-family
+`
+
+// SpineProgram is the routing software of the spine.
+type SpineProgram int
+
+// Only long scenarios have FRR.
+const (
+	BIRD SpineProgram = iota
+	FRR
+)
+
 // The AS numbers of the first rack. Those of the second are one higher.
 const spineASN, leafASN, directorASN = 65000, 65010, 65020
 
-// StartFabric runs BIRD on a spine and two leaves, with eBGP and BFD on every link.
-func StartFabric(t *testing.T) {
+// StartFabric runs a spine and two leaves, with eBGP and BFD on every link. The leaves run BIRD.
+func StartFabric(t *testing.T, program SpineProgram) {
 	t.Helper()
 	Must(t, network.AddFabric(t.Context()))
 	neighbor := func(template, address string, asn int) string {
@@ -49,6 +79,10 @@ func StartFabric(t *testing.T) {
 		// Routers with the same hash would all choose the same position among their next hops.
 		Must(t, network.Sysctl(host, "net.ipv4.fib_multipath_hash_fields=0x13", "net.ipv6.fib_multipath_hash_fields=0x13"))
 		Must(t, network.Sysctl(host, "net.ipv4.conf.all.send_redirects=0", "net.ipv4.conf.eth0.send_redirects=0"))
+	}
+	if program == FRR {
+		StartFRR(t, network.Spine, "trixie", spineFRR)
+		return
 	}
 	StartBIRD(t, network.Spine, strings.Join(spine, ""))
 }

@@ -51,13 +51,14 @@ func BIRDScript(host, command string) string {
 	return strings.Join(append(machine.BundleCommand(filepath.Join(network.BinDir, "bird"), "birdc"), "-s", birdSocket(host), command, "|| true"), " ")
 }
 
-// StartFRR runs the FRR of one of FRRSuites on the router until the test ends. The configuration is that of bgpd.
-func StartFRR(t *testing.T, suite, config string) {
+// StartFRR runs the FRR of one of FRRSuites on a host until the test ends. The configuration is that of bgpd.
+func StartFRR(t *testing.T, host, suite, config string) {
 	t.Helper()
 	// The group's name is compiled in.
-	Sh(t, network.Router, "mkdir -p /var/run/frr /run/frr /var/lib/frr /var/tmp; grep -qs frrvty /etc/group || echo frrvty:x:990:root >>/etc/group")
-	for daemon, file := range map[string]string{"zebra": os.DevNull, "bfdd": os.DevNull, "bgpd": prepareRouter(t, network.Router, config)} {
-		Start(t, network.Router, append(machine.BundleCommand(filepath.Join(network.BinDir, "frr-"+suite), daemon),
-			"--user", "root", "--group", "root", "--vty_port", "0", "--log", "stdout", "--config_file", file)...)
+	Sh(t, host, "grep -qs frrvty /etc/group || echo frrvty:x:990:root >>/etc/group")
+	Sh(t, host, "for dir in /var/run /run /var/lib /var/tmp; do mkdir -p $dir/frr/"+host+"; done")
+	for daemon, file := range map[string]string{"zebra": os.DevNull, "bfdd": os.DevNull, "bgpd": prepareRouter(t, host, config)} {
+		Start(t, host, append(machine.BundleCommand(filepath.Join(network.BinDir, "frr-"+suite), daemon),
+			"--pathspace", host, "--user", "root", "--group", "root", "--vty_port", "0", "--log", "stdout", "--config_file", file)...)
 	}
 }
