@@ -1,9 +1,11 @@
 package director
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
@@ -88,8 +90,10 @@ func (c *candidacy) evaluate() (next evaluation, changed bool) {
 
 func (c *candidacy) waiting(view *state.View, planned, programmed bool) Waiting {
 	link := view.Primary()
+	// The kernel rejects routes through an interface that is down. That error would hide its cause.
+	causedByLink := !link.Up && errors.Is(view.Host.Err, syscall.ENETDOWN)
 	switch {
-	case view.Host.Err != nil:
+	case view.Host.Err != nil && !causedByLink:
 		return Waiting{WaitingForNode, view.Host.Err.Error()}
 	case link.Err != nil:
 		return Waiting{WaitingForLink, link.Err.Error()}
