@@ -53,6 +53,8 @@ func TestThreeDirectors(t *testing.T) {
 		}
 		p.awaitSettled(t)
 	})
+	// The rebooted directors learn an idle connection only from its next packet.
+	wantAllAlive()
 	p.awaitStableHolder(t)
 	p.wantNoLossWithin(t, rigtest.SlowResponse, func() {
 		third.Unlabel(t, objects.DirectorLabel)
