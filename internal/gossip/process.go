@@ -13,6 +13,13 @@ import (
 // each connection stays in the accept queue of a stalled process.
 const acceptedFor = 50 * time.Millisecond
 
+// CloseProbe closes a connection that only tested a gossip port. memberlist ignores an empty stream
+// that has its label, and logs an error for one without.
+func CloseProbe(conn net.Conn, pool string) {
+	_ = memberlist.AddLabelHeaderToStream(conn, pool)
+	_ = conn.Close()
+}
+
 // ProcessExists reports whether the gossip port of a member accepts a TCP connection before
 // ctx ends. The kernel accepts it for a stalled process and refuses it for a dead one, which
 // gossip messages cannot distinguish. The result is false for a member that never joined.
@@ -33,9 +40,7 @@ func (g *Gossip) ProcessExists(ctx context.Context, node string) bool {
 	if err != nil {
 		return false
 	}
-	// memberlist ignores an empty stream that has its label, and logs an error for one without.
-	_ = memberlist.AddLabelHeaderToStream(conn, g.cfg.Pool)
-	_ = conn.Close()
+	CloseProbe(conn, g.cfg.Pool)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r.acceptedAt = g.cfg.Now()

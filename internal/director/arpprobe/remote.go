@@ -31,7 +31,7 @@ func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.
 	to := netip.AddrPortFrom(peer.Address, cmp.Or(view.Pool.Gossip.Port, gossip.DefaultPort))
 	for i := range remoteAttempts {
 		time.AfterFunc(time.Duration(i)*remoteInterval, func() {
-			if !replied.Load() && kernelReplies(ctx, to) {
+			if !replied.Load() && kernelReplies(ctx, to, view.Pool.Name) {
 				replied.Store(true)
 			}
 		})
@@ -39,11 +39,11 @@ func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.
 	return nil, replied
 }
 
-func kernelReplies(ctx context.Context, to netip.AddrPort) bool {
+func kernelReplies(ctx context.Context, to netip.AddrPort, pool string) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
-	_ = conn.Close()
+	gossip.CloseProbe(conn, pool)
 	return true
 }

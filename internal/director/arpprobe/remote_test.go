@@ -1,0 +1,29 @@
+package arpprobe
+
+import (
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+// The peer would log a gossip error for a connection without the pool's name.
+func TestRemoteProbeNamesThePool(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	if !kernelReplies(t.Context(), netip.MustParseAddrPort(listener.Addr().String()), "edge") {
+		t.Fatal("an open port counts as a dead node")
+	}
+	conn, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got, err := io.ReadAll(conn); err != nil || !strings.HasSuffix(string(got), "edge") {
+		t.Errorf("the peer received %q, %v", got, err)
+	}
+}
