@@ -120,12 +120,13 @@ func (v *View) decideStandby() Decision {
 		return Decision{Reason: HeldByOther}
 	}
 	delay := v.takeoverDelay()
-	d := Decision{Reason: HeldByOther, NextAt: v.holderExpiry().Add(delay + v.dampingDelay())}
+	ifDead, ifExpired := v.ranking().headStarts(v.Lease)
+	d := Decision{Reason: HeldByOther, NextAt: v.holderExpiry().Add(delay + ifExpired + v.dampingDelay())}
 	if !v.Now.Before(d.NextAt) {
 		return Decision{Write: Acquire, Reason: Expired}
 	}
 	if at := v.detector().earlyTakeoverAt(v.Own.Stalls.recent(v.Now)); !at.IsZero() {
-		at = at.Add(delay)
+		at = at.Add(delay + ifDead)
 		if !v.Now.Before(at) {
 			return Decision{Write: Acquire, Reason: HolderDead}
 		}

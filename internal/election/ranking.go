@@ -13,6 +13,8 @@ const (
 	rankDelay = 100 * time.Millisecond
 	// successorDelay is the head start of a named successor.
 	successorDelay = 300 * time.Millisecond
+	// headStart covers the different times at which busy directors notice a failure.
+	headStart = 500 * time.Millisecond
 )
 
 // Each penalty outweighs all before it: VIPs that are not forwarded are worse than connections
@@ -126,6 +128,23 @@ func (r ranking) delay(lease Lease) time.Duration {
 		delay += successorDelay
 	}
 	return delay
+}
+
+// headStarts returns how much longer than delay this director waits for a better candidate that gossip shows
+// alive. If the holder is dead, that candidate announces at once, and overtaking it would move the VIPs twice. If the
+// Lease expires, only a candidate in the holder's rack is worth the wait, because it has the connections.
+func (r ranking) headStarts(lease Lease) (dead, expired time.Duration) {
+	for _, p := range r.peers {
+		competes := p.Candidate && p.Node != lease.Holder && p.Node != r.self.Node
+		if !competes || !r.outranksSelf(p) || r.unavailable(p) || !r.reports.find(p.Node).canTakeOver() {
+			continue
+		}
+		dead = headStart
+		if r.distance(p) < r.distance(r.self) {
+			expired = headStart
+		}
+	}
+	return dead, expired
 }
 
 // provisionalDelay is like delay for a provisional claim. Only peers that gossip shows alive count.
