@@ -141,11 +141,24 @@ func TestBGPWithClientsBesideTheDirectors(t *testing.T) {
 			"net.ipv4.conf.all.send_redirects="+redirects, "net.ipv4.conf.eth0.send_redirects="+redirects))
 		active, standby := s.roles(t)
 		awaitNextHops(t, singleVIP, active)
-		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(singleVIP), 10))
+		sendDatagrams(t, singleVIP)
+		wantNoFailures(t, rigtest.Requests(t, rigtest.HTTP(singleVIP), 3))
 		active.Cordon(t, true)
 		awaitNextHops(t, singleVIP, standby)
 		awaitOutput(t, 0, network.Client, "ip route get "+singleVIP, "via "+active.IP(), redirects == "1")
 		active.Cordon(t, false)
+	}
+}
+
+// sendDatagrams provokes redirects. TCP would ignore them here: over a veth pair, they arrive while its socket is locked.
+func sendDatagrams(t *testing.T, vip string) {
+	t.Helper()
+	conn, err := network.Dial(network.Client)(t.Context(), "udp", vip+":9")
+	rigtest.Must(t, err)
+	defer conn.Close()
+	for range 10 {
+		_, _ = conn.Write([]byte{0}) // The port is closed.
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 

@@ -209,6 +209,7 @@ func TestRacksReportWhatNeedsOneNetwork(t *testing.T) {
 
 func TestRacksWithoutTunnels(t *testing.T) {
 	s := newRackSite(t, rigtest.BIRD)
+	s.AwaitHolder(t, s.addDirector(t))
 	s.addDirector(t)
 	s.servePods(t, s.AddNode(t, network.Worker(1).InRack(1), nil))
 	awaitLVS(t, "status", 0, `RACK`, `director1 .* 0\s`)

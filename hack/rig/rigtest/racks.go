@@ -81,7 +81,7 @@ func StartFabric(t *testing.T, program SpineProgram) {
 		Must(t, network.Sysctl(host, "net.ipv4.conf.all.send_redirects=0", "net.ipv4.conf.eth0.send_redirects=0"))
 	}
 	if program == FRR {
-		StartFRR(t, network.Spine, "trixie", spineFRR)
+		StartFRR(t, network.Spine, "bookworm", spineFRR)
 		return
 	}
 	StartBIRD(t, network.Spine, strings.Join(spine, ""))
