@@ -98,6 +98,14 @@ func (r *resolver) serviceEndpoints(vs *parsed.VirtualServer) []Endpoint {
 	return r.snapshot.Endpoints[types.NamespacedName{Namespace: vs.Name.Namespace, Name: vs.Selection.Service}]
 }
 
+// proxyHasEndpoint reports whether the cluster's proxy has an endpoint of the VIP's family. Without a
+// ready one, it uses those that are terminating but still serving (KEP-1669).
+func (r *resolver) proxyHasEndpoint(vs *parsed.VirtualServer) bool {
+	return slices.ContainsFunc(r.serviceEndpoints(vs), func(e Endpoint) bool {
+		return r.ofFamily(e.Addr) && (e.Ready || e.Serving && e.Terminating)
+	})
+}
+
 // podOf returns the pod that an endpoint refers to, provided that the pod is in the namespace and
 // has the endpoint's address. Any user who can write EndpointSlices can forge the reference.
 func (i *podIndex) podOf(e *Endpoint, namespace string) (*Pod, bool) {

@@ -92,7 +92,7 @@ func (d *Desired) add(vs *parsed.VirtualServer, res *resolver) {
 		policy.Sorry = sorry
 		policy.SorryProblem = problem
 		policy.Proxied = vs.Proxied()
-		policy.NoEndpoints = vs.Proxied() && s.withdraws() && !res.proxyHasEndpoint(vs)
+		policy.NoEndpoints = vs.Proxied() && parsed.Withdraws(s.Pool.Spec.BGP, vip) && !res.proxyHasEndpoint(vs)
 		policy.NoEjection, policy.SeveralPorts = !s.ejects(vs) || first.Fixed, first.Fixed
 		policy.setFloating(vs, s)
 		policy.setRacks(s, candidates)

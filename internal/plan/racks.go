@@ -51,16 +51,6 @@ func (p *Policy) setRacks(s *Snapshot, candidates []*candidate) {
 	p.OutOfReach = p.RackBound && !slices.ContainsFunc(candidates, inReach)
 }
 
-// OutOfReach reports whether all real servers of the VIP need a director in another rack.
-func (d Desired) OutOfReach() bool {
-	for _, policy := range d.Policies {
-		if !policy.OutOfReach {
-			return false
-		}
-	}
-	return len(d.Policies) > 0
-}
-
 // rack returns Desired.Rack.
 func (s *Snapshot) rack() netip.Prefix {
 	if s.hasRacks() {

@@ -36,8 +36,10 @@ func TestDirectRoutingTiesAVIPToItsRack(t *testing.T) {
 		s := testSnapshot("192.168.11.200", vs)
 		s.Pool.Spec.BGP = &v1alpha1.BGP{RackLabel: "rack"}
 		s.LocalNode.Reach = func(netip.Addr) (Reach, bool) { return Reach{Link: "eth0", Gateway: gateway}, true }
-		if desired := mustPlan(t, s); desired.Spreads() || desired.OutOfReach() != gateway.IsValid() {
-			t.Errorf("with the gateway %s: spreads = %t, out of reach = %t", gateway, desired.Spreads(), desired.OutOfReach())
+		desired := mustPlan(t, s)
+		policy := desired.Policy(serviceKey("192.168.11.200", 80, netstate.TCP))
+		if desired.Spreads() || policy.OutOfReach != gateway.IsValid() {
+			t.Errorf("with the gateway %s: spreads = %t, out of reach = %t", gateway, desired.Spreads(), policy.OutOfReach)
 		}
 	}
 }

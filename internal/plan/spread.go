@@ -1,11 +1,7 @@
 package plan
 
 import (
-	"cmp"
-
-	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
@@ -22,20 +18,6 @@ func (d Desired) Spreads() bool {
 }
 
 func (s *Snapshot) usesBGP() bool { return s.Pool != nil && s.Pool.Spec.BGP != nil }
-
-// withdraws reports whether the VIP has a route that is withdrawn while no server is usable.
-func (s *Snapshot) withdraws() bool {
-	if !s.usesBGP() {
-		return false
-	}
-	settings := s.Pool.Spec.BGP
-	for i := range settings.Ranges {
-		if r := &settings.Ranges[i]; iprange.ParseAll(r.Addresses).Contains(s.Key.Addr) {
-			return r.Announce != v1alpha1.AnnounceL2 && cmp.Or(r.Withdraw, settings.Withdraw) == v1alpha1.WithdrawWhenUnavailable
-		}
-	}
-	return settings.Withdraw == v1alpha1.WithdrawWhenUnavailable
-}
 
 // schedulesOnlySYN reports whether a port needs netstate.GuardKey.Stateful. With BGP, sloppy mode
 // stays on for the spread VIPs, and would send the unknown connections of other services to arbitrary

@@ -155,7 +155,7 @@ func sendDatagrams(t *testing.T, vip string) {
 	t.Helper()
 	conn, err := network.Dial(network.Client)(t.Context(), "udp", vip+":9")
 	rigtest.Must(t, err)
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	for range 10 {
 		_, _ = conn.Write([]byte{0}) // The port is closed.
 		time.Sleep(100 * time.Millisecond)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/live"
-	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
+	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
 
 // UsesBGP reports whether a director's pool uses BGP, without the permission to read the pool.
@@ -67,18 +67,8 @@ func NetworkOf(d *v1alpha1.Director) netip.Prefix {
 }
 
 // Policy returns the range that applies to a VIP, with the pool's default for withdraw. It is empty for an unreadable pool.
-func (s *State) Policy(pool string, vip netip.Addr) (policy v1alpha1.BGPRange) {
-	settings := s.BGP[pool]
-	if settings == nil {
-		return policy
-	}
-	if i := slices.IndexFunc(settings.Ranges, func(r v1alpha1.BGPRange) bool { return iprange.ParseAll(r.Addresses).Contains(vip) }); i >= 0 {
-		policy = settings.Ranges[i]
-	}
-	if policy.Announce != v1alpha1.AnnounceL2 {
-		policy.Withdraw = cmp.Or(policy.Withdraw, settings.Withdraw)
-	}
-	return policy
+func (s *State) Policy(pool string, vip netip.Addr) v1alpha1.BGPRange {
+	return parsed.RoutePolicy(s.BGP[pool], vip)
 }
 
 // Withdrawn returns the VIPs whose routes all responding directors withdraw for lack of a server. Directors do
@@ -97,7 +87,7 @@ func (s *State) Withdrawn(ports Ports, directors ...v1alpha1.Director) map[netip
 			if port.Proxied {
 				usable = !port.NoEndpoints
 			}
-			withdrawn[port.VIP] = capable && !usable && s.Policy(d.Spec.DirectorPoolName, port.VIP).Withdraw == v1alpha1.WithdrawWhenUnavailable
+			withdrawn[port.VIP] = capable && !usable && parsed.Withdraws(s.BGP[d.Spec.DirectorPoolName], port.VIP)
 		}
 	}
 	return withdrawn

@@ -47,7 +47,8 @@ func notAdjacent(e *evidence, f finding) finding {
 }
 
 func brokenTunnel(node string, halfOpen int) finding {
-	return failure(CauseTunnelBroken, "clients recently opened %d connections through the tunnel to %s, and none acknowledged a reply", halfOpen, node).
+	return failure(CauseTunnelBroken,
+		"clients recently opened %d connections through the tunnel to %s, and none acknowledged a reply", halfOpen, node).
 		fix(sectionNAT, "Allow IP protocols 4 and 41 to the node, and the VIP as a source from it. Until then, drain the node",
 			"kubectl lvs drain node/%s", node)
 }

@@ -14,7 +14,7 @@ func TestRemoteProbeNamesThePool(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	if !kernelReplies(t.Context(), netip.MustParseAddrPort(listener.Addr().String()), "edge") {
 		t.Fatal("an open port counts as a dead node")
 	}
@@ -22,7 +22,7 @@ func TestRemoteProbeNamesThePool(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	if got, err := io.ReadAll(conn); err != nil || !strings.HasSuffix(string(got), "edge") {
 		t.Errorf("the peer received %q, %v", got, err)
 	}

@@ -56,7 +56,7 @@ func (s *selection) classify(view *state.View, key netstate.Key) {
 	c := class{family: bgp.FamilyOf(vip), group: spread, policy: s.settings.NumberOf(vip)}
 	policy := s.settings.Numbered(c.policy)
 	desired, planned := s.store.Plan(key)
-	wanted := vip.IsValid() && s.store.MayAnnounce(key) && !slices.Contains(view.Pool.Gateways, vip) && !policy.NoBGP && !desired.OutOfReach()
+	wanted := vip.IsValid() && s.store.MayAnnounce(key) && !slices.Contains(view.Pool.Gateways, vip) && !policy.NoBGP && !outOfReach(desired)
 	delete(s.pending, key)
 	if wanted && policy.Withdraw {
 		wanted = s.available(key, desired)
@@ -73,6 +73,16 @@ func (s *selection) classify(view *state.View, key netstate.Key) {
 	}
 	s.table.set(route, c)
 	s.aggregates.set(s.table, vip, aggregate{policy.Aggregate(vip), c.policy})
+}
+
+// outOfReach reports whether all real servers of the VIP need a director in another rack.
+func outOfReach(d plan.Desired) bool {
+	for _, policy := range d.Policies {
+		if !policy.OutOfReach {
+			return false
+		}
+	}
+	return len(d.Policies) > 0
 }
 
 func (s *selection) available(key netstate.Key, desired plan.Desired) bool {
