@@ -89,3 +89,28 @@ func TestBGPFollowsTheDirectorsLifecycle(t *testing.T) {
 		want("from the checkpoint", true, false)
 	})
 }
+
+// A busy node has its VIPs seconds before the sloppy mode.
+func TestADirectorAttractsTrafficOnlyInSloppyMode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const preferred = 1e9
+		node, s := newNode(11), &fakeSpeaker{}
+		node.slow = 3 * time.Second
+		p := startAs(t, "lb-1", node, &fakeLeases{}, t.TempDir(), s.install)
+		settings := pool()
+		settings.BGP = &bgp.Settings{ASN: 64513, Peers: []bgp.Peer{{Name: "router", Address: netip.MustParseAddr("192.0.2.1"), PasswordKey: "key"}}}
+		p.SetBGPPasswords(map[string][]byte{"key": []byte("right")})
+		p.Join(settings)
+		advance(15 * time.Second)
+		p.planBy("mh", vip1)
+		var metric uint32
+		for start := time.Now(); metric != preferred; {
+			if time.Since(start) > time.Minute {
+				t.Fatalf("the metric is still %d; %+v", metric, p.Status().Routing)
+			}
+			advance(100 * time.Millisecond)
+			s.locked(func() { metric = s.metric })
+		}
+		wantSloppy(t, "with the preferred metric", node, true)
+	})
+}

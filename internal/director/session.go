@@ -70,11 +70,13 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 	}
 	s.vips = advertise.NewTable(pool.GroupCount(), byL2, cfg.Changed)
 	s.vips.Sync(worker.Store.Announceable()...)
-	s.routes = routes.New(s.env, routes.Config{Start: cfg.BGP, Store: worker.Store, SourceTo: cfg.Kernel.SourceTo, Passwords: sh.bgpPasswords})
 	s.relay = handoff.NewRelay(s.env, cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return sh.Plans.Planned(pool.Name) })
 	for _, key := range worker.Store.Keys() {
 		s.relay.UpdateVIP(key.Addr)
 	}
+	s.routes = routes.New(s.env, routes.Config{
+		Start: cfg.BGP, Store: worker.Store, SourceTo: cfg.Kernel.SourceTo, Passwords: sh.bgpPasswords, Sloppy: s.relay.Sloppy,
+	})
 	s.connSync = handoff.NewConnSync(s.env, cfg.Kernel)
 	s.health = peerhealth.New(s.env, s.gossip, worker, worker.Store.HealthReports)
 	check := selfcheck.Config{Firewall: cfg.Network.Firewall, Connect: cfg.Network.Connect, Store: worker.Store, Sample: s.vips.Sample}

@@ -51,6 +51,8 @@ type Config struct {
 	SourceTo func(netip.Addr) netip.Addr
 	// Passwords returns the passwords by their keys in the Secret.
 	Passwords func() map[string][]byte
+	// Sloppy returns the desired sloppy mode, and whether it has been applied.
+	Sloppy func() (mode *netstate.Sloppy, applied bool)
 }
 
 // Advertiser keeps the routes in line with the View. It is idle while the pool does not use BGP. Its
@@ -68,6 +70,8 @@ type Advertiser struct {
 	selection *selection
 	// remoteLeader is Status.RemoteLeader. It stays unchanged while the Lease is vacant.
 	remoteLeader string
+	// sloppyApplied is true once the kernel has had the sloppy mode that all plans need.
+	sloppyApplied bool
 }
 
 // New returns an Advertiser.
@@ -120,7 +124,7 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 		a.stopSpeaker()
 		return Status{}, nil
 	}
-	here, h := a.site(view), handicapOf(view, a.stopping.Load())
+	here, h := a.site(view), a.handicap(view)
 	a.locateLeader(view, here)
 	status := Status{Enabled: true, RemoteLeader: a.remoteLeader}
 	status.addEnforcement(view.Pool.BGP, a.env.Peers().List)
@@ -146,6 +150,19 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 		status.Handicap = h.String()
 	}
 	return status, errors.Join(err, unknown)
+}
+
+// handicap keeps a starting director unready until IPVS is in sloppy mode, because it would reset the connections
+// that have not been synced to it. Later changes of the mode affect all directors alike, and must not move traffic.
+func (a *Advertiser) handicap(view *state.View) handicap {
+	if !a.sloppyApplied && view.Standing.Candidate {
+		_, a.sloppyApplied = a.cfg.Sloppy()
+	}
+	h := handicapOf(view, a.stopping.Load())
+	if !a.sloppyApplied {
+		return max(h, unready)
+	}
+	return h
 }
 
 func (a *Advertiser) site(view *state.View) site {
