@@ -33,27 +33,35 @@ func TestPeerHealthOverridesLocalChecksForMH(t *testing.T) {
 			}
 		}
 		wantWeight("no peer", vip1, 1)
-		peerReports := func(status health.Status, ownFirst bool) {
+		followed, ownFirst, stale := PeerStatuses{}, PeerStatuses{OwnFirst: true}, PeerStatuses{Stale: true}
+		peerReports := func(status health.Status, peer PeerStatuses) {
 			b.SetPeerHealth(func(d plan.Desired) PeerStatuses {
-				return PeerStatuses{map[netstate.DestinationKey]health.Status{plantest.Destination(d.Key, rs1): status}, ownFirst}
+				statuses := map[netstate.DestinationKey]health.Status{plantest.Destination(d.Key, rs1): status}
+				return PeerStatuses{Statuses: statuses, OwnFirst: peer.OwnFirst, Stale: peer.Stale}
 			})
 		}
-		peerReports(health.Down, false)
+		peerReports(health.Down, followed)
 		wantWeight("peer down", vip1, 0)
 		wantWeight("peer down, wrr", vip2, 1)
 		if got := b.fake.State().Destinations[plantest.Destination(vip1, rs2)].Weight; got != 1 {
 			t.Errorf("weight of an unreported server = %d, want 1", got)
 		}
-		peerReports(health.Down, true)
+		peerReports(health.Down, ownFirst)
 		wantWeight("peer down, OwnFirst", vip1, 1)
+		peerReports(health.Down, stale)
+		wantWeight("peer down, Stale", vip1, 0)
 		b.setHealth(rs1, health.Down)
-		peerReports(health.Up, false)
+		peerReports(health.Up, followed)
 		wantWeight("locally down, peer up", vip1, 1)
-		peerReports(health.Up, true)
+		peerReports(health.Up, ownFirst)
 		wantWeight("locally down, peer up, OwnFirst", vip1, 0)
+		peerReports(health.Up, stale)
+		wantWeight("locally down, peer up, Stale", vip1, 0)
 		b.setHealth(rs1, health.Unknown)
+		wantWeight("locally unknown, peer up, Stale", vip1, 1)
+		peerReports(health.Up, ownFirst)
 		wantWeight("locally unknown, peer up, OwnFirst", vip1, 1)
-		peerReports(health.Down, true)
+		peerReports(health.Down, ownFirst)
 		wantWeight("locally unknown, peer down, OwnFirst", vip1, 0)
 		b.setHealth(rs1, health.Up)
 		b.SetPeerHealth(nil)

@@ -152,6 +152,14 @@ type PeerStatuses struct {
 	Statuses map[netstate.DestinationKey]health.Status
 	// OwnFirst uses the peer's status only where the local one is unknown.
 	OwnFirst bool
+	// Stale means that the peer has fallen silent. A local failure then takes precedence, because
+	// the peer cannot report the servers that were lost with it.
+	Stale bool
+}
+
+// yieldsTo reports whether a local status takes precedence over the peer's.
+func (p PeerStatuses) yieldsTo(local health.Status) bool {
+	return p.OwnFirst && local != health.Unknown || p.Stale && local == health.Down
 }
 
 // override returns a plan in which the reported servers have the peer's status instead of checks.
@@ -174,7 +182,7 @@ func (p PeerStatuses) override(desired plan.Desired, own func(health.Probe) heal
 			}
 			desired.Followed[key] = true
 		}
-		if local, _ := expanded.CombinedHealth(key, own); p.OwnFirst && local != health.Unknown {
+		if local, _ := expanded.CombinedHealth(key, own); p.yieldsTo(local) {
 			continue
 		}
 		// A server without checks is up.

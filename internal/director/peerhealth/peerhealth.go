@@ -49,6 +49,19 @@ type report struct {
 	gossip.ReceivedReport
 	// inherited is true if this director has since become the leader.
 	inherited bool
+	// silentAfter is the time of the leader's last message if it has since been silent, or zero.
+	silentAfter time.Time
+}
+
+func (r report) stale() bool { return !r.silentAfter.IsZero() }
+
+// silenceOf returns a report's next silentAfter. Only a message ends a silence: a stall of this
+// process also resets Member.Silent.
+func (r report) silenceOf(leader gossip.Member) time.Time {
+	if leader.Silent || leader.LastSeen.Equal(r.silentAfter) {
+		return leader.LastSeen
+	}
+	return time.Time{}
 }
 
 func (r report) fresh(now time.Time) bool { return now.Sub(r.At) <= gossip.ReportTTL }
@@ -71,7 +84,8 @@ func (e *Exchange) Sync() {
 	now := e.env.Clock.Now()
 	for service, r := range before {
 		if r.fresh(now) {
-			next[service] = report{r.ReceivedReport, leads(service.VIP)}
+			r.inherited = leads(service.VIP)
+			next[service] = r
 		}
 	}
 	members, leaders := e.env.Peers().Gossip, make([]string, len(view.Groups))
@@ -81,8 +95,10 @@ func (e *Exchange) Sync() {
 		}
 	}
 	for _, node := range slices.Compact(slices.Sorted(slices.Values(leaders))) {
+		leader, _ := members.Member(node)
 		for service, received := range e.gossip.HealthReports(node) {
-			if r := (report{ReceivedReport: received}); leaders[view.GroupOf(service.VIP)] == node && r.fresh(now) {
+			r := report{ReceivedReport: received, silentAfter: before[service].silenceOf(leader)}
+			if leaders[view.GroupOf(service.VIP)] == node && r.fresh(now) {
 				next[service] = r
 			}
 		}
@@ -125,7 +141,7 @@ func (e *Exchange) current() map[gossip.Service]report {
 func changedVIPs(before, after map[gossip.Service]report) []netip.Addr {
 	changed := map[netip.Addr]bool{}
 	for service, a := range after {
-		if b, ok := before[service]; !ok || a.HealthReport != b.HealthReport || a.inherited != b.inherited {
+		if b, ok := before[service]; !ok || a.HealthReport != b.HealthReport || a.inherited != b.inherited || a.stale() != b.stale() {
 			changed[service.VIP] = true
 		}
 	}
@@ -156,14 +172,17 @@ func leaderOf(view gossip.View, group int) string {
 }
 
 // For returns the leader's results for the servers of a plan. After a takeover this director's own
-// results take precedence, and its predecessor's only fill the gaps.
+// results take precedence, and its predecessor's only fill the gaps. While the leader is silent,
+// this director's own failures take precedence.
 func (e *Exchange) For(desired plan.Desired) programmer.PeerStatuses {
 	reports := e.current()
 	view := e.env.View()
 	now := e.env.Clock.Now()
-	statuses := programmer.PeerHealth(desired, func(service gossip.Service) (gossip.HealthReport, bool) {
+	peer := programmer.PeerStatuses{OwnFirst: view.Groups[view.GroupOf(desired.Key.Addr)].Leader}
+	peer.Statuses = programmer.PeerHealth(desired, func(service gossip.Service) (gossip.HealthReport, bool) {
 		r, ok := reports[service]
+		peer.Stale = peer.Stale || r.stale()
 		return r.HealthReport, ok && r.fresh(now)
 	})
-	return programmer.PeerStatuses{Statuses: statuses, OwnFirst: view.Groups[view.GroupOf(desired.Key.Addr)].Leader}
+	return peer
 }

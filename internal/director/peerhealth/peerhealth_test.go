@@ -105,3 +105,29 @@ func TestDirectorPublishesOwnGroupsAndFollowsOthers(t *testing.T) {
 		t.Errorf("results for the other group = %+v, want %v", got, want)
 	}
 }
+
+// A leader that is lost with its rack cannot report the servers of that rack as down.
+func TestReportIsStaleWhileItsLeaderIsSilent(t *testing.T) {
+	set := &peers.Set{Gossip: gossip.View{Members: []gossip.Member{{
+		Node: "lb-2", Alive: true, LastSeen: time.Unix(1000, 0), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}}},
+	}}}}
+	env, leader := statetest.NewEnv(2, set), &set.Gossip.Members[0]
+	r := programmer.HealthReportsIn(planOf(0), planOf(0).State, plan.Memory{})[0]
+	g := &fakeGossip{received: map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {r.Service: {HealthReport: r, At: env.Clock.Now()}}}}
+	w := &fakeWorker{}
+	e := New(env, g, w, w.HealthReports)
+	expect := func(when string, stale bool, reconciles int) {
+		t.Helper()
+		e.Sync()
+		if got := e.For(planOf(0)); got.Stale != stale || len(got.Statuses) != 2 || len(w.enqueued) != reconciles {
+			t.Errorf("%s: %+v after %d reconciles, want both servers and Stale %t after %d", when, got, len(w.enqueued), stale, reconciles)
+		}
+	}
+	expect("the leader sends", false, 1)
+	leader.Silent = true
+	expect("the leader is silent", true, 2)
+	leader.Silent = false
+	expect("this process stalled", true, 2)
+	leader.LastSeen = leader.LastSeen.Add(time.Second)
+	expect("the leader sends again", false, 3)
+}
