@@ -313,7 +313,9 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 		if at, dead := r.diedAt(now, resumedAt); dead {
 			m.Dead, m.DeadAt = true, at
 		}
-		m.Alive = !m.Dead && !r.left && (r.joined || r.dead)
+		// A stall of this process casts doubt on a death, but is no sign of life.
+		_, gone := r.diedAt(now, time.Time{})
+		m.Alive = !gone && !r.left && (r.joined || r.dead)
 		list = append(list, m)
 	}
 	slices.SortFunc(list, func(a, b Member) int { return cmp.Compare(a.Node, b.Node) })

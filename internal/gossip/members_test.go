@@ -132,7 +132,7 @@ func TestDeathRequiresFailedProbesAndSilence(t *testing.T) {
 	expect(time.Second, "stopped sending again", false, true, 500*time.Millisecond)
 
 	resumedAt = after(time.Hour)
-	expect(time.Hour, "this process stalled for an hour", true, false, 0)
+	expect(time.Hour, "this process stalled for an hour", false, false, 0)
 	expect(time.Hour+200*time.Millisecond, "no message after the stall", false, true, time.Hour+200*time.Millisecond)
 
 	b.markJoined("lb-2", peerAddr)
