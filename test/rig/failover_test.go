@@ -19,6 +19,7 @@ import (
 // or that the active director notices. Idle connections stay open through all scenarios.
 func TestFailover(t *testing.T) {
 	p := newPair(t)
+	p.expireSoon(t)
 	wantIdleAlive := p.holdIdle(t)
 	run := func(name string, scenario func(*testing.T, pool)) {
 		p.run(t, name, func(t *testing.T, p pool) {

@@ -89,14 +89,20 @@ const (
 	idleResponseTimeout = 2*maxOutage + 5*time.Second
 )
 
-// holdIdle keeps six mostly idle connections to each of allVIPs until the test ends. The returned
-// function fails the test if one was lost, or if none was answered since the previous call.
-func (p pool) holdIdle(t *testing.T) (wantAllAlive func(*testing.T)) {
+// expireSoon makes the kernels forget a connection after idleTimeout. No scenario may then keep a
+// connection silent for that long.
+func (p pool) expireSoon(t *testing.T) {
 	t.Helper()
 	p.PatchPool(t, fmt.Sprintf(`{"spec":{"ipvs":{"tcpTimeout":%q}}}`, idleTimeout))
 	for _, node := range p.Directors {
 		awaitOutput(t, time.Minute, node.Name, "ipvsadm -L --timeout", fmt.Sprintf(": %.0f ", idleTimeout.Seconds()), true)
 	}
+}
+
+// holdIdle keeps six mostly idle connections to each of allVIPs until the test ends. The returned
+// function fails the test if one was lost, or if none was answered since the previous call.
+func (p pool) holdIdle(t *testing.T) (wantAllAlive func(*testing.T)) {
+	t.Helper()
 	open, answered := map[string]*load.Held{}, map[string]int{}
 	for _, vip := range allVIPs {
 		open[vip] = p.Hold(t, rigtest.HTTP(vip), 6)
