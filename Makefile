@@ -75,7 +75,7 @@ test-native:
 	@echo "All tests passed. CI also runs make verify test-race test-compat robustness e2e."
 
 .PHONY: e2e
-e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits cluster tests.
+e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits tests.
 	$(E2E) -timeout 60m $(if $(SKIP),-skip '$(SKIP)') ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 ##@ Tests
@@ -122,8 +122,8 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
 .PHONY: test-rig
-test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness.
-	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') ./test/rig -args $(if $(RUN),-all) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too, and SKIP=PATTERN omits some. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness.
+	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') ./test/rig -args $(if $(RUN),-all) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: robustness
 robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. RACKS=1 uses two racks, REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.
@@ -143,7 +143,7 @@ e2e-rig:
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
 e2e-services:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
 e2e-kube-proxy:
