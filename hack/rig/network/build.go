@@ -90,6 +90,8 @@ func (h Host) cabling() []string {
 	commands := []string{"netns add " + h.Name}
 	connect := func(prefix, bridge, peer string) {
 		commands = append(commands, fmt.Sprintf("link add %s%s master %s up type veth peer name %s netns %[2]s", prefix, h.Name, bridge, peer))
+		// The alias tells Heal to which bridge a disconnected port belongs.
+		commands = append(commands, fmt.Sprintf("link set %s%s alias %s", prefix, h.Name, bridge))
 	}
 	lan := lanBridge
 	if h.SecondRack {

@@ -53,22 +53,18 @@ func Cut(ctx context.Context, host string, partition Partition) error {
 	return fmt.Errorf("unknown partition %q", partition)
 }
 
-// Heal removes all partitions of a host on the LAN.
+// Heal removes all partitions of a host.
 func Heal(host string) error {
-	attach := func(bridge string) func(netlink.Link) error {
-		return func(port netlink.Link) error {
-			master, err := netlink.LinkByName(bridge)
-			if err != nil {
-				return err
-			}
-			return errors.Join(netlink.LinkSetMaster(port, master), netlink.LinkSetUp(port))
-		}
+	return errors.Join(removeFilter(host), eachPort(host, reconnect, hostPort, nodePort, backPort, managementPort))
+}
+
+// reconnect attaches a port to the bridge on which it was created.
+func reconnect(port netlink.Link) error {
+	bridge, err := netlink.LinkByName(port.Attrs().Alias)
+	if err != nil {
+		return fmt.Errorf("finding the bridge of %s: %w", port.Attrs().Name, err)
 	}
-	return errors.Join(
-		removeFilter(host),
-		eachPort(host, attach(lanBridge), hostPort, nodePort),
-		eachPort(host, attach(backBridge), backPort),
-		eachPort(host, attach(managementBridge), managementPort))
+	return errors.Join(netlink.LinkSetMaster(port, bridge), netlink.LinkSetUp(port))
 }
 
 func eachPort(host string, change func(netlink.Link) error, prefixes ...string) error {
