@@ -313,7 +313,7 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 		if at, dead := r.diedAt(now, resumedAt); dead {
 			m.Dead, m.DeadAt = true, at
 		}
-		// A stall of this process casts doubt on a death, but is no sign of life.
+		// After a stall of this process, a dead member is neither dead nor alive until it misses more messages.
 		_, gone := r.diedAt(now, time.Time{})
 		m.Alive = !gone && !r.left && (r.joined || r.dead)
 		list = append(list, m)
