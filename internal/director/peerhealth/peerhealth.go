@@ -50,6 +50,7 @@ type report struct {
 	// inherited is true if this director has since become the leader.
 	inherited bool
 	// silentAfter is the time of the leader's last message if it has since been silent, or zero.
+	// It is set only with BGP, because other standbys forward nothing.
 	silentAfter time.Time
 }
 
@@ -97,7 +98,10 @@ func (e *Exchange) Sync() {
 	for _, node := range slices.Compact(slices.Sorted(slices.Values(leaders))) {
 		leader, _ := members.Member(node)
 		for service, received := range e.gossip.HealthReports(node) {
-			r := report{ReceivedReport: received, silentAfter: before[service].silenceOf(leader)}
+			r := report{ReceivedReport: received}
+			if view.Pool.BGP != nil {
+				r.silentAfter = before[service].silenceOf(leader)
+			}
 			if leaders[view.GroupOf(service.VIP)] == node && r.fresh(now) {
 				next[service] = r
 			}
@@ -172,8 +176,8 @@ func leaderOf(view gossip.View, group int) string {
 }
 
 // For returns the leader's results for the servers of a plan. After a takeover this director's own
-// results take precedence, and its predecessor's only fill the gaps. While the leader is silent,
-// this director's own failures take precedence.
+// results take precedence, and its predecessor's only fill the gaps. While the leader of a BGP pool
+// is silent, this director's own failures take precedence.
 func (e *Exchange) For(desired plan.Desired) programmer.PeerStatuses {
 	reports := e.current()
 	view := e.env.View()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
@@ -125,6 +126,8 @@ func TestReportIsStaleWhileItsLeaderIsSilent(t *testing.T) {
 	}
 	expect("the leader sends", false, 1)
 	leader.Silent = true
+	expect("the leader of an L2 pool is silent", false, 1)
+	env.Update(func(v *state.View) { v.Pool.BGP = &bgp.Settings{} })
 	expect("the leader is silent", true, 2)
 	leader.Silent = false
 	expect("this process stalled", true, 2)
