@@ -71,19 +71,6 @@ func newAPIServer(ctx context.Context, dir string) (*apiServer, error) {
 	return s, nil
 }
 
-func freePort(ctx context.Context) (string, error) {
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return portOf(listener), listener.Close()
-}
-
-func portOf(listener net.Listener) string {
-	_, port, _ := net.SplitHostPort(listener.Addr().String())
-	return port
-}
-
 // forwards returns the options of QEMU's user network that let the guest reach the servers. QEMU
 // runs the command once per connection.
 func (s *apiServer) forwards() string {
