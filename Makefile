@@ -76,7 +76,7 @@ test-native:
 
 .PHONY: e2e
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits tests.
-	$(E2E) -timeout 60m $(if $(SKIP),-skip '$(SKIP)') ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
+	@$(MAKE) test-cluster
 
 ##@ Tests
 .PHONY: test-unit
@@ -122,8 +122,22 @@ test-new-kernel: ## Run the tests of test-kernel with Debian's newest kernel.
 	@$(MAKE) test-kernel KERNEL=new
 
 .PHONY: test-rig
-test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too, and SKIP=PATTERN omits some. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness.
-	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') ./test/rig -args $(if $(RUN),-all) $(if $(FLOW_CACHE),-flow-cache) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+test-rig: ## Run the short scenarios with real directors in one guest. RUN=PATTERN selects tests, long ones too, and SKIP=PATTERN omits some. KERNEL=6.1, 6.12 or new selects the kernel. FLOW_CACHE=1 enables the cache, also for robustness. VIRTUAL_TIME=1 keeps a slow host from starving the guest.
+	$(RIG) -timeout 40m $(if $(RUN),-v -run '$(RUN)') $(if $(SKIP),-skip '$(SKIP)') ./test/rig -args $(if $(RUN),-all) \
+	  $(if $(FLOW_CACHE),-flow-cache) $(if $(VIRTUAL_TIME),-virtual-time) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
+
+# A guest in virtual time uses one core. Each half skips the tests of the other.
+.PHONY: test-rig-virtual test-rig-half-1 test-rig-half-2
+test-rig-virtual: ## Run the short scenarios of test-rig in virtual time, in two guests at once.
+	@$(MAKE) -j2 --output-sync=target test-rig-half-1 test-rig-half-2
+test-rig-half-1:
+	$(RIG) -timeout 60m -skip '^Test[^A-L]' ./test/rig -args -virtual-time
+test-rig-half-2:
+	$(RIG) -timeout 60m -skip '^Test[A-L]' ./test/rig -args -virtual-time
+
+.PHONY: test-cluster
+test-cluster: ## Run the short end-to-end tests that need a cluster. PRODUCT and SKIP work as for e2e.
+	$(E2E) -timeout 60m $(if $(SKIP),-skip '$(SKIP)') ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
 
 .PHONY: robustness
 robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. RACKS=1 uses two racks, REPLAY=FILE runs a saved schedule, SHRINK=1 cuts a failing one down, LOGS=1 prints all logs.

@@ -194,6 +194,13 @@ func buildPrograms(ctx context.Context, tools *toolchain.Toolchain, config Confi
 // nothing has changed.
 func build(ctx context.Context, tools *toolchain.Toolchain, checkout, pkg string) (string, error) {
 	file := filepath.Join(tools.Root, "out", "rig", cache.Key(checkout, pkg), path.Base(pkg))
+	// A rig that starts at the same time must not rewrite the file while this one copies it. After
+	// waiting for the lock, it finds the file up to date.
+	release, err := tools.Cache.Lock(ctx, "rig-build")
+	if err != nil {
+		return "", err
+	}
+	defer release()
 	source := *tools
 	source.Root = checkout
 	return file, source.Own(ctx, pkg, file)

@@ -30,6 +30,7 @@ var (
 	product   = flag.String("product", "", "test the programs of another `checkout`, given as an absolute path")
 	flowCache = flag.Bool("flow-cache", false, "enable the flow cache, and run an agent beside each director")
 	previous  = flag.String("previous", "", "`directory` with the director and realserver of the last release, for rollbacks")
+	virtual   = flag.Bool("virtual-time", false, "without KVM, let the guest's clock count instructions, so that a slow machine cannot starve it")
 	inGuest   = flag.Bool("in-guest", false, "set by the rig when it runs the test binary in the guest")
 	kernel    = flag.String("kernel", string(machine.DefaultChoice()), "guest kernel: "+machine.Choices)
 )
@@ -102,7 +103,8 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	}
 	r, err := rig.Start(ctx, rig.Config{
 		Product: *product, Commands: []string{"director", "realserver", "manager"}, Tools: []string{"./hack/lab/responder"},
-		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime, Env: rig.EmulationEnv(), Progress: os.Stdout,
+		Files: files, Kernel: choice, MemoryMiB: 3072, CoarseTimers: true, VirtualTime: options.VirtualTime || *virtual,
+		Env: rig.EmulationEnv(), Progress: os.Stdout,
 	})
 	if err != nil {
 		return 0, err
