@@ -1,7 +1,6 @@
 package l2
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,7 +76,8 @@ type AddressCheckConfig struct {
 }
 
 // AddressCheck holds back the plan of a new VIP while it probes for another owner of the address
-// (RFC 5227, section 2.1). Standbys check too, so that a takeover needs no probe.
+// (RFC 5227, section 2.1). Standbys check too, so that a takeover needs no probe. It also waits
+// briefly for the VIP's first real server to be prepared.
 type AddressCheck struct {
 	cfg   AddressCheckConfig
 	added wakeup.Signal
@@ -86,25 +86,13 @@ type AddressCheck struct {
 	held map[netstate.Key]*heldPlan
 }
 
-type heldPlan struct {
-	desired   plan.Desired
-	nextProbe time.Time
-	// silent counts consecutive unanswered probes.
-	silent int
-	// failingSince is zero unless probes are failing.
-	failingSince time.Time
-	// owner is zero until another host has answered.
-	owner ethernet.MAC
-	// linkFailed means that the last attempt ended with ErrLinkFailed.
-	linkFailed bool
-}
-
 // NewAddressCheck returns an AddressCheck.
 func NewAddressCheck(cfg AddressCheckConfig) *AddressCheck {
 	return &AddressCheck{cfg: cfg, added: wakeup.NewSignal(), held: map[netstate.Key]*heldPlan{}}
 }
 
-// Submit releases a plan as soon as its address is known to be free.
+// Submit releases a plan as soon as its address is known to be free, or up to preparationTimeout
+// later if no real server is prepared yet.
 func (c *AddressCheck) Submit(desired plan.Desired) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,6 +102,10 @@ func (c *AddressCheck) Submit(desired plan.Desired) {
 		c.cfg.Release(desired)
 	case held != nil:
 		held.desired = desired
+		if !held.freeSince.IsZero() && !awaitsPreparation(desired) {
+			held.nextProbe = time.Time{}
+			c.added.Notify()
+		}
 	default:
 		c.held[desired.Key] = &heldPlan{desired: desired}
 		c.added.Notify()
@@ -149,7 +141,7 @@ func (c *AddressCheck) Backlog(n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, held := range c.held {
-		if held.owner.IsZero() && !held.linkFailed {
+		if held.undecided() {
 			n--
 		}
 		if n == 0 {
@@ -311,7 +303,7 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 		return
 	}
 	before := held.owner
-	free := held.advance(owner, err, time.Now())
+	free := held.record(owner, err, time.Now())
 	after := held.owner
 	if free {
 		after = ethernet.MAC{}
@@ -333,27 +325,4 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 	if before.IsZero() != after.IsZero() {
 		c.cfg.Changed(netstate.Key{})
 	}
-}
-
-// advance applies the result of a probe, and reports whether the address now counts as free.
-func (h *heldPlan) advance(owner ethernet.MAC, err error, now time.Time) (free bool) {
-	h.nextProbe, h.linkFailed = now.Add(RoundInterval), errors.Is(err, ErrLinkFailed)
-	switch {
-	case errors.Is(err, ErrRouted):
-		return true
-	case errors.Is(err, neighbor.ErrNotReady):
-		// Wait indefinitely for a link that is down: nothing can be announced on it.
-		return false
-	case err != nil:
-		h.failingSince = cmp.Or(h.failingSince, now)
-		return h.owner.IsZero() && now.Sub(h.failingSince) >= probeFailureTimeout
-	case !owner.IsZero():
-		h.owner = owner
-		h.silent = 0
-		h.nextProbe = now.Add(OccupiedInterval)
-	default:
-		h.silent++
-	}
-	h.failingSince = time.Time{}
-	return h.owner.IsZero() && h.silent >= freeRounds || h.silent >= ReleasedRounds
 }

@@ -137,6 +137,9 @@ func TestApparentlyDeadPeerIsVerifiedIfItKeepsAnnouncing(t *testing.T) {
 type failing struct{ err error }
 
 func (f failing) Probe(context.Context, []netip.Addr) (neighbor.Result, error) {
+	if f.err == nil {
+		return neighbor.Result{}, nil
+	}
 	return neighbor.Result{}, fmt.Errorf("probing: %w", f.err)
 }
 
