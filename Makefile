@@ -36,6 +36,7 @@ ROLLBACK_TO ?= 2726f18
 E2E = $(GO) test -tags e2e -count=1 -parallel 3
 # Parts can run at the same time, each in a lab with a name of its own.
 LAB ?= e2e
+LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN))
 RIG = $(GO) test -tags rig -count=1 -parallel 3
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
@@ -145,7 +146,7 @@ robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. RACKS=1 uses two
 	  $(if $(FLOW_CACHE),-flow-cache) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
-e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part.
+e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
 	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
 
 .PHONY: $(PARTS:%=e2e-%) e2e-rollback
@@ -155,34 +156,34 @@ e2e-rig:
 	$(RIG) -timeout 150m ./test/rig -args -all -previous $(abspath out/previous/bin)
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 e2e-network e2e-pods: e2e-%:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args -lab $(LAB) -all -pods bridge
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/Service' ./test/e2e -args -lab $(LAB) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
 e2e-services:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args -lab $(LAB) -all -pods routed
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed
 e2e-kube-proxy:
-	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods routed
-	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -compared-pods bridge
+	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
+	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
 e2e-rest:
-	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args -lab $(LAB) -all -pods bridge
+	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-cilium:
-	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args -lab $(LAB) -product '$(PRODUCT)'
+	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
 e2e-calico:
-	$(E2E) -tags e2e,plugins -timeout 60m -v -run TestCalico ./test/e2e -args -lab $(LAB) -product '$(PRODUCT)' -calico '$(abspath $(CALICO))'
+	$(E2E) -tags e2e,plugins -timeout 60m -v -run TestCalico ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)' -calico '$(abspath $(CALICO))'
 e2e-rollback:
 	rm -rf out/from && mkdir -p out/from && git archive $(ROLLBACK_TO) | tar -x -C out/from
-	$(E2E) -tags e2e,rollback -timeout 60m -v -run TestRollback ./test/e2e -args -lab $(LAB) -from out/from
+	$(E2E) -tags e2e,rollback -timeout 60m -v -run TestRollback ./test/e2e -args $(LAB_FLAGS) -from out/from
 e2e-update: e2e-rollback ## Upgrade from earlier versions (FROM) and roll back (ROLLBACK_TO), under load.
 	rm -rf out/from && mkdir -p out/from && git archive $(FROM) | tar -x -C out/from
-	$(E2E) -timeout 60m -run 'TestE2E/^update$$' ./test/e2e -args -lab $(LAB) -from out/from
+	$(E2E) -timeout 60m -run 'TestE2E/^update$$' ./test/e2e -args $(LAB_FLAGS) -from out/from
 	rm -rf out/from && mkdir -p out/from && git archive $(SERVICES_FROM) | tar -x -C out/from
-	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args -lab $(LAB) -from out/from
+	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -from out/from
 
 .PHONY: test-release
 test-release: ## Install the files of make release VERSION=... as a user would, also on a cluster, and compare a second build.
 	@test -f $(RELEASE)/checksums.txt || { echo "Run make release VERSION=v0.4.0 first, and pass the same VERSION."; exit 2; }
 	$(GO) test -tags release -count=1 -timeout 60m ./test/release -args -release $(RELEASE)
-	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args -lab $(LAB) -release $(RELEASE)
+	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args $(LAB_FLAGS) -release $(RELEASE)
 
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.

@@ -74,7 +74,7 @@ func (s *suite) record(t *testing.T, addresses []string, interval, timeout time.
 	for _, address := range addresses {
 		recorder, wait := load.Start(ctx, load.Options{Address: address, Network: "tcp", Interval: interval, Timeout: timeout, Dial: s.lab.Dial(cluster.Client)})
 		recorders, waits = append(recorders, recorder), append(waits, wait)
-		pause(t, interval/time.Duration(len(addresses))) // Spread the requests over the interval.
+		sleep(t, interval/time.Duration(len(addresses))) // Spread the requests over the interval.
 	}
 	return stop
 }

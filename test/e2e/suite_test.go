@@ -28,6 +28,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
 	"github.com/lvs-operator/lvs-operator/hack/lab/api"
 	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 	"github.com/lvs-operator/lvs-operator/hack/load"
 )
 
@@ -47,12 +48,13 @@ type suite struct {
 }
 
 var (
-	labName = flag.String("lab", "e2e", "name of the lab; concurrent runs need different names")
-	keep    = flag.Bool("keep", false, "reuse the lab if it is running, and leave it running")
-	rounds  = flag.Int("rounds", 1, "number of times to run the scenarios")
-	product = flag.String("product", "", "test the product of this source tree instead; a relative path starts at the repository root")
-	from    = flag.String("from", "", "source tree of an earlier version to install first and upgrade under load")
-	all     = flag.Bool("all", false, "also run the long scenarios, as make e2e-all does")
+	labName  = flag.String("lab", "e2e", "name of the lab; concurrent runs need different names")
+	keep     = flag.Bool("keep", false, "reuse the lab if it is running, and leave it running")
+	rounds   = flag.Int("rounds", 1, "number of times to run the scenarios")
+	product  = flag.String("product", "", "test the product of this source tree instead; a relative path starts at the repository root")
+	from     = flag.String("from", "", "source tree of an earlier version to install first and upgrade under load")
+	all      = flag.Bool("all", false, "also run the long scenarios, as make e2e-all does")
+	slowdown = flag.Int("slowdown", 1, "make the clocks of emulated nodes this many times slower, for a host that cannot keep up with them")
 	// Pods on director nodes are always routed. The worker's default is macvlan because bridged
 	// packets traverse the node's iptables rules, which is slow on an emulated CPU.
 	podNetwork = flag.String("pods", string(cluster.PodsMacvlan), "pod network of the worker: macvlan, bridge or routed")
@@ -124,6 +126,14 @@ func (s *suite) notReadyReason(ctx context.Context, name string) string {
 	if err := s.api.Get(ctx, types.NamespacedName{Name: name}, &node); err != nil {
 		return err.Error()
 	}
+	// A node's conditions stay unchanged during a power cut that is shorter than nodeGracePeriod.
+	bootID, err := s.lab.Output(ctx, name, "cat", "/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return err.Error()
+	}
+	if strings.TrimSpace(bootID) != node.Status.NodeInfo.BootID {
+		return name + " has not reported its status since it booted"
+	}
 	for _, condition := range node.Status.Conditions {
 		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
 			return ""
@@ -132,9 +142,16 @@ func (s *suite) notReadyReason(ctx context.Context, name string) string {
 	return name + " is not Ready"
 }
 
+// nodeGracePeriod keeps a node Ready while its kubelet gets no CPU time. Kubernetes would otherwise
+// remove the node's working pods from their EndpointSlices. No scenario waits for a node to become
+// NotReady.
+const nodeGracePeriod = 10 * time.Minute
+
 // newLab starts a lab without the operator.
 func newLab(t *testing.T, nodes cluster.Config) *suite {
 	ctx := t.Context()
+	nodes.NodeGracePeriod = nodeGracePeriod
+	nodes.Slowdown = guest.Slowdown(*slowdown)
 	tearDownOnAbort(t)
 	// A killed run leaves its lab in an unknown state.
 	if err := tearDown(); err != nil {
@@ -250,11 +267,12 @@ func (s *suite) patchNode(t *testing.T, node, patch string) {
 	}
 }
 
-// await polls until check returns "", and fails the test with its last result on timeout. It polls
-// only once a second, because each command on a node takes emulated CPU time from the director.
+// await polls until check returns "", and fails the test with its last result after timeout on
+// the nodes' clocks. It polls only once a second, because each command on a node takes emulated CPU
+// time from the director.
 func await(t *testing.T, timeout time.Duration, check func() string) {
 	t.Helper()
-	deadline := time.NewTimer(timeout)
+	deadline := time.NewTimer(onNodes(timeout))
 	defer deadline.Stop()
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -280,8 +298,17 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// pause waits for d, and fails the test if it is interrupted.
+// onNodes returns the real time in which the nodes' clocks advance by d.
+func onNodes(d time.Duration) time.Duration { return d * time.Duration(max(1, *slowdown)) }
+
+// pause waits for d on the nodes' clocks, and fails the test if it is interrupted.
 func pause(t *testing.T, d time.Duration) {
+	t.Helper()
+	sleep(t, onNodes(d))
+}
+
+// sleep is like pause, in real time.
+func sleep(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)
 	defer timer.Stop()

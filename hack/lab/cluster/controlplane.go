@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 const (
@@ -127,6 +129,10 @@ func (l *Lab) apiPrograms(kube string) []program {
 	}
 }
 
+// defaultNodeGracePeriod detects a dead node sooner than the 50 s of Kubernetes. An emulated node may
+// miss a heartbeat, so the period cannot be much shorter.
+const defaultNodeGracePeriod = 30 * time.Second
+
 func (l *Lab) controllerPrograms(kube string) []program {
 	client := func(user string) []string {
 		config := l.path("pki", user+".kubeconfig")
@@ -140,9 +146,8 @@ func (l *Lab) controllerPrograms(kube string) []program {
 			filepath.Join(kube, "kube-controller-manager"), "--use-service-account-credentials=true",
 			"--service-account-private-key-file=" + l.path("pki", "service-accounts.key"),
 			"--root-ca-file=" + l.path("pki", "ca.crt"),
-			// Detect a dead node after 30 s instead of 50 s. An emulated node may miss a heartbeat,
-			// so the period cannot be much shorter.
-			"--node-monitor-grace-period=30s", "--node-monitor-period=2s",
+			"--node-monitor-grace-period=" + cmp.Or(l.config.NodeGracePeriod, defaultNodeGracePeriod).String(),
+			"--node-monitor-period=2s",
 		}, client(managerUser)...)},
 		{name: "kube-scheduler", host: Control, args: append(
 			[]string{filepath.Join(kube, "kube-scheduler")}, client(schedulerUser)...)},

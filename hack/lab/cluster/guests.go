@@ -102,6 +102,7 @@ func (l *Lab) bootNode(n Node, files guestFiles) error {
 	config.Ports = l.agent(n.Name).Ports()
 	return l.launch(program{
 		name: nodeProcess(n.Name), host: Control, args: append([]string{qemu}, config.Arguments()...), nice: nice,
+		env: l.config.Slowdown.Environment(),
 	})
 }
 

@@ -202,6 +202,7 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFiles, error) {
 	needs := append(guest.Packages(),
 		machine.Need{File: "ip", Package: "iproute2"}, machine.Need{File: "nft", Package: "nftables"})
+	needs = append(needs, l.config.Slowdown.Packages()...)
 	if err := machine.Install(ctx, tools.Progress, needs...); err != nil {
 		return guestFiles{}, err
 	}

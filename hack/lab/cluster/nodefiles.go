@@ -30,7 +30,8 @@ const directorServiceNice = 19
 // boot returns the boot configuration for a node's agent.
 func (l *Lab) boot(n Node) node.Boot {
 	nice := workerServiceNice
-	if n.Director {
+	// A plugin's agent would leave no CPU time to services with the lowest priority.
+	if n.Director && l.config.Plugin == nil {
 		nice = directorServiceNice
 	}
 	return node.Boot{

@@ -100,8 +100,10 @@ type program struct {
 	// name identifies the process record. Only one process may have it at a time.
 	name string
 	// host selects the network namespace.
-	host  string
-	args  []string
+	host string
+	args []string
+	// env is added to this process's environment.
+	env   []string
 	files []*os.File
 	nice  int
 }
@@ -114,6 +116,7 @@ func (l *Lab) launch(p program) error {
 	}
 	defer logFile.Close()
 	cmd := exec.Command(p.args[0], p.args[1:]...)
+	cmd.Env = append(os.Environ(), p.env...)
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = logFile, logFile, p.files
 	// A separate session keeps terminal interrupts from reaching the program.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/guest"
 )
@@ -67,6 +68,11 @@ type Config struct {
 	Plugin *Plugin `json:"plugin,omitempty"`
 	// DNS makes pods resolve names at DNSAddress. The caller must run a DNS server there.
 	DNS bool `json:"dns,omitempty"`
+	// NodeGracePeriod is how long a node may miss heartbeats before it becomes NotReady. The default
+	// is 30 s.
+	NodeGracePeriod time.Duration `json:"nodeGracePeriod,omitempty"`
+	// Slowdown applies to the nodes' clocks. The control plane and the external hosts keep real time.
+	Slowdown guest.Slowdown `json:"slowdown,omitempty"`
 	// MemoryMiB is each node's memory.
 	MemoryMiB int `json:"memoryMiB"`
 	// Accelerator names a guest.Accelerator.
