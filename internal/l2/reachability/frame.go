@@ -3,6 +3,7 @@ package reachability
 import (
 	"bytes"
 	"encoding/binary"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 
@@ -42,9 +43,14 @@ type segment struct {
 	forwarded bool
 }
 
-// marshal returns the segment as an Ethernet frame. A SYN has the usual MSS option, because some
-// firewalls treat its absence as an attack.
-func (s segment) marshal() []byte {
+// SYN returns the TCP header that opens a connection, for a raw IP socket.
+func SYN(from, to netip.AddrPort) []byte {
+	return segment{from: from, to: to, seq: rand.Uint32(), flags: flagSYN}.marshalTCP()
+}
+
+// marshalTCP returns the TCP header. A SYN has the usual MSS option, because some firewalls treat
+// its absence as an attack.
+func (s segment) marshalTCP() []byte {
 	tcp := make([]byte, tcpLen, tcpLen+4)
 	binary.BigEndian.PutUint16(tcp[0:], s.from.Port())
 	binary.BigEndian.PutUint16(tcp[2:], s.to.Port())
@@ -62,7 +68,13 @@ func (s segment) marshal() []byte {
 	tcp[12] = byte(len(tcp)/4) << 4
 	from, to := s.from.Addr().AsSlice(), s.to.Addr().AsSlice()
 	binary.BigEndian.PutUint16(tcp[16:], ethernet.Checksum(from, to, []byte{0, unix.IPPROTO_TCP, 0, byte(len(tcp))}, tcp))
+	return tcp
+}
 
+// marshal returns the segment as an Ethernet frame.
+func (s segment) marshal() []byte {
+	tcp := s.marshalTCP()
+	from, to := s.from.Addr().AsSlice(), s.to.Addr().AsSlice()
 	hops := byte(hopLimit)
 	if s.forwarded {
 		hops--
