@@ -27,7 +27,7 @@ type Facts struct {
 	// IPVS is true if the kernel has IPVS.
 	IPVS bool
 	// Schedulers reports which of the API's schedulers are usable. It omits those that could not
-	// be probed.
+	// be probed, and those that nothing has used: see ipvs.Table.Features.
 	Schedulers map[string]bool
 	// Missing are the modules that the kernel lacks, sorted by name.
 	Missing []kmod.Missing

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
@@ -37,6 +38,8 @@ func loadModules() (err error) {
 		return err
 	}
 	_, err = client.Facts(context.Background())
+	// This fails in a container, whose host then loads them on first use.
+	_ = exec.Command("/sbin/modprobe", "-a", "ip_vs_lblc", "ip_vs_lblcr").Run()
 	if err := errors.Join(err, client.Close()); err != nil {
 		return err
 	}

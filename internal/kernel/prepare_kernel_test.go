@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -380,6 +381,7 @@ func TestFacts(t *testing.T) {
 	l.director.Dummy("kube-ipvs0")
 	l.director.Gateway("192.0.2.1")
 	l.program(guarded, web4)
+	useEveryScheduler(t, l.kernel)
 	facts, err := l.kernel.Facts(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -424,26 +426,39 @@ func TestFacts(t *testing.T) {
 	}
 }
 
-func TestEveryScheduler(t *testing.T) {
-	ns := node(t)
-	client := open(t, ns)
-	prepare(t, client, guarded)
-	facts, err := client.Facts(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, usable := range facts.Schedulers {
+// useEveryScheduler adds a service with each scheduler and deletes it. It returns the results of adding.
+func useEveryScheduler(t *testing.T, client *kernel.Client) map[string]error {
+	t.Helper()
+	results := map[string]error{}
+	for name := range strings.FieldsSeq("rr wrr lc wlc lblc lblcr sh dh mh sed nq fo ovf twos") {
 		op := netstate.ServiceChange{
 			Verb:  netstate.Add,
 			Entry: netstate.ServiceKey{Key: netstate.Key{Addr: netip.MustParseAddr(vip4)}, Protocol: netstate.SCTP, Port: 80},
 			Value: netstate.Service{Scheduler: name, PersistencePrefix: 32},
 		}
-		err := client.Apply(t.Context(), op)
-		var missing ipvs.SchedulerUnavailable
-		if usable && err != nil {
-			t.Errorf("scheduler %s: %v", name, err)
+		results[name] = client.Apply(t.Context(), op)
+		op.Verb = netstate.Del
+		if err := client.Apply(t.Context(), op); err != nil {
+			t.Fatal(err)
 		}
-		if !usable && (!errors.As(err, &missing) || missing.Name != name) {
+	}
+	return results
+}
+
+func TestEveryScheduler(t *testing.T) {
+	client := open(t, node(t))
+	prepare(t, client, guarded)
+	results := useEveryScheduler(t, client)
+	facts, err := client.Facts(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, err := range results {
+		usable, reported := facts.Schedulers[name]
+		if !reported || usable && err != nil {
+			t.Errorf("scheduler %s: reported = %t, %v", name, reported, err)
+		}
+		if missing, _ := errors.AsType[ipvs.SchedulerUnavailable](err); !usable && missing.Name != name {
 			t.Errorf("scheduler %s: %v, want SchedulerUnavailable", name, err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 
@@ -115,6 +116,20 @@ func TestWRRReplacesAMissingWLC(t *testing.T) {
 		t.Errorf("with mh the outcome is %v, want one service refused for its scheduler", outcome.Err)
 	}
 	l.wantEcho()
+}
+
+func TestASchedulerIsLoadedOnFirstUse(t *testing.T) {
+	unload(t, "ip_vs_sed")
+	l := newLab(t)
+	d := l.director("192.0.2.2").prepare()
+	if _, err := os.Stat("/sys/module/ip_vs_sed"); err == nil {
+		t.Error("the director has loaded a scheduler that nothing uses")
+	}
+	d.mustProgram(base + strings.ReplaceAll(web, "wlc", "sed"))
+	l.wantWeb(true, true)
+	if got := d.prepare().facts.Schedulers; !got["sed"] {
+		t.Errorf("the schedulers are %v, want sed among them", got)
+	}
 }
 
 func TestWithoutNFTablesOnlyUnrestrictedServicesAreForwarded(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +36,9 @@ const (
 
 // schedulers are those that the API accepts.
 var schedulers = [...]string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "sh", "dh", "mh", "sed", "nq", "fo", "ovf", "twos"}
+
+// defaultSchedulers are those that the operator selects by itself. It must know beforehand whether they exist.
+var defaultSchedulers = []string{DefaultScheduler, FallbackScheduler, "mh"}
 
 var (
 	moduleIPVS  = kmod.Missing{Name: "ip_vs", Feature: "IPVS: the director forwards nothing until the module is loaded on the node"}
@@ -63,7 +67,8 @@ type Features struct {
 	Missing             []kmod.Missing
 }
 
-// Features probes the kernel, which loads the module of every scheduler.
+// Features probes the kernel, which loads the modules of defaultSchedulers. It reports another
+// scheduler once its module is loaded, or once the kernel has rejected a service for lacking it.
 func (t *Table) Features(ctx context.Context) (Features, error) {
 	f := Features{Schedulers: map[string]bool{}}
 	err := t.Check(ctx)
@@ -79,6 +84,9 @@ func (t *Table) Features(ctx context.Context) (Features, error) {
 		return f, err
 	}
 	for _, name := range schedulers {
+		if !slices.Contains(defaultSchedulers, name) && !t.modules.loaded(name) && !t.modules.lacks(name) {
+			continue
+		}
 		usable, err := t.modules.scheduler(name, func() (bool, error) { return t.probeScheduler(ctx, name) })
 		if errors.Is(err, netns.ErrUnsupported) {
 			t.modules.missing.Set(moduleIPVS6, true)
@@ -144,8 +152,12 @@ func (m *modules) lacks(name string) bool {
 	if exists, probed := m.schedulers[name]; !probed || exists {
 		return false
 	}
-	_, err := os.Stat(filepath.Join(m.dir, SchedulerModule(name)))
-	return err != nil
+	return !m.loaded(name)
+}
+
+func (m *modules) loaded(scheduler string) bool {
+	_, err := os.Stat(filepath.Join(m.dir, SchedulerModule(scheduler)))
+	return err == nil
 }
 
 // connectionTableSize returns the maximum number of buckets in the connection table. Since Linux

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -141,8 +142,13 @@ func probeNATChain(conn *nftables.Conn) error {
 	})
 }
 
+// modulesRequested is set once this process has run each probe in a transaction of its own. Whenever
+// a transaction needs another module, the kernel runs modprobe again for all its earlier ones
+// (nf_tables_module_autoload), so a combined probe is cheap only after they are loaded.
+var modulesRequested atomic.Bool
+
 // MissingModules returns the modules that the kernel does not have and cannot load. It
-// changes no table. A kernel that has them all needs one transaction.
+// changes no table. After the first call, a kernel that has them all needs one transaction.
 func (n Namespace) MissingModules(ctx context.Context) (Modules, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -150,9 +156,12 @@ func (n Namespace) MissingModules(ctx context.Context) (Modules, error) {
 	if !n.HasNFTables() {
 		return Modules{ModuleNFTables}, nil
 	}
-	if works, err := n.try(probes()...); works || err != nil {
-		return nil, err
+	if modulesRequested.Load() {
+		if works, err := n.try(probes()...); works || err != nil {
+			return nil, err
+		}
 	}
+	defer modulesRequested.Store(true)
 	var missing, untried Modules
 	for _, p := range probes() {
 		if missing.HasAny(p.needs) || untried.HasAny(p.needs) {
