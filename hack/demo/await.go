@@ -83,3 +83,15 @@ func (d *demo) awaitServers(ctx context.Context, want int32) error {
 		return nil
 	})
 }
+
+// awaitReady waits until the VirtualServer is Ready, which includes that its VIP is announced.
+func (d *demo) awaitReady(ctx context.Context) error {
+	return await(ctx, "a Ready VirtualServer", func() error {
+		var vs v1alpha1.VirtualServer
+		err := d.rig.API.Get(ctx, d.virtualServer, &vs)
+		if err == nil && !meta.IsStatusConditionTrue(vs.Status.Conditions, v1alpha1.ConditionReady) {
+			err = fmt.Errorf("VirtualServer %s has the conditions %+v", d.virtualServer, vs.Status.Conditions)
+		}
+		return err
+	})
+}

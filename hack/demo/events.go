@@ -98,10 +98,13 @@ func (d *demo) apply(ctx context.Context) error {
 	if err := d.awaitServers(ctx, 2); err != nil {
 		return err
 	}
-	if _, _, err := d.awaitPair(ctx); err != nil {
+	if err := d.awaitReady(ctx); err != nil {
 		return err
 	}
 	d.printf("Both web servers have passed their check and get connections %.1f s later.\n", time.Since(began).Seconds())
+	if _, _, err := d.awaitPair(ctx); err != nil {
+		return err
+	}
 	return d.show(ctx)
 }
 

@@ -115,7 +115,22 @@ func (d *demo) start(ctx context.Context) error {
 	if err := errors.Join(d.rig.API.AddDirectors(ctx, network.Director(1), network.Director(2)), d.rig.API.Create(ctx, pool)); err != nil {
 		return err
 	}
-	return d.guest(ctx, "up", vip)
+	if err := d.guest(ctx, "up", vip); err != nil {
+		return err
+	}
+	return d.startDirectors(ctx)
+}
+
+func (d *demo) startDirectors(ctx context.Context) error {
+	began := time.Now()
+	if err := errors.Join(d.guest(ctx, "start", network.Director1), d.guest(ctx, "start", network.Director2)); err != nil {
+		return err
+	}
+	if _, _, err := d.awaitPair(ctx); err != nil {
+		return fmt.Errorf("%w\n%s", err, d.logs(ctx))
+	}
+	d.printf("One director is active and the other can take over, %.1f s after their start.", time.Since(began).Seconds())
+	return nil
 }
 
 // guest runs a command of hack/demo/guest.

@@ -18,7 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/hack/rig/network"
 )
 
-const usage = `usage: guest up VIP            create the hosts and start all programs
+const usage = `usage: guest up VIP            create the hosts and start the web servers
        guest start|stop HOST   start a host's program, or send it SIGTERM
        guest cut|boot HOST     cut a director's power, or boot it again
        guest load VIP RATE     open RATE connections a second; answer each input line with a summary`
@@ -64,7 +64,7 @@ func up(ctx context.Context, vip string) error {
 	if err := network.Add(ctx, append(network.Outside(), directors()...)...); err != nil {
 		return err
 	}
-	err := errors.Join(start(network.Director1), start(network.Director2))
+	var err error
 	for _, host := range []string{network.RS1, network.RS2} {
 		_, prepareErr := network.Run(ctx, host, "", network.BinDir+"/realserver", "run", "--once", "--vip", vip, "--state-dir", network.StateDir(host))
 		err = errors.Join(err, prepareErr, start(host))
