@@ -48,11 +48,15 @@ func compile(ctx context.Context, opts options, scratch string) ([]testBinary, e
 	}
 	var binaries []testBinary
 	for i, pkg := range packages {
-		if len(pkg.TestGoFiles)+len(pkg.XTestGoFiles) == 0 {
+		selected, err := selectTests(pkg, opts)
+		if err != nil {
+			return nil, err
+		}
+		if len(pkg.TestGoFiles)+len(pkg.XTestGoFiles) == 0 || selected == "" && opts.bench == "" {
 			continue
 		}
 		file := filepath.Join(scratch, strconv.Itoa(i)+".test")
-		args := []string{"test", "-tags", buildTag, "-c", "-o", file}
+		args := []string{"test", "-tags", buildTag, "-c", "-ldflags", "-s -w", "-o", file}
 		env := "CGO_ENABLED=0"
 		if opts.race {
 			args = append(args, "-race", "-ldflags", "-linkmode external -extldflags -static")
@@ -62,27 +66,24 @@ func compile(ctx context.Context, opts options, scratch string) ([]testBinary, e
 			return nil, fmt.Errorf("compiling the tests of %s: %w", pkg.ImportPath, err)
 		}
 		binaries = append(binaries, testBinary{
-			importPath: pkg.ImportPath, dir: pkg.Dir, file: file, args: testArgs(opts),
+			importPath: pkg.ImportPath, dir: pkg.Dir, file: file, args: testArgs(opts, selected),
 			ownGuest: slices.ContainsFunc(slices.Concat(pkg.TestGoFiles, pkg.XTestGoFiles), func(name string) bool {
 				return strings.HasSuffix(name, ownGuestSuffix)
 			}),
 		})
 	}
 	if len(binaries) == 0 {
-		return nil, errors.New("none of these packages has tests")
+		return nil, errors.New("none of these packages has a matching test with the build tag " + buildTag)
 	}
 	return binaries, nil
 }
 
-func testArgs(opts options) []string {
+func testArgs(opts options, selected string) []string {
 	args := []string{"-test.v", "-test.timeout=" + opts.timeout.String(), "-test.count=" + strconv.Itoa(opts.count)}
-	switch {
-	case opts.bench != "":
-		args = append(args, "-test.run=^$", "-test.bench="+opts.bench)
-	case opts.run != "":
-		args = append(args, "-test.run="+opts.run)
+	if opts.bench != "" {
+		return append(args, "-test.run=^$", "-test.bench="+opts.bench)
 	}
-	return args
+	return append(args, "-test.run="+selected)
 }
 
 func list(ctx context.Context, patterns []string) ([]listedPackage, error) {

@@ -25,6 +25,7 @@ var errTests = errors.New("tests failed")
 type options struct {
 	packages    []string
 	run, bench  string
+	skip        string
 	verbose     bool
 	race        bool
 	count       int
@@ -60,6 +61,7 @@ func parse(args []string, usage io.Writer) (options, error) {
 	// The flag package would print its own message and the whole usage.
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&opts.run, "run", "", "run only the tests that match this `regexp`")
+	flags.StringVar(&opts.skip, "skip", "", "omit the top-level tests that match this `regexp`")
 	flags.StringVar(&opts.bench, "bench", "", "run the benchmarks that match this `regexp`, and no tests")
 	flags.BoolVar(&opts.verbose, "v", false, "stream the output of all tests, including those that pass")
 	flags.BoolVar(&opts.race, "race", false, "enable the race detector (links statically with cgo)")

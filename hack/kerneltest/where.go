@@ -155,12 +155,20 @@ func prepareGuest(ctx context.Context, opts options, binaries []testBinary, scra
 	if err := writeInitrd(initrd, runner, kernel, binaries, programs); err != nil {
 		return guest.Config{}, err
 	}
-	return guest.Config{
+	config := guest.Config{
 		Kernel: kernel, Initrd: initrd, Accelerator: accelerator,
 		CPUs: opts.cpus, MemoryMiB: opts.memoryMiB, Console: filepath.Join(scratch, "console"),
 		Ports: []guest.Port{{Name: plan.Port, Backend: reportBackend}},
-	}, nil
+	}
+	if accelerator != guest.KVM && opts.bench == "" {
+		config.Parameters = emulationParameters
+	}
+	return config, nil
 }
+
+// emulationParameters make tests cheaper to emulate. Each deleted device and namespace waits for RCU
+// grace periods. The kernel passes the variables to the runner, from which the tests inherit them.
+const emulationParameters = guest.CoarseTimers + " rcupdate.rcu_expedited=1 cryptomgr.notests GODEBUG=asyncpreemptoff=1 GOGC=400"
 
 const runnerPackage = "github.com/lvs-operator/lvs-operator/hack/kerneltest/runner"
 

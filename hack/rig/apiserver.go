@@ -107,6 +107,8 @@ func (s *apiServer) start(ctx context.Context, assets, product, kubeletPort stri
 		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: startTimeout},
 		ControlPlaneStartTimeout: startTimeout, ControlPlaneStopTimeout: startTimeout,
 	}
+	// A slow disk would delay each write of a Lease.
+	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true")
 	if _, err := s.environment.Start(); err != nil {
 		return objects.Client{}, fmt.Errorf("starting the API server: %w", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"syscall"
 	"testing/synctest"
 	"time"
 
@@ -64,7 +65,15 @@ type spiedAnnouncer struct {
 	spy *announcerSpy
 }
 
+// noSockets keeps an announcer off the host's interfaces. As root, each failed attempt to open a real
+// packet socket would also wait for an RCU grace period.
+type noSockets struct{}
+
+func (noSockets) Listen(int, ethernet.Family) (ethernet.Port, error) { return nil, syscall.ENODEV }
+func (noSockets) Member(int) (ethernet.Member, error)                { return nil, syscall.ENODEV }
+
 func (s *announcerSpy) wrap(cfg announce.Config) (l2.Announcer, error) {
+	cfg.Network = noSockets{}
 	announcer, err := announce.New(cfg)
 	return spiedAnnouncer{announcer, s}, err
 }

@@ -137,9 +137,9 @@ func TestDirectorsThatAreRealServersLoopWithoutMarks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTwins(t)
 			w.program("")
-			// Put the two round-robin schedulers out of step.
+			// Put the two round-robin schedulers out of step. This request may already loop.
 			w.activate(1, vip4, vip6)
-			_, _ = w.client.Request("tcp", "", address)
+			_ = w.client.Refused("tcp", address)
 			w.activate(0, vip4, vip6)
 			frames := w.sniff(1, w.hosts[0].MAC("eth0"))
 			lost := 0

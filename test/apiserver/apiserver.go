@@ -125,6 +125,9 @@ func start(crdDirectories ...string) (s *Server, err error) {
 	if err := errors.Join(clientgoscheme.AddToScheme(s.Scheme), v1alpha1.AddToScheme(s.Scheme)); err != nil {
 		return nil, fmt.Errorf("building the scheme: %w", err)
 	}
+	// envtest sets this flag only if etcd's help lists it, which that of 3.4 does not.
+	s.environment.ControlPlane.Etcd = &envtest.Etcd{}
+	s.environment.ControlPlane.Etcd.Configure().Set("unsafe-no-fsync", "true")
 	// Room for thousands of Services.
 	s.environment.ControlPlane.GetAPIServer().Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
 	// The names of test nodes do not resolve.

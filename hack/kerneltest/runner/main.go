@@ -75,7 +75,8 @@ func prepare() error {
 
 func runBinary(index int, binary plan.Binary, events *reporter) error {
 	cmd := exec.Command(binary.Path, binary.Args...)
-	cmd.Dir, cmd.Env = binary.Dir, binary.Env
+	cmd.Dir = binary.Dir
+	cmd.Env = append(os.Environ(), binary.Env...)
 	out := &output{binary: index, events: events}
 	cmd.Stdout, cmd.Stderr = out, out
 	// A process leaked by a test must not keep the pipe open forever.

@@ -64,7 +64,7 @@ func New(cfg Config) (*Announcer, error) {
 	}
 	return &Announcer{
 		cfg:       cfg,
-		network:   packetsocket.Network{},
+		network:   cmp.Or[ethernet.Network](cfg.Network, packetsocket.Network{}),
 		wake:      wakeup.NewSignal(),
 		neighbors: newNeighborCache(),
 		conflicts: newConflictMonitor(),

@@ -19,6 +19,8 @@ type Neighbors interface {
 
 // Config configures an Announcer. Only Interface and Fence are required.
 type Config struct {
+	// Network opens the sockets. The default is the network namespace of this process.
+	Network ethernet.Network
 	// Interface is the name used in claims and errors. LinkChanged selects the actual interface.
 	Interface string
 	// Fence must be kept fresh by the caller of Advertise and Hold.
