@@ -66,6 +66,7 @@ func TestChangesReachOpenFlows(t *testing.T) {
 	forEachFamily(t, func(t *testing.T, s *site) {
 		conn := s.open()
 		s.must(s.node.Links().LinkSetMTU(s.node.Link("pod"), 1300))
+		s.awaitCached(conn)
 		s.wantCached(conn, true)
 
 		enabled := s.want.Services

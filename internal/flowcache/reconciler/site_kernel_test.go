@@ -121,21 +121,30 @@ func (s *site) hits() (requests, replies uint64) {
 	return requests, replies
 }
 
+// use sends data over a connection, and returns its hits.
+func (s *site) use(conn *netlab.Conn) (requests, replies uint64) {
+	s.t.Helper()
+	s.hits()
+	for range 10 {
+		s.must(conn.EchoMany(20000))
+	}
+	return s.hits()
+}
+
+// awaitCached gives a flow with an outdated path time to expire and to be learned again.
+func (s *site) awaitCached(conn *netlab.Conn) {
+	s.t.Helper()
+	for began := time.Now(); time.Since(began) < 5*time.Second; {
+		if requests, replies := s.use(conn); requests > 0 && replies > 0 {
+			return
+		}
+	}
+}
+
 // wantCached uses a connection, and checks whether both directions have hits.
 func (s *site) wantCached(conn *netlab.Conn, want bool) {
 	s.t.Helper()
-	s.hits()
-	use := func() (requests, replies uint64) {
-		for range 10 {
-			s.must(conn.EchoMany(20000))
-		}
-		return s.hits()
-	}
-	requests, replies := use()
-	// A flow may have to expire before it is learned again.
-	for began := time.Now(); want && min(requests, replies) == 0 && time.Since(began) < 5*time.Second; {
-		requests, replies = use()
-	}
+	requests, replies := s.use(conn)
 	if requests > 0 != want || replies > 0 != want {
 		s.t.Errorf("%d requests and %d replies were hits, want hits = %t", requests, replies, want)
 	}
