@@ -52,18 +52,14 @@ func TestFlagsRemain(t *testing.T) {
 
 func TestValuesKeepTheirEffect(t *testing.T) {
 	rendered := render(t, chart, "--values", "testdata/0305ef6/every-value.yaml")
-	for _, want := range []string{
+	wantRendered(t, rendered,
 		"example/lvs:v1", "imagePullPolicy: Always", "name: pull", "192.168.11.230-192.168.11.240", "fd00:11::200/120",
 		"--directors=2", "--read-annotations=metallb\n", "--log-level=debug", "--log-level=warn", "--log-level=error",
 		"role: edge", "tolerationSeconds: 60", ":1001", ":1002", ":1003", ":1004", "memory: 1Gi", "cpu: 50m", "--kube-proxy-excludes-vips",
 		"a: b", "c: d", "e: f", "g: h", "role: web", "--cri-socket=/run/k0s/containerd.sock", "--netns-dir=/run/crio/netns",
 		`"192.168.11.10"`, `"8443"`, "--timeout=10m", "name: edge", `"eth1"`, "leaseDuration: 5s", "syncID: 7",
 		"http://10.0.0.9:8080/lvs", "probeInterval: 200ms", "services: OnRequest",
-	} {
-		if !strings.Contains(rendered, want) {
-			t.Errorf("the rendered chart lacks %q", want)
-		}
-	}
+	)
 	if strings.Contains(rendered, "--services-without-class") {
 		t.Error("services.withoutClass=false has no effect")
 	}
@@ -71,23 +67,33 @@ func TestValuesKeepTheirEffect(t *testing.T) {
 
 func TestValuesOf2726f18KeepTheirEffect(t *testing.T) {
 	rendered := render(t, chart, "--values", "testdata/2726f18/every-value.yaml")
-	for _, want := range []string{
+	wantRendered(t, rendered,
 		"--extra-classes=example.com/old", "replicas: 3", "role: control", "key: control", "topologyKey: rack", ":1005", ":1006", "memory: 3Gi",
 		"=777", "kind: PodMonitor", "kind: PrometheusRule", "grafana_dashboard", "team: ops", "aggregate-to-view", "address: 10.0.0.1", "64999",
-	} {
+	)
+	if strings.Contains(rendered, "alert: LVSDirectorsAbsent\n") {
+		t.Error("monitoring.disabledAlerts has no effect")
+	}
+}
+
+func TestValuesOf14dc05b5KeepTheirEffect(t *testing.T) {
+	wantRendered(t, render(t, chart, "--values", "testdata/14dc05b5/every-value.yaml"),
+		"--control-plane=192.168.11.100:7443", "kind: VirtualServer", "port: 9345", "--internal-clients=ClusterProxy", "--flow-cache")
+}
+
+func wantRendered(t *testing.T, rendered string, texts ...string) {
+	t.Helper()
+	for _, want := range texts {
 		if !strings.Contains(rendered, want) {
 			t.Errorf("the rendered chart lacks %q", want)
 		}
-	}
-	if strings.Contains(rendered, "alert: LVSDirectorsAbsent\n") {
-		t.Error("monitoring.disabledAlerts has no effect")
 	}
 }
 
 // TestReusedValuesYieldCurrentDefaults imitates helm upgrade --reuse-values, which replaces the
 // chart's values.yaml with that of the installed release.
 func TestReusedValuesYieldCurrentDefaults(t *testing.T) {
-	for _, release := range []string{"0305ef6", "2726f18"} {
+	for _, release := range []string{"0305ef6", "2726f18", "14dc05b5"} {
 		t.Run(release, func(t *testing.T) { wantCurrentDefaults(t, release) })
 	}
 }

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -35,25 +38,32 @@ func entries(t *testing.T, name string) []string {
 	return found
 }
 
-// TestNamesRemain finds each released metric, annotation and reason as a string in the product's
-// source. It detects a removal or a rename; each package tests the behavior.
+// TestNamesRemain finds each released name as a string literal of the product. It detects a removal
+// or a rename early. TestReleasedMetrics in test/rig compares what the programs export.
 func TestNamesRemain(t *testing.T) {
-	var source strings.Builder
+	literals := map[string]bool{}
 	for _, directory := range []string{"api", "cmd", "controllers", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, directory), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
-			text, err := os.ReadFile(path)
-			source.Write(text)
-			return err
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			if err != nil {
+				return err
+			}
+			for node := range ast.Preorder(file) {
+				if literal, ok := node.(*ast.BasicLit); ok {
+					literals[literal.Value] = true
+				}
+			}
+			return nil
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, name := range entries(t, "names.txt") {
-		if !strings.Contains(source.String(), strconv.Quote(name)) {
+		if !literals[strconv.Quote(name)] {
 			t.Errorf("%q was released and is gone", name)
 		}
 	}
