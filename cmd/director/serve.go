@@ -23,12 +23,17 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/live/export"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
+	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 )
 
 // serve runs the director until ctx ends.
 func serve(ctx context.Context, o options, stderr io.Writer) error {
+	// Without NET_RAW a director would program IPVS and become active, but could not announce a VIP.
+	if err := capability.Require(capability.NetRaw, capability.NetAdmin); err != nil {
+		return err
+	}
 	reserveThreads()
 	go tuneGC(ctx)
 	log := logging.Start(stderr, o.logLevel)

@@ -2,13 +2,17 @@ package main
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/director"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -78,4 +82,17 @@ func TestForwardDeliversEachChangedKeyOnce(t *testing.T) {
 			t.Errorf("got %d distinct VIPs, want %d", len(seen), vips)
 		}
 	})
+}
+
+func TestServeRequiresNetRaw(t *testing.T) {
+	// Capabilities belong to a thread, and this one ends with the test.
+	runtime.LockOSThread()
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var data [2]unix.CapUserData
+	if err := unix.Capset(&header, &data[0]); err != nil {
+		t.Fatal(err)
+	}
+	if err := serve(t.Context(), options{}, io.Discard); err == nil || !strings.Contains(err.Error(), "NET_RAW") {
+		t.Errorf("serve() = %v, want an error that names NET_RAW", err)
+	}
 }

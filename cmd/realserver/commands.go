@@ -9,11 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
+	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 	"github.com/lvs-operator/lvs-operator/internal/realserver"
 )
@@ -149,14 +148,4 @@ func open(o options) (host hostKernel, err error) {
 func (h hostKernel) Close() error { return errors.Join(h.RealServer.Close(), h.tunnel.Close()) }
 
 // checkCapability fails early, so that a lack of privileges leaves no partial configuration.
-func checkCapability() error {
-	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
-	var data [2]unix.CapUserData
-	if err := unix.Capget(&header, &data[0]); err != nil {
-		return fmt.Errorf("reading the process's capabilities: %w", err)
-	}
-	if data[0].Effective&(1<<unix.CAP_NET_ADMIN) == 0 {
-		return errors.New("this command requires root or the NET_ADMIN capability")
-	}
-	return nil
-}
+func checkCapability() error { return capability.Require(capability.NetAdmin) }
