@@ -41,7 +41,7 @@ func TestRefusedAddresses(t *testing.T) {
 	})
 	r.PatchPool(t, `{"spec":{"allow":[{"addresses":["0.0.0.0/0","fd00:11::/64"],"realServers":["192.168.11.0/24","fd00:11::/64"]}]}}`)
 	t.Run("reserved although everything is allowed", func(t *testing.T) {
-		for name, vip := range map[string]string{"director": r.Directors[0].IP(), "node": worker.ManagementIP(), "gateway": network.ControlPlane} {
+		for name, vip := range map[string]string{"director": r.Directors[0].IP(), "node": worker.InternalIP(), "gateway": network.ControlPlane} {
 			refuse(t, "reserved-"+name, vip, v1alpha1.ReasonAddressReserved)
 		}
 	})

@@ -25,7 +25,7 @@ func (c *controlPlane) wantWatchesKept(t *testing.T, lost *rigtest.APIServer, ev
 	t.Helper()
 	c.awaitStatus(t, v1alpha1.ReasonReady, 2)
 	failing, survived := c.observe(t, apiEndpoint, event)
-	if failing > 6*time.Second {
+	if failing > min(guaranteed(serverBound), 6*time.Second) {
 		t.Errorf("connections failed for %s", failing)
 	}
 	for _, server := range c.servers {
@@ -61,7 +61,7 @@ func TestControlPlaneFailures(t *testing.T) {
 		c.wantWatchesKept(t, server, func() { server.Kill(t) })
 		c.awaitStatus(t, v1alpha1.ReasonReady, 1)
 		awaitAPI(t, server.Node.Name, apiEndpoint)
-		awaitOutput(t, 0, "", "cat "+network.Log(server.Node.Name+"-director"), "endpoint=10.99.0.2", true)
+		awaitOutput(t, 0, "", "cat "+network.Log(server.Node.Name+"-director"), "endpoint=192.168.11.2", true)
 		server.Start(t)
 	})
 	t.Run("etcd is lost", func(t *testing.T) {
@@ -180,8 +180,8 @@ func TestControlPlaneColdStart(t *testing.T) {
 	stop := connectOften(t, apiEndpoint)
 	time.Sleep(time.Second) // The client must know the holder's MAC address.
 	holder.PowerOff(t)
-	time.Sleep(maxOutage + 3*time.Second)
-	if failing := stop(); failing == 0 || failing > maxOutage {
+	time.Sleep(electionBound + 3*time.Second)
+	if failing := stop(); failing == 0 || failing > electionBound {
 		t.Errorf("connections failed for %s", failing)
 	}
 }

@@ -187,7 +187,7 @@ func unplugsActiveCable(t *testing.T, p pool) {
 	active, standby := p.roles(t)
 	earlier := standby.DirectorStatus(t).LastTransition
 	var heal func()
-	wantShortOutage(t, func() {
+	wantShortOutage(t, takeoverBound, func() {
 		heal = active.Cut(t, network.Cable)
 		p.AwaitHolder(t, standby)
 	})
@@ -230,14 +230,12 @@ func (p pool) cutPower(t *testing.T, active, standby *rigtest.Node) {
 	for _, vip := range allVIPs[1:] {
 		others = append(others, rigtest.Traffic(t, network.Client, load.Options{Address: rigtest.HTTP(vip), Rate: 10}))
 	}
-	wantShortOutage(t, func() {
+	wantShortOutage(t, takeoverBound, func() {
 		active.PowerOff(t)
 		p.AwaitHolder(t, standby)
 	})
 	for _, stop := range others {
-		if sum := stop(); sum.Requests == 0 || sum.Outage > maxOutage {
-			t.Errorf("another VIP had an outage of %s in %d requests, want at most %s", sum.Outage, sum.Requests, maxOutage)
-		}
+		wantRecovery(t, stop(), takeoverBound)
 	}
 	wantAllAlive()
 	awaitActivation(t, standby, earlier, "HolderDead")

@@ -83,8 +83,8 @@ func underGroupLoad(t *testing.T, interrupted []int, event func()) {
 	for group, stop := range stops {
 		if sum := stop(); !slices.Contains(interrupted, group) {
 			wantNoFailures(t, sum)
-		} else if sum.Outage > maxOutage {
-			t.Errorf("group %d had an outage of %s, want at most %s", group, sum.Outage, maxOutage)
+		} else {
+			wantRecovery(t, sum, takeoverBound)
 		}
 	}
 }

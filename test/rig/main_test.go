@@ -18,7 +18,7 @@ import (
 // checkpointDelay is longer than a director takes to store a change.
 const checkpointDelay = 3 * time.Second
 
-func TestMain(m *testing.M) { rigtest.Main(m, rigtest.Options{}) }
+func TestMain(m *testing.M) { rigtest.Main(m, rigtest.Options{File: "../released/testdata"}) }
 
 // wantNoFailures fails the test unless requests were sent and all were answered.
 func wantNoFailures(t *testing.T, sum load.Summary) {

@@ -41,7 +41,7 @@ func TestThreeDirectors(t *testing.T) {
 		active := p.awaitStableHolder(t)
 		alive, dead = slices.DeleteFunc(alive, func(node *rigtest.Node) bool { return node == active }), append(dead, active)
 		p.wantOneSuccessor(t, alive, func() {
-			wantShortOutage(t, func() { active.PowerOff(t); p.awaitHolderAmong(t, alive) })
+			wantShortOutage(t, takeoverBound, func() { active.PowerOff(t); p.awaitHolderAmong(t, alive) })
 		})
 		wantAllAlive()
 	}

@@ -245,7 +245,7 @@ func (m multihomed) survivesPowerCutWithDeadLink(t *testing.T) {
 	ipOn(t, trunkSwitch, "link set "+active.Name+"-0 nomaster", "link set "+active.Name+"-1 nomaster")
 	since := time.Now()
 	active.PowerOff(t)
-	m.wantMove(t, standby, since, maxOutage, "vlan10", "vlan20")
+	m.wantMove(t, standby, since, guaranteed(takeoverBound), "vlan10", "vlan20")
 }
 
 func (m multihomed) restoresInterfaces(t *testing.T) {

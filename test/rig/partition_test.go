@@ -132,7 +132,7 @@ func cutsEverything(t *testing.T, p pool) {
 func (p pool) isolate(t *testing.T, active, standby *rigtest.Node, partition network.Partition) (heal func()) {
 	t.Helper()
 	wantAllAlive, earlier := p.holdSynced(t, webVIP), standby.DirectorStatus(t).LastTransition
-	wantShortOutage(t, func() {
+	wantShortOutage(t, takeoverBound, func() {
 		heal = active.Cut(t, partition)
 		p.AwaitHolder(t, standby)
 	})
@@ -203,7 +203,7 @@ func cutsPowerDuringAPIOutage(t *testing.T, p pool) {
 	wantAllAlive, before := p.holdSynced(t, webVIP), standby.Transitions(t)["Provisional"]
 	startAPI := p.StopAPI(t)
 	time.Sleep(leaseDuration)
-	wantShortOutage(t, func() {
+	wantShortOutage(t, electionBound, func() {
 		active.PowerOff(t)
 		standby.Director.AwaitMetric(t, 30*time.Second, rigtest.ActiveSeries, 1)
 	})

@@ -26,10 +26,6 @@ const (
 
 	// leaseDuration is the pool's default.
 	leaseDuration = 3 * time.Second
-	// maxOutage bounds what a client sees when a director fails. It is generous because the CPUs
-	// are emulated. The transition's reason shows that a takeover did not wait for the Lease to
-	// expire, and make bench-takeover measures its speed.
-	maxOutage = 10 * time.Second
 	// syncDelay is twice the interval at which kernels synchronize connections.
 	syncDelay = 4 * time.Second
 	// openConnections is the number of connections per VIP that must survive an event.

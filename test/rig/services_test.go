@@ -34,6 +34,28 @@ func TestService(t *testing.T) {
 	}
 }
 
+// TestServiceWithSourceBasedRoutes has the nodes of "Nodes with two networks" in the manual.
+func TestServiceWithSourceBasedRoutes(t *testing.T) {
+	const vip = "192.168.11.200"
+	r := rigtest.New(t, func(spec *v1alpha1.DirectorPoolSpec) {
+		spec.Allow = []v1alpha1.AllowRule{{Name: "services", Services: v1alpha1.ServicesAutomatic, Addresses: []v1alpha1.AddressRange{vip}}}
+	})
+	r.SeparateManagement = true
+	pods := map[string]*rigtest.Node{"web-a": r.AddDirector(t), "web-b": r.AddDirector(t), "web-c": r.AddNode(t, network.Worker(1), nil)}
+	for _, node := range pods {
+		ipOn(t, node.Name, "route add 192.168.11.0/24 dev eth0 table 100", "route add default via 192.168.11.1 table 100",
+			"rule add pref 100 from "+node.IP()+" table 100")
+	}
+	pods["web-c"].Manager.Start(t)
+	serveService(t, r, "web", vip, pods)
+	time.Sleep(10 * time.Second) // Each node gets further probes.
+	sum := rigtest.Requests(t, vip+":8000", 30)
+	wantNoFailures(t, sum)
+	if len(sum.PerServer) != len(pods) {
+		t.Errorf("the answers are %v, want some from each pod", sum.PerServer)
+	}
+}
+
 // serveService starts pods and the agents of their nodes, creates a Service with port 8000, and waits
 // until it is Ready on the VIP.
 func serveService(t *testing.T, r *rigtest.Rig, name, vip string, pods map[string]*rigtest.Node) {

@@ -47,10 +47,20 @@ func wantLittleLoss(t *testing.T, event func()) {
 }
 
 // wantShortOutage runs an event under load. Some requests must fail, or the event did not happen.
-func wantShortOutage(t *testing.T, event func()) {
+func wantShortOutage(t *testing.T, bound time.Duration, event func()) {
 	t.Helper()
-	if sum := underLoad(t, load.Timeout, event); sum.Failed == 0 || sum.Outage > maxOutage {
-		t.Errorf("%d requests failed with an outage of %s, want some failures and at most %s", sum.Failed, sum.Outage, maxOutage)
+	sum := underLoad(t, load.Timeout, event)
+	if sum.Failed == 0 {
+		t.Error("no request failed")
+	}
+	wantRecovery(t, sum, bound)
+}
+
+// wantRecovery fails the test unless requests were sent, and their longest outage kept a bound.
+func wantRecovery(t *testing.T, sum load.Summary, bound time.Duration) {
+	t.Helper()
+	if limit := guaranteed(bound); sum.Requests == 0 || sum.Outage > limit {
+		t.Errorf("%d of %d requests failed with an outage of %s, want at most %s", sum.Failed, sum.Requests, sum.Outage, limit)
 	}
 }
 

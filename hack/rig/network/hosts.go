@@ -60,6 +60,8 @@ type Host struct {
 	Addresses []string
 	// Management is the address of eth1 with its prefix length. It is empty unless the host is a node.
 	Management string
+	// SeparateManagement makes Management the node's InternalIP, instead of its address on the VIPs' network.
+	SeparateManagement bool
 	// Back are the addresses of eth2, which exists only if there are any. Its bridge has no router.
 	Back []string
 	// Remote attaches eth0 to the network behind the router instead of the LAN.
@@ -77,6 +79,14 @@ func (h Host) IP() string { return withoutPrefix(h.Addresses[0]) }
 
 // ManagementIP returns the host's address on eth1.
 func (h Host) ManagementIP() string { return withoutPrefix(h.Management) }
+
+// InternalIP returns the address that a node reports to Kubernetes.
+func (h Host) InternalIP() string {
+	if h.SeparateManagement {
+		return h.ManagementIP()
+	}
+	return h.IP()
+}
 
 func withoutPrefix(prefix string) string {
 	address, _, _ := strings.Cut(prefix, "/")

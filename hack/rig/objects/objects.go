@@ -42,13 +42,15 @@ func Pool() *v1alpha1.DirectorPool {
 	}
 }
 
-// AddNode creates a Ready Node whose InternalIP is the host's management address. Its DNS name leads
-// the API server to the rig's kubelet endpoints.
+// AddNode creates a Ready Node. Its DNS name leads the API server to the rig's kubelet endpoints.
 func (c Client) AddNode(ctx context.Context, host network.Host, labels map[string]string) error {
 	node := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: host.Name, Labels: labels},
 		Status: corev1.NodeStatus{
-			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: host.ManagementIP()}, {Type: corev1.NodeInternalDNS, Address: "localhost"}},
+			Addresses: []corev1.NodeAddress{
+				{Type: corev1.NodeInternalIP, Address: host.InternalIP()},
+				{Type: corev1.NodeInternalDNS, Address: "localhost"},
+			},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 		},
 	}
@@ -77,7 +79,7 @@ var healthPorts = map[string]int32{"director": 7958, "realserver": 7961, "manage
 
 // OperatorPod returns a running host-network pod of one of the operator's components.
 func OperatorPod(component string, host network.Host) *corev1.Pod {
-	pod := Pod(Namespace, component+"-"+host.Name, host, host.ManagementIP())
+	pod := Pod(Namespace, component+"-"+host.Name, host, host.InternalIP())
 	pod.Labels = map[string]string{"app.kubernetes.io/name": "lvs-operator", "app.kubernetes.io/component": component}
 	pod.Spec.HostNetwork = true
 	pod.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "health", ContainerPort: healthPorts[component]}}
@@ -89,7 +91,7 @@ func Pod(namespace, name string, host network.Host, ip string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
 		Spec:       corev1.PodSpec{NodeName: host.Name, Containers: []corev1.Container{{Name: "main", Image: "none"}}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning, HostIP: host.ManagementIP(), PodIP: ip},
+		Status:     corev1.PodStatus{Phase: corev1.PodRunning, HostIP: host.InternalIP(), PodIP: ip},
 	}
 }
 

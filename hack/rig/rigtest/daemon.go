@@ -186,7 +186,7 @@ type Metrics map[string]float64
 
 // Scrape returns the series of the process whose names begin with "lvs_".
 func (d *Daemon) Scrape(ctx context.Context) (Metrics, error) {
-	text, err := d.get(ctx, d.metricsPort, "/metrics")
+	text, err := d.Exposition(ctx)
 	metrics := Metrics{}
 	for line := range strings.Lines(text) {
 		if !strings.HasPrefix(line, "lvs_") {
@@ -198,6 +198,11 @@ func (d *Daemon) Scrape(ctx context.Context) (Metrics, error) {
 		}
 	}
 	return metrics, err
+}
+
+// Exposition returns all metrics of the process in the text format.
+func (d *Daemon) Exposition(ctx context.Context) (string, error) {
+	return d.get(ctx, d.metricsPort, "/metrics")
 }
 
 // Metrics is Scrape for a process that must be running.

@@ -41,6 +41,9 @@ const MissingScheduler = "twos"
 // All reports whether the long scenarios are selected.
 func All() bool { return *all }
 
+// VirtualTime reports whether the flag -virtual-time is set, so that the host's speed does not affect durations.
+func VirtualTime() bool { return *virtual }
+
 // Long skips a test unless the flag -all is set.
 func Long(t *testing.T) {
 	t.Helper()
@@ -115,7 +118,7 @@ func runInGuest(ctx context.Context, options Options) (code int, err error) {
 	if _, err := r.Output(ctx, "sh", "-c", `renice -n -20 -p $(grep -ls ^ksoftirqd /proc/[0-9]*/comm | cut -d/ -f3)`); err != nil {
 		return 0, err
 	}
-	// Directors load every scheduler when they start, so a test could not block one later.
+	// Only the newest kernels of Debian have this scheduler.
 	if _, err := r.Output(ctx, "sh", "-c", "rm -f /lib/modules/*/kernel/net/netfilter/ipvs/ip_vs_"+MissingScheduler+".ko"); err != nil {
 		return 0, err
 	}

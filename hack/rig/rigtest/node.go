@@ -44,6 +44,7 @@ func (r *Rig) AddDirector(t *testing.T) *Node {
 func (r *Rig) AddNode(t *testing.T, host network.Host, labels map[string]string) *Node {
 	t.Helper()
 	host.Sysctls = append(host.Sysctls, "net.ipv4.ip_forward=1")
+	host.SeparateManagement = host.SeparateManagement || r.SeparateManagement
 	n := &Node{Host: host, api: r.API, FlowCache: *flowCache}
 	n.Director = &Daemon{node: n, component: "director", metricsPort: 7957, healthPort: 7958, command: func(pod *corev1.Pod) []string {
 		return network.DirectorCommand(n.Name, "--pod-uid", string(pod.UID))

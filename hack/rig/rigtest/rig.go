@@ -38,6 +38,8 @@ type Rig struct {
 	API objects.Client
 	// Directors are the nodes that AddDirector has added, in order.
 	Directors []*Node
+	// SeparateManagement sets that field of network.Host for all nodes that are added later.
+	SeparateManagement bool
 
 	nodes []*Node
 	ports portCounter
