@@ -53,6 +53,7 @@ type Deployment struct {
 
 	realserver string
 	helm       string
+	kubectl    string
 	// tag is derived from the image's digest, so that a new image replaces the pods of a running
 	// lab.
 	tag string
@@ -77,6 +78,9 @@ func NewOf(ctx context.Context, product string, lab *cluster.Lab, progress io.Wr
 	}
 	d := &Deployment{Lab: lab, Root: root, Progress: progress}
 	if d.helm, err = tools.Helm(ctx); err != nil {
+		return nil, err
+	}
+	if d.kubectl, err = tools.Asset(ctx, "kubectl"); err != nil {
 		return nil, err
 	}
 	programs, err := assemble.Programs(ctx, assemble.Source{Dir: root, Packages: packagesIn(root), Architecture: runtime.GOARCH, KeepPaths: true})
@@ -199,11 +203,15 @@ func findRoot() (string, error) {
 	}
 }
 
+// ImageValues returns the chart values that select the loaded image, in the format of helm --set.
+func (d *Deployment) ImageValues() string {
+	return "image.repository=" + repository + ",image.tag=" + d.tag
+}
+
 // values returns the chart values that the lab needs, in the format of helm --set.
 func (d *Deployment) values() []string {
 	return []string{
-		"image.repository=" + repository,
-		"image.tag=" + d.tag,
+		d.ImageValues(),
 		"apiServer.host=10.99.0.1",
 		"pool.allow[0].addresses={192.168.11.200-192.168.11.229,fd00:11::200-fd00:11::220}",
 		"pool.allow[0].realServers={192.168.11.0/24,fd00:11::/64}",
@@ -232,6 +240,11 @@ func (d *Deployment) Uninstall(ctx context.Context) error {
 // Helm runs helm against the lab.
 func (d *Deployment) Helm(ctx context.Context, args ...string) error {
 	return runAsAdmin(ctx, d.Lab, "", d.helm, args...)
+}
+
+// Kubectl runs kubectl against the lab.
+func (d *Deployment) Kubectl(ctx context.Context, args ...string) error {
+	return runAsAdmin(ctx, d.Lab, "", d.kubectl, args...)
 }
 
 // runAsAdmin runs a program with the lab's admin kubeconfig and the given standard input.

@@ -34,7 +34,7 @@ func NewMetalLB(ctx context.Context, lab *cluster.Lab, dir string, progress io.W
 		return nil, err
 	}
 	m := &MetalLB{lab: lab, Manifest: filepath.Join(dir, "metallb.yaml")}
-	if m.kubectl, err = tools.Ensure(ctx, "kubectl"); err != nil {
+	if m.kubectl, err = tools.Asset(ctx, "kubectl"); err != nil {
 		return nil, err
 	}
 	// go list reports no directory for a module that has not been downloaded.

@@ -18,8 +18,8 @@ func upCommand(name *string) *cobra.Command {
 	var pods []string
 	cmd := &cobra.Command{
 		Use: "up", Short: "Create the lab and wait until its nodes are Ready", Args: usage(cobra.NoArgs),
-		Long: "Create the lab and wait until its nodes are Ready. The first run on a host builds\n" +
-			"Kubernetes from source, which takes about 15 minutes and 5 GB of disk.\n\n" +
+		Long: "Create the lab and wait until its nodes are Ready. Without micromamba, the first run\n" +
+			"builds Kubernetes from source, which takes about 15 minutes and 5 GB of disk.\n\n" +
 			"Each worker has one of these pod networks:\n" +
 			"  routed   a subnet per node (CNI ptp): 10.244.31.0/24 for worker1, ...\n" +
 			"  bridge   on the LAN, through a bridge with the node's interface (CNI bridge)\n" +
@@ -48,6 +48,7 @@ func upCommand(name *string) *cobra.Command {
 	cmd.Flags().IntVar(&config.Directors, "directors", 2, "number of director nodes")
 	cmd.Flags().IntVar(&config.Workers, "workers", 1, "number of worker nodes")
 	cmd.Flags().StringSliceVar(&pods, "pods", nil, "pod networks of worker1, worker2, ..., as in `routed,bridge` (default all routed)")
+	cmd.Flags().BoolVar(&config.SeparateManagement, "separate-management", false, "give nodes their InternalIP on the management network")
 	cmd.Flags().IntVar(&config.MemoryMiB, "memory", 1536, "each node's memory in `MiB`")
 	cmd.Flags().StringVar(&config.Accelerator, "accelerator", string(guest.Auto), "QEMU accelerator: kvm, tcg or auto (KVM if a trial boot succeeds)")
 	return cmd

@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/hack/deploy"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
 )
 
 // directorReady reports whether a node has a Ready director pod that is not terminating.
@@ -56,7 +58,7 @@ func (s *suite) announces(node string) bool {
 // metrics returns the metrics of a node's director, or "". It retries because a busy node can miss
 // a request.
 func (s *suite) metrics(node string) string {
-	address := map[string]string{director1: "10.99.0.21", director2: "10.99.0.22", worker: "10.99.0.31"}[node]
+	address := s.internalIP(node)
 	for range 3 {
 		out, err := s.lab.Output(context.Background(), node, "sh", "-c",
 			`printf "GET /metrics HTTP/1.0\r\n\r\n" | nc -w 10 `+address+` 7957`)
@@ -65,6 +67,14 @@ func (s *suite) metrics(node string) string {
 		}
 	}
 	return ""
+}
+
+// internalIP returns the address that a node reports to Kubernetes.
+func (s *suite) internalIP(name string) string {
+	config := s.lab.Config()
+	nodes := config.Nodes()
+	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.Name == name })
+	return config.InternalIP(nodes[i]).String()
 }
 
 // directorPID returns the director's process ID on a node, or "".

@@ -32,7 +32,7 @@ const serviceRange = "range=192.168.11.230-192.168.11.250"
 // fails unless kube-proxy and the VIP both agree with it for every client.
 func TestKubeProxy(t *testing.T) {
 	nodes := cluster.Defaults(*labName)
-	nodes.Pods, nodes.OneNetwork = []cluster.PodNetwork{cluster.PodNetwork(*comparedNetwork)}, true
+	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*comparedNetwork)}
 	s := newSuite(t, nodes, serviceRange)
 	s.labelDirector2(t, new("true"))
 	s.awaitPair(t)

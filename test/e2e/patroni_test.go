@@ -86,7 +86,7 @@ func startDatabases(t *testing.T, lab *cluster.Lab) *databases {
 	if err != nil {
 		t.Fatal(err)
 	}
-	etcd, err := tools.Ensure(t.Context(), "etcd")
+	etcd, err := tools.Asset(t.Context(), "etcd")
 	if err != nil {
 		t.Fatal(err)
 	}

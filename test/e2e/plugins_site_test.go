@@ -60,7 +60,6 @@ func newPluginSite(t *testing.T, plugin *cluster.Plugin) *pluginSite {
 	nodes := cluster.Defaults(*labName)
 	nodes.Workers = 0
 	nodes.MemoryMiB = 4096
-	nodes.OneNetwork = true
 	nodes.Plugin = plugin
 	p.suite = newSuite(t, nodes, pluginValues...)
 	tools := newToolchain(t)

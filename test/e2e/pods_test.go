@@ -152,7 +152,7 @@ func reportsGateway(t *testing.T, s *suite) {
 		}
 		reason := found[far.Name].Reason
 		if !strings.Contains(reason, v1alpha1.ReasonNotAdjacent) || !strings.Contains(reason, "forwardingMethod Node") || !strings.Contains(reason, far.Status.PodIP) ||
-			!strings.Contains(reason, "10.99.0.22") {
+			!strings.Contains(reason, s.internalIP(director2)) {
 			return fmt.Sprintf("the status of the pod behind a gateway is %+v, want %s with the pod's and the gateway's address", found[far.Name], v1alpha1.ReasonNotAdjacent)
 		}
 		return ""

@@ -34,7 +34,6 @@ func TestRollback(t *testing.T) {
 		t.Fatal("-from must name the source tree of an earlier version")
 	}
 	nodes := cluster.Defaults(*labName)
-	nodes.OneNetwork = true
 	values := []string{serviceRange, "pool.gateways[0].address=" + natGateway}
 	s := newSuite(t, nodes, values...)
 	s.labelDirector2(t, new("true"))

@@ -386,7 +386,8 @@ func (s *suite) restart(t *testing.T, name string) {
 // dumpNodes logs each node's forwarding rules, routes and agent output.
 func (s *suite) dumpNodes(t *testing.T) {
 	t.Helper()
-	for _, node := range []string{director1, director2, worker} {
+	for _, n := range s.lab.Config().Nodes() {
+		node := n.Name
 		ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 		out, err := s.lab.Output(ctx, node, "sh", "-c", "ipvsadm -Ln; nft list table inet lvs-operator-pods; ip route; tail -n 20 $(ls -t /var/log/pods/*/realserver/*.log | head -1)")
 		stop()

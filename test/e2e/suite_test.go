@@ -58,12 +58,15 @@ var (
 	// Pods on director nodes are always routed. The worker's default is macvlan because bridged
 	// packets traverse the node's iptables rules, which is slow on an emulated CPU.
 	podNetwork = flag.String("pods", string(cluster.PodsMacvlan), "pod network of the worker: macvlan, bridge or routed")
+	// A node can move behind the router only if that does not change its InternalIP.
+	separateManagement = flag.Bool("separate-management", false, "give the nodes of TestE2E their InternalIP on the management network")
 )
 
 // TestE2E runs the scenario groups in order on one lab. The Makefile selects groups by name.
 func TestE2E(t *testing.T) {
 	nodes := cluster.Defaults(*labName)
 	nodes.Pods = []cluster.PodNetwork{cluster.PodNetwork(*podNetwork)}
+	nodes.SeparateManagement = *separateManagement
 	s := newSuite(t, nodes)
 	if *from != "" {
 		s.runScenarios(t, []scenario{{"update", updates, quick}})
@@ -143,14 +146,14 @@ func (s *suite) notReadyReason(ctx context.Context, name string) string {
 }
 
 // nodeGracePeriod keeps a node Ready while its kubelet gets no CPU time. Kubernetes would otherwise
-// remove the node's working pods from their EndpointSlices. No scenario waits for a node to become
-// NotReady.
+// remove the node's working pods from their EndpointSlices. A scenario that waits for a node to become
+// NotReady sets its own period.
 const nodeGracePeriod = 10 * time.Minute
 
 // newLab starts a lab without the operator.
 func newLab(t *testing.T, nodes cluster.Config) *suite {
 	ctx := t.Context()
-	nodes.NodeGracePeriod = nodeGracePeriod
+	nodes.NodeGracePeriod = cmp.Or(nodes.NodeGracePeriod, nodeGracePeriod)
 	nodes.Slowdown = guest.Slowdown(*slowdown)
 	tearDownOnAbort(t)
 	// A killed run leaves its lab in an unknown state.
@@ -438,7 +441,9 @@ func (s *suite) dumpState(t *testing.T) {
 			t.Logf("%s: %s\n%s (%v)", node, command, out, err)
 		}
 	}
-	s.logConsole(t)
+	if s.lab.Config().Workers > 0 {
+		s.logConsole(t)
+	}
 }
 
 // newVirtualServer returns a VirtualServer for rs1 and rs2 with weights 1 and 2 and a fast TCP

@@ -12,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -48,21 +49,9 @@ func uninstalls(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	t.Logf("%s: helm returned", time.Now().Format(time.TimeOnly))
-	for node, now := range s.nodeStates(t) {
-		if was := s.initialState[node]; now != was {
-			t.Errorf("%s was not restored:\n%s\nwant\n%s", node, now, was)
-		}
-	}
+	s.wantUninstalled(t)
 	if now := s.inPod(t, pod, "ip -o address show dev lo"); now != initial {
 		t.Errorf("the pod's lo was not restored:\n%s\nwant\n%s", now, initial)
-	}
-	var directors v1alpha1.DirectorList
-	if err := s.api.List(t.Context(), &directors); err != nil || len(directors.Items) != 0 {
-		t.Errorf("%d Directors are left (%v)", len(directors.Items), err)
-	}
-	var leases coordinationv1.LeaseList
-	if err := s.api.List(t.Context(), &leases, client.InNamespace(deploy.Namespace)); err != nil || len(leases.Items) != 0 {
-		t.Errorf("%d Leases are left (%v)", len(leases.Items), err)
 	}
 	if err := s.api.Get(t.Context(), types.NamespacedName{Name: name}, kept); err != nil || kept.Annotations[v1alpha1.AnnotationRemoval] == "" {
 		t.Errorf("the pool has annotations %v (%v), want the removal annotation", kept.Annotations, err)
@@ -85,18 +74,38 @@ func uninstalls(t *testing.T, s *suite) {
 	})
 }
 
+// wantUninstalled fails the test unless all nodes are restored, and no Director or Lease is left.
+func (s *suite) wantUninstalled(t *testing.T) {
+	t.Helper()
+	for node, now := range s.nodeStates(t) {
+		if was := s.initialState[node]; now != was {
+			t.Errorf("%s was not restored:\n%s\nwant\n%s", node, now, was)
+		}
+	}
+	var directors v1alpha1.DirectorList
+	if err := s.api.List(t.Context(), &directors); err != nil || len(directors.Items) != 0 {
+		t.Errorf("%d Directors are left (%v)", len(directors.Items), err)
+	}
+	var leases coordinationv1.LeaseList
+	// The manual lists the manager's Lease among the objects that remain.
+	others := client.MatchingFieldsSelector{Selector: fields.OneTermNotEqualSelector("metadata.name", "lvs-manager")}
+	if err := s.api.List(t.Context(), &leases, client.InNamespace(deploy.Namespace), others); err != nil || len(leases.Items) != 0 {
+		t.Errorf("%d Leases are left (%v)", len(leases.Items), err)
+	}
+}
+
 // nodeStates returns the nodeState of every node, without Calico's pod interfaces.
 func (s *suite) nodeStates(t *testing.T) map[string]string {
 	t.Helper()
 	states := map[string]string{}
-	for _, node := range []string{director1, director2, worker} {
+	for _, node := range s.lab.Config().Nodes() {
 		var lines []string
-		for line := range strings.Lines(s.nodeState(t, node)) {
+		for line := range strings.Lines(s.nodeState(t, node.Name)) {
 			if !strings.HasPrefix(line, "cali") {
 				lines = append(lines, line)
 			}
 		}
-		states[node] = strings.Join(lines, "")
+		states[node.Name] = strings.Join(lines, "")
 	}
 	return states
 }

@@ -23,6 +23,12 @@ var (
 // with prefix. Paths below charts/ and config/ are made absolute.
 func Command(t *testing.T, prefix string) []string {
 	t.Helper()
+	return CommandIn(t, root(), prefix)
+}
+
+// CommandIn is Command with the paths of another checkout.
+func CommandIn(t *testing.T, checkout, prefix string) []string {
+	t.Helper()
 	for line := range strings.Lines(strings.ReplaceAll(text(t), "\\\n", " ")) {
 		if !strings.HasPrefix(line, "    "+prefix) {
 			continue
@@ -34,7 +40,7 @@ func Command(t *testing.T, prefix string) []string {
 			}
 			arguments[i] = strings.Trim(word, "'")
 			if strings.HasPrefix(word, "charts/") || strings.HasPrefix(word, "config/") {
-				arguments[i] = filepath.Join(root(), word)
+				arguments[i] = filepath.Join(checkout, word)
 			}
 		}
 		return arguments

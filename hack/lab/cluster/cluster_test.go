@@ -207,7 +207,7 @@ func TestEachNodeReachesTheOthersPods(t *testing.T) {
 	for _, n := range lab.config.Nodes() {
 		setup := setupLines(lab, n)
 		for _, other := range lab.config.Nodes() {
-			route := "ip route add " + other.PodCIDR.String() + " via " + other.Management.Addr().String()
+			route := "ip route add " + other.PodCIDR.String() + " via " + other.LAN.Addr().String()
 			if slices.Contains(setup, route) != (other.Name != n.Name && other.Pods == PodsRouted) {
 				t.Errorf("%s: route %q in\n%s", n.Name, route, strings.Join(setup, "\n"))
 			}

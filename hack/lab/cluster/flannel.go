@@ -67,10 +67,14 @@ func (l *Lab) startFlannel(ctx context.Context, n Node, program string, admin []
 			return err
 		}
 	}
+	link := n.lanLink()
+	if l.config.SeparateManagement {
+		link = managementNIC
+	}
 	script := l.podRouteCommands(n, "delete") + strings.ReplaceAll(strings.Join(masquerade(), "\n"), " -A ", " -D ") + fmt.Sprintf(`
 		echo '{"Network": "%s", "Backend": {"Type": "%s"}}' > /run/flannel.json
 		NODE_NAME=%s setsid /run/flannel --kubeconfig=/run/flannel.kubeconfig --net-conf=/run/flannel.json --iface=%s > /run/flannel.log 2>&1 &`,
-		clusterCIDR, backend, n.Name, managementNIC)
+		clusterCIDR, backend, n.Name, link)
 	_, err = l.Output(ctx, n.Name, "sh", "-c", script)
 	return err
 }
@@ -110,7 +114,7 @@ func (l *Lab) podRouteCommands(n Node, change string) string {
 	var commands strings.Builder
 	for _, other := range l.config.Nodes() {
 		if other.Name != n.Name && other.Pods == PodsRouted {
-			fmt.Fprintf(&commands, "ip route %s %s via %s 2> /dev/null\n", change, other.PodCIDR, other.Management.Addr())
+			fmt.Fprintf(&commands, "ip route %s %s via %s 2> /dev/null\n", change, other.PodCIDR, l.config.InternalIP(other))
 		}
 	}
 	return commands.String()

@@ -26,6 +26,8 @@ type guestFiles struct {
 	Accelerator guest.Accelerator `json:"accelerator"`
 	// Kube is the directory of the control plane's binaries.
 	Kube string `json:"kube"`
+	// ContainerdMajor is that of toolchain.Distribution.
+	ContainerdMajor int `json:"containerdMajor"`
 }
 
 func (l *Lab) readGuestFiles() (guestFiles, error) {
@@ -48,13 +50,14 @@ func (l *Lab) nodePath(name, file string) string { return l.path("nodes", name, 
 func (l *Lab) controlSocket(name string) string { return l.nodePath(name, "qmp.sock") }
 
 // writeInitrd writes a node's initramfs, which contains its individual configuration.
-func (l *Lab) writeInitrd(n Node, kernel machine.Kernel, creds *credentials) error {
+func (l *Lab) writeInitrd(n Node, files guestFiles, creds *credentials) error {
 	if err := os.MkdirAll(l.path("nodes", n.Name), 0o755); err != nil {
 		return fmt.Errorf("preparing %s: %w", n.Name, err)
 	}
 	overlay, err := l.overlay(n, creds)
 	if err == nil {
-		err = guest.WriteInitrd(l.nodePath(n.Name, "initrd"), kernel, l.path("bin", "agent"), l.boot(n), overlay)
+		overlay["/etc/containerd/config.toml"] = []byte(containerdConfigs[files.ContainerdMajor])
+		err = guest.WriteInitrd(l.nodePath(n.Name, "initrd"), files.Kernel, l.path("bin", "agent"), l.boot(n), overlay)
 	}
 	if err != nil {
 		return fmt.Errorf("preparing %s: %w", n.Name, err)

@@ -217,12 +217,13 @@ func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFil
 	if accelerator, err = guest.ChooseAccelerator(ctx, accelerator, tools.Cache, kernel, tools.Progress); err != nil {
 		return guestFiles{}, err
 	}
-	root, err := rootfs.Image(ctx, tools, kernel)
+	programs, err := tools.Distribution(ctx)
 	if err != nil {
 		return guestFiles{}, err
 	}
-	kube, err := tools.PinnedAssets(ctx)
-	return guestFiles{Kernel: kernel, Root: root, Accelerator: accelerator, Kube: kube}, err
+	files := guestFiles{Kernel: kernel, Accelerator: accelerator, Kube: programs.ControlPlane, ContainerdMajor: programs.ContainerdMajor}
+	files.Root, err = rootfs.Image(ctx, tools, kernel, programs)
+	return files, err
 }
 
 // writePrograms builds the lab's own programs and their images.
@@ -251,7 +252,7 @@ func (l *Lab) startMembers(files guestFiles, creds *credentials) error {
 		return err
 	}
 	for _, n := range l.config.Nodes() {
-		if err := l.writeInitrd(n, files.Kernel, creds); err != nil {
+		if err := l.writeInitrd(n, files, creds); err != nil {
 			return err
 		}
 		if err := l.bootNode(n, files); err != nil {

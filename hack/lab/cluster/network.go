@@ -124,7 +124,7 @@ func (l *Lab) controlLinks() []string {
 			"link set "+node.lanTap()+" master "+lanNetwork+" up",
 			"tuntap add dev "+node.managementTap()+" mode tap",
 			"link set "+node.managementTap()+" master "+managementNetwork+" up")
-		if l.config.OneNetwork { // The API server connects to kubelets at their InternalIP.
+		if !l.config.SeparateManagement { // The API server connects to kubelets at their InternalIP.
 			commands = append(commands, fmt.Sprintf("route add %s via %s", node.LAN.Addr(), node.Management.Addr()))
 		}
 		if node.Pods == PodsRouted {

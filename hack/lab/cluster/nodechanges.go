@@ -74,8 +74,8 @@ func (l *Lab) CleanUpProxy(ctx context.Context, name string) error {
 }
 
 // Move moves a node with routed pods behind the router, or back to the LAN. Behind the router,
-// 192.168.11.N becomes 192.168.12.N and fd00:11::N becomes fd00:12::N. The node's InternalIP is on
-// the management network and does not change.
+// 192.168.11.N becomes 192.168.12.N and fd00:11::N becomes fd00:12::N. The node's InternalIP must not
+// change, so the lab needs Config.SeparateManagement.
 func (l *Lab) Move(ctx context.Context, name string, behindRouter bool) error {
 	n, found := l.config.findNode(name)
 	if !found {
@@ -83,6 +83,9 @@ func (l *Lab) Move(ctx context.Context, name string, behindRouter bool) error {
 	}
 	if n.Pods.onLAN() {
 		return fmt.Errorf("cannot move %s: its pods have addresses on the LAN", name)
+	}
+	if !l.config.SeparateManagement {
+		return fmt.Errorf("cannot move %s: its InternalIP is on the LAN; start the lab with --separate-management", name)
 	}
 	const (
 		lan4, lan6       = "192.168.11", "fd00:11:"

@@ -109,13 +109,12 @@ func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 	}
 	hosts := "127.0.0.1 localhost\n::1 localhost\n"
 	for _, other := range l.config.Nodes() {
-		hosts += other.Management.Addr().String() + " " + other.Name + "\n"
+		hosts += l.config.InternalIP(other).String() + " " + other.Name + "\n"
 	}
 	files := map[string][]byte{
 		"/etc/hostname":                         []byte(n.Name + "\n"),
 		"/etc/hosts":                            []byte(hosts),
 		"/etc/machine-id":                       fmt.Appendf(nil, "%032x\n", n.Number),
-		"/etc/containerd/config.toml":           []byte(containerdConfig),
 		cniConfigFile:                           network,
 		"/etc/kubernetes/ca.crt":                creds.ca,
 		"/etc/kubernetes/kubelet.yaml":          []byte(kubeletConfig + dns),
@@ -132,9 +131,20 @@ func (l *Lab) overlay(n Node, creds *credentials) (map[string][]byte, error) {
 
 const cniConfigFile = "/etc/cni/net.d/10-lab.conflist"
 
-// containerdConfig rarely collects container statistics. Nothing reads them, and the default of
-// once a second costs a tenth of an emulated CPU.
-const containerdConfig = `version = 3
+// containerdConfigs has a configuration for each major version. Both rarely collect statistics.
+// Nothing reads them, and once a second costs a tenth of an emulated CPU.
+var containerdConfigs = map[int]string{1: containerd1Config, 2: containerd2Config}
+
+const containerd1Config = `version = 2
+[plugins."io.containerd.grpc.v1.cri"]
+  sandbox_image = "` + pauseImage + `"
+  disable_apparmor = true
+  stats_collect_period = 3600
+[plugins."io.containerd.grpc.v1.cri".cni]
+  bin_dir = "` + rootfs.CNIDir + `"
+`
+
+const containerd2Config = `version = 3
 [plugins."io.containerd.cri.v1.images"]
   snapshotter = "overlayfs"
   stats_collect_period = 3600

@@ -61,9 +61,9 @@ type Config struct {
 	// Pods holds the workers' pod networks, in order. Further workers and all directors have routed
 	// pods.
 	Pods []PodNetwork `json:"pods,omitempty"`
-	// OneNetwork gives nodes their InternalIP on the VIPs' network and routes pod traffic there, as
-	// on most clusters. Only the control plane then uses the management network.
-	OneNetwork bool `json:"oneNetwork,omitempty"`
+	// SeparateManagement gives nodes their InternalIP on the management network, and routes pod traffic
+	// there. By default both are on the VIPs' network, as on most clusters.
+	SeparateManagement bool `json:"separateManagement,omitempty"`
 	// Plugin, if set, replaces the lab's own pod network.
 	Plugin *Plugin `json:"plugin,omitempty"`
 	// DNS makes pods resolve names at DNSAddress. The caller must run a DNS server there.
@@ -132,10 +132,10 @@ func (c Config) Nodes() []Node {
 
 // InternalIP returns the address that a node reports to Kubernetes.
 func (c Config) InternalIP(n Node) netip.Addr {
-	if c.OneNetwork {
-		return n.LAN.Addr()
+	if c.SeparateManagement {
+		return n.Management.Addr()
 	}
-	return n.Management.Addr()
+	return n.LAN.Addr()
 }
 
 func newNode(name string, number int, director bool) Node {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/lvs-operator/lvs-operator/hack/lab/cache"
@@ -60,4 +61,31 @@ func unpackFromSuite(ctx context.Context, suite, name, tree string) error {
 		return err
 	}
 	return unpackAll(ctx, tree, tree)
+}
+
+// UnpackPackagesOf returns a cached directory with the files of packages of any Debian suite, without
+// their dependencies.
+func UnpackPackagesOf(ctx context.Context, dir cache.Dir, suite string, names ...string) (string, error) {
+	root, err := dir.Fill(ctx, "tree/"+strings.Join(names, "-")+"-"+suite, func(draft string) error {
+		download, err := os.MkdirTemp("", "lvs-lab-deb-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(download)
+		options, err := privateSources(ctx, suite, download)
+		if err != nil {
+			return err
+		}
+		if err := aptGet(ctx, "", append(options, "update")...); err != nil {
+			return err
+		}
+		if err := aptGet(ctx, download, slices.Concat(options, []string{"download"}, names)...); err != nil {
+			return err
+		}
+		return unpackAll(ctx, download, draft)
+	})
+	if err != nil {
+		return "", fmt.Errorf("getting %s of %s: %w", strings.Join(names, ", "), suite, err)
+	}
+	return root, nil
 }

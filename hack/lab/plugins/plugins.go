@@ -53,7 +53,7 @@ func onNodes(ctx context.Context, lab *cluster.Lab, script string) error {
 
 // kubectl runs one command after another as the lab's administrator.
 func kubectl(ctx context.Context, tools *toolchain.Toolchain, lab *cluster.Lab, commands ...[]string) error {
-	program, err := tools.Ensure(ctx, "kubectl")
+	program, err := tools.Asset(ctx, "kubectl")
 	if err != nil {
 		return err
 	}

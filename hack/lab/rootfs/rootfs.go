@@ -22,21 +22,13 @@ import (
 )
 
 // layout is part of the cache key. Increment it whenever the contents of the disk change.
-const layout = "8"
+const layout = "9"
 
 // Program directories on a node.
 const (
 	BinDir = "/usr/local/bin"
 	CNIDir = "/opt/cni/bin"
 )
-
-func nodePrograms() []string {
-	return []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc"}
-}
-
-func cniPlugins() []string {
-	return []string{"bridge", "host-local", "loopback", "macvlan", "portmap", "ptp"}
-}
 
 // debian maps Debian packages to the programs that nodes get from them.
 func debian() map[string][]string {
@@ -72,16 +64,17 @@ func Needs() []machine.Need {
 }
 
 // Image returns the path of a Kubernetes node's root disk, and builds it if it is not cached.
-func Image(ctx context.Context, tools *toolchain.Toolchain, kernel machine.Kernel) (string, error) {
-	b := &builder{tools: tools, kernel: kernel}
-	if err := b.collectKubernetes(ctx); err != nil {
-		return "", err
+func Image(ctx context.Context, tools *toolchain.Toolchain, kernel machine.Kernel, programs toolchain.Distribution) (string, error) {
+	b := &builder{tools: tools, kernel: kernel, files: map[string]string{}}
+	for dir, files := range map[string][]string{BinDir: programs.Node, CNIDir: programs.CNI} {
+		for _, file := range files {
+			b.files[file] = filepath.Join(dir, filepath.Base(file))
+		}
 	}
 	return b.build(ctx)
 }
 
-// BaseImage is Image without Kubernetes, the container runtime and the CNI plugins, which take
-// minutes to compile.
+// BaseImage is Image without Kubernetes, the container runtime and the CNI plugins.
 func BaseImage(ctx context.Context, tools *toolchain.Toolchain, kernel machine.Kernel) (string, error) {
 	return (&builder{tools: tools, kernel: kernel}).build(ctx)
 }
@@ -112,29 +105,8 @@ func (b *builder) build(ctx context.Context) (string, error) {
 type builder struct {
 	tools  *toolchain.Toolchain
 	kernel machine.Kernel
-	// kube is the multi-call binary of the Kubernetes components.
-	kube string
 	// files maps paths on the host to paths on the disk.
 	files map[string]string
-}
-
-// collectKubernetes builds the programs of a Kubernetes node.
-func (b *builder) collectKubernetes(ctx context.Context) error {
-	kube, err := b.tools.Ensure(ctx, "kube")
-	if err != nil {
-		return err
-	}
-	b.kube, b.files = kube, map[string]string{kube: filepath.Join(BinDir, "kube")}
-	for dir, names := range map[string][]string{BinDir: nodePrograms(), CNIDir: cniPlugins()} {
-		for _, name := range names {
-			file, err := b.tools.Ensure(ctx, name)
-			if err != nil {
-				return err
-			}
-			b.files[file] = filepath.Join(dir, name)
-		}
-	}
-	return nil
 }
 
 // cacheKey installs the Debian packages and derives a key from the versions of all contents.
@@ -154,15 +126,8 @@ func (b *builder) stage(ctx context.Context, tree string) error {
 		return err
 	}
 	for from, to := range b.files {
-		if err := copyFile(from, filepath.Join(tree, to)); err != nil {
+		if err := stageProgram(ctx, tree, from, to); err != nil {
 			return err
-		}
-	}
-	if b.kube != "" {
-		for _, name := range []string{"kubelet", "kube-proxy", "kubectl"} {
-			if err := os.Symlink("kube", filepath.Join(tree, BinDir, name)); err != nil {
-				return err
-			}
 		}
 	}
 	if err := b.stageDebian(ctx, tree); err != nil {
@@ -205,18 +170,19 @@ func layOut(tree string) error {
 	return nil
 }
 
+// stageProgram copies a program and its shared libraries.
+func stageProgram(ctx context.Context, tree, from, to string) error {
+	libraries, err := machine.Libraries(ctx, from)
+	for _, library := range libraries {
+		err = errors.Join(err, copyFile(library, filepath.Join(tree, library)))
+	}
+	return errors.Join(err, copyFile(from, filepath.Join(tree, to)))
+}
+
 func (b *builder) stageDebian(ctx context.Context, tree string) error {
-	libraries := map[string]bool{}
 	for _, programs := range debian() {
 		for _, program := range programs {
-			needed, err := machine.Libraries(ctx, program)
-			if err != nil {
-				return err
-			}
-			for _, library := range needed {
-				libraries[library] = true
-			}
-			if err := copyFile(program, filepath.Join(tree, program)); err != nil {
+			if err := stageProgram(ctx, tree, program, program); err != nil {
 				return err
 			}
 		}
@@ -226,10 +192,7 @@ func (b *builder) stageDebian(ctx context.Context, tree string) error {
 		return err
 	}
 	for _, plugin := range plugins {
-		libraries[plugin] = true
-	}
-	for library := range libraries {
-		if err := copyFile(library, filepath.Join(tree, library)); err != nil {
+		if err := copyFile(plugin, filepath.Join(tree, plugin)); err != nil {
 			return err
 		}
 	}

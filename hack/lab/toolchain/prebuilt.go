@@ -25,16 +25,28 @@ func (t *Toolchain) Assets(ctx context.Context) (string, error) {
 	if t.AssetsDir != "" {
 		return checkAssets(t.AssetsDir)
 	}
-	dir := t.fromConda(ctx, "kubernetes-server="+condaKubernetes, "kubernetes-client="+condaKubernetes, "etcd="+condaEtcd)
-	if dir != "" {
+	if dir := t.prebuiltControlPlane(ctx); dir != "" {
 		return dir, nil
 	}
-	return t.PinnedAssets(ctx)
+	return t.pinnedAssets(ctx)
+}
+
+// Asset returns the path of one program of Assets.
+func (t *Toolchain) Asset(ctx context.Context, name string) (string, error) {
+	dir, err := t.Assets(ctx)
+	return filepath.Join(dir, name), err
+}
+
+func (t *Toolchain) prebuiltControlPlane(ctx context.Context) string {
+	if t.Pinned {
+		return ""
+	}
+	return t.fromConda(ctx, "kubernetes-server="+condaKubernetes, "kubernetes-client="+condaKubernetes, "etcd="+condaEtcd)
 }
 
 // MustCompileAssets reports whether Assets has no faster source than the compiler.
 func (t *Toolchain) MustCompileAssets(ctx context.Context) (bool, error) {
-	if t.AssetsDir != "" || hasMicromamba() {
+	if t.AssetsDir != "" || hasMicromamba() && !t.Pinned {
 		return false, nil
 	}
 	built, err := t.Built(ctx, "kube-api")

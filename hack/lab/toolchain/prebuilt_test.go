@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,20 +25,49 @@ func withMicromamba(t *testing.T, script string) (tools *Toolchain, pinned strin
 	writeProgram(t, bin, "micromamba", script)
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("KUBEBUILDER_ASSETS", "")
+	t.Setenv("LVS_KUBERNETES", "")
 	tools, err := New(io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tools.Cache = cache.Dir(t.TempDir())
-	entry, err := tools.entry(t.Context(), programs()["kube-api"])
+	return tools, markBuilt(t, tools, "kube-api")
+}
+
+// markBuilt creates the empty cache entry of a program.
+func markBuilt(t *testing.T, tools *Toolchain, name string) string {
+	t.Helper()
+	entry, err := tools.entry(t.Context(), programs()[name])
 	if err != nil {
 		t.Fatal(err)
 	}
-	pinned = tools.Cache.Path(entry)
-	if err := os.MkdirAll(pinned, 0o755); err != nil {
+	dir := tools.Cache.Path(entry)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return tools, pinned
+	return dir
+}
+
+func TestDistributionIsCompiledOnRequestOrIfTheDownloadFails(t *testing.T) {
+	for script, requested := range map[string]bool{"true": true, "false": false} {
+		tools, pinned := withMicromamba(t, script)
+		tools.Pinned = requested
+		for _, name := range slices.Concat(containerdPrograms, cniPlugins, []string{"runc"}) {
+			markBuilt(t, tools, name)
+		}
+		kubelet := filepath.Join(markBuilt(t, tools, "kube"), "kubelet")
+		got, err := tools.Distribution(t.Context())
+		if err != nil || got.ControlPlane != pinned || !slices.Contains(got.Node, kubelet) || got.ContainerdMajor != 2 {
+			t.Errorf("with a micromamba that runs %s, Distribution() = %+v, %v", script, got, err)
+		}
+	}
+}
+
+func TestUnknownKubernetesIsRefused(t *testing.T) {
+	t.Setenv("LVS_KUBERNETES", "1.35")
+	if _, err := New(io.Discard); err == nil || !strings.Contains(err.Error(), "use prebuilt or pinned") {
+		t.Errorf("New() = %v, want an error with the choices", err)
+	}
 }
 
 func TestAssetsPreferTheUsersDirectory(t *testing.T) {

@@ -34,6 +34,8 @@ type Toolchain struct {
 	Progress io.Writer
 	// AssetsDir is the user's own directory for Assets, or "".
 	AssetsDir string
+	// Pinned selects the Kubernetes of hack/tools, which is newer than any prebuilt one.
+	Pinned bool
 }
 
 // New returns a Toolchain with the default cache, for the checkout that contains the working
@@ -47,7 +49,15 @@ func New(progress io.Writer) (*Toolchain, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Toolchain{Cache: dir, Root: root, Progress: progress, AssetsDir: os.Getenv("KUBEBUILDER_ASSETS")}, nil
+	t := &Toolchain{Cache: dir, Root: root, Progress: progress, AssetsDir: os.Getenv("KUBEBUILDER_ASSETS")}
+	switch choice := os.Getenv("LVS_KUBERNETES"); choice {
+	case "pinned":
+		t.Pinned = true
+	case "prebuilt", "":
+	default:
+		return nil, fmt.Errorf("KUBERNETES=%s: use prebuilt or pinned", choice)
+	}
+	return t, nil
 }
 
 func findRoot() (string, error) {
@@ -96,9 +106,9 @@ func (t *Toolchain) Built(ctx context.Context, name string) (bool, error) {
 	return err == nil, nil
 }
 
-// PinnedAssets is like Assets, but always has the pinned version, which the lab's nodes need. The
-// other control plane programs appear in the directory once Ensure has built one of them.
-func (t *Toolchain) PinnedAssets(ctx context.Context) (string, error) {
+// pinnedAssets is like Assets, but always has the pinned version. The other control plane programs
+// appear in the directory once Ensure has built one of them.
+func (t *Toolchain) pinnedAssets(ctx context.Context) (string, error) {
 	apiserver, err := t.Ensure(ctx, "kube-apiserver")
 	if err != nil {
 		return "", err

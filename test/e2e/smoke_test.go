@@ -1,0 +1,157 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/lvs-operator/lvs-operator/hack/deploy"
+	"github.com/lvs-operator/lvs-operator/hack/lab/cluster"
+	"github.com/lvs-operator/lvs-operator/hack/load"
+	"github.com/lvs-operator/lvs-operator/test/readme"
+)
+
+// smokeApp is the name of the README's Deployment and Service.
+const smokeApp = "hello"
+
+// smoke is a cluster of two nodes, each with a director and one routed pod of the Service.
+type smoke struct {
+	*suite
+	vip string
+	// lost is the node whose power is cut.
+	lost string
+}
+
+// TestSmoke follows the README on real kubelets. CI runs it on hosts of any speed, so it asserts
+// recovery, but not how long that takes.
+func TestSmoke(t *testing.T) {
+	nodes := cluster.Defaults(*labName)
+	nodes.Workers = 0
+	nodes.NodeGracePeriod = onNodes(50 * time.Second) // The default of Kubernetes.
+	s := &smoke{suite: newLab(t, nodes)}
+	step := func(name string, run func(*testing.T)) {
+		if !t.Run(name, run) {
+			s.dumpState(t)
+			s.dumpNodes(t)
+			t.FailNow()
+		}
+	}
+	step("install", s.install)
+	step("expose", s.expose)
+	step("the active director loses power", s.cutPower)
+	step("its node becomes NotReady", s.awaitNotReady)
+	step("its node returns", s.restorePower)
+	step("uninstall", func(t *testing.T) {
+		noError(t, s.deployment.Uninstall(t.Context()))
+		s.wantUninstalled(t)
+	})
+}
+
+func (s *smoke) install(t *testing.T) {
+	for _, node := range s.lab.Config().Nodes() {
+		s.setDirectorLabel(t, node.Name, nil) // The manager must choose the directors.
+	}
+	var err error
+	s.deployment, err = deploy.NewOf(t.Context(), *product, s.lab, os.Stdout)
+	noError(t, err)
+	s.initialState = s.nodeStates(t)
+	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl apply")...))
+	install := readme.CommandIn(t, s.deployment.Root, "helm install")
+	noError(t, s.deployment.Helm(t.Context(), append(install, "--set", s.deployment.ImageValues())...))
+	s.awaitPair(t)
+}
+
+func (s *smoke) expose(t *testing.T) {
+	app := deploy.Farm(smokeApp, "", 2)
+	pod := &app.Spec.Template.Spec
+	pod.NodeSelector = nil
+	pod.ReadinessGates = nil
+	pod.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{{
+		MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.DoNotSchedule, LabelSelector: app.Spec.Selector,
+	}}
+	s.mustCreate(t, app)
+	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl expose")...))
+	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl wait")...))
+	s.vip = s.awaitAddress(t, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: smokeApp}})
+	s.awaitServedBy(t, director1, director2)
+	if got := s.observedClient(t, s.vip); got != "192.168.11.10" {
+		t.Errorf("a pod sees the client %s, want its own address", got)
+	}
+}
+
+// cutPower expects exactly the connections to the other node's pod to survive.
+func (s *smoke) cutPower(t *testing.T) {
+	noError(t, deploy.AwaitConnectionSync(t.Context(), s.api))
+	options := load.Options{Address: httpAddress(s.vip), Dial: s.lab.DialFrom(cluster.Client, sourcePorts())}
+	open, err := load.Hold(t.Context(), options, openConnections)
+	noError(t, err)
+	defer func() { _ = open.Close() }()
+	s.lost = s.awaitStableHolder(t) // This also takes longer than the sync of the connections.
+	survivors := s.podsOn(t, peerOf(s.lost))
+	want := slices.Clone(open.Servers)
+	for i, pod := range want {
+		if !slices.Contains(survivors, pod) {
+			want[i] = ""
+		}
+	}
+	noError(t, s.lab.Kill(t.Context(), s.lost))
+	s.awaitHolder(t, peerOf(s.lost))
+	s.awaitServedBy(t, peerOf(s.lost))
+	if ended := open.Probe(slowResponse); !slices.Equal(open.Servers, want) || len(ended) == openConnections {
+		t.Errorf("the open connections lead to %q, want %q: %v", open.Servers, want, ended)
+	}
+}
+
+func (s *smoke) awaitNotReady(t *testing.T) {
+	noError(t, s.deployment.Kubectl(t.Context(), "wait", "node/"+s.lost, "--for=condition=Ready=Unknown", "--timeout=10m"))
+	noError(t, s.deployment.Kubectl(t.Context(), "wait", "pod/"+s.podsOn(t, s.lost)[0], "--for=condition=Ready=False", "--timeout=5m"))
+	pause(t, 5*time.Second) // The director must have seen both changes.
+	s.awaitServedBy(t, peerOf(s.lost))
+	noError(t, s.deployment.Kubectl(t.Context(), readme.Command(t, "kubectl wait")...))
+}
+
+func (s *smoke) restorePower(t *testing.T) {
+	noError(t, s.lab.Start(t.Context(), s.lost))
+	s.awaitNode(t, s.lost)
+	s.awaitPair(t)
+	s.awaitServedBy(t, director1, director2)
+}
+
+// podsOn returns the sorted names of the application's pods on some nodes.
+func (s *smoke) podsOn(t *testing.T, nodes ...string) (names []string) {
+	t.Helper()
+	var pods corev1.PodList
+	noError(t, s.api.List(t.Context(), &pods, client.MatchingLabels{"app": smokeApp}))
+	for _, pod := range pods.Items {
+		if slices.Contains(nodes, pod.Spec.NodeName) {
+			names = append(names, pod.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// awaitServedBy waits until the pods of these nodes answer a whole series of requests, from both sides of the router.
+func (s *smoke) awaitServedBy(t *testing.T, nodes ...string) {
+	t.Helper()
+	for _, host := range []string{cluster.Client, cluster.Far} {
+		requester := &load.SerialClient{Address: httpAddress(s.vip), Network: "tcp", Dial: s.lab.Dial(host), Timeout: 3 * time.Second}
+		await(t, 5*time.Minute, func() string {
+			sum := requester.Send(t.Context(), 20)
+			want := s.podsOn(t, nodes...)
+			if sum.Failed > 0 || len(want) != len(nodes) || !slices.Equal(slices.Sorted(maps.Keys(sum.PerServer)), want) {
+				return fmt.Sprintf("%s got answers from %v and the errors %q, want answers from %q", host, sum.PerServer, sum.Errors, want)
+			}
+			return ""
+		})
+	}
+}
