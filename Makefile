@@ -12,6 +12,8 @@ export GOFLAGS     += -vet=off
 export GOGC        ?= 300
 # The kernel of all guests: 6.1, 6.12 or new. The default is that of the host's Debian release.
 export LVS_KERNEL  := $(KERNEL)
+# KUBERNETES=pinned builds the newest Kubernetes from source. The default is a prebuilt one.
+export LVS_KUBERNETES := $(KUBERNETES)
 
 GO      ?= go
 OUT     := out
@@ -23,6 +25,8 @@ tool     = $$($(CLUSTER) tools $(1))
 # Packages whose tests need a kernel with IPVS: they run in two guests.
 KERNEL_PACKAGES_1 := ./internal/kernel ./internal/kernel/loopback ./internal/kernel/netdev ./internal/kernel/route ./internal/nftables/guard ./internal/nftables/lasthop ./internal/flowcache/reconciler
 KERNEL_PACKAGES_2 := ./internal/director/checks ./internal/health ./internal/kernel/kerneltest ./internal/programmer ./internal/l2/reachability ./internal/l2/announce ./internal/realserver ./internal/realserver/pods ./cmd/realserver ./test/rulesets ./test/modules
+# test/modules needs a guest of its own.
+SHARED_GUEST_PACKAGES := $(filter-out ./test/modules,$(KERNEL_PACKAGES_1) $(KERNEL_PACKAGES_2))
 CHECK_BPF = $(GO) test -tags programs -count=1 ./internal/flowcache/program -run TestObjectMatchesSource
 FUZZTIME ?= 10s
 
@@ -67,19 +71,22 @@ demo-cluster: ## Show the same on a Kubernetes cluster, with the chart and with 
 	@$(GO) run ./hack/demo/cluster $(if $(KEEP),--keep)
 
 .PHONY: test
-test: ## Run all tests except the end-to-end ones and the race detector. Builds and installs missing tools.
+test: ## Run the quick tests, also with an API server and real IPVS. Builds and installs missing tools.
 	@hack/on-debian.sh test-native
 
 .PHONY: test-native
 test-native:
-	@for part in test-unit test-api test-install test-programs test-kernel; do hack/progress.sh $$part $(MAKE) $$part; done
-	@echo "All tests passed. CI also runs make verify test-race test-compat robustness e2e."
+	@GO=$(GO) hack/test.sh quick $(SHARED_GUEST_PACKAGES)
 
 .PHONY: e2e
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits tests.
 	@$(MAKE) test-cluster
 
 ##@ Tests
+.PHONY: test-slow
+test-slow: ## Run the tests that make test omits, and the property tests with more cases.
+	@GO=$(GO) hack/test.sh slow $(SHARED_GUEST_PACKAGES)
+
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing but Go.
 	$(GO) test -timeout 20m ./...
@@ -136,6 +143,16 @@ test-rig-half-1:
 test-rig-half-2:
 	$(RIG) -timeout 60m -skip '^Test[A-L]' ./test/rig -args -virtual-time
 
+.PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
+test-rig-ci: ## Run one scenario of test-rig-virtual for each feature. test/rig/ci.txt lists them.
+	@$(MAKE) -j2 --output-sync=target test-rig-ci-1 test-rig-ci-2
+test-rig-ci-1 test-rig-ci-2: test-rig-ci-%:
+	$(RIG) -timeout 40m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time
+
+.PHONY: test-smoke
+test-smoke: ## Follow the README on two real kubelets: install, serve a Service through a power cut, and uninstall.
+	$(E2E) -timeout 30m -v -run TestSmoke ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
+
 .PHONY: test-cluster
 test-cluster: ## Run the short end-to-end tests that need a cluster. PRODUCT and SKIP work as for e2e.
 	$(E2E) -timeout 60m $(if $(SKIP),-skip '$(SKIP)') ./test/e2e/... $(if $(PRODUCT),-args -product $(PRODUCT))
@@ -153,18 +170,19 @@ e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PA
 e2e-rig:
 	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
 	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
-	$(RIG) -timeout 150m ./test/rig -args -all -previous $(abspath out/previous/bin)
+	$(RIG) -timeout 150m ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-routed:
-	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
+	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed)|^uninstall$$)' -skip 'TestE2E/.*/(Service|behind_a_router)' ./test/e2e -args $(LAB_FLAGS) -all -pods routed $(if $(ROLL_RATE),-roll-rate $(ROLL_RATE))
+	$(E2E) -timeout 30m -run 'TestE2E/$(PART_routed)/behind_a_router' ./test/e2e -args $(LAB_FLAGS) -all -pods routed -separate-management
 e2e-services:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_routed))/Service' ./test/e2e -args $(LAB_FLAGS) -all -pods routed
 e2e-kube-proxy:
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods routed
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
-e2e-rest:
+e2e-rest: test-smoke
 	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
 e2e-cilium:
 	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
@@ -185,9 +203,10 @@ test-release: ## Install the files of make release VERSION=... as a user would, 
 	$(GO) test -tags release -count=1 -timeout 60m ./test/release -args -release $(RELEASE)
 	$(GO) test -tags e2e,release -count=1 -timeout 30m -run TestRelease ./test/e2e -args $(LAB_FLAGS) -release $(RELEASE)
 
+# The specs must have the version of the cluster.
 .PHONY: e2e-kubernetes
 e2e-kubernetes: ## Run the load balancer specs of Kubernetes, and write the results to docs/reference/conformance.md.
-	@$(GO) run ./hack/specs --docs docs/reference/conformance.md
+	@LVS_KUBERNETES=pinned $(GO) run ./hack/specs --docs docs/reference/conformance.md
 
 .PHONY: bench-datapath
 bench-datapath: ## Compare the cost per packet and connection with bare IPVS, keepalived, kube-proxy and HAProxy.

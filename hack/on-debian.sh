@@ -65,7 +65,7 @@ command=("$engine" exec)
 if [[ -t 0 && -t 1 ]]; then
   command+=(--interactive --tty)
 fi
-for variable in KEEP KERNEL CI RAPID_SEED GOPROXY; do
+for variable in KEEP KERNEL KUBERNETES CI RAPID_SEED RAPID_CHECKS GOPROXY; do
   if [[ -n ${!variable:-} ]]; then
     command+=(--env "$variable=${!variable}")
   fi

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test KERNEL=6.12, verify test-race, e2e]
+        target: [test test-slow KERNEL=6.12, verify test-race, e2e]
     env:
       RAPID_SEED: "1"
       # The checkout belongs to another user than the container's.

@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# Usage: hack/test.sh quick|slow KERNEL_PACKAGE...
+# Runs make test or make test-slow, on the host and in a guest at once. hack/slow-tests.txt divides
+# the tests between the two.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+mode=$1
+shift
+go=${GO:-go}
+logs=out/test-$mode
+rm -rf "$logs"
+mkdir -p "$logs"
+slow=$(grep ^Test hack/slow-tests.txt | paste -sd'|')
+
+KUBEBUILDER_ASSETS=$("$go" run ./hack/lab tools --assets)
+HELM=$("$go" run ./hack/lab tools --helm)
+export KUBEBUILDER_ASSETS HELM KUBECTL=$KUBEBUILDER_ASSETS/kubectl
+gotestsum=$("$go" run ./hack/lab tools gotestsum)
+
+# on_host NAME ARGUMENT... runs go test. The guest has priority, because its tests have short timeouts.
+# Many tests wait for an API server, so one more package runs than there are CPUs.
+on_host() {
+  nice -n 5 "$gotestsum" --format pkgname --format-hide-empty-pkg --jsonfile "$logs/$1.json" -- -p $(($(nproc) + 1)) -timeout 20m "${@:2}"
+}
+
+in_guest() {
+  "$go" run ./hack/kerneltest -timeout 50m "$@" | tee -a "$logs/kernel.log"
+}
+
+# packages_with PATTERN lists the packages whose host tests match a pattern.
+packages_with() {
+  grep -rlE --include='*_test.go' "$1" ./cmd ./controllers ./hack ./internal ./test |
+    xargs grep -L '^//go:build kernel' | xargs dirname | sort -u
+}
+
+failed=0
+if [[ $mode == quick ]]; then
+  export RAPID_CHECKS=${RAPID_CHECKS:-10}
+  in_guest -skip "^($slow)\$" "$@" &
+  on_host all -tags envtest,install -skip "^($slow)\$" ./... || failed=1
+else
+  # The contract and the properties run again, with rapid's default of 100 cases.
+  in_guest -run "^($slow|TestKernelContract)\$" "$@" &
+  on_host slow -tags envtest,install -run "^($slow)\$" $(packages_with "^func ($slow)\(") || failed=1
+  on_host properties -count=1 -skip "^($slow)\$" $(packages_with pgregory.net/rapid) || failed=1
+  on_host programs -tags programs ./test/programs ./test/monitoring ./cmd/kubectl-lvs/dashboard || failed=1
+  in_guest ./test/modules || failed=1
+fi
+wait $! || failed=1
+if ((failed)); then
+  echo "Tests failed. Their output is above, and in $logs."
+  exit 1
+fi
+host=$(cat "$logs"/*.json | grep -cE '"Action":"pass".*"Test":"[^/"]+"')
+guest=$(awk '/^[0-9]+ passed, / {n += $1} END {print n}' "$logs/kernel.log")
+echo "$((host + guest)) tests passed, $guest of them on a kernel with IPVS."
