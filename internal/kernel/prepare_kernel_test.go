@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	libipvs "github.com/moby/ipvs"
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -414,7 +415,7 @@ func TestFacts(t *testing.T) {
 		}
 	}
 	facts.Addresses = global
-	if diff := cmp.Diff(want, facts, sameAddr, cmp.Comparer(func(a, b netip.Prefix) bool { return a == b })); diff != "" {
+	if diff := cmp.Diff(want, facts, sameAddr, cmpopts.EquateComparable(netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("Facts() (-want +got):\n%s", diff)
 	}
 	if facts.Release == "" {
