@@ -145,9 +145,10 @@ test-rig-half-2:
 
 .PHONY: test-rig-ci test-rig-ci-1 test-rig-ci-2
 test-rig-ci: ## Run one scenario of test-rig-virtual for each feature. test/rig/ci.txt lists them.
-	@$(MAKE) -j2 --output-sync=target test-rig-ci-1 test-rig-ci-2
-test-rig-ci-1 test-rig-ci-2: test-rig-ci-%:
-	$(RIG) -timeout 40m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time
+	@$(MAKE) -j2 --output-sync=target test-rig-ci-1 test-rig-ci-2 test-rig-ci-3
+test-rig-ci-3: LONG = -all
+test-rig-ci-1 test-rig-ci-2 test-rig-ci-3: test-rig-ci-%:
+	$(RIG) -timeout 40m -run "^($$(awk '$$1 == $* {print $$2}' test/rig/ci.txt | paste -sd'|'))\$$" ./test/rig -args -virtual-time $(LONG)
 
 .PHONY: test-smoke
 test-smoke: ## Follow the README on two real kubelets: install, serve a Service through a power cut, and uninstall.
