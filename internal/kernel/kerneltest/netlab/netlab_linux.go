@@ -41,6 +41,7 @@ func New(t testing.TB) *NS {
 	n.links, err = netlink.NewHandleAt(n.handle, unix.NETLINK_ROUTE)
 	n.must("opening netlink", err)
 	t.Cleanup(func() {
+		n.must("flushing IPVS", n.Do(flushIPVS))
 		n.links.Close()
 		n.must("closing the namespace", n.handle.Close())
 	})
