@@ -35,6 +35,8 @@ type Facts struct {
 	ConnectionTableSize int
 	// Addresses are the node's addresses, without VIPs.
 	Addresses []netip.Prefix
+	// Foreign are the VIPs that another program has added to an announcement interface.
+	Foreign []netip.Prefix
 	// Gateways are the next hops of the node's routes.
 	Gateways []netip.Addr
 	// DefaultRoutes are the default routes of the main table: IPv4 first, then by metric.
@@ -110,6 +112,17 @@ func (c *Client) networkFacts(ctx context.Context, facts *Facts) error {
 		facts.Addresses = append(facts.Addresses, own...)
 	}
 	slices.SortFunc(facts.Addresses, netdev.ComparePrefixes)
+	uplinks, err := c.announcementInterfaces()
+	if err != nil {
+		return err
+	}
+	for _, name := range uplinks {
+		link, err := c.Links.Resolve(name)
+		if err != nil {
+			return err
+		}
+		facts.Foreign = append(facts.Foreign, addresses.Foreign[link.Index]...)
+	}
 	facts.Gateways, facts.DefaultRoutes, err = c.Routes.Gateways(ctx)
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/kerneltest/netlab"
+	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -78,9 +79,13 @@ func TestGlobalVIPsAreConvertedWithoutLosingTheirRoute(t *testing.T) {
 	l.director.SetSysctl("ipv6/conf/all/forwarding", "1")
 	l.director.Dummy(netstate.DummyLink)
 	l.director.Up(netstate.DummyLink)
-	for _, link := range []string{netstate.DummyLink, "eth0"} {
-		l.director.Address(link, vip4+"/32")
-		l.director.Address(link, vip6+"/128")
+	// All releases have used these flags.
+	for prefix, flags := range map[string]int{vip4 + "/32": 0, vip6 + "/128": unix.IFA_F_NODAD} {
+		l.director.Address(netstate.DummyLink, prefix)
+		address := &netlink.Addr{IPNet: netdev.HostNet(netip.MustParsePrefix(prefix).Addr()), Flags: flags | unix.IFA_F_NOPREFIXROUTE}
+		if err := l.director.Links().AddrAdd(l.director.Link("eth0"), address); err != nil {
+			t.Fatal(err)
+		}
 	}
 	reconcile(t, l.kernel, kerneltest.Parse(t, standbyVIPs)) // This sets the source of the local route.
 	deleted := watchDeletedRoutes(t, l.director)

@@ -48,6 +48,9 @@ func (l *Links) applyAddress(op netstate.AddressChange) error {
 	if op.Verb == netstate.Del {
 		return l.deleteAddress(link, op.Entry.Addr)
 	}
+	if l.foreign.find(link.Attrs().Index, op.Entry.Addr).IsValid() {
+		return nil // The kernel answers already, and the local route is not ours to replace.
+	}
 	if l.usesProxy(op.Entry) {
 		return l.ns.Route.NeighSet(proxyEntry(link, op.Entry.Addr))
 	}
@@ -86,12 +89,17 @@ func HostNet(addr netip.Addr) *net.IPNet {
 // deleteAddress deletes an address and its local route. Linux 6.1 deletes a route with a custom
 // source together with the address. Linux 6.18 keeps it, and the VIP would stay local.
 func (l *Links) deleteAddress(link netlink.Link, addr netip.Addr) error {
-	err := l.ns.Route.AddrDel(link, &netlink.Addr{IPNet: HostNet(addr)})
-	if err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
-		return err
+	foreign := l.foreign.find(link.Attrs().Index, addr)
+	if !foreign.IsSingleIP() {
+		if err := ignoring(unix.EADDRNOTAVAIL, l.ns.Route.AddrDel(link, &netlink.Addr{IPNet: HostNet(addr)})); err != nil {
+			return err
+		}
 	}
 	if addr.Is6() {
 		return l.deleteProxy(link, addr)
+	}
+	if foreign.IsValid() {
+		return nil // Its owner needs the local route.
 	}
 	for {
 		route, found, err := l.localRoute(link, addr)
@@ -253,45 +261,6 @@ func (l *Links) ListAddresses(ctx context.Context, link netlink.Link) ([]netlink
 		defer l.batchMu.RUnlock()
 		return l.ns.Dumps.AddrList(link, netlink.FAMILY_ALL)
 	})
-}
-
-// NodeAddresses are the addresses of all links, from one dump.
-type NodeAddresses struct {
-	// VIPs are the /32 and /128 addresses of netstate.DummyLink.
-	VIPs map[netip.Addr]struct{}
-	// Copies are the VIPs that other links have too, and Own their other addresses, by link index.
-	Copies map[int][]netip.Addr
-	Own    map[int][]netip.Prefix
-}
-
-// NodeAddresses lists all addresses and separates the VIPs from the node's own.
-func (l *Links) NodeAddresses(ctx context.Context) (NodeAddresses, error) {
-	dummy, err := l.Resolve(netstate.DummyLink)
-	if err != nil {
-		return NodeAddresses{}, err
-	}
-	list, err := l.ListAddresses(ctx, nil)
-	if err != nil {
-		return NodeAddresses{}, err
-	}
-	all := NodeAddresses{map[netip.Addr]struct{}{}, map[int][]netip.Addr{}, map[int][]netip.Prefix{}}
-	for _, a := range list {
-		if prefix := prefixOf(a); a.LinkIndex == dummy.Index && prefix.IsSingleIP() {
-			all.VIPs[prefix.Addr()] = struct{}{}
-		}
-	}
-	for _, a := range list {
-		if a.LinkIndex == dummy.Index {
-			continue
-		}
-		prefix := prefixOf(a)
-		if _, isVIP := all.VIPs[prefix.Addr()]; isVIP && prefix.IsSingleIP() {
-			all.Copies[a.LinkIndex] = append(all.Copies[a.LinkIndex], prefix.Addr())
-		} else {
-			all.Own[a.LinkIndex] = append(all.Own[a.LinkIndex], prefix)
-		}
-	}
-	return all, nil
 }
 
 func prefixOf(a netlink.Addr) netip.Prefix {

@@ -29,7 +29,7 @@ func (l *Links) ApplyAddresses(ctx context.Context, changes []netstate.AddressCh
 	var owners []int // index of each message's change
 	for i, change := range changes {
 		link, err := find(change.Entry.Link)
-		if err != nil || mayBeProxy(change.Entry) {
+		if err != nil || mayBeProxy(change.Entry) || l.foreign.find(link.Attrs().Index, change.Entry.Addr).IsValid() {
 			retry[i] = true
 			continue
 		}

@@ -38,6 +38,7 @@ type Links struct {
 	// uplinks is the argument of the last ConvertVIPs, and converted is set if that call succeeded.
 	uplinks   atomic.Pointer[map[string]bool]
 	converted atomic.Bool
+	foreign   foreignVIPs
 }
 
 // New returns the interfaces of ns. WatchLink ignores the addresses for which isVIP, which may be
@@ -58,6 +59,8 @@ type Link struct {
 	MTU         int
 	// Addresses are sorted. They exclude VIPs, of which a lone director may have thousands here.
 	Addresses []netip.Prefix
+	// Foreign are the VIPs that another program has added to the link.
+	Foreign []netip.Prefix
 	// Master is the name of the bridge, bond or VRF that the link belongs to.
 	Master string
 	// Parent is the name of the interface that carries a VLAN.
@@ -109,6 +112,7 @@ func (l *Links) Link(ctx context.Context, name string) (Link, error) {
 		return Link{}, err
 	}
 	state.Addresses = addresses.Own[attrs.Index]
+	state.Foreign = addresses.Foreign[attrs.Index]
 	slices.SortFunc(state.Addresses, ComparePrefixes)
 	return state, nil
 }

@@ -164,10 +164,10 @@ func (w *watchedLink) filter(links <-chan netlink.LinkUpdate, addrs <-chan netli
 	}
 }
 
-// isOwnAddress reports whether an update concerns an address of the interface other than a VIP.
+// isOwnAddress reports whether an update concerns an address of the interface other than our copy of a VIP.
 func (w *watchedLink) isOwnAddress(update netlink.AddrUpdate) bool {
 	prefix := prefixOf(netlink.Addr{IPNet: &update.LinkAddress})
-	return update.LinkIndex == w.index && (!prefix.IsSingleIP() || w.isVIP == nil || !w.isVIP(prefix.Addr()))
+	return update.LinkIndex == w.index && (!isCopy(prefix, update.Flags) || w.isVIP == nil || !w.isVIP(prefix.Addr()))
 }
 
 // concerns reports whether an update concerns the interface, its master or its bond. A deleted or renamed
