@@ -87,6 +87,8 @@ type Backends struct {
 	Refused []ClientRange
 	// Stateless means that directors schedule unknown connections instead of relaying them.
 	Stateless bool
+	// Node means that the only backend is the node itself. Its NodePorts and host ports then apply.
+	Node bool
 }
 
 // Backend is a pod that receives new connections.
@@ -122,7 +124,7 @@ func (h LastHop) Equal(other LastHop) bool {
 func (b Backends) Equal(other Backends) bool {
 	return b.Persistence == other.Persistence && b.PersistencePrefix == other.PersistencePrefix && b.Stateless == other.Stateless &&
 		b.Diverted == other.Diverted && slices.Equal(b.Remote, other.Remote) && slices.Equal(b.Masqueraded, other.Masqueraded) &&
-		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused)
+		slices.Equal(b.Pods, other.Pods) && slices.Equal(b.Failed, other.Failed) && slices.Equal(b.Refused, other.Refused) && b.Node == other.Node
 }
 
 // A director reaches the pods of its own node through a veth pair. Packets sent on OwnPodsLink

@@ -189,6 +189,8 @@ func affinityAndDiversion(ctx context.Context, ns *netlab.NS) error {
 			service(vip4, 80):   {Pods: []netstate.Backend{pod4, secondPod4}, Persistence: time.Hour, PersistencePrefix: 24},
 			service(vip4, 81):   {Pods: []netstate.Backend{pod4}, Diverted: true, Remote: []netstate.Backend{secondPod4}},
 			service(vip4, 82):   {Pods: []netstate.Backend{pod4}, Masqueraded: []netip.Addr{pod4.Addr}, Refused: []netstate.ClientRange{refused}},
+			service(vip4, 83):   {Pods: []netstate.Backend{pod4}, Node: true},
+			service(vip6, 83):   {Pods: []netstate.Backend{pod6}, Node: true},
 			service(vip4, 1000): {Pods: anyPort, Stateless: true, Persistence: time.Hour, PersistencePrefix: 32},
 			service(vip6, 80):   {Pods: []netstate.Backend{pod6}, Diverted: true, Persistence: time.Hour, PersistencePrefix: 128},
 		},

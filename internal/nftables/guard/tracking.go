@@ -81,6 +81,10 @@ func toVIPRules(f nft.Family, on uplinks, localClients bool) []nft.Rule {
 			nft.Not(on.match()), isService(f), nft.Counter(), nft.SetTag(nft.TagLocalClient), nft.NoTrack(), nft.Accept(),
 		))
 	}
+	if localClients && f == nft.IPv6 {
+		// A process has the VIP as its source. The replies of a server on this node arrive already translated.
+		rules = append(rules, nft.NewRule("replies of this node to itself", nft.IIFName.Is("lo"), nft.IsReply(), nft.Accept()))
+	}
 	return append(rules, f.Rule("services", isService(f), nft.Counter(), nft.NoTrack(), nft.Accept()),
 		nft.NewRule("no service", protocolHasPorts(), nft.Drop()),
 		nft.NewRule("untracked", nft.NoTrack()))

@@ -29,7 +29,7 @@ func affinitySet(service netstate.ServiceKey, pod netstate.Backend) *nftables.Se
 
 // affinityPods returns the pods that have an affinity set.
 func affinityPods(backends netstate.Backends) []netstate.Backend {
-	if backends.Persistence == 0 {
+	if backends.Persistence == 0 || backends.Node {
 		return nil
 	}
 	return backends.Pods[:min(len(backends.Pods), maxSlots)]

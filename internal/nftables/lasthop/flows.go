@@ -32,7 +32,8 @@ func staleFlowsOf(hop netstate.LastHop) staleFlows {
 }
 
 func newStaleFilter(protocol netstate.Protocol, backends netstate.Backends) staleFilter {
-	filter := staleFilter{inverted: protocol == netstate.UDP, pods: map[netip.Addr]bool{}}
+	// The pods behind a NodePort are unknown, so their flows must not count as stale.
+	filter := staleFilter{inverted: protocol == netstate.UDP && (!backends.Node || backends.Diverted), pods: map[netip.Addr]bool{}}
 	if filter.inverted {
 		for _, pod := range backends.Preferred() {
 			filter.pods[pod.Addr] = true

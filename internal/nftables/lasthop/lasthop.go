@@ -64,6 +64,9 @@ func (h *LastHop) Set(ctx context.Context, want netstate.LastHop) error {
 	if err := h.replace(want); err != nil {
 		return err
 	}
+	if err := h.offerIPv6ToNode(want); err != nil {
+		return fmt.Errorf("writing the rules for the node's own ports: %w", err)
+	}
 	if h.needsFlowCleanup {
 		ranges := indexRanges(want.Ports)
 		if err := deleteFlows(h.NetNS, func(f flow) bool { return stale.matches(ranges.normalize(f)) }); err != nil {

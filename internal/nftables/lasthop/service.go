@@ -30,7 +30,11 @@ func describeService(service netstate.ServiceKey, backends netstate.Backends) (t
 		t.Sets = append(t.Sets, nft.Set{Set: affinitySet(service, pod)})
 	}
 	chain.Add(affinityRules(service, backends, slots)...)
-	chain.Add(choosePod(f, backends, slots))
+	if backends.Node && f == nft.IPv4 {
+		chain.Add(offerToNode(backends.Pods[0])...)
+	} else {
+		chain.Add(choosePod(f, backends, slots))
+	}
 	t.Chains = []nft.Chain{chain}
 	if backends.Diverted {
 		t.Chains = append(t.Chains, diversion(service, backends))

@@ -52,6 +52,11 @@ func (w *writer) changeLayout(have, want netstate.LastHop) error {
 			return err
 		}
 	}
+	if needed := hasNodeBackend(want); needed != hasNodeBackend(have) {
+		if err := nodeDelivery(needed).Queue(w.conn); err != nil {
+			return err
+		}
+	}
 	if have.Ports.HasRanges() == want.Ports.HasRanges() {
 		return nil
 	}

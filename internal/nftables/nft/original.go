@@ -32,11 +32,12 @@ func originalField(key expr.CtKey, size uint32) Value {
 	return Value{size, func(register uint32) Expr { return Expr{original{&expr.Ct{Key: key, Register: register}}} }}
 }
 
-// usesOriginal reports whether the library can neither write nor read the chain's rules.
-func (c Chain) usesOriginal() bool {
+// exceedsLibrary reports whether the library can neither write nor read the chain's rules.
+func (c Chain) exceedsLibrary() bool {
 	for _, rule := range c.Rules {
 		for _, e := range rule.Exprs {
-			if _, found := e.(original); found {
+			switch e.(type) {
+			case original, pseudoHeaderWrite:
 				return true
 			}
 		}
@@ -103,6 +104,8 @@ func encodeExpressions(family byte, rule Expr) (_ []byte, err error) {
 			data = slices.Concat(encode(unix.NFTA_EXPR_NAME, nl.ZeroTerminated("ct")), encode(unix.NLA_F_NESTED|unix.NFTA_EXPR_DATA,
 				encode(unix.NFTA_CT_KEY, nl.BEUint32Attr(uint32(ct.Key))), encode(unix.NFTA_CT_DREG, nl.BEUint32Attr(ct.Register)),
 				encode(unix.NFTA_CT_DIRECTION, []byte{0})))
+		} else if write, ok := e.(pseudoHeaderWrite); ok {
+			data = write.encode()
 		} else if data, err = expr.Marshal(family, e); err != nil {
 			return nil, err
 		}

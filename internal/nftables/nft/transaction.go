@@ -37,7 +37,7 @@ func (n Namespace) Ensure(t Table) error {
 	var separate []Chain
 	t.Chains = slices.Clone(t.Chains)
 	for i, c := range t.Chains {
-		if c.usesOriginal() {
+		if c.exceedsLibrary() {
 			separate = append(separate, c)
 			t.Chains[i].KeepRules = true
 		}

@@ -172,7 +172,7 @@ func (p *Plan) AddService(s Service, previous map[netstate.DestinationKey]time.T
 	}
 	backends := netstate.Backends{
 		Persistence: vs.Service.Persistence, PersistencePrefix: vs.PersistencePrefix(s.Key.Key.Addr),
-		Stateless: s.Stateless, Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best),
+		Stateless: s.Stateless, Refused: s.Refused, Masqueraded: s.Masqueraded, Failed: s.failed(best), Node: vs.Selection.Nodes != nil,
 	}
 	ejected := p.addEjectable(&s)
 	for _, pod := range s.Pods {
