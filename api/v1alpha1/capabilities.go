@@ -23,3 +23,6 @@ const CapabilityDeliveryProbe Capability = "DeliveryProbe"
 
 // CapabilityRoutePolicy means that a director applies withdraw, ranges and rackLabel of spec.bgp.
 const CapabilityRoutePolicy Capability = "RoutePolicy"
+
+// CapabilityControlPlane means that a director has the flag --control-plane, so it does not need the API server's VIP.
+const CapabilityControlPlane Capability = "ControlPlane"

@@ -6,7 +6,8 @@ import (
 
 // VirtualServerStatus is the state of a VirtualServer as observed by the directors.
 type VirtualServerStatus struct {
-	// conditions are Accepted, Programmed and Ready.
+	// conditions are Accepted, Programmed and Ready. The API server's VirtualServer also has HandoverReady, and
+	// omits Ready while it only waits for another host to release the address.
 	// +listType=map
 	// +listMapKey=type
 	// +kubebuilder:validation:MaxItems=16

@@ -237,6 +237,13 @@ type VirtualServerSpec struct {
 	// +optional
 	OnFailure OnFailure `json:"onFailure,omitempty"`
 
+	// onNodeFailure replaces onFailure for a real server with the forwarding method Node whose node stops
+	// answering the directors, which they notice within 2s. With Remove, each client gets a reset for its next
+	// packet and can reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
+	// onFailure. The scheduler mh always uses Quiesce for TCP.
+	// +optional
+	OnNodeFailure OnFailure `json:"onNodeFailure,omitempty"`
+
 	// whenAllFail determines what happens when all real servers of a port fail their health checks,
 	// which may indicate a broken check. Stop sends new connections only to the sorry server, if
 	// there is one, as keepalived does. Overrule keeps the servers in service, except unready pods
@@ -280,28 +287,6 @@ type VirtualServerSpec struct {
 	// +optional
 	SlowStart *SlowStart `json:"slowStart,omitempty"`
 }
-
-// OnFailure determines what happens to a real server that is down.
-//
-// +kubebuilder:validation:Enum=Remove;Quiesce
-type OnFailure string
-
-// Values of OnFailure.
-const (
-	OnFailureRemove  OnFailure = "Remove"
-	OnFailureQuiesce OnFailure = "Quiesce"
-)
-
-// WhenAllFail determines what happens when all real servers fail their health checks.
-//
-// +kubebuilder:validation:Enum=Stop;Overrule
-type WhenAllFail string
-
-// Values of WhenAllFail.
-const (
-	WhenAllFailStop     WhenAllFail = "Stop"
-	WhenAllFailOverrule WhenAllFail = "Overrule"
-)
 
 // Quorum defines the minimum healthy capacity. It applies separately to each VIP and port.
 //

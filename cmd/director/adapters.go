@@ -25,6 +25,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -162,6 +163,8 @@ func (p forwarder) Site() virtualserver.Site {
 	site := virtualserver.Site{
 		Node: p.c.options.node, Pool: local.Pool, Interface: local.Interface, Source: local.Source, Placement: local.Placement,
 		Reserved: map[netip.Addr]string{}, Reach: p.c.director.Routes.Lookup, NeedsMarks: local.NeedsMarks,
+		Own: local.Own, Gateways: local.Gateways,
+		ControlPlane: admission.ControlPlane{Namespace: p.c.options.namespace, Address: p.c.options.controlPlane.Addr()},
 	}
 	for _, addr := range local.Own {
 		site.Reserved[addr] = "an address of node " + site.Node

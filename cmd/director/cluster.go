@@ -100,6 +100,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		Kernel:                kernelOf(k),
 		Network:               director.Network{Announcer: announcerFactory(k), FailStatic: k.FailStatic(), Delivers: checks.ProbeDelivery},
 		APIServerCheck:        controlplane.NewReadiness(api.Config),
+		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,
 		StateDir:              o.stateDir,
 		ListDesired:           c.listDesired,
@@ -190,6 +191,7 @@ func (c *cluster) setup(mgr manager.Manager) error {
 	setups := []interface{ SetupWithManager(manager.Manager) error }{
 		&directorcontroller.Membership{
 			Reader: mgr.GetClient(), Node: c.options.node, Member: member{c}, Installation: c.installation(mgr.GetClient()), Now: time.Now,
+			Live: c.installation(c.live),
 		},
 		&directorcontroller.Peers{
 			Reader: mgr.GetClient(), Node: c.options.node, Director: c.director,

@@ -16,6 +16,8 @@ import (
 const (
 	// membershipTimeout bounds the check of whether the node should still run a director.
 	membershipTimeout = time.Second
+	// successorTimeout bounds the check of whether the API server's VIP has another director.
+	successorTimeout = 5 * time.Second
 	// cleanupTimeout bounds the cleanup at exit.
 	cleanupTimeout = 15 * time.Second
 	// withdrawInterval is the time between attempts to delete the Director object.
@@ -34,6 +36,11 @@ type stoppedDirector interface {
 func cleanupIfRemoved(ctx context.Context, d stoppedDirector, live client.Client, node string, installation directorcontroller.Installation, log *slog.Logger) error {
 	if left := d.MembershipKnown() && d.PoolName() == ""; !left {
 		belongs, err := belongs(ctx, live, node, installation)
+		if err == nil && !belongs {
+			checking, cancel := context.WithTimeout(ctx, successorTimeout)
+			defer cancel()
+			belongs, err = installation.MustStay(checking, node, d.PoolName())
+		}
 		if err != nil {
 			log.Warn("Failed to check whether this node should still run a director; leaving the kernel unchanged", "error", err)
 			return nil

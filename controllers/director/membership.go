@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -29,6 +30,9 @@ import (
 // missingPoolGrace is how long a director keeps running after its pool is deleted, so that an
 // accidental `kubectl delete` can be undone without an outage.
 const missingPoolGrace = 30 * time.Second
+
+// successorInterval is how often a director that must stay checks for a successor.
+const successorInterval = 5 * time.Second
 
 // Member is the local director.
 type Member interface {
@@ -51,7 +55,9 @@ type Membership struct {
 	Member Member
 	// Installation identifies the removal marks that apply to this director.
 	Installation Installation
-	Now          func() time.Time
+	// Live is Installation without the cache.
+	Live Installation
+	Now  func() time.Time
 
 	// missingSince is when the pool was first found missing.
 	missingSince time.Time
@@ -75,6 +81,16 @@ func (m *Membership) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		return reconcile.Result{}, err
 	}
 	current := m.Member.PoolName()
+	if pool == nil || pool.Name != current {
+		stay, err := m.Live.MustStay(ctx, m.Node, current)
+		if err != nil {
+			return reconcile.Result{}, err
+		}
+		if stay {
+			log.FromContext(ctx).Info("Staying in the DirectorPool until the API server's VIP has another director", "pool", current)
+			return reconcile.Result{RequeueAfter: successorInterval}, nil
+		}
+	}
 	if pool == nil {
 		return m.leave(ctx, current)
 	}

@@ -125,6 +125,11 @@ func (v clusterState) peersOf(self string, pool *v1alpha1.DirectorPool) (others 
 			continue
 		}
 		peer := peerOf(director)
+		for _, text := range director.Status.Addresses {
+			if prefix, err := netip.ParsePrefix(text); err == nil && slices.Contains(peer.Addresses(), prefix.Addr()) {
+				peer.PrimaryNetworks = append(peer.PrimaryNetworks, prefix)
+			}
+		}
 		if node := v.node(director.Name); node != nil {
 			peer.Rank = v.rankOf(node, &pool.Spec)
 			peer.Live = nodeReady(node) && v.podReady(director.Name) &&

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/realserver/podstate"
 )
 
@@ -54,7 +55,8 @@ type Controller struct {
 	// FlowCache is nil if it is disabled.
 	FlowCache FlowCache
 	// Reserved describes addresses that cannot be VIPs, besides those of nodes and directors.
-	Reserved map[netip.Addr]string
+	Reserved     map[netip.Addr]string
+	ControlPlane admission.ControlPlane
 	// Addresses returns the node's own addresses, or none while they are unknown.
 	Addresses func() []netip.Prefix
 	// Changed triggers a reconcile. Signal it when a result of Agent, Addresses or Health changes.
@@ -111,7 +113,7 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 }
 
 func (c *Controller) read(ctx context.Context, reader client.Reader, podFilter ...client.ListOption) (*inputs, error) {
-	in := &inputs{node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved}
+	in := &inputs{node: c.Node, addresses: c.Addresses(), extraReserved: c.Reserved, controlPlane: c.ControlPlane}
 	return in, in.read(ctx, reader, podFilter...)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/controllers/snapshot"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 )
 
 // inputs is the cluster state for one reconcile. Its objects are shared with the cache and must
@@ -25,6 +26,7 @@ type inputs struct {
 	addresses []netip.Prefix
 	// extraReserved is Controller.Reserved.
 	extraReserved map[netip.Addr]string
+	controlPlane  admission.ControlPlane
 
 	// pods and planPods are the node's pods in two forms, with the same indexes.
 	pods      []corev1.Pod
@@ -185,7 +187,7 @@ func (in *inputs) localNamespaces() map[string]bool {
 // VirtualServer can cause a newer one to be rejected. The snapshots omit the state that only
 // directors use, such as excluded nodes and directors that have not started.
 func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
-	site := snapshot.Site{Node: in.node, Reserved: map[netip.Addr]string{}}
+	site := snapshot.Site{Node: in.node, Reserved: map[netip.Addr]string{}, ControlPlane: in.controlPlane}
 	for _, prefix := range in.addresses {
 		site.Reserved[prefix.Addr()] = "an address of node " + in.node
 	}
@@ -213,7 +215,8 @@ func (in *inputs) buildSnapshots() (snapshots []plan.Snapshot) {
 		s := plan.Snapshot{
 			Key: keys[0], VirtualServers: group.VirtualServers, Pool: group.Pool, NamespaceLabels: group.NamespaceLabels,
 			Directors: group.Directors, Networks: group.Networks, SecondaryNetworks: group.SecondaryNetworks, Reserved: reserved, AddressClaims: in.claims,
-			ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT),
+			LocalNode:    plan.LocalNode{ServiceDNAT: slices.Contains(in.capabilities, v1alpha1.CapabilityServiceDNAT)},
+			ControlPlane: group.ControlPlane,
 		}
 		s.Pods, s.Endpoints = index.candidates(s.VirtualServers, in.endpoints), in.endpoints
 		if own, found := group.NodeObjects.Servers[in.node]; found {

@@ -44,6 +44,8 @@ type Controller struct {
 	Now             func() time.Time
 	// Nodes holds the addresses of nodes. The controller keeps it up to date.
 	Nodes *snapshot.NodeStore
+	// ControlPlane is the API server's VIP, which no Service gets. It may be the zero Addr.
+	ControlPlane netip.Addr
 
 	claims   *claimCache
 	planner  *planner

@@ -29,17 +29,19 @@ func (c *Controller) allocator(ctx context.Context) (ipam.Allocator, error) {
 	}
 	slices.SortFunc(pools.Items, func(a, b v1alpha1.DirectorPool) int { return cmp.Compare(a.Name, b.Name) })
 	nodes, nets := c.Nodes.Reserved(), networks(c.Nodes.AllNetworks())
-	gateways := map[netip.Addr]string{}
+	infrastructure := map[netip.Addr]string{c.ControlPlane: "the API server's VIP"}
 	for i := range pools.Items {
 		for _, addr := range parsed.Gateways(&pools.Items[i]) {
-			gateways[addr] = "a gateway of DirectorPool " + pools.Items[i].Name
+			infrastructure[addr] = "a gateway of DirectorPool " + pools.Items[i].Name
 		}
 	}
 	namespaces := namespaceLabels(ctx, c.Client)
 	users := &users{reader: c.Client, pools: pools.Items, namespaces: namespaces, now: c.Now()}
 	allocator := ipam.Allocator{
-		Now:          c.Now(),
-		Reserved:     func(addr netip.Addr) string { return cmp.Or(nodes[addr], gateways[addr], nets.describeSpecial(addr)) },
+		Now: c.Now(),
+		Reserved: func(addr netip.Addr) string {
+			return cmp.Or(nodes[addr], infrastructure[addr], nets.describeSpecial(addr))
+		},
 		Users:        memoized(func(addr netip.Addr) []ipam.User { return users.lookup(ctx, addr) }),
 		Request:      func(name types.NamespacedName) *ipam.Service { return c.planner.request(ctx, name) },
 		HasNamespace: func(name string) bool { return namespaces(name) != nil },

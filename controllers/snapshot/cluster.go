@@ -24,6 +24,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 )
 
 // Site describes the node that a plan is for.
@@ -38,6 +39,9 @@ type Site struct {
 	// Reserved describes the addresses that cannot be VIPs: those of the node, its gateways and the
 	// API server.
 	Reserved map[netip.Addr]string
+	// Own and Gateways are the first two kinds of Reserved. Only a director sets them.
+	Own, Gateways []netip.Addr
+	ControlPlane  admission.ControlPlane
 	// NeedsMarks is set if this node's IPVS services must use firewall marks.
 	NeedsMarks bool
 	// Reach returns the node's route to an address, or false if it is unknown. It may be nil.

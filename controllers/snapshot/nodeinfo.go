@@ -115,6 +115,8 @@ type directorInfo struct {
 	subnets, secondary []netip.Prefix
 	// needsMarks is set if the director's IPVS services must use firewall marks.
 	needsMarks bool
+	// needsVIP is set for a live director that would lose the API server together with its VIP.
+	needsVIP bool
 	// notReady is the reason why the director is not Ready, or empty.
 	notReady string
 }
@@ -137,6 +139,8 @@ func parseDirector(director *v1alpha1.Director) directorInfo {
 		info.secondary = slices.Concat(info.secondary, on.networks, unnumbered)
 		info.host.networks = append(info.host.networks, unnumbered...)
 	}
+	info.needsVIP = !slices.Contains(status.Capabilities, v1alpha1.CapabilityControlPlane) &&
+		!meta.IsStatusConditionFalse(status.Conditions, v1alpha1.ConditionAlive)
 	if ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady); ready == nil {
 		info.notReady = v1alpha1.ReasonStarting
 	} else if ready.Status != metav1.ConditionTrue {

@@ -115,6 +115,7 @@ func (n *NodeStore) addTo(s *plan.Snapshot, site *Site, pool string) {
 	s.SecondaryNetworks = directors.secondary
 	s.Marked = site.NeedsMarks || directors.needsMarks
 	s.Reserved = n.reservedAt(site)
+	s.ControlPlane = n.controlPlane(s, site)
 	s.NodeObjects.States = n.nodeStates()
 	s.Nodes = n.agentNodes()
 	if slices.ContainsFunc(s.VirtualServers, func(vs v1alpha1.VirtualServer) bool { return vs.Spec.NodeSelector != nil }) {
@@ -181,6 +182,9 @@ func (n *NodeStore) updateAgent(node *v1alpha1.RealServerNode, exists bool) node
 		forwarded: symmetricDifference(old.forwarded, info.forwarded),
 		pods:      symmetricDifference(old.pods, info.pods),
 	}
+	if change.allWorkloads {
+		n.servers = nil
+	}
 	if existed != exists || change.allWorkloads || len(change.forwarded)+len(change.pods) > 0 {
 		n.planNodes = nil
 	}
@@ -200,8 +204,9 @@ func (n *NodeStore) updateDirector(director *v1alpha1.Director, exists bool) nod
 		n.networks = nil
 	}
 	if existed == exists && old.pool == info.pool && old.notReady == info.notReady && slices.Equal(old.addrs, info.addrs) &&
-		slices.Equal(old.subnets, info.subnets) && slices.Equal(old.secondary, info.secondary) && old.needsMarks == info.needsMarks {
-		return nodeChange{}
+		slices.Equal(old.subnets, info.subnets) && slices.Equal(old.secondary, info.secondary) && old.needsMarks == info.needsMarks &&
+		old.needsVIP == info.needsVIP {
+		return nodeChange{server: !slices.Equal(old.host.addrs, info.host.addrs)}
 	}
 	n.byPool = nil
 	change := nodeChange{directors: []directorInfo{old, info}}
@@ -303,7 +308,9 @@ func (n *NodeStore) nodeServers() map[string]plan.Pod {
 	if n.servers == nil {
 		n.servers = make(map[string]plan.Pod, len(n.nodes))
 		for name, node := range n.nodes {
-			n.servers[name] = node.server
+			server := node.server
+			server.Addresses = slices.Concat(node.internal, n.agents[name].host.beside(node.internal))
+			n.servers[name] = server
 		}
 	}
 	return n.servers

@@ -221,6 +221,10 @@ func (r *Reporter) outcome(vs *v1alpha1.VirtualServer) (conditions.Outcome, bool
 		Report:        withoutNodeReplies(r.Director.Report, r.Shared),
 		Now:           r.Now(),
 	}
+	if r.Shared.plans.currentSite().ControlPlane.Is(vs) {
+		outcome.ControlPlane = true
+		outcome.DirectorsProblem = r.Shared.cluster.Nodes.ControlPlaneProblem(vs.Spec.DirectorPoolName)
+	}
 	keys, pool := plan.Keys(vs), r.Shared.cluster.Pool(vs.Spec.DirectorPoolName)
 	if len(keys) == 0 || pool == nil {
 		// The Planner skips these.

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
@@ -142,6 +143,7 @@ type Check struct {
 	Schedule    Schedule                `json:"schedule"`
 	InitiallyUp bool                    `json:"initiallyUp,omitempty"`
 	Weighs      bool                    `json:"weighs,omitempty"`
+	OnFailure   v1alpha1.OnFailure      `json:"onFailure,omitempty"`
 }
 
 // Target is the stored form of a health.Target.

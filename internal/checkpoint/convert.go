@@ -93,7 +93,7 @@ func KeyOf(d plan.Desired) Key {
 		for _, check := range checks {
 			t := check.Probe.Target
 			key.Checks = append(key.Checks, Check{
-				Destination: destination, Name: check.Name, InitiallyUp: check.InitiallyUp, Weighs: check.Weighs,
+				Destination: destination, Name: check.Name, InitiallyUp: check.InitiallyUp, Weighs: check.Weighs, OnFailure: check.OnFailure,
 				Target:   Target{Type: string(t.Type), Addr: t.Addr, Port: t.Port, Question: t.Params.String(), Server: t.Server},
 				Schedule: Schedule(check.Probe.Schedule),
 			})
@@ -144,7 +144,7 @@ func (k Key) Plan() plan.Desired {
 	for _, check := range k.Checks {
 		t := check.Target
 		d.Checks[check.Destination] = append(d.Checks[check.Destination], plan.Check{
-			Name: check.Name, InitiallyUp: check.InitiallyUp, Weighs: check.Weighs,
+			Name: check.Name, InitiallyUp: check.InitiallyUp, Weighs: check.Weighs, OnFailure: check.OnFailure,
 			Probe: health.Probe{
 				Target:   health.Target{Type: health.Type(t.Type), Addr: t.Addr, Port: t.Port, Params: health.ParamsOf(t.Question), Server: t.Server},
 				Schedule: health.Schedule(check.Schedule),

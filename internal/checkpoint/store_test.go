@@ -32,7 +32,7 @@ func examplePlan() plan.Desired {
 		Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"}, Gateway: netip.PrefixFrom(key.Key.Addr, 24),
 		Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}},
 		Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
-			Name: "default", InitiallyUp: true, Weighs: true,
+			Name: "default", InitiallyUp: true, Weighs: true, OnFailure: "Remove",
 			Probe: health.Probe{
 				Target: health.Target{
 					Type: health.HTTP, Addr: netip.MustParseAddr("10.0.0.8"), Port: 8080, Params: health.ParamsOf(`{"http":{"path":"/a"}}`),
@@ -56,7 +56,7 @@ func examplePlan() plan.Desired {
 
 // A restarted director programs the stored plan, so a field that the checkpoint omits changes its forwarding.
 func TestNewFieldsOfAPlanAreStored(t *testing.T) {
-	omitted := []string{"Local", "Servers", "Routers", "Rack", "Ejected", "Followed", "SorryProblem"}
+	omitted := []string{"Local", "Servers", "Routers", "Rack", "Holders", "Ejected", "Followed", "SorryProblem"}
 	restored := KeyOf(examplePlan()).Plan()
 	values := []any{restored}
 	for _, policy := range restored.Policies {

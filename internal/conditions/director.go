@@ -60,9 +60,13 @@ type DirectorOutcome struct {
 	// Occupied are the new VIPs that another host already uses, sorted.
 	Occupied      []netip.Addr
 	KubeProxyMode v1alpha1.KubeProxyMode
-	IPVS          IPVS
-	API           API
-	Answering     Answering
+	// ControlPlane means that the director has the flag --control-plane.
+	ControlPlane bool
+	// Uptime is that of the process.
+	Uptime    time.Duration
+	IPVS      IPVS
+	API       API
+	Answering Answering
 	// Conflicts are the VIPs that other hosts answer for.
 	Conflicts []Conflict
 	// Unseen maps groups whose announcements do not arrive to their active director.
@@ -131,7 +135,7 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 	set.gatewaysReady(in.Gateways)
 	bgpPeers := set.routing(in.Routing)
 	status := v1alpha1.DirectorStatus{
-		KubeProxyMode: in.KubeProxyMode,
+		KubeProxyMode: kubeProxyMode(in),
 		Capabilities: []v1alpha1.Capability{
 			v1alpha1.CapabilityServiceDNAT, v1alpha1.CapabilityPortRanges, v1alpha1.CapabilityFailStatic, v1alpha1.CapabilityRoutePolicy,
 		},
@@ -153,6 +157,9 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		OccupiedAddresses:    texts(in.Occupied, maxAddresses),
 		ConflictingAddresses: conflictingAddresses(in.Conflicts),
 	}
+	if in.ControlPlane {
+		status.Capabilities = append(status.Capabilities, v1alpha1.CapabilityControlPlane)
+	}
 	if in.Address.IsValid() {
 		status.Address = in.Address.String()
 	}
@@ -163,6 +170,19 @@ func Director(in DirectorOutcome) v1alpha1.DirectorStatus {
 		status.SyncAddress = in.SyncAddress.String()
 	}
 	return status
+}
+
+// kubeProxyStartTimeout is how long after a director's start kube-proxy may still be waiting for the API server's VIP.
+const kubeProxyStartTimeout = 30 * time.Minute
+
+// kubeProxyMode keeps the ipvs mode across a reboot. Directors would otherwise program the API server's VIP without
+// a firewall mark, and kube-proxy would delete that service as soon as it has started.
+func kubeProxyMode(in DirectorOutcome) v1alpha1.KubeProxyMode {
+	starting := in.ControlPlane && in.KubeProxyMode == "" && in.Uptime < kubeProxyStartTimeout
+	if starting && in.Director.Status.KubeProxyMode == v1alpha1.KubeProxyIPVS {
+		return v1alpha1.KubeProxyIPVS
+	}
+	return in.KubeProxyMode
 }
 
 // maxAddresses is the API's limit for address lists in a status.

@@ -30,6 +30,10 @@ type Outcome struct {
 	// Report looks up a health check. If it is nil, all results are unknown.
 	Report func(health.Probe) health.Report
 	Now    time.Time
+	// ControlPlane is set for the API server's VirtualServer. DirectorsProblem is then why the directors cannot be
+	// the only owner of its address, or empty.
+	ControlPlane     bool
+	DirectorsProblem string
 }
 
 // Address is the reconcile result of one VIP.
@@ -63,7 +67,7 @@ type Address struct {
 	Ejected ejection.Set
 }
 
-// VirtualServer returns the complete status, always with all three conditions. ReporterApply and
+// VirtualServer returns the complete status. ReporterApply and
 // AddressesApply split it among its field managers.
 func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	vs := in.VirtualServer
@@ -84,7 +88,11 @@ func VirtualServer(in Outcome) v1alpha1.VirtualServerStatus {
 	if dropped := cmp.Or(in.dropped(), survey.broken); dropped.isSet() && ready.status == metav1.ConditionTrue {
 		ready = notReady(dropped.Reason, dropped.Message)
 	}
-	set.ready(accepted, programmed, ready)
+	// helm --wait must not wait for Ready if the next step is the user's.
+	prepared := in.ControlPlane && set.handoverReady(in).Status == metav1.ConditionTrue
+	if !prepared || accepted.Status == metav1.ConditionTrue {
+		set.ready(accepted, programmed, ready)
+	}
 	status := v1alpha1.VirtualServerStatus{
 		Conditions:         set.conditions,
 		ObservedGeneration: vs.Generation,
@@ -119,7 +127,7 @@ func (s *conditionSet) accepted(in Outcome) metav1.Condition {
 		return s.set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, in.Rejection.Reason, in.Rejection.Message)
 	}
 	for _, addr := range addressesOf(in.VirtualServer) {
-		if failure := in.Addresses[addr].Failure; failure.Reason == v1alpha1.ReasonAddressClaimed {
+		if failure := in.Addresses[addr].Failure; failure.isOtherOwner() {
 			return s.set(v1alpha1.ConditionAccepted, metav1.ConditionFalse, failure.Reason, failure.Message)
 		}
 	}

@@ -76,7 +76,9 @@ type Config struct {
 	Leases election.Leases
 	// APIServerCheck runs the health checks of that type. It may be nil.
 	APIServerCheck health.Checker
-	Namespace      string
+	// ControlPlane is the API server's VIP, or the zero Addr.
+	ControlPlane netip.Addr
+	Namespace    string
 	// StateDir holds state that must survive a restart of the process, but not a reboot.
 	StateDir string
 	// ListDesired lists the desired VIPs from the API server, bypassing caches. Nothing is removed while

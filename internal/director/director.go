@@ -38,6 +38,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -107,6 +108,8 @@ func New(cfg Config) *Director {
 		checkers[health.APIServer] = cfg.APIServerCheck
 	}
 	d.Plans = plans.New(plans.Config{
+		Node:   cfg.Node,
+		NodeOf: func(mac ethernet.MAC) string { return d.peers.Snapshot().NodeByMAC(mac) },
 		Kernel: cfg.Kernel, Checkers: checkers, ListDesired: cfg.ListDesired,
 		PeerHealth: d.peerHealth, Changed: d.vipChanged, LinksChanged: d.recheckNode, Persist: d.store.Changed,
 		Metrics: programmer.NewMetrics(cfg.Metrics), Log: cfg.Log,

@@ -13,6 +13,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
+	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
@@ -20,17 +21,21 @@ import (
 // pendingTimeout is how long a pending election.Decision keeps RolePending true, at most.
 const pendingTimeout = 3 * time.Second
 
+var processStart = time.Now()
+
 // Status returns the director's current status, apart from the gateways, which depend on the planner.
 func (d *Director) Status() conditions.DirectorOutcome {
 	vips, services, destinations, kernelAnswers := d.Plans.Worker.Store.Counts()
 	status := conditions.DirectorOutcome{
-		Version:     version.Get(),
-		TotalGroups: 1,
-		Counts:      v1alpha1.DirectorCounts{VirtualIPs: int32(vips), Services: int32(services), Destinations: int32(destinations)},
-		Waiting:     Waiting{WaitingForPool, "no DirectorPool selects the node"}.failure(),
-		Lacking:     report.Lacking(d.Plans.Worker.Store.Failures()),
-		Occupied:    d.Plans.Addresses.Occupied(),
-		API:         conditions.APIUnreachable,
+		Version:      version.Get(),
+		TotalGroups:  1,
+		Counts:       v1alpha1.DirectorCounts{VirtualIPs: int32(vips), Services: int32(services), Destinations: int32(destinations)},
+		Waiting:      Waiting{WaitingForPool, "no DirectorPool selects the node"}.failure(),
+		Lacking:      report.Lacking(d.Plans.Worker.Store.Failures()),
+		Occupied:     d.Plans.Addresses.Occupied(),
+		API:          conditions.APIUnreachable,
+		ControlPlane: d.cfg.ControlPlane.IsValid(),
+		Uptime:       time.Since(processStart),
 	}
 	if s := d.current(); s == nil {
 		status.RolePending = d.PoolName() != ""
@@ -69,7 +74,7 @@ func (s *session) describeNode(view *state.View, status *conditions.DirectorOutc
 	own := s.env.WithoutVIPs(link.Addresses)
 	status.Interface = link.Name
 	status.MAC = link.MAC.String()
-	status.Addresses = s.env.WithoutVIPs(view.Host.Facts.Addresses)
+	status.Addresses = s.ownAddresses(view.Host.Facts)
 	status.Address = state.PreferredSource(own)
 	status.IPv6Address = state.Source(own, netip.Addr.Is6)
 	for _, prefix := range own {
@@ -272,8 +277,19 @@ func (d *Director) Local() Local {
 		Placement: view.Placement, NeedsMarks: d.needsMarks(facts),
 		Gateways: slices.DeleteFunc(slices.Clone(facts.Gateways), func(addr netip.Addr) bool { return slices.Contains(view.Pool.Gateways, addr) }),
 	}
-	for _, prefix := range s.env.WithoutVIPs(facts.Addresses) {
+	for _, prefix := range s.ownAddresses(facts) {
 		local.Own = append(local.Own, prefix.Addr())
 	}
 	return local
+}
+
+// ownAddresses returns the node's addresses. They include the API server's VIP if another program has added it.
+func (s *session) ownAddresses(facts kernel.Facts) []netip.Prefix {
+	own := s.env.WithoutVIPs(facts.Addresses)
+	for _, prefix := range facts.Foreign {
+		if prefix.Addr() == s.director.cfg.ControlPlane {
+			own = append(own, prefix)
+		}
+	}
+	return own
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
@@ -36,7 +37,7 @@ type candidate struct {
 	pod    *Pod
 	uid    types.UID
 	weight uint32
-	admin  adminState
+	admin  adminstate.Requests
 	// terminating describes who is deleting the candidate; it is empty otherwise.
 	terminating string
 	// serving is the EndpointSlice condition, which stays true while a ready pod terminates.
@@ -63,13 +64,13 @@ type candidate struct {
 
 // out reports whether the candidate is excluded, terminating or disabled.
 func (c *candidate) out() bool {
-	return c.excluded != nil || c.terminating != "" || c.admin.state == v1alpha1.RealServerDisabled
+	return c.excluded != nil || c.terminating != "" || c.admin.State == v1alpha1.RealServerDisabled
 }
 
 // keepsConnections reports whether the candidate is being deleted and keeps its open connections until
 // it is gone, instead of for the drain timeout.
 func (c *candidate) keepsConnections() bool {
-	return (c.method.ViaNode || c.keepsOpen) && c.terminating != "" && c.excluded == nil && c.admin.state != v1alpha1.RealServerDisabled
+	return (c.method.ViaNode || c.keepsOpen) && c.terminating != "" && c.excluded == nil && c.admin.State != v1alpha1.RealServerDisabled
 }
 
 // compare orders candidates with the same address, best first. Pods share an address if they use
@@ -105,14 +106,14 @@ func (c *candidate) implied() Server {
 
 // server describes the candidate for the status.
 func (c *candidate) server() Server {
-	server := Server{Weight: c.weight, State: c.admin.state, Why: c.admin.why()}
+	server := Server{Weight: c.weight, State: c.admin.State, Why: c.admin.Why()}
 	if c.pod != nil {
 		server.Pod = c.pod.Name.Name
 	}
 	switch {
 	case c.terminating != "":
 		server.State, server.Why = v1alpha1.RealServerDisabled, c.terminating
-	case c.excluded != nil && c.admin.state != v1alpha1.RealServerDisabled:
+	case c.excluded != nil && c.admin.State != v1alpha1.RealServerDisabled:
 		server.Reason, server.Message = c.excluded.Reason, c.excluded.Message
 	}
 	return server
@@ -163,10 +164,11 @@ func (r *resolver) addStatic(vs *parsed.VirtualServer, add func(*candidate)) {
 			continue
 		}
 		next := &candidate{
-			addr: server.Addr, port: server.Port, source: fromSpec, weight: server.Weight, admin: newAdminState(), anyPort: true, method: vs.HostMethod,
+			addr: server.Addr, port: server.Port, source: fromSpec, weight: server.Weight, admin: adminstate.New(),
+			anyPort: true, method: vs.HostMethod,
 		}
-		next.admin.request(server.State, "the spec")
-		next.admin.applyDrained(server.Addr, &vs.Drained)
+		next.admin.Add(server.State, "the spec")
+		next.admin.AddDrained(server.Addr, &vs.Drained)
 		next.excluded = r.checkReachable(server.Addr, next.method)
 		next.unready, next.quiesced = r.unreadyDirector(server.Addr)
 		add(next)
@@ -288,13 +290,13 @@ func limitServers(vs *parsed.VirtualServer, all []*candidate) []*candidate {
 // rank returns the candidate's suitability for new connections, ignoring health checks.
 func (c *candidate) rank() nodeplan.Rank {
 	switch {
-	case c.excluded != nil || c.admin.state == v1alpha1.RealServerDisabled:
+	case c.excluded != nil || c.admin.State == v1alpha1.RealServerDisabled:
 		return nodeplan.Excluded
 	case c.unready != "":
 		return nodeplan.Idle
 	case c.terminating != "":
 		return nodeplan.Terminating
-	case c.admin.state == v1alpha1.RealServerDrained || c.weight == 0:
+	case c.admin.State == v1alpha1.RealServerDrained || c.weight == 0:
 		return nodeplan.Idle
 	default:
 		return nodeplan.Serving

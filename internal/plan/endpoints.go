@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/nodeplan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
@@ -128,11 +129,11 @@ func (r *resolver) hostCandidate(e *Endpoint, vs *parsed.VirtualServer) *candida
 		source: fromEndpoint,
 		uid:    e.Pod,
 		weight: parsed.DefaultWeight,
-		admin:  newAdminState(),
+		admin:  adminstate.New(),
 		method: vs.HostMethod,
 	}
 	next.unready, next.quiesced = r.unreadyDirector(e.Addr)
-	next.admin.applyDrained(e.Addr, &vs.Drained)
+	next.admin.AddDrained(e.Addr, &vs.Drained)
 	switch {
 	case e.Pod != "":
 		next.excluded = admission.Deny(v1alpha1.ReasonPodNotUsable, "endpoint %s refers to a pod, but no such pod with that address is running in the namespace", e.Addr)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
@@ -53,7 +54,7 @@ func Evaluate(
 ) (netstate.State, Memory, time.Duration) {
 	desired, have = desired.ExpandPods(have, memory.wasUp)
 	e := evaluation{
-		desired: desired, have: have, memory: memory, now: now,
+		desired: desired, have: have, memory: memory, now: now, statusOf: statusOf,
 		want: netstate.New(),
 		later: Memory{
 			Ramping:    map[netstate.DestinationKey]time.Time{},
@@ -94,10 +95,11 @@ func (m Memory) wasUp(key netstate.DestinationKey) bool {
 
 // evaluation holds the state of one Evaluate call.
 type evaluation struct {
-	desired Desired
-	have    netstate.Observation
-	memory  Memory
-	now     time.Time
+	desired  Desired
+	have     netstate.Observation
+	memory   Memory
+	now      time.Time
+	statusOf func(health.Probe) health.Status
 	// want, later and next are the results.
 	want  netstate.State
 	later Memory
@@ -154,7 +156,7 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 	case ejected, spare:
 		destination.Weight = 0
 	case down:
-		if !e.desired.Policy(key.Service).Quiesce && !e.keepsPlace(key.Service) {
+		if !e.quiesces(key) && !e.keepsPlace(key.Service) {
 			return
 		}
 		destination.Weight = 0
@@ -165,6 +167,16 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 		destination.Weight = 0
 	}
 	e.want.Destinations[key] = destination
+}
+
+// quiesces reports whether a destination that is down keeps its connections.
+func (e *evaluation) quiesces(key netstate.DestinationKey) bool {
+	for _, check := range e.desired.Checks[key] {
+		if check.OnFailure != "" && e.statusOf(check.Probe) == health.Down {
+			return check.OnFailure == v1alpha1.OnFailureQuiesce
+		}
+	}
+	return e.desired.Policy(key.Service).Quiesce
 }
 
 // CombinedHealth returns the combined status of a destination's checks. An Unready destination is

@@ -37,6 +37,7 @@ func For(s Snapshot) (Desired, []Rejection) {
 	}
 	desired.addGateway(&s)
 	desired.addRouters(res)
+	desired.Holders = s.ControlPlane.Transferable[s.Key.Addr]
 	desired.Rack = s.rack()
 	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
@@ -137,7 +138,7 @@ func (d *Desired) addDestinations(
 		if candidate.unready != "" {
 			d.Unready[key] = candidate.unready
 		}
-		if checks := append(res.checksOfPorts(vs, candidate, key, ports), res.nodeChecks(candidate)...); len(checks) > 0 {
+		if checks := append(res.checksOfPorts(vs, candidate, key, ports), res.nodeChecks(vs, candidate)...); len(checks) > 0 {
 			d.Checks[key] = checks
 		}
 	}
@@ -151,7 +152,7 @@ func (c *candidate) destination(service netstate.Service, equalWeights, quiesced
 	if equalWeights {
 		destination.Weight = min(destination.Weight, 1)
 	}
-	if quiesced || c.quiesced || c.admin.state == v1alpha1.RealServerDrained {
+	if quiesced || c.quiesced || c.admin.State == v1alpha1.RealServerDrained {
 		destination.Weight = 0
 		if service.Ordered() {
 			destination.LastWeight = c.weight
@@ -269,5 +270,6 @@ func (s *Snapshot) admitter() *admission.Admitter {
 	return admission.New(admission.Input{
 		VirtualServers: s.VirtualServers, Pool: s.Pool, NamespaceLabels: s.NamespaceLabels,
 		Reserved: s.Reserved, Directors: s.Directors, AddressClaims: s.AddressClaims,
+		ControlPlane: s.ControlPlane.ControlPlane, Transferable: s.ControlPlane.Transferable,
 	})
 }

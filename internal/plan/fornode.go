@@ -119,7 +119,7 @@ func (v *AgentView) addPods(
 		pod := nodeplan.Pod{
 			Backend: netstate.Backend{Addr: c.addr, Port: key.Port, Weight: 1}, Checks: probesOf(checks),
 			Rank: c.rank(), Health: v.watch(result, c, checks), Unready: c.unready != "", Terminating: c.terminating != "",
-			KeepsOpen: c.keepsOpen || c.weight == 0 || c.admin.state == v1alpha1.RealServerDrained,
+			KeepsOpen: c.keepsOpen || c.weight == 0 || c.admin.State == v1alpha1.RealServerDrained,
 		}
 		if !equalWeights {
 			pod.Weight = v.weight(c.weight, checks)

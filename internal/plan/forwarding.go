@@ -47,7 +47,7 @@ func adjacencyHint(vs *parsed.VirtualServer) string {
 // its node. Direct routing changes neither address nor port, so it misses another targetPort, and
 // a program in the host network that is bound to the node's address.
 func (s *Snapshot) needsDNAT(vs *parsed.VirtualServer, pod *Pod, ports [][]EndpointPort) bool {
-	enabled := s.ServiceDNAT
+	enabled := s.LocalNode.ServiceDNAT
 	if s.Nodes != nil {
 		enabled = s.Nodes[pod.Node].ServiceDNAT
 	}

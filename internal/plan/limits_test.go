@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 	"github.com/lvs-operator/lvs-operator/internal/plan/spectest"
 )
@@ -62,7 +63,7 @@ func TestPodsBeyondTheLimitAreExcluded(t *testing.T) {
 	}
 	var all []*candidate
 	for i := range 1000 {
-		all = append(all, &candidate{source: fromPod, port: uint16(i), weight: 1, admin: newAdminState()})
+		all = append(all, &candidate{source: fromPod, port: uint16(i), weight: 1, admin: adminstate.New()})
 	}
 	all[0].unready = "its pod is not ready"
 	kept := limitServers(&c, all)

@@ -92,6 +92,9 @@ func (r *resolver) checkUnique(delivery netip.Addr) *admission.Denial {
 // family on the primary network, or else the zero Addr. Directors and agents both use it to decide
 // whether a tunnel is needed.
 func (s *Snapshot) adjacentAddress(node []netip.Addr) netip.Addr {
+	if i := slices.Index(node, s.Key.Addr); i >= 0 {
+		node = slices.Concat(node[:i], node[i+1:]) // The node is the VIP's previous owner.
+	}
 	at := slices.IndexFunc(node, s.besideVIP)
 	if at < 0 {
 		at = slices.IndexFunc(node, func(addr netip.Addr) bool { return addr.BitLen() == s.Key.Addr.BitLen() && s.onNetwork(addr) })
@@ -193,7 +196,7 @@ const agentPort = 7960
 
 // nodeChecks returns the check of a delivered pod's node. The API server can take a minute to
 // notice a dead node, and may itself be unavailable.
-func (r *resolver) nodeChecks(c *candidate) []Check {
+func (r *resolver) nodeChecks(vs *parsed.VirtualServer, c *candidate) []Check {
 	if !c.node.IsValid() {
 		return nil
 	}
@@ -206,5 +209,5 @@ func (r *resolver) nodeChecks(c *candidate) []Check {
 	if r.snapshot.Nodes[c.pod.Node].DeliveryProbe {
 		probe.Target.Server = netip.AddrPortFrom(probed, netstate.DeliveryProbePort)
 	}
-	return []Check{{Name: "node", InitiallyUp: true, Probe: probe}}
+	return []Check{{Name: "node", InitiallyUp: true, Probe: probe, OnFailure: vs.Policy.OnNodeFailure}}
 }

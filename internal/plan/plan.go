@@ -20,6 +20,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
@@ -34,7 +35,8 @@ type Snapshot struct {
 	NamespaceLabels map[string]map[string]string
 	// Reserved maps addresses that cannot be VIPs to a description, such as "the API server's
 	// address".
-	Reserved map[netip.Addr]string
+	Reserved     map[netip.Addr]string
+	ControlPlane ControlPlane
 	// Directors maps the pool's directors' addresses on their announcement interfaces to their node
 	// names.
 	Directors map[netip.Addr]string
@@ -51,15 +53,21 @@ type Snapshot struct {
 	Marked bool
 	// Nodes is keyed by node name. If it is nil, every node is assumed to forward to all its pods.
 	Nodes map[string]Node
-	// ServiceDNAT is Node.ServiceDNAT for the agent's own node. It applies only while Nodes is nil.
-	ServiceDNAT bool
 	// AddressClaims are shared with the cache and must not be modified.
 	AddressClaims map[netip.Addr]*v1alpha1.AddressClaimSpec
 	Workloads
 	LocalNode LocalNode
 }
 
-// LocalNode is the network configuration of the director that the plan is for.
+// ControlPlane describes the API server's VIP.
+type ControlPlane struct {
+	admission.ControlPlane
+	// Transferable has the addresses of its VirtualServer that directors may take over even if they are Reserved,
+	// each with the sorted nodes that report it as their own.
+	Transferable map[netip.Addr][]string
+}
+
+// LocalNode is the configuration of the node that the plan is for.
 type LocalNode struct {
 	// Interface is the announcement interface. Source is the node's address on it, used for the
 	// node's own connections to an IPv4 VIP.
@@ -67,6 +75,8 @@ type LocalNode struct {
 	Source    netip.Addr
 	// Connected are the networks of the node's interfaces.
 	Connected netstate.Networks
+	// ServiceDNAT is Node.ServiceDNAT for the agent's own node. It applies only while Snapshot.Nodes is nil.
+	ServiceDNAT bool
 	// Reach looks up the route to a real server, at most once for each address. If it is nil or
 	// returns false, the server is assumed to be adjacent.
 	Reach func(netip.Addr) (Reach, bool)
@@ -128,6 +138,9 @@ type Desired struct {
 	Gateway netip.Prefix
 	// Rack is the network of the rack that contains the VIP, if the pool has racks. The checkpoint omits it.
 	Rack netip.Prefix
+	// Holders are the nodes that report the API server's VIP as their own address. They may be dead. The
+	// checkpoint omits them.
+	Holders []string
 	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
 	Ejected ejection.Set
 	// Followed is set like Ejected. It holds the servers that the active director chose for floating services.
@@ -213,6 +226,8 @@ type Check struct {
 	InitiallyUp bool
 	// Weighs means that the response carries the server's weight.
 	Weighs bool `json:",omitempty"`
+	// OnFailure, unless it is empty, replaces Policy.Quiesce while this check fails.
+	OnFailure v1alpha1.OnFailure `json:",omitempty"`
 }
 
 // Rejection explains why a VirtualServer was not accepted. Reason is a constant of v1alpha1.

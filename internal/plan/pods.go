@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan/adminstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
@@ -64,7 +64,7 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 		source: fromPod,
 		pod:    pod,
 		uid:    pod.UID,
-		admin:  newAdminState(),
+		admin:  adminstate.New(),
 		method: r.snapshot.methodForPod(vs, pod, addr, ports),
 	}
 	if vs.HostMethod.HostsOnly {
@@ -77,8 +77,10 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 		next.terminating = "its pod is terminating"
 	}
 	invalid := next.readAnnotations(pod)
-	r.readNodeState(pod.Node, &next.admin)
-	next.admin.applyDrained(addr, &vs.Drained)
+	if annotation, found := r.snapshot.NodeObjects.States[pod.Node]; found {
+		next.admin.AddNode(pod.Node, annotation)
+	}
+	next.admin.AddDrained(addr, &vs.Drained)
 	next.excluded = r.admitter.CheckPod(addr, pod.placement(), vs, next.method)
 	if next.excluded == nil && addr == vs.Policy.Sorry {
 		next.excluded = admission.Deny(v1alpha1.ReasonPodNotUsable, "pod address %s is also the sorry server", addr)
@@ -126,25 +128,9 @@ func (c *candidate) readAnnotations(pod *Pod) *admission.Denial {
 			return admission.Deny(v1alpha1.ReasonPodNotUsable, "annotation %s on pod %s is %.40q; it must be Enabled, Drained or Disabled",
 				v1alpha1.AnnotationState, pod.Name.Name, text)
 		}
-		c.admin.request(state, "an annotation on the pod")
+		c.admin.Add(state, "an annotation on the pod")
 	}
 	return nil
-}
-
-// readNodeState applies the state annotation of the pod's node. An invalid value is only reported,
-// since it would otherwise exclude all pods on the node.
-func (r *resolver) readNodeState(node string, to *adminState) {
-	text, ok := r.snapshot.NodeObjects.States[node]
-	if !ok {
-		return
-	}
-	state := v1alpha1.RealServerState(text)
-	if !parsed.IsState(state) {
-		to.notes = append(to.notes, fmt.Sprintf("annotation %s on node %s is %.40q and is ignored; it must be Enabled, Drained or Disabled",
-			v1alpha1.AnnotationState, node, text))
-		return
-	}
-	to.request(state, "an annotation on node "+node)
 }
 
 // checkPrepared excludes a pod until its agent has configured the VIP. Without the VIP the pod

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/netip"
@@ -44,16 +43,15 @@ func (r *resolver) addNodes(vs *parsed.VirtualServer, add func(*candidate)) {
 	if vs.Selection.Nodes == nil {
 		return
 	}
-	deny := r.admitter.NodeCheck(vs)
+	granted := r.admitter.GrantedNodes(vs)
 	usable := func(addr netip.Addr) bool { return r.ofFamily(addr) && !slices.Contains(vs.Addresses, addr) }
 	for _, node := range r.snapshot.NodeObjects.Servers {
 		at := slices.IndexFunc(node.Addresses, usable)
-		if at < 0 || !vs.Selection.Nodes.Matches(labels.Set(node.Labels)) {
+		if at < 0 || !granted(node.Labels) || !vs.Selection.Nodes.Matches(labels.Set(node.Labels)) {
 			continue
 		}
 		next := r.podCandidate(node.Addresses[at], &node, vs, nil)
 		next.anyPort = true
-		next.excluded = cmp.Or(deny(node.Labels), next.excluded)
 		add(next)
 	}
 }

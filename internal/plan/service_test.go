@@ -35,7 +35,7 @@ func loadBalancerSnapshot(target uint16, pods ...Pod) Snapshot {
 }
 
 func enableServiceDNAT(s *Snapshot, enabled bool) {
-	s.ServiceDNAT = enabled
+	s.LocalNode.ServiceDNAT = enabled
 	for name, node := range s.Nodes {
 		node.ServiceDNAT = enabled
 		s.Nodes[name] = node

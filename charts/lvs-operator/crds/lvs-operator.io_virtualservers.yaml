@@ -719,6 +719,16 @@ spec:
                 - Remove
                 - Quiesce
                 type: string
+              onNodeFailure:
+                description: |-
+                  onNodeFailure replaces onFailure for a real server with the forwarding method Node whose node stops
+                  answering the directors, which they notice within 2s. With Remove, each client gets a reset for its next
+                  packet and can reconnect. With Quiesce, clients wait for the node or for their own timeouts. Defaults to
+                  onFailure. The scheduler mh always uses Quiesce for TCP.
+                enum:
+                - Remove
+                - Quiesce
+                type: string
               passiveDetection:
                 description: |-
                   passiveDetection controls passive failure detection on TCP ports. With Enabled, a real server
@@ -1314,7 +1324,9 @@ spec:
                 - address
                 x-kubernetes-list-type: map
               conditions:
-                description: conditions are Accepted, Programmed and Ready.
+                description: |-
+                  conditions are Accepted, Programmed and Ready. The API server's VirtualServer also has HandoverReady, and
+                  omits Ready while it only waits for another host to release the address.
                 items:
                   description: Condition contains details for one aspect of the current
                     state of this API Resource.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 )
 
 const (
@@ -69,7 +71,8 @@ func (c *nodeCleaner) run(ctx context.Context) error {
 	return errs
 }
 
-// deselected reports whether the agent's DaemonSet exists and no longer selects this node.
+// deselected reports whether the agent's DaemonSet exists and no longer selects this node, and the
+// API server's VIP does not need the node's rules.
 func (c *nodeCleaner) deselected(ctx context.Context) (bool, error) {
 	var pod corev1.Pod
 	if err := c.api.Get(ctx, c.pod, &pod); err != nil {
@@ -91,7 +94,29 @@ func (c *nodeCleaner) deselected(ctx context.Context) (bool, error) {
 	if err := c.api.Get(ctx, types.NamespacedName{Name: c.node}, &node); err != nil {
 		return false, fmt.Errorf("reading node %s: %w", c.node, err)
 	}
-	return set.DeletionTimestamp.IsZero() && !labels.SelectorFromSet(set.Spec.Template.Spec.NodeSelector).Matches(labels.Set(node.Labels)), nil
+	selector := labels.SelectorFromSet(set.Spec.Template.Spec.NodeSelector)
+	if !set.DeletionTimestamp.IsZero() || selector.Matches(labels.Set(node.Labels)) {
+		return false, nil
+	}
+	if !metav1.HasLabel(node.ObjectMeta, v1alpha1.LabelControlPlane) {
+		return true, nil
+	}
+	needed, err := c.controlPlaneNeedsRules(ctx, selector)
+	return !needed, err
+}
+
+// controlPlaneNeedsRules reports whether the agents' new selector would leave the API server's VIP without a real server.
+func (c *nodeCleaner) controlPlaneNeedsRules(ctx context.Context, agents labels.Selector) (bool, error) {
+	controlPlane := admission.ControlPlane{Namespace: c.pod.Namespace}
+	var vs v1alpha1.VirtualServer
+	if err := c.api.Get(ctx, controlPlane.Name(), &vs); err != nil || !controlPlane.IsInUse(&vs) {
+		return false, client.IgnoreNotFound(err)
+	}
+	var nodes corev1.NodeList
+	if err := c.api.List(ctx, &nodes, client.HasLabels{v1alpha1.LabelControlPlane}); err != nil {
+		return false, fmt.Errorf("listing the control plane nodes: %w", err)
+	}
+	return !slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return agents.Matches(labels.Set(node.Labels)) }), nil
 }
 
 // parsePod parses NAMESPACE/NAME.

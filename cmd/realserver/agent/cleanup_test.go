@@ -32,8 +32,13 @@ func TestNodeIsCleanedUpOnlyWhenDeselected(t *testing.T) {
 		set, pod string
 		want     bool
 		fails    bool
+		// role is a further label of the node.
+		role string
 	}{
-		"the node lost its label":        {selector: map[string]string{"pool": "web"}, set: "agents", pod: "agent-x", want: true},
+		"the node lost its label": {selector: map[string]string{"pool": "web"}, set: "agents", pod: "agent-x", want: true},
+		"the API server's last node": {
+			selector: map[string]string{"pool": "web"}, set: "agents", pod: "agent-x", role: v1alpha1.LabelControlPlane,
+		},
 		"rolling update":                 {selector: map[string]string{"os": "linux"}, set: "agents", pod: "agent-x"},
 		"the DaemonSet is deleted":       {set: "others", pod: "agent-x"},
 		"--pod is not set":               {selector: map[string]string{"pool": "web"}, set: "agents"},
@@ -45,9 +50,12 @@ func TestNodeIsCleanedUpOnlyWhenDeselected(t *testing.T) {
 			set.Spec.Template.Spec.NodeSelector = tc.selector
 			node := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: "web-1"}}
 			node.Status.VirtualServers, node.Status.HandedOnPods = []string{"shop/web"}, []string{"uid"}
+			vs := &v1alpha1.VirtualServer{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: v1alpha1.ControlPlaneName}}
+			vs.Spec.HealthChecks = []v1alpha1.HealthCheck{{Type: v1alpha1.HealthCheckAPIServer}}
+			vs.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionAccepted, Status: metav1.ConditionTrue}}
 			api := fake.NewClientBuilder().WithScheme(scheme).WithStatusSubresource(node).WithObjects(
 				&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "lvs", Name: "agent-x", OwnerReferences: []metav1.OwnerReference{owner}}},
-				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: map[string]string{"os": "linux"}}}, set, node,
+				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "web-1", Labels: map[string]string{"os": "linux", tc.role: ""}}}, set, node, vs,
 			).Build()
 			restored := false
 			cleaner := &nodeCleaner{

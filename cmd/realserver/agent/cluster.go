@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	controller "github.com/lvs-operator/lvs-operator/controllers/realserver"
+	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -53,6 +55,10 @@ func (c *cluster) setup(mgr manager.Manager) error {
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Node: c.options.node, Agent: c.pods, Forwarder: &forwarder,
 		Reserved: reserved, Addresses: c.addresses, Changed: c.changed, Events: mgr.GetEventRecorder("lvs-realserver"), Now: time.Now,
 		OnSynced: func() { c.synced.Store(true) }, FlowCache: c.flowCache,
+		ControlPlane: admission.ControlPlane{
+			Namespace: cmp.Or(c.options.pod.Namespace, "lvs-operator-system"),
+			Address:   c.options.controlPlane.Addr(),
+		},
 	}
 	c.ejector.events.Store(&reconciler.Events)
 	own := &v1alpha1.RealServerNode{ObjectMeta: metav1.ObjectMeta{Name: c.options.node}}

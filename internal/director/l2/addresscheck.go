@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -56,20 +57,31 @@ type Links interface {
 type AddressClaimed struct {
 	VIP netip.Addr
 	MAC ethernet.MAC
+	// Nodes names the nodes that report the address as their own, if any.
+	Nodes string
 }
 
 // Error names the other host.
 func (e AddressClaimed) Error() string {
+	if e.Nodes != "" {
+		return fmt.Sprintf("%s is an address of node %s; it will be announced once the node releases it", e.VIP, e.Nodes)
+	}
 	return fmt.Sprintf("%s belongs to another host on the network, with the MAC address %s; it will be announced once that host releases it", e.VIP, e.MAC)
 }
 
-// AddressCheckConfig configures an AddressCheck. Exempt and Release run under its lock, which keeps
+// AddressCheckConfig configures an AddressCheck. Exempt, Release and Hold run under its lock, which keeps
 // the plans of a VIP in order.
 type AddressCheckConfig struct {
 	// Exempt reports whether a VIP needs no check because it is already in use.
 	Exempt func(netstate.Key) bool
 	// Release receives a plan that may be programmed.
 	Release func(plan.Desired)
+	// Hold receives the plan of a VIP whose address another host has. If the plan has Holders, the VIP may have
+	// been released before, and must be withdrawn.
+	Hold func(plan.Desired)
+	// Node is this director's. NodeOf returns the director with a MAC address, or "".
+	Node   string
+	NodeOf func(ethernet.MAC) string
 	// Changed reports a new result for a VIP. The zero Key means that Occupied has changed.
 	Changed func(netstate.Key)
 	Log     *slog.Logger
@@ -78,6 +90,8 @@ type AddressCheckConfig struct {
 // AddressCheck holds back the plan of a new VIP while it probes for another owner of the address
 // (RFC 5227, section 2.1). Standbys check too, so that a takeover needs no probe. It also waits
 // briefly for the VIP's first real server to be prepared.
+//
+// A released plan is probed for as long as it has Holders, because a dead holder may return with the address.
 type AddressCheck struct {
 	cfg   AddressCheckConfig
 	added wakeup.Signal
@@ -96,20 +110,31 @@ func NewAddressCheck(cfg AddressCheckConfig) *AddressCheck {
 func (c *AddressCheck) Submit(desired plan.Desired) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch held := c.held[desired.Key]; {
-	case !desired.Key.Addr.IsValid() || c.cfg.Exempt(desired.Key):
-		delete(c.held, desired.Key)
-		c.cfg.Release(desired)
-	case held != nil:
-		held.desired = desired
-		if !held.freeSince.IsZero() && !awaitsPreparation(desired) {
-			held.nextProbe = time.Time{}
-			c.added.Notify()
-		}
-	default:
-		c.held[desired.Key] = &heldPlan{desired: desired}
+	held := c.held[desired.Key]
+	if held == nil {
+		held = &heldPlan{}
+		c.held[desired.Key] = held
+	}
+	due := held.update(desired)
+	switch {
+	case !held.owner.IsZero():
+		c.cfg.Hold(desired)
+	case held.released || !desired.Key.Addr.IsValid() || c.cfg.Exempt(desired.Key):
+		c.release(held)
+	}
+	if due && c.held[desired.Key] != nil {
 		c.added.Notify()
 	}
+}
+
+// release requires c.mu.
+func (c *AddressCheck) release(held *heldPlan) {
+	held.released = true
+	held.owner = ethernet.MAC{}
+	if len(held.desired.Holders) == 0 {
+		delete(c.held, held.desired.Key)
+	}
+	c.cfg.Release(held.desired)
 }
 
 // Drop discards the held plan of a VIP.
@@ -159,7 +184,7 @@ func (c *AddressCheck) Claimed(key netstate.Key) (plan.Desired, error) {
 	if held == nil || held.owner.IsZero() {
 		return plan.Desired{}, nil
 	}
-	return held.desired, AddressClaimed{VIP: key.Addr, MAC: held.owner}
+	return held.desired, AddressClaimed{VIP: key.Addr, MAC: held.owner, Nodes: strings.Join(held.desired.Holders, ", ")}
 }
 
 // Occupied returns the sorted VIPs that other hosts own.
@@ -212,7 +237,9 @@ func (c *AddressCheck) Run(ctx context.Context, links Links, fromPool func(netip
 func (c *AddressCheck) dueByLink(links Links) map[string][]netip.Addr {
 	due := map[string][]netip.Addr{}
 	for _, vip := range c.list(func(held *heldPlan) bool { return !held.nextProbe.After(time.Now()) }) {
-		if link, err := links.LinkOf(vip); err != nil {
+		if slices.Contains(c.holders(vip), c.cfg.Node) {
+			c.record(netstate.Key{Addr: vip}, thisNode, nil)
+		} else if link, err := links.LinkOf(vip); err != nil {
 			c.record(netstate.Key{Addr: vip}, ethernet.MAC{}, err)
 		} else {
 			due[link] = append(due[link], vip)
@@ -243,9 +270,12 @@ func (c *AddressCheck) probe(ctx context.Context, network Network, fromPool func
 		answers := found.Answers[vip]
 		owner := ethernet.MAC{}
 		failure := err
-		if slices.ContainsFunc(answers, func(mac ethernet.MAC) bool { return fromPool(vip, mac) }) {
+		if holder := c.holderAmong(vip, answers); !holder.IsZero() {
+			owner = holder
 			failure = nil
-		} else if len(answers) > 0 {
+		} else if slices.ContainsFunc(answers, func(mac ethernet.MAC) bool { return fromPool(vip, mac) }) {
+			failure = nil
+		} else if len(answers) > 0 && len(c.holders(vip)) == 0 {
 			owner, failure = c.foreignOwner(ctx, network, key, answers)
 		}
 		if ctx.Err() != nil {
@@ -307,8 +337,9 @@ func (c *AddressCheck) record(key netstate.Key, owner ethernet.MAC, err error) {
 	after := held.owner
 	if free {
 		after = ethernet.MAC{}
-		delete(c.held, key)
-		c.cfg.Release(held.desired)
+		c.release(held)
+	} else if after != before {
+		c.cfg.Hold(held.desired)
 	}
 	c.mu.Unlock()
 	switch {

@@ -3,6 +3,7 @@ package l2
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
@@ -15,7 +16,7 @@ import (
 // is then programmed anyway, so that its status names the problem.
 const preparationTimeout = 3 * OccupiedInterval
 
-// heldPlan is the plan of a VIP that an AddressCheck has not released yet.
+// heldPlan is the plan of a VIP that an AddressCheck is probing for.
 type heldPlan struct {
 	desired   plan.Desired
 	nextProbe time.Time
@@ -29,13 +30,38 @@ type heldPlan struct {
 	linkFailed bool
 	// freeSince is zero unless the address is free and the plan only waits for its real servers.
 	freeSince time.Time
+	// released means that the plan is programmed, and is probed only because it has Holders.
+	released bool
+}
+
+// update replaces the plan, and reports whether a probe is now due.
+func (h *heldPlan) update(desired plan.Desired) (due bool) {
+	if !slices.Equal(h.desired.Holders, desired.Holders) {
+		h.nextProbe = time.Time{}
+		h.silent = 0
+		if len(desired.Holders) == 0 && !h.owner.IsZero() {
+			h.silent = ReleasedRounds - freeRounds // The owner has reported the release, so it is not merely busy.
+		}
+	}
+	if !h.freeSince.IsZero() && !awaitsPreparation(desired) {
+		h.nextProbe = time.Time{}
+	}
+	h.desired = desired
+	return h.nextProbe.IsZero()
 }
 
 // undecided reports whether the probes have no result yet, and can get one.
-func (h *heldPlan) undecided() bool { return h.owner.IsZero() && !h.linkFailed && h.freeSince.IsZero() }
+func (h *heldPlan) undecided() bool {
+	return h.owner.IsZero() && !h.linkFailed && h.freeSince.IsZero() && !h.released
+}
 
 // record applies the result of a probe, and reports whether the plan may be programmed.
 func (h *heldPlan) record(owner ethernet.MAC, err error, now time.Time) (release bool) {
+	if h.released && owner.IsZero() {
+		h.nextProbe = now.Add(OccupiedInterval)
+		return false
+	}
+	h.released = false
 	if !h.advance(owner, err, now) {
 		h.freeSince = time.Time{}
 		return false

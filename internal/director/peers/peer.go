@@ -23,6 +23,8 @@ type Peer struct {
 	MAC string `json:"mac,omitempty"`
 	// Secondary are its other announcement interfaces.
 	Secondary []Interface `json:"secondary,omitempty"`
+	// PrimaryNetworks are those of Address and IPv6Address. The checkpoint omits them.
+	PrimaryNetworks []netip.Prefix `json:"-"`
 	// Live is true if its pod and node are ready and it has not reported that it cannot forward.
 	Live bool `json:"live,omitempty"`
 

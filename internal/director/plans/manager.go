@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -26,6 +28,9 @@ type Kernel interface {
 
 // Config configures a Manager. Its callbacks must not block.
 type Config struct {
+	// Node and NodeOf are those of l2.AddressCheckConfig.
+	Node     string
+	NodeOf   func(ethernet.MAC) string
 	Kernel   Kernel
 	Checkers map[health.Type]health.Checker
 	// ListDesired lists the desired VIPs from the API server, bypassing caches.
@@ -79,7 +84,12 @@ func New(cfg Config) *Manager {
 	m.Health = health.NewScheduler(health.Options{
 		Checkers: cfg.Checkers,
 		OnChange: func(owner string) {
-			if addr, err := netip.ParseAddr(owner); err == nil {
+			vip, held := strings.CutPrefix(owner, heldPrefix)
+			switch addr, err := netip.ParseAddr(vip); {
+			case err != nil:
+			case held:
+				cfg.Changed(netstate.Key{Addr: addr})
+			default:
 				m.Worker.Enqueue(netstate.Key{Addr: addr})
 			}
 		},
@@ -87,7 +97,9 @@ func New(cfg Config) *Manager {
 	m.Worker = programmer.New(cfg.Kernel, m.healthStatus, cfg.Changed, cfg.Metrics, cfg.Log)
 	m.Worker.SetReportedWeights(func(p health.Probe) health.Feedback { return m.Health.Report(p).Feedback })
 	m.Worker.SetPeerHealth(cfg.PeerHealth)
-	m.Addresses = l2.NewAddressCheck(l2.AddressCheckConfig{Exempt: m.inUse, Release: m.apply, Changed: cfg.Changed, Log: cfg.Log})
+	m.Addresses = l2.NewAddressCheck(l2.AddressCheckConfig{
+		Exempt: m.inUse, Release: m.apply, Hold: m.hold, Node: cfg.Node, NodeOf: cfg.NodeOf, Changed: cfg.Changed, Log: cfg.Log,
+	})
 	m.removals = newRemovals(cfg.ListDesired, m.Worker.Store.Managed, m.withdraw, cfg.Log)
 	return m
 }
@@ -150,6 +162,7 @@ func (m *Manager) apply(desired plan.Desired) {
 		m.Health.SetForNamespaces(desired.Key.String(), probes(desired))
 		m.Worker.Program(desired)
 	}
+	m.stopHeldChecks(desired.Key)
 	m.mu.Unlock()
 	if !slices.Equal(before.Links, desired.Links) {
 		m.cfg.LinksChanged()
@@ -186,6 +199,7 @@ func probes(desired plan.Desired) map[health.Probe]string {
 // against mass removals allows it.
 func (m *Manager) Remove(key netstate.Key) {
 	m.Addresses.Drop(key)
+	m.stopHeldChecks(key)
 	m.removals.request(key)
 }
 
@@ -219,7 +233,11 @@ func (m *Manager) Adopt(keys []netstate.Key) {
 // Reset discards all plans, health checks and pending removals. It does not touch the kernel.
 func (m *Manager) Reset() {
 	m.removals.reset()
+	held := m.Addresses.Keys()
 	m.Addresses.Reset()
+	for _, key := range held {
+		m.stopHeldChecks(key)
+	}
 	for _, key := range m.Worker.Forget() {
 		m.Health.SetFor(key.String(), nil)
 	}

@@ -34,6 +34,8 @@ func Failure(err error) conditions.Failure {
 		return conditions.Failure{Reason: v1alpha1.ReasonGuardDisabled, Message: err.Error()}
 	case errors.Is(err, netstate.ErrForwardingDisabled):
 		return conditions.Failure{Reason: v1alpha1.ReasonForwardingDisabled, Message: err.Error()}
+	case errors.As(err, &claimed) && claimed.Nodes != "":
+		return conditions.Failure{Reason: v1alpha1.ReasonAddressReserved, Message: err.Error()}
 	case errors.As(err, &claimed):
 		return conditions.Failure{Reason: v1alpha1.ReasonAddressClaimed, Message: err.Error()}
 	case errors.Is(err, programmer.ErrSourceRangesNotEnforced):

@@ -58,7 +58,12 @@ func diagnose(link state.Link, network netstate.Network, lost bool, silence stat
 func missingNetworks(p *netstate.Placement, others []peers.Peer) (faults []state.Fault) {
 	for _, peer := range others {
 		for _, link := range peer.Secondary {
-			for _, address := range slices.Concat(link.Addresses, link.Unnumbered) {
+			networks := slices.Concat(link.Addresses, link.Unnumbered)
+			if slices.ContainsFunc(link.Addresses, func(a netip.Prefix) bool { return p.Connected.Of(a.Addr()).Link == p.Primary }) {
+				// This node chose another primary interface than the peer, perhaps because it lacks that network.
+				networks = append(networks, peer.PrimaryNetworks...)
+			}
+			for _, address := range networks {
 				if peer.Live && p.Primary != "" && p.Connected.Of(address.Addr()).Link == "" {
 					faults = append(faults, state.Fault{
 						Network: address.Masked(), Kind: state.Down,

@@ -172,7 +172,7 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration) (deleted bool)
 // keepalived releases must not stay reserved until the next audit.
 func (p *Preparer) linkAddresses() (all []netip.Prefix) {
 	for _, link := range p.env.View().Links {
-		all = append(all, p.env.WithoutVIPs(link.Addresses)...)
+		all = slices.Concat(all, p.env.WithoutVIPs(link.Addresses), link.Foreign)
 	}
 	return all
 }
@@ -261,7 +261,8 @@ func (p *Preparer) Record(facts kernel.Facts, err error) {
 }
 
 func samePlanInputs(a, b kernel.Facts) bool {
-	return a.Release == b.Release && a.KubeProxyIPVS == b.KubeProxyIPVS && slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Gateways, b.Gateways)
+	return a.Release == b.Release && a.KubeProxyIPVS == b.KubeProxyIPVS && slices.Equal(a.Addresses, b.Addresses) &&
+		slices.Equal(a.Foreign, b.Foreign) && slices.Equal(a.Gateways, b.Gateways)
 }
 
 // transient reports whether err may be a glitch on a node that forwards. A single lost netlink

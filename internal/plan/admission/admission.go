@@ -29,6 +29,8 @@ type Input struct {
 	NamespaceLabels     map[string]map[string]string
 	Reserved, Directors map[netip.Addr]string
 	AddressClaims       map[netip.Addr]*v1alpha1.AddressClaimSpec
+	ControlPlane        ControlPlane
+	Transferable        map[netip.Addr][]string
 }
 
 // Pod describes where a pod runs.
@@ -55,6 +57,8 @@ type Admitter struct {
 	allowed       map[string]allowance
 	directorNodes map[string]struct{}
 	incumbents    incumbents
+	// controlPlane are the addresses of the API server's VirtualServer.
+	controlPlane []netip.Addr
 	// owners holds the oldest accepted VirtualServer of each VIP, and ports those that use it.
 	owners map[netip.Addr]*parsed.VirtualServer
 	ports  map[netip.Addr][]*parsed.VirtualServer
@@ -64,6 +68,7 @@ type Admitter struct {
 func New(in Input) *Admitter {
 	a := &Admitter{
 		in:            in,
+		controlPlane:  in.ControlPlane.Addresses(in.VirtualServers),
 		allowed:       map[string]allowance{},
 		directorNodes: map[string]struct{}{},
 		owners:        map[netip.Addr]*parsed.VirtualServer{},
@@ -156,12 +161,15 @@ func (a *Admitter) checkAddresses(vs *parsed.VirtualServer) *Denial {
 		var denial *Denial
 		if vs.Holder.Name != "" {
 			denial = a.checkHolder(addr, vs, allowed)
-		} else if !allowed.addresses.Contains(addr) {
+		} else if !allowed.addresses.Contains(addr) && !a.isControlPlane(vs) {
 			denial = Deny(v1alpha1.ReasonAddressNotAllowed,
 				"DirectorPool %q does not allow %s in namespace %s; use an allowed address, or add this one to the pool's spec.allow",
 				a.in.Pool.Name, addr, vs.Name.Namespace)
 		}
-		denial = cmp.Or(denial, a.checkReserved(addr))
+		if _, transferable := a.in.Transferable[addr]; !transferable {
+			denial = cmp.Or(denial, a.checkReserved(addr))
+		}
+		denial = cmp.Or(denial, a.checkControlPlaneAddress(addr, vs))
 		if denial != nil {
 			return denial
 		}
@@ -280,7 +288,8 @@ func IsUnicast(addr netip.Addr) bool {
 // checkConflicts rejects an address or port that a Service or another VirtualServer already uses.
 func (a *Admitter) checkConflicts(vs *parsed.VirtualServer, obj *v1alpha1.VirtualServer) *Denial {
 	for _, addr := range vs.Addresses {
-		if len(a.holders(addr)) > 0 {
+		reserved := a.isControlPlaneAddress(addr)
+		if len(a.holders(addr)) > 0 && !reserved {
 			if denial := a.checkHeld(addr, vs); denial != nil {
 				return denial
 			}
@@ -290,7 +299,7 @@ func (a *Admitter) checkConflicts(vs *parsed.VirtualServer, obj *v1alpha1.Virtua
 			return Deny(v1alpha1.ReasonAddressInUse, "%s is already used by %s, an older VirtualServer in another namespace; choose another address",
 				addr, owner.Name)
 		}
-		if denial := a.incumbents.check(addr, obj); denial != nil {
+		if denial := a.incumbents.check(addr, obj); denial != nil && !reserved {
 			return denial
 		}
 	}

@@ -27,6 +27,9 @@ func (a *Admitter) checkNodePorts(vs *parsed.VirtualServer) *Denial {
 	if slices.ContainsFunc(vs.Checks, func(c parsed.Check) bool { return c.Service != "" || c.Endpoint.IsValid() }) {
 		return Deny(v1alpha1.ReasonInvalid, "http.endpoint cannot be combined with nodeSelector")
 	}
+	if a.isControlPlane(vs) {
+		return nil
+	}
 	problem := "nodes"
 	for _, grant := range a.allowance(vs.Name.Namespace).nodes {
 		problem = missingFrom(grant, vs)
@@ -38,21 +41,18 @@ func (a *Admitter) checkNodePorts(vs *parsed.VirtualServer) *Denial {
 		a.in.Pool.Name, problem, vs.Name.Namespace)
 }
 
-// NodeCheck returns a function that denies the nodes which are not granted to an accepted VirtualServer.
-// Such a node is only excluded, so that labeling one cannot take a VIP down.
-func (a *Admitter) NodeCheck(vs *parsed.VirtualServer) func(labels.Set) *Denial {
+// GrantedNodes returns a function that reports whether a node is granted to an accepted VirtualServer. Other nodes
+// are ignored: labeling one must not take a VIP down, and a tenant must learn nothing about them.
+func (a *Admitter) GrantedNodes(vs *parsed.VirtualServer) func(labels.Set) bool {
 	var granted []labels.Selector
 	for _, grant := range a.allowance(vs.Name.Namespace).nodes {
 		if selector, err := metav1.LabelSelectorAsSelector(&grant.Selector); err == nil && missingFrom(grant, vs) == "" {
 			granted = append(granted, selector)
 		}
 	}
-	return func(node labels.Set) *Denial {
-		if slices.ContainsFunc(granted, func(s labels.Selector) bool { return s.Matches(node) }) {
-			return nil
-		}
-		return Deny(v1alpha1.ReasonRealServerNotAllowed,
-			"DirectorPool %q does not allow this node with these ports in namespace %s", a.in.Pool.Name, vs.Name.Namespace)
+	return func(node labels.Set) bool {
+		return a.isControlPlane(vs) && node.Has(v1alpha1.LabelControlPlane) ||
+			slices.ContainsFunc(granted, func(s labels.Selector) bool { return s.Matches(node) })
 	}
 }
 

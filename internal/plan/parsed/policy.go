@@ -25,7 +25,9 @@ const (
 
 // Policy holds the failure, drain and quorum settings of a VirtualServer.
 type Policy struct {
-	Quiesce                 bool
+	Quiesce bool
+	// OnNodeFailure is empty if Quiesce also applies to a dead node.
+	OnNodeFailure           v1alpha1.OnFailure
 	DrainTimeout, SlowStart time.Duration
 	// MinWeight is the quorum: a sum of weights or, if percent is set, a percentage of the total.
 	MinWeight  uint64
@@ -63,6 +65,7 @@ func readPolicy(vs *VirtualServer, spec *v1alpha1.VirtualServerSpec) error {
 		return fmt.Errorf("unknown whenAllFail %q", spec.WhenAllFail)
 	}
 	p.DrainTimeout, p.PassiveDetection = DefaultDrainTimeout, spec.PassiveDetection
+	p.OnNodeFailure = spec.OnNodeFailure
 	p.Floating = spec.Floating
 	if spec.Drain != nil && spec.Drain.Timeout != nil {
 		p.DrainTimeout = spec.Drain.Timeout.Duration

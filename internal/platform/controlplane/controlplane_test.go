@@ -17,6 +17,7 @@ import (
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
 )
@@ -111,5 +112,31 @@ func TestRouterPrefersTheOwnServerAndThenOtherNodes(t *testing.T) {
 			t.Errorf("step %d: the watch stayed on the previous server", i)
 		}
 		_ = watch.Body.Close()
+	}
+}
+
+// listHook calls a function instead of listing.
+type listHook struct {
+	client.Reader
+	called func()
+}
+
+func (l listHook) List(context.Context, client.ObjectList, ...client.ListOption) error {
+	l.called()
+	return nil
+}
+
+func TestAWorkerLearnsTheControlPlaneNodes(t *testing.T) {
+	own, service := startServer(t, serverName), startServer(t, serverName)
+	own.unready.Store(true)
+	router, err := NewRouter(trusting(service, own), Options{VIP: own.endpoint, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	router.Run(ctx, listHook{called: cancel})
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		t.Error("the nodes were never listed")
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +31,8 @@ const (
 	probeTimeout = 3 * time.Second
 	// The endpoint is chosen again after a failed request, and every maxInterval to return to the own server.
 	minInterval, maxInterval = time.Second, 30 * time.Second
+	// workerDiscoveryInterval is long because a cluster may have thousands of agents.
+	workerDiscoveryInterval = 10 * time.Minute
 	// maxOthers bounds the time that a search takes.
 	maxOthers = 7
 )
@@ -47,7 +51,7 @@ type Options struct {
 	HostIP string
 	// StateDir keeps the other servers for the next process. It may be empty.
 	StateDir string
-	// Director makes the Router look for other servers even if its node has none.
+	// Director makes the Router look for other servers as often as on a control plane node.
 	Director bool
 	Log      *slog.Logger
 }
@@ -112,6 +116,8 @@ func (r *Router) Choose(ctx context.Context) bool {
 	current := r.current.Load().endpoint
 	// A working server of another node stays, and the others need no probe.
 	others := slices.Clone(r.others)
+	// The workers must not all choose the same server.
+	rand.Shuffle(len(others), reflect.Swapper(others))
 	if i := slices.Index(others, current); i > 0 {
 		others[0], others[i] = others[i], others[0]
 	}
@@ -143,9 +149,12 @@ func (r *Router) ready(ctx context.Context, endpoint string) bool {
 
 // Run keeps the choice current until ctx ends. nodes must use the Router.
 func (r *Router) Run(ctx context.Context, nodes client.Reader) {
+	var discovered time.Time
 	for {
-		if r.Choose(ctx) && (r.options.Director || slices.Contains(r.own, r.current.Load().endpoint)) {
-			if err := r.discover(ctx, nodes); err != nil && ctx.Err() == nil {
+		if r.Choose(ctx) && r.mustDiscover(time.Since(discovered)) {
+			if err := r.discover(ctx, nodes); err == nil {
+				discovered = time.Now()
+			} else if ctx.Err() == nil {
 				r.options.Log.Warn("Failed to record the control plane nodes", "error", err)
 			}
 		}
@@ -160,6 +169,10 @@ func (r *Router) Run(ctx context.Context, nodes client.Reader) {
 		case <-time.After(maxInterval):
 		}
 	}
+}
+
+func (r *Router) mustDiscover(age time.Duration) bool {
+	return r.options.Director || slices.Contains(r.own, r.current.Load().endpoint) || age >= workerDiscoveryInterval
 }
 
 func (r *Router) discover(ctx context.Context, reader client.Reader) error {
