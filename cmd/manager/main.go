@@ -116,7 +116,7 @@ func addControllers(mgr manager.Manager, o options) error {
 	services := &service.Controller{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), WithoutClass: o.withoutClass, ExtraClasses: o.extraClasses, EnabledDialects: o.dialects,
 		ProxyInternalClients: o.internalClients == v1alpha1.InternalClientsClusterProxy,
-		Events:               mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Nodes: nodes,
+		Events:               mgr.GetEventRecorder("lvs-manager"), Now: time.Now, Nodes: nodes, ControlPlane: o.controlPlane.Addr(),
 	}
 	if err := services.SetupWithManager(mgr); err != nil {
 		return err
@@ -132,7 +132,7 @@ func addControllers(mgr manager.Manager, o options) error {
 	if o.directors > 0 {
 		chooser := &directornodes.Controller{
 			Client: mgr.GetClient(), Labels: o.directorLabels, Count: o.directors, Networks: nodes.Networks,
-			Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, ControlPlane: o.controlPlane.IsValid(),
+			Events: mgr.GetEventRecorder("lvs-manager"), Now: time.Now, ControlPlane: o.controlPlane.IsValid(), Namespace: o.namespace,
 		}
 		if err := chooser.SetupWithManager(mgr); err != nil {
 			return err

@@ -25,11 +25,14 @@ type choice struct {
 	controlPlane bool
 	// rackLabel is the key by whose values directors are spread, or empty.
 	rackLabel string
-	// canAnnounce reports whether a node is on the network of the pools' addresses.
-	canAnnounce func(node string) bool
-	// directorGone reports whether a node no longer has a Director.
-	directorGone func(node string) bool
-	now          time.Time
+	// ranges has a function for each address range of each pool. It reports whether a director on a node would
+	// join that pool and be on the range's network.
+	ranges []announces
+	// joinsPool reports whether a director on a node would join any pool.
+	joinsPool func(*corev1.Node) bool
+	// directors is keyed by node.
+	directors map[string]directorState
+	now       time.Time
 }
 
 // next returns one node to label or one to unlabel. Both are nil if nothing must change.
@@ -68,16 +71,11 @@ func (c choice) nextByCount(nodes []corev1.Node) (label, unlabel *corev1.Node) {
 	slices.SortFunc(chosen, c.compare)
 	working := slices.DeleteFunc(slices.Clone(chosen), c.isLost)
 	others = slices.DeleteFunc(others, func(node *corev1.Node) bool { return !c.isEligible(node, len(working) > 0) })
-	if addition := c.addition(working, others); addition != nil || len(working) < c.count {
+	if addition := cmp.Or(c.additionForRange(working, others), c.addition(working, others)); addition != nil || len(working) < c.count {
 		return addition, nil
 	}
-	c.interleaveRacks(chosen[:len(working)])
-	for i := len(chosen) - 1; i >= c.count; i-- {
-		if !c.isNeeded(chosen[i]) && (c.count > 0 || c.directorGone(chosen[i].Name)) {
-			return nil, chosen[i]
-		}
-	}
-	return nil, nil
+	c.sortByRackSize(chosen[:len(working)])
+	return nil, c.surplus(chosen, working)
 }
 
 // isLabeled reports whether the directors' whole node selector matches a node.
@@ -93,7 +91,8 @@ func (c choice) mayLabel(node *corev1.Node) bool {
 			return false
 		}
 	}
-	return matches(c.required, node) && node.DeletionTimestamp == nil && c.canAnnounce(node.Name)
+	useful := slices.ContainsFunc(c.ranges, func(r announces) bool { return r(node) })
+	return matches(c.required, node) && node.DeletionTimestamp == nil && useful
 }
 
 // isEligible reports whether a node can be chosen. A node that is excluded from load balancers is eligible
@@ -124,9 +123,10 @@ func readiness(node *corev1.Node) corev1.NodeCondition {
 	return corev1.NodeCondition{}
 }
 
-// isLost reports whether a node is being deleted or has been NotReady for lostAfter.
+// isLost reports whether a node is being deleted, is in no pool, or has been NotReady for lostAfter.
 func (c choice) isLost(node *corev1.Node) bool {
-	return node.DeletionTimestamp != nil || !isReady(node) && c.now.Sub(readiness(node).LastTransitionTime.Time) >= lostAfter
+	return node.DeletionTimestamp != nil || !c.joinsPool(node) ||
+		!isReady(node) && c.now.Sub(readiness(node).LastTransitionTime.Time) >= lostAfter
 }
 
 // compare sorts the better node first: not lost, then needed, then not excluded from load balancers, then Ready

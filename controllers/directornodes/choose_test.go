@@ -41,7 +41,9 @@ func excluded(node *corev1.Node) { node.Labels[corev1.LabelNodeExcludeBalancers]
 func choose(count int) choice {
 	return choice{
 		labels: map[string]string{"director": "true"}, count: count, now: now,
-		canAnnounce: func(node string) bool { return node != "elsewhere" }, directorGone: func(node string) bool { return node != "busy" },
+		ranges:    []announces{func(node *corev1.Node) bool { return node.Name != "elsewhere" }},
+		joinsPool: func(*corev1.Node) bool { return true },
+		directors: map[string]directorState{"busy": {}},
 	}
 }
 

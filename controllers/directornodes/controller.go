@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/events"
@@ -25,7 +26,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
-	"github.com/lvs-operator/lvs-operator/internal/plan/iprange"
 )
 
 // Controller keeps Count nodes labeled.
@@ -36,6 +36,8 @@ type Controller struct {
 	Count  int
 	// ControlPlane also makes every control plane node a director.
 	ControlPlane bool
+	// Namespace is the operator's own.
+	Namespace string
 	// Networks returns the networks that each node has reported.
 	Networks func() map[string][]netip.Prefix
 	Events   events.EventRecorder
@@ -63,7 +65,7 @@ func (c *Controller) SetupWithManager(mgr manager.Manager) error {
 	err := builder.ControllerManagedBy(mgr).Named("directornodes").
 		Watches(&corev1.Node{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: affectsChoice})).
 		Watches(&v1alpha1.DirectorPool{}, all).
-		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
+		Watches(&v1alpha1.Director{}, all, builder.WithPredicates(predicate.Funcs{UpdateFunc: affectsSuccession})).
 		Complete(c)
 	if err != nil {
 		return fmt.Errorf("creating the director node controller: %w", err)
@@ -79,6 +81,12 @@ func affectsChoice(e event.UpdateEvent) bool {
 	return !okBefore || !okAfter || isReady(before) != isReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable ||
 		(before.DeletionTimestamp == nil) != (after.DeletionTimestamp == nil) ||
 		!maps.Equal(before.Labels, after.Labels) || !maps.Equal(before.Annotations, after.Annotations)
+}
+
+func affectsSuccession(e event.UpdateEvent) bool {
+	before, okBefore := e.ObjectOld.(*v1alpha1.Director)
+	after, okAfter := e.ObjectNew.(*v1alpha1.Director)
+	return !okBefore || !okAfter || stateOf(before) != stateOf(after)
 }
 
 // Reconcile labels or unlabels at most one node.
@@ -113,7 +121,10 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 		if choice.count > 0 && !slices.ContainsFunc(nodes.Items, func(node corev1.Node) bool { return choice.isLabeled(&node) }) {
 			c.warnNoNode(ctx, pools, choice)
 		}
-		return reconcile.Result{RequeueAfter: resyncInterval}, nil
+		joining := func(node corev1.Node) bool { return choice.isNeeded(&node) && len(networks[node.Name]) == 0 }
+		if !slices.ContainsFunc(nodes.Items, joining) {
+			return reconcile.Result{RequeueAfter: resyncInterval}, nil
+		}
 	}
 	if apierrors.IsConflict(err) || apierrors.IsNotFound(err) {
 		err = nil // The node has changed since it was read.
@@ -124,7 +135,7 @@ func (c *Controller) Reconcile(ctx context.Context, _ reconcile.Request) (reconc
 // warnNoNode reports that no director can run. Nothing else would: directors write all other status.
 func (c *Controller) warnNoNode(ctx context.Context, pools v1alpha1.DirectorPoolList, ch choice) {
 	message := fmt.Sprintf("No node has the labels %s, and the manager can choose none: it needs a Ready, schedulable Linux node "+
-		"on the network of the pool's addresses", labels.Set(c.Labels))
+		"within the pool's nodeSelector and on the network of the pool's addresses", labels.Set(c.Labels))
 	if len(ch.required) > 0 {
 		message += " that already has " + labels.Set(ch.required).String()
 	}
@@ -143,57 +154,25 @@ func (c *Controller) choice(ctx context.Context, pools v1alpha1.DirectorPoolList
 	if err := c.Client.List(ctx, &directors); err != nil {
 		return ch, fmt.Errorf("listing Directors: %w", err)
 	}
-	ch.directorGone = func(node string) bool {
-		return !slices.ContainsFunc(directors.Items, func(d v1alpha1.Director) bool { return d.Spec.NodeName == node })
+	ch.directors = map[string]directorState{}
+	for i := range directors.Items {
+		ch.directors[directors.Items[i].Spec.NodeName] = stateOf(&directors.Items[i])
 	}
-	var addresses iprange.Ranges
-	anywhere := false
-	for i := range pools.Items {
-		if pools.Items[i].Annotations[v1alpha1.AnnotationRemoval] != "" {
-			continue
-		}
-		ch.count = c.Count
-		if bgp := pools.Items[i].Spec.BGP; bgp != nil && bgp.RackLabel != "" {
-			ch.rackLabel = bgp.RackLabel
-			anywhere = true
-		}
-		needed, unrestricted := neededNetworks(&pools.Items[i].Spec, networks)
-		addresses, anywhere = append(addresses, needed...), anywhere || unrestricted
-	}
-	ch.canAnnounce = func(node string) bool {
-		return anywhere || len(networks) == 0 || slices.ContainsFunc(networks[node], func(network netip.Prefix) bool { return overlapsAny(network, addresses) })
-	}
-	return ch, nil
-}
-
-// neededNetworks returns the addresses on whose networks a pool's directors must be, unless they can
-// be anywhere. With BGP and no node beside the VIPs, the first peer that is beside a node decides.
-func neededNetworks(spec *v1alpha1.DirectorPoolSpec, networks map[string][]netip.Prefix) (addresses iprange.Ranges, anywhere bool) {
-	for _, rule := range spec.Allow {
-		addresses = append(addresses, iprange.ParseAll(rule.Addresses)...)
-	}
-	all := slices.Concat(slices.Collect(maps.Values(networks))...)
-	besideNode := func() bool {
-		return slices.ContainsFunc(all, func(network netip.Prefix) bool { return overlapsAny(network, addresses) })
-	}
-	if spec.BGP == nil || besideNode() {
-		return addresses, spec.Interface != nil
-	}
-	for _, peer := range spec.BGP.Peers {
-		addresses = iprange.ParseAll([]v1alpha1.AddressRange{v1alpha1.AddressRange(peer.Address)})
-		if besideNode() {
-			return addresses, false
-		}
-	}
-	return nil, true
-}
-
-// overlapsAny reports whether a network contains an address of one of the ranges.
-func overlapsAny(network netip.Prefix, ranges iprange.Ranges) bool {
-	return slices.ContainsFunc(ranges, func(r iprange.Range) bool {
-		_, holds := r.Within(network)
-		return holds
+	inUse := slices.DeleteFunc(slices.Clone(pools.Items), func(pool v1alpha1.DirectorPool) bool {
+		return pool.Annotations[v1alpha1.AnnotationRemoval] != ""
 	})
+	if len(inUse) > 0 {
+		ch.count = c.Count
+	}
+	ch.setPools(inUse, networks)
+	if ch.controlPlane || c.Namespace == "" {
+		return ch, nil
+	}
+	// The VIP outlives a change that only drops the flag.
+	var vs v1alpha1.VirtualServer
+	err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: v1alpha1.ControlPlaneName}, &vs)
+	ch.controlPlane = meta.FindStatusCondition(vs.Status.Conditions, v1alpha1.ConditionHandoverReady) != nil
+	return ch, client.IgnoreNotFound(err)
 }
 
 // write adds the labels to a node or removes them, unless the node has changed since it was read.

@@ -13,11 +13,10 @@ func (c choice) addition(working, eligible []*corev1.Node) *corev1.Node {
 	if len(eligible) == 0 || len(working) > c.count {
 		return nil
 	}
-	best := slices.MinFunc(eligible, func(a, b *corev1.Node) int {
-		return cmp.Or(c.inRackOf(a, working)-c.inRackOf(b, working), c.compare(a, b))
-	})
+	best := c.best(working, eligible)
 	crowded := func(node *corev1.Node) bool {
-		return !c.isNeeded(node) && c.inRackOf(node, working) > c.inRackOf(best, working)+1
+		replaced := append(filter(working, func(other *corev1.Node) bool { return other != node }), best)
+		return !c.isNeeded(node) && c.suffice(replaced, node) && c.inRackOf(node, working) > c.inRackOf(best, working)+1
 	}
 	if len(working) < c.count || slices.ContainsFunc(working, crowded) {
 		return best
@@ -25,15 +24,16 @@ func (c choice) addition(working, eligible []*corev1.Node) *corev1.Node {
 	return nil
 }
 
-// interleaveRacks puts the first node of each rack before the second of any. Needed nodes stay in front.
-func (c choice) interleaveRacks(sorted []*corev1.Node) {
-	turn := map[*corev1.Node]int{}
-	for i, node := range sorted {
-		if !c.isNeeded(node) {
-			turn[node] = c.inRackOf(node, sorted[:i])
-		}
-	}
-	slices.SortStableFunc(sorted, func(a, b *corev1.Node) int { return turn[a] - turn[b] })
+func (c choice) best(working, eligible []*corev1.Node) *corev1.Node {
+	return slices.MinFunc(eligible, func(a, b *corev1.Node) int {
+		return cmp.Or(c.inRackOf(a, working)-c.inRackOf(b, working), c.compare(a, b))
+	})
+}
+
+// sortByRackSize puts the nodes of the fullest rack last, and otherwise keeps the order.
+func (c choice) sortByRackSize(nodes []*corev1.Node) {
+	all := slices.Clone(nodes)
+	slices.SortStableFunc(nodes, func(a, b *corev1.Node) int { return c.inRackOf(a, all) - c.inRackOf(b, all) })
 }
 
 func (c choice) inRackOf(node *corev1.Node, nodes []*corev1.Node) (count int) {

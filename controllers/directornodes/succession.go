@@ -1,0 +1,70 @@
+package directornodes
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+)
+
+// directorState is the part of a Director's status that decides whether it can replace another.
+type directorState struct {
+	dead, ready bool
+	// syncing means that connection sync runs, and synced that it has delivered the open connections.
+	syncing, synced bool
+	// advertises means that a BGP session is established.
+	advertises bool
+}
+
+func stateOf(director *v1alpha1.Director) directorState {
+	conditions := director.Status.Conditions
+	state := directorState{
+		dead:   meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionAlive),
+		ready:  meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionReady),
+		synced: meta.IsStatusConditionTrue(conditions, v1alpha1.ConditionConnectionsSynced),
+		advertises: slices.ContainsFunc(director.Status.BGPPeers, func(p v1alpha1.BGPPeerStatus) bool {
+			return p.State == v1alpha1.BGPEstablished
+		}),
+	}
+	if sync := meta.FindStatusCondition(conditions, v1alpha1.ConditionConnectionsSynced); sync != nil {
+		state.syncing = state.synced || sync.Reason == v1alpha1.ReasonCold || sync.Reason == v1alpha1.ReasonStarting
+	}
+	return state
+}
+
+// succeeds reports whether a director can take over from another without ending connections.
+func (s directorState) succeeds(leaving directorState) bool {
+	return s.ready && !s.dead && (s.synced || !leaving.syncing) && (s.advertises || !leaving.advertises)
+}
+
+// surplus returns a node to unlabel, or nil. chosen is sorted, best first, and working are those that are not lost.
+func (c choice) surplus(chosen, working []*corev1.Node) *corev1.Node {
+	for _, node := range slices.Backward(chosen) {
+		leaving, hasDirector := c.directors[node.Name]
+		remaining := filter(working, func(other *corev1.Node) bool { return other != node })
+		switch {
+		case c.isNeeded(node), c.count == 0 && hasDirector:
+		case c.count == 0, c.isLost(node):
+			return node
+		case c.suffice(remaining, node):
+			successors := filter(remaining, func(other *corev1.Node) bool { return c.directors[other.Name].succeeds(leaving) })
+			if !hasDirector || leaving.dead || c.suffice(successors, node) {
+				return node
+			}
+			return nil // The next node may be the successor that is still starting.
+		}
+	}
+	return nil
+}
+
+// suffice reports whether nodes are enough, in total and for each range of a leaving node.
+func (c choice) suffice(nodes []*corev1.Node, leaving *corev1.Node) bool {
+	short := func(r announces) bool { return r(leaving) && len(filter(nodes, r)) < c.perRange() }
+	return len(nodes) >= c.count && !slices.ContainsFunc(c.ranges, short)
+}
+
+func filter(nodes []*corev1.Node, keep func(*corev1.Node) bool) []*corev1.Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool { return !keep(node) })
+}
