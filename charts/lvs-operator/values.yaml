@@ -169,6 +169,11 @@ apiServer:
 # are not allowed to read them and an administrator has applied them.
 skipCRDCheck: false
 
+# The chart refuses an upgrade that would fail halfway or take VIPs down: see
+# docs/reference/changing-values.md. To override that, set the revision that the refusal names.
+# The override ends with that revision, so --reuse-values cannot carry it on.
+forceRevision: 0
+
 # Before Helm deletes the release, directors and agents restore their nodes. This takes the drain
 # time plus a minute.
 uninstall:

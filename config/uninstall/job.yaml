@@ -19,7 +19,15 @@ spec:
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
-      - operator: Exists
+      # The Job must not be scheduled to a dead node, which has a NoExecute taint.
+      - {operator: Exists, effect: NoSchedule}
+      - {operator: Exists, key: node.kubernetes.io/not-ready}
+      - {operator: Exists, key: node-role.kubernetes.io/control-plane}
+      - {operator: Exists, key: node-role.kubernetes.io/etcd}
+      - {operator: Exists, key: CriticalAddonsOnly}
+      - {operator: Exists, key: node.cloudprovider.kubernetes.io/uninitialized}
+      - {operator: Exists, key: node.cluster.x-k8s.io/uninitialized}
+      - {operator: Exists, key: node.cilium.io/agent-not-ready}
       # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet

@@ -186,11 +186,11 @@ func TestControlPlaneColdStart(t *testing.T) {
 	}
 }
 
-func (c *controlPlane) awaitChosen(t *testing.T, node *rigtest.Node) {
+func (p pool) awaitChosen(t *testing.T, node *rigtest.Node) {
 	t.Helper()
 	rigtest.Eventually(t, 3*time.Minute, func() error {
 		var object corev1.Node
-		if err := c.API.Get(t.Context(), types.NamespacedName{Name: node.Name}, &object); object.Labels[objects.DirectorLabel] == "" {
+		if err := p.API.Get(t.Context(), types.NamespacedName{Name: node.Name}, &object); object.Labels[objects.DirectorLabel] == "" {
 			return errors.Join(err, fmt.Errorf("the manager has not chosen %s", node))
 		}
 		return nil
@@ -201,6 +201,7 @@ func (c *controlPlane) awaitChosen(t *testing.T, node *rigtest.Node) {
 func (c *controlPlane) takeOver(t *testing.T, release func()) {
 	t.Helper()
 	c.awaitStatus(t, v1alpha1.ReasonAddressReserved, 0)
+	c.awaitHandoverReady(t, v1alpha1.ReasonReady)
 	awaitAPI(t, network.Client, apiEndpoint)
 	stop := connectOften(t, apiEndpoint)
 	release()
@@ -233,12 +234,11 @@ func TestControlPlaneHandovers(t *testing.T) {
 	rigtest.Long(t)
 	c := newControlPlane(t)
 	first := c.Directors[0].Name
-	const temporary = rigtest.ControlPlaneVIP + "/32 dev eth0"
 
 	t.Log("from the temporary address of a new cluster")
-	rigtest.Sh(t, first, "ip address add "+temporary)
+	rigtest.Sh(t, first, "ip address add "+temporaryVIP)
 	c.install(t)
-	c.takeOver(t, func() { rigtest.Sh(t, first, "ip address del "+temporary) })
+	c.takeOver(t, func() { rigtest.Sh(t, first, "ip address del "+temporaryVIP) })
 
 	t.Log("back to keepalived, and from keepalived")
 	create := c.deleteVIP(t)
@@ -264,7 +264,25 @@ func TestControlPlaneHandovers(t *testing.T) {
 		}
 		c.deleteVIP(t)
 		awaitAPI(t, network.Client, c.Directors[1].IP()+":6443")
-		rigtest.Sh(t, first, "ip address add "+temporary)
+		rigtest.Sh(t, first, "ip address add "+temporaryVIP)
 		awaitAPI(t, network.Client, apiEndpoint)
 	})
+}
+
+// After a cold start kube-proxy follows the VIP, and in ipvs mode it deletes all services without a firewall mark.
+func TestServicesAreMarkedBeforeKubeProxyStarts(t *testing.T) {
+	rigtest.Long(t)
+	p := pool{rigtest.New(t)}
+	node := p.AddNode(t, network.Director(1), map[string]string{objects.DirectorLabel: "true"})
+	p.Directors = append(p.Directors, node)
+	ipOn(t, node.Name, "link add kube-ipvs0 type dummy")
+	node.Director.Flags = []string{"--control-plane=" + apiEndpoint}
+	node.Director.Start(t)
+	p.Serve(t, rigtest.Web("web", webVIP))
+	node.PowerOff(t)
+	node.PowerOn(t)
+	node.Director.AwaitReady(t)
+	time.Sleep(15 * time.Second)
+	awaitOutput(t, 0, node.Name, "ipvsadm -Sn", "-A -f", true)
+	awaitOutput(t, 0, node.Name, "ipvsadm -Sn", "-A -t", false)
 }

@@ -169,3 +169,26 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
         - --control-plane={{ contains ":" . | ternary (printf "[%s]" .) . }}:{{ $.Values.controlPlane.port | default 6443 }}
 {{- end }}
 {{- end }}
+
+{{/*
+Annotations for the objects that the API server's VIP needs. Argo CD before 3.3 runs no pre-delete hook.
+*/}}
+{{- define "lvs-operator.keepOnDelete" -}}
+{{- if (.Values.controlPlane).address }}
+  annotations:
+    argocd.argoproj.io/sync-options: Delete=false
+{{- end }}
+{{- end }}
+
+{{/* The same for the objects that a change of values can remove. Argo CD cannot run changes-check.yaml. */}}
+{{- define "lvs-operator.keepOnPrune" -}}
+{{- if (.Values.controlPlane).address }}
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+{{- end }}
+{{- end }}
+
+{{/* The taints that distributions put on working control plane nodes, as a JSON list of keys. */}}
+{{- define "lvs-operator.controlPlaneTaints" -}}
+["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/etcd", "CriticalAddonsOnly", "node.cloudprovider.kubernetes.io/uninitialized", "node.cluster.x-k8s.io/uninitialized", "node.cilium.io/agent-not-ready"]
+{{- end }}

@@ -14,6 +14,7 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" $ | nindent 4 }}
+  {{- include "lvs-operator.keepOnPrune" $ }}
 spec:
   directorPoolName: {{ $.Values.pool.name | quote }}
   addresses: [{{ $address | quote }}]
@@ -31,5 +32,7 @@ spec:
   # Without etcd, all servers fail the check one after the other, but still serve watches and cached reads.
   onFailure: Quiesce
   whenAllFail: Overrule
+  # client-go would wait 45 s for a dead node.
+  onNodeFailure: Remove
 {{- end }}
 {{- end }}

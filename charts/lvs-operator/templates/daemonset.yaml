@@ -6,6 +6,7 @@ metadata:
   labels:
     {{- include "lvs-operator.selectorLabels" . | nindent 4 }}
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 spec:
   selector:
     matchLabels:

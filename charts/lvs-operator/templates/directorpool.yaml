@@ -6,6 +6,7 @@ metadata:
   name: {{ .name }}
   labels:
     {{- include "lvs-operator.helmLabels" $ | nindent 4 }}
+  {{- include "lvs-operator.keepOnPrune" $ }}
 spec:
   nodeSelector:
     matchLabels:
@@ -39,6 +40,20 @@ spec:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   allow:
+  {{- /* The first rule selects the directors' primary interface, so an upgrade keeps that rule first. */}}
+  {{- $rules := include "lvs-operator.allowRules" $ | fromYamlArray }}
+  {{- $live := include "lvs-operator.livePool" $ | fromJson }}
+  {{- $first := ($live.spec).allow | default list | first | default dict }}
+  {{- range $rule := $rules }}
+  {{- $same := or (and .name (eq (toString .name) (toString $first.name))) (and .addresses (deepEqual .addresses $first.addresses)) }}
+  {{- $reordered := has $rule (rest ($.Values.pool.allow | default (list dict))) }}
+  {{- if and $same (not $reordered) }}{{ $rules = prepend (without $rules $rule) $rule }}{{ end }}
+  {{- end }}
+  {{- toYaml $rules | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- define "lvs-operator.allowRules" }}
   {{- with $.Values.range }}
   - name: services
     services: Automatic
@@ -46,6 +61,9 @@ spec:
     {{- range (kindIs "slice" . | ternary . (list .)) }}
     - {{ include "lvs-operator.range" . | quote }}
     {{- end }}
+  {{- end }}
+  {{- with $.Values.pool.allow }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
   {{- with ($.Values.controlPlane).address }}
   - name: control-plane
@@ -62,8 +80,4 @@ spec:
       - port: {{ . }}
       {{- end }}
   {{- end }}
-  {{- with .allow }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
-{{- end }}
 {{- end }}

@@ -37,6 +37,9 @@ spec:
       {{- if (.Values.controlPlane).address }}
       {{- /* No node is Ready before the network plugin runs, which may need the VIP. */}}
       {{- $tolerations = append $tolerations (dict "key" "node.kubernetes.io/not-ready" "operator" "Exists" "effect" "NoSchedule") }}
+      {{- range include "lvs-operator.controlPlaneTaints" . | fromJsonArray }}
+      {{- $tolerations = append $tolerations (dict "key" . "operator" "Exists") | uniq }}
+      {{- end }}
       {{- end }}
       {{- with $tolerations }}
       tolerations:
@@ -45,6 +48,16 @@ spec:
       {{- with $manager.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
+      {{- else }}
+      {{- if ($.Values.controlPlane).address }}
+      # A worker cannot start a pod while the VIP is gone.
+      affinity:
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            preference:
+              matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      {{- end }}
       {{- end }}
       priorityClassName: system-cluster-critical
       # Reaches the API server without depending on the pod network.

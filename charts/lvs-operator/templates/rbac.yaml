@@ -5,6 +5,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 ---
 # Keep these rules in sync with config/rbac, which explains them.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -13,6 +14,7 @@ metadata:
   name: {{ include "lvs-operator.director" . }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 rules:
 - apiGroups: [lvs-operator.io]
   resources: [virtualservers, directorpools, addressclaims]
@@ -46,6 +48,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
@@ -75,6 +78,7 @@ metadata:
   name: {{ include "lvs-operator.director" . }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -91,6 +95,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

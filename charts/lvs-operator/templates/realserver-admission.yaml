@@ -7,6 +7,7 @@ metadata:
   name: {{ include "lvs-operator.realserver" . }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -33,6 +34,7 @@ metadata:
   name: {{ include "lvs-operator.realserver" . }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 spec:
   policyName: {{ include "lvs-operator.realserver" . }}
   validationActions: [Deny]

@@ -11,6 +11,7 @@ metadata:
   labels:
     {{- include "lvs-operator.realserverLabels" $ | nindent 4 }}
     {{- include "lvs-operator.helmLabels" $ | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 spec:
   selector:
     matchLabels:

@@ -6,6 +6,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 ---
 # Keep these rules in sync with config/rbac, which explains them.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -14,6 +15,7 @@ metadata:
   name: {{ include "lvs-operator.realserver" . }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 rules:
 - apiGroups: [lvs-operator.io]
   resources: [virtualservers, directorpools, directors, addressclaims]
@@ -54,6 +56,7 @@ metadata:
   name: {{ include "lvs-operator.realserver" . }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -70,6 +73,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 rules:
 - apiGroups: [apps]
   resources: [daemonsets]
@@ -83,6 +87,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "lvs-operator.helmLabels" . | nindent 4 }}
+  {{- include "lvs-operator.keepOnDelete" $ }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

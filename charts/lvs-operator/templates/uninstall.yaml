@@ -126,7 +126,18 @@ spec:
             - matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
       {{- end }}
       tolerations:
-      {{- toYaml .Values.director.tolerations | nindent 6 }}
+      {{- range .Values.director.tolerations }}
+      {{- if or .key .effect }}
+      - {{ toJson . }}
+      {{- else }}
+      # The Job must not be scheduled to a dead node, which has a NoExecute taint.
+      - {operator: Exists, effect: NoSchedule}
+      - {operator: Exists, key: node.kubernetes.io/not-ready}
+      {{- range include "lvs-operator.controlPlaneTaints" . | fromJsonArray }}
+      - {operator: Exists, key: {{ . }}}
+      {{- end }}
+      {{- end }}
+      {{- end }}
       # Reaches the API server without depending on the pod network.
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet

@@ -1,0 +1,133 @@
+{{- /*
+Refuses an upgrade that would fail halfway or take VIPs down, before Helm applies anything. helm rollback renders
+nothing, so it is never refused. docs/reference/changing-values.md lists the cases.
+*/ -}}
+{{- $api := "lvs-operator.io/v1alpha1" -}}
+{{- $forced := eq (int .Values.forceRevision) (int .Release.Revision) -}}
+{{- if and .Release.IsUpgrade (not $forced) (.Capabilities.APIVersions.Has (print $api "/VirtualServer")) -}}
+{{- $problems := list -}}
+{{- $namespace := .Release.Namespace -}}
+{{- $livePool := include "lvs-operator.livePool" . | fromJson -}}
+{{- $pool := include (print .Template.BasePath "/directorpool.yaml") . | fromYaml -}}
+{{- $address := (.Values.controlPlane).address | default "" | trim | lower -}}
+
+{{- /* Clients depend on the VIP if it is in use. If it does not work, a change may be its repair. */ -}}
+{{- $vs := lookup $api "VirtualServer" $namespace "control-plane" -}}
+{{- if ne (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $vs) .Release.Name }}{{ $vs = dict }}{{ end -}}
+{{- $inUse := and $vs (ne (dig "metadata" "annotations" "lvs-operator.io/allow-uninstall" "" $vs) "true") -}}
+{{- $works := $inUse -}}
+{{- range ($vs.status).conditions -}}
+{{- if and (eq .type "Accepted") (has .reason (list "AddressReserved" "AddressClaimed")) }}{{ $inUse = false }}{{ end -}}
+{{- if or (not $inUse) (and (eq .type "Ready") (ne .reason "Ready")) }}{{ $works = false }}{{ end -}}
+{{- end -}}
+
+{{- if $vs -}}
+{{- $vip := first $vs.spec.addresses -}}
+{{- $steps := printf "First give %s to another owner, or its clients another endpoint (docs/guides/control-plane.md#give-the-address-up). Then run: kubectl -n %s delete virtualserver control-plane" $vip $namespace -}}
+{{- if and $address (ne $address $vip) -}}
+{{- $problems = append $problems (printf "controlPlane.address cannot change from %s to %s in place. %s" $vip $address $steps) -}}
+{{- else if and $inUse (not $address) -}}
+{{- $problems = append $problems (printf "controlPlane.address is missing, which would remove the API server's VIP. To keep the VIP, set it to %s. To remove it: %s" $vip $steps) -}}
+{{- end -}}
+{{- if and $address (ne .Values.pool.name $vs.spec.directorPoolName) -}}
+{{- $problems = append $problems (printf "pool.name cannot change while the API server's VIP is in the pool. %s" $steps) -}}
+{{- end -}}
+{{- if and $works $address -}}
+{{- $port := int (first $vs.spec.ports).port -}}
+{{- if ne $port (int (.Values.controlPlane.port | default 6443)) -}}
+{{- $problems = append $problems (printf "controlPlane.port would leave port %d, on which the API servers are ready. Add the new port to controlPlane.extraPorts, and move the servers and their clients first." $port) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and $works $livePool $pool -}}
+{{- $interface := .Values.pool.interface -}}
+{{- if and $interface (ne $interface (dig "interface" "name" "" $livePool.spec)) -}}
+{{- range (lookup $api "Director" "" "").items -}}
+{{- if and (eq .spec.directorPoolName $livePool.metadata.name) (or (ne (dig "status" "interface" $interface .) $interface) (.status).secondaryInterfaces) -}}
+{{- $problems = append $problems (printf "pool.interface may move the API server's VIP off its network. Verify that %s is on that network on every director." $interface) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- with $livePool.spec.bgp -}}
+{{- $kept := false -}}
+{{- range $before := .peers }}{{ range ($pool.spec.bgp).peers -}}
+{{- if deepEqual (pick . "address" "asn") (pick $before "address" "asn") }}{{ $kept = true }}{{ end -}}
+{{- end }}{{ end -}}
+{{- if not (and $kept (deepEqual .localASN ($pool.spec.bgp).localASN)) -}}
+{{- $problems = append $problems "pool.bgp would end all sessions, and withdraw the API server's VIP. Add the new peers before you remove the old ones." -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- range .Values.pool.gateways -}}
+{{- if eq (toString .address) $address -}}
+{{- $problems = append $problems "pool.gateways contains the API server's VIP. Choose another gateway address." -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* A pool that has the rule is being repaired, and the Service must then lose the address. */ -}}
+{{- $isNew := and $address (not $vs) -}}
+{{- range ($livePool.spec).allow }}{{ if deepEqual .addresses (list $address) }}{{ $isNew = and $isNew (not .nodes) }}{{ end }}{{ end -}}
+{{- if $isNew -}}
+{{- range (lookup $api "AddressClaim" "" "").items -}}
+{{- if and (eq .spec.address $address) .spec.holders -}}
+{{- $holder := first .spec.holders -}}
+{{- $problems = append $problems (printf "controlPlane.address would take %s from Service %s/%s. Choose another address, or move the Service first." $address $holder.namespace $holder.service) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- if and $livePool $pool -}}
+{{- $name := $livePool.metadata.name -}}
+{{- $migrate := "Create a second DirectorPool on other nodes, and move the VirtualServers and Services to it first." -}}
+{{- if ne $name .Values.pool.name -}}
+{{- if include "lvs-operator.poolIsUsed" $name -}}
+{{- $problems = append $problems (printf "pool.name would delete the DirectorPool %s, which VirtualServers use. %s" $name $migrate) -}}
+{{- end -}}
+{{- else if ne (int (dig "election" "groups" 1 $pool.spec)) (int $livePool.spec.election.groups) -}}
+{{- $problems = append $problems (printf "pool.election.groups is immutable, and is %v. %s Then run: kubectl delete directorpool %s" $livePool.spec.election.groups $migrate $name) -}}
+{{- end -}}
+{{- end -}}
+
+{{- $daemonSets := dict "director" (include "lvs-operator.director" .) "realServer" (include "lvs-operator.realserver" .) -}}
+{{- range $key, $name := $daemonSets -}}
+{{- $values := get $.Values $key | default dict -}}
+{{- with include "lvs-operator.abandonedNodes" (dict "namespace" $namespace "name" $name "after" $values "controlPlane" $inUse) -}}
+{{- if or $works (and (eq $key "director") (not $inUse) (include "lvs-operator.poolIsUsed" $.Values.pool.name)) -}}
+{{- $problems = append $problems (printf "%s.nodeSelector and %s.tolerations would remove the pods from all of %s at once. First make one of these nodes match, with kubectl label node." $key $key .) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- $components := dict "director" .Values.director -}}
+{{- if (.Values.realServer).enabled }}{{ $_ := set $components "realServer" .Values.realServer }}{{ end -}}
+{{- if include "lvs-operator.hasManager" . }}{{ $_ := set $components "manager" (include "lvs-operator.managerValues" . | fromYaml) }}{{ end -}}
+{{- $ports := dict (toString ((.Values.pool.gossip).port | default 7956)) "pool.gossip.port" -}}
+{{- range $key, $values := $components }}{{ range $name, $port := pick $values "metricsPort" "healthPort" -}}
+{{- with get $ports (toString $port) -}}
+{{- $problems = append $problems (printf "%s.%s and %s are both the host port %v, so a pod could not start. Choose another port." $key $name . $port) -}}
+{{- end -}}
+{{- $_ := set $ports (toString $port) (print $key "." $name) -}}
+{{- end }}{{ end -}}
+
+{{- if $pool -}}
+{{- $names := list -}}
+{{- range $pool.spec.allow -}}
+{{- if or (and .name (has .name $names)) (and (not .name) (has .services (list "Automatic" "OnRequest"))) -}}
+{{- $problems = append $problems "pool.allow needs unique names, and a name in each entry for Services. The chart uses services and control-plane." -}}
+{{- end -}}
+{{- $names = append $names .name -}}
+{{- end -}}
+{{- if and $pool.spec.gateways (gt (int (dig "election" "groups" 1 $pool.spec)) 1) -}}
+{{- $problems = append $problems "pool.gateways requires a pool with one election group." -}}
+{{- end -}}
+{{- $version := first (.Files.Get "crds/lvs-operator.io_directorpools.yaml" | fromYaml).spec.versions -}}
+{{- with include "lvs-operator.violations" (dict "schema" $version.schema.openAPIV3Schema.properties.spec "value" $pool.spec "path" "pool") -}}
+{{- $problems = concat $problems (trim . | splitList "\n") -}}
+{{- end -}}
+{{- end -}}
+
+{{- with $problems -}}
+{{- fail (printf "the upgrade is refused, and nothing was changed.\n- %s\nTo skip these checks for one upgrade, add --set forceRevision=%d" (uniq . | join "\n- ") $.Release.Revision) -}}
+{{- end -}}
+{{- end -}}
