@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"time"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -90,6 +91,7 @@ func mapper() meta.RESTMapper {
 	add(meta.RESTScopeRoot, v1alpha1.GroupVersion, "Director", "DirectorPool", "RealServerNode", "AddressClaim")
 	add(meta.RESTScopeRoot, corev1.SchemeGroupVersion, "Node", "Namespace")
 	add(meta.RESTScopeRoot, rbacv1.SchemeGroupVersion, "ClusterRoleBinding")
+	add(meta.RESTScopeRoot, admissionv1.SchemeGroupVersion, "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 	add(meta.RESTScopeNamespace, v1alpha1.GroupVersion, "VirtualServer")
 	add(meta.RESTScopeNamespace, corev1.SchemeGroupVersion, "Pod", "Service", "Event", "ConfigMap")
 	add(meta.RESTScopeRoot, FelixConfiguration.GroupVersion(), FelixConfiguration.Kind)

@@ -58,6 +58,7 @@ func (f *Facts) controlPlane() (results []Result) {
 	run("control plane kubelets", cp.Kubeadm.Gap, f.controlPlaneKubelets)
 	run("control plane pods", cmp.Or(f.Nodes.Gap, cp.Pods.Gap), f.controlPlanePods)
 	run("API certificate", cp.Certificate.Gap, cp.certificateNames)
+	run("pod webhooks", cmp.Or(f.Namespace.Gap, cp.WebhooksGap), f.podWebhooks)
 	return results
 }
 
@@ -88,6 +89,8 @@ func (f *Facts) controlPlaneKubelets() (Status, string) {
 	switch endpoint := config.ControlPlaneEndpoint; {
 	case text == "":
 		return OK, "kubeadm is not in use; the kubelets of K3s, RKE2 and Talos do not need the VIP"
+	case mayBeVIP(endpoint, f.ControlPlane.VIP) && slices.ContainsFunc(f.ControlPlane.ControllerManagers.Items, lacksSigningKey):
+		return Warning, "with an external CA, kubeadm keeps the kubelet.conf that you supplied, which may name " + endpoint + deadlock
 	case local:
 		return OK, "kubeadm points them at their own API server; confirm the server in /etc/kubernetes/kubelet.conf"
 	case mayBeVIP(endpoint, f.ControlPlane.VIP):
@@ -95,6 +98,13 @@ func (f *Facts) controlPlaneKubelets() (Status, string) {
 	default:
 		return OK, "kubeadm's controlPlaneEndpoint is not the VIP"
 	}
+}
+
+// lacksSigningKey recognizes the controller manager of a kubeadm cluster with an external CA.
+func lacksSigningKey(pod corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return slices.Contains(c.Command, "--cluster-signing-key-file=")
+	})
 }
 
 // predatesLocalMode reports whether localModeGate is off by default in a Kubernetes release.

@@ -14,10 +14,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
+	"sigs.k8s.io/yaml"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/cmd/kubectl-lvs/cluster"
 )
+
+const podWebhook = `items: [{webhooks: [{name: policy.example, clientConfig: {service: {}}, failurePolicy: %s,
+  namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: NotIn, values: [%s]}]},
+  rules: [{operations: [CREATE], apiGroups: [""], resources: [pods]}]}]}]`
 
 func healthyControlPlane() *Facts {
 	f := &Facts{}
@@ -46,6 +51,14 @@ func TestControlPlaneWarnings(t *testing.T) {
 	kubeadm := func(config string) func(*Facts) {
 		return func(f *Facts) { f.ControlPlane.Kubeadm.Value.Data["ClusterConfiguration"] = config }
 	}
+	webhook := func(policy, excluded string) func(*Facts) {
+		return func(f *Facts) {
+			f.Operator = "lvs"
+			if err := yaml.Unmarshal(fmt.Appendf(nil, podWebhook, policy, excluded), &f.ControlPlane.Mutating); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	const gateOff = "featureGates: {ControlPlaneKubeletLocalMode: false}\ncontrolPlaneEndpoint: "
 	const old = "kubernetesVersion: v1.32.4\ncontrolPlaneEndpoint: api\n"
 	for name, tc := range map[string]struct {
@@ -53,24 +66,31 @@ func TestControlPlaneWarnings(t *testing.T) {
 		// want is a part of the only warning, or empty for none.
 		want string
 	}{
-		"healthy":           {func(*Facts) {}, ""},
-		"no kubeadm":        {kubeadm(""), ""},
-		"invalid config":    {kubeadm("{"), "is invalid"},
-		"VIP with a port":   {kubeadm(gateOff + "'[2001:db8::1]:6443'"), "power failure"},
-		"VIP":               {kubeadm(gateOff + "2001:db8::1"), "power failure"},
-		"another address":   {kubeadm(gateOff + "192.0.2.1:6443"), ""},
-		"no endpoint":       {kubeadm(gateOff), ""},
-		"old kubeadm":       {kubeadm(old), "points them at api"},
-		"old with the gate": {kubeadm(old + "featureGates: {ControlPlaneKubeletLocalMode: true}"), ""},
-		"old kubelet":       {func(f *Facts) { f.Nodes.Value.Items[0].Status.NodeInfo.KubeletVersion = "v1.32.4" }, "points them at api"},
-		"old worker":        {func(f *Facts) { f.Nodes.Value.Items[1].Status.NodeInfo.KubeletVersion = "v1.32.4" }, ""},
-		"no label":          {func(f *Facts) { f.Nodes.Value.Items[0].Labels = nil }, "no node has the label"},
-		"no director":       {func(f *Facts) { f.ControlPlane.Pods.Value.Items[0].Spec.NodeName = "worker" }, "runs a director"},
-		"no agent":          {func(f *Facts) { f.ControlPlane.Pods.Value.Items[1].Spec.NodeName = "worker" }, "runs a realserver"},
-		"no flag":           {func(f *Facts) { f.ControlPlane.Pods.Value.Items[2].Spec.Containers[0].Args = nil }, "pod manager lacks"},
-		"VIP not certified": {func(f *Facts) { f.ControlPlane.Certificate.Value.IPAddresses = nil }, "lacks 2001:db8::1"},
-		"proxy":             {func(f *Facts) { f.ControlPlane.Certificate.Value.DNSNames = nil }, "lacks kubernetes.default.svc"},
-		"no permission":     {func(f *Facts) { f.ControlPlane.Kubeadm.Gap = "forbidden" }, "not checked: forbidden"},
+		"healthy":                   {func(*Facts) {}, ""},
+		"no kubeadm":                {kubeadm(""), ""},
+		"invalid config":            {kubeadm("{"), "is invalid"},
+		"VIP with a port":           {kubeadm(gateOff + "'[2001:db8::1]:6443'"), "power failure"},
+		"VIP":                       {kubeadm(gateOff + "2001:db8::1"), "power failure"},
+		"another address":           {kubeadm(gateOff + "192.0.2.1:6443"), ""},
+		"no endpoint":               {kubeadm(gateOff), ""},
+		"old kubeadm":               {kubeadm(old), "points them at api"},
+		"old with the gate":         {kubeadm(old + "featureGates: {ControlPlaneKubeletLocalMode: true}"), ""},
+		"old kubelet":               {func(f *Facts) { f.Nodes.Value.Items[0].Status.NodeInfo.KubeletVersion = "v1.32.4" }, "points them at api"},
+		"old worker":                {func(f *Facts) { f.Nodes.Value.Items[1].Status.NodeInfo.KubeletVersion = "v1.32.4" }, ""},
+		"no label":                  {func(f *Facts) { f.Nodes.Value.Items[0].Labels = nil }, "no node has the label"},
+		"no director":               {func(f *Facts) { f.ControlPlane.Pods.Value.Items[0].Spec.NodeName = "worker" }, "runs a director"},
+		"no agent":                  {func(f *Facts) { f.ControlPlane.Pods.Value.Items[1].Spec.NodeName = "worker" }, "runs a realserver"},
+		"no flag":                   {func(f *Facts) { f.ControlPlane.Pods.Value.Items[2].Spec.Containers[0].Args = nil }, "pod manager lacks"},
+		"VIP not certified":         {func(f *Facts) { f.ControlPlane.Certificate.Value.IPAddresses = nil }, "lacks 2001:db8::1"},
+		"proxy":                     {func(f *Facts) { f.ControlPlane.Certificate.Value.DNSNames = nil }, "lacks kubernetes.default.svc"},
+		"no permission":             {func(f *Facts) { f.ControlPlane.Kubeadm.Gap = "forbidden" }, "not checked: forbidden"},
+		"a webhook":                 {webhook("Fail", "other"), "webhooks policy.example"},
+		"a webhook that fails open": {webhook("Ignore", "other"), ""},
+		"a webhook for others":      {webhook("Fail", "lvs"), ""},
+		"external CA": {func(f *Facts) {
+			spec := corev1.PodSpec{Containers: []corev1.Container{{Command: []string{"--cluster-signing-key-file="}}}}
+			f.ControlPlane.ControllerManagers.Items = []corev1.Pod{{Spec: spec}}
+		}, "external CA"},
 		"planned": {func(f *Facts) {
 			f.ControlPlane.Installed = false
 			f.ControlPlane.Pods.Value.Items = nil

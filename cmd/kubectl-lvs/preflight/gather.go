@@ -1,10 +1,12 @@
 package preflight
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"net/netip"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,6 +36,8 @@ type Facts struct {
 	// CalicoBPF is true if Calico uses its eBPF data plane.
 	CalicoBPF    Fact[bool]
 	ControlPlane ControlPlane
+	// Pools is empty before the installation.
+	Pools v1alpha1.DirectorPoolList
 }
 
 // ControlPlane holds the facts about a VIP for the API servers. It is empty if none is known.
@@ -45,6 +49,12 @@ type ControlPlane struct {
 	Pods        Fact[corev1.PodList]
 	Kubeadm     Fact[corev1.ConfigMap]
 	Certificate Fact[*x509.Certificate]
+	// ControllerManagers are kubeadm's static pods.
+	ControllerManagers corev1.PodList
+	Validating         admissionv1.ValidatingWebhookConfigurationList
+	Mutating           admissionv1.MutatingWebhookConfigurationList
+	// WebhooksGap is why one of the two lists is missing.
+	WebhooksGap string
 }
 
 // Gather reads the facts. It returns an error only if the API server does not respond.
@@ -68,6 +78,7 @@ func Gather(ctx context.Context, c *cluster.Client, planned netip.Addr) (f *Fact
 	felix.SetGroupVersionKind(cluster.FelixConfiguration)
 	f.CalicoBPF.Gap = cluster.Gap(get("", "default", &felix), "get felixconfiguration default")
 	f.CalicoBPF.Value, _, _ = unstructured.NestedBool(felix.Object, "spec", "bpfEnabled")
+	_ = c.List(ctx, &f.Pools) // Only the check of BGP aggregates needs them, and most clusters have none.
 	f.ControlPlane = gatherControlPlane(ctx, c, planned)
 	return f, nil
 }
@@ -86,6 +97,12 @@ func gatherControlPlane(ctx context.Context, c *cluster.Client, planned netip.Ad
 	}
 	err = c.Get(ctx, client.ObjectKey{Namespace: metav1.NamespaceSystem, Name: "kubeadm-config"}, &cp.Kubeadm.Value)
 	cp.Kubeadm.Gap = cluster.Gap(client.IgnoreNotFound(err), "get configmap kubeadm-config in namespace kube-system")
+	if len(cp.Kubeadm.Value.Data) > 0 {
+		component := client.MatchingLabels{"component": "kube-controller-manager"}
+		err = c.List(ctx, &cp.ControllerManagers, client.InNamespace(metav1.NamespaceSystem), component)
+		cp.Kubeadm.Gap = cluster.Gap(err, "list pods in namespace kube-system")
+	}
+	cp.WebhooksGap = cluster.Gap(cmp.Or(c.List(ctx, &cp.Validating), c.List(ctx, &cp.Mutating)), "list webhook configurations")
 	cp.Certificate.Value, err = c.ServerCertificate(ctx)
 	cp.Certificate.Gap = cluster.Gap(err, "read the API server's certificate")
 	return cp

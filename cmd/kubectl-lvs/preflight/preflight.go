@@ -75,7 +75,7 @@ func Evaluate(f *Facts, ranges iprange.Ranges) (results []Result) {
 	if len(ranges) > 0 {
 		run("addresses", cmp.Or(f.Nodes.Gap, f.Services.Gap), func() (Status, string) { return f.addresses(ranges) })
 	}
-	return append(results, f.controlPlane()...)
+	return slices.Concat(results, f.aggregates(), f.controlPlane())
 }
 
 func (f *Facts) kubernetes() (Status, string) {
