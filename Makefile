@@ -44,7 +44,7 @@ LAB_FLAGS = -lab $(LAB) $(if $(SLOWDOWN),-slowdown $(SLOWDOWN))
 RIG = $(GO) test -tags rig -count=1 -parallel 3
 # The parts of e2e-all. The part rig needs no cluster. Each of the others runs on a cluster of its
 # own, and selects groups of TestE2E. The part rest has all remaining groups.
-PARTS         := rig network pods routed services kube-proxy rest update cilium calico
+PARTS         := rig network pods routed services kube-proxy rest update kubeadm cilium calico
 PART_network  := ^(serving|pair)$$
 PART_pods     := ^pods$$
 PART_routed   := ^routed-pods$$
@@ -164,7 +164,7 @@ robustness: ## Inject random faults on the rig: SEED=1 FOR=10m. RACKS=1 uses two
 	  $(if $(FLOW_CACHE),-flow-cache) $(if $(RACKS),-racks) $(if $(SHRINK),-shrink) $(if $(LOGS),-logs) $(if $(PRODUCT),-product $(abspath $(PRODUCT)))
 
 .PHONY: e2e-all
-e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
+e2e-all: $(addprefix e2e-,$(or $(PART),$(filter-out $(if $(CALICO),,calico),$(PARTS)))) ## Run all end-to-end tests, including the long ones. PART=rig, network, pods, routed, services, kube-proxy, rest, update, kubeadm, cilium or calico runs one part. SLOWDOWN=3 slows the clocks of emulated nodes.
 	@$(if $(PART)$(CALICO),true,echo "The part calico did not run: it needs CALICO=CHECKOUT.")
 
 .PHONY: $(PARTS:%=e2e-%) e2e-rollback
@@ -185,6 +185,8 @@ e2e-kube-proxy:
 	$(E2E) -timeout 30m -run TestKubeProxy ./test/e2e -args $(LAB_FLAGS) -compared-pods bridge
 e2e-rest: test-smoke
 	$(E2E) -timeout 60m -run TestE2E -skip 'TestE2E/($(PART_network)|$(PART_pods)|$(PART_routed))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
+e2e-kubeadm:
+	$(E2E) -timeout 90m -v ./test/kubeadm
 e2e-cilium:
 	$(E2E) -tags e2e,plugins -timeout 90m -v -run TestCilium ./test/e2e -args $(LAB_FLAGS) -product '$(PRODUCT)'
 e2e-calico:

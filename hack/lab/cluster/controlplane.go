@@ -103,15 +103,19 @@ func (l *Lab) startForwarder(ctx context.Context, creds *credentials) error {
 	return writeFile(l.Kubeconfig(), kubeconfig("https://"+listener.Addr().String(), creds.tokens[adminUser], creds.ca))
 }
 
+func (l *Lab) etcd(kube, host, url string) program {
+	return program{name: "etcd", host: host, args: []string{
+		filepath.Join(kube, "etcd"), "--data-dir=" + l.path("etcd"), "--unsafe-no-fsync", "--log-level=warn",
+		"--listen-client-urls=" + url, "--advertise-client-urls=" + url,
+		"--listen-peer-urls=http://127.0.0.1:2380", "--initial-advertise-peer-urls=http://127.0.0.1:2380",
+		"--initial-cluster=default=http://127.0.0.1:2380",
+	}}
+}
+
 func (l *Lab) apiPrograms(kube string) []program {
 	pki := func(name string) string { return l.path("pki", name) }
 	return []program{
-		{name: "etcd", host: Control, args: []string{
-			filepath.Join(kube, "etcd"), "--data-dir=" + l.path("etcd"), "--unsafe-no-fsync", "--log-level=warn",
-			"--listen-client-urls=http://127.0.0.1:2379", "--advertise-client-urls=http://127.0.0.1:2379",
-			"--listen-peer-urls=http://127.0.0.1:2380", "--initial-advertise-peer-urls=http://127.0.0.1:2380",
-			"--initial-cluster=default=http://127.0.0.1:2380",
-		}},
+		l.etcd(kube, Control, "http://127.0.0.1:2379"),
 		{name: apiServer, host: Control, args: []string{
 			filepath.Join(kube, "kube-apiserver"), "--etcd-servers=http://127.0.0.1:2379",
 			"--bind-address=0.0.0.0", "--secure-port=" + apiPort, "--advertise-address=" + controlAddress,

@@ -57,7 +57,11 @@ func (l *Lab) writeInitrd(n Node, files guestFiles, creds *credentials) error {
 	overlay, err := l.overlay(n, creds)
 	if err == nil {
 		overlay["/etc/containerd/config.toml"] = []byte(containerdConfigs[files.ContainerdMajor])
-		err = guest.WriteInitrd(l.nodePath(n.Name, "initrd"), files.Kernel, l.path("bin", "agent"), l.boot(n), overlay)
+		boot := l.boot(n)
+		if l.config.Kubeadm {
+			leaveToKubeadm(&boot, overlay)
+		}
+		err = guest.WriteInitrd(l.nodePath(n.Name, "initrd"), files.Kernel, l.path("bin", "agent"), boot, overlay)
 	}
 	if err != nil {
 		return fmt.Errorf("preparing %s: %w", n.Name, err)

@@ -166,6 +166,21 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 	if err := l.buildNetwork(ctx); err != nil {
 		return err
 	}
+	start := l.startCluster
+	if l.config.Kubeadm {
+		start = l.startForKubeadm
+	}
+	if err := start(ctx, files, phases); err != nil {
+		return err
+	}
+	if err := l.writeState(state{Config: l.config, Complete: true}); err != nil {
+		return err
+	}
+	phases.total("lab " + l.config.Name + " is up")
+	return nil
+}
+
+func (l *Lab) startCluster(ctx context.Context, files guestFiles, phases *phases) error {
 	creds, err := l.startAPI(ctx, files.Kube)
 	if err != nil {
 		return err
@@ -188,14 +203,7 @@ func (l *Lab) up(ctx context.Context, progress io.Writer) error {
 	if err := l.startControllers(files.Kube, creds); err != nil {
 		return err
 	}
-	if err := l.awaitNodes(ctx, api, phases); err != nil {
-		return err
-	}
-	if err := l.writeState(state{Config: l.config, Complete: true}); err != nil {
-		return err
-	}
-	phases.total("lab " + l.config.Name + " is up")
-	return nil
+	return l.awaitNodes(ctx, api, phases)
 }
 
 // prepare builds or fetches the artifacts that all labs share.
@@ -220,6 +228,13 @@ func (l *Lab) prepare(ctx context.Context, tools *toolchain.Toolchain) (guestFil
 	programs, err := tools.Distribution(ctx)
 	if err != nil {
 		return guestFiles{}, err
+	}
+	if l.config.Kubeadm {
+		kubeadm, err := tools.Kubeadm(ctx, programs)
+		if err != nil {
+			return guestFiles{}, err
+		}
+		programs.Node = append(programs.Node, kubeadm)
 	}
 	files := guestFiles{Kernel: kernel, Accelerator: accelerator, Kube: programs.ControlPlane, ContainerdMajor: programs.ContainerdMajor}
 	files.Root, err = rootfs.Image(ctx, tools, kernel, programs)

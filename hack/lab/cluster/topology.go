@@ -64,6 +64,9 @@ type Config struct {
 	// SeparateManagement gives nodes their InternalIP on the management network, and routes pod traffic
 	// there. By default both are on the VIPs' network, as on most clusters.
 	SeparateManagement bool `json:"separateManagement,omitempty"`
+	// Kubeadm leaves the cluster to kubeadm. The lab then has only etcd, at KubeadmEtcd, and its nodes have no
+	// network plugin and a stopped kubelet.
+	Kubeadm bool `json:"kubeadm,omitempty"`
 	// Plugin, if set, replaces the lab's own pod network.
 	Plugin *Plugin `json:"plugin,omitempty"`
 	// DNS makes pods resolve names at DNSAddress. The caller must run a DNS server there.

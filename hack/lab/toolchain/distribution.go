@@ -24,6 +24,8 @@ type Distribution struct {
 	Node, CNI []string
 	// ContainerdMajor is the major version of containerd, which determines the format of its configuration.
 	ContainerdMajor int
+
+	prebuiltKubeadm string
 }
 
 // Distribution returns the programs of conda-forge and Debian. It builds the pinned versions if those
@@ -64,6 +66,7 @@ func (t *Toolchain) prebuiltDistribution(ctx context.Context) (Distribution, err
 		),
 		CNI:             inDir(filepath.Join(debian13, "usr/lib/cni"), cniPlugins...),
 		ContainerdMajor: 1,
+		prebuiltKubeadm: filepath.Join(node, "kubeadm"),
 	}, nil
 }
 
@@ -95,4 +98,12 @@ func (t *Toolchain) ensureAll(ctx context.Context, names []string) (paths []stri
 		paths = append(paths, path)
 	}
 	return paths, nil
+}
+
+// Kubeadm returns the path of the kubeadm that has the version of a Distribution.
+func (t *Toolchain) Kubeadm(ctx context.Context, d Distribution) (string, error) {
+	if d.prebuiltKubeadm != "" {
+		return d.prebuiltKubeadm, nil
+	}
+	return t.Ensure(ctx, "kubeadm")
 }

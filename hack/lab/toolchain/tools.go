@@ -116,7 +116,7 @@ func plainTools() []tool {
 			"sigs.k8s.io/krew/cmd/krew",
 		},
 		// These share the Kubernetes module, so that common dependencies are compiled once.
-		"kubernetes": {"helm.sh/helm/v4/cmd/helm", "k8s.io/kubernetes/test/images/agnhost"},
+		"kubernetes": {"helm.sh/helm/v4/cmd/helm", "k8s.io/kubernetes/test/images/agnhost", "k8s.io/kubernetes/cmd/kubeadm"},
 	} {
 		for _, pkg := range packages {
 			list = append(list, tool{name: path.Base(pkg), module: module, pkg: pkg})
