@@ -24,5 +24,8 @@ func flushIPVS() error {
 	request := nl.NewNetlinkRequest(int(family.ID), unix.NLM_F_ACK)
 	request.AddRawData([]byte{ipvsFlush, 1, 0, 0}) // struct genlmsghdr
 	_, err = request.Execute(unix.NETLINK_GENERIC, 0)
+	if os.IsPermission(err) {
+		return nil // A user namespace cannot have IPVS services.
+	}
 	return err
 }
