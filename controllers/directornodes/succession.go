@@ -44,13 +44,19 @@ func (c choice) surplus(chosen, working []*corev1.Node) *corev1.Node {
 	for _, node := range slices.Backward(chosen) {
 		leaving, hasDirector := c.directors[node.Name]
 		remaining := filter(working, func(other *corev1.Node) bool { return other != node })
+		successors := filter(remaining, func(other *corev1.Node) bool { return c.directors[other.Name].succeeds(leaving) })
+		running := hasDirector && !leaving.dead
 		switch {
 		case c.isNeeded(node), c.count == 0 && hasDirector:
-		case c.count == 0, c.isLost(node):
+		case c.count == 0:
 			return node
+		case c.isLost(node):
+			// A director keeps forwarding while its kubelet is down.
+			if !running || len(successors) > 0 {
+				return node
+			}
 		case c.suffice(remaining, node):
-			successors := filter(remaining, func(other *corev1.Node) bool { return c.directors[other.Name].succeeds(leaving) })
-			if !hasDirector || leaving.dead || c.suffice(successors, node) {
+			if !running || c.suffice(successors, node) {
 				return node
 			}
 			return nil // The next node may be the successor that is still starting.

@@ -32,11 +32,13 @@ func TestADirectorIsReleasedOnlyToASuccessor(t *testing.T) {
 		c := choose(1)
 		c.controlPlane = true
 		c.directors = map[string]directorState{"worker": tc.leaving, "first": tc.successor}
-		_, unlabel := c.next([]corev1.Node{
-			newNode("worker", corev1.ConditionTrue, time.Hour, chosen), newNode("first", corev1.ConditionTrue, time.Hour, chosen, onControlPlane),
-		})
-		if (unlabel != nil) != tc.released {
-			t.Errorf("%s: released %q", name, nameOf(unlabel))
+		for _, ready := range []corev1.ConditionStatus{corev1.ConditionTrue, corev1.ConditionUnknown} {
+			_, unlabel := c.next([]corev1.Node{
+				newNode("worker", ready, time.Hour, chosen), newNode("first", corev1.ConditionTrue, time.Hour, chosen, onControlPlane),
+			})
+			if (unlabel != nil) != tc.released {
+				t.Errorf("%s, and the worker has Ready=%s: released %q", name, ready, nameOf(unlabel))
+			}
 		}
 	}
 }
