@@ -67,7 +67,6 @@ func TestChangesReachOpenFlows(t *testing.T) {
 		conn := s.open()
 		s.must(s.node.Links().LinkSetMTU(s.node.Link("pod"), 1300))
 		s.awaitCached(conn)
-		s.wantCached(conn, true)
 
 		enabled := s.want.Services
 		s.want.Services = map[flowcache.Service]bool{}

@@ -139,6 +139,7 @@ func (s *site) awaitCached(conn *netlab.Conn) {
 			return
 		}
 	}
+	s.t.Error("the flow had no hits in both directions for 5 s")
 }
 
 // wantCached uses a connection, and checks whether both directions have hits.
