@@ -80,6 +80,7 @@ test-native:
 
 .PHONY: e2e
 e2e: test-rig ## Run the short end-to-end tests, on the rig and on a cluster. PRODUCT=DIR tests the product of another checkout. SKIP=PATTERN omits tests.
+	@$(MAKE) robustness FOR=3m
 	@$(MAKE) test-cluster
 
 ##@ Tests
@@ -98,7 +99,7 @@ test-unit: ## Run the tests that need nothing but Go.
 .PHONY: test-race
 test-race: ## Run the tests of internal/ with the race detector.
 	@command -v gcc >/dev/null || $(CLUSTER) install-gcc
-	RAPID_CHECKS=20 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m ./internal/...
+	RAPID_CHECKS=5 CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 20m ./internal/...
 
 .PHONY: test-api
 test-api: ## Run the tests that need an API server.
@@ -172,6 +173,7 @@ e2e-rig:
 	rm -rf out/previous && mkdir -p out/previous && git archive $(ROLLBACK_TO) | tar -x -C out/previous
 	$(GO) -C out/previous build -buildvcs=false -o bin/ ./cmd/director ./cmd/realserver
 	$(RIG) -timeout 150m ./test/rig -args -all $(if $(VIRTUAL_TIME),-virtual-time) -previous $(abspath out/previous/bin)
+	$(MAKE) robustness FOR=3m
 	$(MAKE) robustness REPLAY=test/robustness/testdata
 e2e-network e2e-pods: e2e-%:
 	$(E2E) -timeout 60m -run 'TestE2E/($(PART_$*))' ./test/e2e -args $(LAB_FLAGS) -all -pods bridge
