@@ -57,6 +57,8 @@ func TestPortsOfNodes(t *testing.T) {
 		rigtest.Start(t, node.Name, append(responder, net.JoinHostPort(ip6, "8080"), "--udp", ":8081")...)
 		node.Agent.Start(t)
 	}
+	// Checksum offload would hide a wrong one after the rewrite.
+	rigtest.Sh(t, network.Client, "tc qdisc add dev eth0 clsact && tc filter add dev eth0 egress u32 match u32 0 0 action csum tcp and udp")
 	vips := []string{webVIP, "fd00:11::200"}
 	vs := rigtest.Web("nodes", webVIP)
 	rigtest.Must(t, json.Unmarshal([]byte(`{"realServers":null,"healthChecks":null,"nodeSelector":{},"ports":[
@@ -79,10 +81,11 @@ func TestPortsOfNodes(t *testing.T) {
 	wantSource(t, network.Client, webVIP, "192.168.11.10")
 }
 
+// wantServers allows no retransmission, because only the first packet of a connection is rewritten.
 func wantServers(t *testing.T, from, address string, want int) {
 	t.Helper()
 	for _, protocol := range []string{"tcp", "udp"} {
-		requester := &load.SerialClient{Address: address, Network: protocol, Dial: network.Dial(from), Timeout: 3 * time.Second}
+		requester := &load.SerialClient{Address: address, Network: protocol, Dial: network.Dial(from), Timeout: load.Timeout}
 		if sum := requester.Send(t.Context(), 2*want); sum.Failed > 0 || len(sum.PerServer) != want {
 			t.Errorf("%s from %s to %s: answers from %v and the errors %q, want %d servers", protocol, from, address, sum.PerServer, sum.Errors, want)
 		}
