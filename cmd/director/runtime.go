@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // The GC percentage. Go's default of 100 needs a third more memory with thousands of VIPs, and saves
@@ -36,10 +38,8 @@ func tuneGC(ctx context.Context) {
 			set = percent
 			debug.SetGCPercent(percent)
 		}
-		select {
-		case <-ctx.Done():
+		if !wakeup.SleepUntilTick(ctx, gcTuneInterval) {
 			return
-		case <-time.After(gcTuneInterval):
 		}
 	}
 }

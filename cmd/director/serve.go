@@ -55,9 +55,10 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 	detector := cluster.director.Plans.NewDetector(client.Guard.Handshakes(), func() []netip.Addr { return cluster.director.Local().Own })
 	detector.Register(metrics.Registry, "lvs_director")
 	cluster.director.Plans.Worker.SetRepaired(cluster.repairs.Report)
+	cluster.director.Plans.Worker.SetServiceDigests(client.IPVS().Digests)
 	repairer := &repair.Repairer{
 		Director: director.Repairs{Director: cluster.director}, Delivery: client.Delivery, Verify: cluster.mayTakeOver,
-		Node: client, Digests: client.IPVS().Digests, SyncStopped: client.Syncer.SyncStopped,
+		Node: client, SyncStopped: client.Syncer.SyncStopped,
 		Report: cluster.repairs.Report, Log: slog.New(logging.WithoutRepeats(log.Handler())),
 	}
 	group, ctx := errgroup.WithContext(ctx)

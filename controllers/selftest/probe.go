@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // connTimeout limits one connection, on both the client and the server.
@@ -48,10 +50,7 @@ func Probe(ctx context.Context, addresses []string) (missing []string) {
 				answered[i] = answers(ctx, address)
 				if !answered[i] {
 					// A refused connection fails at once, so pause before the retry.
-					select {
-					case <-ctx.Done():
-					case <-time.After(connTimeout / 10):
-					}
+					wakeup.Sleep(ctx, connTimeout/10)
 				}
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // Kinds is a set of kinds of workloads.
@@ -119,10 +120,8 @@ func (w *Workloads) informer(ctx context.Context, object client.Object) (cache.I
 			return informer, nil
 		}
 		log.FromContext(ctx).Error(err, "Failed to watch workloads; retrying", "kind", fmt.Sprintf("%T", object))
-		select {
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, informerRetryInterval) {
 			return nil, fmt.Errorf("starting the informer: %w", ctx.Err())
-		case <-time.After(informerRetryInterval):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/conditions"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -136,10 +137,8 @@ const (
 // a small node's CPU from that work, and be outdated a moment later.
 func (r *Reporter) waitWhileBusy(ctx context.Context) {
 	for waited := time.Duration(0); waited < maxBusyWait && r.Busy != nil && r.Busy(); waited += busyPollInterval {
-		select {
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, busyPollInterval) {
 			return
-		case <-time.After(busyPollInterval):
 		}
 	}
 }

@@ -29,7 +29,6 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/checks"
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/plans"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
@@ -133,7 +132,7 @@ func (d *Director) Run(ctx context.Context) {
 	wg.Go(func() { d.Plans.Run(ctx) })
 	wg.Go(func() { d.Routes.Run(ctx) })
 	wg.Go(func() {
-		if loop.Sleep(ctx, checkpointDelay) && d.restore() {
+		if wakeup.Sleep(ctx, checkpointDelay) && d.restore() {
 			d.reevaluate()
 			d.recheckNode()
 		}

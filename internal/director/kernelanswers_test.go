@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // busyNode applies changes slowly, as a kernel with thousands of VIPs does.
@@ -17,7 +17,7 @@ type busyNode struct{ *fakeNode }
 const busyFor = 5 * time.Second
 
 func (n busyNode) ApplyAll(ctx context.Context, ops []netstate.Op) []error {
-	loop.Sleep(ctx, busyFor)
+	wakeup.Sleep(ctx, busyFor)
 	return n.fakeNode.ApplyAll(ctx, ops)
 }
 

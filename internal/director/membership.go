@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // Join makes the director a member of a pool, or updates the pool's settings.
@@ -87,7 +87,7 @@ func (d *Director) Cleanup(ctx context.Context) error {
 	d.mu.Lock()
 	delay := time.Until(d.handedOverAt.Add(handoff.SyncDelay))
 	d.mu.Unlock()
-	if delay > 0 && !loop.Sleep(ctx, delay) {
+	if delay > 0 && !wakeup.Sleep(ctx, delay) {
 		return fmt.Errorf("cleaning up the node: %w", ctx.Err())
 	}
 	d.Plans.Reset()

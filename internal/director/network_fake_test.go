@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
@@ -19,6 +18,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // fakeProber probes the link of a fakeNode.
@@ -29,7 +29,7 @@ type fakeProber struct {
 
 func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error) {
 	found := neighbor.Result{Answers: map[netip.Addr][]ethernet.MAC{}, Begun: p.clock()}
-	if !loop.Sleep(ctx, 100*time.Millisecond) {
+	if !wakeup.Sleep(ctx, 100*time.Millisecond) {
 		return neighbor.Result{}, ctx.Err()
 	}
 	found.Ended = p.clock()

@@ -53,3 +53,6 @@ func (r Repairs) RepairAllVIPs() { r.Director.Plans.Worker.EnqueueAll() }
 
 // InPool implements repair.Director.
 func (r Repairs) InPool() bool { return r.Director.PoolName() != "" }
+
+// RepairServices implements repair.Director.
+func (r Repairs) RepairServices() { r.Director.Plans.Worker.AuditServices() }

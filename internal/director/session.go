@@ -12,7 +12,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
@@ -113,7 +112,7 @@ func (s *session) run(ctx context.Context) (handedOver bool) {
 	wg.Go(func() { s.evaluateLoop(running, evaluated) })
 	wg.Go(func() { s.syncLoop(running, evaluated) })
 	wg.Go(func() { s.gossip.Run(running) })
-	wg.Go(func() { loop.Restart(running, s.relink, s.runLinks) })
+	wg.Go(func() { wakeup.Restart(running, s.relink, s.runLinks) })
 	wg.Go(func() { s.routes.Run(running) })
 
 	<-ctx.Done()
@@ -184,7 +183,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 		case <-ctx.Done():
 			return
 		case <-s.evaluate:
-			if !loop.Sleep(ctx, loop.Debounce) {
+			if !wakeup.Sleep(ctx, wakeup.Debounce) {
 				return
 			}
 		case <-time.After(wakeup.NextTick(evaluateInterval)):
@@ -211,12 +210,7 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 		lastVIPs      int
 		lastAnswering bool
 	)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-evaluated:
-		}
+	for evaluated.Await(ctx) {
 		s.director.Urgent.Wait(ctx)
 		if answers := l2.KernelAnswers(s.env.View(), s.peerSet()); answers.Decided != 0 {
 			worker.SetAnswers(answers)

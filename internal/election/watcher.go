@@ -47,10 +47,7 @@ func (w *watcher) run(ctx context.Context) {
 			retries = 0
 		}
 		if backoff := w.backoff(retries, requested); backoff > 0 {
-			select {
-			case <-ctx.Done():
-			case <-time.After(backoff):
-			}
+			wakeup.Sleep(ctx, backoff)
 		}
 	}
 }

@@ -210,7 +210,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 		return fmt.Errorf("gossiping on %s: %w", netip.AddrPortFrom(g.cfg.Bind, g.cfg.Port), err)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { g.joinLoop(ctx, list) })
+	running.Go(func() { wakeup.Run(ctx, g.rejoin, minRejoinInterval, rejoinInterval, func() { g.join(list) }) })
 	g.sendLoop(ctx, list, keyring)
 	g.leave(list)
 	running.Wait()
@@ -362,16 +362,6 @@ func (g *Gossip) leave(list *memberlist.Memberlist) {
 	}
 }
 
-// joinLoop contacts missing directors until ctx ends.
-func (g *Gossip) joinLoop(ctx context.Context, list *memberlist.Memberlist) {
-	for {
-		g.join(list)
-		if !sleep(ctx, minRejoinInterval, nil) || !sleep(ctx, rejoinInterval-minRejoinInterval, g.rejoin) {
-			return
-		}
-	}
-}
-
 func (g *Gossip) join(list *memberlist.Memberlist) {
 	var joining sync.WaitGroup
 	for node, addr := range g.missing() {
@@ -397,15 +387,4 @@ func (g *Gossip) missing() map[string]netip.AddrPort {
 		}
 	}
 	return all
-}
-
-// sleep waits for d or a wake-up. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration, wake wakeup.Signal) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-	case <-wake:
-	}
-	return true
 }

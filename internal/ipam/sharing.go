@@ -96,8 +96,11 @@ func (a Allocator) compatible(s, other *Service, addr netip.Addr) bool {
 	claim := a.Claims[addr]
 	reserved := claim.reservedFor(s.Service, a.Now)
 	otherReserved := claim.reservedFor(other.Service, a.Now)
-	neighbors := s.Service.Namespace == other.Service.Namespace && (reserved || s.mentions(addr)) && (otherReserved || other.mentions(addr))
-	return (neighbors || reserved && otherReserved || s.sharesKey(other)) && commonPort(s.Ports, other.Ports) == ""
+	sameNamespace := s.Service.Namespace == other.Service.Namespace
+	bothWantIt := (reserved || s.mentions(addr)) && (otherReserved || other.mentions(addr))
+	sharedBefore := reserved && otherReserved
+	mayShare := sameNamespace && bothWantIt || sharedBefore || s.sharesKey(other)
+	return mayShare && commonPort(s.Ports, other.Ports) == ""
 }
 
 // reservedUntil returns the end of the reservations that keep a Service from an address without
@@ -112,11 +115,17 @@ func (a Allocator) reservedUntil(s *Service, addr netip.Addr, claim Claim) time.
 		if s.mentions(addr) {
 			until = f.Until.Add(ReservationPeriod)
 		}
-		if f.Service.Namespace != s.Service.Namespace && until.After(a.Now) && until.After(end) && a.mayReturn(f.Service, addr) && !s.sharesKey(a.Request(f.Service)) {
+		if until.After(a.Now) && until.After(end) && a.isolates(s, f.Service) && a.mayReturn(f.Service, addr) {
 			end = until
 		}
 	}
 	return end
+}
+
+// isolates reports whether a Service must not inherit the clients of a former holder: they belong to
+// different tenants, which have not agreed on a sharing key.
+func (a Allocator) isolates(s *Service, former types.NamespacedName) bool {
+	return former.Namespace != s.Service.Namespace && !s.sharesKey(a.Request(former))
 }
 
 // mayReturn reports whether a former holder could still need an address.

@@ -10,9 +10,12 @@ import (
 	"sync"
 	"time"
 
+	mdnetlink "github.com/mdlayher/netlink"
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -60,7 +63,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := w.listAndWatch(ctx); err != nil && ctx.Err() == nil {
 			w.Log.Error("Failed to read the node's addresses; retrying", "error", err)
-			sleep(ctx, retryInterval)
+			wakeup.Sleep(ctx, retryInterval)
 		}
 	}
 }
@@ -85,7 +88,7 @@ func (w *Watcher) listAndWatch(ctx context.Context) error {
 		if _, open := <-changes; !open {
 			return errors.New("the address watch ended")
 		}
-		sleep(ctx, max(batchDelay, listCostFactor*took))
+		wakeup.Sleep(ctx, max(batchDelay, listCostFactor*took))
 	}
 }
 
@@ -96,13 +99,6 @@ func (w *Watcher) set(own []netip.Prefix) {
 	w.mu.Unlock()
 	if !same {
 		w.Changed()
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 
@@ -149,21 +145,12 @@ func retryDump[T any](dump func() (T, error)) (T, error) {
 
 // Watch implements Kernel.
 func (rtnetlink) Watch(ctx context.Context) (<-chan struct{}, error) {
-	updates, changes := make(chan netlink.AddrUpdate), wakeup.NewSignal()
-	if err := netlink.AddrSubscribeWithOptions(updates, ctx.Done(), netlink.AddrSubscribeOptions{
-		// A watch that loses messages ends, and the next one starts with a list.
-		ErrorCallback: func(error) {},
-	}); err != nil {
+	subscription, err := drift.Subscribe(0, unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR)
+	if err != nil {
 		return nil, err
 	}
-	go func() {
-		defer close(changes)
-		for update := range updates {
-			// Every new pod interface has a link-local address.
-			if update.Scope != unix.RT_SCOPE_LINK {
-				changes.Notify()
-			}
-		}
-	}()
-	return changes, nil
+	// Every new pod interface has a link-local address.
+	return subscription.Signal(ctx, func(m mdnetlink.Message) bool {
+		return len(m.Data) >= unix.SizeofIfAddrmsg && nl.DeserializeIfAddrmsg(m.Data).Scope != unix.RT_SCOPE_LINK
+	}), nil
 }

@@ -34,6 +34,11 @@ func (w *Worker) audit(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-w.services.requested:
+			for _, key := range w.services.suspects(ctx) {
+				w.Recheck(key)
+			}
+			continue
 		case <-timer.C:
 		}
 		w.urgent.Wait(ctx)

@@ -18,7 +18,7 @@ const watchInterval = 200 * time.Millisecond
 // watchForFlush reconciles all keys as soon as another program has deleted a service.
 func (w *Worker) watchForFlush(ctx context.Context) {
 	var cursor serviceCursor
-	for wakeup.Sleep(ctx, watchInterval) {
+	for wakeup.SleepUntilTick(ctx, watchInterval) {
 		w.probeService(ctx, &cursor)
 	}
 }

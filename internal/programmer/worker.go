@@ -74,6 +74,7 @@ type Worker struct {
 	kernel     Kernel
 	reconciler *reconciler
 	drift      driftTracker
+	services   serviceAudit
 	changed    func(netstate.Key)
 	log        *slog.Logger
 	queue      workqueue.TypedRateLimitingInterface[netstate.Key]

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/loopback"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // Host is a network namespace to configure as a real server. loopback.RealServer implements it.
@@ -111,7 +112,7 @@ func (r *Reconciler) Run(ctx context.Context) {
 			return
 		}
 		if deviated {
-			sleep(ctx, repairDelay)
+			wakeup.Sleep(ctx, repairDelay)
 		}
 		select {
 		case <-ctx.Done():
@@ -239,12 +240,4 @@ func (r *Reconciler) apply(ctx context.Context, vips []netip.Addr, state loopbac
 		err = fmt.Errorf("another program reverted the change: %s", remaining[0])
 	}
 	return after, err
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // ErrRunning means that another process holds the host's lock.
@@ -60,7 +62,7 @@ func lock(ctx context.Context, f *os.File) error {
 		if attempt == lockAttempts || ctx.Err() != nil {
 			return fmt.Errorf("%w: %s", ErrRunning, holder(f))
 		}
-		sleep(ctx, lockRetryDelay)
+		wakeup.Sleep(ctx, lockRetryDelay)
 	}
 	if err := f.Truncate(0); err != nil {
 		return err

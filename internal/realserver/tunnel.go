@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // maxTunnelSources bounds the filter, which has one rule for each source.
@@ -52,20 +53,15 @@ func ParseTunnelSources(texts []string, vips []netip.Addr) (sources []netip.Pref
 
 // MaintainTunnel repairs a tunnel after each change and at each interval, until ctx ends.
 func MaintainTunnel(ctx context.Context, tunnel Tunnel, interval time.Duration, log *slog.Logger) {
-	changes := tunnel.Watch(ctx)
-	for lastError := ""; ctx.Err() == nil; sleep(ctx, repairDelay) {
+	lastError := ""
+	wakeup.Run(ctx, tunnel.Watch(ctx), repairDelay, interval, func() {
 		if err := repairTunnel(ctx, tunnel, log); err == nil {
 			lastError = ""
 		} else if ctx.Err() == nil && err.Error() != lastError {
 			log.Error("Failed to repair the tunnel; retrying", "error", err)
 			lastError = err.Error()
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval - repairDelay):
-		case <-changes:
-		}
-	}
+	})
 }
 
 func repairTunnel(ctx context.Context, tunnel Tunnel, log *slog.Logger) error {

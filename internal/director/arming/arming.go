@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/failstatic"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -125,7 +124,7 @@ func (a *Armer) Run(ctx context.Context) error {
 		case <-renew.C:
 			a.outdated.Store(true)
 		case <-a.claimed.Signal:
-			loop.Sleep(ctx, claimDelay)
+			wakeup.Sleep(ctx, claimDelay)
 			a.changed.Add(slices.Collect(maps.Keys(a.claimed.Take()))...)
 		case <-a.changed.Signal:
 		}
@@ -133,7 +132,7 @@ func (a *Armer) Run(ctx context.Context) error {
 			continue
 		}
 		if !a.fresh() {
-			loop.Sleep(ctx, loop.Debounce)
+			wakeup.Sleep(ctx, wakeup.Debounce)
 			a.changed.Signal.Notify()
 			continue
 		}
@@ -143,7 +142,7 @@ func (a *Armer) Run(ctx context.Context) error {
 			continue
 		}
 		a.env.RetryLog.Warn("Failed to let the kernel answer for VIPs while the director is down; retrying", "error", err)
-		loop.Sleep(ctx, retry)
+		wakeup.Sleep(ctx, retry)
 		retry = min(2*retry, maxRetry)
 		a.Repair()
 	}

@@ -65,12 +65,7 @@ func (p *Prober) Run(ctx context.Context, network Network) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { p.watchReferences(ctx, network) })
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-p.requested:
-		}
+	for p.requested.Await(ctx) {
 		for _, node := range p.suspects() {
 			if p.begin(node) {
 				wg.Go(func() {

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -85,7 +85,7 @@ func (p *Prober) watchReferences(ctx context.Context, network Network) {
 		if !p.probeReferences(ctx, network) {
 			interval = minReferenceInterval
 		}
-		if !loop.Sleep(ctx, interval) {
+		if !wakeup.Sleep(ctx, interval) {
 			return
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -44,7 +44,7 @@ func (s *Silence) Fault() state.FaultKind { return state.FaultKind(s.fault.Load(
 
 // Run probes until ctx ends.
 func (s *Silence) Run(ctx context.Context) {
-	for loop.Sleep(ctx, silenceInterval) {
+	for wakeup.Sleep(ctx, silenceInterval) {
 		if fault := s.evaluate(); fault != s.Fault() {
 			s.fault.Store(int32(fault))
 			s.Env.Reevaluate()

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
@@ -213,7 +212,7 @@ func (c *AddressCheck) Run(ctx context.Context, links Links, fromPool func(netip
 		case <-ctx.Done():
 			return
 		case <-c.added:
-			if !loop.Sleep(ctx, loop.Debounce) {
+			if !wakeup.Sleep(ctx, wakeup.Debounce) {
 				return
 			}
 		case <-time.After(delay):

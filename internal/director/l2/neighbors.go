@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -79,7 +79,7 @@ func (m *Monitor) correctNeighbors(ctx context.Context, network Network, announc
 		case <-m.withdrawal:
 			for vips := m.nextRound(); len(vips) > 0; vips = m.nextRound() {
 				m.redirect(ctx, network, announcer, vips)
-				if !loop.Sleep(ctx, redirectInterval) {
+				if !wakeup.Sleep(ctx, redirectInterval) {
 					return
 				}
 			}

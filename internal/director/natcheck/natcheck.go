@@ -68,7 +68,7 @@ func hasFTPHelper() bool {
 
 // Run polls until ctx ends. It does not read the kernel unless a plan uses NAT.
 func (c *Checker) Run(ctx context.Context) {
-	for next := time.Now(); wakeup.Sleep(ctx, pollInterval); {
+	for next := time.Now(); wakeup.SleepUntilTick(ctx, pollInterval); {
 		if start := time.Now(); start.After(next) {
 			c.poll(ctx)
 			next = start.Add(pollBackoff * time.Since(start))

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -65,7 +64,7 @@ func NewGossip(base gossip.Config, newTransport func(gossip.Config) (Transport, 
 // Run runs gossip until ctx ends.
 func (g *Gossip) Run(ctx context.Context) {
 	if g.newTransport != nil {
-		loop.Restart(ctx, g.restart, g.runWithRetries)
+		wakeup.Restart(ctx, g.restart, g.runWithRetries)
 	}
 }
 
@@ -79,7 +78,7 @@ func (g *Gossip) runWithRetries(ctx context.Context) {
 			g.log.Error("Failed to start gossip; retrying", "error", err)
 			logged = text
 		}
-		if !loop.Sleep(ctx, gossipRetryInterval) {
+		if !wakeup.Sleep(ctx, gossipRetryInterval) {
 			return
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/removal"
@@ -87,7 +86,7 @@ func (r *removals) await(ctx context.Context) bool {
 		if action == removal.Remove || action == removal.Confirm && r.confirm(ctx, generation) {
 			return true
 		}
-		if !loop.Sleep(ctx, delay) {
+		if !wakeup.Sleep(ctx, delay) {
 			return false
 		}
 	}

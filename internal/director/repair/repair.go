@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -22,14 +21,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-const (
-	// tableBackoff multiplies the time to read the IPVS table to get the pause before the next read.
-	tableBackoff = 200
-	// maxRechecks bounds the VIPs that one read queues. A larger change is left to the worker's audit.
-	maxRechecks = 100
-	// minPollInterval limits the polls that Verify requests.
-	minPollInterval = time.Second
-)
+// minPollInterval limits the polls that Verify requests.
+const minPollInterval = time.Second
 
 // Director performs the repairs that depend on the pool or on a plan. Its methods must not block.
 type Director interface {
@@ -41,6 +34,8 @@ type Director interface {
 	// RepairVIP reconciles a VIP. It ignores other addresses.
 	RepairVIP(netip.Addr)
 	RepairAllVIPs()
+	// RepairServices reconciles the VIPs whose IPVS services have changed.
+	RepairServices()
 	// RepairNeighbors points neighbors to the active directors.
 	RepairNeighbors()
 }
@@ -63,8 +58,7 @@ type Repairer struct {
 	Director Director
 	Delivery Delivery
 	Node     Node
-	// Digests is ipvs.Table.Digests, and SyncStopped is ipvs.Syncer.SyncStopped.
-	Digests     func(context.Context) (map[netstate.Key]uint64, error)
+	// SyncStopped is ipvs.Syncer.SyncStopped.
 	SyncStopped func(context.Context) bool
 	// Verify requests a poll ahead of time.
 	Verify <-chan struct{}
@@ -72,11 +66,7 @@ type Repairer struct {
 	Report func(what string)
 	Log    *slog.Logger
 
-	polledAt, nextRead time.Time
-	lastRead           time.Duration
-	digests            map[netstate.Key]uint64
-	// changed lists the VIPs whose digests differed in the last read.
-	changed []netstate.Key
+	polledAt time.Time
 }
 
 // Concerns is the filter for drift.Watch.
@@ -156,6 +146,7 @@ func (r *Repairer) handle(ctx context.Context, batch []drift.Change) (err error)
 
 func (r *Repairer) poll(ctx context.Context) error {
 	r.polledAt = time.Now()
+	r.Director.RepairServices()
 	if r.SyncStopped(ctx) && r.Director.RepairSync() {
 		r.Report("the IPVS sync daemons")
 	}
@@ -163,37 +154,5 @@ func (r *Repairer) poll(ctx context.Context) error {
 	if r.Node.AnsweredARP() {
 		r.Director.RepairNeighbors()
 	}
-	return errors.Join(err, r.pollServices(ctx))
-}
-
-// pollServices reconciles each VIP whose IPVS services have changed, and once more after the next
-// read, in case the same change has been made again.
-func (r *Repairer) pollServices(ctx context.Context) error {
-	start := time.Now()
-	if start.Before(r.nextRead) {
-		return nil
-	}
-	digests, err := r.Digests(ctx)
-	if err != nil {
-		return err
-	}
-	// One slow read may only mean that the process stalled.
-	took := time.Since(start)
-	r.nextRead = start.Add(tableBackoff * min(took, r.lastRead))
-	r.lastRead = took
-
-	var changed []netstate.Key
-	for key, digest := range digests {
-		if digest != r.digests[key] {
-			changed = append(changed, key)
-		}
-		delete(r.digests, key)
-	}
-	changed = slices.AppendSeq(changed, maps.Keys(r.digests))
-	changed = changed[:min(len(changed), maxRechecks)]
-	for _, key := range slices.Concat(r.changed, changed) {
-		r.Director.RepairVIP(key.Addr)
-	}
-	r.digests, r.changed = digests, changed
-	return nil
+	return err
 }

@@ -5,10 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/lvs-operator/lvs-operator/internal/kernel/drift"
-	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/guard"
 )
 
@@ -28,6 +26,7 @@ func (r *recorder) RepairNeighbors()                                   { _ = r.r
 func (r *recorder) InPool() bool                                       { return !r.left }
 func (r *recorder) RepairSync() bool                                   { return false }
 func (r *recorder) Needs(drift.Change) bool                            { return true }
+func (r *recorder) RepairServices()                                    { _ = r.record("services") }
 func (r *recorder) RepairNode()                                        { _ = r.record("node") }
 func (r *recorder) RepairAllVIPs()                                     { _ = r.record("all VIPs") }
 func (r *recorder) RepairVIP(vip netip.Addr)                           { _ = r.record(vip.String()) }
@@ -53,22 +52,4 @@ func TestNotificationsRepairOnlyWhatChanged(t *testing.T) {
 			t.Errorf("%s: calls = %q, %v, want %q", name, node.calls, err, tc.want)
 		}
 	}
-}
-
-func TestPollRechecksAChangedVIPTwice(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		kept := netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")}
-		deleted := netstate.Key{Addr: netip.MustParseAddr("192.0.2.2")}
-		node := &recorder{}
-		r := Repairer{Director: node, digests: map[netstate.Key]uint64{kept: 1, deleted: 2}}
-		r.Digests = func(context.Context) (map[netstate.Key]uint64, error) { return map[netstate.Key]uint64{kept: 1}, nil }
-		for range 4 {
-			if err := r.pollServices(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want := []string{"192.0.2.2", "192.0.2.2"}; !slices.Equal(node.calls, want) {
-			t.Errorf("repaired %v, want %v", node.calls, want)
-		}
-	})
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/bgp"
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -97,24 +96,19 @@ func (a *Advertiser) Recheck(vips ...netstate.Key) {
 func (a *Advertiser) Drain(ctx context.Context) bool {
 	a.stopping.Store(true)
 	a.Recheck()
-	return a.Status().Families != 0 && loop.Sleep(ctx, drainTime)
+	return a.Status().Families != 0 && wakeup.Sleep(ctx, drainTime)
 }
 
 // Run advertises until ctx ends, and then closes all sessions.
 func (a *Advertiser) Run(ctx context.Context) {
 	defer a.stopSpeaker()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-a.changed.Signal:
-		}
+	for a.changed.Signal.Await(ctx) {
 		status, err := a.sync(ctx, a.changed.Take())
 		if err != nil && ctx.Err() == nil {
 			a.env.RetryLog.Error("Failed to advertise routes; retrying", "error", err)
 		}
 		a.publish(status)
-		loop.Sleep(ctx, loop.Debounce)
+		wakeup.Sleep(ctx, wakeup.Debounce)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
@@ -22,6 +21,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -103,7 +103,7 @@ func New(env *state.Env, cfg Config) *Checker {
 // Run checks until ctx ends.
 func (c *Checker) Run(ctx context.Context, network Network) {
 	var probedAt, countedAt time.Time
-	for loop.Sleep(ctx, retryInterval) {
+	for wakeup.Sleep(ctx, retryInterval) {
 		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt) >= probeInterval) {
 			probedAt = time.Now()
 			c.probePeers(ctx, network)

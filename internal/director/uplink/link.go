@@ -13,12 +13,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // rewatchDelay is the pause before a failed or closed kernel watch is reopened.
@@ -164,7 +164,7 @@ func (w Watcher) Run(ctx context.Context) {
 				w.update(w.withStableOrder(ctx, link))
 			}
 		}
-		loop.Sleep(ctx, rewatchDelay)
+		wakeup.Sleep(ctx, rewatchDelay)
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/ipvs"
@@ -158,7 +157,7 @@ func (p *Preparer) wait(ctx context.Context, delay time.Duration) (deleted bool)
 			return true
 		case <-p.recheck:
 			// One pod can change the plans of many VIPs.
-			if !loop.Sleep(ctx, loop.Debounce) || !slices.Equal(p.serverLinks, p.desiredLinks(p.serverLinks)) {
+			if !wakeup.Sleep(ctx, wakeup.Debounce) || !slices.Equal(p.serverLinks, p.desiredLinks(p.serverLinks)) {
 				return false
 			}
 			if _, applied := p.cfg.Sloppy(); !applied || p.placement != p.env.View().Placement || !slices.Equal(p.addresses, p.linkAddresses()) {

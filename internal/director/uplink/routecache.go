@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/loop"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/route"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -101,10 +100,10 @@ func (c *RouteCache) Run(ctx context.Context) {
 			if c.refresh(ctx) {
 				watching = c.wait(ctx, changes)
 			} else {
-				loop.Sleep(ctx, lookupBackoff)
+				wakeup.Sleep(ctx, lookupBackoff)
 			}
 		}
-		loop.Sleep(ctx, rewatchDelay)
+		wakeup.Sleep(ctx, rewatchDelay)
 	}
 }
 
@@ -114,9 +113,9 @@ func (c *RouteCache) wait(ctx context.Context, changes <-chan struct{}) bool {
 	case <-ctx.Done():
 		return false
 	case _, open := <-changes:
-		return open && loop.Sleep(ctx, routeDebounce)
+		return open && wakeup.Sleep(ctx, routeDebounce)
 	case <-c.failed:
-		if loop.Sleep(ctx, lookupBackoff) {
+		if wakeup.Sleep(ctx, lookupBackoff) {
 			c.changed()
 		}
 		return true

@@ -103,7 +103,7 @@ func (d *Detector) Run(ctx context.Context) {
 	var recheckedAt time.Time
 	retryLog := slog.New(logging.WithoutRepeats(d.cfg.Log.Handler()))
 	observing, failures := false, 0
-	for delay := slowInterval; wakeup.Sleep(ctx, delay); {
+	for delay := slowInterval; wakeup.SleepUntilTick(ctx, delay); {
 		delay = slowInterval
 		clear(d.services)
 		if time.Since(recheckedAt) > slowInterval-busyInterval {

@@ -13,8 +13,18 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/nftables/nft"
 )
 
+type decoder func(mdnetlink.Message) []Change
+
+// source is the notifications of one netlink protocol.
+type source struct {
+	protocol int
+	groups   []uint32
+	// newDecoder is called again after a loss, because a decoder may have state.
+	newDecoder func() decoder
+}
+
 func routeSource() source {
-	return source{protocol: unix.NETLINK_ROUTE, ignored: unix.RTM_NEWNEIGH, newDecoder: func() decoder { return decodeRoute }, groups: []uint32{
+	return source{protocol: unix.NETLINK_ROUTE, newDecoder: func() decoder { return decodeRoute }, groups: []uint32{
 		unix.RTNLGRP_LINK, unix.RTNLGRP_NEIGH,
 		unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV4_RULE, unix.RTNLGRP_IPV4_NETCONF,
 		unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV6_ROUTE, unix.RTNLGRP_IPV6_RULE, unix.RTNLGRP_IPV6_NETCONF,

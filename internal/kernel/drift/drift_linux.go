@@ -1,12 +1,10 @@
 // Package drift reports changes of a network namespace as they happen, so that directors, agents and
-// hosts can restore what another program has removed. Start with Watch.
+// hosts can restore what another program has removed. Start with Watch. Other watchers of the kernel use a Subscription.
 package drift
 
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -15,8 +13,6 @@ import (
 	"time"
 
 	mdnetlink "github.com/mdlayher/netlink"
-	"golang.org/x/net/bpf"
-	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
@@ -25,8 +21,6 @@ import (
 const PollInterval = 4 * time.Second
 
 const (
-	// debounce collects the notifications of one command.
-	debounce = 10 * time.Millisecond
 	// minInterval limits the cost of a conflict with another program.
 	minInterval = 100 * time.Millisecond
 	// retryInterval is the pause before a failed subscription is renewed.
@@ -99,101 +93,31 @@ func Watch(ctx context.Context, netNS int, filter func(Change) bool) <-chan []Ch
 	}
 	var readers sync.WaitGroup
 	for _, s := range []source{routeSource(), tableSource()} {
-		conn := s.subscribe(netNS)
-		readers.Go(func() { s.follow(ctx, netNS, conn, report) })
+		subscription := &Subscription{protocol: s.protocol, groups: s.groups, netNS: netNS}
+		_ = subscription.open() // Follow retries.
+		decode := s.newDecoder()
+		handle := func(m mdnetlink.Message) {
+			for _, change := range decode(m) {
+				report(change)
+			}
+		}
+		lost := func() {
+			decode = s.newDecoder()
+			report(Change{Kind: Lost})
+		}
+		readers.Go(func() { subscription.Follow(ctx, handle, lost) })
 	}
 	batches := make(chan []Change)
 	go func() {
 		defer close(batches)
 		defer readers.Wait()
-		for receive(ctx, pending.Signal) && receive(ctx, time.After(debounce)) {
+		for pending.Signal.Await(ctx) && wakeup.Sleep(ctx, wakeup.Debounce) {
 			select {
 			case <-ctx.Done():
 			case batches <- slices.SortedFunc(maps.Keys(pending.Take()), func(a, b Change) int { return cmp.Compare(a.Kind, b.Kind) }):
-				receive(ctx, time.After(minInterval))
+				wakeup.Sleep(ctx, minInterval)
 			}
 		}
 	}()
 	return batches
-}
-
-// receive returns false if ctx ends first.
-func receive[T any](ctx context.Context, from <-chan T) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-from:
-		return true
-	}
-}
-
-type decoder func(mdnetlink.Message) []Change
-
-// source is the notifications of one netlink protocol.
-type source struct {
-	protocol int
-	groups   []uint32
-	// ignored is a message type that the kernel should not deliver, or 0.
-	ignored uint16
-	// newDecoder is called again after a loss, because a decoder may have state.
-	newDecoder func() decoder
-}
-
-// subscribe returns nil on failure.
-func (s source) subscribe(netNS int) *mdnetlink.Conn {
-	conn, err := mdnetlink.Dial(s.protocol, &mdnetlink.Config{NetNS: netNS})
-	if err != nil {
-		return nil
-	}
-	// The buffer and the filter only save work. A filter loads the message type as big-endian.
-	_ = conn.SetReadBuffer(bufferBytes)
-	program, _ := bpf.Assemble([]bpf.Instruction{
-		bpf.LoadAbsolute{Off: 4, Size: 2},
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(binary.BigEndian.Uint16(binary.NativeEndian.AppendUint16(nil, s.ignored))), SkipTrue: 1},
-		bpf.RetConstant{Val: bufferBytes},
-		bpf.RetConstant{},
-	})
-	_ = conn.SetBPF(program)
-	for _, group := range s.groups {
-		if conn.JoinGroup(group) != nil {
-			_ = conn.Close()
-			return nil
-		}
-	}
-	return conn
-}
-
-// follow replaces the socket after a loss, because its queue ends in the middle of a transaction.
-func (s source) follow(ctx context.Context, netNS int, conn *mdnetlink.Conn, report func(Change)) {
-	for {
-		pause := retryInterval
-		if conn != nil && errors.Is(s.read(ctx, conn, report), unix.ENOBUFS) {
-			pause = minInterval
-		}
-		if !receive(ctx, time.After(pause)) {
-			return
-		}
-		conn = s.subscribe(netNS)
-		if conn != nil {
-			report(Change{Kind: Lost})
-		}
-	}
-}
-
-func (s source) read(ctx context.Context, conn *mdnetlink.Conn, report func(Change)) error {
-	closeConn := sync.OnceFunc(func() { _ = conn.Close() })
-	defer closeConn()
-	defer context.AfterFunc(ctx, closeConn)()
-	decode := s.newDecoder()
-	for {
-		messages, err := conn.Receive()
-		if err != nil {
-			return err
-		}
-		for _, m := range messages {
-			for _, change := range decode(m) {
-				report(change)
-			}
-		}
-	}
 }

@@ -6,12 +6,39 @@ import (
 	"testing/synctest"
 	"time"
 
+	mdnetlink "github.com/mdlayher/netlink"
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
-func linkUpdate(kind uint16, attrs netlink.LinkAttrs) netlink.LinkUpdate {
-	return netlink.LinkUpdate{Header: unix.NlMsghdr{Type: kind}, Link: &netlink.Device{LinkAttrs: attrs}}
+func linkUpdate(kind uint16, attrs netlink.LinkAttrs) mdnetlink.Message {
+	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
+	header.Index = int32(attrs.Index)
+	altNames := nl.NewRtAttr(unix.IFLA_PROP_LIST|unix.NLA_F_NESTED, nil)
+	for _, name := range attrs.AltNames {
+		altNames.AddRtAttr(unix.IFLA_ALT_IFNAME, nl.ZeroTerminated(name))
+	}
+	name := nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(attrs.Name))
+	return message(kind, header, name, nl.NewRtAttr(unix.IFLA_MASTER, nl.Uint32Attr(uint32(attrs.MasterIndex))), altNames)
+}
+
+func addressUpdate(index uint32, addr netip.Addr, flags uint32) mdnetlink.Message {
+	header := nl.NewIfAddrmsg(unix.AF_INET)
+	header.Index = index
+	header.Prefixlen = 32
+	address := nl.NewRtAttr(unix.IFA_ADDRESS, addr.AsSlice())
+	return message(unix.RTM_NEWADDR, header, address, nl.NewRtAttr(unix.IFA_FLAGS, nl.Uint32Attr(flags)))
+}
+
+func message(kind uint16, parts ...nl.NetlinkRequestData) (m mdnetlink.Message) {
+	m.Header.Type = mdnetlink.HeaderType(kind)
+	for _, part := range parts {
+		m.Data = append(m.Data, part.Serialize()...)
+	}
+	return m
 }
 
 // eth0 starts with index 2, in the bond with index 5.
@@ -20,7 +47,7 @@ func TestFilterSignalsOnlyRelevantUpdates(t *testing.T) {
 	vip := netip.MustParseAddr("192.0.2.100")
 	steps := []struct {
 		name   string
-		update any
+		update mdnetlink.Message
 		want   time.Duration // delay until the signal
 		silent bool
 	}{
@@ -28,31 +55,24 @@ func TestFilterSignalsOnlyRelevantUpdates(t *testing.T) {
 		{name: "its bond changes", update: linkUpdate(added, netlink.LinkAttrs{Name: "bond0", Index: 5})},
 		{name: "another interface is added", update: linkUpdate(added, netlink.LinkAttrs{Name: "veth1", Index: 9, MasterIndex: 6}), silent: true},
 		{name: "another interface is deleted", update: linkUpdate(deleted, netlink.LinkAttrs{Name: "veth1", Index: 9}), silent: true},
-		{name: "another interface gets a VIP", update: netlink.AddrUpdate{LinkIndex: 3}, silent: true},
-		{name: "it gets an address", update: netlink.AddrUpdate{LinkIndex: 2}, want: addressDebounce},
-		{name: "it gets a VIP", update: netlink.AddrUpdate{LinkIndex: 2, LinkAddress: *HostNet(vip), Flags: unix.IFA_F_NOPREFIXROUTE}, silent: true},
-		{name: "another program adds a VIP", update: netlink.AddrUpdate{LinkIndex: 2, LinkAddress: *HostNet(vip)}, want: addressDebounce},
-		{name: "it gets another /32", update: netlink.AddrUpdate{LinkIndex: 2, LinkAddress: *HostNet(vip.Next())}, want: addressDebounce},
+		{name: "another interface gets a VIP", update: addressUpdate(3, vip.Prev(), 0), silent: true},
+		{name: "it gets an address", update: addressUpdate(2, vip.Prev(), 0), want: addressDebounce},
+		{name: "it gets a VIP", update: addressUpdate(2, vip, unix.IFA_F_NOPREFIXROUTE), silent: true},
+		{name: "another program adds a VIP", update: addressUpdate(2, vip, 0), want: addressDebounce},
+		{name: "it gets another /32", update: addressUpdate(2, vip.Next(), 0), want: addressDebounce},
 		{name: "it is renamed", update: linkUpdate(added, netlink.LinkAttrs{Name: "old0", Index: 2})},
 		{name: "another interface takes its name", update: linkUpdate(added, netlink.LinkAttrs{Name: "eth0", Index: 7})},
-		{name: "the new interface gets an address", update: netlink.AddrUpdate{LinkIndex: 7}, want: addressDebounce},
-		{name: "the old interface gets an address", update: netlink.AddrUpdate{LinkIndex: 2}, silent: true},
+		{name: "the new interface gets an address", update: addressUpdate(7, vip.Prev(), 0), want: addressDebounce},
+		{name: "the old interface gets an address", update: addressUpdate(2, vip.Prev(), 0), silent: true},
 		{name: "it is deleted", update: linkUpdate(deleted, netlink.LinkAttrs{Name: "eth0", Index: 7})},
 		{name: "its name becomes an altname", update: linkUpdate(added, netlink.LinkAttrs{Name: "enp1s0", Index: 8, AltNames: []string{"eth0"}})},
 	}
 	synctest.Test(t, func(t *testing.T) {
-		links, addrs, out := make(chan netlink.LinkUpdate), make(chan netlink.AddrUpdate), make(chan struct{}, 1)
-		watched := watchedLink{name: "eth0", index: 2, master: 5, isVIP: func(addr netip.Addr) bool { return addr == vip }}
-		go watched.filter(links, addrs, out)
-		defer close(links)
+		out := wakeup.NewSignal()
+		watched := watchedLink{name: "eth0", changed: out, index: 2, master: 5, isVIP: func(addr netip.Addr) bool { return addr == vip }}
 		for _, step := range steps {
 			began := time.Now()
-			switch update := step.update.(type) {
-			case netlink.LinkUpdate:
-				links <- update
-			case netlink.AddrUpdate:
-				addrs <- update
-			}
+			watched.handle(step.update)
 			select {
 			case <-out:
 				if took := time.Since(began); step.silent || took != step.want {
@@ -69,13 +89,11 @@ func TestFilterSignalsOnlyRelevantUpdates(t *testing.T) {
 
 func TestAddressUpdatesAreDebounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		links, addrs, out := make(chan netlink.LinkUpdate), make(chan netlink.AddrUpdate), make(chan struct{}, 1)
-		watched := watchedLink{name: "eth0", index: 2}
-		go watched.filter(links, addrs, out)
-		defer close(links)
+		out := wakeup.NewSignal()
+		watched := watchedLink{name: "eth0", changed: out, index: 2}
 		signals := 0
 		for range 5000 {
-			addrs <- netlink.AddrUpdate{LinkIndex: 2}
+			watched.handle(addressUpdate(2, netip.MustParseAddr("192.0.2.1"), 0))
 			time.Sleep(100 * time.Microsecond)
 			select {
 			case <-out:

@@ -217,10 +217,8 @@ func (p *Prober) exchange(ctx context.Context, s *session, targets []netip.Addr)
 // waitUntil sleeps until the clock reaches due. It returns ErrNotReady if the link has changed since
 // the session began.
 func (p *Prober) waitUntil(ctx context.Context, s *session, due time.Duration) error {
-	select {
-	case <-ctx.Done():
+	if !wakeup.Sleep(ctx, due-p.clock()) {
 		return ctx.Err()
-	case <-time.After(due - p.clock()):
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -150,7 +150,7 @@ func (r *Router) ready(ctx context.Context, endpoint string) bool {
 // Run keeps the choice current until ctx ends. nodes must use the Router.
 func (r *Router) Run(ctx context.Context, nodes client.Reader) {
 	var discovered time.Time
-	for {
+	wakeup.Run(ctx, r.failed, minInterval, minInterval+maxInterval, func() {
 		if r.Choose(ctx) && r.mustDiscover(time.Since(discovered)) {
 			if err := r.discover(ctx, nodes); err == nil {
 				discovered = time.Now()
@@ -158,17 +158,7 @@ func (r *Router) Run(ctx context.Context, nodes client.Reader) {
 				r.options.Log.Warn("Failed to record the control plane nodes", "error", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(minInterval):
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.failed:
-		case <-time.After(maxInterval):
-		}
-	}
+	})
 }
 
 func (r *Router) mustDiscover(age time.Duration) bool {

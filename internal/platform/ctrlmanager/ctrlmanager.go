@@ -26,6 +26,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/kubeconfig"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // restartDelay is the pause between the failure of a manager and the start of the next one.
@@ -121,10 +122,8 @@ func (a API) Run(ctx context.Context, log *slog.Logger, cacheOptions func() cach
 		if err := a.runOnce(ctx, cacheOptions(), setup); err != nil && ctx.Err() == nil {
 			log.Error("Controllers stopped; restarting them", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wakeup.Sleep(ctx, restartDelay) {
 			return
-		case <-time.After(restartDelay):
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (r *Repairs) Events(reader client.Reader, recorder events.EventRecorder, ob
 			case <-ctx.Done():
 				return nil
 			case first := <-r.pending:
-				wakeup.Sleep(ctx, repairEventInterval)
+				wakeup.SleepUntilTick(ctx, repairEventInterval)
 				names := r.take(first)
 				_ = reader.Get(ctx, client.ObjectKeyFromObject(object), object) // Only kubectl describe needs the UID.
 				// The recorder drops the message of an event that has the reason and action of an earlier one.

@@ -22,12 +22,7 @@ func NextTick(interval time.Duration) time.Duration {
 	return interval - (time.Duration(time.Now().UnixNano()-phase.Load())%interval+interval)%interval
 }
 
-// Sleep waits for NextTick. It returns false if ctx ends first.
-func Sleep(ctx context.Context, interval time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(NextTick(interval)):
-		return true
-	}
+// SleepUntilTick waits for NextTick. It returns false if ctx ends first.
+func SleepUntilTick(ctx context.Context, interval time.Duration) bool {
+	return Sleep(ctx, NextTick(interval))
 }

@@ -14,7 +14,7 @@ func TestSleepersShareTheirTicks(t *testing.T) {
 		time.Sleep(170 * time.Millisecond)
 		for _, interval := range []time.Duration{50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond} {
 			go func() {
-				Sleep(t.Context(), interval)
+				SleepUntilTick(t.Context(), interval)
 				if time.Since(start) != 200*time.Millisecond {
 					t.Errorf("the interval %s ended after %s, want 200ms", interval, time.Since(start))
 				}

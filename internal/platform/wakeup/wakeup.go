@@ -3,7 +3,10 @@
 // Controllers that need retries or rate limits use client-go's workqueue instead.
 package wakeup
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // Signal is a channel that holds at most one pending wake-up, so a burst of events costs the
 // receiver one iteration.
@@ -17,6 +20,16 @@ func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
 	default:
+	}
+}
+
+// Await waits for a wake-up. It returns false if ctx ends first.
+func (s Signal) Await(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-s:
+		return true
 	}
 }
 

@@ -31,7 +31,7 @@ func (a *Agent) Run(ctx context.Context) {
 	defer a.waitForWorkers()
 	for {
 		a.sync(ctx)
-		if !sleep(ctx, minListInterval) {
+		if !wakeup.Sleep(ctx, minListInterval) {
 			return
 		}
 		select {
@@ -44,16 +44,6 @@ func (a *Agent) Run(ctx context.Context) {
 		case <-a.wake:
 		case <-time.After(a.opts.Poll):
 		}
-	}
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -61,7 +61,7 @@ func (w *worker) run(ctx context.Context) {
 		if time.Since(started) > maxBackoff {
 			wait = minBackoff
 		}
-		if !sleep(ctx, wait) {
+		if !wakeup.Sleep(ctx, wait) {
 			return
 		}
 		wait = min(2*wait, maxBackoff)

@@ -1,4 +1,4 @@
-package loop
+package wakeup
 
 import (
 	"context"
@@ -24,6 +24,22 @@ func TestRestartNeverOverlapsRuns(t *testing.T) {
 		})
 		if want := []string{"start", "stop", "start", "stop"}; !slices.Equal(events, want) {
 			t.Errorf("events = %v, want %v", events, want)
+		}
+	})
+}
+
+func TestRunBoundsTheFrequency(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		signal := NewSignal()
+		signal.Notify()
+		time.AfterFunc(15*time.Second, signal.Notify)
+		start := time.Now()
+		var runs []float64
+		Run(ctx, signal, time.Second, 10*time.Second, func() { runs = append(runs, time.Since(start).Seconds()) })
+		if want := []float64{0, 1, 11, 15}; !slices.Equal(runs, want) {
+			t.Errorf("ran after %v seconds, want %v", runs, want)
 		}
 	})
 }
