@@ -107,6 +107,9 @@ func withRig(ctx context.Context, o options, out io.Writer, measure func(*harnes
 		Source: o.source, Tools: []string{"./hack/bench/scale/runner"}, Debian: []programs.Debian{programs.Keepalived}, MemoryMiB: o.memoryMiB,
 		Directors: plan.Directors(), VIPs: []v1alpha1.AddressRange{plan.VIPRange}, RealServers: []v1alpha1.AddressRange{plan.ServerRange},
 	}
+	if len(o.rest) > 0 {
+		config.Commands = []string{"realserver"}
+	}
 	if o.profile != "" {
 		dir, err := os.MkdirTemp("", "lvs-scale-")
 		if err != nil {

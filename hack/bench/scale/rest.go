@@ -17,7 +17,7 @@ import (
 // restWarmUp lets the repeated announcements and the first probes of a new pair pass.
 const restWarmUp = 15 * time.Second
 
-var restRoles = [...]string{"active", "standby"}
+var restRoles = [...]string{"active", "standby", "active, with routed pods", "standby, with routed pods", "agent"}
 
 // restSamples are the rounds of one checkout, by role.
 type restSamples struct {
@@ -25,7 +25,8 @@ type restSamples struct {
 	cpu, switches [len(restRoles)][]float64
 }
 
-// compareRest measures a pair of directors with one VIP from each checkout, in alternating rounds.
+// compareRest measures a pair of directors from each checkout, in alternating rounds. They first have one
+// VIP with hosts, and then a second one with a pod on each of two workers.
 func compareRest(ctx context.Context, o options, out io.Writer) error {
 	all := make([]restSamples, len(o.rest))
 	for i := range o.rounds * len(all) {
@@ -53,6 +54,19 @@ func (s *restSamples) measure(ctx context.Context, m *measurement) error {
 			return err
 		}
 	}
+	s.origin = m.rig.Origin()
+	if err := s.sample(ctx, m, 0); err != nil {
+		return err
+	}
+	if err := addRoutedPods(ctx, m.rig); err != nil {
+		return err
+	}
+	m.count++
+	return s.sample(ctx, m, len(plan.Directors()), plan.Workers()[0].Name)
+}
+
+// sample measures the directors and some agents, as the restRoles from firstRole on.
+func (s *restSamples) sample(ctx context.Context, m *measurement, firstRole int, agents ...string) error {
 	if err := waiting.For(ctx, restWarmUp); err != nil {
 		return err
 	}
@@ -63,18 +77,19 @@ func (s *restSamples) measure(ctx context.Context, m *measurement) error {
 	if err := m.profile(ctx, active, fromNothing); err != nil {
 		return err
 	}
-	used, err := runStep[map[string]plan.RestUsage](ctx, m.rig, "pair-usage", 1)
-	for role, host := range []string{active, standby} {
-		s.cpu[role], s.switches[role] = append(s.cpu[role], 100*used[host].CPUShare), append(s.switches[role], used[host].SwitchesPerSecond)
+	used, err := runStep[map[string]plan.RestUsage](ctx, m.rig, "pair-usage", 1+len(agents))
+	for i, host := range append([]string{active, standby}, agents...) {
+		role := firstRole + i
+		s.cpu[role] = append(s.cpu[role], 100*used[host].CPUShare)
+		s.switches[role] = append(s.switches[role], used[host].SwitchesPerSecond)
 	}
-	s.origin = m.rig.Origin()
 	return errors.Join(err, m.profile(ctx, active, idle))
 }
 
 func (s *restSamples) table() string {
 	var table strings.Builder
 	origin, _ := harness.Summarize(s.origin)
-	fmt.Fprint(&table, origin, "\n\n| director | CPU | context switches per second |\n|---|---|---|\n")
+	fmt.Fprint(&table, origin, "\n\n| process | CPU | context switches per second |\n|---|---|---|\n")
 	for role, name := range restRoles {
 		fmt.Fprintf(&table, "| %s | %.1f %% | %.0f |\n", name, median(s.cpu[role]), median(s.switches[role]))
 	}
@@ -84,7 +99,7 @@ func (s *restSamples) table() string {
 func restComparison(all []restSamples) string {
 	var table strings.Builder
 	origin, _ := harness.Summarize(all[len(all)-1].origin)
-	fmt.Fprint(&table, origin, "\n\n| director | commit | CPU | context switches per second |\n|---|---|---|---|\n")
+	fmt.Fprint(&table, origin, "\n\n| process | commit | CPU | context switches per second |\n|---|---|---|---|\n")
 	for role, name := range restRoles {
 		for _, s := range all {
 			cpu, switches := median(s.cpu[role]), median(s.switches[role])

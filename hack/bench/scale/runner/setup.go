@@ -105,3 +105,18 @@ func awaitVIPs(ctx context.Context, host string, count int) error {
 		return err
 	})
 }
+
+// startWorkers adds the workers, each with an agent and a route to one pod.
+func startWorkers(ctx context.Context, _ int) (any, error) {
+	for i, worker := range plan.Workers() {
+		worker.Sysctls = []string{"net.ipv4.ip_forward=1"}
+		worker.Setup = []string{"link add pod up type veth peer name inner", "link set inner up", "route add " + plan.PodIP(i) + " dev pod"}
+		if err := network.Add(ctx, worker); err != nil {
+			return nil, err
+		}
+		if _, err := network.Start(worker.Name, worker.Name, network.AgentCommand(worker.Name)...); err != nil {
+			return nil, err
+		}
+	}
+	return len(plan.Workers()), nil
+}

@@ -106,12 +106,16 @@ func cpuSeconds(pid int) (float64, error) {
 	return used.CPU.Seconds(), err
 }
 
-// pairUsage measures both directors during the same period, and returns the results by host.
-func pairUsage(ctx context.Context, _ int) (any, error) {
+// pairUsage measures both directors and the agents of count-1 workers during the same period, and returns the results by host.
+func pairUsage(ctx context.Context, count int) (any, error) {
 	result, pids, before := map[string]plan.RestUsage{}, map[string]int{}, map[string]programs.Usage{}
 	var err error
-	for _, host := range plan.Directors() {
-		if pids[host.Name], err = findProcess(host.Name, programs.Director); err == nil {
+	for i, host := range append(plan.Directors(), plan.Workers()[:count-1]...) {
+		program := programs.Director
+		if i >= len(plan.Directors()) {
+			program = network.AgentCommand(host.Name)[0]
+		}
+		if pids[host.Name], err = findProcess(host.Name, program); err == nil {
 			before[host.Name], err = programs.ProcessUsage(pids[host.Name])
 		}
 		if err != nil {
