@@ -99,6 +99,7 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		Namespace:             o.namespace,
 		Kernel:                kernelOf(k),
 		Network:               director.Network{Announcer: announcerFactory(k), FailStatic: k.FailStatic(), Delivers: checks.ProbeDelivery},
+		Timer:                 wakeup.NewKernelTimer(),
 		APIServerCheck:        controlplane.NewReadiness(api.Config),
 		ControlPlane:          o.controlPlane.Addr(),
 		Leases:                &c.leases,

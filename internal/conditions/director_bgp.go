@@ -16,8 +16,8 @@ type Routing struct {
 	// Started is false until the director knows its addresses.
 	Started bool
 	Peers   []v1alpha1.BGPPeerStatus
-	// Handicap is why routers must prefer other directors, as in "the director is cordoned".
-	Handicap string
+	// Penalty is why routers must prefer other directors, as in "the director is cordoned".
+	Penalty string
 	// RemoteLeader names the active director if it is on another L2 network.
 	RemoteLeader string
 	// Differing are the VIPs whose hash tables differ from the active director's, sorted.
@@ -74,8 +74,8 @@ func (s *conditionSet) routesAdvertised(in *Routing) {
 		s.set(kind, metav1.ConditionFalse, v1alpha1.ReasonNoBGPSession, firstFew(problems))
 	case in.LacksSession:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonSessionMissing, summary+"; NAT through a gateway prefers a director that has all sessions")
-	case in.Handicap != "":
-		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonLastResort, summary+", but prefer other directors because this one "+in.Handicap)
+	case in.Penalty != "":
+		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonLastResort, summary+", but prefer other directors because this one "+in.Penalty)
 	default:
 		s.set(kind, metav1.ConditionTrue, v1alpha1.ReasonAdvertised, summary)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
@@ -77,7 +78,7 @@ func TestStandbyReportsMissingAnnouncements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLeases{}
 		w := &fakeGossip{view: gossip.View{Members: []gossip.Member{
-			{Node: "lb-2", Alive: true, State: gossip.State{MAC: macOf2.String(), Claims: []gossip.Claim{{Epoch: 4, Confirmed: true}}}},
+			{Node: "lb-2", Liveness: statetest.Alive, State: gossip.State{MAC: macOf2.String(), Claims: []gossip.Claim{{Epoch: 4, Confirmed: true}}}},
 		}}}
 		renew(l)
 		p := startGossipingMember(t, w, l, t.TempDir())

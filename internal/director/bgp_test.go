@@ -66,7 +66,7 @@ func TestBGPFollowsTheDirectorsLifecycle(t *testing.T) {
 			t.Helper()
 			advance(5 * time.Second)
 			s.locked(func() {
-				if got := p.current().env.View().Standing.Impaired; s.running != running || got != impaired {
+				if got := p.current().env.View().Candidacy.Impaired; s.running != running || got != impaired {
 					t.Errorf("%s: the speaker runs = %t, impaired = %t; %+v", when, s.running, got, p.Status().Routing)
 				}
 			})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/firewall"
@@ -35,7 +36,7 @@ func TestProbeResultsArePublished(t *testing.T) {
 
 func TestPeerReportsTriggerFirewallSearch(t *testing.T) {
 	reports := func(node string, drops bool) gossip.Member {
-		return gossip.Member{Node: node, Alive: true, State: gossip.State{Reaches: []gossip.Reach{{MAC: ownMAC, Drops: drops}}}}
+		return gossip.Member{Node: node, Liveness: statetest.Alive, State: gossip.State{Reaches: []gossip.Reach{{MAC: ownMAC, Drops: drops}}}}
 	}
 	chain := firewall.Chain{Family: "ip", Table: "filter", Name: "INPUT"}
 	for name, tc := range map[string]struct {
@@ -45,7 +46,7 @@ func TestPeerReportsTriggerFirewallSearch(t *testing.T) {
 	}{
 		"two peers fail":     {[]gossip.Member{reports("lb-2", true), reports("lb-3", true)}, []firewall.Chain{chain}, true},
 		"one peer succeeds":  {[]gossip.Member{reports("lb-2", true), reports("lb-3", false)}, []firewall.Chain{chain}, false},
-		"no peer has probed": {[]gossip.Member{{Node: "lb-2", Alive: true}}, []firewall.Chain{chain}, false},
+		"no peer has probed": {[]gossip.Member{{Node: "lb-2", Liveness: statetest.Alive}}, []firewall.Chain{chain}, false},
 		"no chain drops":     {[]gossip.Member{reports("lb-2", true)}, nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,8 +15,10 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // fakeGossip is a peers.Transport that records what it receives.
@@ -94,6 +96,9 @@ func (w *fakeGossip) View() gossip.View {
 	defer w.mu.Unlock()
 	return w.view
 }
+
+func (*fakeGossip) Observe(_, _ time.Time)           {}
+func (*fakeGossip) Send(time.Time) liveness.Schedule { return liveness.Schedule{} }
 
 func (w *fakeGossip) ProcessExists(_ context.Context, node string) bool {
 	w.mu.Lock()
@@ -304,10 +309,10 @@ func TestPeerThatGossipsCandidacyCounts(t *testing.T) {
 			alone  bool
 		}{
 			{"unknown to gossip", gossip.Member{}, true},
-			{"candidate", gossip.Member{Node: "lb-2", Alive: true, State: gossip.State{Candidate: true}}, false},
-			{"not a candidate", gossip.Member{Node: "lb-2", Alive: true}, true},
-			{"candidate according to another member", gossip.Member{Node: "lb-2", Alive: true, Relayed: true, State: gossip.State{Candidate: true}}, true},
-			{"dead candidate", gossip.Member{Node: "lb-2", Dead: true, State: gossip.State{Candidate: true}}, true},
+			{"candidate", gossip.Member{Node: "lb-2", Liveness: statetest.Alive, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}}, false},
+			{"not a candidate", gossip.Member{Node: "lb-2", Liveness: statetest.Alive}, true},
+			{"candidate according to another member", gossip.Member{Node: "lb-2", Liveness: statetest.Alive, Relayed: true, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}}, true},
+			{"dead candidate", gossip.Member{Node: "lb-2", Liveness: statetest.Dead, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}}, true},
 		} {
 			w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{tc.member}} })
 			advance(2 * evaluateInterval)
@@ -335,8 +340,8 @@ func TestPeerDeathAndRecoveryAreReported(t *testing.T) {
 			member gossip.Member
 			want   time.Time
 		}{
-			{"dead", gossip.Member{Node: "lb-2", Dead: true, DeadAt: p.current().env.Clock.Now()}, at},
-			{"back", gossip.Member{Node: "lb-2", Alive: true}, time.Time{}},
+			{"dead", gossip.Member{Node: "lb-2", Liveness: liveness.Status{}.Died(p.current().env.Clock.Now(), liveness.GossipProbes)}, at},
+			{"back", gossip.Member{Node: "lb-2", Liveness: statetest.Alive}, time.Time{}},
 		} {
 			before := p.changes()
 			w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{tc.member}} })

@@ -304,7 +304,7 @@ func TestImpairedDirectorRequestsNoGroup(t *testing.T) {
 		m := rejectingGroup1(t, 2)
 		impaired := func(group int) bool {
 			p := m.up["lb-1"]
-			return roles.Fitness{Rejected: p.rejected()}.Impairs(p.current().env.View(), group)
+			return roles.Impairments{Rejected: p.rejected()}.Affects(p.current().env.View(), group)
 		}
 		advance(2 * programmer.AuditInterval)
 		if got := m.announcers(); !slices.Equal(got, []string{"lb-1", "lb-2"}) || impaired(0) {

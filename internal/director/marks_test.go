@@ -11,8 +11,10 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
 )
 
@@ -138,11 +140,11 @@ func TestCandidacyWaitsForPeerGuards(t *testing.T) {
 		knownTo(p, lb2())
 		other := gossip.MAC{2, 0, 0, 0, 0, 77}
 		member := func(directors []gossip.MAC) gossip.Member {
-			return gossip.Member{Node: "lb-2", Alive: true, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC, Directors: directors}}
+			return gossip.Member{Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC, Directors: directors}}
 		}
 		relayed, dead := member([]gossip.MAC{other}), member([]gossip.MAC{other})
 		relayed.Relayed = true
-		dead.Alive, dead.Dead = false, true
+		dead.Liveness.State = liveness.Dead
 		want := func(when string, m gossip.Member, want Wait) {
 			t.Helper()
 			w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{m}} })
@@ -192,8 +194,8 @@ func TestGuardLearnsMACFromGossip(t *testing.T) {
 		wantMarked(t, "before the MAC address is known", n, false)
 		w.set(func(w *fakeGossip) {
 			w.view = gossip.View{Members: []gossip.Member{
-				{Node: "lb-2", Alive: true, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC}},
-				{Node: "lb-3", Alive: true, LastSeen: time.Now(), State: gossip.State{MAC: "no MAC"}},
+				{Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{MAC: lb2().MAC}},
+				{Node: "lb-3", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{MAC: "no MAC"}},
 			}}
 		})
 		advance(5 * time.Second)

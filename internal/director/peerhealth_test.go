@@ -9,9 +9,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/plan/plantest"
@@ -36,7 +38,7 @@ func (w *fakeGossip) reportLeader(p *process, d plan.Desired, down string) {
 	now := p.current().env.Clock.Now()
 	w.set(func(w *fakeGossip) {
 		w.view = gossip.View{Members: []gossip.Member{{
-			Node: "lb-2", Alive: true, LastSeen: now, State: gossip.State{Candidate: true, Claims: []gossip.Claim{{Epoch: 1, Confirmed: true}}},
+			Node: "lb-2", Liveness: statetest.Alive, LastSeen: now, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, Claims: []gossip.Claim{{Epoch: 1, Confirmed: true}}},
 		}}}
 		w.received = map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {report.Service: {HealthReport: report, At: now}}}
 	})

@@ -9,8 +9,10 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // rejoined is a director that has just returned to its pool. lb-2 holds the Lease and was alone, so
@@ -27,7 +29,7 @@ func rejoin(t *testing.T) *rejoined {
 	t.Helper()
 	r := &rejoined{gossip: &fakeGossip{}, leases: &fakeLeases{}}
 	claims := []gossip.Claim{{Epoch: 4, Confirmed: true}}
-	r.lb2 = gossip.Member{Node: "lb-2", Alive: true, DirectClaims: claims, State: gossip.State{Candidate: true, APIReachable: true, Claims: claims}}
+	r.lb2 = gossip.Member{Node: "lb-2", Liveness: statetest.Alive, DirectClaims: claims, State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, APIReachable: true, Claims: claims}}
 	n := newNode(11)
 	n.setOwners(gateway, stranger)
 	r.process = startGossiping(t, n, r.gossip, r.leases, t.TempDir())
@@ -64,7 +66,9 @@ func (r *rejoined) expectWaiting(t *testing.T, gossiping bool) {
 }
 
 func (r *rejoined) dies() {
-	r.publish(func(m *gossip.Member) { m.Alive, m.Dead, m.DeadAt = false, true, r.current().env.Clock.Now() })
+	r.publish(func(m *gossip.Member) {
+		m.Liveness = liveness.Status{}.Died(r.current().env.Clock.Now(), liveness.GossipProbes)
+	})
 }
 
 // The API server still lists the dead peer as live, with a kernel that answers.
@@ -101,7 +105,8 @@ func TestRejoinedDirectorReplacesDeadPeer(t *testing.T) {
 				// The peer's process returns. It must see a candidate, or it would leave its kernel
 				// answering.
 				r.publish(func(m *gossip.Member) {
-					m.Alive, m.Dead, m.LastSeen, m.DirectClaims, m.State = true, false, r.current().env.Clock.Now(), nil, gossip.State{}
+					m.Liveness.State = liveness.Alive
+					m.LastSeen, m.DirectClaims, m.State = r.current().env.Clock.Now(), nil, gossip.State{}
 				})
 				advance(time.Second)
 				r.gossip.mu.Lock()
@@ -142,7 +147,7 @@ func TestDirectorWaitsForGossipingPeer(t *testing.T) {
 		if got := r.waiting(); got.For != WaitingForPeer || r.leads(0) {
 			t.Errorf("waiting = %+v, active: %t", got, r.leads(0))
 		}
-		r.publish(func(m *gossip.Member) { m.Alive, m.Left = false, true })
+		r.publish(func(m *gossip.Member) { m.Liveness.State = liveness.Left })
 		advance(100 * time.Millisecond)
 		if r.waiting() != (Waiting{}) {
 			t.Errorf("waiting for a peer that has left: %+v", r.waiting())

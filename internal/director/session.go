@@ -2,13 +2,11 @@ package director
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
 	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
 	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
 	"github.com/lvs-operator/lvs-operator/internal/director/l2"
@@ -21,8 +19,8 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
-	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -49,52 +47,6 @@ type session struct {
 	// evaluate triggers evaluateLoop, and relink restarts runLinks.
 	evaluate, relink wakeup.Signal
 	done             chan struct{}
-}
-
-func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *session {
-	cfg, worker := &sh.cfg, sh.Plans.Worker
-	s := &session{director: sh, name: pool.Name, evaluate: wakeup.NewSignal(), relink: wakeup.NewSignal(), done: make(chan struct{})}
-	s.env = &state.Env{
-		Node: cfg.Node, Clock: state.NewClock(cfg.Clock), Log: cfg.Log, RetryLog: slog.New(logging.WithoutRepeats(cfg.Log.Handler())),
-		Peers: s.peerSet, IsVIP: sh.Plans.IsVIP, Changed: cfg.Changed, Reevaluate: s.evaluate.Notify,
-	}
-	s.env.Init(pool)
-	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal()}
-	s.gossip = peers.NewGossip(gossip.Config{
-		Node: cfg.Node, Instance: cfg.Instance, Pool: pool.Name, Log: cfg.Log, Now: s.env.Clock.Now,
-		Changed: func() { s.forwardGossip(); s.evaluate.Notify() }, Count: sh.metrics.countGossip,
-	}, cfg.Gossip)
-	byL2 := func(key netstate.Key) bool {
-		return worker.Store.MayAnnounce(key) && !s.env.View().Pool.BGP.RangeOf(key.Addr).NoL2
-	}
-	s.vips = advertise.NewTable(pool.GroupCount(), byL2, cfg.Changed)
-	s.vips.Sync(worker.Store.Announceable()...)
-	s.relay = handoff.NewRelay(s.env, cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return sh.Plans.Planned(pool.Name) })
-	for _, key := range worker.Store.Keys() {
-		s.relay.UpdateVIP(key.Addr)
-	}
-	s.routes = routes.New(s.env, routes.Config{
-		Start: cfg.BGP, Store: worker.Store, SourceTo: cfg.Kernel.SourceTo, Passwords: sh.bgpPasswords, Sloppy: s.relay.Sloppy,
-	})
-	s.connSync = handoff.NewConnSync(s.env, cfg.Kernel)
-	s.health = peerhealth.New(s.env, s.gossip, worker, worker.Store.HealthReports)
-	check := selfcheck.Config{Firewall: cfg.Network.Firewall, Connect: cfg.Network.Connect, Store: worker.Store, Sample: s.vips.Sample}
-	if cfg.Gossip != nil {
-		check.Publish = s.gossip.Publish
-	}
-	s.firewall = selfcheck.New(s.env, check)
-	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
-		Kernel: cfg.Kernel, Worker: worker, PlannedLinks: worker.Store.Links, Plans: sh.Plans, ServerLinks: restored.ServerLinks(),
-		Sloppy: s.relay.Sloppy, NeedsMarks: sh.needsMarks, SiteChanged: s.siteChanged, Urgent: &sh.Urgent,
-	})
-	s.elections = roles.New(s.env, roles.Config{
-		Leases: cfg.Leases, Namespace: cfg.Namespace, Instance: cfg.Instance, Restored: restored.GroupsOf(pool), Gossip: s.gossip,
-		BeforeRole: s.relay.UpdateRole, SetLeader: s.vips.SetLeader, RequestProbe: s.onSuspicion, Persist: sh.store.Changed,
-		OnTransition: s.onTransition, OnDamping: s.onDamping,
-	})
-	s.candidacy = &candidacy{env: s.env, plans: sh.Plans, answeringPeer: s.elections.AnsweringPeer}
-	sh.metrics.resetGroups(pool.Name, pool.GroupCount())
-	return s
 }
 
 // run runs the parts until ctx ends, and keeps them running while it releases the Leases. It
@@ -164,9 +116,12 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
-		s.elections.SetFitness(roles.Fitness{
-			Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold, Rejected: result.rejected,
-			Firewalled: len(s.firewall.Dropped()) > 0, Unrouted: s.routes.Status().Unrouted(), LacksSession: s.routes.Status().LacksSession,
+		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
+		s.elections.SetCandidacy(own, roles.Impairments{
+			Firewalled:   len(s.firewall.Dropped()) > 0,
+			Unrouted:     s.routes.Status().Unrouted(),
+			LacksSession: s.routes.Status().LacksSession,
+			Rejected:     result.rejected,
 		})
 		s.routes.Recheck()
 		s.forwardGossip()
@@ -194,7 +149,7 @@ func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 func deadNodes(view gossip.View) []string {
 	var nodes []string
 	for _, m := range view.Members {
-		if m.Dead {
+		if m.Liveness.Is(liveness.Dead) {
 			nodes = append(nodes, m.Node)
 		}
 	}
@@ -236,6 +191,11 @@ func (s *session) syncLoop(ctx context.Context, evaluated wakeup.Signal) {
 			s.measure()
 		}
 	}
+}
+
+func (s *session) onGossip() {
+	s.forwardGossip()
+	s.evaluate.Notify()
 }
 
 func (s *session) onSuspicion() {

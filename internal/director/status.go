@@ -14,6 +14,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/version"
 )
@@ -199,8 +200,8 @@ func (d *Director) Announces(vip netip.Addr) bool {
 // DeadSince returns when gossip declared a peer dead, or the zero time if the peer is not dead.
 func (d *Director) DeadSince(node string) time.Time {
 	if s := d.current(); s != nil {
-		if m, _ := s.gossip.View().Member(node); m.Dead {
-			return s.env.Clock.ToWall(m.DeadAt)
+		if m, _ := s.gossip.View().Member(node); m.Liveness.Is(liveness.Dead) {
+			return s.env.Clock.ToWall(m.Liveness.DiedAt)
 		}
 	}
 	return time.Time{}

@@ -11,9 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // Gossip, an ARP probe and the Lease together replace a dead node, but not one that still answers.
@@ -36,8 +38,8 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				advance(time.Second)
 				s := p.current()
 				claims := []gossip.Claim{{Epoch: 4, Confirmed: true}}
-				member := gossip.Member{Node: "lb-2", Alive: true, DirectClaims: claims, State: gossip.State{
-					Candidate: true, APIReachable: true, Claims: claims,
+				member := gossip.Member{Node: "lb-2", Liveness: statetest.Alive, DirectClaims: claims, State: gossip.State{
+					Candidacy: liveness.Candidacy{Candidate: true}, APIReachable: true, Claims: claims,
 				}}
 				publish := func() {
 					w.set(func(w *fakeGossip) { w.view = gossip.View{Members: []gossip.Member{member}} })
@@ -53,7 +55,7 @@ func TestDeadNodeIsReplacedBeforeLeaseExpires(t *testing.T) {
 				n.probed = nil
 				n.mu.Unlock()
 
-				member.Alive, member.Dead, member.DeadAt = false, true, s.env.Clock.Now()
+				member.Liveness = liveness.Status{}.Died(s.env.Clock.Now(), liveness.GossipProbes)
 				advance(10 * time.Millisecond) // Only a probe that starts after the death counts.
 				publish()
 				advance(150 * time.Millisecond)

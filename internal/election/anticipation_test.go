@@ -3,15 +3,18 @@ package election
 import (
 	"testing"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // loseHolder lets a standby probe an overdue holder, and returns its decision at the start of the silence.
 func loseHolder(t *testing.T, peers ...Peer) (*tracker, Decision) {
 	t.Helper()
 	at := func(ms int) time.Time { return testStart.Add(time.Duration(ms) * time.Millisecond) }
-	k := &tracker{self: Self{Node: "standby", Candidacy: Candidacy{Candidate: true}}, duration: duration, peers: peers}
+	k := &tracker{self: Self{Node: "standby", Candidacy: eligible}, duration: duration, peers: peers}
 	k.onRead(at(0), at(0), version("1", "holder", "h1", "1", 0))
-	report := PeerReport{Peer: Peer{Node: "holder"}, Claim: Claim{Epoch: 1, Confirmed: true}, LastSeen: at(0), Overdue: true}
+	report := PeerReport{Peer: Peer{Node: "holder"}, Claim: Claim{Epoch: 1, Confirmed: true}, LastSeen: at(0)}
+	report.Liveness.State = liveness.Overdue
 	k.onGossip(at(75), []PeerReport{report})
 	if d := k.decide(at(75)); d.Probe != "holder" {
 		t.Fatalf("an overdue holder is not probed: %+v", d)
@@ -20,7 +23,7 @@ func loseHolder(t *testing.T, peers ...Peer) (*tracker, Decision) {
 	if d := k.decide(at(175)); d.Announce || d.Write != None {
 		t.Fatalf("the probe alone caused a takeover: %+v", d)
 	}
-	report.SilentAt = at(175)
+	report.Liveness = liveness.SilentSince(at(175))
 	k.onGossip(at(175), []PeerReport{report})
 	return k, k.decide(at(175))
 }
@@ -38,7 +41,7 @@ func TestFirstStandbyAnnouncesUntilItsWriteLoses(t *testing.T) {
 }
 
 func TestSecondStandbyWaitsForItsWrite(t *testing.T) {
-	k, first := loseHolder(t, Peer{Node: "preferred", Candidate: true, Priority: 1})
+	k, first := loseHolder(t, Peer{Node: "preferred", Candidacy: Candidacy{Candidate: true, Priority: 1}})
 	if d := k.decide(first.At.Add(rankDelay)); first.Announce || d.Announce || d.Write != Acquire {
 		t.Errorf("want only a write, got %+v and then %+v", first, d)
 	}

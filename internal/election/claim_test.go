@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 func TestNewEpochExceedsPeerEpochs(t *testing.T) {
@@ -47,7 +49,7 @@ func TestCompetingClaims(t *testing.T) {
 			if d.Announce != tc.announces || !tc.announces && d.Write != None {
 				t.Errorf("Decide() = %+v, want Announce %t", d, tc.announces)
 			}
-			v.PeerReports[0].DeadAt = at(9000)
+			v.PeerReports[0].Liveness = diedAt(at(9000))
 			if d := Decide(v); !d.Announce && v.Lease.Instance != "a0" {
 				t.Errorf("Decide() = %+v, want a dead peer's claim to be ignored", d)
 			}
@@ -81,10 +83,10 @@ func TestDecisionInvariantsWithGossip(t *testing.T) {
 		v := views().Draw(t, "view")
 		pastTime := pastTimes(v.Now)
 		for _, node := range []string{"b", "c"} {
-			w := PeerReport{Peer: Peer{Node: node, Candidate: rapid.Bool().Draw(t, "candidate")}, APIReachable: rapid.Bool().Draw(t, "reachable")}
+			w := PeerReport{Peer: Peer{Node: node, Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate")}}, APIReachable: rapid.Bool().Draw(t, "reachable")}
 			w.LastSeen = pastTime.Draw(t, "last seen")
 			if !w.LastSeen.IsZero() {
-				w.DeadAt = pastTime.Draw(t, "dead")
+				w.Liveness = diedAt(pastTime.Draw(t, "dead"))
 				w.Claim = Claim{rapid.Int64Range(0, 9).Draw(t, "claim"), rapid.Bool().Draw(t, "confirmed"), rapid.Bool().Draw(t, "yielding")}
 			}
 			v.PeerReports = append(v.PeerReports, w)
@@ -149,8 +151,8 @@ func TestRestartedProcessWaitsForGossip(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			v := View{
-				Now: at(tc.now), LeaseDuration: duration, Self: Self{Node: "a", Instance: "a2", Candidacy: Candidacy{Candidate: true}},
-				Contact: APIContact{Failed: at(5)}, Own: Own{Stalls: Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7}, PeerReports: []PeerReport{tc.report},
+				Now: at(tc.now), LeaseDuration: duration, Self: Self{Node: "a", Instance: "a2", Candidacy: eligible},
+				Contact: APIContact{Failed: at(5)}, Own: Own{Stalls: liveness.Stalls{StartedAt: at(0)}, Restored: true, Epoch: 7}, PeerReports: []PeerReport{tc.report},
 			}
 			if d := Decide(v); d.Announce != tc.want {
 				t.Errorf("Decide() = %+v, want it to announce: %t", d, tc.want)

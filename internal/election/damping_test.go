@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // probeProcess simulates a TCP connection to the gossip port of another director. The kernel
@@ -135,7 +137,7 @@ func (w *world) stallUntilReplaced(t *rapid.T) {
 	n.paused, n.host.pausedAt = true, w.now
 	w.awaitAnnounced(t, duration+dampingDelay+time.Second)
 	n.resume()
-	w.run(stallMemory + time.Second)
+	w.run(liveness.StallMemory + time.Second)
 }
 
 // dampedPair returns two directors whose standby has lost the Lease twice.

@@ -125,7 +125,7 @@ func (v *View) decideStandby() Decision {
 	if !v.Now.Before(d.NextAt) {
 		return Decision{Write: Acquire, Reason: Expired}
 	}
-	if at := v.detector().earlyTakeoverAt(v.Own.Stalls.recent(v.Now)); !at.IsZero() {
+	if at := v.detector().earlyTakeoverAt(v.Own.Stalls.Recent(v.Now)); !at.IsZero() {
 		at = at.Add(delay + ifDead)
 		if !v.Now.Before(at) {
 			return Decision{Write: Acquire, Reason: HolderDead}

@@ -18,9 +18,9 @@ func at(milliseconds int) time.Time {
 }
 
 func TestDecide(t *testing.T) {
-	self := Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}}
+	self := Self{Node: "a", Instance: "a1", Candidacy: eligible}
 	idle := Self{Node: "a", Instance: "a1"}
-	leaving := Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}, Terminating: true}
+	leaving := Self{Node: "a", Instance: "a1", Candidacy: eligible, Terminating: true}
 	mine := Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0)}
 	earlier := Lease{Known: true, Exists: true, Holder: "a", Instance: "a0", Epoch: 7, ChangedAt: at(0)}
 	others := Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)}
@@ -223,9 +223,7 @@ func views() *rapid.Generator[View] {
 			Peers: rapid.SliceOfNDistinct(rapid.Custom(func(t *rapid.T) Peer {
 				return Peer{
 					Node:      rapid.SampledFrom([]string{"b", "c", "d"}).Draw(t, "peer"),
-					Candidate: rapid.Bool().Draw(t, "candidate"), Cordoned: rapid.Bool().Draw(t, "cordoned"),
-					Impaired: rapid.Bool().Draw(t, "impaired"),
-					Priority: rapid.Int32Range(0, 2).Draw(t, "priority"),
+					Candidacy: Candidacy{Candidate: rapid.Bool().Draw(t, "candidate"), Cordoned: rapid.Bool().Draw(t, "cordoned"), Impaired: rapid.Bool().Draw(t, "impaired"), Priority: rapid.Int32Range(0, 2).Draw(t, "priority")},
 				}
 			}), 0, 3, func(p Peer) string { return p.Node }).Draw(t, "peers"),
 			Own: Own{

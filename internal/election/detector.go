@@ -1,6 +1,10 @@
 package election
 
-import "time"
+import (
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
+)
 
 // failureDetector decides whether the active director is dead. Gossip only raises the suspicion;
 // a probe of the L2 network must confirm it.
@@ -33,8 +37,9 @@ func (f failureDetector) holderLostAt() time.Time {
 func (f failureDetector) holderSuspectedAt() time.Time {
 	r := f.reports.find(f.lease.Holder)
 	lostAt := f.holderLostAt()
-	early := r.Overdue && r.Claim.Epoch == f.lease.Epoch && r.lostSince(time.Time{}).IsZero()
-	if early || !lostAt.IsZero() && r.Overdue && f.network.Probe.confirms(r, lostAt) {
+	overdue := r.Liveness.Is(liveness.Overdue) && r.Claim.Epoch == f.lease.Epoch
+	confirmed := !lostAt.IsZero() && f.network.Probe.confirms(r, lostAt)
+	if overdue || confirmed {
 		return r.LastSeen
 	}
 	return lostAt
@@ -67,10 +72,10 @@ func (f failureDetector) lastActive() (node string, lostAt time.Time) {
 		node, epoch = f.lease.Holder, f.lease.Epoch-1
 	}
 	for _, r := range f.reports {
-		if at := r.lostSince(time.Time{}); !at.IsZero() && r.Claim.Epoch > epoch {
+		if r.Liveness.Lost() && r.Claim.Epoch > epoch {
 			epoch = r.Claim.Epoch
 			node = r.Node
-			lostAt = at
+			lostAt = r.Liveness.LostAt
 		}
 	}
 	if node == "" {
@@ -87,10 +92,9 @@ func (f failureDetector) provisionalTakeoverAt() time.Time {
 	if !r.dead() {
 		return time.Time{}
 	}
-	at := f.network.downSince(f.now, r, r.lostSince(time.Time{}))
-	if !at.IsZero() && r.DeadAt.Equal(r.SilentAt) && r.Claim.Confirmed && node == f.lease.Holder {
-		// Only a probe, not gossip, found the holder dead. If it was merely paused, it ignores
-		// provisional claims until its Lease expires.
+	at := f.network.downSince(f.now, r, r.Liveness.LostAt)
+	if !at.IsZero() && r.Liveness.Cause == liveness.NetworkProbe && r.Claim.Confirmed && node == f.lease.Holder {
+		// A holder that was merely paused ignores provisional claims until its Lease expires.
 		return later(at, f.lease.ChangedAt.Add(f.duration))
 	}
 	return at
@@ -99,8 +103,8 @@ func (f failureDetector) provisionalTakeoverAt() time.Time {
 // lastDead returns the peer that died most recently, and when.
 func (f failureDetector) lastDead(peers []Peer) (node string, deadAt time.Time) {
 	for _, p := range peers {
-		if r := f.reports.find(p.Node); r.dead() && r.DeadAt.After(deadAt) {
-			node, deadAt = r.Node, r.DeadAt
+		if r := f.reports.find(p.Node); r.dead() && r.Liveness.DiedAt.After(deadAt) {
+			node, deadAt = r.Node, r.Liveness.DiedAt
 		}
 	}
 	return node, deadAt

@@ -3,6 +3,8 @@ package election
 import (
 	"testing"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // standby returns the view of candidate a. Holder b renewed at 0 ms, claimed epoch 7, was declared
@@ -10,12 +12,12 @@ import (
 func standby() View {
 	return View{
 		Now: at(700), LeaseDuration: duration,
-		Self:        Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}},
-		Peers:       []Peer{{Node: "b", Candidate: true}},
+		Self:        Self{Node: "a", Instance: "a1", Candidacy: eligible},
+		Peers:       []Peer{{Node: "b", Candidacy: eligible}},
 		Lease:       Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 7, ChangedAt: at(0)},
 		Contact:     APIContact{Answered: at(0)},
-		Own:         Own{Epoch: 7, Stalls: Stalls{StartedAt: at(-60_000)}, LeaseSeenAt: at(-60_000)},
-		PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 7, Confirmed: true}, LastSeen: at(50), DeadAt: at(500)}},
+		Own:         Own{Epoch: 7, Stalls: liveness.Stalls{StartedAt: at(-60_000)}, LeaseSeenAt: at(-60_000)},
+		PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidacy: eligible}, Claim: Claim{Epoch: 7, Confirmed: true}, LastSeen: at(50), Liveness: diedAt(at(500))}},
 		Network: Network{
 			Probe:   NetworkProbe{Node: "b", Start: at(600), End: at(660), HostsProbed: 1, HostsReplied: 1},
 			Silence: Silence{Node: "b", NodeSince: at(660), VIPSince: at(600)},
@@ -25,7 +27,7 @@ func standby() View {
 
 // liveReport returns the report of a live candidate.
 func liveReport(node string, claim Claim) PeerReport {
-	return PeerReport{Peer: Peer{Node: node, Candidate: true}, Claim: claim, LastSeen: at(650)}
+	return PeerReport{Peer: Peer{Node: node, Candidacy: eligible}, Claim: claim, LastSeen: at(650)}
 }
 
 func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
@@ -33,18 +35,20 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 		modify func(v *View)
 		want   Write
 	}{
-		"dead and silent":                   {func(*View) {}, Acquire},
-		"during a better candidate's delay": {func(v *View) { v.Peers = append(v.Peers, Peer{Node: "c", Candidate: true, Priority: 1}) }, None},
+		"dead and silent": {func(*View) {}, Acquire},
+		"during a better candidate's delay": {func(v *View) {
+			v.Peers = append(v.Peers, Peer{Node: "c", Candidacy: Candidacy{Candidate: true, Priority: 1}})
+		}, None},
 		"after a better candidate's delay": {func(v *View) {
-			v.Peers = append(v.Peers, Peer{Node: "c", Candidate: true, Priority: 1})
+			v.Peers = append(v.Peers, Peer{Node: "c", Candidacy: Candidacy{Candidate: true, Priority: 1}})
 			v.Now = at(760)
 		}, Acquire},
 		"never seen": {func(v *View) { v.PeerReports[0].LastSeen = time.Time{} }, None},
-		"alive":      {func(v *View) { v.PeerReports[0].DeadAt = time.Time{} }, None},
+		"alive":      {func(v *View) { v.PeerReports[0].Liveness = liveness.Status{} }, None},
 		"silent but not dead": {func(v *View) {
-			v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = at(200), time.Time{}
+			v.PeerReports[0].Liveness = liveness.SilentSince(at(200))
 		}, None},
-		"renewed while silent, then died":   {func(v *View) { v.PeerReports[0].SilentAt, v.Lease.ChangedAt = at(200), at(201) }, Acquire},
+		"renewed while silent, then died":   {func(v *View) { v.PeerReports[0].Liveness.LostAt, v.Lease.ChangedAt = at(200), at(201) }, Acquire},
 		"unknown to gossip":                 {func(v *View) { v.PeerReports = nil }, None},
 		"seen only in an earlier epoch":     {func(v *View) { v.PeerReports[0].Claim.Epoch = 6 }, None},
 		"renewed after being declared dead": {func(v *View) { v.Lease.ChangedAt = at(501) }, None},
@@ -61,7 +65,7 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 			v.Own.Stalls.StalledAt, v.Now, v.Network.Probe.End = at(-8000), at(1500), at(1400)
 		}, Acquire},
 		"this process stalled long ago":    {func(v *View) { v.Own.Stalls.StalledAt = at(-9500) }, Acquire},
-		"probed before it died":            {func(v *View) { v.Network.Probe.Start = at(500) }, None},
+		"probed before it died":            {func(v *View) { v.Network.Probe.Start, v.Network.Probe.End = at(399), at(499) }, None},
 		"another node was probed":          {func(v *View) { v.Network.Probe.Node = "c" }, None},
 		"the probe is too old":             {func(v *View) { v.Now = at(1160) }, None},
 		"this director is not a candidate": {func(v *View) { v.Self.Candidate = false }, None},
@@ -97,20 +101,20 @@ func TestProbeTarget(t *testing.T) {
 		"less often after a while": {func(v *View) { v.Now, v.Network.Probe.Start, v.Network.Probe.End = at(2900), at(2500), at(2560) }, ""},
 		"not without gossip":       {func(v *View) { v.Network.Probe, v.PeerReports, v.Contact.Failed = NetworkProbe{}, nil, at(1) }, ""},
 		"if it is silent": {func(v *View) {
-			v.Network.Probe, v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = NetworkProbe{}, at(200), time.Time{}
+			v.Network.Probe, v.PeerReports[0].Liveness = NetworkProbe{}, liveness.SilentSince(at(200))
 		}, "b"},
 		"not if it renewed while silent": {func(v *View) {
-			v.Network.Probe, v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = NetworkProbe{}, at(200), time.Time{}
+			v.Network.Probe, v.PeerReports[0].Liveness = NetworkProbe{}, liveness.SilentSince(at(200))
 			v.Lease.ChangedAt = at(201)
 		}, ""},
 		"without the API server, if it is silent": {func(v *View) {
 			v.Network.Probe, v.Contact.Failed = NetworkProbe{}, at(1)
-			v.PeerReports[0].SilentAt, v.PeerReports[0].DeadAt = at(200), time.Time{}
+			v.PeerReports[0].Liveness = liveness.SilentSince(at(200))
 		}, "b"},
 		"without the API server, not while it gossips": {func(v *View) {
-			v.Network.Probe, v.Contact.Failed, v.PeerReports[0].DeadAt = NetworkProbe{}, at(1), time.Time{}
+			v.Network.Probe, v.Contact.Failed, v.PeerReports[0].Liveness = NetworkProbe{}, at(1), liveness.Status{}
 		}, ""},
-		"not if it is alive":         {func(v *View) { v.Network.Probe, v.PeerReports[0].DeadAt = NetworkProbe{}, time.Time{} }, ""},
+		"not if it is alive":         {func(v *View) { v.Network.Probe, v.PeerReports[0].Liveness = NetworkProbe{}, liveness.Status{} }, ""},
 		"without the API server too": {func(v *View) { v.Network.Probe, v.Contact.Failed = NetworkProbe{}, at(1) }, "b"},
 		"without the API server, if it was never seen": {
 			func(v *View) {
@@ -155,7 +159,7 @@ func TestProvisionalTakeoverWaitsForLeaseUnlessGossipConfirmsDeath(t *testing.T)
 	if got := f.provisionalTakeoverAt(); !got.Equal(at(660)) {
 		t.Errorf("dead by gossip: takeover at %s, want the end of the probe", got)
 	}
-	f.reports[0].SilentAt = f.reports[0].DeadAt
+	f.reports[0].Liveness.Cause = liveness.NetworkProbe
 	if got := f.provisionalTakeoverAt(); !got.Equal(at(3000)) {
 		t.Errorf("dead by a probe only: takeover at %s, want the Lease's expiry", got)
 	}

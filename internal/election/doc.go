@@ -9,7 +9,7 @@
 //   - failureDetector: is the active director dead?
 //   - [PeerReports]: what do the peers claim by gossip?
 //
-// A tracker builds each View from events. An [Elector] runs the tracker and does all I/O.
+// A tracker builds each View from events. An [Elector] steps the tracker in the [liveness.Loop], and does all I/O.
 //
 // # Terms
 //
@@ -21,7 +21,7 @@
 //     provisional claim starts a higher one.
 //   - A [Claim] tells peers by gossip that a director is active. It is confirmed if an unexpired
 //     Lease backs it, and provisional if the director took over without the API server.
-//   - A pause and a stall are a short and a long time in which this process did not run. See [Stalls].
+//   - A pause and a stall are a short and a long time in which this process did not run. See [liveness.Stalls].
 //
 // # Safety
 //

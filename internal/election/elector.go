@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
@@ -43,7 +45,9 @@ type Options struct {
 	Settings       Settings
 	// Restored is zero if there is no checkpoint.
 	Restored Restored
-	// OnDecision is called after each decision, at least every 50 ms, and before the decision's
+	// Wake is notified when Step must be called.
+	Wake wakeup.Signal
+	// OnDecision is called after each decision, and before the decision's
 	// write is sent. It must not block.
 	OnDecision func(Decision)
 	// OnRole is called after OnDecision when the role changes. It must not block.
@@ -78,15 +82,17 @@ type Status struct {
 	RenewSent time.Time
 }
 
-// Elector runs the election of one group. All methods except Run are safe for concurrent use.
+// Elector runs the election of one group. All methods except Start and Step are safe for concurrent use.
 type Elector struct {
 	options  Options
 	builder  leaseBuilder
 	messages chan message
-	// inputChanged wakes the loop, and reread the watcher.
-	inputChanged, reread wakeup.Signal
-	yielded              chan struct{}
-	yieldOnce            sync.Once
+	// changed means that an input is newer than the last decision.
+	changed   atomic.Bool
+	reread    wakeup.Signal
+	stepper   stepper
+	yielded   chan struct{}
+	yieldOnce sync.Once
 
 	mu     sync.Mutex
 	inputs inputs
@@ -97,6 +103,7 @@ type Elector struct {
 type inputs struct {
 	settings        Settings
 	candidacy       Candidacy
+	local           Local
 	peers           []Peer
 	peerAnnouncedAt time.Time
 	peerReports     []PeerReport
@@ -104,7 +111,18 @@ type inputs struct {
 	terminating     bool
 }
 
-// New returns an Elector that does nothing until Run.
+// equivalent ignores the time of a peer's last heartbeat, which can wait for the next tick.
+func (a *inputs) equivalent(b *inputs) bool {
+	sameReport := func(x, y PeerReport) bool {
+		x.LastSeen = y.LastSeen
+		return x == y
+	}
+	return a.settings == b.settings && a.candidacy == b.candidacy && a.local == b.local && a.terminating == b.terminating &&
+		a.peerAnnouncedAt.Equal(b.peerAnnouncedAt) && a.networkProbe == b.networkProbe &&
+		slices.Equal(a.peers, b.peers) && slices.EqualFunc(a.peerReports, b.peerReports, sameReport)
+}
+
+// New returns an Elector that does nothing until Start.
 func New(options Options) *Elector {
 	if options.Now == nil {
 		options.Now = time.Now
@@ -113,25 +131,21 @@ func New(options Options) *Elector {
 		options.Jitter = rand.Float64
 	}
 	return &Elector{
-		options:      options,
-		builder:      leaseBuilder{options.Namespace, options.Name, Self{Node: options.Node, Instance: options.Instance}},
-		inputs:       inputs{settings: options.Settings},
-		messages:     make(chan message, 16),
-		inputChanged: wakeup.NewSignal(),
-		reread:       wakeup.NewSignal(),
-		yielded:      make(chan struct{}),
+		options:  options,
+		builder:  leaseBuilder{options.Namespace, options.Name, Self{Node: options.Node, Instance: options.Instance}},
+		inputs:   inputs{settings: options.Settings},
+		messages: make(chan message, 16),
+		reread:   wakeup.NewSignal(),
+		yielded:  make(chan struct{}),
 	}
 }
 
-// SetCandidacy updates this director's candidacy. An Elector does not start as a candidate.
-func (e *Elector) SetCandidacy(candidacy Candidacy) {
-	e.mu.Lock()
-	changed := e.inputs.candidacy != candidacy
-	e.inputs.candidacy = candidacy
-	e.mu.Unlock()
-	if changed {
-		e.inputChanged.Notify()
-	}
+// SetCandidacy updates this director's inputs. An Elector does not start as a candidate.
+func (e *Elector) SetCandidacy(candidacy Candidacy, local Local) {
+	e.update(func() {
+		e.inputs.candidacy = candidacy
+		e.inputs.local = local
+	})
 }
 
 // SetPeers sets the other live directors of the pool. The Elector retains the slice.
@@ -147,7 +161,7 @@ func (e *Elector) ObserveAnnouncement() {
 }
 
 // SetGossip sets the peers' gossip state, or nil without gossip. Call it on every change, and
-// before Run with the peers in the checkpoint, so that the Elector waits for their claims before
+// before Start with the peers in the checkpoint, so that the Elector waits for their claims before
 // it announces from the checkpoint. The Elector retains the slice.
 func (e *Elector) SetGossip(reports []PeerReport) {
 	e.update(func() { e.inputs.peerReports = reports })
@@ -158,15 +172,28 @@ func (e *Elector) SetNetworkProbe(probe NetworkProbe) {
 	e.update(func() { e.inputs.networkProbe = probe })
 }
 
-// update changes an input under the lock, and triggers a decision.
+// update changes an input under the lock, and triggers a decision if that made a difference.
 func (e *Elector) update(set func()) {
 	e.mu.Lock()
+	defer e.mu.Unlock()
+	before := e.inputs
 	set()
-	e.mu.Unlock()
-	e.inputChanged.Notify()
+	if !before.equivalent(&e.inputs) {
+		e.changed.Store(true)
+		e.options.Wake.Notify()
+	}
 }
 
-// reportError passes a failure to OnError, unless the end of Run caused it.
+// post queues the result of I/O for the next Step.
+func (e *Elector) post(ctx context.Context, m message) {
+	select {
+	case <-ctx.Done():
+	case e.messages <- m:
+		e.options.Wake.Notify()
+	}
+}
+
+// reportError passes a failure to OnError, unless stopping the Elector caused it.
 func (e *Elector) reportError(ctx context.Context, err error) {
 	if e.options.OnError != nil && ctx.Err() == nil {
 		e.options.OnError(err)
@@ -187,7 +214,7 @@ func (e *Elector) minDuration() time.Duration {
 
 // Yield leaves the election for good. The director hands the group over to a candidate or, if
 // there is none, stops announcing and releases the Lease. Yield returns once this process neither
-// holds the Lease nor announces, or with an error when ctx ends. Run must be running.
+// holds the Lease nor announces, or with an error when ctx ends. Step must still be called.
 func (e *Elector) Yield(ctx context.Context) error {
 	e.update(func() { e.inputs.terminating = true })
 	select {
@@ -208,23 +235,25 @@ func (e *Elector) Status() Status {
 // APIReachable reports whether the API server answered the last request for the Lease.
 func (e *Elector) APIReachable() bool { return e.Status().Contact.Reachable() }
 
-// Run takes part in the election until ctx ends. It may be called once. It makes no final
-// decision: the caller must stop announcing when the last one is older than MaxDecisionAge.
-func (e *Elector) Run(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
+// Start watches the Lease until ctx ends. It may be called once, before Step. The returned function waits
+// for all requests to end. There is no final decision: the caller must stop announcing when the last one is
+// older than MaxDecisionAge.
+func (e *Elector) Start(ctx context.Context) (wait func()) {
 	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
-
 	w := &watcher{
 		leases: e.options.Leases, name: e.options.Name, duration: e.duration, minDuration: e.minDuration,
-		now: e.options.Now, jitter: e.options.Jitter, reread: e.reread, out: e.messages, onError: e.reportError,
+		now: e.options.Now, jitter: e.options.Jitter, reread: e.reread, post: e.post, onError: e.reportError,
 	}
 	running.Go(func() { w.run(ctx) })
-
-	l := &loop{Elector: e, background: &running, tracker: tracker{
+	e.stepper = stepper{Elector: e, tracker: tracker{
 		self: e.builder.self, duration: e.duration(), group: e.options.Name,
 		own: Own{Restored: e.options.Restored.Active, Epoch: e.options.Restored.Epoch},
 	}}
-	l.run(ctx)
+	e.stepper.background = func(request func(context.Context) message) {
+		running.Go(func() { e.post(ctx, request(ctx)) })
+	}
+	return running.Wait
 }
+
+// Step implements liveness.Elector.
+func (e *Elector) Step(tick bool) time.Time { return e.stepper.step(tick) }

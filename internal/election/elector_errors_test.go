@@ -13,6 +13,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // failingLeases fails selected requests.
@@ -55,6 +57,7 @@ func errorsOf(t *testing.T, leases Leases) []error {
 	var mu sync.Mutex
 	var reported []error
 	e := New(Options{
+		Wake:   wakeup.NewSignal(),
 		Leases: leases, Namespace: "system", Name: "pool-0", Node: "a", Instance: "a1", Settings: Settings{LeaseDuration: duration},
 		OnError: func(err error) {
 			mu.Lock()
@@ -62,10 +65,10 @@ func errorsOf(t *testing.T, leases Leases) []error {
 			reported = append(reported, err)
 		},
 	})
-	e.SetCandidacy(Candidacy{Candidate: true})
+	e.SetCandidacy(Candidacy{Candidate: true}, Local{})
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(3*duration, cancel)
-	e.Run(ctx)
+	e.run(ctx)
 	return reported
 }
 

@@ -16,14 +16,14 @@ func TestElectorTakesOverEarly(t *testing.T) {
 		if claim != (Claim{Epoch: 1, Confirmed: true}) || standby.decision().Claim != (Claim{}) {
 			t.Fatalf("claims %+v and %+v", claim, standby.decision().Claim)
 		}
-		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: claim, LastSeen: time.Now()}
+		report := PeerReport{Peer: Peer{Node: "a", Candidacy: eligible}, Claim: claim, LastSeen: time.Now()}
 		standby.SetGossip([]PeerReport{report})
 		active.stop()
 		time.Sleep(500 * time.Millisecond)
 		if probe := standby.decision().Probe; probe != "" {
 			t.Fatalf("Probe = %q while the holder is alive", probe)
 		}
-		report.DeadAt = time.Now()
+		report.Liveness = diedAt(time.Now())
 		standby.SetGossip([]PeerReport{report})
 		time.Sleep(10 * time.Millisecond)
 		if probe := standby.decision().Probe; probe != "a" {
@@ -47,10 +47,10 @@ func TestElectorClaimsProvisionally(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active, standby := candidates(t, s)
-		report := PeerReport{Peer: Peer{Node: "a", Candidate: true}, Claim: active.decision().Claim, LastSeen: time.Now()}
+		report := PeerReport{Peer: Peer{Node: "a", Candidacy: eligible}, Claim: active.decision().Claim, LastSeen: time.Now()}
 		standby.client.set(true, false)
 		active.stop()
-		report.DeadAt = time.Now().Add(time.Second)
+		report.Liveness = diedAt(time.Now().Add(time.Second))
 		time.Sleep(3 * time.Second)
 		standby.SetGossip([]PeerReport{report})
 		begun := time.Now()

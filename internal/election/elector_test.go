@@ -10,6 +10,9 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // director is a running Elector that records its callbacks.
@@ -30,6 +33,7 @@ func run(t *testing.T, s *server, name, instance string, restored Restored) *dir
 	t.Helper()
 	d := &director{client: &client{server: s, delay: 5 * time.Millisecond}}
 	d.Elector = New(Options{
+		Wake:   wakeup.NewSignal(),
 		Leases: d.client, Namespace: "system", Name: LeaseName("pool", 0), Node: name, Instance: instance,
 		Settings: Settings{LeaseDuration: duration}, Restored: restored, Jitter: func() float64 { return 0.5 },
 		OnDecision: func(decision Decision) {
@@ -51,7 +55,7 @@ func run(t *testing.T, s *server, name, instance string, restored Restored) *dir
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
-		d.Run(ctx)
+		d.run(ctx)
 		close(ended)
 	}()
 	d.stop = func() {
@@ -84,10 +88,10 @@ func (d *director) changes() []RoleChange {
 func candidates(t *testing.T, s *server) (active, standby *director) {
 	t.Helper()
 	active = run(t, s, "a", "a1", Restored{})
-	active.SetCandidacy(Candidacy{Candidate: true})
+	active.SetCandidacy(Candidacy{Candidate: true}, Local{})
 	time.Sleep(4 * time.Second)
 	standby = run(t, s, "b", "b1", Restored{})
-	standby.SetCandidacy(Candidacy{Candidate: true})
+	standby.SetCandidacy(Candidacy{Candidate: true}, Local{})
 	time.Sleep(time.Second)
 	if s.holder() != "a/a1/1" || !active.decision().Confirmed || standby.decision().Announce {
 		t.Fatalf("a should be active: %s, %+v, %+v", s.holder(), active.decision(), standby.decision())
@@ -115,7 +119,7 @@ func TestElectorTakesOverFromACrashedHolder(t *testing.T) {
 		active.stop()
 		// Offset the wake-up, so that no tick coincides with the expiry.
 		time.Sleep(30 * time.Millisecond)
-		standby.SetCandidacy(Candidacy{Candidate: true})
+		standby.SetCandidacy(Candidacy{Candidate: true}, Local{})
 		time.Sleep(duration + 70*time.Millisecond)
 		if got := standby.decision(); !got.Confirmed || s.holder() != "b/b1/2" {
 			t.Fatalf("b should be active: %s, %+v", s.holder(), got)
@@ -169,7 +173,7 @@ func TestElectorAnnouncesDuringOutageUntilReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		active := run(t, s, "a", "a1", Restored{})
-		active.SetCandidacy(Candidacy{Candidate: true})
+		active.SetCandidacy(Candidacy{Candidate: true}, Local{})
 		time.Sleep(5 * time.Second)
 		active.client.set(true, false)
 		time.Sleep(time.Minute)
@@ -181,7 +185,7 @@ func TestElectorAnnouncesDuringOutageUntilReplaced(t *testing.T) {
 		}
 
 		other := run(t, s, "b", "b1", Restored{})
-		other.SetCandidacy(Candidacy{Candidate: true})
+		other.SetCandidacy(Candidacy{Candidate: true}, Local{})
 		time.Sleep(duration + 100*time.Millisecond)
 		if !other.decision().Confirmed {
 			t.Fatalf("b should have taken the expired Lease: %+v", other.decision())
@@ -199,7 +203,7 @@ func TestElectorStartsFromTheCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		before := run(t, s, "a", "a1", Restored{})
-		before.SetCandidacy(Candidacy{Candidate: true})
+		before.SetCandidacy(Candidacy{Candidate: true}, Local{})
 		time.Sleep(5 * time.Second)
 		before.stop()
 
@@ -320,7 +324,7 @@ func TestElectorReopensASilentWatch(t *testing.T) {
 		// The standby's watch stalls without ending, as on a dead connection. The standby is not a
 		// candidate, so no write reveals that, and it learns a longer duration before the holder
 		// does.
-		standby.SetCandidacy(Candidacy{Candidate: false})
+		standby.SetCandidacy(Candidacy{Candidate: false}, Local{})
 		standby.Configure(Settings{LeaseDuration: time.Minute})
 		time.Sleep(duration)
 		s.mu.Lock()
@@ -380,4 +384,11 @@ func TestElectorKeepsItsGroupWhenTheLeaseDurationChanges(t *testing.T) {
 			t.Errorf("roles changed: %+v, %+v", active.changes(), standby.changes())
 		}
 	})
+}
+
+// run steps the Elector in a loop of its own until ctx ends.
+func (e *Elector) run(ctx context.Context) {
+	defer e.Start(ctx)()
+	loop := liveness.Loop{Now: e.options.Now, Electors: []liveness.Elector{e}, Wake: e.options.Wake}
+	loop.Run(ctx)
 }

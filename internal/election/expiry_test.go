@@ -3,6 +3,8 @@ package election
 import (
 	"testing"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // The API server answers the standby again at 59 s, after an outage.
@@ -15,7 +17,7 @@ func TestGraceAfterOutageDependsOnHolderClaim(t *testing.T) {
 		"stopped announcing":         {func(w *PeerReport) { w.Claim = Claim{} }, 60_500},
 		"announces in another epoch": {func(w *PeerReport) { w.Claim.Epoch = 6 }, 60_500},
 		"is yielding":                {func(w *PeerReport) { w.Claim.Yielding = true }, 60_500},
-		"is silent":                  {func(w *PeerReport) { w.SilentAt = at(60_000) }, 60_500},
+		"is silent":                  {func(w *PeerReport) { w.Liveness = liveness.SilentSince(at(60_000)) }, 60_500},
 		"is only known by relay":     {func(w *PeerReport) { w.LastSeen = time.Time{} }, 60_500},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +45,7 @@ func TestColdDirectorLeavesExpiredLeaseToActiveHolder(t *testing.T) {
 		"the holder announces":          {func(*View, *PeerReport) {}, 33_000},
 		"the standby is warm":           {func(v *View, _ *PeerReport) { v.Self.Cold = false }, 3_000},
 		"the holder is cold too":        {func(_ *View, w *PeerReport) { w.Cold = true }, 3_000},
-		"the holder is silent":          {func(_ *View, w *PeerReport) { w.SilentAt = at(2_900) }, 3_000},
+		"the holder is silent":          {func(_ *View, w *PeerReport) { w.Liveness = liveness.SilentSince(at(2_900)) }, 3_000},
 		"the holder stopped announcing": {func(_ *View, w *PeerReport) { w.Claim = Claim{} }, 3_000},
 		"the holder is yielding":        {func(_ *View, w *PeerReport) { w.Claim.Yielding = true }, 3_000},
 	} {

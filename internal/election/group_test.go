@@ -80,7 +80,7 @@ func TestBalancingConvergesWithMinimalMoves(t *testing.T) {
 			}
 			var open []move
 			for _, node := range nodes {
-				if group, ok := s.GroupToRequest(Peer{Node: node, Candidate: true}, peersOf(nodes, node)); ok {
+				if group, ok := s.GroupToRequest(Peer{Node: node, Candidacy: eligible}, peersOf(nodes, node)); ok {
 					open = append(open, move{group, node})
 				}
 			}
@@ -108,14 +108,14 @@ func peersOf(nodes []string, self string) []Peer {
 	var peers []Peer
 	for _, node := range nodes {
 		if node != self {
-			peers = append(peers, Peer{Node: node, Candidate: true})
+			peers = append(peers, Peer{Node: node, Candidacy: eligible})
 		}
 	}
 	return peers
 }
 
 func TestNoGroupToRequest(t *testing.T) {
-	b := Peer{Node: "b", Candidate: true}
+	b := Peer{Node: "b", Candidacy: eligible}
 	for name, tc := range map[string]struct {
 		holders []string
 		self    Peer
@@ -126,12 +126,12 @@ func TestNoGroupToRequest(t *testing.T) {
 		"equal counts":                        {[]string{"b", "b", "a", "a"}, Peer{}, b},
 		"counts differ by one":                {[]string{"b", "b", "a"}, Peer{}, b},
 		"the holder is not a peer":            {[]string{"c", "c", "c"}, Peer{}, b},
-		"the holder has a higher priority":    {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidate: true, Priority: 1}},
-		"the requester has a higher priority": {[]string{"b", "b"}, Peer{Priority: 1}, b},
-		"the requester is impaired":           {[]string{"b", "b"}, Peer{Impaired: true}, b},
-		"the requester is cordoned":           {[]string{"b", "b"}, Peer{Cordoned: true}, b},
-		"the holder is cordoned":              {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidate: true, Cordoned: true}},
-		"both are cordoned":                   {[]string{"b", "b"}, Peer{Cordoned: true}, Peer{Node: "b", Candidate: true, Cordoned: true}},
+		"the holder has a higher priority":    {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}},
+		"the requester has a higher priority": {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Priority: 1}}, b},
+		"the requester is impaired":           {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Impaired: true}}, b},
+		"the requester is cordoned":           {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Cordoned: true}}, b},
+		"the holder is cordoned":              {[]string{"b", "b"}, Peer{}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}},
+		"both are cordoned":                   {[]string{"b", "b"}, Peer{Candidacy: Candidacy{Cordoned: true}}, Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}},
 		"no Lease has been read":              {[]string{"", ""}, Peer{}, b},
 		"the requester holds all groups":      {[]string{"a", "a", "a"}, Peer{}, b},
 	} {
@@ -146,7 +146,7 @@ func TestNoGroupToRequest(t *testing.T) {
 
 func TestGroupToRequestIsBestHashOfFullestPeer(t *testing.T) {
 	s := Distribution{Pool: "pool", Holders: []string{"b", "c", "c", "b", "c", "c", "b"}}
-	group, ok := s.GroupToRequest(Peer{Node: "a", Candidate: true}, peersOf([]string{"b", "c"}, ""))
+	group, ok := s.GroupToRequest(Peer{Node: "a", Candidacy: eligible}, peersOf([]string{"b", "c"}, ""))
 	if !ok || s.Holders[group] != "c" {
 		t.Fatalf("requested group %d, %t; want one of c's", group, ok)
 	}

@@ -10,13 +10,15 @@ import (
 // Director "a" decides. Its peers are "b" and "c".
 func TestHandover(t *testing.T) {
 	self := func(change func(*Self)) Self {
-		s := Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}}
+		s := Self{Node: "a", Instance: "a1", Candidacy: eligible}
 		if change != nil {
 			change(&s)
 		}
 		return s
 	}
-	peer := func(node string, priority int32) Peer { return Peer{Node: node, Candidate: true, Priority: priority} }
+	peer := func(node string, priority int32) Peer {
+		return Peer{Node: node, Candidacy: Candidacy{Candidate: true, Priority: priority}}
+	}
 	mine := Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0)}
 	requestedBy := func(by string) Lease { l := mine; l.RequestedBy = by; return l }
 	others := Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 8, ChangedAt: at(0)}
@@ -64,17 +66,17 @@ func TestHandover(t *testing.T) {
 			now: 500, self: self(cordoned), peers: []Peer{peer("b", 0)}, lease: mine, own: holding, want: release("b", Cordoned),
 		},
 		"cordoned holder stays if all are cordoned": {
-			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidate: true, Cordoned: true}}, lease: mine, own: holding, want: confirmed,
+			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}}, lease: mine, own: holding, want: confirmed,
 		},
 		"impaired holder hands over to an unimpaired peer": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidate: true, Impaired: true, Priority: 9}, peer("c", 0)}, lease: mine,
+			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 9}}, peer("c", 0)}, lease: mine,
 			own: impairedSince(-4500), want: release("c", Impaired),
 		},
 		"impaired holder waits for the grace period": {
 			now: 499, self: self(impaired), peers: []Peer{peer("c", 0)}, lease: mine, own: impairedSince(-4500), want: until(500),
 		},
 		"impaired holder stays if all are impaired": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidate: true, Impaired: true, Priority: 9}}, lease: mine,
+			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 9}}}, lease: mine,
 			own: holding, want: confirmed,
 		},
 		"impaired holder stays without a candidate": {
@@ -88,25 +90,25 @@ func TestHandover(t *testing.T) {
 			want: until(600),
 		},
 		"cordoned holder does not hand over to an impaired peer": {
-			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidate: true, Impaired: true}}, lease: mine, own: holding, want: confirmed,
+			now: 500, self: self(cordoned), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true}}}, lease: mine, own: holding, want: confirmed,
 		},
 		"impaired holder hands over to a cordoned peer": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidate: true, Cordoned: true}}, lease: mine,
+			now: 500, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}}, lease: mine,
 			own: impairedSince(-4500), want: release("b", Impaired),
 		},
 		"terminating holder falls back to an impaired peer": {
-			now: 500, self: self(leaving), peers: []Peer{{Node: "b", Candidate: true, Impaired: true}}, lease: mine, own: holding,
+			now: 500, self: self(leaving), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Impaired: true}}}, lease: mine, own: holding,
 			want: release("b", Leaving),
 		},
 		"impaired peer does not preempt an unimpaired holder": {
-			now: 500, self: self(nil), peers: []Peer{{Node: "c", Candidate: true, Impaired: true, Priority: 1}}, lease: requestedBy("c"), own: holding, want: confirmed,
+			now: 500, self: self(nil), peers: []Peer{{Node: "c", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 1}}}, lease: requestedBy("c"), own: holding, want: confirmed,
 		},
 		"priority decides between impaired directors": {
-			now: 500, self: self(impaired), peers: []Peer{{Node: "c", Candidate: true, Impaired: true, Priority: 1}}, lease: requestedBy("c"), own: holding,
+			now: 500, self: self(impaired), peers: []Peer{{Node: "c", Candidacy: Candidacy{Candidate: true, Impaired: true, Priority: 1}}}, lease: requestedBy("c"), own: holding,
 			want: release("c", Preempted),
 		},
 		"impaired director ranks last": {
-			now: 0, self: self(impaired), peers: []Peer{{Node: "b", Candidate: true, Cordoned: true}, peer("c", -1)}, lease: vacant(""),
+			now: 0, self: self(impaired), peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cordoned: true}}, peer("c", -1)}, lease: vacant(""),
 			want: Decision{Epoch: 7, NextAt: at(200), Reason: Vacant},
 		},
 		"impaired director does not request": {
@@ -258,12 +260,12 @@ func TestTerminatingHolderStopsForProvisionalClaim(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := Decide(View{
 				Now: at(2000), LeaseDuration: duration,
-				Self:        Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}, Terminating: leaves},
-				Peers:       []Peer{{Node: "b", Candidate: true}},
+				Self:        Self{Node: "a", Instance: "a1", Candidacy: eligible, Terminating: leaves},
+				Peers:       []Peer{{Node: "b", Candidacy: eligible}},
 				Lease:       Lease{Known: true, Stale: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7},
 				Contact:     APIContact{Answered: at(0), Failed: at(1900)},
 				Own:         Own{Announcing: true, Epoch: 7, ClaimedEpoch: 7, Renewal: Renewal{SentAt: at(0)}},
-				PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true}, Claim: Claim{Epoch: 8}, LastSeen: at(1950)}},
+				PeerReports: []PeerReport{{Peer: Peer{Node: "b", Candidacy: eligible}, Claim: Claim{Epoch: 8}, LastSeen: at(1950)}},
 			})
 			if d.Announce == leaves {
 				t.Errorf("Announce = %v with reason %s", d.Announce, d.Reason)

@@ -45,7 +45,7 @@ func (p NetworkProbe) nodeDown() bool { return !p.NodeReplied && !p.VIPReplied &
 // confirms reports whether the probe found a peer down that gossip lost at lostAt. The probe may have
 // started while the peer was only overdue.
 func (p NetworkProbe) confirms(r PeerReport, lostAt time.Time) bool {
-	overlaps := r.Overdue && p.Start.After(r.LastSeen) && !p.End.Before(lostAt)
+	overlaps := r.Claim.Epoch > 0 && p.Start.After(r.LastSeen) && !p.End.Before(lostAt)
 	return p.Node == r.Node && p.nodeDown() && (p.Start.After(lostAt) || overlaps)
 }
 

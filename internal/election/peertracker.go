@@ -3,6 +3,8 @@ package election
 import (
 	"slices"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // flapWindow is how long after a peer has recovered from a silence the next one is ignored. Such a
@@ -17,10 +19,31 @@ type peerTracker struct {
 }
 
 type peerHistory struct {
-	// silentAt is the start of the current silence, and recoveredAt the end of the previous one.
-	silentAt, recoveredAt time.Time
-	// deadAt is the start of the silence that a probe confirmed.
-	deadAt time.Time
+	// lost means that the current silence counts. recoveredAt is the end of the previous one.
+	lost        bool
+	recoveredAt time.Time
+	// confirmed is the status that a probe has confirmed.
+	confirmed liveness.Status
+}
+
+// refine returns the status of a report in the light of the peer's history.
+func (h *peerHistory) refine(r PeerReport) liveness.Status {
+	s := r.Liveness
+	if h.lost && !s.Lost() {
+		h.recoveredAt = r.LastSeen
+	}
+	flapping := s.Lost() && s.LostAt.Before(h.recoveredAt.Add(flapWindow))
+	h.lost = s.Lost() && !flapping
+	switch {
+	case flapping && r.dead():
+		return liveness.Status{}.Died(s.DiedAt, s.Cause)
+	case flapping:
+		return liveness.Status{State: liveness.Alive}
+	case s.Is(liveness.Silent) && s.LostAt.Equal(h.confirmed.LostAt):
+		return h.confirmed
+	default:
+		return s
+	}
 }
 
 // update replaces the reports, and drops any about self. It does not modify its argument.
@@ -32,19 +55,7 @@ func (t *peerTracker) update(self string, reports []PeerReport) {
 	for i := range t.reports {
 		r := &t.reports[i]
 		h := t.history[r.Node]
-		switch {
-		case r.SilentAt.IsZero() && !h.silentAt.IsZero():
-			h.silentAt, h.recoveredAt = time.Time{}, r.LastSeen
-		case !h.recoveredAt.IsZero() && r.SilentAt.Before(h.recoveredAt.Add(flapWindow)):
-			r.SilentAt = time.Time{}
-		default:
-			h.silentAt = r.SilentAt
-		}
-		if !r.SilentAt.Equal(h.deadAt) {
-			h.deadAt = time.Time{}
-		} else if r.DeadAt.IsZero() {
-			r.DeadAt = h.deadAt
-		}
+		r.Liveness = h.refine(*r)
 		t.history[r.Node] = h
 	}
 }
@@ -58,10 +69,10 @@ func (t *peerTracker) recordProbe(p NetworkProbe) {
 	r, h := &t.reports[i], t.history[p.Node]
 	switch {
 	case p.NodeReplied, p.VIPReplied:
-		h.deadAt = time.Time{}
-	case !r.SilentAt.IsZero() && p.confirms(*r, r.SilentAt):
-		h.deadAt = r.SilentAt
-		trackSince(&r.DeadAt, true, r.SilentAt)
+		h.confirmed = liveness.Status{}
+	case r.Liveness.Is(liveness.Silent) && p.confirms(*r, r.Liveness.LostAt):
+		r.Liveness = r.Liveness.Died(r.Liveness.LostAt, liveness.NetworkProbe)
+		h.confirmed = r.Liveness
 	}
 	t.history[p.Node] = h
 }

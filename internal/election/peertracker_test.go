@@ -3,12 +3,14 @@ package election
 import (
 	"testing"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // Gossip has fresher candidacy than the API server, but the group counts come from the Leases.
 func TestPeerTrackerMergeKeepsHeld(t *testing.T) {
-	peers := peerTracker{reports: []PeerReport{{Peer: Peer{Node: "b", Candidate: true, Priority: 7}, LastSeen: at(0)}}}
-	if got, want := peers.merge([]Peer{{Node: "b", Held: 3}}, true)[0], (Peer{Node: "b", Candidate: true, Priority: 7, Held: 3}); got != want {
+	peers := peerTracker{reports: []PeerReport{{Peer: Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 7}}, LastSeen: at(0)}}}
+	if got, want := peers.merge([]Peer{{Node: "b", Held: 3}}, true)[0], (Peer{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 7}, Held: 3}); got != want {
 		t.Errorf("merge() = %+v, want %+v", got, want)
 	}
 }
@@ -17,7 +19,14 @@ func TestPeerTrackerMergeKeepsHeld(t *testing.T) {
 func TestProbeConfirmsSilentPeerDead(t *testing.T) {
 	silent := NetworkProbe{Node: "b", Start: at(201), End: at(301), HostsProbed: 1, HostsReplied: 1}
 	reports := func(silentAt, deadAt time.Time) []PeerReport {
-		return []PeerReport{{Peer: Peer{Node: "b"}, LastSeen: at(50), SilentAt: silentAt, DeadAt: deadAt}}
+		r := PeerReport{Peer: Peer{Node: "b"}, LastSeen: at(50)}
+		if !silentAt.IsZero() {
+			r.Liveness = liveness.SilentSince(silentAt)
+		}
+		if !deadAt.IsZero() {
+			r.Liveness = r.Liveness.Died(deadAt, liveness.GossipProbes)
+		}
+		return []PeerReport{r}
 	}
 	cases := map[string]struct {
 		probe func(s *NetworkProbe)
@@ -50,13 +59,13 @@ func TestProbeConfirmsSilentPeerDead(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			b := tracker{self: Self{Node: "a"}, duration: duration, own: Own{Stalls: Stalls{DecidedAt: at(300)}}}
+			b := tracker{self: Self{Node: "a"}, duration: duration, own: Own{Stalls: liveness.Stalls{DecidedAt: at(300)}}}
 			b.onGossip(at(200), reports(at(200), time.Time{}))
 			s := silent
 			tc.probe(&s)
 			b.onNetworkProbe(at(301), s)
 			tc.next(&b)
-			if got := b.gossip.reports[0].DeadAt; !got.Equal(tc.want) {
+			if got := b.gossip.reports[0].Liveness.DiedAt; !got.Equal(tc.want) {
 				t.Errorf("dead since %s, want %s", got, tc.want)
 			}
 		})
@@ -83,11 +92,13 @@ func TestPeerTrackerIgnoresRepeatedSilence(t *testing.T) {
 	} {
 		w := PeerReport{Peer: Peer{Node: "b"}, LastSeen: at(step.announcedAt)}
 		if step.silentAt > 0 {
-			w.SilentAt = at(step.silentAt)
+			w.Liveness = liveness.SilentSince(at(step.silentAt))
 		}
 		peers.update("a", []PeerReport{w})
-		if got := !peers.reports[0].SilentAt.IsZero(); got != step.want {
+		if got := peers.reports[0].Liveness.Lost(); got != step.want {
 			t.Errorf("%s: silent = %t, want %t", step.name, got, step.want)
 		}
 	}
 }
+
+func diedAt(at time.Time) liveness.Status { return liveness.Status{}.Died(at, liveness.GossipProbes) }

@@ -8,9 +8,9 @@ import (
 // Director "a" decides. Its peer "b" has the same rank.
 func TestBalance(t *testing.T) {
 	self := func(held int, wants bool) Self {
-		return Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Held: held, Rebalance: wants}}
+		return Self{Node: "a", Instance: "a1", Candidacy: eligible, Local: Local{Held: held, Rebalance: wants}}
 	}
-	peer := func(held int) Peer { return Peer{Node: "b", Candidate: true, Held: held} }
+	peer := func(held int) Peer { return Peer{Node: "b", Candidacy: eligible, Held: held} }
 	mine := Lease{Known: true, Exists: true, Holder: "a", Instance: "a1", Epoch: 7, ChangedAt: at(0), RequestedBy: "b"}
 	others := Lease{Known: true, Exists: true, Holder: "b", Instance: "b1", Epoch: 8, ChangedAt: at(0)}
 	byC := others
@@ -19,7 +19,7 @@ func TestBalance(t *testing.T) {
 	ready := Own{CandidateSince: at(-10000)}
 	moved := ready
 	moved.Moves.Recent = []time.Time{at(-4000), at(-3000), at(-2000), at(-1000)}
-	c := Peer{Node: "c", Candidate: true}
+	c := Peer{Node: "c", Candidacy: eligible}
 	for name, tc := range map[string]struct {
 		self  Self
 		peers []Peer
@@ -40,10 +40,10 @@ func TestBalance(t *testing.T) {
 		"no request before the preemption delay":  {self(1, true), []Peer{peer(3)}, others, Own{CandidateSince: at(-4000)}, false, None},
 		"no request at the move limit":            {self(1, true), []Peer{peer(3)}, others, moved, false, None},
 		"no request while a valid one is pending": {self(1, true), []Peer{peer(3), c}, byC, ready, false, None},
-		"request replaces an invalid one":         {self(1, true), []Peer{peer(3), {Node: "c", Candidate: true, Held: 2}}, byC, ready, false, Request},
+		"request replaces an invalid one":         {self(1, true), []Peer{peer(3), {Node: "c", Candidacy: eligible, Held: 2}}, byC, ready, false, Request},
 		"no repeated request":                     {self(1, true), []Peer{peer(3)}, func() Lease { l := others; l.RequestedBy = "a"; return l }(), ready, false, None},
-		"higher priority requests at any count":   {Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Priority: 1, Held: 9}}, []Peer{peer(1)}, others, ready, false, Request},
-		"lower priority never requests":           {self(0, true), []Peer{{Node: "b", Candidate: true, Priority: 1, Held: 9}}, others, ready, false, None},
+		"higher priority requests at any count":   {Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true, Priority: 1}, Local: Local{Held: 9}}, []Peer{peer(1)}, others, ready, false, Request},
+		"lower priority never requests":           {self(0, true), []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}, Held: 9}}, others, ready, false, None},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Decide(View{

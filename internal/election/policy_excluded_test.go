@@ -12,13 +12,13 @@ func TestExcludedHolderHandsOverOnlyToFitDirector(t *testing.T) {
 		peer Peer
 		want Reason
 	}{
-		"a fit director":       {Peer{Candidate: true}, Excluded},
-		"a lower priority":     {Peer{Candidate: true, Priority: -1}, Excluded},
-		"an excluded director": {Peer{Candidate: true, Excluded: true}, ""},
+		"a fit director":       {Peer{Candidacy: eligible}, Excluded},
+		"a lower priority":     {Peer{Candidacy: Candidacy{Candidate: true, Priority: -1}}, Excluded},
+		"an excluded director": {Peer{Candidacy: Candidacy{Candidate: true, Excluded: true}}, ""},
 		"a non-candidate":      {Peer{}, ""},
-		"a cordoned director":  {Peer{Candidate: true, Cordoned: true}, ""},
-		"a cold director":      {Peer{Candidate: true, Cold: true}, ""},
-		"an impaired director": {Peer{Candidate: true, Impaired: true}, ""},
+		"a cordoned director":  {Peer{Candidacy: Candidacy{Candidate: true, Cordoned: true}}, ""},
+		"a cold director":      {Peer{Candidacy: Candidacy{Candidate: true, Cold: true}}, ""},
+		"an impaired director": {Peer{Candidacy: Candidacy{Candidate: true, Impaired: true}}, ""},
 	} {
 		tc.peer.Node = "b"
 		d := Decide(View{

@@ -19,20 +19,20 @@ func TestHolderClearsObsoleteRequests(t *testing.T) {
 		want     Write
 		obsolete bool
 	}{
-		"no request":                      {peers: []Peer{{Node: "b", Candidate: true, Priority: 1}}, want: Renew},
+		"no request":                      {peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, want: Renew},
 		"requester is gone":               {by: "b", want: Renew, obsolete: true},
-		"requester is not a candidate":    {by: "b", peers: []Peer{{Node: "b", Priority: 1}}, want: Renew, obsolete: true},
-		"requester has a higher priority": {by: "b", peers: []Peer{{Node: "b", Candidate: true, Priority: 1}}, want: Release},
-		"requester has the same rank":     {by: "b", peers: []Peer{{Node: "b", Candidate: true}}, want: Renew, obsolete: true},
-		"requester became cold":           {by: "b", peers: []Peer{{Node: "b", Candidate: true, Cold: true, Priority: 1}}, want: Renew, obsolete: true},
-		"requester holds fewer groups":    {by: "b", self: Self{Candidacy: Candidacy{Held: 2}}, peers: []Peer{{Node: "b", Candidate: true}}, want: Release},
-		"requester holds as many groups":  {by: "b", self: Self{Candidacy: Candidacy{Held: 2}}, peers: []Peer{{Node: "b", Candidate: true, Held: 2}}, want: Renew, obsolete: true},
+		"requester is not a candidate":    {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Priority: 1}}}, want: Renew, obsolete: true},
+		"requester has a higher priority": {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, want: Release},
+		"requester has the same rank":     {by: "b", peers: []Peer{{Node: "b", Candidacy: eligible}}, want: Renew, obsolete: true},
+		"requester became cold":           {by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Cold: true, Priority: 1}}}, want: Renew, obsolete: true},
+		"requester holds fewer groups":    {by: "b", self: Self{Local: Local{Held: 2}}, peers: []Peer{{Node: "b", Candidacy: eligible}}, want: Release},
+		"requester holds as many groups":  {by: "b", self: Self{Local: Local{Held: 2}}, peers: []Peer{{Node: "b", Candidacy: eligible, Held: 2}}, want: Renew, obsolete: true},
 		"requester is now the holder":     {by: "a", want: Renew, obsolete: true},
 		"preemption was disabled": {
-			by: "b", peers: []Peer{{Node: "b", Candidate: true, Priority: 1}}, never: true, want: Renew, obsolete: true,
+			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, never: true, want: Renew, obsolete: true,
 		},
 		"request is only delayed": {
-			by: "b", peers: []Peer{{Node: "b", Candidate: true, Priority: 1}}, own: Own{Moves: MoveLimiter{ReclaimedAt: at(-1000)}}, want: Renew,
+			by: "b", peers: []Peer{{Node: "b", Candidacy: Candidacy{Candidate: true, Priority: 1}}}, own: Own{Moves: MoveLimiter{ReclaimedAt: at(-1000)}}, want: Renew,
 		},
 		"renewal is not due": {by: "b", now: -600, want: None},
 	} {
@@ -89,12 +89,12 @@ func TestColdDirectorDoesNotRequest(t *testing.T) {
 }
 
 func TestOnlyBestAvailableCandidateRequests(t *testing.T) {
-	peers := []Peer{{Node: "holder", Candidate: true}, {Node: "best", Candidate: true, Priority: 2}}
-	p := handoverPolicy{self: Self{Node: "a"}, holder: "holder", ranking: ranking{self: Peer{Node: "a", Candidate: true, Priority: 1}, peers: peers}}
+	peers := []Peer{{Node: "holder", Candidacy: eligible}, {Node: "best", Candidacy: Candidacy{Candidate: true, Priority: 2}}}
+	p := handoverPolicy{self: Self{Node: "a"}, holder: "holder", ranking: ranking{self: Peer{Node: "a", Candidacy: Candidacy{Candidate: true, Priority: 1}}, peers: peers}}
 	if _, ok := p.requestAt(at(0), time.Time{}); ok {
 		t.Error("requestAt() allows a request although a better candidate is available")
 	}
-	p.ranking.reports = PeerReports{{Peer: peers[1], LastSeen: at(0), DeadAt: at(500)}}
+	p.ranking.reports = PeerReports{{Peer: peers[1], LastSeen: at(0), Liveness: diedAt(at(500))}}
 	if got, ok := p.requestAt(at(0), at(9000)); !ok || !got.Equal(at(9000)) {
 		t.Errorf("requestAt() = %s, %t; want a request when damping ends", got, ok)
 	}

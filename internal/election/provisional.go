@@ -115,7 +115,7 @@ func (v *View) continueProvisional(d Decision) Decision {
 // provisional claim began, and has not died since. A holder that gossips no claim does not count:
 // it has not noticed yet that it holds the Lease, and the group would have no announcer.
 func (v *View) holderResumed() bool {
-	if r := v.PeerReports.find(v.Lease.Holder); r.live() && r.SilentAt.IsZero() && r.Claim.Epoch == 0 {
+	if r := v.PeerReports.find(v.Lease.Holder); r.live() && !r.Liveness.Lost() && r.Claim.Epoch == 0 {
 		return false
 	}
 	return !v.detector().holderDead() && (v.Lease.ChangedAt.After(v.Own.LeaseSeenAt) || v.Lease.Epoch >= v.Own.Provisional.Epoch)

@@ -2,6 +2,8 @@ package election
 
 import (
 	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // The API server is back and shows that c has acquired the Lease. c may not know that yet.
@@ -13,7 +15,7 @@ func TestProvisionalClaimLastsUntilHolderAnnounces(t *testing.T) {
 		"holder gossips no claim": {liveReport("c", Claim{}), true},
 		"holder announces":        {liveReport("c", Claim{Epoch: 8, Confirmed: true}), false},
 		"holder was never seen":   {PeerReport{Peer: Peer{Node: "c"}}, false},
-		"holder is silent":        {PeerReport{Peer: Peer{Node: "c"}, LastSeen: at(650), SilentAt: at(690)}, false},
+		"holder is silent":        {PeerReport{Peer: Peer{Node: "c"}, LastSeen: at(650), Liveness: liveness.SilentSince(at(690))}, false},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -28,7 +28,7 @@ func TestALiveBetterCandidateGetsAHeadStart(t *testing.T) {
 		writesAt int
 	}{
 		"the holder is dead":         {"home", func(*View) {}, 1260},
-		"the candidate is dead too":  {"home", func(v *View) { v.PeerReports[1].DeadAt = at(660) }, 760},
+		"the candidate is dead too":  {"home", func(v *View) { v.PeerReports[1].Liveness = diedAt(at(660)) }, 760},
 		"it has lost the API server": {"home", func(v *View) { v.PeerReports[1].APIUnreachable = true }, 760},
 		"the Lease expires":          {"home", nodeReplies, 3100},
 		"it expires in another rack": {"away", nodeReplies, 3600},
@@ -36,7 +36,7 @@ func TestALiveBetterCandidateGetsAHeadStart(t *testing.T) {
 		v := standby()
 		v.Self.Rack = tc.rack
 		v.Self.ActiveRack = "home"
-		v.Peers = append(v.Peers, Peer{Node: "c", Candidate: true, Priority: 1, Rack: "home"})
+		v.Peers = append(v.Peers, Peer{Node: "c", Candidacy: Candidacy{Candidate: true, Priority: 1}, Rack: "home"})
 		v.PeerReports = append(v.PeerReports, liveReport("c", Claim{}))
 		tc.modify(&v)
 		for now, want := range map[int]Write{tc.writesAt - 1: None, tc.writesAt: Acquire} {

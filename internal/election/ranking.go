@@ -58,10 +58,7 @@ type ranking struct {
 
 func (v *View) ranking() ranking {
 	s := v.Self
-	self := Peer{
-		Node: s.Node, Candidate: s.Candidate, Impaired: s.Impaired, Cordoned: s.Cordoned,
-		Cold: s.Cold, Excluded: s.Excluded, Priority: s.Priority, Held: s.Held, Rack: s.Rack,
-	}
+	self := Peer{Node: s.Node, Candidacy: s.Candidacy, Held: s.Held, Rack: s.Rack}
 	return ranking{v.Group, self, v.Peers, v.PeerReports, v.Contact.answeredWithin(v.Now, v.LeaseDuration), s.ActiveRack}
 }
 

@@ -11,11 +11,11 @@ func TestRankingOrder(t *testing.T) {
 	var r ranking
 	order := []Peer{
 		{Node: "a"},
-		{Node: "b", Priority: -1},
-		{Node: "c", Cordoned: true, Priority: 9},
-		{Node: "d", Cold: true, Priority: 9},
-		{Node: "e", Cold: true, Cordoned: true, Priority: 9},
-		{Node: "f", Impaired: true, Priority: 9},
+		{Node: "b", Candidacy: Candidacy{Priority: -1}},
+		{Node: "c", Candidacy: Candidacy{Cordoned: true, Priority: 9}},
+		{Node: "d", Candidacy: Candidacy{Cold: true, Priority: 9}},
+		{Node: "e", Candidacy: Candidacy{Cold: true, Cordoned: true, Priority: 9}},
+		{Node: "f", Candidacy: Candidacy{Impaired: true, Priority: 9}},
 	}
 	for i := range order[1:] {
 		if r.compare(order[i], order[i+1]) >= 0 {
@@ -29,7 +29,7 @@ func TestGroupsSpreadOverDirectors(t *testing.T) {
 	first := func(group int, peers []Peer) string {
 		return ranking{group: LeaseName("pool", group), peers: peers}.candidates()[0].Node
 	}
-	peers := []Peer{{Node: "lb-1", Candidate: true}, {Node: "lb-2", Candidate: true}, {Node: "lb-3", Candidate: true}}
+	peers := []Peer{{Node: "lb-1", Candidacy: eligible}, {Node: "lb-2", Candidacy: eligible}, {Node: "lb-3", Candidacy: eligible}}
 	count := map[string]int{}
 	for group := range 300 {
 		before := first(group, peers)
@@ -48,13 +48,13 @@ func TestGroupsSpreadOverDirectors(t *testing.T) {
 func TestRankingPutsUnavailableCandidatesLast(t *testing.T) {
 	r := ranking{
 		peers: []Peer{
-			{Node: "dead", Candidate: true, Priority: 3},
-			{Node: "offline", Candidate: true, Priority: 2},
-			{Node: "fit", Candidate: true, Priority: 1},
-			{Node: "idle", Priority: 9},
+			{Node: "dead", Candidacy: Candidacy{Candidate: true, Priority: 3}},
+			{Node: "offline", Candidacy: Candidacy{Candidate: true, Priority: 2}},
+			{Node: "fit", Candidacy: Candidacy{Candidate: true, Priority: 1}},
+			{Node: "idle", Candidacy: Candidacy{Priority: 9}},
 		},
 		reports: PeerReports{
-			{Peer: Peer{Node: "dead"}, LastSeen: at(0), DeadAt: at(500)},
+			{Peer: Peer{Node: "dead"}, LastSeen: at(0), Liveness: diedAt(at(500))},
 			{Peer: Peer{Node: "offline"}, LastSeen: at(0), APIUnreachable: true},
 		},
 	}
@@ -70,3 +70,6 @@ func TestRankingPutsUnavailableCandidatesLast(t *testing.T) {
 		}
 	}
 }
+
+// eligible is a candidate without a penalty or priority.
+var eligible = Candidacy{Candidate: true}

@@ -3,6 +3,8 @@ package election
 import (
 	"slices"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // startupTimeout is how long a new process waits for its peers' claims.
@@ -16,19 +18,13 @@ type PeerReport struct {
 	// LastSeen is when a message last came directly from the peer. It is zero for an expected peer
 	// that has sent none, or has left. Such a peer is neither live nor dead.
 	LastSeen time.Time
-	// Overdue means that the peer will be silent by the end of a NetworkProbe that starts now.
-	Overdue bool
-	// SilentAt is since when several consecutive messages are missing, or zero.
-	SilentAt time.Time
-	// DeadAt is since when the peer is dead, or zero. Either gossip declared it dead, or it is
-	// silent and did not answer a NetworkProbe.
-	DeadAt time.Time
+	Liveness liveness.Status
 	// APIReachable and APIUnreachable are both false if the peer's state was only relayed.
 	APIReachable, APIUnreachable bool
 }
 
-func (r PeerReport) live() bool { return !r.LastSeen.IsZero() && r.DeadAt.IsZero() }
-func (r PeerReport) dead() bool { return !r.LastSeen.IsZero() && !r.DeadAt.IsZero() }
+func (r PeerReport) live() bool { return !r.LastSeen.IsZero() && !r.dead() }
+func (r PeerReport) dead() bool { return !r.LastSeen.IsZero() && r.Liveness.Is(liveness.Dead) }
 
 // canTakeOver reports whether the peer is a live candidate that is not giving up the group.
 func (r PeerReport) canTakeOver() bool { return r.live() && r.Candidate && !r.Claim.Yielding }
@@ -37,18 +33,19 @@ func (r PeerReport) canTakeOver() bool { return r.live() && r.Candidate && !r.Cl
 func (r PeerReport) claims() bool { return r.live() && r.Claim.Epoch > 0 && !r.Claim.Yielding }
 
 // visiblyClaims reports whether the peer claims the group and its messages still arrive.
-func (r PeerReport) visiblyClaims() bool { return r.claims() && r.SilentAt.IsZero() }
+func (r PeerReport) visiblyClaims() bool { return r.claims() && !r.Liveness.Lost() }
 
 // lostSince returns when the peer fell silent or died, whichever was first, or zero. It ignores
 // either event if it precedes aliveAt, another sign of life such as a renewal.
 func (r PeerReport) lostSince(aliveAt time.Time) time.Time {
-	var since time.Time
-	for _, at := range []time.Time{r.SilentAt, r.DeadAt} {
-		if !r.LastSeen.IsZero() && !at.IsZero() && !aliveAt.After(at) && (since.IsZero() || at.Before(since)) {
-			since = at
-		}
+	switch s := r.Liveness; {
+	case s.Lost() && !aliveAt.After(s.LostAt):
+		return s.LostAt
+	case r.dead() && !aliveAt.After(s.DiedAt):
+		return s.DiedAt
+	default:
+		return time.Time{}
 	}
-	return since
 }
 
 // PeerReports has one report for each peer, and none for this director.

@@ -1,6 +1,10 @@
 package election
 
-import "time"
+import (
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
+)
 
 // This file simulates the L2 network and gossip. When a process crashes, its node keeps replying
 // for its own address.
@@ -104,8 +108,7 @@ func (n *node) sendGossip(start int) {
 
 func (n *node) record() *record {
 	r := &record{limit: deathAfter + time.Duration(n.w.rand.Float64()*float64(deathAfter/4)), api: true, peer: Peer{
-		Node: n.name, Candidate: n.candidate && !n.unfit, Impaired: n.impaired, Cordoned: n.cordoned, Priority: n.priority,
-		Excluded: n.excluded && !n.undamped,
+		Node: n.name, Candidacy: Candidacy{Candidate: n.candidate && !n.unfit, Impaired: n.impaired, Cordoned: n.cordoned, Priority: n.priority, Excluded: n.excluded && !n.undamped},
 	}}
 	for _, p := range n.parts {
 		r.claims = append(r.claims, p.tracker.claim)
@@ -147,10 +150,14 @@ func (p *participant) receiveGossip() {
 		case r.dead.IsZero() && w.now.Sub(r.at) > r.limit:
 			r.dead = w.now
 		}
-		report := PeerReport{Peer: r.peer, LastSeen: r.at, DeadAt: r.dead, APIReachable: r.api, APIUnreachable: !r.api}
-		report.Overdue = w.now.Sub(r.at) >= silentAfter-probeTime
+		report := PeerReport{Peer: r.peer, LastSeen: r.at, APIReachable: r.api, APIUnreachable: !r.api}
 		if at := r.at.Add(silentAfter); !w.now.Before(at) {
-			report.SilentAt = at
+			report.Liveness = liveness.SilentSince(at)
+		} else if !w.now.Before(at.Add(-probeTime)) {
+			report.Liveness.State = liveness.Overdue
+		}
+		if !r.dead.IsZero() {
+			report.Liveness = report.Liveness.Died(r.dead, liveness.GossipProbes)
 		}
 		for i, g := range w.groups {
 			if g == p.group {

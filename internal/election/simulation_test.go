@@ -282,10 +282,10 @@ func (p *participant) decide() {
 	p.tracker.setInputs(p.w.now, inputs{
 		settings: Settings{LeaseDuration: p.setting, Preemption: Preemption{Delay: preemptionDelay}},
 		candidacy: Candidacy{
-			Candidate: p.candidate && !p.unfit, Unfit: p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
+			Candidate: p.candidate && !p.unfit, Impaired: p.impaired, Cordoned: p.cordoned, Priority: p.priority,
 			Excluded: p.excluded,
 		},
-		peers: p.knownPeers(), terminating: p.terminating,
+		local: Local{Unfit: p.unfit}, peers: p.knownPeers(), terminating: p.terminating,
 	})
 	p.receiveGossip()
 	if p.undamped {

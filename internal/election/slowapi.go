@@ -10,6 +10,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -119,18 +121,12 @@ func timeRequest(ctx context.Context, timeout time.Duration, request leaseReques
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var steps atomic.Int64
-	go func() {
-		ticker := time.NewTicker(latencyStep)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-				steps.Add(1)
-			}
+	counting := time.AfterFunc(latencyStep, func() {
+		for steps.Add(1); wakeup.Sleep(ctx, latencyStep); {
+			steps.Add(1)
 		}
-	}()
+	})
+	defer counting.Stop()
 	lease, err := request(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { steps.Store(0) }}))
 	return leaseResponse{lease, err}, time.Duration(steps.Load()) * latencyStep
 }

@@ -45,7 +45,7 @@ type acquisition struct {
 // decide makes a decision and records its effects.
 func (t *tracker) decide(now time.Time) Decision {
 	own := &t.own
-	if own.Stalls.recordDecision(now, t.duration) {
+	if own.Stalls.Record(now, t.duration) {
 		own.Damping.prolong(now)
 	}
 	v := View{
@@ -81,7 +81,7 @@ func (t *tracker) decide(now time.Time) Decision {
 // event could hide the pause: a director that may have lost the Lease must not count as having
 // announced throughout.
 func (t *tracker) catchUp(now time.Time) {
-	if t.own.Stalls.decisionExpired(now) {
+	if t.own.Stalls.Paused(now) {
 		t.decide(now)
 	}
 }
@@ -95,7 +95,9 @@ func (t *tracker) setInputs(now time.Time, in inputs) {
 	t.duration = in.settings.LeaseDuration
 	t.preemption = in.settings.Preemption
 	t.peers = in.peers
-	t.self.Candidacy, t.self.Terminating = in.candidacy, in.terminating
+	t.self.Candidacy = in.candidacy
+	t.self.Local = in.local
+	t.self.Terminating = in.terminating
 }
 
 // onAnnouncement handles a peer's announcement of a VIP of the group.

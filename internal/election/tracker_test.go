@@ -24,7 +24,7 @@ func version(resourceVersion, holder, instance, epoch string, renewed int) *coor
 }
 
 func newTestTracker() *tracker {
-	return &tracker{self: Self{Node: "a", Instance: "a1", Candidacy: Candidacy{Candidate: true}}, duration: duration}
+	return &tracker{self: Self{Node: "a", Instance: "a1", Candidacy: eligible}, duration: duration}
 }
 
 func TestTracker(t *testing.T) {
@@ -269,7 +269,7 @@ func TestHandoverBacksOffIfSuccessorNeverAcquires(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newTestTracker()
-			b.self.Cordoned, b.peers = true, []Peer{{Node: "b", Candidate: true}}
+			b.self.Cordoned, b.peers = true, []Peer{{Node: "b", Candidacy: eligible}}
 			write := func(ms int, d Decision, object *coordinationv1.Lease) {
 				b.beginWrite(at(ms), d)
 				b.onWritten(at(ms), object)

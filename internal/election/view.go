@@ -1,11 +1,15 @@
 package election
 
-import "time"
+import (
+	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
+)
 
 // MaxDecisionAge is the maximum age of a Decision that a director may act on. The caller must enforce
 // it, or a process that stalled would answer for VIPs that it has lost. A holder also treats its
 // Lease as expired this much earlier than its peers do.
-const MaxDecisionAge = 150 * time.Millisecond
+const MaxDecisionAge = liveness.MaxPause
 
 // View is the complete input of a decision. All its times are by the local clock.
 type View struct {
@@ -37,30 +41,19 @@ type Self struct {
 	// Terminating means that the director is shutting down and gives up the group.
 	Terminating bool
 	Candidacy
+	Local
 }
 
 // Candidacy describes whether a director can take a group, and how it ranks.
-type Candidacy struct {
-	// Candidate means that services are programmed, real servers are checked and the link is up.
-	// Only a candidate takes another node's Lease; a holder need not be one to keep its own.
-	Candidate bool
+type Candidacy = liveness.Candidacy
+
+// Local holds the inputs about this director that its peers do not receive.
+type Local struct {
 	// Unfit means that the director cannot forward any VIP: its link is down, or its kernel rejects
 	// changes. An unfit holder hands over to any candidate.
 	Unfit bool
-	// Impaired means that the kernel rejects some of the VIPs, the node's firewall drops clients, or
-	// a secondary interface has failed. Like Cold, Cordoned and Excluded, it lowers the rank but does
-	// not prevent a takeover.
-	Impaired bool
 	// ImpairedGrace, if not zero, replaces the time for which an impaired holder keeps its group.
 	ImpairedGrace time.Duration
-	// Cold means that connection sync has not caught up, so a takeover would reset connections.
-	Cold bool
-	// Cordoned means that the node is about to be drained.
-	Cordoned bool
-	// Excluded means that the node is labeled to be left out of load balancers.
-	Excluded bool
-	// Priority is higher for preferred directors.
-	Priority int32
 	// Rack is the director's rack, and ActiveRack that of the group's last holder. Both are empty without racks.
 	Rack, ActiveRack string
 	// Held is the number of the pool's Leases that the director holds.
@@ -69,13 +62,11 @@ type Candidacy struct {
 	Rebalance bool
 }
 
-// Peer is another live director of the pool. The fields are those of Candidacy.
+// Peer is another live director of the pool. Rack and Held are as in Local.
 type Peer struct {
-	Node, Rack                    string
-	Candidate, Impaired, Cordoned bool
-	Cold, Excluded                bool
-	Priority                      int32
-	Held                          int
+	Node, Rack string
+	Candidacy
+	Held int
 }
 
 // Preemption controls whether a director requests a group from a holder of lower priority, or from
@@ -107,7 +98,7 @@ type Own struct {
 	// does not.
 	APIPartitionSince time.Time
 
-	Stalls      Stalls
+	Stalls      liveness.Stalls
 	Renewal     Renewal
 	Handover    HandoverProgress
 	Moves       MoveLimiter

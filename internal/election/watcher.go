@@ -25,7 +25,7 @@ type watcher struct {
 	jitter                func() float64
 	// reread ends the current session.
 	reread  wakeup.Signal
-	out     chan<- message
+	post    func(context.Context, message)
 	onError func(context.Context, error)
 	// reads are the GETs in flight.
 	reads sync.WaitGroup
@@ -128,7 +128,7 @@ func (w *watcher) get(ctx context.Context) (version string, ok bool) {
 	}
 	if r.err != nil {
 		w.reportError(ctx, "reading", r.err)
-		post(ctx, w.out, func(t *tracker, now time.Time) { t.onFailure(now, sent) })
+		w.post(ctx, func(t *tracker, now time.Time) { t.onFailure(now, sent) })
 	}
 	return r.version, r.err == nil
 }
@@ -140,12 +140,12 @@ func (w *watcher) read(ctx context.Context, sent time.Time, timeout time.Duratio
 	object, err := w.leases.Get(callCtx, w.name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		post(ctx, w.out, func(t *tracker, now time.Time) { t.onRead(now, sent, nil) })
+		w.post(ctx, func(t *tracker, now time.Time) { t.onRead(now, sent, nil) })
 		return "", nil
 	case err != nil:
 		return "", err
 	}
-	post(ctx, w.out, func(t *tracker, now time.Time) { t.onRead(now, sent, object) })
+	w.post(ctx, func(t *tracker, now time.Time) { t.onRead(now, sent, object) })
 	return object.ResourceVersion, nil
 }
 
@@ -175,7 +175,7 @@ func (w *watcher) follow(ctx context.Context, stream watch.Interface) (requested
 				continue
 			}
 			deleted := event.Type == watch.Deleted
-			post(ctx, w.out, func(t *tracker, now time.Time) { t.onEvent(now, object, deleted) })
+			w.post(ctx, func(t *tracker, now time.Time) { t.onEvent(now, object, deleted) })
 			idle.Reset(w.minDuration() / 2)
 		}
 	}

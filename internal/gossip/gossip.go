@@ -4,7 +4,8 @@
 // Membership comes from memberlist (SWIM). Each director sends its own [State] and health reports
 // directly to every member: at once when they change, and periodically so that silence is noticed.
 //
-// Start with [Gossip], which does all I/O. memberTable holds what was received, healthSender
+// Start with [Gossip]; step.go has its part of the [liveness.Loop].
+// memberTable holds what was received, healthSender
 // schedules health reports, and state.go and healthwire.go define the wire format.
 package gossip
 
@@ -15,10 +16,12 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -31,12 +34,10 @@ const (
 	maxProbeInterval     = time.Second
 	// A director sends its state every activeInterval while it claims a group, and otherwise every
 	// idleInterval.
-	activeInterval = 50 * time.Millisecond
+	activeInterval = liveness.Tick
 	idleInterval   = 500 * time.Millisecond
 	// repeats is how many times a change is retransmitted.
 	repeats = 2
-	// stallThreshold is how late a tick must be for this process to count as stalled.
-	stallThreshold = 150 * time.Millisecond
 	// Missing directors are contacted every rejoinInterval, because memberlist forgets dead
 	// members, and at most every minRejoinInterval.
 	rejoinInterval    = 5 * time.Second
@@ -72,7 +73,9 @@ type Config struct {
 	ProbeInterval time.Duration
 	// Keys are AES-256 keys. The first encrypts, and all decrypt.
 	Keys [][]byte
-	// Changed, if set, is called when the View changes in more than its times. It must not block.
+	// Wake is that of the liveness.Loop.
+	Wake wakeup.Signal
+	// Changed, if set, is called by Observe when the View has changed in more than its times. It must not block.
 	Changed func()
 	// Count, if set, counts events.
 	Count func(Event)
@@ -96,9 +99,11 @@ type Peer struct {
 type Gossip struct {
 	cfg     Config
 	started int64
-	// sendNow wakes the sender, rejoin the loop that contacts missing directors, and late the probes.
-	sendNow, rejoin, late wakeup.Signal
-	warnings              throttledLog
+	// rejoin wakes the loop that contacts missing directors.
+	rejoin   wakeup.Signal
+	probes   *probeGate
+	view     atomic.Pointer[View]
+	warnings throttledLog
 
 	mu      sync.Mutex
 	members *memberTable
@@ -106,15 +111,14 @@ type Gossip struct {
 	peers   []Peer
 	state   *State
 	health  healthSender
-	// number is the sequence number of the last message. pendingSends is how many more times the
-	// state is sent ahead of schedule, and sentAt when it was last sent.
-	number       uint64
-	pendingSends int
-	sentAt       time.Time
-	// tickAt is the time of the last tick, or zero outside Run. See View.ResumedAt for resumedAt.
-	tickAt, resumedAt time.Time
-	// checked is the view of the last call of checkLiveness.
-	checked View
+	// number is the sequence number of the last message.
+	number  uint64
+	sending sendSchedule
+	// list and keyring are nil outside Run.
+	list    *memberlist.Memberlist
+	keyring *memberlist.Keyring
+	// changed means that the next Observe must call Config.Changed.
+	changed bool
 }
 
 // New validates the configuration and returns a Gossip that does nothing until Run.
@@ -142,7 +146,7 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	return &Gossip{
 		cfg: cfg, started: time.Now().UnixNano(),
-		sendNow: wakeup.NewSignal(), rejoin: wakeup.NewSignal(), late: wakeup.NewSignal(),
+		rejoin: wakeup.NewSignal(), probes: newProbeGate(),
 		warnings: throttledLog{log: cfg.Log, interval: time.Minute},
 		members:  newMemberTable(cfg.Node, cfg.ProbeInterval*7/4), keys: newKeyRotation(cfg.Keys),
 	}, nil
@@ -155,8 +159,8 @@ func (g *Gossip) PublishState(state State) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.state == nil || !g.state.equal(state) {
-		g.state, g.pendingSends = &state, repeats+1
-		g.sendNow.Notify()
+		g.state = &state
+		g.resendState()
 	}
 }
 
@@ -168,16 +172,12 @@ func (g *Gossip) SetPeers(peers []Peer) {
 		nodes[peer.Node] = true
 	}
 	g.mu.Lock()
-	changed := !slices.Equal(g.peers, peers)
-	g.peers = peers
-	forgot := g.members.retain(nodes)
-	g.mu.Unlock()
-	if changed {
+	defer g.mu.Unlock()
+	if !slices.Equal(g.peers, peers) {
 		g.rejoin.Notify()
 	}
-	if forgot {
-		g.cfg.Changed()
-	}
+	g.peers = peers
+	g.markChanged(g.members.retain(nodes))
 }
 
 // SetKeys rotates the keys. All decrypt at once, the first encrypts after 30 s, and unlisted keys
@@ -189,16 +189,16 @@ func (g *Gossip) SetKeys(list [][]byte) error {
 	g.mu.Lock()
 	g.keys.set(list, g.cfg.Now(), g.cfg.keyGrace)
 	g.mu.Unlock()
-	g.sendNow.Notify()
+	g.cfg.Wake.Notify()
 	return nil
 }
 
-// View returns the current state of the other members.
+// View returns the other members as of the last call of Observe.
 func (g *Gossip) View() View {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now := g.now()
-	return View{Now: now, Members: g.members.list(now, g.resumedAt), ResumedAt: g.resumedAt}
+	if view := g.view.Load(); view != nil {
+		return *view
+	}
+	return View{}
 }
 
 // Run gossips until ctx ends. Leaving then takes up to 0.3 s, plus 1 s for a join in progress. An
@@ -211,131 +211,15 @@ func (g *Gossip) Run(ctx context.Context) error {
 	}
 	var running sync.WaitGroup
 	running.Go(func() { wakeup.Run(ctx, g.rejoin, minRejoinInterval, rejoinInterval, func() { g.join(list) }) })
-	g.sendLoop(ctx, list, keyring)
+	wakeup.AlignTicks()
+	g.mu.Lock()
+	g.list = list
+	g.keyring = keyring
+	g.mu.Unlock()
+	<-ctx.Done()
 	g.leave(list)
 	running.Wait()
 	return nil
-}
-
-// sendLoop sends messages and watches for silent members until ctx ends.
-func (g *Gossip) sendLoop(ctx context.Context, list *memberlist.Memberlist, keyring *memberlist.Keyring) {
-	wakeup.AlignTicks()
-	ticker := time.NewTicker(activeInterval)
-	defer ticker.Stop()
-	g.tick(list, keyring)
-	for {
-		var silence <-chan time.Time
-		if left := g.checkLiveness(); left < activeInterval {
-			silence = time.After(left)
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-g.sendNow:
-		case <-ticker.C:
-		case <-silence:
-			continue
-		}
-		g.tick(list, keyring)
-	}
-}
-
-// tick advances the key rotation and sends the messages that are due.
-func (g *Gossip) tick(list *memberlist.Memberlist, keyring *memberlist.Keyring) {
-	g.mu.Lock()
-	now := g.now()
-	g.tickAt = now
-	keys := g.keys.at(now, g.cfg.keyGrace)
-	var messages [][]byte
-	if message := g.dueState(now); message != nil {
-		messages = append(messages, message)
-	}
-	messages = append(messages, g.dueHealth(now)...)
-	targets := g.members.targets()
-	g.mu.Unlock()
-	if !hasKeys(keyring, keys) {
-		if err := installKeys(keyring, keys); err != nil {
-			g.warnings.warn("Failed to rotate the gossip keys", "error", err)
-		}
-	}
-	for _, message := range messages {
-		g.send(list, targets, message)
-	}
-}
-
-// checkLiveness calls Changed if a member's liveness has changed. It returns when to check again.
-func (g *Gossip) checkLiveness() time.Duration {
-	g.mu.Lock()
-	now := g.now()
-	view := View{Members: g.members.list(now, g.resumedAt), ResumedAt: g.resumedAt}
-	changed := !view.ResumedAt.Equal(g.checked.ResumedAt) || !slices.EqualFunc(view.Members, g.checked.Members, func(a, b Member) bool {
-		return a.Node == b.Node && a.Alive == b.Alive && a.Dead == b.Dead && a.Left == b.Left && a.Silent == b.Silent && a.Overdue == b.Overdue
-	})
-	g.checked = view
-	if g.members.anyLate(now) {
-		g.late.Notify()
-	}
-	next := activeInterval
-	if at := g.members.nextSilence(now, g.resumedAt); !at.IsZero() {
-		next = min(next, at.Sub(now))
-	}
-	g.mu.Unlock()
-	if changed {
-		g.cfg.Changed()
-	}
-	return next
-}
-
-// now returns the time, and records whether this process has stalled. g.mu must be held.
-func (g *Gossip) now() time.Time {
-	now := g.cfg.Now()
-	if !g.tickAt.IsZero() && now.Sub(g.tickAt) > activeInterval+stallThreshold {
-		g.resumedAt = now
-	}
-	return now
-}
-
-// dueState returns the state message if one is due, or nil. g.mu must be held.
-func (g *Gossip) dueState(now time.Time) []byte {
-	if g.state == nil {
-		return nil
-	}
-	// A tick may be slightly early by this clock.
-	if g.pendingSends == 0 && now.Sub(g.sentAt) < g.interval()-activeInterval/2 {
-		return nil
-	}
-	g.pendingSends = max(g.pendingSends-1, 0)
-	g.sentAt = now
-	return g.stateMessage(false)
-}
-
-func (g *Gossip) interval() time.Duration {
-	if len(g.state.Claims) > 0 {
-		return activeInterval
-	}
-	return idleInterval
-}
-
-// stateMessage encodes the state with the next sequence number. g.mu must be held.
-func (g *Gossip) stateMessage(leaving bool) []byte {
-	g.number++
-	buf, err := encodeState(stateMessage{State: *g.state, Started: g.started, Number: g.number, Interval: g.interval(), Leaving: leaving})
-	if err != nil {
-		g.warnings.warn("Failed to encode this director's gossip state", "error", err)
-		return nil
-	}
-	return buf
-}
-
-func (g *Gossip) send(list *memberlist.Memberlist, targets map[string]netip.AddrPort, message []byte) {
-	for node, addr := range targets {
-		if err := list.SendToAddress(memberlist.Address{Addr: addr.String(), Name: node}, message); err != nil {
-			g.cfg.Count(Fault)
-			g.cfg.Log.Debug("Failed to send gossip", "to", node, "address", addr, "error", err)
-			continue
-		}
-		g.cfg.Count(Sent)
-	}
 }
 
 // leave sends the final message, twice in case of loss, and shuts memberlist down.
@@ -346,8 +230,9 @@ func (g *Gossip) leave(list *memberlist.Memberlist) {
 		last = g.stateMessage(true)
 	}
 	targets := g.members.targets()
-	g.tickAt = time.Time{}
+	g.list = nil
 	g.mu.Unlock()
+	g.probes.open()
 	if last != nil {
 		g.send(list, targets, last)
 	}

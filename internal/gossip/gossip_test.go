@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 func TestClaimReachesAllMembers(t *testing.T) {
@@ -53,18 +55,18 @@ func TestFailureIsDetected(t *testing.T) {
 			}
 			v := standby.await("lb-1 is silent", isSilent("lb-1"))
 			m, _ := v.Member("lb-1")
-			if took := m.SilentAt.Sub(m.LastSeen); took < 3*activeInterval || took > 4*activeInterval && v.ResumedAt.Before(cutAt) {
+			if took := m.Liveness.LostAt.Sub(m.LastSeen); took < 3*activeInterval || took > 4*activeInterval && v.ResumedAt.Before(cutAt) {
 				t.Errorf("silent after %s: %+v", took, m)
 			}
 			v = standby.await("lb-1 is dead", isDead("lb-1"))
 			m, _ = v.Member("lb-1")
-			if m.Alive || m.Left || len(m.State.Claims) != 1 || m.State.Claims[0].Epoch != 3 || m.Relayed {
+			if m.Liveness.Running() || m.Liveness.Is(liveness.Left) || len(m.State.Claims) != 1 || m.State.Claims[0].Epoch != 3 || m.Relayed {
 				t.Errorf("the dead member is %+v, want its last state", m)
 			}
-			if m.LastSeen.After(cutAt.Add(time.Second)) || !m.Silent {
-				t.Errorf("last seen at %s, silent: %t", m.LastSeen, m.Silent)
+			if m.LastSeen.After(cutAt.Add(time.Second)) || !m.Liveness.Lost() {
+				t.Errorf("last seen at %s, silent: %t", m.LastSeen, m.Liveness.Lost())
 			}
-			if took := m.DeadAt.Sub(m.LastSeen); took < 200*time.Millisecond || took > 1500*time.Millisecond && v.ResumedAt.Before(cutAt) {
+			if took := m.Liveness.DiedAt.Sub(m.LastSeen); took < 200*time.Millisecond || took > 1500*time.Millisecond && v.ResumedAt.Before(cutAt) {
 				t.Errorf("declared dead %s after its last message", took)
 			}
 			active.await("lb-2 is dead", isDead("lb-2"))
@@ -89,7 +91,7 @@ func TestMemberThatStillSendsIsNotDead(t *testing.T) {
 	s.setCut(true, standby.addr, active.addr)
 	active.await("lb-2 is dead", isDead("lb-2"))
 	v := standby.View()
-	if m, _ := v.Member("lb-1"); m.Dead && v.ResumedAt.IsZero() {
+	if m, _ := v.Member("lb-1"); m.Liveness.Is(liveness.Dead) && v.ResumedAt.IsZero() {
 		t.Errorf("declared dead: %+v", m)
 	}
 	s.setCut(false, standby.addr, active.addr)
@@ -119,15 +121,15 @@ func TestGracefulLeaveIsNotDeath(t *testing.T) {
 	active.PublishState(claiming(3))
 	standby.await("lb-1 claims", sees("lb-1", 3))
 	active.stop()
-	v := standby.await("lb-1 has left", func(v View) bool { m, _ := v.Member("lb-1"); return m.Left })
-	if m, _ := v.Member("lb-1"); m.Dead || m.Alive || len(m.State.Claims) != 0 {
+	v := standby.await("lb-1 has left", func(v View) bool { m, _ := v.Member("lb-1"); return m.Liveness.Is(liveness.Left) })
+	if m, _ := v.Member("lb-1"); m.Liveness.Is(liveness.Dead) || m.Liveness.Running() || len(m.State.Claims) != 0 {
 		t.Errorf("%+v, want neither a death nor claims", m)
 	}
 	// A new process starts on the node, at another address.
 	again := s.start(1, 2, func(c *Config) { c.Instance, c.Bind = "lb-1-2", addrOf(9) })
 	again.PublishState(claiming(4))
 	v = standby.await("lb-1 is back", sees("lb-1", 4))
-	if m, _ := v.Member("lb-1"); m.State.Instance != "lb-1-2" || m.Addr != addrOf(9) || m.Left {
+	if m, _ := v.Member("lb-1"); m.State.Instance != "lb-1-2" || m.Addr != addrOf(9) || m.Liveness.Is(liveness.Left) {
 		t.Errorf("%+v, want the next process", m)
 	}
 }
@@ -202,7 +204,7 @@ func TestKeyRotationKeepsMembersAlive(t *testing.T) {
 	for _, d := range []*director{one, two} {
 		for _, m := range d.View().Members {
 			// lb-3 could not answer probes in the old key.
-			if m.Dead && m.Node != "lb-3" {
+			if m.Liveness.Is(liveness.Dead) && m.Node != "lb-3" {
 				t.Errorf("%s considers %s dead", d.node, m.Node)
 			}
 		}
@@ -216,7 +218,7 @@ func TestKeyRotationKeepsMembersAlive(t *testing.T) {
 func TestInvalidConfigIsAnError(t *testing.T) {
 	s := newNetwork(t)
 	one := s.start(1, 1, nil)
-	one.await("it runs", func(View) bool { one.Gossip.mu.Lock(); defer one.Gossip.mu.Unlock(); return !one.tickAt.IsZero() })
+	one.await("it runs", func(View) bool { one.Gossip.mu.Lock(); defer one.Gossip.mu.Unlock(); return one.list != nil })
 	for name, bind := range map[string]netip.Addr{"in use": addrOf(1), "not local": netip.MustParseAddr("192.0.2.99")} {
 		g, err := New(Config{Node: "lb-2", Instance: "x", Pool: "default", Bind: bind, Port: s.port, Keys: keyList("a"), Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
@@ -261,59 +263,5 @@ func TestDuplicateNodeNameKeepsFirstMember(t *testing.T) {
 	one.await("the conflict is noticed", func(View) bool { return one.faults() > before })
 	if m, _ := one.View().Member("lb-2"); m.Addr != two.addr {
 		t.Errorf("lb-2 is at %s, want its first address", m.Addr)
-	}
-}
-
-// The clock jumps forward without a tick, as it does for a stalled process.
-func TestStallDoesNotMakeMembersSilent(t *testing.T) {
-	g, err := New(Config{Node: "lb-1", Instance: "x", Keys: keyList("a"), Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return noon }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	now := noon
-	g.cfg.Now = func() time.Time { return now }
-	g.tickAt = now
-	g.updateMember("lb-2", func(b *memberTable, _ time.Time) { b.markJoined("lb-2", peerAddr) })
-	buf, err := encodeState(stateOf(1, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.receive(buf, true)
-	now = now.Add(activeInterval + stallThreshold)
-	if v := g.View(); !v.ResumedAt.IsZero() {
-		t.Errorf("stall detected at %s after only %s", v.ResumedAt, activeInterval+stallThreshold)
-	}
-	now = noon.Add(time.Minute)
-	g.updateMember("lb-2", func(b *memberTable, now time.Time) { b.markDown("lb-2", now) })
-	v := g.View()
-	m, _ := v.Member("lb-2")
-	if !v.ResumedAt.Equal(now) || m.Dead || m.Silent {
-		t.Errorf("resumed at %s with the member %+v", v.ResumedAt, m)
-	}
-}
-
-// Silence is detected by its own timer, between ticks.
-func TestSilenceIsDetectedOnTime(t *testing.T) {
-	changed, now := 0, noon
-	g, err := New(Config{
-		Node: "lb-1", Instance: "x", Keys: keyList("a"), Log: slog.New(slog.DiscardHandler),
-		Now: func() time.Time { return now }, Changed: func() { changed++ },
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	buf, err := encodeState(stateOf(1, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	g.receive(buf, true)
-	g.checkLiveness()
-	changed, now = 0, noon.Add(160*time.Millisecond)
-	if next := g.checkLiveness(); next != 15*time.Millisecond || changed != 1 {
-		t.Errorf("next check in %s, after %d changes; want 15 ms, and 1 for the overdue member", next, changed)
-	}
-	now = now.Add(15 * time.Millisecond)
-	if next := g.checkLiveness(); next != activeInterval || changed != 2 {
-		t.Errorf("next check in %s, after %d changes; want one tick and 2", next, changed)
 	}
 }

@@ -204,7 +204,8 @@ func (g *Gossip) PublishHealth(list []HealthReport) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.health.set(list) {
-		g.sendNow.Notify()
+		g.sending.urgent = true
+		g.cfg.Wake.Notify()
 	}
 }
 

@@ -11,15 +11,11 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
-
-	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
 	// minSuspicion is the minimum time that a suspected member has to refute its death.
 	minSuspicion = 300 * time.Millisecond
-	// maxProbePause is the time between probes while no message is late.
-	maxProbePause = 2 * time.Second
 	// streamTimeout bounds a TCP exchange.
 	streamTimeout = time.Second
 	// packetSize fits an Ethernet frame and leaves room for tunnel headers.
@@ -51,7 +47,7 @@ func (g *Gossip) open() (*memberlist.Memberlist, *memberlist.Keyring, error) {
 	listener := delegate{g}
 	config.Delegate = listener
 	config.Events = listener
-	config.Ping = probePause{g.late, network.closed}
+	config.Ping = g.probes
 	config.Conflict = listener
 	list, err := memberlist.Create(config)
 	if err != nil {
@@ -74,7 +70,8 @@ func memberlistConfig(cfg Config) *memberlist.Config {
 	c.SuspicionMaxTimeoutMult = 2
 	// View.ResumedAt detects local stalls more precisely than memberlist's awareness score.
 	c.AwarenessMaxMultiplier = 1
-	c.GossipInterval, c.GossipNodes = c.ProbeInterval/2, 3
+	// This timer wakes an idle process. It can be slow, because probes carry the same broadcasts.
+	c.GossipInterval, c.GossipNodes = 2*c.ProbeInterval, 3
 	c.GossipToTheDeadTime = 30 * time.Second
 	// A node that died may come back with another address.
 	c.DeadNodeReclaimTime = time.Second
@@ -85,26 +82,6 @@ func memberlistConfig(cfg Config) *memberlist.Config {
 	c.EnableCompression = false
 	c.UDPBufferSize = packetSize
 	return c
-}
-
-// probePause implements memberlist.PingDelegate. A member is dead only if its state messages are missing
-// too, so probes prove nothing while they all arrive, and would take a third of a director's CPU time.
-type probePause struct {
-	late   wakeup.Signal
-	closed <-chan struct{}
-}
-
-// AckPayload implements memberlist.PingDelegate.
-func (probePause) AckPayload() []byte { return nil }
-
-// NotifyPingComplete delays the next probe until a message is late. memberlist calls it from its probe
-// loop, without a lock.
-func (p probePause) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
-	select {
-	case <-p.late:
-	case <-p.closed:
-	case <-time.After(wakeup.NextTick(maxProbePause)):
-	}
 }
 
 // delegate receives memberlist's callbacks. They run under memberlist's locks, so they must not
@@ -130,7 +107,7 @@ func (d delegate) LocalState(bool) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	messages := g.members.relays()
-	if g.state != nil && !g.tickAt.IsZero() {
+	if g.state != nil && g.list != nil {
 		if direct := g.stateMessage(false); direct != nil {
 			messages = append(messages, direct)
 		}
@@ -171,11 +148,8 @@ func (g *Gossip) receiveHealth(buf []byte) {
 		return
 	}
 	g.mu.Lock()
-	changed := g.members.applyHealth(m, g.now())
-	g.mu.Unlock()
-	if changed {
-		g.cfg.Changed()
-	}
+	defer g.mu.Unlock()
+	g.markChanged(g.members.applyHealth(m, g.cfg.Now()))
 }
 
 func (g *Gossip) receiveState(buf []byte, direct bool) {
@@ -185,13 +159,14 @@ func (g *Gossip) receiveState(buf []byte, direct bool) {
 		return
 	}
 	g.mu.Lock()
-	result := g.members.applyState(m, buf, direct, g.now())
-	g.mu.Unlock()
+	defer g.mu.Unlock()
+	result := g.members.applyState(m, buf, direct, g.cfg.Now())
+	g.markChanged(result.changed)
 	if result.needsJoin {
 		g.rejoin.Notify()
 	}
-	if result.changed {
-		g.cfg.Changed()
+	if len(m.Claims) > 0 && !g.claims() {
+		g.cfg.Wake.Notify() // See liveness.Schedule.Following.
 	}
 }
 
@@ -204,10 +179,10 @@ func (d delegate) NotifyJoin(node *memberlist.Node) {
 		d.g.cfg.Log.Debug("A director joined gossip", "node", node.Name, "address", addr)
 		// Send it the state and the health reports at once.
 		d.g.mu.Lock()
-		d.g.pendingSends = repeats + 1
+		d.g.resendState()
 		d.g.health.restartRound()
 		d.g.mu.Unlock()
-		d.g.sendNow.Notify()
+		d.g.probes.open()
 	}
 }
 
@@ -229,15 +204,15 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 		"address", existing.Addr.String(), "other", other.Addr.String())
 }
 
-// updateMember changes the table entry of another node, and calls Changed.
+// updateMember changes the table entry of another node.
 func (g *Gossip) updateMember(node string, change func(*memberTable, time.Time)) {
 	if node == g.cfg.Node {
 		return
 	}
 	g.mu.Lock()
-	change(g.members, g.now())
-	g.mu.Unlock()
-	g.cfg.Changed()
+	defer g.mu.Unlock()
+	change(g.members, g.cfg.Now())
+	g.markChanged(true)
 }
 
 // memberlistLog forwards memberlist's log at debug level. It also counts errors and warns of them.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 const (
@@ -40,23 +42,12 @@ type Member struct {
 	// LastSeen is when its last direct message arrived, or zero. Relayed messages and TCP do not
 	// count, because the UDP path that carries claims may be blocked.
 	LastSeen time.Time
-	// Overdue means that it claims a group, and is silent or about to be.
-	Overdue bool
-	// Silent means that several consecutive messages are missing, since SilentAt. The member may
-	// only be busy or losing packets.
-	Silent   bool
-	SilentAt time.Time
-	// Alive means that it answers direct or indirect probes, or did so and still sends messages.
-	Alive bool
-	// Dead means that it has failed its probes and stopped sending, since DeadAt. It stays listed
-	// until it returns or is no longer a peer.
-	Dead   bool
-	DeadAt time.Time
-	// Left means that it shut down gracefully. It is not dead, and has no claims.
-	Left bool
+	// Liveness has the cause liveness.GossipProbes for a dead member, which stays listed until it returns
+	// or is no longer a peer. A member that has left has no claims.
+	Liveness liveness.Status
 }
 
-// View is a snapshot of the other members.
+// View is a snapshot of the other members. It must not be modified.
 type View struct {
 	Now time.Time
 	// Members are sorted by node.
@@ -78,7 +69,7 @@ func (v View) Member(node string) (Member, bool) {
 func (v View) AliveCount() int {
 	alive := 0
 	for _, m := range v.Members {
-		if m.Alive {
+		if m.Liveness.Running() {
 			alive++
 		}
 	}
@@ -107,8 +98,9 @@ type record struct {
 	// acceptedAt is when its port last accepted a connection from ProcessExists.
 	acceptedAt time.Time
 
-	joined, dead, left bool
-	deadAt             time.Time
+	joined, left bool
+	// removedAt is when memberlist last removed it.
+	removedAt time.Time
 }
 
 // silentAt returns when the member becomes silent without another message, at least minSilence
@@ -131,14 +123,37 @@ func (r *record) overdueAt(resumedAt time.Time, minSilence time.Duration) time.T
 // passed reports whether a deadline is set and has been reached.
 func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// diedAt reports whether the member is dead, and since when. It must have failed its probes and,
-// if it ever sent a direct message, have missed two.
-func (r *record) diedAt(now, resumedAt time.Time) (time.Time, bool) {
-	at := r.deadAt
-	if !r.lastSeen.IsZero() {
-		at = laterOf(at, laterOf(r.lastSeen, resumedAt).Add(2*r.direct.Interval+deliverySlack))
+// diesAt returns when the member is dead without another message, or zero. It must have failed its probes
+// and, if it ever sent a direct message, have missed two.
+func (r *record) diesAt(resumedAt time.Time) time.Time {
+	switch {
+	case r.joined:
+		return time.Time{}
+	case r.lastSeen.IsZero():
+		return r.removedAt
+	default:
+		return laterOf(r.removedAt, laterOf(r.lastSeen, resumedAt).Add(2*r.direct.Interval+deliverySlack))
 	}
-	return at, r.dead && !now.Before(at)
+}
+
+func (r *record) status(now, resumedAt time.Time, minSilence time.Duration) liveness.Status {
+	status := liveness.Status{State: liveness.Alive}
+	if at := r.silentAt(resumedAt, minSilence); passed(at, now) {
+		status = liveness.SilentSince(at)
+	} else if passed(r.overdueAt(resumedAt, minSilence), now) {
+		status.State = liveness.Overdue
+	}
+	deadBeforePause := passed(r.diesAt(time.Time{}), now)
+	switch {
+	case r.left:
+		return liveness.Status{State: liveness.Left}
+	case passed(r.diesAt(resumedAt), now):
+		return status.Died(r.diesAt(resumedAt), liveness.GossipProbes)
+	case deadBeforePause, !r.joined && r.lastSeen.IsZero():
+		return liveness.Status{State: liveness.Unknown}
+	default:
+		return status
+	}
 }
 
 // memberTable holds the records of all other members. It has no clock or lock.
@@ -168,7 +183,6 @@ func (t *memberTable) markJoined(node string, addr netip.AddrPort) {
 	if r := t.ensure(node); r != nil {
 		r.addr = addr
 		r.joined = true
-		r.dead = false
 		r.left = false
 	}
 }
@@ -183,8 +197,7 @@ func (t *memberTable) has(node string, addr netip.AddrPort) bool {
 func (t *memberTable) markDown(node string, now time.Time) {
 	if r := t.ensure(node); r != nil {
 		r.joined = false
-		r.dead = !r.left
-		r.deadAt = now
+		r.removedAt = now
 	}
 }
 
@@ -299,23 +312,11 @@ func (t *memberTable) list(now, resumedAt time.Time) []Member {
 	for node, r := range t.records {
 		m := Member{
 			Node: node, Addr: r.addr.Addr(), State: r.newest.State, Relayed: r.relayed(),
-			LastSeen: r.lastSeen, Left: r.left, DirectClaims: slices.Clone(r.direct.Claims),
+			LastSeen: r.lastSeen, DirectClaims: r.direct.Claims, Liveness: r.status(now, resumedAt, t.minSilence),
 		}
-		m.State.Claims = slices.Clone(m.State.Claims)
-		m.State.Directors = slices.Clone(m.State.Directors)
 		if r.left {
 			m.State.Claims, m.DirectClaims = nil, nil
 		}
-		m.Overdue = passed(r.overdueAt(resumedAt, t.minSilence), now)
-		if at := r.silentAt(resumedAt, t.minSilence); !r.left && passed(at, now) {
-			m.Silent, m.SilentAt = true, at
-		}
-		if at, dead := r.diedAt(now, resumedAt); dead {
-			m.Dead, m.DeadAt = true, at
-		}
-		// After a stall of this process, a dead member is neither dead nor alive until it misses more messages.
-		_, gone := r.diedAt(now, time.Time{})
-		m.Alive = !gone && !r.left && (r.joined || r.dead)
 		list = append(list, m)
 	}
 	slices.SortFunc(list, func(a, b Member) int { return cmp.Compare(a.Node, b.Node) })

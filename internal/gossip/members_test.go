@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 var (
@@ -115,7 +117,7 @@ func TestDeathRequiresFailedProbesAndSilence(t *testing.T) {
 	expect := func(d time.Duration, what string, alive, dead bool, diedAt time.Duration) {
 		t.Helper()
 		m := b.list(after(d), resumedAt)[0]
-		if m.Alive != alive || m.Dead != dead || dead && !m.DeadAt.Equal(after(diedAt)) {
+		if m.Liveness.Running() != alive || m.Liveness.Is(liveness.Dead) != dead || dead && !m.Liveness.DiedAt.Equal(after(diedAt)) {
 			t.Errorf("%s: %+v, want alive %t, dead %t after %s", what, m, alive, dead, diedAt)
 		}
 	}
@@ -148,7 +150,7 @@ func TestMissingMessagesCauseSilence(t *testing.T) {
 	expect := func(d time.Duration, what string, silentAt time.Duration) {
 		t.Helper()
 		m := b.list(after(d), resumedAt)[0]
-		if want := silentAt >= 0; m.Silent != want || want && !m.SilentAt.Equal(after(silentAt)) || m.Dead {
+		if want := silentAt >= 0; m.Liveness.Lost() != want || want && !m.Liveness.LostAt.Equal(after(silentAt)) || m.Liveness.Is(liveness.Dead) {
 			t.Errorf("%s: %+v, want it silent after %s", what, m, silentAt)
 		}
 	}
@@ -189,7 +191,7 @@ func TestUnseenMemberDiesByProbesAlone(t *testing.T) {
 	b := newMemberTable("lb-1", 3*activeInterval)
 	b.markJoined("lb-2", peerAddr)
 	b.markDown("lb-2", noon)
-	if m := b.list(noon, time.Time{})[0]; !m.Dead || !m.LastSeen.IsZero() {
+	if m := b.list(noon, time.Time{})[0]; !m.Liveness.Is(liveness.Dead) || !m.LastSeen.IsZero() {
 		t.Errorf("%+v, want it dead and never seen", m)
 	}
 }
@@ -204,7 +206,7 @@ func TestMemberThatLeftIsNotDead(t *testing.T) {
 	b.markDown("lb-2", noon)
 	b.applyState(stateOf(1, 1), nil, true, noon) // delayed in transit
 	m := b.list(after(time.Minute), time.Time{})[0]
-	if !m.Left || m.Dead || m.Alive || len(m.State.Claims) != 0 || len(b.targets()) != 0 || len(b.relays()) != 0 {
+	if !m.Liveness.Is(liveness.Left) || m.Liveness.Is(liveness.Dead) || m.Liveness.Running() || len(m.State.Claims) != 0 || len(b.targets()) != 0 || len(b.relays()) != 0 {
 		t.Errorf("%+v, want it to have left, without claims and not as a target", m)
 	}
 	// A new process starts on the node.
@@ -212,7 +214,7 @@ func TestMemberThatLeftIsNotDead(t *testing.T) {
 		t.Errorf("message of the new process: %+v, want a change and a join", result)
 	}
 	b.markJoined("lb-2", peerAddr)
-	if m := b.list(noon, time.Time{})[0]; m.Left || !m.Alive || len(m.State.Claims) != 1 {
+	if m := b.list(noon, time.Time{})[0]; m.Liveness.Is(liveness.Left) || !m.Liveness.Running() || len(m.State.Claims) != 1 {
 		t.Errorf("%+v, want it to be back", m)
 	}
 }
@@ -263,7 +265,7 @@ func TestLossyMemberIsRarelyOverdue(t *testing.T) {
 		at := after(time.Duration(i) * 2 * activeInterval)
 		b.applyState(stateOf(1, uint64(i+1)), nil, true, at)
 		late := at.Add(75 * time.Millisecond)
-		if b.list(late, time.Time{})[0].Overdue {
+		if b.list(late, time.Time{})[0].Liveness.Is(liveness.Overdue) {
 			overdue++
 		}
 		if b.anyLate(at.Add(activeInterval)) || !b.anyLate(late) {

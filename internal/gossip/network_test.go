@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -113,6 +114,7 @@ func (s *network) start(i, n int, change func(*Config)) *director {
 	d := &director{t: s.t, node: nodeOf(i), addr: addrOf(i), changed: wakeup.NewSignal(), ended: make(chan struct{})}
 	cfg := Config{
 		Node: d.node, Instance: d.node + "-1", Pool: "default", Bind: d.addr, Port: s.port, Keys: keyList("a"),
+		Wake:    wakeup.NewSignal(),
 		Changed: d.changed.Notify,
 		Count: func(e Event) {
 			d.mu.Lock()
@@ -141,6 +143,7 @@ func (s *network) start(i, n int, change func(*Config)) *director {
 	d.PublishState(State{APIReachable: true})
 	var ctx context.Context
 	ctx, d.end = context.WithCancel(context.WithoutCancel(s.t.Context()))
+	go (&liveness.Loop{Now: time.Now, Gossip: d.Gossip, Wake: cfg.Wake}).Run(ctx)
 	go func() {
 		defer close(d.ended)
 		if err := d.Run(ctx); err != nil {
@@ -191,16 +194,16 @@ func sees(node string, epoch int64) func(View) bool {
 		if len(m.State.Claims) > 0 {
 			claimed = m.State.Claims[0].Epoch
 		}
-		return m.Alive && !m.LastSeen.IsZero() && !m.Relayed && claimed == epoch
+		return m.Liveness.Running() && !m.LastSeen.IsZero() && !m.Relayed && claimed == epoch
 	}
 }
 
 func isDead(node string) func(View) bool {
-	return func(v View) bool { m, _ := v.Member(node); return m.Dead }
+	return func(v View) bool { m, _ := v.Member(node); return m.Liveness.Is(liveness.Dead) }
 }
 
 func isSilent(node string) func(View) bool {
-	return func(v View) bool { m, _ := v.Member(node); return m.Silent }
+	return func(v View) bool { m, _ := v.Member(node); return m.Liveness.Lost() }
 }
 
 func claiming(epoch int64) State {

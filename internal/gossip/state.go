@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // State is what a director publishes about itself.
@@ -19,9 +21,7 @@ type State struct {
 	Node, Instance string
 	// MAC is the address of its announcement interface, or empty.
 	MAC string
-	// These flags and Priority are its candidacy in the election. See election.Candidacy.
-	Candidate, Impaired, Cordoned, Excluded, Cold bool
-	Priority                                      int32
+	liveness.Candidacy
 	// APIReachable means that the API server answers it.
 	APIReachable bool
 	// Claims lists the groups that it announces, sorted and unique.
@@ -62,9 +62,8 @@ type Claim struct {
 }
 
 func (s State) equal(t State) bool {
-	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidate == t.Candidate &&
-		s.Impaired == t.Impaired && s.Cordoned == t.Cordoned && s.Cold == t.Cold && s.APIReachable == t.APIReachable &&
-		s.Excluded == t.Excluded && s.Priority == t.Priority && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
+	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidacy == t.Candidacy &&
+		s.APIReachable == t.APIReachable && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
 		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches)
 }
 
@@ -136,7 +135,7 @@ func encodeState(m stateMessage) ([]byte, error) {
 	if err := m.validate(); err != nil {
 		return nil, err
 	}
-	buf := appendNumber(nil, fieldMinVersion, stateVersion)
+	buf := appendNumber(make([]byte, 0, 256), fieldMinVersion, stateVersion)
 	buf = appendString(buf, fieldNode, m.Node)
 	buf = appendString(buf, fieldInstance, m.Instance)
 	buf = appendNumber(buf, fieldStarted, uint64(m.Started))

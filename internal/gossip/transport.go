@@ -1,14 +1,18 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/lvs-operator/lvs-operator/internal/platform/datagram"
 )
 
 // errorBackoff is the pause after a failed read or accept.
@@ -19,6 +23,7 @@ const errorBackoff = 50 * time.Millisecond
 type sockets struct {
 	addr    netip.AddrPort
 	udp     *net.UDPConn
+	raw     syscall.RawConn
 	tcp     *net.TCPListener
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -34,18 +39,34 @@ func listen(addr netip.AddrPort) (*sockets, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	_ = udp.SetReadBuffer(2 << 20) // Health reports arrive in bursts. The default size also works.
+	_ = udp.SetReadBuffer(2 << 20)  // Health reports arrive in bursts. The default size also works.
+	_ = udp.SetWriteBuffer(2 << 20) // Packets to a dead peer wait in it for the neighbor lookup.
 	s := &sockets{addr: addr, udp: udp, tcp: tcp}
+	s.raw, _ = udp.SyscallConn() // It fails only for a nil socket.
 	s.packets = make(chan *memberlist.Packet)
 	s.streams = make(chan net.Conn)
 	s.closed = make(chan struct{})
 	buffer := make([]byte, 1<<16)
 	go pump(s.packets, s.closed, func() (*memberlist.Packet, error) {
-		size, from, err := udp.ReadFrom(buffer)
-		return &memberlist.Packet{Buf: slices.Clone(buffer[:size]), From: from, Timestamp: time.Now()}, err
+		size, from, err := s.receive(buffer)
+		return &memberlist.Packet{Buf: slices.Clone(buffer[:size]), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}, err
 	})
 	go pump(s.streams, s.closed, tcp.Accept)
 	return s, nil
+}
+
+func (s *sockets) receive(buffer []byte) (size int, from netip.AddrPort, err error) {
+	closed := s.raw.Read(func(fd uintptr) bool {
+		size, from, err = datagram.Receive(int(fd), buffer)
+		return !errors.Is(err, syscall.EAGAIN)
+	})
+	return size, from, cmp.Or(closed, err)
+}
+
+// send fails if the socket's buffer is full, because the liveness loop must not block.
+func (s *sockets) send(packet []byte, to netip.AddrPort) (err error) {
+	closed := s.raw.Control(func(fd uintptr) { err = datagram.Send(int(fd), packet, to) })
+	return cmp.Or(closed, err)
 }
 
 // pump passes the results of next to a channel until the socket is closed.
@@ -85,7 +106,7 @@ func (s *sockets) StreamCh() <-chan net.Conn { return s.streams }
 func (s *sockets) WriteTo(packet []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err == nil {
-		_, err = s.udp.WriteToUDPAddrPort(packet, to)
+		err = s.send(packet, to)
 	}
 	return time.Now(), err
 }

@@ -43,16 +43,17 @@ func nextField(buf []byte) (field protowire.Number, v value, rest []byte, err er
 
 // forEachField calls handle for each field. Only the repeated field, 0 for none, may occur twice.
 func forEachField(buf []byte, repeated protowire.Number, handle func(protowire.Number, value) error) error {
-	seen := map[protowire.Number]bool{}
+	seen := make([]protowire.Number, 0, 32)
 	for len(buf) > 0 {
 		field, v, rest, err := nextField(buf)
 		if err != nil {
 			return err
 		}
-		if seen[field] && field != repeated {
+		if field != repeated && slices.Contains(seen, field) {
 			return fmt.Errorf("duplicate field %d", field)
 		}
-		buf, seen[field] = rest, true
+		buf = rest
+		seen = append(seen, field)
 		if err := handle(field, v); err != nil {
 			return fmt.Errorf("reading field %d: %w", field, err)
 		}

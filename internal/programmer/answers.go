@@ -45,6 +45,9 @@ func (a KernelAnswers) linkOf(vip netip.Addr) string {
 // GroupSet is a set of groups.
 type GroupSet uint32
 
+// AllGroups contains every group.
+const AllGroups = ^GroupSet(0)
+
 // With returns the set with the group added.
 func (s GroupSet) With(group int) GroupSet { return s | 1<<group }
 

@@ -28,7 +28,7 @@ type Advertiser interface {
 	Hold(vips ...netip.Addr)
 	// Drop withdraws VIPs that this director no longer forwards.
 	Drop(vips ...netip.Addr)
-	// Update passes the current View after each evaluation of the director's standing. It must
+	// Update passes the current View after each evaluation of the director's candidacy. It must
 	// not block.
 	Update(*state.View)
 }

@@ -48,7 +48,7 @@ func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 		settings: failstatic.Settings{Interface: name, Index: link.Index, Routers: view.Pool.Gateways},
 		carrier:  link.Running,
 		enabled:  view.Pool.Guard && link.Err == nil && !slices.ContainsFunc(set.List, func(p peers.Peer) bool { return p.LacksFailStatic }),
-		complete: view.Standing.Candidate,
+		complete: view.Candidacy.Candidate,
 	}
 	p.settings.MAC, _ = ethernet.MACFrom(link.MAC)
 	p.settings.Directors, _ = set.MACs()
@@ -59,7 +59,7 @@ func poolStateOf(view *state.View, set peers.Set, name string) poolState {
 	}
 	for _, member := range set.Gossip.Members {
 		for _, claim := range member.DirectClaims {
-			if member.Alive && !member.Silent && !claim.Yielding && supersedes(view, claim.Group, claim.Epoch) {
+			if member.Liveness.Heard() && !claim.Yielding && supersedes(view, claim.Group, claim.Epoch) {
 				p.taken = p.taken.With(claim.Group)
 			}
 		}

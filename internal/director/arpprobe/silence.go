@@ -88,7 +88,7 @@ func (s *Silence) neighbors() []netip.Addr {
 		for _, network := range own {
 			directors = append(directors, peer.On(network).Addresses()...)
 		}
-		if m, _ := set.Gossip.Member(peer.Node); m.Alive && len(directors) > first && len(running) < hostsPerKind {
+		if m, _ := set.Gossip.Member(peer.Node); m.Liveness.Running() && len(directors) > first && len(running) < hostsPerKind {
 			running = append(running, directors[first])
 		}
 	}

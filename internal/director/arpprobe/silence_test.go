@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
@@ -31,7 +32,7 @@ func TestSilenceNeedsTwoSilentNeighbors(t *testing.T) {
 	} {
 		env := statetest.NewEnv(1, &peers.Set{
 			List:   []peers.Peer{{Node: "lb-2", Secondary: []peers.Interface{{Addresses: []netip.Prefix{director}}}}},
-			Gossip: gossip.View{Members: []gossip.Member{{Node: "lb-2", Alive: tc.peerAlive}}},
+			Gossip: gossip.View{Members: []gossip.Member{{Node: "lb-2", Liveness: map[bool]liveness.Status{true: statetest.Alive}[tc.peerAlive]}}},
 		})
 		env.Update(func(v *state.View) {
 			v.Placement, v.Host.Facts.Gateways = &netstate.Placement{Secondary: netstate.Networks{{Link: "eth1", Address: own}}}, tc.routers

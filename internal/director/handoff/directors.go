@@ -90,7 +90,7 @@ func UnawarePeer(view gossip.View, own net.HardwareAddr) string {
 		return ""
 	}
 	for _, m := range view.Members {
-		if m.Alive && !m.Relayed && m.State.Directors != nil && !slices.Contains(m.State.Directors, gossip.MAC(own)) {
+		if m.Liveness.Running() && !m.Relayed && m.State.Directors != nil && !slices.Contains(m.State.Directors, gossip.MAC(own)) {
 			return m.Node
 		}
 	}

@@ -107,7 +107,7 @@ func TestApparentlyDeadPeerIsVerifiedIfItKeepsAnnouncing(t *testing.T) {
 	schedule := []time.Duration{0, 50, 150, 400, 1000, 2000} // A director's announcements, in ms.
 	set := peers.Set{
 		List:   []peers.Peer{{Node: "lb-2", MAC: deadMAC.String(), Live: true, KernelAnswers: true}, {Node: "lb-3", MAC: liveMAC.String(), Live: true}},
-		Gossip: gossip.View{Members: []gossip.Member{{Node: "lb-2", Dead: true}, {Node: "lb-3", Alive: true}}},
+		Gossip: gossip.View{Members: []gossip.Member{{Node: "lb-2", Liveness: statetest.Dead}, {Node: "lb-3", Liveness: statetest.Alive}}},
 	}
 	for name, tc := range map[string]struct {
 		mac  ethernet.MAC

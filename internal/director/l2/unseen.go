@@ -83,7 +83,7 @@ func (m *Monitor) updateUnseen(view *state.View) bool {
 func remoteLeader(view gossip.View, group int) (node, mac string) {
 	for _, m := range view.Members {
 		claims := slices.ContainsFunc(m.State.Claims, func(c gossip.Claim) bool { return c.Group == group && !c.Yielding })
-		if claims && m.Alive && !m.Relayed && !m.State.Impaired {
+		if claims && m.Liveness.Running() && !m.Relayed && !m.State.Impaired {
 			return m.Node, m.State.MAC
 		}
 	}

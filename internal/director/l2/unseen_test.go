@@ -8,13 +8,15 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // newStandby returns a Monitor whose gossip reports that lb-3 leads group 0, and that member.
 func newStandby(refresh time.Duration) (*Monitor, *gossip.Member) {
-	members := []gossip.Member{{Node: "lb-3", Alive: true, State: gossip.State{MAC: liveMAC.String(), Claims: []gossip.Claim{{Group: 0, Epoch: 3}}}}}
+	members := []gossip.Member{{Node: "lb-3", Liveness: statetest.Alive, State: gossip.State{MAC: liveMAC.String(), Claims: []gossip.Claim{{Group: 0, Epoch: 3}}}}}
 	m := newMonitor(&peers.Set{Gossip: gossip.View{Members: members}})
 	m.env.Update(func(v *state.View) { v.Pool.Refresh = refresh })
 	return m, &members[0]
@@ -48,13 +50,13 @@ func TestMissingAnnouncementsAreReported(t *testing.T) {
 		"short refresh interval":    {time.Second, same, 0, time.Minute},
 		"announcements arrive":      {time.Second, same, announce.Gratuitous, 0},
 		"only replies arrive":       {time.Minute, same, announce.Answer, 3 * time.Minute},
-		"leader is briefly silent":  {time.Minute, func(m *gossip.Member) { m.Silent = true }, 0, 3 * time.Minute},
+		"leader is briefly silent":  {time.Minute, func(m *gossip.Member) { m.Liveness.State = liveness.Silent }, 0, 3 * time.Minute},
 		"peer claims nothing":       {time.Minute, func(m *gossip.Member) { m.State.Claims = nil }, 0, 0},
 		"peer claims another group": {time.Minute, func(m *gossip.Member) { m.State.Claims[0].Group = 5 }, 0, 0},
 		"leader is handing over":    {time.Minute, func(m *gossip.Member) { m.State.Claims[0].Yielding = true }, 0, 0},
 		"claim is relayed":          {time.Minute, func(m *gossip.Member) { m.Relayed = true }, 0, 0},
 		"leader is impaired":        {time.Minute, func(m *gossip.Member) { m.State.Impaired = true }, 0, 0},
-		"leader is dead":            {time.Minute, func(m *gossip.Member) { m.Alive, m.Dead = false, true }, 0, 0},
+		"leader is dead":            {time.Minute, func(m *gossip.Member) { m.Liveness.State = liveness.Dead }, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -86,9 +88,9 @@ func TestUnseenSurvivesOnlyBriefLossOfGossip(t *testing.T) {
 			lost time.Duration
 			want bool
 		}{{20 * time.Second, true}, {time.Minute, false}} {
-			leader.Alive = false
+			leader.Liveness.State = liveness.Unknown
 			m.watch(tc.lost, 0)
-			leader.Alive = true
+			leader.Liveness.State = liveness.Alive
 			m.updateUnseen(m.env.View())
 			if len(m.Unseen()) > 0 != tc.want {
 				t.Errorf("after %s without gossip: unseen = %v", tc.lost, m.Unseen())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -57,9 +58,9 @@ type report struct {
 func (r report) stale() bool { return !r.silentAfter.IsZero() }
 
 // silenceOf returns a report's next silentAfter. Only a message ends a silence: a stall of this
-// process also resets Member.Silent.
+// process also resets Member.Liveness.
 func (r report) silenceOf(leader gossip.Member) time.Time {
-	if leader.Silent || leader.LastSeen.Equal(r.silentAfter) {
+	if leader.Liveness.Lost() || leader.LastSeen.Equal(r.silentAfter) {
 		return leader.LastSeen
 	}
 	return time.Time{}
@@ -162,7 +163,7 @@ func changedVIPs(before, after map[gossip.Service]report) []netip.Addr {
 func leaderOf(view gossip.View, group int) string {
 	node, best := "", gossip.Claim{}
 	for _, m := range view.Members {
-		if m.Left || m.Relayed || m.LastSeen.IsZero() {
+		if m.Liveness.Is(liveness.Left) || m.Relayed || m.LastSeen.IsZero() {
 			continue
 		}
 		for _, c := range m.State.Claims {

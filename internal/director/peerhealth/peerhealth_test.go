@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/health"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
@@ -23,7 +24,10 @@ func TestLeaderOf(t *testing.T) {
 	}
 	newest := member("lb-5", gossip.Claim{Group: 1, Epoch: 9})
 	left, relayed, unreached, dead := newest, newest, newest, newest
-	left.Left, relayed.Relayed, unreached.LastSeen, dead.Dead = true, true, time.Time{}, true
+	left.Liveness.State = liveness.Left
+	relayed.Relayed = true
+	unreached.LastSeen = time.Time{}
+	dead.Liveness.State = liveness.Dead
 	one := member("lb-1", gossip.Claim{Group: 0, Epoch: 9}, gossip.Claim{Group: 1, Epoch: 3})
 	for name, tc := range map[string]struct {
 		members []gossip.Member
@@ -82,7 +86,7 @@ func planOf(group int) plan.Desired {
 
 func TestDirectorPublishesOwnGroupsAndFollowsOthers(t *testing.T) {
 	env := statetest.NewEnv(2, &peers.Set{Gossip: gossip.View{Members: []gossip.Member{{
-		Node: "lb-2", Alive: true, LastSeen: time.Now(), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
+		Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Now(), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}, {Group: 1, Epoch: 1}}},
 	}}}})
 	env.SetGroup(0, state.Group{Role: state.Role{Leader: true}})
 	g, w := &fakeGossip{received: map[string]map[gossip.Service]gossip.ReceivedReport{"lb-2": {}}}, &fakeWorker{}
@@ -110,7 +114,7 @@ func TestDirectorPublishesOwnGroupsAndFollowsOthers(t *testing.T) {
 // A leader that is lost with its rack cannot report the servers of that rack as down.
 func TestReportIsStaleWhileItsLeaderIsSilent(t *testing.T) {
 	set := &peers.Set{Gossip: gossip.View{Members: []gossip.Member{{
-		Node: "lb-2", Alive: true, LastSeen: time.Unix(1000, 0), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}}},
+		Node: "lb-2", Liveness: statetest.Alive, LastSeen: time.Unix(1000, 0), State: gossip.State{Claims: []gossip.Claim{{Group: 0, Epoch: 1}}},
 	}}}}
 	env, leader := statetest.NewEnv(2, set), &set.Gossip.Members[0]
 	r := programmer.HealthReportsIn(planOf(0), planOf(0).State, plan.Memory{})[0]
@@ -125,11 +129,11 @@ func TestReportIsStaleWhileItsLeaderIsSilent(t *testing.T) {
 		}
 	}
 	expect("the leader sends", false, 1)
-	leader.Silent = true
+	leader.Liveness.State = liveness.Silent
 	expect("the leader of an L2 pool is silent", false, 1)
 	env.Update(func(v *state.View) { v.Pool.BGP = &bgp.Settings{} })
 	expect("the leader is silent", true, 2)
-	leader.Silent = false
+	leader.Liveness.State = liveness.Alive
 	expect("this process stalled", true, 2)
 	leader.LastSeen = leader.LastSeen.Add(time.Second)
 	expect("the leader sends again", false, 3)

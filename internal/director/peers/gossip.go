@@ -11,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -22,6 +23,7 @@ const gossipRetryInterval = time.Second
 // ends, or with an error if it cannot start. The other methods may be called at any time, and only
 // ProcessExists blocks.
 type Transport interface {
+	liveness.Gossip
 	Run(context.Context) error
 	PublishState(gossip.State)
 	PublishHealth([]gossip.HealthReport)
@@ -138,7 +140,6 @@ func (g *Gossip) Configure(bind netip.Addr, settings GossipSettings, set Set) {
 	if running == nil {
 		return
 	}
-	// SetPeers may call gossip.Config.Changed, so the lock must not be held.
 	if peers != nil {
 		running.SetPeers(peers)
 	}
@@ -216,4 +217,19 @@ func (g *Gossip) View() gossip.View {
 func (g *Gossip) ProcessExists(ctx context.Context, node string) bool {
 	t := g.transport()
 	return t != nil && t.ProcessExists(ctx, node)
+}
+
+// Observe implements liveness.Gossip.
+func (g *Gossip) Observe(now, resumedAt time.Time) {
+	if t := g.transport(); t != nil {
+		t.Observe(now, resumedAt)
+	}
+}
+
+// Send implements liveness.Gossip.
+func (g *Gossip) Send(now time.Time) liveness.Schedule {
+	if t := g.transport(); t != nil {
+		return t.Send(now)
+	}
+	return liveness.Schedule{}
 }

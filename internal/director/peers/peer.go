@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // Peer is another director of the pool. Its JSON keys are part of the checkpoint format.
@@ -105,4 +106,12 @@ func (p Peer) ParsedMAC() (ethernet.MAC, bool) { return parseMAC(p.MAC) }
 func parseMAC(text string) (ethernet.MAC, bool) {
 	hw, _ := net.ParseMAC(text) // MACFrom rejects the empty result of a failure.
 	return ethernet.MACFrom(hw)
+}
+
+// Candidacy returns the peer's candidacy according to the API server.
+func (p Peer) Candidacy() liveness.Candidacy {
+	return liveness.Candidacy{
+		Candidate: p.Candidate, Impaired: p.Impaired, Cold: p.Cold,
+		Cordoned: p.Rank.Cordoned, Excluded: p.Rank.Excluded, Priority: p.Rank.Priority,
+	}
 }

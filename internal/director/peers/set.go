@@ -8,6 +8,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // Set is a snapshot of everything known about the other directors. It must not be modified.
@@ -64,7 +65,7 @@ func (s Set) NodeByMAC(mac ethernet.MAC) string {
 func (s Set) Electorate() []Peer {
 	return slices.DeleteFunc(slices.Clone(s.List), func(p Peer) bool {
 		m, _ := s.Gossip.Member(p.Node)
-		return !p.Live && (!m.Alive || m.Relayed || !m.State.Candidate)
+		return !p.Live && (!m.Liveness.Running() || m.Relayed || !m.State.Candidate)
 	})
 }
 
@@ -91,7 +92,7 @@ func (s Set) AnyRunning(macs []ethernet.MAC, includeLost bool) bool {
 	return slices.ContainsFunc(macs, func(mac ethernet.MAC) bool {
 		p := s.ByMAC(mac)
 		m, _ := s.Gossip.Member(p.Node)
-		return p.Node != "" && (!m.Dead && !m.Left || includeLost && !p.KernelAnswers)
+		return p.Node != "" && (!m.Liveness.Is(liveness.Dead, liveness.Left) || includeLost && !p.KernelAnswers)
 	})
 }
 

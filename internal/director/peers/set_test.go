@@ -8,6 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/gossip/keylist"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 func TestOnlyLivePeersAreExpected(t *testing.T) {
@@ -59,10 +60,12 @@ func TestGossipCompletesTheMACAddresses(t *testing.T) {
 }
 
 func TestElectorateTrustsOnlyDirectGossip(t *testing.T) {
-	candidate := gossip.State{Candidate: true}
+	candidate := gossip.State{Candidacy: liveness.Candidacy{Candidate: true}}
 	set := Set{List: []Peer{{Node: "direct"}, {Node: "relayed"}, {Node: "silent"}}}
-	set.Gossip.Members = []gossip.Member{{Node: "direct", Alive: true, State: candidate}, {Node: "relayed", Alive: true, Relayed: true, State: candidate}}
+	set.Gossip.Members = []gossip.Member{{Node: "direct", Liveness: alive, State: candidate}, {Node: "relayed", Liveness: alive, Relayed: true, State: candidate}}
 	if got := set.Electorate(); len(got) != 1 || got[0].Node != "direct" {
 		t.Errorf("Electorate = %+v", got)
 	}
 }
+
+var alive = liveness.Status{State: liveness.Alive}

@@ -19,7 +19,7 @@ func Routing(s *routes.Status, differing []netip.Addr) *conditions.Routing {
 		return nil
 	}
 	routing := &conditions.Routing{
-		Started: s.Started, Handicap: s.Handicap, RemoteLeader: s.RemoteLeader, Differing: differing,
+		Started: s.Started, Penalty: s.Penalty, RemoteLeader: s.RemoteLeader, Differing: differing,
 		LacksSession: s.LacksSession, HasPolicy: s.HasPolicy, Older: s.Older,
 	}
 	for _, peer := range s.Peers {

@@ -15,7 +15,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
@@ -37,17 +39,21 @@ type Transition struct {
 
 // Gossip is the part of peers.Gossip that the elections use.
 type Gossip interface {
+	liveness.Gossip
 	Publish(func(*gossip.State))
 	ProcessExists(ctx context.Context, node string) bool
 }
 
-// Config configures Elections. Its functions run on an elector's goroutine and must not block.
+// Config configures Elections. Its functions run in the liveness loop and must not block.
 type Config struct {
 	Leases              election.Leases
 	Namespace, Instance string
 	// Restored holds the roles of the previous process.
 	Restored []checkpoint.Group
 	Gossip   Gossip
+	// Wake and Timer are those of the liveness loop.
+	Timer *wakeup.Timer
+	Wake  wakeup.Signal
 	// BeforeRole is called for each decision, before the resulting role is published.
 	BeforeRole func(current, next state.Role)
 	// SetLeader starts or stops the announcements of a group before it returns.
@@ -67,8 +73,9 @@ type Elections struct {
 	cfg      Config
 	fence    *announce.Fence
 	electors []*election.Elector
-	// forwarding keeps an older gossip view from reaching an elector after a newer one. Decisions
-	// never wait for it.
+	// reachable is the APIReachable that decide last published.
+	reachable bool
+	// forwarding keeps an older gossip view from reaching an elector after a newer one.
 	forwarding sync.Mutex
 
 	// configuring guards the two sources of the electors' settings.
@@ -111,6 +118,7 @@ func New(env *state.Env, cfg Config) *Elections {
 			Instance:      cfg.Instance,
 			Settings:      settings(view.Pool),
 			Restored:      election.Restored{Epoch: restored.Epoch, Active: restored.Active},
+			Wake:          cfg.Wake,
 			Now:           env.Clock.Now,
 			OnDecision:    func(d election.Decision) { e.decide(number, d) },
 			OnRole:        func(change election.RoleChange) { e.recordTransition(number, change) },
@@ -169,16 +177,21 @@ func (e *Elections) applySettings() {
 	}
 }
 
-// Run runs the electors until ctx ends. Call Yield first to release the Leases.
+// Run runs the liveness loop until ctx ends. Call Yield first to release the Leases.
 func (e *Elections) Run(ctx context.Context) {
-	var wg sync.WaitGroup
+	loop := liveness.Loop{Now: e.env.Clock.Now, Gossip: e.cfg.Gossip, Wake: e.cfg.Wake, Timer: e.cfg.Timer}
+	var waits []func()
 	for _, elector := range e.electors {
-		wg.Go(func() { elector.Run(ctx) })
+		waits = append(waits, elector.Start(ctx))
+		loop.Electors = append(loop.Electors, elector)
 	}
-	wg.Wait()
+	loop.Run(ctx)
+	for _, wait := range waits {
+		wait()
+	}
 }
 
-// decide applies a decision. The group's elector calls it at least every 50 ms, and is the only
+// decide applies a decision. The group's elector calls it on each tick, and is the only
 // writer of the group.
 //
 // The role is published, then the announcers follow it, and only then is the fence renewed. A
@@ -198,7 +211,10 @@ func (e *Elections) decide(number int, d election.Decision) {
 	if current.Decision.Anticipated && !d.Announce {
 		e.cfg.Gossip.Publish(func(s *gossip.State) { s.Retractions++ })
 	}
-	e.publish()
+	if reachable := e.electors[0].APIReachable(); d.Claim != current.Decision.Claim || reachable != e.reachable {
+		e.reachable = reachable
+		e.publish()
+	}
 	if d.Probe != "" {
 		e.cfg.RequestProbe()
 	}
@@ -255,21 +271,14 @@ func (e *Elections) beat(number int, at time.Duration) {
 	}
 }
 
-// publish sends this director's standing and claims to its peers.
+// publish sends this director's candidacy and claims to its peers.
 func (e *Elections) publish() {
-	reachable := e.electors[0].APIReachable()
 	e.cfg.Gossip.Publish(func(s *gossip.State) {
 		view := e.env.View()
-		own := view.Standing
 		s.MAC = view.Primary().MAC.String()
-		s.APIReachable = reachable
+		s.APIReachable = e.electors[0].APIReachable()
 		s.Claims = claims(view)
-		s.Candidate = own.Candidate
-		s.Impaired = own.Impaired
-		s.Cold = own.Cold
-		s.Cordoned = own.Cordoned
-		s.Excluded = own.Excluded
-		s.Priority = own.Priority
+		s.Candidacy = view.Candidacy
 	})
 }
 

@@ -14,12 +14,16 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
 type fakeGossip struct{ state gossip.State }
 
-func (g *fakeGossip) Publish(change func(*gossip.State))         { change(&g.state) }
+func (g *fakeGossip) Publish(change func(*gossip.State)) { change(&g.state) }
+func (*fakeGossip) Observe(_, _ time.Time)               {}
+func (*fakeGossip) Send(time.Time) liveness.Schedule     { return liveness.Schedule{} }
+
 func (g *fakeGossip) ProcessExists(context.Context, string) bool { return false }
 
 // newElections returns elections whose electors do not run, so that the test makes the decisions.
@@ -112,30 +116,32 @@ func TestPeerReportUsesOnlyThePeersOwnMessages(t *testing.T) {
 	at := time.Unix(1000, 0)
 	claims := []gossip.Claim{{Group: 0, Epoch: 3}, {Group: 1, Epoch: 5, Confirmed: true}}
 	direct := gossip.Member{
-		Node: "lb-2", LastSeen: at, Alive: true, DirectClaims: claims,
-		State: gossip.State{Candidate: true, APIReachable: true, Claims: claims},
+		Node: "lb-2", LastSeen: at, Liveness: statetest.Alive, DirectClaims: claims,
+		State: gossip.State{Candidacy: liveness.Candidacy{Candidate: true}, APIReachable: true, Claims: claims},
 	}
 	relayed, silent, dead, left, unexpected := direct, direct, direct, direct, direct
 	// Other members received a newer claim than this director did.
 	relayed.Relayed, relayed.State.Claims = true, []gossip.Claim{{Group: 1, Epoch: 6}}
-	silent.Silent, silent.SilentAt = true, at.Add(time.Second)
-	dead.Dead, dead.DeadAt = true, at.Add(time.Second)
-	left.Left = true
+	silent.Liveness = liveness.SilentSince(at.Add(time.Second))
+	dead.Liveness = liveness.Status{}.Died(at.Add(time.Second), liveness.GossipProbes)
+	left.Liveness.State = liveness.Left
 	unexpected.Node = "lb-9"
 	peer := election.Peer{Node: "lb-2", Held: 2}
 	full := election.PeerReport{
-		Peer: election.Peer{Node: "lb-2", Held: 2, Candidate: true}, LastSeen: at, APIReachable: true, Claim: election.Claim{Epoch: 5, Confirmed: true},
+		Peer: election.Peer{Node: "lb-2", Held: 2, Candidacy: liveness.Candidacy{Candidate: true}}, LastSeen: at,
+		Liveness: direct.Liveness, APIReachable: true, Claim: election.Claim{Epoch: 5, Confirmed: true},
 	}
 	wantSilent, wantDead, other := full, full, full
-	wantSilent.SilentAt, wantDead.DeadAt = at.Add(time.Second), at.Add(time.Second)
-	other.Peer = election.Peer{Node: "lb-9", Candidate: true}
+	wantSilent.Liveness = silent.Liveness
+	wantDead.Liveness = dead.Liveness
+	other.Peer = election.Peer{Node: "lb-9", Candidacy: liveness.Candidacy{Candidate: true}}
 	for name, tc := range map[string]struct {
 		members []gossip.Member
 		want    []election.PeerReport
 	}{
 		"never reached": {nil, []election.PeerReport{{Peer: peer}}},
 		"direct":        {[]gossip.Member{direct}, []election.PeerReport{full}},
-		"relayed":       {[]gossip.Member{relayed}, []election.PeerReport{{Peer: peer, LastSeen: at, Claim: full.Claim}}},
+		"relayed":       {[]gossip.Member{relayed}, []election.PeerReport{{Peer: peer, LastSeen: at, Liveness: full.Liveness, Claim: full.Claim}}},
 		"silent":        {[]gossip.Member{silent}, []election.PeerReport{wantSilent}},
 		"dead":          {[]gossip.Member{dead}, []election.PeerReport{wantDead}},
 		"left":          {[]gossip.Member{left}, []election.PeerReport{{Peer: peer}}},

@@ -1,7 +1,6 @@
 package roles
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -9,6 +8,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -16,12 +16,8 @@ import (
 // groups. If the network has failed for all directors, the peers report that within this time.
 var faultGrace = map[state.FaultKind]time.Duration{state.Down: 300 * time.Millisecond, state.Silent: 1500 * time.Millisecond}
 
-// Fitness is the director's assessment of itself, apart from the host and links in the View.
-type Fitness struct {
-	// Candidate is true if the director may become active.
-	Candidate bool
-	// Cold is true if it may not have received all connections of its peers yet.
-	Cold bool
+// Impairments are the reasons for which some VIPs would not work on this director, apart from View.Faults.
+type Impairments struct {
 	// Firewalled is true if the node's firewall drops client traffic.
 	Firewalled bool
 	// Unrouted is true if the pool uses BGP and this director has no session.
@@ -32,11 +28,40 @@ type Fitness struct {
 	Rejected []programmer.Failure
 }
 
-// SetFitness passes the standing of this director and its peers to the electors, and publishes
-// this director's.
-func (e *Elections) SetFitness(f Fitness) {
+// groups returns the affected groups.
+func (i Impairments) groups(view *state.View) (affected programmer.GroupSet) {
+	if _, faulty := faultGrace[view.WorstFault().Kind]; faulty || i.Firewalled || i.Unrouted || i.LacksSession {
+		return programmer.AllGroups
+	}
+	for _, failure := range i.Rejected {
+		affected = affected.With(view.GroupOf(failure.Key.Addr))
+	}
+	return affected
+}
+
+// Affects reports whether the director is impaired for a group. A leader keeps a group that works. A standby
+// is impaired for all groups, because its peers see a single flag and would dismiss its requests.
+func (i Impairments) Affects(view *state.View, group int) bool {
+	if view.Groups[group].Leader {
+		return i.groups(view).Has(group)
+	}
+	return i.any(view)
+}
+
+func (i Impairments) any(view *state.View) bool { return i.groups(view) != 0 }
+
+func (i Impairments) onlyLacksSession(view *state.View) bool {
+	others := i
+	others.LacksSession = false
+	return i.LacksSession && !others.any(view)
+}
+
+// SetCandidacy passes the candidacy of this director and its peers to the electors, and publishes this
+// director's. It uses Candidate and Cold of own, and derives the other fields.
+func (e *Elections) SetCandidacy(own election.Candidacy, impairments Impairments) {
 	e.adaptDuration()
-	view, set := e.env.View(), e.env.Peers()
+	view := e.env.View()
+	set := e.env.Peers()
 	spread := election.Distribution{Pool: view.Pool.Name}
 	for _, g := range view.Groups {
 		spread.Holders = append(spread.Holders, g.Holder)
@@ -47,56 +72,35 @@ func (e *Elections) SetFitness(f Fitness) {
 		other.Held = spread.Held(p.Node)
 		others = append(others, other)
 	}
-	grace, faulty := faultGrace[view.WorstFault().Kind]
-	impaired := faulty || f.Firewalled || f.Unrouted || len(f.Rejected) > 0
-	self := toElection(peers.Peer{
-		Node: e.env.Node, Candidate: f.Candidate, Impaired: impaired || f.LacksSession, Cold: f.Cold, Rank: set.Rank,
-	})
-	own := election.Candidacy{
-		Candidate: self.Candidate, Unfit: unfit(view), Impaired: self.Impaired, ImpairedGrace: grace, Cold: self.Cold,
-		Cordoned: self.Cordoned, Excluded: self.Excluded, Priority: self.Priority, Held: spread.Held(e.env.Node),
-	}
-	requested, ok := spread.GroupToRequest(self, others)
+	impaired := impairments.any(view)
+	self := toElection(peers.Peer{Node: e.env.Node, Candidate: own.Candidate, Cold: own.Cold, Impaired: impaired, Rank: set.Rank})
+	requested, rebalance := spread.GroupToRequest(self, others)
 	for number, elector := range e.electors {
-		standing := own
-		standing.Impaired = faulty || f.Impairs(view, number)
-		standing.Rebalance = ok && requested == number
-		standing.Rack = set.Rank.Rack
-		standing.ActiveRack = set.Rank.Rack
+		local := election.Local{
+			Unfit:         view.Unfit(),
+			ImpairedGrace: faultGrace[view.WorstFault().Kind],
+			Rack:          self.Rack,
+			ActiveRack:    self.Rack,
+			Held:          spread.Held(e.env.Node),
+			Rebalance:     rebalance && requested == number,
+		}
 		if holder := view.Groups[number].LastHolder; holder != e.env.Node {
-			standing.ActiveRack = set.ByNode(holder).Rank.Rack
+			local.ActiveRack = set.ByNode(holder).Rank.Rack
 		}
 		elector.SetPeers(others)
-		elector.SetCandidacy(standing)
+		candidacy := self.Candidacy
+		candidacy.Impaired = impairments.Affects(view, number)
+		elector.SetCandidacy(candidacy, local)
 	}
 	e.env.Update(func(v *state.View) {
-		v.Standing = own
-		v.OnlyLacksSession = f.LacksSession && !impaired
+		v.Candidacy = self.Candidacy
+		v.OnlyLacksSession = impairments.onlyLacksSession(view)
 	})
 	e.publish()
 }
 
-// Impairs reports whether the director is impaired for a group. A leader is impaired only by
-// rejected VIPs of that group. A standby is impaired by any, because its peers see a single flag
-// for all groups and would dismiss its requests.
-func (f Fitness) Impairs(view *state.View, group int) bool {
-	return f.Firewalled || f.Unrouted || f.LacksSession || slices.ContainsFunc(f.Rejected, func(r programmer.Failure) bool {
-		return !view.Groups[group].Leader || view.GroupOf(r.Key.Addr) == group
-	})
-}
-
-// unfit reports whether the host or the primary link is known to be unusable. One that has not
-// been examined yet is not unfit.
-func unfit(view *state.View) bool {
-	link, err := view.Primary(), view.Host.Err
-	return err != nil && !errors.Is(err, state.ErrPending) || link.Err != nil || link.Observed && (!link.Up || !link.Running)
-}
-
 func toElection(p peers.Peer) election.Peer {
-	return election.Peer{
-		Node: p.Node, Candidate: p.Candidate, Impaired: p.Impaired, Cold: p.Cold,
-		Cordoned: p.Rank.Cordoned, Excluded: p.Rank.Excluded, Priority: p.Rank.Priority, Rack: p.Rank.Rack,
-	}
+	return election.Peer{Node: p.Node, Rack: p.Rank.Rack, Candidacy: p.Candidacy()}
 }
 
 // ForwardGossip passes the current gossip view to the electors.
@@ -123,7 +127,7 @@ func peerReports(view gossip.View, expected []election.Peer, group int) []electi
 		all = append(all, peerReport(peer, m, group))
 	}
 	for _, m := range view.Members {
-		if !m.Left && !slices.ContainsFunc(expected, func(p election.Peer) bool { return p.Node == m.Node }) {
+		if !m.Liveness.Is(liveness.Left) && !slices.ContainsFunc(expected, func(p election.Peer) bool { return p.Node == m.Node }) {
 			all = append(all, peerReport(election.Peer{Node: m.Node}, m, group))
 		}
 	}
@@ -134,17 +138,11 @@ func peerReports(view gossip.View, expected []election.Peer, group int) []electi
 // messages.
 func peerReport(peer election.Peer, m gossip.Member, group int) election.PeerReport {
 	r := election.PeerReport{Peer: peer}
-	if m.Left || m.LastSeen.IsZero() {
+	if m.Liveness.Is(liveness.Left) || m.LastSeen.IsZero() {
 		return r
 	}
 	r.LastSeen = m.LastSeen
-	r.Overdue = m.Overdue
-	if m.Silent {
-		r.SilentAt = m.SilentAt
-	}
-	if m.Dead {
-		r.DeadAt = m.DeadAt
-	}
+	r.Liveness = m.Liveness
 	for _, c := range m.DirectClaims {
 		if c.Group == group {
 			r.Claim = election.Claim{Epoch: c.Epoch, Confirmed: c.Confirmed, Yielding: c.Yielding}
@@ -154,11 +152,6 @@ func peerReport(peer election.Peer, m gossip.Member, group int) election.PeerRep
 		return r
 	}
 	r.APIReachable, r.APIUnreachable = m.State.APIReachable, !m.State.APIReachable
-	r.Candidate = m.State.Candidate
-	r.Impaired = m.State.Impaired
-	r.Cordoned = m.State.Cordoned
-	r.Cold = m.State.Cold
-	r.Excluded = m.State.Excluded
-	r.Priority = m.State.Priority
+	r.Candidacy = m.State.Candidacy
 	return r
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // lateAnswerGrace is how long a director may keep answering for a VIP after the Lease has moved.
@@ -47,10 +48,10 @@ func (e *Elections) AnsweringPeer() string {
 // them has expired or belongs to another director.
 func (e *Elections) responsive(node string, view gossip.View) bool {
 	m, _ := view.Member(node)
-	if m.Dead || m.Left {
+	if m.Liveness.Is(liveness.Dead, liveness.Left) {
 		return false
 	}
-	if m.Alive && (m.Relayed || m.State.APIReachable) {
+	if m.Liveness.Running() && (m.Relayed || m.State.APIReachable) {
 		return true
 	}
 	return slices.ContainsFunc(e.electors, func(elector *election.Elector) bool {

@@ -15,15 +15,15 @@ const (
 	preferred  = 1_000_000_000
 	standby    = 2_000_000_000
 	lastResort = 3_000_000_000
-	// step separates the kinds of handicap, and leaves room to order directors with the same one.
+	// step separates the kinds of penalty, and leaves room to order directors with the same one.
 	step = 10_000_000
 )
 
-// handicap is why a director should get no traffic. A higher one is worse.
-type handicap uint32
+// penalty is why a director should get no traffic. A higher one is worse.
+type penalty uint32
 
 const (
-	fit handicap = iota
+	fit penalty = iota
 	excluded
 	cordoned
 	cold
@@ -33,19 +33,19 @@ const (
 )
 
 // String completes the sentence "the director ...".
-func (h handicap) String() string {
+func (reason penalty) String() string {
 	return [...]string{
 		"is fit", "is excluded from load balancers", "is cordoned", "has not received all connections yet", "is impaired", "is not ready", "is stopping",
-	}[h]
+	}[reason]
 }
 
-// handicapOf requires a director to be warm and to have health results before it attracts traffic.
+// penaltyOf requires a director to be warm and to have health results before it attracts traffic.
 // It would otherwise choose the wrong server for a connection, and sync that choice to all others.
-func handicapOf(view *state.View, stops bool) handicap {
-	switch own := view.Standing; {
+func penaltyOf(view *state.View, stops bool) penalty {
+	switch own := view.Candidacy; {
 	case stops:
 		return stopping
-	case !own.Candidate || own.Unfit || view.Any(func(g *state.Group) bool { return g.Decision.Isolated }):
+	case !own.Candidate || view.Unfit() || view.Any(func(g *state.Group) bool { return g.Decision.Isolated }):
 		return unready
 	case own.Impaired && !view.OnlyLacksSession:
 		return impaired
@@ -60,27 +60,27 @@ func handicapOf(view *state.View, stops bool) handicap {
 	}
 }
 
-// spreadMetric is for VIPs that all directors forward. A handicapped director keeps its route, so
+// spreadMetric is for VIPs that all directors forward. A penalized director keeps its route, so
 // that a pool without a fit director still works.
-func spreadMetric(h handicap) uint32 {
-	if h == fit {
+func spreadMetric(reason penalty) uint32 {
+	if reason == fit {
 		return preferred
 	}
-	return lastResort + uint32(h)*step
+	return lastResort + uint32(reason)*step
 }
 
 // singleMetric is for VIPs that one director forwards. Their traffic follows the election, which has
-// already considered the handicaps. A successor has a higher epoch, so it wins against the route of a
+// already considered the penalties. A successor has a higher epoch, so it wins against the route of a
 // dead leader without waiting for the hold time. Standbys have distinct metrics, so that one of them
 // gets all traffic when the leader's process dies.
-func singleMetric(h handicap, g *state.Group, node string) uint32 {
+func singleMetric(reason penalty, g *state.Group, node string) uint32 {
 	switch {
 	case g.Leader:
 		return preferred - 1 - uint32(g.Decision.Epoch%(preferred-1))
-	case h == fit:
+	case reason == fit:
 		return standby + hash(node)%step
 	default:
-		return spreadMetric(h) + hash(node)%step
+		return spreadMetric(reason) + hash(node)%step
 	}
 }
 
@@ -90,7 +90,7 @@ func hash(node string) uint32 {
 	return h.Sum32()
 }
 
-func attributesOf(c class, view *state.View, here site, h handicap) bgp.Attributes {
+func attributesOf(c class, view *state.View, here site, reason penalty) bgp.Attributes {
 	settings := view.Pool.BGP
 	export := settings.Numbered(c.policy).Hosts
 	if c.aggregate {
@@ -98,7 +98,7 @@ func attributesOf(c class, view *state.View, here site, h handicap) bgp.Attribut
 	}
 	a := bgp.Attributes{
 		NextHop:         here.nextHop(c.family),
-		Metric:          spreadMetric(h),
+		Metric:          spreadMetric(reason),
 		LocalPreference: cmp.Or(export.LocalPreference, settings.LocalPreference),
 		Communities:     slices.Concat(settings.Communities, export.Communities),
 		Peers:           export.Peers,
@@ -106,7 +106,7 @@ func attributesOf(c class, view *state.View, here site, h handicap) bgp.Attribut
 	remote := false
 	if c.group != spread {
 		g := view.Groups[c.group]
-		a.Metric = singleMetric(h, g, here.node)
+		a.Metric = singleMetric(reason, g, here.node)
 		remote = view.InOtherRack(here.peers.ByNode(g.LastHolder))
 	}
 	if a.Metric >= lastResort {

@@ -118,7 +118,7 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 		a.stopSpeaker()
 		return Status{}, nil
 	}
-	here, h := a.site(view), a.handicap(view)
+	here, reason := a.site(view), a.penalty(view)
 	a.locateLeader(view, here)
 	status := Status{Enabled: true, RemoteLeader: a.remoteLeader}
 	status.addEnforcement(view.Pool.BGP, a.env.Peers().List)
@@ -133,30 +133,30 @@ func (a *Advertiser) sync(ctx context.Context, changed map[netstate.Key]struct{}
 	a.selection.update(view, changed)
 	neighbors, configured := here.resolve(view.Pool.BGP.Peers)
 	err := errors.Join(
-		a.selection.table.flush(a.speaker, func(c class) bgp.Attributes { return attributesOf(c, view, here, h) }),
+		a.selection.table.flush(a.speaker, func(c class) bgp.Attributes { return attributesOf(c, view, here, reason) }),
 		a.speaker.SetNeighbors(ctx, neighbors))
 	sessions, unknown := a.speaker.Sessions(ctx)
 	status.Started, status.Peers = true, configured
 	status.addSessions(sessions, here, a.selection.table)
 	status.Damped = a.selection.damped()
 	status.LacksSession = len(view.Pool.Gateways) > 0 && slices.ContainsFunc(status.Peers, func(p PeerStatus) bool { return !p.Established })
-	if h != fit {
-		status.Handicap = h.String()
+	if reason != fit {
+		status.Penalty = reason.String()
 	}
 	return status, errors.Join(err, unknown)
 }
 
-// handicap keeps a starting director unready until IPVS is in sloppy mode, because it would reset the connections
+// penalty keeps a starting director unready until IPVS is in sloppy mode, because it would reset the connections
 // that have not been synced to it. Later changes of the mode affect all directors alike, and must not move traffic.
-func (a *Advertiser) handicap(view *state.View) handicap {
-	if !a.sloppyApplied && view.Standing.Candidate {
+func (a *Advertiser) penalty(view *state.View) penalty {
+	if !a.sloppyApplied && view.Candidacy.Candidate {
 		_, a.sloppyApplied = a.cfg.Sloppy()
 	}
-	h := handicapOf(view, a.stopping.Load())
+	reason := penaltyOf(view, a.stopping.Load())
 	if !a.sloppyApplied {
-		return max(h, unready)
+		return max(reason, unready)
 	}
-	return h
+	return reason
 }
 
 func (a *Advertiser) site(view *state.View) site {

@@ -17,13 +17,13 @@ import (
 
 func TestOnlyAFitDirectorAttractsSpreadTraffic(t *testing.T) {
 	previous := uint32(0)
-	for i, standing := range []election.Candidacy{
+	for i, candidacy := range []election.Candidacy{
 		{Candidate: true}, {Candidate: true, Excluded: true}, {Candidate: true, Cordoned: true}, {Candidate: true, Cold: true}, {Candidate: true, Impaired: true}, {},
 	} {
-		view := &state.View{Standing: standing, Pool: state.Pool{BGP: &bgp.Settings{}}}
-		got := attributesOf(class{family: bgp.IPv4, group: spread}, view, site{}, handicapOf(view, false))
-		if got.Metric <= previous || got.Metric >= spreadMetric(handicapOf(view, true)) || (len(got.Communities) == 0) != (i == 0) {
-			t.Errorf("%+v has the attributes %+v, want a metric above %d and below that of a stopping director", standing, got, previous)
+		view := &state.View{Candidacy: candidacy, Pool: state.Pool{BGP: &bgp.Settings{}}}
+		got := attributesOf(class{family: bgp.IPv4, group: spread}, view, site{}, penaltyOf(view, false))
+		if got.Metric <= previous || got.Metric >= spreadMetric(penaltyOf(view, true)) || (len(got.Communities) == 0) != (i == 0) {
+			t.Errorf("%+v has the attributes %+v, want a metric above %d and below that of a stopping director", candidacy, got, previous)
 		}
 		previous = got.Metric
 	}

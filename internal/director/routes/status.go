@@ -17,8 +17,8 @@ type Status struct {
 	Peers            []PeerStatus
 	// Families are those that at least one peer receives.
 	Families bgp.Families
-	// Handicap is why routers must prefer other directors, as in "the director is cordoned".
-	Handicap string
+	// Penalty is why routers must prefer other directors, as in "the director is cordoned".
+	Penalty string
 	// RemoteLeader names the active director if it is on another L2 network. There is no session then.
 	RemoteLeader string
 	// LacksSession is true if the pool has gateways and a peer has no session. That router would send requests to a

@@ -103,8 +103,8 @@ func New(env *state.Env, cfg Config) *Checker {
 // Run checks until ctx ends.
 func (c *Checker) Run(ctx context.Context, network Network) {
 	var probedAt, countedAt time.Time
-	for wakeup.Sleep(ctx, retryInterval) {
-		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt) >= probeInterval) {
+	for wakeup.SleepUntilTick(ctx, retryInterval) {
+		if c.cfg.Publish != nil && (c.anyUnanswered() || time.Since(probedAt).Round(time.Second) >= probeInterval) {
 			probedAt = time.Now()
 			c.probePeers(ctx, network)
 		}
@@ -166,7 +166,7 @@ func peersReportDrops(view gossip.View, own net.HardwareAddr) bool {
 	drops := false
 	for _, m := range view.Members {
 		for _, report := range m.State.Reaches {
-			if !m.Alive || m.Relayed || !slices.Equal(report.MAC[:], own) {
+			if !m.Liveness.Running() || m.Relayed || !slices.Equal(report.MAC[:], own) {
 				continue
 			}
 			if !report.Drops {

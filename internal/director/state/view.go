@@ -25,11 +25,10 @@ var ErrPending = errors.New("the node has not been prepared yet")
 type View struct {
 	// Pool is written by package director. Its name and number of groups never change.
 	Pool Pool
-	// Groups, indexed by number, and Standing are written by package roles. Standing omits the
-	// fields that differ between groups.
-	Groups   []*Group
-	Standing election.Candidacy
-	// OnlyLacksSession is true if Standing is impaired for no other reason than roles.Fitness.LacksSession.
+	// Groups, indexed by number, and Candidacy are written by package roles.
+	Groups    []*Group
+	Candidacy election.Candidacy
+	// OnlyLacksSession is true if Candidacy is impaired for no other reason than roles.Impairments.LacksSession.
 	OnlyLacksSession bool
 	// Links, Placement and Host are written by package uplink. The first link is the primary, which carries
 	// gossip, connection sync and the election's probes.
@@ -152,4 +151,11 @@ func Source(addresses []netip.Prefix, family func(netip.Addr) bool) netip.Addr {
 // PreferredSource returns the IPv4 Source if there is one, and otherwise the IPv6 Source.
 func PreferredSource(addresses []netip.Prefix) netip.Addr {
 	return cmp.Or(Source(addresses, netip.Addr.Is4), Source(addresses, netip.Addr.Is6))
+}
+
+// Unfit reports whether the host or the primary link is known to be unusable. One that has not
+// been examined yet is not unfit.
+func (v *View) Unfit() bool {
+	link, err := v.Primary(), v.Host.Err
+	return err != nil && !errors.Is(err, ErrPending) || link.Err != nil || link.Observed && (!link.Up || !link.Running)
 }

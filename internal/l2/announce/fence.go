@@ -4,12 +4,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 )
 
 // StallLimit is the maximum age of the election decision on which an Announcer acts. A director
 // that was paused for longer (by the scheduler, a hypervisor or a signal) must decide again before
 // it sends: a peer may have taken over, and late replies would pull clients away from it.
-const StallLimit = 150 * time.Millisecond
+const StallLimit = liveness.MaxPause
 
 // Clock returns the time since a fixed point in the past. It must advance while the host is
 // suspended.
@@ -48,7 +50,7 @@ func (f *Fence) Now() time.Duration { return f.clock() }
 
 // Beat records that a decision was made and applied (by Advertise or Hold), based on inputs read no
 // earlier than since. Using that time instead of the current one keeps a process that stalls just
-// before Beat from passing off an old decision as new. Call Beat at least three times per
+// before Beat from passing off an old decision as new. Call Beat at least twice per
 // StallLimit.
 func (f *Fence) Beat(since time.Duration) {
 	f.mu.Lock()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/packetsocket"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
@@ -26,7 +27,7 @@ const (
 	maxConcurrentProbes = 8
 	// maxStall is the longest pause of this process that a probe tolerates. After a longer one,
 	// replies may have been lost.
-	maxStall = 150 * time.Millisecond
+	maxStall = liveness.MaxPause
 )
 
 // MaxTargets is the maximum number of targets of one probe. Each costs three broadcasts.

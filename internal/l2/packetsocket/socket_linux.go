@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
+	"github.com/lvs-operator/lvs-operator/internal/platform/datagram"
 )
 
 // receiveBuffer bounds the frames that queue up during a stall. See maxDrainFrames.
@@ -96,7 +97,7 @@ func (p *Port) Wait() error {
 func (p *Port) Receive(buf []byte) (int, bool, error) {
 	var n int
 	err := p.control(func(fd int) (err error) {
-		n, err = unix.Read(fd, buf)
+		n, _, err = datagram.Receive(fd, buf)
 		return err
 	})
 	switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
+	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 )
 
@@ -52,3 +53,10 @@ func Advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
+
+// The statuses of gossip members.
+var (
+	Alive = liveness.Status{State: liveness.Alive}
+	Dead  = liveness.Status{State: liveness.Dead}
+	Left  = liveness.Status{State: liveness.Left}
+)

@@ -1,0 +1,131 @@
+package director
+
+import (
+	"log/slog"
+
+	"github.com/lvs-operator/lvs-operator/internal/checkpoint"
+	"github.com/lvs-operator/lvs-operator/internal/director/advertise"
+	"github.com/lvs-operator/lvs-operator/internal/director/handoff"
+	"github.com/lvs-operator/lvs-operator/internal/director/peerhealth"
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/roles"
+	"github.com/lvs-operator/lvs-operator/internal/director/routes"
+	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *session {
+	s := &session{
+		director: sh,
+		name:     pool.Name,
+		evaluate: wakeup.NewSignal(),
+		relink:   wakeup.NewSignal(),
+		done:     make(chan struct{}),
+	}
+	s.env = &state.Env{
+		Node:       sh.cfg.Node,
+		Clock:      state.NewClock(sh.cfg.Clock),
+		Log:        sh.cfg.Log,
+		RetryLog:   slog.New(logging.WithoutRepeats(sh.cfg.Log.Handler())),
+		Peers:      s.peerSet,
+		IsVIP:      sh.Plans.IsVIP,
+		Changed:    sh.cfg.Changed,
+		Reevaluate: s.evaluate.Notify,
+	}
+	s.env.Init(pool)
+	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal()}
+	// Each step uses the parts of the earlier ones. No part calls back before session.run.
+	s.wireForwarding(restored)
+	s.wireLiveness(restored.GroupsOf(pool))
+	s.wireChecks()
+	sh.metrics.resetGroups(pool.Name, pool.GroupCount())
+	return s
+}
+
+// wireForwarding creates the parts that act on this director's roles.
+func (s *session) wireForwarding(restored *checkpoint.Checkpoint) {
+	sh := s.director
+	worker := sh.Plans.Worker
+	byL2 := func(key netstate.Key) bool {
+		return worker.Store.MayAnnounce(key) && !s.env.View().Pool.BGP.RangeOf(key.Addr).NoL2
+	}
+	s.vips = advertise.NewTable(len(s.env.View().Groups), byL2, sh.cfg.Changed)
+	s.vips.Sync(worker.Store.Announceable()...)
+	s.relay = handoff.NewRelay(s.env, sh.cfg.Kernel, worker, worker.Store.Schedulers, func() bool { return sh.Plans.Planned(s.name) })
+	for _, key := range worker.Store.Keys() {
+		s.relay.UpdateVIP(key.Addr)
+	}
+	s.routes = routes.New(s.env, routes.Config{
+		Start:     sh.cfg.BGP,
+		Store:     worker.Store,
+		SourceTo:  sh.cfg.Kernel.SourceTo,
+		Passwords: sh.bgpPasswords,
+		Sloppy:    s.relay.Sloppy,
+	})
+	s.connSync = handoff.NewConnSync(s.env, sh.cfg.Kernel)
+	s.preparer = uplink.NewPreparer(s.env, uplink.PreparerConfig{
+		Kernel:       sh.cfg.Kernel,
+		Worker:       worker,
+		PlannedLinks: worker.Store.Links,
+		Plans:        sh.Plans,
+		ServerLinks:  restored.ServerLinks(),
+		Sloppy:       s.relay.Sloppy,
+		NeedsMarks:   sh.needsMarks,
+		SiteChanged:  s.siteChanged,
+		Urgent:       &sh.Urgent,
+	})
+}
+
+// wireLiveness creates the parts of the liveness loop.
+func (s *session) wireLiveness(restored []checkpoint.Group) {
+	cfg := &s.director.cfg
+	wake := wakeup.NewSignal()
+	s.gossip = peers.NewGossip(gossip.Config{
+		Node:     cfg.Node,
+		Instance: cfg.Instance,
+		Pool:     s.name,
+		Log:      cfg.Log,
+		Now:      s.env.Clock.Now,
+		Wake:     wake,
+		Changed:  s.onGossip,
+		Count:    s.director.metrics.countGossip,
+	}, cfg.Gossip)
+	s.elections = roles.New(s.env, roles.Config{
+		Leases:       cfg.Leases,
+		Namespace:    cfg.Namespace,
+		Instance:     cfg.Instance,
+		Restored:     restored,
+		Gossip:       s.gossip,
+		Wake:         wake,
+		Timer:        cfg.Timer,
+		BeforeRole:   s.relay.UpdateRole,
+		SetLeader:    s.vips.SetLeader,
+		RequestProbe: s.onSuspicion,
+		Persist:      s.director.store.Changed,
+		OnTransition: s.onTransition,
+		OnDamping:    s.onDamping,
+	})
+}
+
+// wireChecks creates the parts that examine this director and its real servers.
+func (s *session) wireChecks() {
+	cfg := &s.director.cfg
+	worker := s.director.Plans.Worker
+	s.health = peerhealth.New(s.env, s.gossip, worker, worker.Store.HealthReports)
+	check := selfcheck.Config{
+		Firewall: cfg.Network.Firewall,
+		Connect:  cfg.Network.Connect,
+		Store:    worker.Store,
+		Sample:   s.vips.Sample,
+	}
+	if cfg.Gossip != nil {
+		check.Publish = s.gossip.Publish
+	}
+	s.firewall = selfcheck.New(s.env, check)
+	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
+}
