@@ -22,6 +22,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
 // Version is the schema version. It must be raised with every incompatible change. A director
@@ -69,7 +70,7 @@ type Election struct {
 	Groups int `json:"groups,omitempty"`
 }
 
-// Key is the stored form of a plan.Desired. JSON objects cannot have struct keys, so the plan's
+// Key is the stored form of a plan.Stored. JSON objects cannot have struct keys, so the plan's
 // maps are stored as lists of the entry types below.
 type Key struct {
 	Key      netstate.Key   `json:"key"`
@@ -102,31 +103,8 @@ type Node struct {
 
 // Policy is the stored form of a service's plan.Policy. Durations are in nanoseconds.
 type Policy struct {
-	Service      netstate.ServiceKey `json:"service"`
-	Quiesce      bool                `json:"quiesce,omitempty"`
-	DrainTimeout time.Duration       `json:"drainTimeout"`
-	SlowStart    time.Duration       `json:"slowStart,omitempty"`
-	Scale        uint32              `json:"scale"`
-	Quorum       uint64              `json:"quorum"`
-	Hysteresis   uint64              `json:"hysteresis,omitempty"`
-	Sorry        netip.Addr          `json:"sorry,omitzero"`
-	Proxied      bool                `json:"proxied,omitempty"`
-	Overrule     bool                `json:"overrule,omitempty"`
-	NoEjection   bool                `json:"noEjection,omitempty"`
-	HostMethod   netstate.Method     `json:"hostMethod,omitempty"`
-	SorryPort    uint16              `json:"sorryPort,omitempty"`
-	SeveralPorts bool                `json:"severalPorts,omitempty"`
-	Floating     Floating            `json:"floating,omitzero"`
-	RackBound    bool                `json:"rackBound,omitempty"`
-	OutOfReach   bool                `json:"outOfReach,omitempty"`
-	NoEndpoints  bool                `json:"noEndpoints,omitempty"`
-}
-
-// Floating is the stored form of a plan.Floating.
-type Floating struct {
-	Enabled    bool       `json:"enabled"`
-	NoFailback bool       `json:"noFailback,omitempty"`
-	LastActive netip.Addr `json:"lastActive,omitzero"`
+	Service netstate.ServiceKey `json:"service"`
+	plan.Policy
 }
 
 // Unready is a destination that must receive no new connections, with the reason.

@@ -27,7 +27,7 @@ func New(node string, pool state.Pool, list []peers.Peer, plans iter.Seq2[uint64
 		},
 		EachKey: func(yield func(Source) bool) {
 			for serial, desired := range plans {
-				if !yield(Source{Key: desired.Key, Serial: serial, Make: func() Key { return KeyOf(desired) }}) {
+				if !yield(Source{Key: desired.Key, Serial: serial, Make: func() Key { return KeyOf(desired.Stored) }}) {
 					return
 				}
 			}
@@ -81,8 +81,8 @@ func (c *Checkpoint) WithoutPlans() *Checkpoint {
 	return &rest
 }
 
-// KeyOf returns the stored form of a plan. It omits the fields that only the status needs.
-func KeyOf(d plan.Desired) Key {
+// KeyOf returns the stored form of a plan.
+func KeyOf(d plan.Stored) Key {
 	key := Key{Key: d.Key, State: d.State, Links: d.Links, Gateway: d.Gateway}
 	total := 0
 	for _, checks := range d.Checks {
@@ -103,12 +103,7 @@ func KeyOf(d plan.Desired) Key {
 		key.Owners = append(key.Owners, Owner{Service: service, Namespace: owner.Namespace, Name: owner.Name})
 	}
 	for service, p := range d.Policies {
-		key.Policies = append(key.Policies, Policy{
-			Service: service, Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
-			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
-			HostMethod: p.HostMethod, SorryPort: p.SorryPort, SeveralPorts: p.SeveralPorts,
-			Floating: Floating(p.Floating), RackBound: p.RackBound, OutOfReach: p.OutOfReach, NoEndpoints: p.NoEndpoints,
-		})
+		key.Policies = append(key.Policies, Policy{Service: service, Policy: *p})
 	}
 	for destination, why := range d.Unready {
 		key.Unready = append(key.Unready, Unready{Destination: destination, Why: why})
@@ -124,7 +119,7 @@ func KeyOf(d plan.Desired) Key {
 
 // Plan is the inverse of KeyOf.
 func (k Key) Plan() plan.Desired {
-	d := plan.Desired{
+	d := plan.Stored{
 		Key: k.Key, State: k.State, Links: k.Links, Gateway: k.Gateway,
 		Checks:   map[netstate.DestinationKey][]plan.Check{},
 		Owners:   map[netstate.ServiceKey]types.NamespacedName{},
@@ -155,15 +150,10 @@ func (k Key) Plan() plan.Desired {
 		d.Owners[owner.Service] = types.NamespacedName{Namespace: owner.Namespace, Name: owner.Name}
 	}
 	for _, p := range k.Policies {
-		d.Policies[p.Service] = &plan.Policy{
-			Quiesce: p.Quiesce, DrainTimeout: p.DrainTimeout, SlowStart: p.SlowStart, NoEjection: p.NoEjection,
-			Scale: p.Scale, Quorum: p.Quorum, Hysteresis: p.Hysteresis, Sorry: p.Sorry, Proxied: p.Proxied, Overrule: p.Overrule,
-			HostMethod: p.HostMethod, SorryPort: p.SorryPort, SeveralPorts: p.SeveralPorts,
-			Floating: plan.Floating(p.Floating), RackBound: p.RackBound, OutOfReach: p.OutOfReach, NoEndpoints: p.NoEndpoints,
-		}
+		d.Policies[p.Service] = &p.Policy
 	}
 	for _, unready := range k.Unready {
 		d.Unready[unready.Destination] = unready.Why
 	}
-	return d
+	return plan.Desired{Stored: d}
 }

@@ -29,9 +29,7 @@ func examplePlan() plan.Desired {
 	service, destination := key.Owners[0].Service, key.Checks[0].Destination
 	delivery := netip.MustParseAddr("198.18.0.1")
 	return plan.Desired{
-		Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"}, Gateway: netip.PrefixFrom(key.Key.Addr, 24),
-		Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}},
-		Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
+		Stored: plan.Stored{Key: key.Key, State: key.State, Links: []string{"veth1", "veth2"}, Gateway: netip.PrefixFrom(key.Key.Addr, 24), Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Namespace: "shop", Name: "web"}}, Checks: map[netstate.DestinationKey][]plan.Check{destination: {{
 			Name: "default", InitiallyUp: true, Weighs: true, OnFailure: "Remove",
 			Probe: health.Probe{
 				Target: health.Target{
@@ -40,25 +38,21 @@ func examplePlan() plan.Desired {
 				},
 				Schedule: health.Schedule(key.Checks[0].Schedule),
 			},
-		}}},
-		Policies: map[netstate.ServiceKey]*plan.Policy{service: {
+		}}}, Policies: map[netstate.ServiceKey]*plan.Policy{service: {
 			Quiesce: true, DrainTimeout: time.Minute, SlowStart: 30 * time.Second, Scale: 100, Quorum: 200, Hysteresis: 50,
 			Sorry: netip.MustParseAddr("192.168.11.250"), Proxied: true, Overrule: true,
 			SorryPort: 81, HostMethod: netstate.NAT, SeveralPorts: true, NoEjection: true,
 			Floating:  plan.Floating{Enabled: true, NoFailback: true, LastActive: destination.Addr},
 			RackBound: true, OutOfReach: true, NoEndpoints: true,
-		}},
-		Unready:   map[netstate.DestinationKey]string{destination: "its pod is not Ready"},
-		Delivered: map[netstate.DestinationKey]plan.Delivered{destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true}},
-		Nodes:     map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")},
+		}}, Unready: map[netstate.DestinationKey]string{destination: "its pod is not Ready"}, Delivered: map[netstate.DestinationKey]plan.Delivered{destination: {By: delivery, Destination: key.State.Destinations[destination], Leaving: true}}, Nodes: map[netip.Addr]netip.Addr{delivery: netip.MustParseAddr("192.0.2.31")}},
 	}
 }
 
 // A restarted director programs the stored plan, so a field that the checkpoint omits changes its forwarding.
 func TestNewFieldsOfAPlanAreStored(t *testing.T) {
-	omitted := []string{"Local", "Servers", "Routers", "Rack", "Holders", "Ejected", "Followed", "SorryProblem"}
-	restored := KeyOf(examplePlan()).Plan()
-	values := []any{restored}
+	omitted := []string{"SorryProblem"}
+	restored := KeyOf(examplePlan().Stored).Plan()
+	values := []any{restored.Stored}
 	for _, policy := range restored.Policies {
 		values = append(values, *policy)
 	}

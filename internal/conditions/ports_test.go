@@ -27,13 +27,8 @@ func TestPortsListsEveryKindOfServer(t *testing.T) {
 	address := Address{
 		State: netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{removed: idle, sorry: idle, node: serving}},
 		Desired: plan.Desired{
-			State:     netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{failing: serving, node: serving}},
-			Owners:    map[netstate.ServiceKey]types.NamespacedName{service: {Name: "web"}},
-			Policies:  map[netstate.ServiceKey]*plan.Policy{service: {Sorry: sorry.Addr}},
-			Delivered: map[netstate.DestinationKey]plan.Delivered{pod: {By: node.Addr, Destination: serving}},
-			Nodes:     map[netip.Addr]netip.Addr{node.Addr: netip.MustParseAddr("192.0.2.31")},
-			Servers:   map[netstate.DestinationKey]plan.Server{pod: {Pod: "web-0", Weight: 2}},
-			Checks:    map[netstate.DestinationKey][]plan.Check{failing: {check(health.ICMP)}, pod: {check(health.TCP), check(health.Node)}},
+			Stored:  plan.Stored{State: netstate.State{Destinations: map[netstate.DestinationKey]netstate.Destination{failing: serving, node: serving}}, Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Name: "web"}}, Policies: map[netstate.ServiceKey]*plan.Policy{service: {Sorry: sorry.Addr}}, Delivered: map[netstate.DestinationKey]plan.Delivered{pod: {By: node.Addr, Destination: serving}}, Nodes: map[netip.Addr]netip.Addr{node.Addr: netip.MustParseAddr("192.0.2.31")}, Checks: map[netstate.DestinationKey][]plan.Check{failing: {check(health.ICMP)}, pod: {check(health.TCP), check(health.Node)}}},
+			Servers: map[netstate.DestinationKey]plan.Server{pod: {Pod: "web-0", Weight: 2}},
 		},
 	}
 	var got []string
@@ -64,7 +59,7 @@ func TestPortsNamesCauseAndCommand(t *testing.T) {
 	failure := NATFailure{Reason: "SomeReason", Message: "any text", Command: "modprobe -r ip_vs_ftp"}
 	address := Address{
 		State:   state,
-		Desired: plan.Desired{State: state, Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Name: "ftp"}}},
+		Desired: plan.Desired{Stored: plan.Stored{State: state, Owners: map[netstate.ServiceKey]types.NamespacedName{service: {Name: "ftp"}}}},
 		Broken:  map[netstate.DestinationKey]NATFailure{key: failure},
 	}
 	got := Ports(address, func(health.Probe) health.Report { return health.Report{} })[0].Servers[0]

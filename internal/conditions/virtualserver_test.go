@@ -73,7 +73,8 @@ func (s scene) outcome() Outcome {
 		desired, _ := plan.For(plan.Snapshot{Key: key, Pool: pool, VirtualServers: []v1alpha1.VirtualServer{*s.vs}})
 		address := Address{Director: "node-a", Programmed: true, Desired: desired, Draining: map[netstate.DestinationKey]time.Time{}}
 		status := func(probe health.Probe) health.Status { return out.Report(probe).Status }
-		address.State, _, _ = plan.Evaluate(desired, netstate.Observation{}, status, plan.Memory{}, noon)
+		known := plan.Health{Status: status}
+		address.State, _, _ = plan.Evaluate(desired, netstate.Observation{}, known, plan.Memory{}, noon)
 		for _, server := range s.draining {
 			leaving := netstate.DestinationKey{
 				Service: netstate.ServiceKey{Key: key, Protocol: netstate.TCP, Port: 80},
@@ -398,7 +399,8 @@ func TestPodsBehindANodeAreListedIndividually(t *testing.T) {
 	report := func(probe health.Probe) health.Report {
 		return results[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
 	}
-	state, _, _ := plan.Evaluate(desired, netstate.Observation{}, func(p health.Probe) health.Status { return report(p).Status }, plan.Memory{}, noon)
+	known := plan.Health{Status: func(p health.Probe) health.Status { return report(p).Status }}
+	state, _, _ := plan.Evaluate(desired, netstate.Observation{}, known, plan.Memory{}, noon)
 	got := VirtualServer(Outcome{
 		VirtualServer: vs, Now: noon, Report: report,
 		Addresses: map[netip.Addr]Address{vip: {Director: "node-a", Programmed: true, Desired: desired, State: state}},

@@ -182,7 +182,7 @@ func (d *Director) Locate(vip netip.Addr) Location {
 	}
 	view := s.env.View()
 	desired, _ := d.Plans.Plan(netstate.Key{Addr: vip})
-	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.routes.Status(), vip, desired.Rack)}
+	at := Location{Fault: view.FaultOf(vip), Unreachable: report.Unreachable(view, s.routes.Status(), vip, desired.RackNetwork)}
 	if !view.Routed(vip) {
 		at.Note = uplink.Misplaced(view.Placement, vip)
 	}

@@ -100,6 +100,9 @@ func (s *session) configure(pool state.Pool) {
 func (s *session) peerSet() peers.Set {
 	set := s.director.peers.Snapshot()
 	set.Gossip = s.gossip.View()
+	if view := s.env.View(); view.Pool.BGP.HasRacks() {
+		return set.InRacks(view.Primary().Addresses)
+	}
 	return set
 }
 

@@ -46,7 +46,7 @@ func TestOnNodeFailure(t *testing.T) {
 			}
 			return health.Up
 		}
-		got, _, _ := Evaluate(desired, netstate.Observation{State: desired.State}, status, Memory{}, time.Time{})
+		got, _, _ := evaluate(desired, netstate.Observation{State: desired.State}, status, Memory{}, time.Time{})
 		if len(got.Destinations) != tc.destinations {
 			t.Errorf("%+v: the destinations are %v", tc, got.Destinations)
 		}

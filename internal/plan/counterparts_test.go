@@ -67,7 +67,7 @@ func TestEvaluateDrainsTheOldServiceWhenMarkingChanges(t *testing.T) {
 					memory.Draining[key] = noon.Add(-tc.since)
 				}
 			}
-			got, later, _ := Evaluate(desired, observed(tc.have, tc.connections), byPort(nil), memory, noon)
+			got, later, _ := evaluate(desired, observed(tc.have, tc.connections), byPort(nil), memory, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}

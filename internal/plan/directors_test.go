@@ -174,7 +174,7 @@ func TestForQuiescesAnUnreadyDirector(t *testing.T) {
 	}
 	have := netstate.Observation{State: desired.State.Clone()}
 	weights := map[string]uint32{}
-	state, _, _ := Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, time.Now())
+	state, _, _ := evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, time.Now())
 	for key, destination := range state.Destinations {
 		weights[key.Addr.String()] = destination.Weight
 	}

@@ -100,7 +100,7 @@ func probesOf(checks []Check) (probes []health.Probe) {
 // eject marks the ejected servers within the limit of each service. It must follow the quorum and
 // whenAllFail, for which these servers count as up.
 func (e *evaluation) eject(conditions map[netstate.DestinationKey]condition) {
-	if len(e.desired.Ejected) == 0 {
+	if len(e.health.Ejected) == 0 {
 		return
 	}
 	serving := map[netstate.ServiceKey][]netstate.DestinationKey{}
@@ -111,8 +111,8 @@ func (e *evaluation) eject(conditions map[netstate.DestinationKey]condition) {
 	}
 	e.later.Ejected = ejection.Set{}
 	for _, servers := range serving {
-		for _, key := range e.desired.Ejected.Limit(servers) {
-			conditions[key], e.later.Ejected[key] = ejected, e.desired.Ejected[key]
+		for _, key := range e.health.Ejected.Limit(servers) {
+			conditions[key], e.later.Ejected[key] = ejected, e.health.Ejected[key]
 		}
 	}
 }

@@ -34,9 +34,9 @@ func TestEjectedServersGetWeightZero(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			desired := guardedPair()
-			desired.Ejected = ejection.Set{testWeb1: {Since: noon}}
+			known := Health{Status: byPort(nil), Ejected: ejection.Set{testWeb1: {Since: noon}}}
 			tc.change(&desired)
-			got, memory, _ := Evaluate(desired, netstate.Observation{State: netstate.New()}, byPort(nil), Memory{}, noon)
+			got, memory, _ := Evaluate(desired, netstate.Observation{State: netstate.New()}, known, Memory{}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}

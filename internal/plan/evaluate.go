@@ -28,8 +28,16 @@ type Memory struct {
 	Overruled map[netstate.ServiceKey]struct{}
 	// Chose is the set of floating services that have had a server in service.
 	Chose map[netstate.ServiceKey]bool
-	// Ejected is the part of Desired.Ejected that is in effect.
+	// Ejected is the part of Health.Ejected that is in effect.
 	Ejected ejection.Set
+}
+
+// Health is what a director knows about the servers of a plan. Only Status is required.
+type Health struct {
+	Status  func(health.Probe) health.Status
+	Ejected ejection.Set
+	// Followed holds the servers that the active director chose for floating services.
+	Followed map[netstate.DestinationKey]bool
 }
 
 // Evaluate returns the state to program for one VIP, the Memory for the next call, and the delay
@@ -49,12 +57,10 @@ type Memory struct {
 // A delivered pod is evaluated like a destination, and its node gets the sum of the weights. With a
 // netstate.Ordered scheduler, down and unchecked servers of a TCP service stay at weight 0, so that
 // all directors have the same hash table. See also float, drain, keepCounterparts and leaveToProxy.
-func Evaluate(
-	desired Desired, have netstate.Observation, statusOf func(health.Probe) health.Status, memory Memory, now time.Time,
-) (netstate.State, Memory, time.Duration) {
+func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memory, now time.Time) (netstate.State, Memory, time.Duration) {
 	desired, have = desired.ExpandPods(have, memory.wasUp)
 	e := evaluation{
-		desired: desired, have: have, memory: memory, now: now, statusOf: statusOf,
+		desired: desired, have: have, memory: memory, now: now, health: h,
 		want: netstate.New(),
 		later: Memory{
 			Ramping:    map[netstate.DestinationKey]time.Time{},
@@ -66,8 +72,8 @@ func Evaluate(
 	maps.Copy(e.want.Guard, desired.State.Guard)
 	maps.Copy(e.want.Addresses, desired.State.Addresses)
 	maps.Copy(e.want.Services, desired.State.Services)
-	conditions := e.conditions(statusOf)
-	e.overrule(conditions, statusOf)
+	conditions := e.conditions(h.Status)
+	e.overrule(conditions, h.Status)
 	e.later.QuorumLost = e.quorums(conditions)
 	e.eject(conditions)
 	e.float(conditions)
@@ -95,11 +101,11 @@ func (m Memory) wasUp(key netstate.DestinationKey) bool {
 
 // evaluation holds the state of one Evaluate call.
 type evaluation struct {
-	desired  Desired
-	have     netstate.Observation
-	memory   Memory
-	now      time.Time
-	statusOf func(health.Probe) health.Status
+	desired Desired
+	have    netstate.Observation
+	memory  Memory
+	now     time.Time
+	health  Health
 	// want, later and next are the results.
 	want  netstate.State
 	later Memory
@@ -172,7 +178,7 @@ func (e *evaluation) setWeight(key netstate.DestinationKey, condition condition)
 // quiesces reports whether a destination that is down keeps its connections.
 func (e *evaluation) quiesces(key netstate.DestinationKey) bool {
 	for _, check := range e.desired.Checks[key] {
-		if check.OnFailure != "" && e.statusOf(check.Probe) == health.Down {
+		if check.OnFailure != "" && e.health.Status(check.Probe) == health.Down {
 			return check.OnFailure == v1alpha1.OnFailureQuiesce
 		}
 	}

@@ -94,7 +94,7 @@ func TestEvaluateFollowsHealth(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			desired := desiredOf(weights{testWeb1: tc.desiredWeight}, tc.checks...)
-			got, _, next := Evaluate(desired, observed(tc.have, 1), byPort(tc.statuses), Memory{}, noon)
+			got, _, next := evaluate(desired, observed(tc.have, 1), byPort(tc.statuses), Memory{}, noon)
 			if next != 0 {
 				t.Errorf("next = %s, want 0", next)
 			}
@@ -172,7 +172,7 @@ func TestDrain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			desired := desiredOf(tc.desired)
 			before := maps.Clone(tc.draining)
-			got, later, _ := Evaluate(desired, tc.have, byPort(nil), Memory{Draining: tc.draining}, noon)
+			got, later, _ := evaluate(desired, tc.have, byPort(nil), Memory{Draining: tc.draining}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -194,7 +194,7 @@ func TestEvaluateRemovesAFailedServerImmediately(t *testing.T) {
 		}
 		return health.Up
 	}
-	got, later, _ := Evaluate(desired, observed(weights{testWeb1: 1, testWeb2: 2}, 9), down, Memory{}, noon)
+	got, later, _ := evaluate(desired, observed(weights{testWeb1: 1, testWeb2: 2}, 9), down, Memory{}, noon)
 	if diff := cmp.Diff(weights{testWeb2: 2}, weightsOf(got), byValue...); diff != "" {
 		t.Errorf("weights (-want +got):\n%s", diff)
 	}
@@ -204,7 +204,7 @@ func TestEvaluateRemovesAFailedServerImmediately(t *testing.T) {
 }
 
 func TestEvaluateOfTheZeroPlanReturnsWritableMaps(t *testing.T) {
-	got, _, _ := Evaluate(Desired{}, netstate.Observation{}, byPort(nil), Memory{}, noon)
+	got, _, _ := evaluate(Desired{}, netstate.Observation{}, byPort(nil), Memory{}, noon)
 	got.Addresses[netstate.AddressKey{}] = netstate.Address{}
 	got.Destinations[testWeb1] = netstate.Destination{}
 }
@@ -221,7 +221,7 @@ func TestDrainEnds(t *testing.T) {
 			now = now.Add(time.Duration(rapid.IntRange(0, 12).Draw(t, "seconds")) * time.Second)
 			desired := desiredOf(drawWeights(t))
 			var got netstate.State
-			got, memory, _ = Evaluate(desired, have, byPort(nil), memory, now)
+			got, memory, _ = evaluate(desired, have, byPort(nil), memory, now)
 			maps.DeleteFunc(excluded, func(key netstate.DestinationKey, _ time.Time) bool {
 				_, present := have.Destinations[key]
 				return !present
@@ -253,4 +253,11 @@ func drawWeights(t *rapid.T) weights {
 		drawn[netstate.DestinationKey{Service: testWeb, Addr: netip.MustParseAddr(addr), Port: 80}] = rapid.Uint32Range(0, 3).Draw(t, "weight")
 	}
 	return drawn
+}
+
+// evaluate is Evaluate with nothing but health checks.
+func evaluate(
+	d Desired, have netstate.Observation, status func(health.Probe) health.Status, memory Memory, now time.Time,
+) (netstate.State, Memory, time.Duration) {
+	return Evaluate(d, have, Health{Status: status}, memory, now)
 }

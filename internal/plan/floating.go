@@ -14,11 +14,11 @@ import (
 
 // Floating gives the new connections of a service to one server only.
 type Floating struct {
-	Enabled bool
+	Enabled bool `json:"enabled"`
 	// NoFailback lets that server keep them while it is up.
-	NoFailback bool `json:",omitempty"`
+	NoFailback bool `json:"noFailback,omitempty"`
 	// LastActive is the server that the status names. It applies if the kernel has none.
-	LastActive netip.Addr `json:",omitzero"`
+	LastActive netip.Addr `json:"lastActive,omitzero"`
 }
 
 func (p *Policy) setFloating(vs *parsed.VirtualServer, s *Snapshot) {
@@ -46,8 +46,18 @@ func (e *evaluation) float(conditions map[netstate.DestinationKey]condition) {
 			usable[key.Service] = append(usable[key.Service], key)
 		}
 	}
-	for _, servers := range usable {
-		chosen := e.choose(servers, conditions)
+	for service, servers := range usable {
+		serving := slices.ContainsFunc(servers, e.inService)
+		if serving || e.memory.Chose[service] {
+			if e.later.Chose == nil {
+				e.later.Chose = map[netstate.ServiceKey]bool{}
+			}
+			e.later.Chose[service] = true
+		}
+		chosen := slices.MinFunc(servers, func(a, b netstate.DestinationKey) int {
+			byRank := cmp.Compare(e.rank(b, conditions[b], serving), e.rank(a, conditions[a], serving))
+			return cmp.Or(byRank, a.Addr.Compare(b.Addr), cmp.Compare(a.Port, b.Port))
+		})
 		for _, key := range servers {
 			if key != chosen && conditions[key] != unchecked {
 				conditions[key] = spare
@@ -56,38 +66,38 @@ func (e *evaluation) float(conditions map[netstate.DestinationKey]condition) {
 	}
 }
 
-// choose returns the best server. That may still await its first check, unless another one is in service:
+// inService reports whether a server gets new connections in the kernel.
+func (e *evaluation) inService(key netstate.DestinationKey) bool {
+	return e.have.Destinations[key].Weight > 0
+}
+
+// The merits of a floating service's server. Each outweighs all before it, and any weight.
+const (
+	wasActive uint64 = 1 << (32 + iota)
+	staysActive
+	available
+	chosenByLeader
+)
+
+// rank is highest for the best server. That may still await its first check, unless another one is serving:
 // the fastest check must not decide.
-func (e *evaluation) choose(servers []netstate.DestinationKey, conditions map[netstate.DestinationKey]condition) netstate.DestinationKey {
-	policy := e.desired.Policy(servers[0].Service)
-	inService := func(key netstate.DestinationKey) bool { return e.have.Destinations[key].Weight > 0 }
-	anyInService := slices.ContainsFunc(servers, inService)
-	first := func(a, b bool) int { return compareBools(b, a) }
-	pending := func(key netstate.DestinationKey) bool {
-		return anyInService && conditions[key] != up && !inService(key)
-	}
-	stays := func(key netstate.DestinationKey) bool { return policy.Floating.NoFailback && inService(key) }
+func (e *evaluation) rank(key netstate.DestinationKey, c condition, serving bool) uint64 {
+	policy := e.desired.Policy(key.Service).Floating
+	rank := uint64(e.desired.State.Destinations[key].Weight)
 	// The status is outdated once this director has programmed the service.
-	starting := !e.memory.Chose[servers[0].Service]
-	returns := func(key netstate.DestinationKey) bool { return starting && key.Addr == policy.Floating.LastActive }
-	chosen := slices.MinFunc(servers, func(a, b netstate.DestinationKey) int {
-		return cmp.Or(
-			first(e.desired.Followed[a], e.desired.Followed[b]),
-			first(!pending(a), !pending(b)),
-			first(stays(a), stays(b)),
-			first(returns(a), returns(b)),
-			cmp.Compare(e.desired.State.Destinations[b].Weight, e.desired.State.Destinations[a].Weight),
-			a.Addr.Compare(b.Addr),
-			cmp.Compare(a.Port, b.Port),
-		)
-	})
-	if anyInService || !starting {
-		if e.later.Chose == nil {
-			e.later.Chose = map[netstate.ServiceKey]bool{}
-		}
-		e.later.Chose[chosen.Service] = true
+	if key.Addr == policy.LastActive && !e.memory.Chose[key.Service] {
+		rank += wasActive
 	}
-	return chosen
+	if policy.NoFailback && e.inService(key) {
+		rank += staysActive
+	}
+	if c == up || e.inService(key) || !serving {
+		rank += available
+	}
+	if e.health.Followed[key] {
+		rank += chosenByLeader
+	}
+	return rank
 }
 
 // ActiveServer returns the server of a floating service that gets new connections in a kernel, or the zero Addr.

@@ -34,9 +34,9 @@ func TestFloatingChoosesOneServer(t *testing.T) {
 			desired.Policies[testWeb] = &Policy{Floating: tc.policy}
 			desired.Checks[testWeb1] = []Check{checkOf(1, false)}
 			desired.Checks[testWeb2] = []Check{checkOf(2, false)}
-			desired.Followed = map[netstate.DestinationKey]bool{testWeb2: tc.followed}
+			followed := map[netstate.DestinationKey]bool{testWeb2: tc.followed}
 			statuses := byPort(map[uint16]health.Status{1: tc.health[0], 2: tc.health[1]})
-			got, _, _ := Evaluate(desired, observed(tc.have, 1), statuses, Memory{}, noon)
+			got, _, _ := Evaluate(desired, observed(tc.have, 1), Health{Status: statuses, Followed: followed}, Memory{}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}

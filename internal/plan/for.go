@@ -38,25 +38,23 @@ func For(s Snapshot) (Desired, []Rejection) {
 	desired.addGateway(&s)
 	desired.addRouters(res)
 	desired.Holders = s.ControlPlane.Transferable[s.Key.Addr]
-	desired.Rack = s.rack()
+	desired.RackNetwork = s.topology().RackNetwork()
 	desired.Links, desired.Local = res.links(), res.localAddresses()
 	slices.SortFunc(rejections, func(a, b Rejection) int { return compareNames(a.VirtualServer, b.VirtualServer) })
 	return desired, rejections
 }
 
 func newDesired(key netstate.Key) Desired {
-	return Desired{
-		Key:      key,
-		State:    netstate.New(),
-		Checks:   map[netstate.DestinationKey][]Check{},
-		Owners:   map[netstate.ServiceKey]types.NamespacedName{},
-		Policies: map[netstate.ServiceKey]*Policy{},
-		Unready:  map[netstate.DestinationKey]string{},
-		Servers:  map[netstate.DestinationKey]Server{},
-
+	return Desired{Servers: map[netstate.DestinationKey]Server{}, Stored: Stored{
+		Key:       key,
+		State:     netstate.New(),
+		Checks:    map[netstate.DestinationKey][]Check{},
+		Owners:    map[netstate.ServiceKey]types.NamespacedName{},
+		Policies:  map[netstate.ServiceKey]*Policy{},
+		Unready:   map[netstate.DestinationKey]string{},
 		Delivered: map[netstate.DestinationKey]Delivered{},
 		Nodes:     map[netip.Addr]netip.Addr{},
-	}
+	}}
 }
 
 // add adds the VirtualServer's services on the snapshot's VIP.

@@ -65,7 +65,7 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 	s := res.snapshot
 	service := nodeplan.Service{
 		VirtualServer: vs, Refused: s.refusedClients(vs), Ejects: s.ejects(vs), Stateless: s.usesBGP() && vs.Service.Stateless(),
-		Tunneled: s.hasRacks() || len(v.Addresses) > 0 && len(s.Networks) > 0 && !s.adjacentAddress(v.Addresses).IsValid(),
+		Tunneled: s.topology().NeedsTunnel(v.Addresses),
 	}
 	if v.Ejected != nil {
 		service.Ejected = v.Ejected(s.Key)
@@ -73,7 +73,7 @@ func (v *AgentView) addServices(result *nodeplan.Plan, res *resolver, vs *parsed
 	for _, c := range pods {
 		result.Pods[c.uid] = struct{}{}
 		// If replies bypass the node, it cannot reverse the DNAT unless it also masquerades.
-		if !c.pod.HostNetwork && s.onNetwork(c.addr) && (v.TracksReplies == nil || !v.TracksReplies(c.addr)) {
+		if !c.pod.HostNetwork && s.topology().OnPrimary(c.addr) && (v.TracksReplies == nil || !v.TracksReplies(c.addr)) {
 			service.Masqueraded = append(service.Masqueraded, c.addr)
 		}
 	}

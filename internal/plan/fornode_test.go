@@ -278,7 +278,7 @@ func TestNodeWeightIsTheSumOfItsHealthyPods(t *testing.T) {
 		"no pods left": {planOf(), weights{node: 2}, statuses(), weights{node: 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, _, _ := Evaluate(tc.desired, observed(tc.have, 1), tc.statusOf, Memory{}, noon)
+			got, _, _ := evaluate(tc.desired, observed(tc.have, 1), tc.statusOf, Memory{}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -299,7 +299,7 @@ func TestNewPodWaitsForItsFirstCheck(t *testing.T) {
 		return health.Unknown
 	}
 	memory := Memory{FullWeight: map[netstate.DestinationKey]netstate.Destination{old: {}}}
-	got, _, _ := Evaluate(mustPlan(t, s), observed(weights{node: 1}, 1), statusOf, memory, noon)
+	got, _, _ := evaluate(mustPlan(t, s), observed(weights{node: 1}, 1), statusOf, memory, noon)
 	if diff := cmp.Diff(weights{node: 1}, weightsOf(got), byValue...); diff != "" {
 		t.Errorf("weights (-want +got):\n%s", diff)
 	}
@@ -311,7 +311,7 @@ func TestSlowStartRampsOnlyTheNewPodsShareOfItsNode(t *testing.T) {
 	node, old := destinationKey(testWeb, "240.168.11.31"), destinationKey(testWeb, "10.244.1.5")
 	up := func(health.Probe) health.Status { return health.Up }
 	memory := Memory{FullWeight: map[netstate.DestinationKey]netstate.Destination{old: {}}}
-	got, later, next := Evaluate(mustPlan(t, s), observed(weights{node: 100}, 1), up, memory, noon)
+	got, later, next := evaluate(mustPlan(t, s), observed(weights{node: 100}, 1), up, memory, noon)
 	if diff := cmp.Diff(weights{node: 110}, weightsOf(got), byValue...); diff != "" || next == 0 || len(later.Ramping) != 1 {
 		t.Errorf("next = %s, %d ramping; weights (-want +got):\n%s", next, len(later.Ramping), diff)
 	}

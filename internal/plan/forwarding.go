@@ -23,16 +23,11 @@ func (s *Snapshot) methodForPod(vs *parsed.VirtualServer, pod *Pod, addr netip.A
 		return forwarding.Node
 	case vs.Method == v1alpha1.ForwardingMethodDR || len(s.Networks) == 0 || vs.ChoosesServers():
 		return forwarding.Direct
-	case !s.onNetwork(addr), s.hasRacks(), pod.HostNetwork && vs.RemapsPorts(), s.needsDNAT(vs, pod, ports):
+	case !s.topology().BesideAll(addr), pod.HostNetwork && vs.RemapsPorts(), s.needsDNAT(vs, pod, ports):
 		return forwarding.Node
 	default:
 		return forwarding.Direct
 	}
-}
-
-// onNetwork reports whether addr is on one of the directors' networks.
-func (s *Snapshot) onNetwork(addr netip.Addr) bool {
-	return slices.ContainsFunc(s.Networks, func(network netip.Prefix) bool { return network.Contains(addr) })
 }
 
 // adjacencyHint suggests how to reach a pod that direct routing cannot reach.

@@ -63,7 +63,7 @@ func scheduling(s netstate.State) map[netstate.ServiceKey]bool {
 func (p *fakeDirector) reconcile(t *rapid.T, w *world) ([]netstate.Op, time.Duration) {
 	before := p.state.Clone()
 	have := netstate.Observation{State: before, Connections: w.connections}
-	want, memory, next := Evaluate(w.desired, have, w.statusOf, p.memory, w.now)
+	want, memory, next := evaluate(w.desired, have, w.statusOf, p.memory, w.now)
 	ops := netstate.Diff(before, want)
 	scheduled, mustSchedule := scheduling(before), scheduling(want)
 	for key := range w.desired.State.Destinations {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,72 +13,69 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
 	"github.com/lvs-operator/lvs-operator/internal/plan/forwarding"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
+	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
-// nodeOf returns the address of a pod's node and the forwarding method that reaches it, or why the
-// node cannot forward to the pod.
-func (r *resolver) nodeOf(pod *Pod, vs *parsed.VirtualServer) (netip.Addr, forwarding.Method, *admission.Denial) {
+// reachNode sets the route to the node of a candidate's pod, or returns why the node cannot forward to it.
+func (r *resolver) reachNode(c *candidate, vs *parsed.VirtualServer) *admission.Denial {
 	if !r.snapshot.guarded() {
-		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotAdjacent,
+		return admission.Deny(v1alpha1.ReasonNotAdjacent,
 			"forwarding through the pod's node requires the guard; enable it in the DirectorPool")
 	}
 	if r.snapshot.Nodes == nil {
-		return netip.Addr{}, forwarding.Node, nil
+		return nil
 	}
-	node, known := r.snapshot.Nodes[pod.Node]
-	if !known || len(node.Addresses) == 0 {
-		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotPrepared,
-			"the agent on node %s has not reported the node's addresses; check that the agent is running", pod.Node)
+	node := r.snapshot.Nodes[c.pod.Node]
+	if len(node.Addresses) == 0 {
+		return admission.Deny(v1alpha1.ReasonNotPrepared,
+			"the agent on node %s has not reported the node's addresses; check that the agent is running", c.pod.Node)
 	}
-	addr, method, denial := r.routeToNode(pod.Node, node)
-	if denial != nil {
-		return netip.Addr{}, method, denial
+	route := r.snapshot.topology().RouteTo(node.addresses())
+	if route.Tunneled && (route.Delivery.IsValid() || len(r.snapshot.Networks) > 0) {
+		c.method = forwarding.NodeTunnel
 	}
-	if node.Problem != "" && vs.Selection.Nodes == nil {
-		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "node %s: %s", pod.Node, node.Problem)
+	if denial := cmp.Or(r.checkRoute(c.pod.Node, route), node.checkAgent(c.pod, vs)); denial != nil {
+		return denial
 	}
-	if !node.PortRanges && vs.HasFixedPorts() {
-		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s does not support endPort or persistence.scope; upgrade it", pod.Node)
-	}
-	if _, forwards := node.Forwards[vs.Name]; !forwards {
-		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s is not forwarding connections for this VirtualServer yet", pod.Node)
-	}
-	if _, reported := node.Pods[pod.UID]; !reported {
-		return netip.Addr{}, method, admission.Deny(v1alpha1.ReasonNotPrepared, "the agent on node %s has not reported this pod yet", pod.Node)
-	}
-	return addr, method, nil
+	c.node = route.Addr
+	c.delivery = route.Delivery
+	return nil
 }
 
-// routeToNode chooses direct routing for a node on the directors' network, and a tunnel otherwise.
-func (r *resolver) routeToNode(name string, node Node) (netip.Addr, forwarding.Method, *admission.Denial) {
-	if r.snapshot.hasRacks() {
-		return r.routeAcrossRacks(name, node)
-	}
-	if addr := r.snapshot.adjacentAddress(node.Addresses); addr.IsValid() {
-		return addr, forwarding.Node, r.checkUnique(r.snapshot.deliveryAddress(addr))
-	}
-	internal := r.internalIP(node)
+func (n Node) checkAgent(pod *Pod, vs *parsed.VirtualServer) *admission.Denial {
+	const reason = v1alpha1.ReasonNotPrepared
+	_, forwards := n.Forwards[vs.Name]
+	_, reported := n.Pods[pod.UID]
 	switch {
-	case len(r.snapshot.Networks) == 0:
-		return netip.Addr{}, forwarding.Node, admission.Deny(v1alpha1.ReasonNotAdjacent, "no director has reported its network yet")
-	case r.hasDirector(name):
-		// IPVS cannot tunnel to its own node.
-		return netip.Addr{}, forwarding.NodeTunnel, admission.Deny(v1alpha1.ReasonNotAdjacent, "director %s has no address of the VIP's IP family on the directors' network", name)
-	case !internal.IsValid():
-		return netip.Addr{}, forwarding.NodeTunnel, admission.Deny(v1alpha1.ReasonNotAdjacent,
-			"node %s is outside the directors' network and has no InternalIP of the VIP's IP family to tunnel to", name)
+	case n.Problem != "" && vs.Selection.Nodes == nil:
+		return admission.Deny(reason, "node %s: %s", pod.Node, n.Problem)
+	case !n.PortRanges && vs.HasFixedPorts():
+		return admission.Deny(reason, "the agent on node %s does not support endPort or persistence.scope; upgrade it", pod.Node)
+	case !forwards:
+		return admission.Deny(reason, "the agent on node %s is not forwarding connections for this VirtualServer yet", pod.Node)
+	case !reported:
+		return admission.Deny(reason, "the agent on node %s has not reported this pod yet", pod.Node)
 	default:
-		return internal, forwarding.NodeTunnel, nil
+		return nil
 	}
 }
 
-func (r *resolver) internalIP(node Node) netip.Addr {
-	for _, addr := range node.Internal {
-		if r.ofFamily(addr) && slices.Contains(node.Addresses, addr) {
-			return addr
-		}
+// checkRoute returns why the route to a node is unusable, or nil.
+func (r *resolver) checkRoute(node string, route topology.Route) *admission.Denial {
+	const reason = v1alpha1.ReasonNotAdjacent
+	switch {
+	case route.Delivery.IsValid():
+		return r.checkUnique(route.Delivery)
+	case len(r.snapshot.Networks) == 0:
+		return admission.Deny(reason, "no director has reported its network yet")
+	case r.hasDirector(node):
+		// IPVS cannot tunnel to its own node.
+		return admission.Deny(reason, "director %s has no address of the VIP's IP family on the directors' network", node)
+	case !route.Addr.IsValid():
+		return admission.Deny(reason, "node %s is outside the directors' network and has no InternalIP of the VIP's IP family to tunnel to", node)
+	default:
+		return nil
 	}
-	return netip.Addr{}
 }
 
 func (r *resolver) checkUnique(delivery netip.Addr) *admission.Denial {
@@ -86,36 +84,6 @@ func (r *resolver) checkUnique(delivery netip.Addr) *admission.Denial {
 			"the addresses of nodes %s differ only in the first 4 bits, which directors ignore; renumber one node", strings.Join(others, " and "))
 	}
 	return nil
-}
-
-// adjacentAddress returns a node's first address in the VIP's secondary network, or else of the VIP's
-// family on the primary network, or else the zero Addr. Directors and agents both use it to decide
-// whether a tunnel is needed.
-func (s *Snapshot) adjacentAddress(node []netip.Addr) netip.Addr {
-	if i := slices.Index(node, s.Key.Addr); i >= 0 {
-		node = slices.Concat(node[:i], node[i+1:]) // The node is the VIP's previous owner.
-	}
-	at := slices.IndexFunc(node, s.besideVIP)
-	if at < 0 {
-		at = slices.IndexFunc(node, func(addr netip.Addr) bool { return addr.BitLen() == s.Key.Addr.BitLen() && s.onNetwork(addr) })
-	}
-	if at < 0 {
-		return netip.Addr{}
-	}
-	return node[at]
-}
-
-// besideVIP reports whether an address shares a secondary network with the VIP.
-func (s *Snapshot) besideVIP(addr netip.Addr) bool {
-	return slices.ContainsFunc(s.SecondaryNetworks, func(network netip.Prefix) bool { return network.Contains(addr) && network.Contains(s.Key.Addr) })
-}
-
-// deliveryAddress returns the IPVS destination for a result of adjacentAddress.
-func (s *Snapshot) deliveryAddress(node netip.Addr) netip.Addr {
-	if s.besideVIP(node) {
-		return netstate.SecondaryDeliveryAddress(node)
-	}
-	return netstate.DeliveryAddress(node)
 }
 
 // hasDirector reports whether a director of the pool runs on the node.
@@ -133,11 +101,8 @@ func (r *resolver) nodesAt(addr netip.Addr) []string {
 	if r.nodeNames == nil {
 		r.nodeNames = map[netip.Addr][]string{}
 		for name, node := range r.snapshot.Nodes {
-			for _, own := range node.Addresses {
-				used := r.snapshot.hasRacks() || r.snapshot.onNetwork(own) || r.snapshot.besideVIP(own)
-				if to := r.deliveryAddress(node, own); used && !slices.Contains(r.nodeNames[to], name) {
-					r.nodeNames[to] = append(r.nodeNames[to], name)
-				}
+			for _, to := range r.snapshot.topology().Deliveries(node.addresses()) {
+				r.nodeNames[to] = append(r.nodeNames[to], name)
 			}
 		}
 		for _, names := range r.nodeNames {

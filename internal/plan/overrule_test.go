@@ -41,7 +41,7 @@ func TestOverruleWhenAllChecksFail(t *testing.T) {
 				desired.Unready[testWeb1] = "its pod is not ready"
 			}
 			found := byPort(tc.statuses)
-			got, memory, _ := Evaluate(desired, netstate.Observation{State: netstate.New()}, func(probe health.Probe) health.Status {
+			got, memory, _ := evaluate(desired, netstate.Observation{State: netstate.New()}, func(probe health.Probe) health.Status {
 				if probe.Target.Type == health.Node && tc.statuses[1] == health.Unknown {
 					return health.Up
 				}

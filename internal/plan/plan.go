@@ -8,7 +8,7 @@
 // ForNode returns what the node forwards to its pods.
 //
 // The subpackages parse a VirtualServer (parsed), accept or reject it (admission), describe the
-// forwarding methods (forwarding) and choose among a node's pods (nodeplan).
+// forwarding methods (forwarding), find the route to a node (topology) and choose among a node's pods (nodeplan).
 package plan
 
 import (
@@ -21,7 +21,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/admission"
-	"github.com/lvs-operator/lvs-operator/internal/plan/ejection"
 )
 
 // Snapshot is the complete input for the plan of one VIP.
@@ -101,9 +100,25 @@ type NodeObjects struct {
 	States map[string]string
 }
 
-// Desired is the plan of one VIP. It holds everything that a director needs to keep working without
-// the API server, and the checkpoint stores it.
+// Desired is the plan of one VIP. The fields outside Stored are empty in a plan from the checkpoint.
 type Desired struct {
+	Stored
+	// Local are the director's own addresses among the real servers, sorted. They matter only when
+	// services change, which needs the API server.
+	Local []netip.Addr
+	// Servers describes real servers for the status, including those that are not in State. To save
+	// memory it omits servers that are in State exactly as the spec lists them; use the Server method.
+	Servers map[netstate.DestinationKey]Server
+	// Routers maps the NAT destinations behind a router to that router.
+	Routers map[netip.Addr]netip.Addr
+	// RackNetwork is the network of the rack that contains the VIP, if the pool has racks.
+	RackNetwork netip.Prefix
+	// Holders are the nodes that report the API server's VIP as their own address. They may be dead.
+	Holders []string
+}
+
+// Stored is everything that a director needs to keep working without the API server. The checkpoint has all of it.
+type Stored struct {
 	Key netstate.Key
 	// State has every enabled real server at its full weight. For pods that are reached through
 	// their node it has one destination for each node, with the sum of the pods' weights.
@@ -125,64 +140,48 @@ type Desired struct {
 	// Links are the interfaces, other than the announcement interface, that lead to real servers,
 	// sorted. They belong to the node's own pods, including pending and draining ones.
 	Links []string
-	// Local are the director's own addresses among the real servers, sorted. The checkpoint omits
-	// them, because services do not change without the API server.
-	Local []netip.Addr
-	// Servers describes real servers for the status, including those that are not in State. To save
-	// memory it omits servers that are in State exactly as the spec lists them; use the Server
-	// method. It does not affect forwarding, and is nil in a plan restored from the checkpoint.
-	Servers map[netstate.DestinationKey]Server
-	// Routers maps the NAT destinations behind a router to that router. The checkpoint omits it.
-	Routers map[netip.Addr]netip.Addr
 	// Gateway is valid if Key is one of the pool's gateways. It has the prefix length of its network.
 	Gateway netip.Prefix
-	// Rack is the network of the rack that contains the VIP, if the pool has racks. The checkpoint omits it.
-	Rack netip.Prefix
-	// Holders are the nodes that report the API server's VIP as their own address. They may be dead. The
-	// checkpoint omits them.
-	Holders []string
-	// Ejected is not planned or stored. A director sets it for each call of Evaluate.
-	Ejected ejection.Set
-	// Followed is set like Ejected. It holds the servers that the active director chose for floating services.
-	Followed map[netstate.DestinationKey]bool
 }
 
-// Policy controls how a service treats real servers that fail, recover or are removed.
+// Policy controls how a service treats real servers that fail, recover or are removed. Its JSON keys
+// are part of the checkpoint format.
 type Policy struct {
 	// Quiesce keeps a server that is down at weight 0 instead of removing it.
-	Quiesce bool
+	Quiesce bool `json:"quiesce,omitempty"`
 	// DrainTimeout is how long a removed server keeps its connections.
-	DrainTimeout time.Duration
+	DrainTimeout time.Duration `json:"drainTimeout"`
 	// SlowStart is how long a server takes to reach its full weight; 0 disables slow start. The
 	// weights in State are Scale times those of the spec.
-	SlowStart time.Duration
-	Scale     uint32
+	SlowStart time.Duration `json:"slowStart,omitempty"`
+	Scale     uint32        `json:"scale"`
 	// The quorum is lost when the healthy weight falls below Quorum-Hysteresis, and regained at
 	// Quorum+Hysteresis. Both use the scaled weights of State. Quorum is at least 1.
-	Quorum, Hysteresis uint64
+	Quorum     uint64 `json:"quorum"`
+	Hysteresis uint64 `json:"hysteresis,omitempty"`
 	// Sorry is the address of the sorry server, or the zero Addr. The server is not in State.
-	Sorry netip.Addr
+	Sorry netip.Addr `json:"sorry,omitzero"`
 	// SorryPort is the sorry server's port, if NAT changes it.
-	SorryPort uint16 `json:",omitempty"`
+	SorryPort uint16 `json:"sorryPort,omitempty"`
 	// HostMethod is the forwarding method of hosts and the sorry server. Zero means direct routing.
-	HostMethod netstate.Method `json:",omitempty"`
+	HostMethod netstate.Method `json:"hostMethod,omitempty"`
 	// SeveralPorts means that the service has a range or a list of ports, so its destinations have port 0.
-	SeveralPorts bool `json:",omitempty"`
+	SeveralPorts bool `json:"severalPorts,omitempty"`
 	// SorryProblem explains why the sorry server in the spec cannot be used.
-	SorryProblem string `json:",omitempty"`
+	SorryProblem string `json:"-"`
 	// Proxied means that the cluster's service proxy handles the connections on the director's
 	// node. The service then has no real servers and cannot lose its quorum.
-	Proxied bool `json:",omitempty"`
+	Proxied bool `json:"proxied,omitempty"`
 	// NoEndpoints means that the proxy has no endpoint to use. It is set only if the VIP's route depends on it.
-	NoEndpoints bool `json:",omitempty"`
+	NoEndpoints bool `json:"noEndpoints,omitempty"`
 	// Overrule ignores failed health checks while all servers are down.
-	Overrule bool     `json:",omitempty"`
-	Floating Floating `json:",omitzero"`
+	Overrule bool     `json:"overrule,omitempty"`
+	Floating Floating `json:"floating,omitzero"`
 	// RackBound means that direct routing ties some servers to a rack, and OutOfReach that all are in other racks.
-	RackBound  bool `json:",omitempty"`
-	OutOfReach bool `json:",omitempty"`
+	RackBound  bool `json:"rackBound,omitempty"`
+	OutOfReach bool `json:"outOfReach,omitempty"`
 	// NoEjection disables passive failure detection.
-	NoEjection bool `json:",omitempty"`
+	NoEjection bool `json:"noEjection,omitempty"`
 }
 
 // Server describes a real server of one service for the status.

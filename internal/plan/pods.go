@@ -98,10 +98,7 @@ func (r *resolver) podCandidate(addr netip.Addr, pod *Pod, vs *parsed.VirtualSer
 		next.excluded = r.checkPrepared(addr, pod)
 	}
 	if next.excluded == nil && next.method.ViaNode {
-		next.node, next.method, next.excluded = r.nodeOf(pod, vs)
-		if next.method.Kernel == netstate.DR || r.snapshot.hasRacks() {
-			next.delivery = r.deliveryAddress(r.snapshot.Nodes[pod.Node], next.node)
-		}
+		next.excluded = r.reachNode(next, vs)
 		if next.method.Kernel == netstate.TUN {
 			r.addReplyLink(addr)
 		}

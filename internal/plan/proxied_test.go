@@ -48,14 +48,14 @@ service TCP 192.168.11.200:80 wrr
 	have.Services[service] = netstate.Service{Scheduler: "rr", PersistencePrefix: 32}
 	have.Destinations[theirs] = netstate.Destination{Method: netstate.NAT, Weight: 1}
 	have.Destinations[ours] = netstate.Destination{Method: netstate.DR, Weight: 1}
-	state, memory, _ := Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, spectest.Birth)
+	state, memory, _ := evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, Memory{}, spectest.Birth)
 	if state.Services[service].Scheduler != "rr" || state.Destinations[theirs].Weight != 1 {
 		t.Errorf("kube-proxy's entries changed to %+v", state)
 	}
 	if memory.QuorumLost[service] {
 		t.Error("the quorum of a service without real servers is lost")
 	}
-	state, _, _ = Evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, memory, spectest.Birth.Add(time.Hour))
+	state, _, _ = evaluate(desired, have, func(health.Probe) health.Status { return health.Up }, memory, spectest.Birth.Add(time.Hour))
 	if _, present := state.Destinations[ours]; present || state.Destinations[theirs].Weight != 1 {
 		t.Errorf("destinations after an hour = %+v, want only those of kube-proxy", state.Destinations)
 	}

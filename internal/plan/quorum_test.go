@@ -172,7 +172,7 @@ func TestSorryServer(t *testing.T) {
 				}
 				return map[bool]health.Status{false: health.Up, true: health.Unknown}[tc.unknown]
 			}
-			got, later, _ := Evaluate(desired, observed(tc.have, tc.connections), statusOf, tc.memory, noon)
+			got, later, _ := evaluate(desired, observed(tc.have, tc.connections), statusOf, tc.memory, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -189,7 +189,7 @@ func TestSorryServerUsesItsForwardingMethod(t *testing.T) {
 	for method, want := range map[netstate.Method]netstate.Method{0: netstate.DR, netstate.NAT: netstate.NAT} {
 		desired := desiredOf(nil)
 		desired.Policies[testWeb] = &Policy{Quorum: 1, Sorry: sorryAddr, HostMethod: method}
-		got, _, _ := Evaluate(desired, observed(nil, 0), byPort(nil), Memory{}, noon)
+		got, _, _ := evaluate(desired, observed(nil, 0), byPort(nil), Memory{}, noon)
 		if method := got.Destinations[webSorry].Method; method != want {
 			t.Errorf("method = %s, want %s", method, want)
 		}
@@ -199,7 +199,7 @@ func TestSorryServerUsesItsForwardingMethod(t *testing.T) {
 func TestHealthyServersStayWithoutASorryServer(t *testing.T) {
 	desired := desiredOf(weights{testWeb1: 2})
 	desired.Policies[testWeb] = &Policy{Quorum: 3}
-	got, later, _ := Evaluate(desired, observed(nil, 0), byPort(nil), Memory{}, noon)
+	got, later, _ := evaluate(desired, observed(nil, 0), byPort(nil), Memory{}, noon)
 	if !later.QuorumLost[testWeb] || got.Destinations[testWeb1].Weight != 2 {
 		t.Errorf("lost: %v, destinations %v", later.QuorumLost, got.Destinations)
 	}
@@ -222,7 +222,7 @@ func TestUnreadyIsDown(t *testing.T) {
 			desired := desiredOf(weights{testWeb1: tc.desiredWeight}, checkOf(80, true))
 			desired.Policies[testWeb] = &Policy{Quiesce: tc.quiesce, Quorum: 1}
 			desired.Unready[testWeb1] = "its pod is not Ready"
-			got, later, _ := Evaluate(desired, observed(weights{testWeb1: 2}, 1), byPort(map[uint16]health.Status{80: tc.statusOf}), Memory{}, noon)
+			got, later, _ := evaluate(desired, observed(weights{testWeb1: 2}, 1), byPort(map[uint16]health.Status{80: tc.statusOf}), Memory{}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -245,7 +245,7 @@ func TestDrainTimeout(t *testing.T) {
 			if timeout > 0 {
 				memory.Draining[testWeb1] = noon.Add(-timeout + time.Second)
 			}
-			got, _, _ := Evaluate(desired, observed(weights{testWeb1: 1, testWeb2: 2}, 7), byPort(nil), memory, noon)
+			got, _, _ := evaluate(desired, observed(weights{testWeb1: 1, testWeb2: 2}, 7), byPort(nil), memory, noon)
 			if diff := cmp.Diff(want, weightsOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -264,11 +264,11 @@ func TestAdoptedServerSkipsSlowStartAfterTheSorryServer(t *testing.T) {
 	statusOf := func(probe health.Probe) health.Status {
 		return map[bool]health.Status{true: first, false: health.Unknown}[probe.Target.Addr == testWeb1.Addr]
 	}
-	state, memory, _ := Evaluate(desired, observed(weights{testWeb1: 100, testWeb2: 100}, 0), statusOf, Memory{}, noon)
+	state, memory, _ := evaluate(desired, observed(weights{testWeb1: 100, testWeb2: 100}, 0), statusOf, Memory{}, noon)
 	if diff := cmp.Diff(weights{testWeb2: 0, webSorry: 100}, weightsOf(state), byValue...); diff != "" {
 		t.Errorf("weights while one is down (-want +got):\n%s", diff)
 	}
-	state, _, _ = Evaluate(desired, observed(weightsOf(state), 0), allUp, memory, noon.Add(time.Second))
+	state, _, _ = evaluate(desired, observed(weightsOf(state), 0), allUp, memory, noon.Add(time.Second))
 	if diff := cmp.Diff(weights{testWeb1: 10, testWeb2: 100}, weightsOf(state), byValue...); diff != "" {
 		t.Errorf("weights when both are up (-want +got):\n%s", diff)
 	}
@@ -291,12 +291,12 @@ func TestSorryServerWithHashingSchedulers(t *testing.T) {
 			desired.State.Services[testWeb] = tc.service
 			desired.Policies[testWeb] = &Policy{Quorum: 2, Sorry: sorryAddr, DrainTimeout: time.Minute}
 			desired.Unready[testWeb2] = "its pod is not Ready"
-			state, memory, _ := Evaluate(desired, observed(weights{testWeb1: 1, testWeb2: 1}, 1), byPort(nil), Memory{}, noon)
+			state, memory, _ := evaluate(desired, observed(weights{testWeb1: 1, testWeb2: 1}, 1), byPort(nil), Memory{}, noon)
 			if diff := cmp.Diff(tc.during, weightsOf(state), byValue...); diff != "" {
 				t.Errorf("weights without a quorum (-want +got):\n%s", diff)
 			}
 			clear(desired.Unready)
-			state, _, _ = Evaluate(desired, observed(weightsOf(state), 1), byPort(nil), memory, noon)
+			state, _, _ = evaluate(desired, observed(weightsOf(state), 1), byPort(nil), memory, noon)
 			if diff := cmp.Diff(tc.afterward, weightsOf(state), byValue...); diff != "" {
 				t.Errorf("weights after regaining it (-want +got):\n%s", diff)
 			}

@@ -47,7 +47,7 @@ func inHostNetwork(pod *Pod) { pod.HostNetwork = true }
 // programmed returns the weights that a director writes to an empty kernel.
 func programmed(t *testing.T, s Snapshot) map[string]int {
 	t.Helper()
-	state, _, _ := Evaluate(mustPlan(t, s), netstate.Observation{State: netstate.New()}, allUp, Memory{}, spectest.Birth)
+	state, _, _ := evaluate(mustPlan(t, s), netstate.Observation{State: netstate.New()}, allUp, Memory{}, spectest.Birth)
 	return weightsByAddress(state)
 }
 

@@ -58,7 +58,7 @@ func TestSlowStart(t *testing.T) {
 			if tc.statusOf == nil {
 				tc.statusOf = allUp
 			}
-			got, _, next := Evaluate(withSlowStart(weights{testWeb1: tc.full}), observed(tc.have, 1), tc.statusOf, tc.memory, noon)
+			got, _, next := evaluate(withSlowStart(weights{testWeb1: tc.full}), observed(tc.have, 1), tc.statusOf, tc.memory, noon)
 			if weight := got.Destinations[testWeb1].Weight; weight != tc.want || next != tc.wantNext {
 				t.Errorf("weight, next = %d, %s; want %d, %s", weight, next, tc.want, tc.wantNext)
 			}
@@ -76,7 +76,7 @@ func TestSlowStartRestartsAfterEachFailure(t *testing.T) {
 			have, memory := observed(weights{testWeb1: 100}, 1), Memory{}
 			var got []uint32
 			for second, statusOf := range []func(health.Probe) health.Status{allUp, allDown, allUp, allUp, allDown, allUp} {
-				state, later, _ := Evaluate(desired, have, statusOf, memory, noon.Add(time.Duration(second)*time.Second))
+				state, later, _ := evaluate(desired, have, statusOf, memory, noon.Add(time.Duration(second)*time.Second))
 				got = append(got, state.Destinations[testWeb1].Weight)
 				have, memory = observed(weightsOf(state), 1), later
 			}
@@ -88,8 +88,8 @@ func TestSlowStartRestartsAfterEachFailure(t *testing.T) {
 }
 
 func TestConcurrentRampsRespectTheMinimumStep(t *testing.T) {
-	_, memory, next := Evaluate(withSlowStart(weights{testWeb1: 100}), observed(nil, 0), allUp, Memory{}, noon)
-	_, _, next2 := Evaluate(withSlowStart(weights{testWeb1: 100, testWeb2: 100}), observed(weights{testWeb1: 10}, 0), allUp, memory, noon.Add(999*time.Millisecond))
+	_, memory, next := evaluate(withSlowStart(weights{testWeb1: 100}), observed(nil, 0), allUp, Memory{}, noon)
+	_, _, next2 := evaluate(withSlowStart(weights{testWeb1: 100, testWeb2: 100}), observed(weights{testWeb1: 10}, 0), allUp, memory, noon.Add(999*time.Millisecond))
 	if next != time.Second || next2 != slowstart.MinStep {
 		t.Errorf("next = %s and %s, want 1s and %s", next, next2, slowstart.MinStep)
 	}

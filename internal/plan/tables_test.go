@@ -53,7 +53,7 @@ func TestMHKeepsServersInTheTable(t *testing.T) {
 		"weight 0, for wrr":          {desiredOf(weights{testWeb1: 0}), weights{testWeb1: 5}, health.Up, table{testWeb1: {0, 0}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, _, _ := Evaluate(tc.desired, observed(tc.have, 1), byPort(map[uint16]health.Status{80: tc.statusOf}), Memory{}, noon)
+			got, _, _ := evaluate(tc.desired, observed(tc.have, 1), byPort(map[uint16]health.Status{80: tc.statusOf}), Memory{}, noon)
 			if diff := cmp.Diff(tc.want, countedOf(got), byValue...); diff != "" {
 				t.Errorf("weights (-want +got):\n%s", diff)
 			}
@@ -70,7 +70,7 @@ func TestMHRemovesFailedUDPServers(t *testing.T) {
 	desired := hashed(weights{server: 5}, checkOf(80, false))
 	desired.State.Services[service] = desired.State.Services[testWeb]
 	for statusOf, have := range map[health.Status]weights{health.Down: {server: 5}, health.Unknown: nil} {
-		got, _, _ := Evaluate(desired, observed(have, 1), byPort(map[uint16]health.Status{80: statusOf}), Memory{}, noon)
+		got, _, _ := evaluate(desired, observed(have, 1), byPort(map[uint16]health.Status{80: statusOf}), Memory{}, noon)
 		if len(got.Destinations) > 0 {
 			t.Errorf("%v: destinations = %v, want none", statusOf, countedOf(got))
 		}
@@ -80,11 +80,11 @@ func TestMHRemovesFailedUDPServers(t *testing.T) {
 func TestMHDrainsIdleServersForTheFullTimeout(t *testing.T) {
 	desired := hashed(weights{testWeb2: 1})
 	have := observed(weights{testWeb1: 1, testWeb2: 1}, 0)
-	got, memory, _ := Evaluate(desired, have, byPort(nil), Memory{}, noon)
+	got, memory, _ := evaluate(desired, have, byPort(nil), Memory{}, noon)
 	if _, stays := got.Destinations[testWeb1]; !stays {
 		t.Fatal("an idle server was removed immediately, but a director with connections would keep it")
 	}
-	got, _, _ = Evaluate(desired, have, byPort(nil), memory, noon.Add(testTimeout))
+	got, _, _ = evaluate(desired, have, byPort(nil), memory, noon.Add(testTimeout))
 	if _, stays := got.Destinations[testWeb1]; stays {
 		t.Error("the server is still present after the drain timeout")
 	}
@@ -124,7 +124,7 @@ func TestMHTableDoesNotDependOnHistory(t *testing.T) {
 			have, memory := observed(nil, 0), Memory{}
 			for range rapid.IntRange(0, 4).Draw(t, which+" reconciles") {
 				seen := map[uint16]health.Status{81: statuses.Draw(t, "first"), 82: statuses.Draw(t, "second")}
-				have.State, memory, _ = Evaluate(desired, have, byPort(seen), memory, noon)
+				have.State, memory, _ = evaluate(desired, have, byPort(seen), memory, noon)
 			}
 			return have, memory
 		}
@@ -135,7 +135,7 @@ func TestMHTableDoesNotDependOnHistory(t *testing.T) {
 		var tables []netstate.State
 		for _, which := range []string{"one", "other"} {
 			have, memory := in(which)
-			state, _, _ := Evaluate(desired, have, byPort(final), memory, noon)
+			state, _, _ := evaluate(desired, have, byPort(final), memory, noon)
 			tables = append(tables, state)
 		}
 		if diff := cmp.Diff(tables[0].Destinations, tables[1].Destinations, byValue...); diff != "" {

@@ -162,8 +162,10 @@ func (p PeerStatuses) yieldsTo(local health.Status) bool {
 	return p.OwnFirst && local != health.Unknown || p.Stale && local == health.Down
 }
 
-// override returns a plan in which the reported servers have the peer's status instead of checks.
-func (p PeerStatuses) override(desired plan.Desired, own func(health.Probe) health.Status) plan.Desired {
+// override returns a plan in which the reported servers have the peer's status instead of checks. It
+// sets h.Followed.
+func (p PeerStatuses) override(desired plan.Desired, h *plan.Health) plan.Desired {
+	own := h.Status
 	if len(p.Statuses) == 0 {
 		return desired
 	}
@@ -173,14 +175,14 @@ func (p PeerStatuses) override(desired plan.Desired, own func(health.Probe) heal
 	expanded, _ := desired.ExpandPods(netstate.Observation{}, func(netstate.DestinationKey) bool { return false })
 	reported := podHealthByNode(expanded, p.Statuses, own)
 	maps.Copy(reported, p.Statuses)
-	desired.Followed = map[netstate.DestinationKey]bool{}
+	h.Followed = map[netstate.DestinationKey]bool{}
 	for key, status := range reported {
 		if desired.Policy(key.Service).Floating.Enabled {
 			// A spare is reported like a server that is down.
 			if status == health.Down || p.OwnFirst {
 				continue
 			}
-			desired.Followed[key] = true
+			h.Followed[key] = true
 		}
 		if local, _ := expanded.CombinedHealth(key, own); p.yieldsTo(local) {
 			continue

@@ -25,7 +25,9 @@ type table struct {
 // reconcile applies the plan as a Worker does.
 func (k *table) reconcile(desired plan.Desired, peer PeerStatuses) {
 	own := func(p health.Probe) health.Status { return k.statuses[p.Target.Addr] }
-	want, _, _ := plan.Evaluate(peer.override(desired, own), k.have, own, plan.Memory{}, time.Unix(1000, 0))
+	known := plan.Health{Status: own}
+	desired = peer.override(desired, &known)
+	want, _, _ := plan.Evaluate(desired, k.have, known, plan.Memory{}, time.Unix(1000, 0))
 	k.have = netstate.Observation{State: want}
 }
 

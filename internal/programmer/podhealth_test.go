@@ -59,7 +59,9 @@ func (p *podDirector) sync(d plan.Desired, reports []gossip.HealthReport) []goss
 		}
 		return reports[0], true
 	})}
-	p.table, p.memory, _ = plan.Evaluate(peer.override(d, own), netstate.Observation{State: p.table}, own, p.memory, time.Unix(1000, 0))
+	known := plan.Health{Status: own}
+	d = peer.override(d, &known)
+	p.table, p.memory, _ = plan.Evaluate(d, netstate.Observation{State: p.table}, known, p.memory, time.Unix(1000, 0))
 	return HealthReportsIn(d, p.table, p.memory)
 }
 

@@ -163,16 +163,17 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
 	desired := j.entry.desired
+	known := plan.Health{Status: r.statusOf}
 	if source := r.peerHealth.Load(); source != nil && *source != nil && hasShared(desired) {
-		desired = (*source)(desired).override(desired, r.statusOf)
+		desired = (*source)(desired).override(desired, &known)
 	}
 	if r.feedbackOf != nil {
 		desired = desired.WithReportedWeights(r.feedbackOf)
 	}
 	if r.ejected != nil {
-		desired.Ejected = r.ejected(j.key)
+		known.Ejected = r.ejected(j.key)
 	}
-	want, memory, next := plan.Evaluate(desired, have, r.statusOf, j.entry.memory, time.Now())
+	want, memory, next := plan.Evaluate(desired, have, known, j.entry.memory, time.Now())
 	if j.entry.phase == planned {
 		want = j.answers.addTo(want, have.State)
 	}

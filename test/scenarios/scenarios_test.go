@@ -255,9 +255,10 @@ func (s *scenario) target(desired plan.Desired) (netstate.State, map[netstate.De
 		have.Connections[key] = netstate.Connections{Active: s.site.Connections}
 		since[key] = now.Add(-s.site.DrainingFor.Duration)
 	}
-	state, later, _ := plan.Evaluate(desired, have, func(probe health.Probe) health.Status {
+	known := plan.Health{Status: func(probe health.Probe) health.Status {
 		return s.statuses[netip.AddrPortFrom(probe.Target.Addr, probe.Target.Port).String()]
-	}, plan.Memory{Draining: since}, now)
+	}}
+	state, later, _ := plan.Evaluate(desired, have, known, plan.Memory{Draining: since}, now)
 	return state, later.Draining
 }
 

@@ -88,7 +88,7 @@ func newFixture() *fixture {
 		}},
 	})
 	env.Update(func(v *state.View) { v.Host.Facts.Gateways = []netip.Addr{netip.MustParseAddr("10.0.0.1"), gateway} })
-	desired := plan.Desired{State: netstate.New(), Servers: map[netstate.DestinationKey]plan.Server{{Addr: pod}: {Pod: "web-1"}}}
+	desired := plan.Desired{Stored: plan.Stored{State: netstate.New()}, Servers: map[netstate.DestinationKey]plan.Server{{Addr: pod}: {Pod: "web-1"}}}
 	for _, addr := range []netip.Addr{server, pod} {
 		desired.State.Destinations[netstate.DestinationKey{Addr: addr}] = netstate.Destination{}
 	}

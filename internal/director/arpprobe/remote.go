@@ -25,7 +25,7 @@ const (
 func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.Addr, replied *atomic.Bool) {
 	replied = &atomic.Bool{}
 	view := p.env.View()
-	if !view.InOtherRack(peer) {
+	if !peer.OtherRack {
 		return peer.Addresses(), replied
 	}
 	to := netip.AddrPortFrom(peer.Address, cmp.Or(view.Pool.Gossip.Port, gossip.DefaultPort))

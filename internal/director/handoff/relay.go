@@ -215,7 +215,7 @@ func hasPrevious(g *state.Group) bool { return g.Previous != "" }
 // target returns the next hops of a group. The caller holds mu.
 func (r *Relay) target(role state.Role, previous peers.Peer) relayTarget {
 	// Without the peer's MAC address, packets that it relays itself would be sent back to it.
-	if previous.MAC == "" || r.down[previous.Node] || r.env.View().InOtherRack(previous) {
+	if previous.MAC == "" || r.down[previous.Node] || previous.OtherRack {
 		return relayTarget{}
 	}
 	t := relayTarget{moving: !role.Leader || time.Since(role.Since) < SyncDelay}

@@ -29,7 +29,7 @@ type oneNode struct {
 }
 
 func (d oneNode) Plan(netip.Addr) (plan.Desired, bool) {
-	return plan.Desired{Nodes: map[netip.Addr]netip.Addr{netstate.DeliveryAddress(d.addr): d.addr}}, true
+	return plan.Desired{Stored: plan.Stored{Nodes: map[netip.Addr]netip.Addr{netstate.DeliveryAddress(d.addr): d.addr}}}, true
 }
 
 func TestMeasureAttributesTrafficToHostsAndNodes(t *testing.T) {

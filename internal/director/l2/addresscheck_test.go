@@ -59,7 +59,7 @@ func TestStalledProbeCountsAsSilence(t *testing.T) {
 
 // planWith returns a plan whose only real server is excluded for the reason, or usable if that is "".
 func planWith(reason string) plan.Desired {
-	desired := plan.Desired{Key: netstate.Key{Addr: vip}, State: netstate.New()}
+	desired := plan.Desired{Stored: plan.Stored{Key: netstate.Key{Addr: vip}, State: netstate.New()}}
 	server := netstate.DestinationKey{Service: netstate.ServiceKey{Key: desired.Key}}
 	if reason == "" {
 		desired.State.Destinations[server] = netstate.Destination{Weight: 1}

@@ -51,7 +51,7 @@ func (m *Monitor) updateUnseen(view *state.View) bool {
 	observable := make([]bool, len(view.Groups))
 	for number, g := range view.Groups {
 		leader, _ := remoteLeader(set.Gossip, number)
-		observable[number] = !g.Leader && !view.InOtherRack(set.ByNode(leader)) &&
+		observable[number] = !g.Leader && !set.ByNode(leader).OtherRack &&
 			view.Link(m.cfg.Interface).Running && m.cfg.VIPs.Representative(number).IsValid()
 	}
 	m.mu.Lock()

@@ -76,7 +76,7 @@ func destination(group int, server byte) netstate.DestinationKey {
 // planOf returns the plan of a group's VIP: one mh service with two servers.
 func planOf(group int) plan.Desired {
 	service := destination(group, 1).Service
-	d := plan.Desired{Key: service.Key, State: netstate.New()}
+	d := plan.Desired{Stored: plan.Stored{Key: service.Key, State: netstate.New()}}
 	d.State.Services[service] = netstate.Service{Scheduler: "mh"}
 	for _, server := range []byte{1, 2} {
 		d.State.Destinations[destination(group, server)] = netstate.Destination{Method: netstate.DR, Weight: 1}

@@ -26,6 +26,8 @@ type Peer struct {
 	Secondary []Interface `json:"secondary,omitempty"`
 	// PrimaryNetworks are those of Address and IPv6Address. The checkpoint omits them.
 	PrimaryNetworks []netip.Prefix `json:"-"`
+	// OtherRack is true if the pool has racks, and only a router leads to it. See Set.InRacks.
+	OtherRack bool `json:"-"`
 	// Live is true if its pod and node are ready and it has not reported that it cannot forward.
 	Live bool `json:"live,omitempty"`
 

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -25,6 +26,15 @@ type Set struct {
 	Keys [][]byte
 	// Gossip is empty while gossip is not running.
 	Gossip gossip.View
+}
+
+// InRacks returns the set with Peer.OtherRack, for a director with the given primary networks.
+func (s Set) InRacks(networks []netip.Prefix) Set {
+	s.List = slices.Clone(s.List)
+	for i := range s.List {
+		s.List[i].OtherRack = s.List[i].Outside(networks)
+	}
+	return s
 }
 
 // ByNode returns the peer on a node, or the zero Peer.

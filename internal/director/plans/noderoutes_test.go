@@ -61,7 +61,7 @@ func TestPruningKeepsRouteOfPlanInProgress(t *testing.T) {
 	}
 	node := netip.MustParseAddr("192.0.2.31")
 	routes := map[netip.Addr]netip.Addr{netstate.DeliveryAddress(node): node}
-	m.apply(plan.Desired{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}, Nodes: routes})
+	m.apply(plan.Desired{Stored: plan.Stored{Key: netstate.Key{Addr: netip.MustParseAddr("192.0.2.200")}, Nodes: routes}})
 	pruning.Wait()
 	if !maps.Equal(kernel.routes, routes) {
 		t.Errorf("routes = %v, want %v", kernel.routes, routes)

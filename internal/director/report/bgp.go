@@ -46,7 +46,7 @@ func Routing(s *routes.Status, differing []netip.Addr) *conditions.Routing {
 }
 
 // Unreachable returns why clients cannot reach a VIP through this director, with a message that follows the
-// director's name. rack is plan.Desired.Rack.
+// director's name. rack is plan.Desired.RackNetwork.
 func Unreachable(view *state.View, s *routes.Status, vip netip.Addr, rack netip.Prefix) conditions.Failure {
 	policy := view.Pool.BGP.RangeOf(vip)
 	needsRoute := view.Routed(vip) || policy.NoL2

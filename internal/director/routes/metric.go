@@ -107,7 +107,7 @@ func attributesOf(c class, view *state.View, here site, reason penalty) bgp.Attr
 	if c.group != spread {
 		g := view.Groups[c.group]
 		a.Metric = singleMetric(reason, g, here.node)
-		remote = view.InOtherRack(here.peers.ByNode(g.LastHolder))
+		remote = here.peers.ByNode(g.LastHolder).OtherRack
 	}
 	if a.Metric >= lastResort {
 		a.Communities = append(a.Communities, bgp.GracefulShutdown())

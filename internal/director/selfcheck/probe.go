@@ -54,7 +54,8 @@ func (c *Checker) probePeers(ctx context.Context, network Network) {
 		_, planned := c.cfg.Store.Plan(netstate.Key{Addr: key.service.Key.Addr})
 		return !planned || !slices.Contains(c.answeringServices(key.service.Key.Addr), key.service)
 	})
-	assigned := assignedPeers(c.env.Node, slices.DeleteFunc(slices.Clone(c.env.Peers().List), c.env.View().InOtherRack))
+	onLink := slices.DeleteFunc(slices.Clone(c.env.Peers().List), func(p peers.Peer) bool { return p.OtherRack })
+	assigned := assignedPeers(c.env.Node, onLink)
 	macs := make([]ethernet.MAC, len(assigned))
 	results := make([][]reachability.Result, len(assigned))
 	var wg sync.WaitGroup

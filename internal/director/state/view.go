@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lvs-operator/lvs-operator/internal/director/peers"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netdev"
@@ -103,11 +102,6 @@ func (v *View) Placed() bool {
 // A router may answer ARP for it by proxy, so an answer does not indicate another owner.
 func (v *View) Routed(vip netip.Addr) bool {
 	return !v.Pool.BGP.RangeOf(vip).NoBGP && v.Placement.Connected.Of(vip).Link == ""
-}
-
-// InOtherRack reports whether the pool has racks, and only a router leads to a peer.
-func (v *View) InOtherRack(peer peers.Peer) bool {
-	return v.Pool.BGP.HasRacks() && peer.Outside(v.Primary().Addresses)
 }
 
 // GroupOf returns the number of a VIP's group.

@@ -20,7 +20,7 @@ func Destination(key netstate.Key, server netip.Addr) netstate.DestinationKey {
 
 // Plan returns a plan for port 80 with real servers of weight 1.
 func Plan(key netstate.Key, servers ...netip.Addr) plan.Desired {
-	d := plan.Desired{Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{}}
+	d := plan.Desired{Stored: plan.Stored{Key: key, State: netstate.New(), Checks: map[netstate.DestinationKey][]plan.Check{}}}
 	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: key.Addr}] = netstate.Address{}
 	d.State.Guard[netstate.GuardKey{VIP: key.Addr}] = netstate.Present{}
 	d.State.Guard[netstate.GuardKey{VIP: key.Addr, Protocol: netstate.TCP, Port: 80}] = netstate.Present{}
@@ -40,7 +40,7 @@ func ScheduledBy(scheduler string, key netstate.Key, servers ...netip.Addr) plan
 
 // WithMarks marks every service of a plan.
 func WithMarks(d plan.Desired) plan.Desired {
-	marked := plan.Desired{Key: d.Key, State: netstate.New()}
+	marked := plan.Desired{Stored: plan.Stored{Key: d.Key, State: netstate.New()}}
 	marked.State.Addresses = d.State.Addresses
 	for k, v := range d.State.Guard {
 		marked.State.Guard[k] = v
