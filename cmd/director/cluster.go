@@ -36,6 +36,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
 	"github.com/lvs-operator/lvs-operator/internal/kernel"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ping"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/platform/controlplane"
 	"github.com/lvs-operator/lvs-operator/internal/platform/ctrlmanager"
@@ -94,11 +95,16 @@ func newCluster(ctx context.Context, o options, k *kernel.Client, log *slog.Logg
 		return nil, fmt.Errorf("creating the Lease client: %w", err)
 	}
 	c.director = director.New(director.Config{
-		Node:                  o.node,
-		Instance:              o.podUID,
-		Namespace:             o.namespace,
-		Kernel:                kernelOf(k),
-		Network:               director.Network{Announcer: announcerFactory(k), FailStatic: k.FailStatic(), Delivers: checks.ProbeDelivery},
+		Node:      o.node,
+		Instance:  o.podUID,
+		Namespace: o.namespace,
+		Kernel:    kernelOf(k),
+		Network: director.Network{
+			Announcer:  announcerFactory(k),
+			FailStatic: k.FailStatic(),
+			Delivers:   checks.ProbeDelivery,
+			Ping:       ping.Probe,
+		},
 		Timer:                 wakeup.NewKernelTimer(),
 		APIServerCheck:        controlplane.NewReadiness(api.Config),
 		ControlPlane:          o.controlPlane.Addr(),

@@ -26,7 +26,6 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/platform/capability"
 	"github.com/lvs-operator/lvs-operator/internal/platform/listen"
 	"github.com/lvs-operator/lvs-operator/internal/platform/logging"
-	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // serve runs the director until ctx ends.
@@ -36,7 +35,6 @@ func serve(ctx context.Context, o options, stderr io.Writer) error {
 		return err
 	}
 	reserveThreads()
-	wakeup.RelaxTimers()
 	go tuneGC(ctx)
 	log := logging.Start(stderr, o.logLevel)
 

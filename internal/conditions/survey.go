@@ -351,6 +351,9 @@ func healthOf(in Outcome, checks []plan.Check) (health.Status, observation) {
 
 func checkName(check plan.Check) string {
 	target := check.Probe.Target
+	if target.Type == health.Node && target.Port != 0 {
+		return "the check of the host"
+	}
 	if target.Type == health.Node || target.Type == health.RemoteNode {
 		return "the check of its node " + target.Addr.String()
 	}

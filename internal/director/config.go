@@ -44,6 +44,8 @@ type NodeKernel interface {
 // LinkProber probes hosts on one link, as a *neighbor.Prober does.
 type LinkProber interface {
 	checks.Network
+	Watch(netip.Addr) neighbor.Presence
+	MonitorLiveness(ctx context.Context, pinger neighbor.Pinger, changed func(netip.Addr))
 	SetLink(neighbor.Link)
 	// SetOwn sets the node's addresses on the link, without VIPs.
 	SetOwn([]netip.Prefix)
@@ -60,6 +62,8 @@ type Network struct {
 	Firewall selfcheck.Firewall
 	// FailStatic lets the kernel answer ARP and NDP when no process does. Nil disables that.
 	FailStatic arming.Kernel
+	// Ping is ping.Probe. Nil leaves directors and the owners of VIPs to ARP and NDP alone.
+	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Delivers probes a node's rules for its pods. Nil disables that.
 	Delivers checks.DeliveryProbe
 }

@@ -17,7 +17,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/announce"
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/l2/ping"
 	"github.com/lvs-operator/lvs-operator/internal/l2/reachability"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 // link holds the parts that exist once for each announcement interface. It is immutable.
@@ -62,13 +64,17 @@ func (s *session) newLink(name string) (link, error) {
 			},
 		})
 		l.prober = arpprobe.New(s.env, arpprobe.Config{
-			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans, Report: s.elections.SetProbeResult,
+			Interface: name, Representative: s.vips.Representative, Plans: s.director.Plans.Worker.Store.Plans,
+			Report: s.elections.SetProbeResult, Ping: s.director.cfg.Network.Ping,
 		})
 	}
 	l.name = name
 	l.announcer = announcer
 	l.network = s.director.cfg.Network.Prober(name, s.env.Clock.Boot)
-	l.silence = &arpprobe.Silence{Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans, Present: l.network.Present}
+	l.silence = &arpprobe.Silence{
+		Env: s.env, Interface: name, Plans: s.director.Plans.Worker.Store.Plans,
+		Presence: l.network.Presence, Changed: wakeup.NewSignal(),
+	}
 	l.checks = &checks.Link{
 		Network: l.network, Delivers: s.director.cfg.Network.Delivers, Connect: s.director.cfg.Network.Connect, Firewall: s.firewall.FindChain,
 		Origin: func() (reachability.Prober, bool) { return selfcheck.Origin(s.env, name) },
@@ -98,7 +104,12 @@ func (s *session) startLink(ctx context.Context, l link, primary bool) (stop fun
 		wg.Go(func() { s.advertiserStopped(context.WithoutCancel(ctx), s.vips.On(l.name).Run(ctx, l.armer)) })
 	}
 	wg.Go(func() { watcher.Run(ctx) })
-	wg.Go(func() { l.network.MonitorLiveness(ctx) })
+	wg.Go(func() {
+		l.network.MonitorLiveness(ctx, &ping.Sockets{}, func(host netip.Addr) {
+			s.director.Plans.Health.RecheckNode(host)
+			l.silence.Changed.Notify()
+		})
+	})
 	return func() {
 		cancel()
 		wg.Wait()

@@ -25,6 +25,8 @@ type linkSet struct {
 	current atomic.Pointer[[]link]
 	// outdated is notified when the pool or the node's networks may have changed.
 	outdated wakeup.Signal
+	// ping is Network.Ping.
+	ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 }
 
 func (s *linkSet) all() []link {
@@ -48,6 +50,28 @@ func (s *linkSet) requestProbe() {
 	if links := s.all(); len(links) > 0 {
 		links[0].prober.Request()
 	}
+}
+
+func (s *linkSet) peersChanged() {
+	if links := s.all(); len(links) > 0 {
+		links[0].prober.PeersChanged()
+	}
+}
+
+// watch is neighbor.Prober.Watch on the link to a host.
+func (s *linkSet) watch(host netip.Addr) neighbor.Presence {
+	if l := s.named(s.env.View().Placement.LinkTo(host)); l.name != "" {
+		return l.network.Watch(host)
+	}
+	return neighbor.Unknown
+}
+
+// Ping implements l2.Links.
+func (s *linkSet) Ping(ctx context.Context, vip netip.Addr) (replied, sent bool) {
+	if view := s.env.View(); s.ping != nil {
+		replied, sent = s.ping(ctx, view.Link(view.Placement.LinkOf(vip)).Index, []netip.Addr{vip})[vip]
+	}
+	return replied, sent
 }
 
 func (s *linkSet) silence(name string) state.FaultKind {

@@ -13,10 +13,10 @@ type metrics struct {
 	// These have the labels pool and group.
 	active, renewed, relaying, damped *prometheus.GaugeVec
 
-	transitions, gossip                       *prometheus.CounterVec
-	claims                                    prometheus.Counter
-	vips, kernelAnswers, quorumsLost, failing prometheus.Gauge
-	members, isolated, unseen, connSync       prometheus.Gauge
+	transitions, gossip                         *prometheus.CounterVec
+	claims                                      prometheus.Counter
+	vips, kernelAnswers, quorumsLost, failing   prometheus.Gauge
+	members, isolated, unseen, connSync, cutOff prometheus.Gauge
 }
 
 func newMetrics(registry prometheus.Registerer) *metrics {
@@ -47,6 +47,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		members:       gauge("lvs_director_gossip_members", "Other directors of the pool that gossip reports as alive."),
 		isolated:      gauge("lvs_director_isolated", "1 while all hosts on the announcement network have stopped answering this director."),
 		unseen:        gauge("lvs_director_unseen_groups", "Groups of other directors whose announcements do not reach this director."),
+		cutOff:        gauge("lvs_director_cut_off_vips", "VIPs whose real servers answer another director, but not this one."),
 		connSync:      gauge("lvs_director_connection_sync", "1 while connection sync is running."),
 	}
 }

@@ -44,10 +44,13 @@ func (p fakeProber) Probe(ctx context.Context, targets []netip.Addr) (neighbor.R
 	return found, p.probeErr
 }
 
-func (fakeProber) Present(netip.Addr) (up, known bool) { return true, true }
-func (fakeProber) MonitorLiveness(ctx context.Context) { <-ctx.Done() }
-func (fakeProber) SetLink(neighbor.Link)               {}
-func (fakeProber) SetOwn([]netip.Prefix)               {}
+func (fakeProber) Presence(netip.Addr) neighbor.Presence { return neighbor.Alive }
+func (fakeProber) Watch(netip.Addr) neighbor.Presence    { return neighbor.Alive }
+func (fakeProber) MonitorLiveness(ctx context.Context, _ neighbor.Pinger, _ func(netip.Addr)) {
+	<-ctx.Done()
+}
+func (fakeProber) SetLink(neighbor.Link) {}
+func (fakeProber) SetOwn([]netip.Prefix) {}
 
 // announcerSpy feeds claims to a director and records its reactions.
 type announcerSpy struct {

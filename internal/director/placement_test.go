@@ -40,7 +40,7 @@ func (p *process) joinWithGateway() {
 	settings := pool()
 	settings.Gateways = []netip.Addr{backGateway.Addr}
 	p.Join(settings)
-	d := plan.Desired{Key: backGateway, State: netstate.New(), Gateway: netip.PrefixFrom(backGateway.Addr, 24)}
+	d := plan.Desired{Stored: plan.Stored{Key: backGateway, State: netstate.New(), Gateway: netip.PrefixFrom(backGateway.Addr, 24)}}
 	d.State.Addresses[netstate.AddressKey{Link: netstate.DummyLink, Addr: backGateway.Addr}] = netstate.Address{}
 	d.State.Guard[netstate.GuardKey{VIP: backGateway.Addr}] = netstate.Present{}
 	p.Plans.Program(d)

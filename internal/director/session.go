@@ -15,6 +15,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/election"
@@ -42,6 +43,7 @@ type session struct {
 	relay     *handoff.Relay
 	connSync  *handoff.ConnSync
 	health    *peerhealth.Exchange
+	servers   *serverreach.Monitor
 	firewall  *selfcheck.Checker
 	links     *linkSet
 	// evaluate triggers evaluateLoop, and relink restarts runLinks.
@@ -116,21 +118,29 @@ func (s *session) forwardGossip() {
 // makes no kernel request, so a busy kernel cannot delay a handover.
 func (s *session) evaluateLoop(ctx context.Context, evaluated wakeup.Signal) {
 	var dead []string
+	var known [2]int
 	for {
 		s.updateFaults()
 		result, changed := s.candidacy.evaluate()
+		servers := s.servers.Sync()
+		s.director.metrics.cutOff.Set(float64(len(servers.CutOff)))
 		own := election.Candidacy{Candidate: result.waiting == Waiting{}, Cold: s.connSync.Status().Cold}
 		s.elections.SetCandidacy(own, roles.Impairments{
 			Firewalled:   len(s.firewall.Dropped()) > 0,
 			Unrouted:     s.routes.Status().Unrouted(),
 			LacksSession: s.routes.Status().LacksSession,
 			Rejected:     result.rejected,
+			Servers:      servers,
 		})
 		s.routes.Recheck()
 		s.forwardGossip()
 		view, set := s.env.View(), s.peerSet()
 		s.gossip.Configure(state.PreferredSource(s.env.WithoutVIPs(view.Primary().Addresses)), view.Pool.Gossip, set)
 		s.vips.Update(view)
+		if now := [2]int{set.Gossip.AliveCount(), len(set.Electorate())}; now != known {
+			known = now
+			s.links.peersChanged()
+		}
 		s.director.metrics.members.Set(float64(set.Gossip.AliveCount()))
 		if now := deadNodes(set.Gossip); changed || !slices.Equal(now, dead) {
 			dead = now

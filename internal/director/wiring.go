@@ -11,6 +11,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/roles"
 	"github.com/lvs-operator/lvs-operator/internal/director/routes"
 	"github.com/lvs-operator/lvs-operator/internal/director/selfcheck"
+	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/uplink"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
@@ -38,7 +39,7 @@ func newSession(sh *shared, pool state.Pool, restored *checkpoint.Checkpoint) *s
 		Reevaluate: s.evaluate.Notify,
 	}
 	s.env.Init(pool)
-	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal()}
+	s.links = &linkSet{env: s.env, outdated: wakeup.NewSignal(), ping: sh.cfg.Network.Ping}
 	// Each step uses the parts of the earlier ones. No part calls back before session.run.
 	s.wireForwarding(restored)
 	s.wireLiveness(restored.GroupsOf(pool))
@@ -127,5 +128,13 @@ func (s *session) wireChecks() {
 		check.Publish = s.gossip.Publish
 	}
 	s.firewall = selfcheck.New(s.env, check)
+	s.director.Plans.Replanned.Add(worker.Store.Keys()...)
+	s.servers = serverreach.New(s.env, serverreach.Config{
+		Replanned:    s.director.Plans.Replanned.Take,
+		Plan:         worker.Store.Plan,
+		Watch:        s.links.watch,
+		APIReachable: s.elections.APIReachable,
+		Publish:      s.gossip.Publish,
+	})
 	s.candidacy = &candidacy{env: s.env, plans: s.director.Plans, answeringPeer: s.elections.AnsweringPeer}
 }

@@ -49,15 +49,18 @@ func (f failureDetector) holderDead() bool {
 	return f.reports.find(f.lease.Holder).dead() && !f.holderLostAt().IsZero()
 }
 
-// earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero. In two cases
+// earlyTakeoverAt returns when a dead holder's unexpired Lease may be taken, or zero. In three cases
 // a renewal must be missing too. Without reference hosts (see NetworkProbe), this node may be the
-// one that is cut off. And if this process stalled recently, the holder's node may be stalling too.
+// one that is cut off. If this process stalled recently, the holder's node may be stalling too. And a
+// holder that answers ARP, and has renewed since it fell silent, is behind a firewall.
 func (f failureDetector) earlyTakeoverAt(stalled bool) time.Time {
 	if !f.holderDead() {
 		return time.Time{}
 	}
-	at := f.network.downSince(f.now, f.reports.find(f.lease.Holder), f.holderLostAt())
-	if !at.IsZero() && (f.network.Probe.HostsProbed == 0 || stalled) {
+	holder := f.reports.find(f.lease.Holder)
+	at := f.network.downSince(f.now, holder, f.holderLostAt())
+	firewalled := f.network.Probe.Proxied && f.lease.ChangedAt.After(holder.Liveness.LostAt)
+	if !at.IsZero() && (f.network.Probe.HostsProbed == 0 || stalled || firewalled) {
 		return later(at, f.lease.ChangedAt.Add(f.duration/2))
 	}
 	return at
@@ -112,7 +115,11 @@ func (f failureDetector) lastDead(peers []Peer) (node string, deadAt time.Time) 
 
 // probeTarget returns the value of Decision.Probe.
 func (v *View) probeTarget(d Decision) string {
-	if node, since := v.suspect(d); node != "" && v.Network.probeDue(v.Now, node, since) {
+	node, since := v.suspect(d)
+	if status := v.PeerReports.find(node).Liveness; status.Cause == liveness.GossipProbes && v.Network.Probe.NodeReplied {
+		since = later(since, status.DiedAt) // Only from then on does a probe question ARP replies.
+	}
+	if node != "" && v.Network.probeDue(v.Now, node, since) {
 		return node
 	}
 	return ""

@@ -64,7 +64,13 @@ func TestEarlyTakeoverRequiresDeadHolder(t *testing.T) {
 		"this process stalled and a renewal is missing": {func(v *View) {
 			v.Own.Stalls.StalledAt, v.Now, v.Network.Probe.End = at(-8000), at(1500), at(1400)
 		}, Acquire},
-		"this process stalled long ago":    {func(v *View) { v.Own.Stalls.StalledAt = at(-9500) }, Acquire},
+		"this process stalled long ago": {func(v *View) { v.Own.Stalls.StalledAt = at(-9500) }, Acquire},
+		"a switch answers for it":       {func(v *View) { v.Network.Probe.Proxied = true }, Acquire},
+		"it answers ARP and renewed while silent": {func(v *View) {
+			v.Network.Probe.Proxied = true
+			v.PeerReports[0].Liveness.LostAt = at(200)
+			v.Lease.ChangedAt = at(201)
+		}, None},
 		"probed before it died":            {func(v *View) { v.Network.Probe.Start, v.Network.Probe.End = at(399), at(499) }, None},
 		"another node was probed":          {func(v *View) { v.Network.Probe.Node = "c" }, None},
 		"the probe is too old":             {func(v *View) { v.Now = at(1160) }, None},

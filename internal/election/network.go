@@ -29,6 +29,8 @@ type NetworkProbe struct {
 	// VIPReplied means that a peer's process replied for the VIP. The kernel of a dead director
 	// does not count.
 	VIPReplied bool
+	// Proxied means that ARP replies for Node were ignored, because a switch may have sent them.
+	Proxied bool
 	// HostsProbed and HostsReplied count the reference hosts: gateways, neighbors and directors
 	// other than Node that have replied in the past.
 	HostsProbed, HostsReplied int

@@ -53,6 +53,11 @@ func (t *tracker) decide(now time.Time) Decision {
 		Self: t.self, Peers: t.gossip.merge(t.peers, t.contact.Reachable()), Lease: t.cache.lease, Contact: t.contact,
 		PeerAnnouncedAt: t.peerAnnouncedAt, PeerReports: t.gossip.reports, Network: t.network,
 	}
+	if able := t.self.Successors; able != "" && own.Announcing {
+		for i, peer := range v.Peers {
+			v.Peers[i].Impaired = peer.Impaired || !able.has(peer.Node)
+		}
+	}
 	trackSince(&own.CandidateSince, t.self.Candidate, now)
 	trackSince(&own.Moves.ImpairedSince, t.self.Impaired && v.ranking().hasUnimpairedCandidate(), now)
 	trackSince(&own.APIPartitionSince, t.contact.unreachable() && v.PeerReports.candidateReachesAPI(), now)

@@ -1,6 +1,8 @@
 package election
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/liveness"
@@ -54,6 +56,8 @@ type Local struct {
 	Unfit bool
 	// ImpairedGrace, if not zero, replaces the time for which an impaired holder keeps its group.
 	ImpairedGrace time.Duration
+	// Successors, if not empty, are the only peers that do not share the impairment.
+	Successors NodeSet
 	// Rack is the director's rack, and ActiveRack that of the group's last holder. Both are empty without racks.
 	Rack, ActiveRack string
 	// Held is the number of the pool's Leases that the director holds.
@@ -61,6 +65,14 @@ type Local struct {
 	// Rebalance means that Distribution.GroupToRequest chose this group.
 	Rebalance bool
 }
+
+// NodeSet is a comparable set of node names.
+type NodeSet string
+
+// NewNodeSet returns the set of some nodes.
+func NewNodeSet(nodes []string) NodeSet { return NodeSet(strings.Join(nodes, " ")) }
+
+func (s NodeSet) has(node string) bool { return slices.Contains(strings.Fields(string(s)), node) }
 
 // Peer is another live director of the pool. Rack and Held are as in Local.
 type Peer struct {

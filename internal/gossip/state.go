@@ -3,9 +3,12 @@ package gossip
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math"
+	"net/netip"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -35,6 +38,20 @@ type State struct {
 	// Reaches lists the results of its reachability checks of peers: sorted by MAC address, unique
 	// and at most MaxReaches.
 	Reaches []Reach
+	// Unserved lists the VIPs for which it reaches no real server: sorted and at most MaxUnserved. Nil means
+	// that it may be unable to serve any VIP, as from earlier versions.
+	Unserved []VIPHash
+}
+
+// VIPHash identifies a VIP by its upper 31 bits. The lowest is the flag Unresponsive.
+type VIPHash uint32
+
+// Unresponsive marks a VIP with a server that is neighbor.Unresponsive.
+const Unresponsive VIPHash = 1
+
+// HashOf is part of the protocol, and must not change between versions.
+func HashOf(vip netip.Addr) VIPHash {
+	return VIPHash(crc32.ChecksumIEEE(vip.AsSlice())) &^ Unresponsive
 }
 
 // Reach is the result of a check whether a director accepts client traffic for its VIPs.
@@ -64,10 +81,11 @@ type Claim struct {
 func (s State) equal(t State) bool {
 	return s.Node == t.Node && s.Instance == t.Instance && s.MAC == t.MAC && s.Candidacy == t.Candidacy &&
 		s.APIReachable == t.APIReachable && slices.Equal(s.Claims, t.Claims) && s.Retractions == t.Retractions &&
-		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches)
+		(s.Directors == nil) == (t.Directors == nil) && slices.Equal(s.Directors, t.Directors) && slices.Equal(s.Reaches, t.Reaches) &&
+		(s.Unserved == nil) == (t.Unserved == nil) && slices.Equal(s.Unserved, t.Unserved)
 }
 
-// Limits of a message. A state at all limits except MaxReaches fits into one packet.
+// Limits of a message. A state at all limits except MaxReaches and MaxUnserved fits into one packet.
 const (
 	// MaxGroups bounds Claim.Group, which counts from 0.
 	MaxGroups = 32
@@ -75,9 +93,11 @@ const (
 	MaxDirectors = 24
 	// MaxReaches bounds State.Reaches.
 	MaxReaches = 8
-	maxName    = 253
-	maxMAC     = 64
-	maxBytes   = 1280
+	// MaxUnserved bounds State.Unserved.
+	MaxUnserved = 128
+	maxName     = 253
+	maxMAC      = 64
+	maxBytes    = 1280
 	// maxInterval is the longest time between two messages of a director.
 	maxInterval = 5 * time.Second
 )
@@ -125,6 +145,7 @@ const (
 	fieldDirectors   protowire.Number = 13 // 6 bytes each
 	fieldReaches     protowire.Number = 14 // a MAC address and a flags byte each
 	fieldRetractions protowire.Number = 15
+	fieldUnserved    protowire.Number = 16 // 4 bytes each
 	claimGroup       protowire.Number = 1
 	claimEpoch       protowire.Number = 2
 	claimFlags       protowire.Number = 3
@@ -163,13 +184,24 @@ func encodeState(m stateMessage) ([]byte, error) {
 		for _, reach := range m.Reaches {
 			all = append(append(all, reach.MAC[:]...), byte(packFlags(reach.Drops)))
 		}
-		part := protowire.AppendBytes(protowire.AppendTag(nil, fieldReaches, protowire.BytesType), all)
-		// It only fails to fit with names of hundreds of characters.
-		if len(buf)+len(part) <= maxBytes {
-			buf = append(buf, part...)
+		buf = appendIfItFits(buf, fieldReaches, all)
+	}
+	if m.Unserved != nil {
+		var all []byte
+		for _, hash := range m.Unserved {
+			all = binary.BigEndian.AppendUint32(all, uint32(hash))
 		}
+		buf = appendIfItFits(buf, fieldUnserved, all)
 	}
 	return buf, nil
+}
+
+// appendIfItFits appends an optional field. It only fails to fit beside very long names or many claims.
+func appendIfItFits(buf []byte, field protowire.Number, value []byte) []byte {
+	if longer := protowire.AppendBytes(protowire.AppendTag(buf, field, protowire.BytesType), value); len(longer) <= maxBytes {
+		return longer
+	}
+	return buf
 }
 
 // appendNumber appends a varint field, unless it is zero.
@@ -230,6 +262,8 @@ func decodeState(buf []byte) (stateMessage, error) {
 			m.Directors, err = v.macs()
 		case fieldReaches:
 			m.Reaches, err = v.reaches()
+		case fieldUnserved:
+			m.Unserved, err = v.vipHashes()
 		default: // Added by a later version.
 		}
 		return err
@@ -253,6 +287,8 @@ func (m stateMessage) validate() error {
 		return errors.New("invalid instance name")
 	case len(m.MAC) > maxMAC || !utf8.ValidString(m.MAC):
 		return errors.New("invalid MAC address")
+	case len(m.Unserved) > MaxUnserved || !slices.IsSorted(m.Unserved):
+		return errors.New("unserved VIPs are unsorted or too many")
 	case m.Started <= 0 || m.Number == 0:
 		return errors.New("missing sequence number")
 	case m.Interval < time.Millisecond || m.Interval > maxInterval:

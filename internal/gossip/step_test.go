@@ -82,11 +82,10 @@ func (b blockedGate) NotifyPingComplete(*memberlist.Node, time.Duration, []byte)
 }
 
 func TestProbeGate(t *testing.T) {
-	network := &memberlist.MockNetwork{}
+	port := newNetwork(t).port
 	gate := blockedGate{calls: make(chan struct{}, 2), release: t.Context().Done()}
-	create := func(name string, ping memberlist.PingDelegate) *memberlist.Memberlist {
-		config := memberlistConfig(Config{Node: name, ProbeInterval: DefaultProbeInterval})
-		config.Transport = network.NewTransport(name)
+	create := func(i int, ping memberlist.PingDelegate) *memberlist.Memberlist {
+		config := memberlistConfig(Config{Node: nodeOf(i), Bind: addrOf(i), Port: port, ProbeInterval: DefaultProbeInterval})
 		config.LogOutput = io.Discard
 		config.Ping = ping
 		list, err := memberlist.Create(config)
@@ -96,8 +95,8 @@ func TestProbeGate(t *testing.T) {
 		t.Cleanup(func() { _ = list.Shutdown() })
 		return list
 	}
-	gated := create("a", gate)
-	others := []*memberlist.Memberlist{create("b", nil), create("c", nil)}
+	gated := create(1, gate)
+	others := []*memberlist.Memberlist{create(2, nil), create(3, nil)}
 	for i, other := range others {
 		if _, err := gated.Join([]string{other.LocalNode().Name + "/" + other.LocalNode().Address()}); err != nil {
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -180,6 +181,18 @@ func (v value) reaches() ([]Reach, error) {
 	var all []Reach
 	for part := range slices.Chunk(v.bytes, size) {
 		all = append(all, Reach{MAC: MAC(part[:size-1]), Drops: part[size-1]&1 != 0})
+	}
+	return all, nil
+}
+
+func (v value) vipHashes() ([]VIPHash, error) {
+	const size = 4
+	if v.wireType != protowire.BytesType || len(v.bytes)%size != 0 {
+		return nil, errors.New("invalid list of VIPs")
+	}
+	all := []VIPHash{}
+	for part := range slices.Chunk(v.bytes, size) {
+		all = append(all, VIPHash(binary.BigEndian.Uint32(part)))
 	}
 	return all, nil
 }

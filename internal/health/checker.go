@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Checker performs checks of one type.
@@ -22,10 +23,18 @@ type Feedback struct {
 	// Weight is the weight that the target requests. It is valid if HasWeight is set.
 	Weight    uint32
 	HasWeight bool
+	// ValidFor postpones the next attempt, for a Checker that calls Scheduler.RecheckNode on a change.
+	ValidFor time.Duration
 }
 
 // ErrInconclusive marks an error that reveals nothing about the target's health.
 var ErrInconclusive = errors.New("inconclusive")
+
+// UnconfirmedError is a failure that a new firewall rule could cause too. It must not remove all servers.
+type UnconfirmedError string
+
+// Error implements error.
+func (e UnconfirmedError) Error() string { return string(e) }
 
 // Checkers holds the Checker for each type. A probe of any other type stays Unknown, with an error.
 type Checkers map[Type]Checker

@@ -240,12 +240,12 @@ func TestResponseCanSetWeight(t *testing.T) {
 		want   Feedback
 		fails  string
 	}{
-		"a weight":             {"/?weight=7", &v1alpha1.HTTPWeight{}, Feedback{7, true}, ""},
+		"a weight":             {"/?weight=7", &v1alpha1.HTTPWeight{}, weighs(7), ""},
 		"weights are disabled": {"/?weight=7", nil, Feedback{}, ""},
-		"above the maximum":    {"/?weight=1000", &v1alpha1.HTTPWeight{Maximum: 100}, Feedback{100, true}, ""},
-		"integer overflow":     {"/?weight=99999999999999999999", &v1alpha1.HTTPWeight{}, Feedback{255, true}, ""},
-		"below the minimum":    {"/?weight=0", &v1alpha1.HTTPWeight{Minimum: 2, Maximum: 9}, Feedback{2, true}, ""},
-		"negative":             {"/?weight=-3", &v1alpha1.HTTPWeight{}, Feedback{0, true}, ""},
+		"above the maximum":    {"/?weight=1000", &v1alpha1.HTTPWeight{Maximum: 100}, weighs(100), ""},
+		"integer overflow":     {"/?weight=99999999999999999999", &v1alpha1.HTTPWeight{}, weighs(255), ""},
+		"below the minimum":    {"/?weight=0", &v1alpha1.HTTPWeight{Minimum: 2, Maximum: 9}, weighs(2), ""},
+		"negative":             {"/?weight=-3", &v1alpha1.HTTPWeight{}, weighs(0), ""},
 		"not a number":         {"/?weight=high", &v1alpha1.HTTPWeight{}, Feedback{}, `weight "high" in the response is not a number`},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -23,7 +23,8 @@ const (
 	UDP  Type = "UDP"
 	ICMP Type = "ICMP"
 	// Node checks that the node of a pod is reachable. Plans add it for pods that are reached
-	// through their nodes. Target.Server, if set, is where the node's rules answer a probe.
+	// through their nodes. Target.Server, if set, is where the node's rules answer a probe. They also add
+	// it for the hosts of a floating address, with a Target.Port that accepts or refuses connections.
 	Node Type = "Node"
 	// RemoteNode is like Node, for a node behind a router.
 	RemoteNode Type = "RemoteNode"

@@ -25,6 +25,8 @@ type runner struct {
 	stopped bool
 	// stalled is set if discardStalled discarded the last attempt.
 	stalled bool
+	// outdated means that another attempt must follow the running one at once.
+	outdated bool
 }
 
 // payers are the namespaces that use a probe, each with its number of uses.
@@ -57,6 +59,9 @@ func (s *Scheduler) newRunner(probe Probe, predecessor *runner) *runner {
 		r.state, r.report = predecessor.state, predecessor.report
 	}
 	r.task = task{cost: costOf(probe.Target), start: func(m *meter) { s.running.Go(func() { s.run(r, m) }) }}
+	if probe.Target.Type == Node {
+		s.byNode[probe.Target.Addr] = append(s.byNode[probe.Target.Addr], r)
+	}
 	first := min(probe.Schedule.Interval, maxInitialDelay)
 	r.timer = time.AfterFunc(time.Duration(s.options.Jitter()*float64(first)), func() { s.submit(r) })
 	return r
@@ -79,6 +84,11 @@ func (s *Scheduler) submit(r *runner) {
 func (s *Scheduler) stop(r *runner) {
 	r.stopped = true
 	r.timer.Stop()
+	addr := r.probe.Target.Addr
+	s.byNode[addr] = slices.DeleteFunc(s.byNode[addr], func(other *runner) bool { return other == r })
+	if len(s.byNode[addr]) == 0 {
+		delete(s.byNode, addr)
+	}
 	if r.probe.Target.Type.checksNode() {
 		s.nodes.withdraw(&r.task)
 	} else {
@@ -104,7 +114,13 @@ func (s *Scheduler) run(r *runner, m *meter) {
 	}
 	if s.unlessStopped(r, func() { r.cancel = nil }) {
 		next := started.Add(s.record(r, started, feedback, err))
-		s.unlessStopped(r, func() { r.timer.Reset(time.Until(next)) })
+		s.unlessStopped(r, func() {
+			if r.outdated {
+				next = started
+			}
+			r.outdated = false
+			r.timer.Reset(time.Until(next))
+		})
 	}
 }
 
@@ -153,6 +169,8 @@ func (s *Scheduler) record(r *runner, started time.Time, feedback Feedback, err 
 	err = r.discardStalled(err, now.Sub(started))
 	before := r.state.Status
 	state, delay := Step(r.state, resultOf(err), schedule)
+	delay = max(delay, feedback.ValidFor)
+	feedback.ValidFor = 0
 	r.state = state
 	r.report.LastAttempt, r.report.LastDuration = started, now.Sub(started)
 	r.report.LastError, r.report.RedactedError = "", ""
@@ -160,6 +178,10 @@ func (s *Scheduler) record(r *runner, started time.Time, feedback Feedback, err 
 		r.report.Failures++
 	}
 	changed := state.Status != before
+	if _, unconfirmed := errors.AsType[UnconfirmedError](err); resultOf(err) != Inconclusive {
+		changed = changed || unconfirmed != r.report.Unconfirmed
+		r.report.Unconfirmed = unconfirmed
+	}
 	if err != nil {
 		r.report.LastError, r.report.RedactedError = err.Error(), redact(r.probe.Target.Type, err)
 	} else {

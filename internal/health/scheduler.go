@@ -2,6 +2,7 @@ package health
 
 import (
 	"math/rand/v2"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -16,6 +17,8 @@ type Report struct {
 	LastError string
 	// RedactedError is LastError without anything that the target sent, apart from a status code.
 	RedactedError string
+	// Unconfirmed means that the last conclusive attempt ended with an UnconfirmedError.
+	Unconfirmed bool
 	// LastDuration is the duration of the last attempt.
 	LastDuration time.Duration
 	// LastAttempt is the start of the last attempt, or zero.
@@ -75,6 +78,8 @@ type Scheduler struct {
 	closed  bool
 	owners  map[string][]use
 	runners map[Probe]*runner
+	// byNode has the runners of the type Node.
+	byNode map[netip.Addr][]*runner
 }
 
 // use is an owner's reference to a runner.
@@ -96,6 +101,7 @@ func NewScheduler(options Options) *Scheduler {
 		tenants: newBudget(options.MaxInFlight),
 		nodes:   newBudget(options.MaxInFlight),
 		owners:  map[string][]use{},
+		byNode:  map[netip.Addr][]*runner{},
 		runners: map[Probe]*runner{},
 	}
 }
@@ -164,6 +170,19 @@ func (s *Scheduler) Report(probe Probe) Report {
 		return r.report
 	}
 	return Report{}
+}
+
+// RecheckNode starts the checks of the type Node for an address at once.
+func (s *Scheduler) RecheckNode(addr netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.byNode[addr] {
+		if r.timer.Stop() {
+			r.timer.Reset(0)
+		} else {
+			r.outdated = true
+		}
+	}
 }
 
 // Failing counts the probes that are Down.

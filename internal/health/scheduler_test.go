@@ -264,7 +264,7 @@ func TestFeedbackLastsUntilNextSuccess(t *testing.T) {
 		setFeedback := func(weight uint32, takes time.Duration) {
 			checker.mu.Lock()
 			defer checker.mu.Unlock()
-			checker.feedback, checker.takes = Feedback{weight, true}, takes
+			checker.feedback, checker.takes = weighs(weight), takes
 		}
 		s := NewScheduler(Options{Checkers: Checkers{TCP: checker}, OnChange: owners.change, Jitter: noJitter})
 		defer s.Close()
@@ -274,7 +274,7 @@ func TestFeedbackLastsUntilNextSuccess(t *testing.T) {
 		wait := func(want uint32) {
 			t.Helper()
 			time.Sleep(2 * schedule.Interval)
-			if got := s.Report(probe).Feedback; got != (Feedback{want, true}) {
+			if got := s.Report(probe).Feedback; got != (weighs(want)) {
 				t.Errorf("feedback = %+v, want weight %d", got, want)
 			}
 		}
@@ -485,3 +485,5 @@ func TestOnChangeSeesNewStatus(t *testing.T) {
 		}
 	})
 }
+
+func weighs(weight uint32) Feedback { return Feedback{Weight: weight, HasWeight: true} }

@@ -19,6 +19,7 @@ func guardedPair() Desired {
 
 func TestEjectedServersGetWeightZero(t *testing.T) {
 	out, in := weights{testWeb1: 0, testWeb2: 1}, weights{testWeb1: 2, testWeb2: 1}
+	var known Health
 	for name, tc := range map[string]struct {
 		change func(*Desired)
 		want   weights
@@ -27,14 +28,14 @@ func TestEjectedServersGetWeightZero(t *testing.T) {
 		"it counts for the quorum": {func(d *Desired) {
 			d.Policies[testWeb] = &Policy{Quorum: 3, Sorry: netip.MustParseAddr("192.0.2.99")}
 		}, out},
-		"only the first half is ejected": {func(d *Desired) { d.Ejected[testWeb2] = ejection.Ejection{Since: noon.Add(1)} }, out},
+		"only the first half is ejected": {func(*Desired) { known.Ejected[testWeb2] = ejection.Ejection{Since: noon.Add(1)} }, out},
 		"the last server returns":        {func(d *Desired) { d.Unready[testWeb2] = "not ready" }, weights{testWeb1: 2}},
 		"detection is disabled":          {func(d *Desired) { d.Policies[testWeb] = &Policy{NoEjection: true} }, in},
 		"sh would refuse its clients":    {func(d *Desired) { d.State.Services[testWeb] = netstate.Service{Scheduler: "sh"} }, in},
 	} {
 		t.Run(name, func(t *testing.T) {
 			desired := guardedPair()
-			known := Health{Status: byPort(nil), Ejected: ejection.Set{testWeb1: {Since: noon}}}
+			known = Health{Status: byPort(nil), Ejected: ejection.Set{testWeb1: {Since: noon}}}
 			tc.change(&desired)
 			got, memory, _ := Evaluate(desired, netstate.Observation{State: netstate.New()}, known, Memory{}, noon)
 			if diff := cmp.Diff(tc.want, weightsOf(got), byValue...); diff != "" {

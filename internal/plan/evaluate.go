@@ -34,8 +34,10 @@ type Memory struct {
 
 // Health is what a director knows about the servers of a plan. Only Status is required.
 type Health struct {
-	Status  func(health.Probe) health.Status
-	Ejected ejection.Set
+	Status func(health.Probe) health.Status
+	// Unconfirmed returns health.Report.Unconfirmed.
+	Unconfirmed func(health.Probe) bool
+	Ejected     ejection.Set
 	// Followed holds the servers that the active director chose for floating services.
 	Followed map[netstate.DestinationKey]bool
 }
@@ -75,6 +77,7 @@ func Evaluate(desired Desired, have netstate.Observation, h Health, memory Memor
 	conditions := e.conditions(h.Status)
 	e.overrule(conditions, h.Status)
 	e.later.QuorumLost = e.quorums(conditions)
+	e.keepSuspects(conditions)
 	e.eject(conditions)
 	e.float(conditions)
 	for key, condition := range conditions {

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/lvs-operator/lvs-operator/api/v1alpha1"
+	"github.com/lvs-operator/lvs-operator/internal/health"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan/parsed"
 )
@@ -35,6 +36,26 @@ func (p *Policy) setFloating(vs *parsed.VirtualServer, s *Snapshot) {
 			}
 		}
 	}
+}
+
+// hostChecks returns the check that moves a floating address away from a dead host on the link, without
+// waiting for the timeouts of its health checks.
+func (r *resolver) hostChecks(vs *parsed.VirtualServer, c *candidate) []Check {
+	if vs.Policy.Floating == nil || c.pod != nil || !r.snapshot.topology().OnLink(c.addr) {
+		return nil
+	}
+	if reach := r.reach(c.addr); reach.Gateway.IsValid() || reach.Link != r.snapshot.LocalNode.Connected.Of(c.addr).Link {
+		return nil
+	}
+	// A port that is checked is most likely open to directors.
+	target := health.Target{Type: health.Node, Addr: c.addr}
+	for _, check := range vs.Checks {
+		if !check.Endpoint.IsValid() && check.Type != health.UDP {
+			target.Port = cmp.Or(target.Port, check.Port)
+		}
+	}
+	target.Port = cmp.Or(target.Port, c.port, vs.Ports[0].Target, vs.Ports[0].Number)
+	return []Check{{Name: "host", InitiallyUp: true, Probe: health.Probe{Target: target, Schedule: nodeSchedule}}}
 }
 
 // float turns all usable servers of each floating service into spares, except the chosen one. A spare has

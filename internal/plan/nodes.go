@@ -141,8 +141,8 @@ func anyViaNode(candidates []*candidate) bool {
 	return slices.ContainsFunc(candidates, func(c *candidate) bool { return c.method.ViaNode && !c.out() })
 }
 
-// nodeSchedule removes the pods of a dead node within 2 s. The probe itself takes at most 1.2 s to
-// fail and its result is polled twice a second, so one failure is enough.
+// nodeSchedule needs only one failure, because the check reports the result of several probes. While
+// the node answers them, the check extends the interval.
 var nodeSchedule = health.Schedule{
 	Interval: 500 * time.Millisecond, Timeout: 500 * time.Millisecond, RetryInterval: 500 * time.Millisecond,
 	FailureThreshold: 1, SuccessThreshold: 1,
@@ -163,7 +163,7 @@ const agentPort = 7960
 // notice a dead node, and may itself be unavailable.
 func (r *resolver) nodeChecks(vs *parsed.VirtualServer, c *candidate) []Check {
 	if !c.node.IsValid() {
-		return nil
+		return r.hostChecks(vs, c)
 	}
 	probe := health.Probe{Target: health.Target{Type: health.Node, Addr: c.node}, Schedule: nodeSchedule}
 	probed := c.delivery

@@ -3,6 +3,8 @@ package plan
 import (
 	"net/netip"
 	"testing"
+
+	"github.com/lvs-operator/lvs-operator/internal/plan/topology"
 )
 
 func TestNodesAreReachedOnNetworkOfVIP(t *testing.T) {
@@ -21,8 +23,9 @@ func TestNodesAreReachedOnNetworkOfVIP(t *testing.T) {
 		{"fd00:10::200", []netip.Addr{back}, netip.Addr{}, ""},
 	} {
 		s.Key.Addr = netip.MustParseAddr(tc.vip)
-		if got := s.adjacentAddress(tc.node); got != tc.want || got.IsValid() && s.deliveryAddress(got).String() != tc.delivery {
-			t.Errorf("%+v: got %s as %s", tc, got, s.deliveryAddress(got))
+		got := s.topology().RouteTo(topology.Node{Addresses: tc.node})
+		if got.Addr != tc.want || got.Addr.IsValid() && got.Delivery.String() != tc.delivery {
+			t.Errorf("%+v: got %s as %s", tc, got.Addr, got.Delivery)
 		}
 	}
 }

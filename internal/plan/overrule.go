@@ -47,3 +47,29 @@ func (d Desired) failsOnlyUserChecks(key netstate.DestinationKey, statusOf func(
 	}
 	return true
 }
+
+// keepSuspects marks as up the servers whose failures are all unconfirmed, if their service has no other.
+// It follows the quorum, so the service is still reported as failed.
+func (e *evaluation) keepSuspects(conditions map[netstate.DestinationKey]condition) {
+	if e.health.Unconfirmed == nil {
+		return
+	}
+	served := map[netstate.ServiceKey]bool{}
+	for key, condition := range conditions {
+		served[key.Service] = served[key.Service] || e.counts(key, condition) && e.desired.State.Destinations[key].Weight > 0
+	}
+	confirmedStatus := func(p health.Probe) health.Status {
+		if e.health.Unconfirmed(p) {
+			return health.Up
+		}
+		return e.health.Status(p)
+	}
+	for key, condition := range conditions {
+		if condition != down || served[key.Service] {
+			continue
+		}
+		if status, _ := e.desired.CombinedHealth(key, confirmedStatus); status == health.Up {
+			conditions[key] = up
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -55,5 +56,22 @@ func TestOverruleWhenAllChecksFail(t *testing.T) {
 				t.Errorf("overruled = %t, but Memory.Overruled = %t", overruled, remembered)
 			}
 		})
+	}
+}
+
+func TestUnconfirmedFailuresNeverRemoveAllServers(t *testing.T) {
+	// Port 1 fails unconfirmed, port 2 fails, and port 3 passes.
+	known := Health{
+		Status:      byPort(map[uint16]health.Status{1: health.Down, 2: health.Down, 3: health.Up}),
+		Unconfirmed: func(p health.Probe) bool { return p.Target.Port == 1 },
+	}
+	for port, want := range map[uint16]weights{1: {testWeb1: 1, testWeb2: 1}, 2: {testWeb1: 1}, 3: {testWeb2: 1}} {
+		desired := desiredOf(weights{testWeb1: 1, testWeb2: 1})
+		desired.Checks[testWeb1] = []Check{checkOf(1, false)}
+		desired.Checks[testWeb2] = []Check{checkOf(port, false)}
+		got, memory, _ := Evaluate(desired, observed(nil, 0), known, Memory{}, noon)
+		if !maps.Equal(weightsOf(got), want) || memory.QuorumLost[testWeb] != (port != 3) {
+			t.Errorf("port %d: weights %v and lost quorums %v, want %v", port, weightsOf(got), memory.QuorumLost, want)
+		}
 	}
 }

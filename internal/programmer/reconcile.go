@@ -80,11 +80,12 @@ type reconciler struct {
 	kernel   Kernel
 	statusOf func(health.Probe) health.Status
 	// feedbackOf returns the feedback in a health check's response. It is unrelated to Answers.
-	feedbackOf func(health.Probe) health.Feedback
-	ejected    func(netstate.Key) ejection.Set
-	repaired   func(what string)
-	metrics    *Metrics
-	log        *slog.Logger
+	feedbackOf  func(health.Probe) health.Feedback
+	unconfirmed func(health.Probe) bool
+	ejected     func(netstate.Key) ejection.Set
+	repaired    func(what string)
+	metrics     *Metrics
+	log         *slog.Logger
 
 	// These are read after observing the kernel, so that a slow read does not make them stale.
 	peerHealth     atomic.Pointer[func(plan.Desired) PeerStatuses]
@@ -163,7 +164,7 @@ func (r *reconciler) target(j *job, have netstate.Observation) (netstate.State, 
 		return withoutAnswers(have.State), plan.Memory{}, 0
 	}
 	desired := j.entry.desired
-	known := plan.Health{Status: r.statusOf}
+	known := plan.Health{Status: r.statusOf, Unconfirmed: r.unconfirmed}
 	if source := r.peerHealth.Load(); source != nil && *source != nil && hasShared(desired) {
 		desired = (*source)(desired).override(desired, &known)
 	}

@@ -169,7 +169,7 @@ func otherServices(plans []netstate.State, but netstate.ServiceKey, refuses kern
 				return kerneltest.None
 			})
 		}
-		w.Program(plan.Desired{Key: but.Key, State: state})
+		w.Program(plan.Desired{Stored: plan.Stored{Key: but.Key, State: state}})
 		w.runBatch(context.Background(), but.Key)
 	}
 	state := fake.State()

@@ -366,3 +366,8 @@ func (w *Worker) Alive() error {
 	}
 	return nil
 }
+
+// SetUnconfirmed sets the source of plan.Health.Unconfirmed. Call it before Run.
+func (w *Worker) SetUnconfirmed(unconfirmed func(health.Probe) bool) {
+	w.reconciler.unconfirmed = unconfirmed
+}

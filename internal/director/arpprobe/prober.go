@@ -1,7 +1,7 @@
 // Package arpprobe probes a suspected director by ARP or NDP on behalf of the election. Lost
 // gossip alone proves nothing, so a Prober checks whether the director's node and VIPs still
 // answer. It probes reference hosts at the same time, to distinguish a dead node from this
-// director's own isolation. Start with Prober.Run.
+// director's own isolation. Start with Prober.Run. proof.go handles switches that answer for dead nodes.
 package arpprobe
 
 import (
@@ -33,6 +33,8 @@ type Config struct {
 	Representative func(group int) netip.Addr
 	// Plans yields the plans, whose real servers can be reference hosts.
 	Plans func() iter.Seq2[uint64, plan.Desired]
+	// Ping is ping.Probe, or nil.
+	Ping func(ctx context.Context, index int, targets []netip.Addr) map[netip.Addr]bool
 	// Report passes a result to a group's elector.
 	Report func(group int, result election.NetworkProbe)
 }
@@ -42,6 +44,9 @@ type Prober struct {
 	env       *state.Env
 	cfg       Config
 	requested wakeup.Signal
+	// joined is notified when a peer has appeared.
+	joined   wakeup.Signal
+	connects func(ctx context.Context, to netip.AddrPort, pool string) error
 
 	mu sync.Mutex
 	// inFlight holds the nodes that are being probed.
@@ -50,12 +55,28 @@ type Prober struct {
 	reportedAt map[int]time.Time
 	// references lists the reference hosts in order of preference.
 	references []reference
+	// proven holds the directors and reference hosts that have answered a probe above ARP.
+	proven map[netip.Addr]bool
+	// unresponsive holds the directors whose last probe got no other answer than by ARP.
+	unresponsive map[string]bool
 }
 
 // New returns a Prober.
 func New(env *state.Env, cfg Config) *Prober {
-	return &Prober{env: env, cfg: cfg, requested: wakeup.NewSignal(), inFlight: map[string]bool{}, reportedAt: map[int]time.Time{}}
+	return &Prober{
+		env:          env,
+		cfg:          cfg,
+		requested:    wakeup.NewSignal(),
+		joined:       wakeup.NewSignal(),
+		connects:     connectToGossip,
+		inFlight:     map[string]bool{},
+		reportedAt:   map[int]time.Time{},
+		unresponsive: map[string]bool{},
+	}
 }
+
+// PeersChanged reports that a director has joined or left gossip. It never blocks.
+func (p *Prober) PeersChanged() { p.joined.Notify() }
 
 // Request reports that a decision needs a probe. It never blocks.
 func (p *Prober) Request() { p.requested.Notify() }
@@ -129,7 +150,8 @@ func (p *Prober) probeAndReport(ctx context.Context, network Network, node strin
 func (p *Prober) probe(ctx context.Context, network Network, node string) (map[int]election.NetworkProbe, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	addresses, remoteReplied := p.reach(ctx, p.env.Peers().ByNode(node))
+	peer := p.env.Peers().ByNode(node)
+	addresses, remoteReplied := p.reach(ctx, peer)
 	references := p.responsiveReferences(addresses)
 	targets, vips := slices.Concat(addresses, references), map[int]netip.Addr{}
 	for number, g := range p.env.View().Groups {
@@ -144,11 +166,17 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 	if len(targets) == 0 {
 		return nil, nil
 	}
+	proof := p.demandProof(ctx, peer, references)
 	found, err := network.Probe(ctx, targets)
 	if err != nil {
 		return nil, err
 	}
 	p.recordAnswers(found)
+	unresponsive, witnesses := proof()
+	proxied := p.discardProxyAnswers(found, node, unresponsive)
+	if proxied {
+		references = witnesses
+	}
 	results := map[int]election.NetworkProbe{}
 	view := p.env.View()
 	set := p.env.Peers()
@@ -158,7 +186,7 @@ func (p *Prober) probe(ctx context.Context, network Network, node string) (map[i
 		results[number] = election.NetworkProbe{
 			Node: node, Start: p.env.Clock.FromBoot(found.Begun), End: p.env.Clock.FromBoot(found.Ended),
 			NodeReplied: countAnswered(found, addresses) > 0 || remoteReplied.Load(), VIPReplied: set.AnyRunning(found.Answers[vip], includeLost),
-			HostsProbed: len(references), HostsReplied: countAnswered(found, references),
+			HostsProbed: len(references), HostsReplied: countAnswered(found, references), Proxied: proxied,
 		}
 	}
 	return results, nil

@@ -85,7 +85,7 @@ func (p *Prober) watchReferences(ctx context.Context, network Network) {
 		if !p.probeReferences(ctx, network) {
 			interval = minReferenceInterval
 		}
-		if !wakeup.Sleep(ctx, interval) {
+		if !wakeup.Sleep(ctx, minReferenceInterval) || !wakeup.Wait(ctx, p.joined, interval-minReferenceInterval) {
 			return
 		}
 	}
@@ -101,6 +101,7 @@ func (p *Prober) probeReferences(ctx context.Context, network Network) bool {
 	found, err := network.Probe(ctx, hosts)
 	if err == nil {
 		p.recordAnswers(found)
+		p.learnProofs(ctx, hosts)
 	}
 	return err == nil
 }

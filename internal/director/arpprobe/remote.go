@@ -20,30 +20,36 @@ const (
 	remoteInterval = 30 * time.Millisecond
 )
 
-// reach returns the addresses to probe by ARP. For a peer in another rack it instead connects to the gossip
-// port until ctx ends. The peer's kernel accepts or refuses that without the process.
+// reach returns the addresses to probe by ARP. It instead connects to a peer in another rack.
 func (p *Prober) reach(ctx context.Context, peer peers.Peer) (addresses []netip.Addr, replied *atomic.Bool) {
-	replied = &atomic.Bool{}
-	view := p.env.View()
-	if !peer.OtherRack {
-		return peer.Addresses(), replied
+	if peer.OtherRack {
+		return nil, p.connect(ctx, peer)
 	}
-	to := netip.AddrPortFrom(peer.Address, cmp.Or(view.Pool.Gossip.Port, gossip.DefaultPort))
+	return peer.Addresses(), &atomic.Bool{}
+}
+
+// connect connects to a peer's gossip port until ctx ends. Its kernel accepts or refuses that without the process.
+func (p *Prober) connect(ctx context.Context, peer peers.Peer) (replied *atomic.Bool) {
+	replied = &atomic.Bool{}
+	pool := p.env.View().Pool
+	to := netip.AddrPortFrom(peer.Address, cmp.Or(pool.Gossip.Port, gossip.DefaultPort))
 	for i := range remoteAttempts {
 		time.AfterFunc(time.Duration(i)*remoteInterval, func() {
-			if !replied.Load() && kernelReplies(ctx, to, view.Pool.Name) {
+			if replied.Load() {
+				return
+			}
+			if err := p.connects(ctx, to, pool.Name); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 				replied.Store(true)
 			}
 		})
 	}
-	return nil, replied
+	return replied
 }
 
-func kernelReplies(ctx context.Context, to netip.AddrPort, pool string) bool {
+func connectToGossip(ctx context.Context, to netip.AddrPort, pool string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
-	if err != nil {
-		return errors.Is(err, syscall.ECONNREFUSED)
+	if err == nil {
+		gossip.CloseProbe(conn, pool)
 	}
-	gossip.CloseProbe(conn, pool)
-	return true
+	return err
 }

@@ -15,7 +15,7 @@ func TestRemoteProbeNamesThePool(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = listener.Close() }()
-	if !kernelReplies(t.Context(), netip.MustParseAddrPort(listener.Addr().String()), "edge") {
+	if connectToGossip(t.Context(), netip.MustParseAddrPort(listener.Addr().String()), "edge") != nil {
 		t.Fatal("an open port counts as a dead node")
 	}
 	conn, err := listener.Accept()

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 )
 
 const (
-	// silenceInterval is the time between evaluations of a secondary link.
-	silenceInterval = 300 * time.Millisecond
+	// silenceInterval is the time between evaluations of a secondary link without an event.
+	silenceInterval = time.Second
 	// searchInterval is the time between searches of the plans while no neighbor answers.
 	searchInterval = 5 * time.Second
 	// hostsPerKind bounds the probed neighbors, because switches limit the rate of ARP.
@@ -29,8 +30,9 @@ type Silence struct {
 	Env       *state.Env
 	Interface string
 	Plans     func() iter.Seq2[uint64, plan.Desired]
-	// Present is neighbor.Prober.Present for the interface.
-	Present func(netip.Addr) (up, known bool)
+	// Presence is that of the interface's neighbor.Prober, and Changed is notified when a result changes.
+	Presence func(netip.Addr) neighbor.Presence
+	Changed  wakeup.Signal
 
 	fault atomic.Int32
 	// The remaining fields belong to Run. While responder answers, no other host is probed.
@@ -44,7 +46,7 @@ func (s *Silence) Fault() state.FaultKind { return state.FaultKind(s.fault.Load(
 
 // Run probes until ctx ends.
 func (s *Silence) Run(ctx context.Context) {
-	for wakeup.Sleep(ctx, silenceInterval) {
+	for wakeup.Wait(ctx, s.Changed, wakeup.NextTick(silenceInterval)) {
 		if fault := s.evaluate(); fault != s.Fault() {
 			s.fault.Store(int32(fault))
 			s.Env.Reevaluate()
@@ -53,13 +55,13 @@ func (s *Silence) Run(ctx context.Context) {
 }
 
 func (s *Silence) evaluate() state.FaultKind {
-	if up, _ := s.Present(s.responder); up && s.responder.IsValid() {
+	if up, _ := s.present(s.responder); up && s.responder.IsValid() {
 		return state.NoFault
 	}
 	s.responder = netip.Addr{}
 	hosts, pending := s.neighbors(), false
 	for _, host := range hosts {
-		up, known := s.Present(host)
+		up, known := s.present(host)
 		if up && known {
 			s.responder = host
 			return state.NoFault
@@ -76,6 +78,11 @@ func (s *Silence) evaluate() state.FaultKind {
 	default:
 		return state.Silent
 	}
+}
+
+func (s *Silence) present(host netip.Addr) (up, known bool) {
+	presence := s.Presence(host)
+	return presence != neighbor.Absent, presence != neighbor.Unknown
 }
 
 // neighbors returns one address each of some running directors, followed by other hosts.

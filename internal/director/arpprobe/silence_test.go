@@ -10,6 +10,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
 	"github.com/lvs-operator/lvs-operator/internal/liveness"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
@@ -39,7 +40,12 @@ func TestSilenceNeedsTwoSilentNeighbors(t *testing.T) {
 		})
 		s := Silence{
 			Env: env, Interface: "eth1", Plans: func() iter.Seq2[uint64, plan.Desired] { return maps.All(map[uint64]plan.Desired{}) },
-			Present: func(host netip.Addr) (up, known bool) { return host == tc.answers, true },
+			Presence: func(host netip.Addr) neighbor.Presence {
+				if host == tc.answers {
+					return neighbor.Alive
+				}
+				return neighbor.Absent
+			},
 		}
 		if got := s.evaluate(); got != tc.want {
 			t.Errorf("%s: fault %d, want %d", name, got, tc.want)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"sync/atomic"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -22,9 +21,7 @@ var errNoLink = fmt.Errorf("%w: the announcement interface is not ready", health
 // Network probes hosts on one link.
 type Network interface {
 	Probe(ctx context.Context, targets []netip.Addr) (neighbor.Result, error)
-	// Present reports whether a host answers, once MonitorLiveness has found out.
-	Present(netip.Addr) (up, known bool)
-	MonitorLiveness(context.Context)
+	Presence(netip.Addr) neighbor.Presence
 }
 
 // Link is the link on which the checks run.
@@ -50,7 +47,7 @@ type Checks struct {
 // Checkers returns the standard checkers plus those that only a director has.
 func (c *Checks) Checkers() map[health.Type]health.Checker {
 	all := health.Standard()
-	all[health.Node] = nodeCheck{c}
+	all[health.Node] = nodeCheck{c, hostReplies}
 	all[health.RemoteNode] = &remoteCheck{alive: &health.RemoteNodeCheck{}, probe: ProbeRemoteDelivery}
 	all[health.VIP] = vipCheck{c}
 	return all
@@ -68,31 +65,6 @@ func (c *Checks) linkTo(host netip.Addr) *Link {
 		return (*linkTo)(host)
 	}
 	return nil
-}
-
-// nodeCheck passes if a node answers ARP or NDP, which a host firewall does not block. If the target
-// has a Server, the node must also have the rules that deliver connections to its pods.
-type nodeCheck struct{ *Checks }
-
-// Check implements health.Checker.
-func (c nodeCheck) Check(_ context.Context, target health.Target) (health.Feedback, error) {
-	link := c.linkTo(target.Addr)
-	if link == nil {
-		return health.Feedback{}, errNoLink
-	}
-	switch up, known := link.Network.Present(target.Addr); {
-	case !known:
-		return health.Feedback{}, fmt.Errorf("%w: it has not answered yet", health.ErrInconclusive)
-	case !up:
-		c.nodes.lost(target.Addr)
-		return health.Feedback{}, errors.New("it does not answer")
-	case link.Delivers == nil || !target.Server.IsValid():
-		return health.Feedback{}, nil
-	}
-	return health.Feedback{}, c.nodes.verify(target.Addr, func() Delivery {
-		origin, _ := link.Origin()
-		return link.Delivers(target.Server, slices.ContainsFunc(origin.Addresses, func(own netip.Prefix) bool { return own.Addr() == target.Addr }))
-	})
 }
 
 // vipCheck connects to the VIP on one real server, with the frames that direct routing sends. It

@@ -27,12 +27,16 @@ func (h hosts) Probe(_ context.Context, targets []netip.Addr) (neighbor.Result, 
 	return found, nil
 }
 
-func (h hosts) Present(addr netip.Addr) (up, known bool) {
-	mac, known := h[addr]
-	return !mac.IsZero(), known
+func (h hosts) Presence(addr netip.Addr) neighbor.Presence {
+	switch mac, known := h[addr]; {
+	case !known:
+		return neighbor.Unknown
+	case mac.IsZero():
+		return neighbor.Absent
+	default:
+		return neighbor.Resolved
+	}
 }
-
-func (hosts) MonitorLiveness(ctx context.Context) { <-ctx.Done() }
 
 func TestNodeAndVIPChecks(t *testing.T) {
 	server, vip, mac := netip.MustParseAddr("192.168.11.135"), netip.MustParseAddr("192.168.11.200"), ethernet.MAC{2, 1}

@@ -5,15 +5,19 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
 const (
-	// confirmationInterval is how long a passed probe is valid while the node keeps answering ARP or NDP.
+	// confirmationInterval is how long a passed probe is valid while the node keeps answering.
 	confirmationInterval = 4 * time.Second
 	// toleratedFailures leave an agent a second to restore flushed rules. Removing the node would end
 	// its open connections.
 	toleratedFailures = 2
 )
+
+var errNoRules = errors.New("it has no rules for its pods; check that its agent is running")
 
 // Delivery is the result of a DeliveryProbe.
 type Delivery int
@@ -35,13 +39,18 @@ type nodeState struct {
 	// passedAt is zero if the node may have rebooted since its last probe.
 	passedAt time.Time
 	failures int
+	// unanswered counts the probes since the last sign of life, and suspect means that they were too many.
+	unanswered int
+	suspect    bool
+	// echoBlocked means that the node has replied to TCP since it stopped answering echo requests.
+	echoBlocked bool
 }
 
 // record reports whether the node can deliver connections after a probe.
 func (n *nodeState) record(result Delivery, now time.Time) bool {
 	n.answers = n.answers || result != Unanswered
 	inService := !n.passedAt.IsZero()
-	// Silence alone removes no node, or a new firewall rule could remove all of them.
+	// Silence says nothing about the rules.
 	if result == RulesPresent || result == Unanswered && (!n.answers || inService && n.failures == 0) {
 		n.passedAt = now
 		n.failures = 0
@@ -54,29 +63,29 @@ func (n *nodeState) record(result Delivery, now time.Time) bool {
 // nodeStates is safe for concurrent use. The zero value is ready.
 type nodeStates struct {
 	mu    sync.Mutex
-	nodes map[netip.Addr]nodeState
+	nodes map[health.Target]nodeState
 }
 
-func (s *nodeStates) get(node netip.Addr) nodeState {
+func (s *nodeStates) get(node health.Target) nodeState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.nodes[node]
 }
 
-func (s *nodeStates) set(node netip.Addr, next nodeState) {
+func (s *nodeStates) set(node health.Target, next nodeState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.nodes == nil {
-		s.nodes = map[netip.Addr]nodeState{}
+		s.nodes = map[health.Target]nodeState{}
 	}
 	s.nodes[node] = next
 }
 
 // lost records that a node has stopped answering, so that it must pass a probe before it returns.
-func (s *nodeStates) lost(node netip.Addr) { s.set(node, nodeState{answers: s.get(node).answers}) }
+func (s *nodeStates) lost(node health.Target) { s.set(node, nodeState{answers: s.get(node).answers}) }
 
 // verify calls probe unless the node has passed it recently.
-func (s *nodeStates) verify(node netip.Addr, probe func() Delivery) error {
+func (s *nodeStates) verify(node health.Target, probe func() Delivery) error {
 	n := s.get(node)
 	if time.Since(n.passedAt) < confirmationInterval {
 		return nil
@@ -84,7 +93,7 @@ func (s *nodeStates) verify(node netip.Addr, probe func() Delivery) error {
 	delivers := n.record(probe(), time.Now())
 	s.set(node, n)
 	if !delivers {
-		return errors.New("it has no rules for its pods; check that its agent is running")
+		return errNoRules
 	}
 	return nil
 }

@@ -1,10 +1,12 @@
 package checks
 
 import (
+	"errors"
 	"net/netip"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lvs-operator/lvs-operator/internal/health/passive"
 	"github.com/lvs-operator/lvs-operator/internal/kernel/netns"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/nftables/lasthop"
@@ -39,4 +41,10 @@ func ProbeRemoteDelivery(to netip.AddrPort) Delivery {
 	default:
 		return Unanswered
 	}
+}
+
+// hostReplies reports whether a host accepts or refuses a SYN.
+func hostReplies(to netip.AddrPort) bool {
+	err := passive.ProbeWithin(to, deliveryTimeout)
+	return err == nil || errors.Is(err, unix.ECONNREFUSED)
 }

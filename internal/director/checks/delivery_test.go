@@ -1,10 +1,11 @@
 package checks
 
 import (
-	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lvs-operator/lvs-operator/internal/health"
 )
 
 func TestNodeIsUsedOnlyWhileItCanDeliver(t *testing.T) {
@@ -21,7 +22,7 @@ func TestNodeIsUsedOnlyWhileItCanDeliver(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var nodes nodeStates
-			var node netip.Addr
+			var node health.Target
 			got := ""
 			for _, probe := range tc.probes {
 				switch {

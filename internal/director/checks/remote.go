@@ -2,6 +2,7 @@ package checks
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 
 	"github.com/lvs-operator/lvs-operator/internal/health"
@@ -19,14 +20,22 @@ type remoteCheck struct {
 func (c *remoteCheck) Check(ctx context.Context, target health.Target) (health.Feedback, error) {
 	feedback, err := c.alive.Check(ctx, target)
 	if err != nil || !target.Server.IsValid() {
-		c.nodes.lost(target.Addr)
-		return feedback, err
+		c.nodes.lost(target)
+		return feedback, unconfirmed(err)
 	}
-	return feedback, c.nodes.verify(target.Addr, func() Delivery {
+	return feedback, c.nodes.verify(target, func() Delivery {
 		result := c.probe(target.Server)
-		if result == RulesMissing && !c.nodes.get(target.Addr).answers {
+		if result == RulesMissing && !c.nodes.get(target).answers {
 			return Unanswered // A firewall on the path may reject every probe.
 		}
 		return result
 	})
+}
+
+// unconfirmed marks a failure without changing its text. No ARP reply distinguishes a firewall from a dead node.
+func unconfirmed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w%w", err, health.UnconfirmedError(""))
 }

@@ -50,6 +50,8 @@ type Links interface {
 	LinkOf(vip netip.Addr) (string, error)
 	// Network returns the means to probe on an interface, or nil.
 	Network(link string) Network
+	// Ping sends echo requests to a VIP on its interface.
+	Ping(ctx context.Context, vip netip.Addr) (replied, sent bool)
 }
 
 // AddressClaimed is the error of a VIP whose address belongs to another host.
@@ -225,7 +227,10 @@ func (c *AddressCheck) Run(ctx context.Context, links Links, fromPool func(netip
 				continue // The placement has just changed.
 			}
 			for batch := range slices.Chunk(due, neighbor.MaxTargets) {
-				probes.Go(func() error { c.probe(ctx, network, fromPool, batch); return nil })
+				probes.Go(func() error {
+					c.probe(ctx, links, network, fromPool, batch)
+					return nil
+				})
 			}
 		}
 		_ = probes.Wait() // No probe returns an error.
@@ -257,7 +262,9 @@ func (c *AddressCheck) untilNextProbe() time.Duration {
 	return delay
 }
 
-func (c *AddressCheck) probe(ctx context.Context, network Network, fromPool func(netip.Addr, ethernet.MAC) bool, vips []netip.Addr) {
+func (c *AddressCheck) probe(
+	ctx context.Context, links Links, network Network, fromPool func(netip.Addr, ethernet.MAC) bool, vips []netip.Addr,
+) {
 	found, err := network.Probe(ctx, vips)
 	if errors.Is(err, neighbor.ErrStalled) {
 		// The socket buffers answers during a stall. Only their timing is lost, which matters to
@@ -276,6 +283,9 @@ func (c *AddressCheck) probe(ctx context.Context, network Network, fromPool func
 			failure = nil
 		} else if len(answers) > 0 && len(c.holders(vip)) == 0 {
 			owner, failure = c.foreignOwner(ctx, network, key, answers)
+		}
+		if !owner.IsZero() && c.isStale(ctx, links, key, owner) {
+			owner = ethernet.MAC{}
 		}
 		if ctx.Err() != nil {
 			return

@@ -1,6 +1,7 @@
 package l2
 
 import (
+	"context"
 	"log/slog"
 	"net/netip"
 	"sync/atomic"
@@ -15,8 +16,9 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/plan"
 )
 
-func (failing) LinkOf(netip.Addr) (string, error) { return "eth0", nil }
-func (f failing) Network(string) Network          { return f }
+func (failing) LinkOf(netip.Addr) (string, error)                     { return "eth0", nil }
+func (f failing) Network(string) Network                              { return f }
+func (failing) Ping(context.Context, netip.Addr) (replied, sent bool) { return false, false }
 
 // startCheck submits a plan to an AddressCheck whose probes return err and no answers.
 func startCheck(t *testing.T, err error, desired plan.Desired) (*AddressCheck, *atomic.Bool) {

@@ -191,3 +191,5 @@ func TestEachRetractionRepeatsTheAnnouncements(t *testing.T) {
 		t.Errorf("the announcements were repeated %d times, want 3", counter.repeats)
 	}
 }
+
+func (*repeatCounter) SetDirectors([]ethernet.MAC) {}

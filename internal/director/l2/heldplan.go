@@ -26,6 +26,8 @@ type heldPlan struct {
 	failingSince time.Time
 	// owner is zero until another host has answered.
 	owner ethernet.MAC
+	// mustReply is a holder that has answered an echo request to the VIP, or has reported its release.
+	mustReply ethernet.MAC
 	// linkFailed means that the last attempt ended with ErrLinkFailed.
 	linkFailed bool
 	// freeSince is zero unless the address is free and the plan only waits for its real servers.
@@ -41,6 +43,7 @@ func (h *heldPlan) update(desired plan.Desired) (due bool) {
 		h.silent = 0
 		if len(desired.Holders) == 0 && !h.owner.IsZero() {
 			h.silent = ReleasedRounds - freeRounds // The owner has reported the release, so it is not merely busy.
+			h.mustReply = h.owner
 		}
 	}
 	if !h.freeSince.IsZero() && !awaitsPreparation(desired) {

@@ -1,6 +1,7 @@
 package l2
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 
@@ -34,4 +35,23 @@ func (c *AddressCheck) holderAmong(vip netip.Addr, answers []ethernet.MAC) ether
 		}
 	}
 	return ethernet.MAC{}
+}
+
+// isStale reports whether only a switch answers in the name of a holder, which has died or released the VIP. Other
+// owners are always trusted: a new firewall rule must not let a tenant take their addresses.
+func (c *AddressCheck) isStale(ctx context.Context, links Links, key netstate.Key, owner ethernet.MAC) bool {
+	c.mu.Lock()
+	held := c.held[key]
+	ofHolder := held != nil && (len(held.desired.Holders) > 0 || held.mustReply == owner)
+	c.mu.Unlock()
+	if !ofHolder {
+		return false
+	}
+	replied, sent := links.Ping(ctx, key.Addr)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if replied {
+		held.mustReply = owner
+	}
+	return sent && !replied && held.mustReply == owner
 }

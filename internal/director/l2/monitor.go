@@ -36,6 +36,7 @@ type Announcer interface {
 	LinkChanged(announce.LinkState) error
 	SetOwn([]netip.Prefix)
 	SetGateways([]netip.Addr)
+	SetDirectors([]ethernet.MAC)
 	MarkRouters([]netip.Addr)
 	Claims() <-chan announce.Claim
 	Repeat(vips ...netip.Addr)
@@ -128,6 +129,7 @@ func (a advertiser) Drop(vips ...netip.Addr) {
 
 // Update implements advertise.Advertiser.
 func (a advertiser) Update(view *state.View) {
+	a.SetDirectors(directorsOn(view, a.monitor.env.Peers(), a.monitor.cfg.Interface))
 	if a.monitor.peerRetracted() {
 		a.RepeatAll()
 	}
@@ -135,6 +137,16 @@ func (a advertiser) Update(view *state.View) {
 	if expired || unseenChanged {
 		a.monitor.env.Changed(netstate.Key{})
 	}
+}
+
+// directorsOn returns the MAC addresses that the peers may have on a link.
+func directorsOn(view *state.View, set peers.Set, link string) (macs []ethernet.MAC) {
+	for _, peer := range set.List {
+		if !peer.OtherRack {
+			macs = append(macs, peer.MACsOn(view.Placement.Secondary.On(link))...)
+		}
+	}
+	return macs
 }
 
 func consume(ctx context.Context, claims <-chan announce.Claim, handle func(announce.Claim)) {

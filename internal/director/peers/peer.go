@@ -102,6 +102,20 @@ func (p Peer) On(network netip.Prefix) Peer {
 	return Peer{Node: p.Node}
 }
 
+// MACsOn returns the peer's MAC addresses on some secondary networks, or without any, that of its primary interface.
+func (p Peer) MACsOn(networks []netip.Prefix) (macs []ethernet.MAC) {
+	if mac, ok := p.ParsedMAC(); ok && len(networks) == 0 {
+		return []ethernet.MAC{mac}
+	}
+	shared := func(theirs netip.Prefix) bool { return slices.ContainsFunc(networks, theirs.Overlaps) }
+	for _, link := range p.Secondary {
+		if mac, ok := parseMAC(link.MAC); ok && slices.ContainsFunc(slices.Concat(link.Addresses, link.Unnumbered), shared) {
+			macs = append(macs, mac)
+		}
+	}
+	return macs
+}
+
 // ParsedMAC returns the peer's MAC address, or false if it has no Ethernet address.
 func (p Peer) ParsedMAC() (ethernet.MAC, bool) { return parseMAC(p.MAC) }
 

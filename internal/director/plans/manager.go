@@ -17,6 +17,7 @@ import (
 	"github.com/lvs-operator/lvs-operator/internal/l2/ethernet"
 	"github.com/lvs-operator/lvs-operator/internal/netstate"
 	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
 	"github.com/lvs-operator/lvs-operator/internal/programmer"
 )
 
@@ -61,6 +62,8 @@ type Manager struct {
 	Worker    *programmer.Worker
 	Health    *health.Scheduler
 	Addresses *l2.AddressCheck
+	// Replanned collects the VIPs whose plans were added, changed or removed.
+	Replanned wakeup.Set[netstate.Key]
 
 	cfg      Config
 	removals *removals
@@ -96,6 +99,7 @@ func New(cfg Config) *Manager {
 	})
 	m.Worker = programmer.New(cfg.Kernel, m.healthStatus, cfg.Changed, cfg.Metrics, cfg.Log)
 	m.Worker.SetReportedWeights(func(p health.Probe) health.Feedback { return m.Health.Report(p).Feedback })
+	m.Worker.SetUnconfirmed(func(p health.Probe) bool { return m.Health.Report(p).Unconfirmed })
 	m.Worker.SetPeerHealth(cfg.PeerHealth)
 	m.Addresses = l2.NewAddressCheck(l2.AddressCheckConfig{
 		Exempt: m.inUse, Release: m.apply, Hold: m.hold, Node: cfg.Node, NodeOf: cfg.NodeOf, Changed: cfg.Changed, Log: cfg.Log,
@@ -161,6 +165,7 @@ func (m *Manager) apply(desired plan.Desired) {
 	if m.pool != "" {
 		m.Health.SetForNamespaces(desired.Key.String(), probes(desired))
 		m.Worker.Program(desired)
+		m.Replanned.Add(desired.Key)
 	}
 	m.stopHeldChecks(desired.Key)
 	m.mu.Unlock()
@@ -178,6 +183,7 @@ func (m *Manager) Restore(keys []checkpoint.Key) {
 		desired := key.Plan()
 		m.routes.add(desired.Nodes)
 		if m.Worker.Restore(desired) {
+			m.Replanned.Add(key.Key)
 			m.Health.SetForNamespaces(key.Key.String(), probes(desired))
 		}
 	}
@@ -205,6 +211,7 @@ func (m *Manager) Remove(key netstate.Key) {
 
 func (m *Manager) withdraw(key netstate.Key) {
 	m.Worker.Leave(key)
+	m.Replanned.Add(key)
 	m.Health.SetFor(key.String(), nil)
 	m.cfg.Persist()
 }

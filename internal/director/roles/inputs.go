@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/serverreach"
 	"github.com/lvs-operator/lvs-operator/internal/director/state"
 	"github.com/lvs-operator/lvs-operator/internal/election"
 	"github.com/lvs-operator/lvs-operator/internal/gossip"
@@ -26,9 +27,10 @@ type Impairments struct {
 	LacksSession bool
 	// Rejected lists the VIPs that the kernel persistently rejects.
 	Rejected []programmer.Failure
+	Servers  serverreach.Result
 }
 
-// groups returns the affected groups.
+// groups returns the groups that are affected by anything but Servers.
 func (i Impairments) groups(view *state.View) (affected programmer.GroupSet) {
 	if _, faulty := faultGrace[view.WorstFault().Kind]; faulty || i.Firewalled || i.Unrouted || i.LacksSession {
 		return programmer.AllGroups
@@ -43,12 +45,12 @@ func (i Impairments) groups(view *state.View) (affected programmer.GroupSet) {
 // is impaired for all groups, because its peers see a single flag and would dismiss its requests.
 func (i Impairments) Affects(view *state.View, group int) bool {
 	if view.Groups[group].Leader {
-		return i.groups(view).Has(group)
+		return i.groups(view).Has(group) || len(i.Servers.Successors[group]) > 0
 	}
 	return i.any(view)
 }
 
-func (i Impairments) any(view *state.View) bool { return i.groups(view) != 0 }
+func (i Impairments) any(view *state.View) bool { return i.groups(view) != 0 || i.Servers.HeldDown }
 
 func (i Impairments) onlyLacksSession(view *state.View) bool {
 	others := i
@@ -86,6 +88,10 @@ func (e *Elections) SetCandidacy(own election.Candidacy, impairments Impairments
 		}
 		if holder := view.Groups[number].LastHolder; holder != e.env.Node {
 			local.ActiveRack = set.ByNode(holder).Rank.Rack
+		}
+		if !impairments.groups(view).Has(number) && len(impairments.Servers.Successors[number]) > 0 {
+			local.ImpairedGrace = faultGrace[state.Down] // The peers have already been compared.
+			local.Successors = election.NewNodeSet(impairments.Servers.Successors[number])
 		}
 		elector.SetPeers(others)
 		candidacy := self.Candidacy

@@ -55,7 +55,7 @@ func TestClassify(t *testing.T) {
 		"removed":            {},
 		"gateway":            {store: weighted, gateways: []netip.Addr{first.Addr}},
 		"only L2":            {store: weighted, policy: bgp.Range{Spans: both, NoBGP: true}},
-		"in another rack":    {store: fakeStore{first: {Key: first, Policies: map[netstate.ServiceKey]*plan.Policy{{Key: first}: {OutOfReach: true}}}}},
+		"in another rack":    {store: fakeStore{first: {Stored: plan.Stored{Key: first, Policies: map[netstate.ServiceKey]*plan.Policy{{Key: first}: {OutOfReach: true}}}}}},
 		"no server":          {store: empty, want: class{family: bgp.IPv4}},
 		"withdrawn":          {store: empty, policy: withdraw},
 		"one port is served": {store: fakeStore{first: plantest.WithAlt(plantest.Plan(first), server)}, policy: withdraw, want: class{family: bgp.IPv4, policy: 1}},

@@ -24,7 +24,10 @@ var errTimedOut = errors.New("timed out")
 // instead of completing the handshake, so the server's program neither logs it nor counts it against
 // this node. The kernel measures the timeout, so a pause of this process cannot fail a probe. An
 // error that wraps health.ErrInconclusive is local.
-func Probe(server netip.AddrPort) error {
+func Probe(server netip.AddrPort) error { return ProbeWithin(server, synAttempts*synTimeout) }
+
+// ProbeWithin is Probe with another timeout.
+func ProbeWithin(server netip.AddrPort, timeout time.Duration) error {
 	var sockets []unix.PollFd
 	defer func() {
 		for _, socket := range sockets {
@@ -37,7 +40,7 @@ func Probe(server netip.AddrPort) error {
 			return fmt.Errorf("%w: %w", health.ErrInconclusive, err)
 		}
 		sockets = append(sockets, unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT})
-		if err := awaitReply(sockets); !errors.Is(err, errTimedOut) {
+		if err := awaitReply(sockets, timeout/synAttempts); !errors.Is(err, errTimedOut) {
 			return err
 		}
 	}
@@ -67,10 +70,10 @@ func sendSYN(server netip.AddrPort) (int, error) {
 	return fd, nil
 }
 
-// awaitReply returns the result of the first socket that gets one within synTimeout.
-func awaitReply(sockets []unix.PollFd) error {
+// awaitReply returns the result of the first socket that gets one within the limit.
+func awaitReply(sockets []unix.PollFd, limit time.Duration) error {
 	// ppoll reduces the timeout by the time that has passed.
-	timeout, err := unix.NsecToTimespec(synTimeout.Nanoseconds()), error(unix.EINTR)
+	timeout, err := unix.NsecToTimespec(limit.Nanoseconds()), error(unix.EINTR)
 	for errors.Is(err, unix.EINTR) {
 		_, err = unix.Ppoll(sockets, &timeout, nil)
 	}

@@ -116,6 +116,10 @@ func (a *Announcer) setRoleBatch(to role, vips []netip.Addr) {
 // family, even if they never requested the VIP.
 func (a *Announcer) SetGateways(gateways []netip.Addr) { a.neighbors.setGateways(gateways) }
 
+// SetDirectors sets the peers that get a unicast copy of every announcement, which disarms their kernels.
+// Switches that suppress ARP do not flood it. The Announcer retains the slice.
+func (a *Announcer) SetDirectors(macs []ethernet.MAC) { a.neighbors.setDirectors(macs) }
+
 // MarkRouters sets the router flag in all further IPv6 advertisements of the addresses. The mark
 // outlasts Drop, because PointTo needs it too: a single advertisement without the flag makes hosts
 // discard a default router (RFC 4861, 7.2.5).

@@ -36,7 +36,7 @@ type Claim struct {
 type Kind uint8
 
 const (
-	// Gratuitous is a broadcast ARP packet with the VIP as sender and target, or an unsolicited
+	// Gratuitous is an ARP request or broadcast with the VIP as sender and target, or an unsolicited
 	// neighbor advertisement. IPv6 hosts also send the latter in reply to duplicate address detection.
 	Gratuitous Kind = iota + 1
 	// Answer is an ARP reply or a solicited neighbor advertisement.

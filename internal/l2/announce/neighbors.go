@@ -20,7 +20,8 @@ const (
 // requester is a neighbor that has requested the MAC address of a VIP.
 type requester struct{ vip, addr netip.Addr }
 
-// target is the recipient of a directed announcement. Its mac is zero if unknown.
+// target is the recipient of a directed announcement. Its mac is zero if unknown. Its addr is
+// zero for another director.
 type target struct {
 	addr netip.Addr
 	mac  ethernet.MAC
@@ -31,6 +32,7 @@ type target struct {
 type neighborCache struct {
 	mu         sync.Mutex
 	gateways   []netip.Addr
+	directors  []ethernet.MAC
 	requesters *lruMap[requester, ethernet.MAC]
 }
 
@@ -42,6 +44,12 @@ func (c *neighborCache) setGateways(gateways []netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gateways = ethernet.NormalizeAll(gateways)
+}
+
+func (c *neighborCache) setDirectors(macs []ethernet.MAC) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.directors = macs
 }
 
 func (c *neighborCache) record(r requester, mac ethernet.MAC) {
@@ -57,7 +65,7 @@ func (c *neighborCache) retain(held func(netip.Addr) bool) {
 	c.requesters.removeFunc(func(r requester) bool { return !held(r.vip) })
 }
 
-// targets returns the gateways of the VIP's family, followed by its other requesters.
+// targets returns the gateways of the VIP's family, followed by its other requesters and the directors.
 func (c *neighborCache) targets(vip netip.Addr) []target {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -73,6 +81,9 @@ func (c *neighborCache) targets(vip netip.Addr) []target {
 		if r.vip == vip && !slices.Contains(added, r.addr) {
 			targets = append(targets, target{r.addr, mac})
 		}
+	}
+	for _, mac := range c.directors {
+		targets = append(targets, target{mac: mac})
 	}
 	return targets
 }

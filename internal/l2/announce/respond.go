@@ -72,7 +72,7 @@ func (t *vipTable) onARP(p ethernet.ARP, mac ethernet.MAC) reaction {
 // announcement with a frame that looks gratuitous, but is unicast.
 func arpKind(p ethernet.ARP) Kind {
 	switch {
-	case p.SenderIP == p.TargetIP && p.Destination == ethernet.Broadcast:
+	case p.SenderIP == p.TargetIP && (p.Destination == ethernet.Broadcast || p.Op == ethernet.ARPRequest):
 		return Gratuitous
 	case p.Op == ethernet.ARPReply:
 		return Answer

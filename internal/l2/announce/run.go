@@ -196,7 +196,13 @@ func (a *Announcer) directedTargets(vip netip.Addr) []target {
 func (a *Announcer) sendDirected(vip netip.Addr, to target) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.vips.announces(vip) && a.mayAnnounce() && a.link.send(vip, ethernet.Directed(a.link.state.MAC, vip, to.addr, to.mac)) == nil {
+	var frame []byte
+	if mac := a.link.state.MAC; to.addr.IsValid() {
+		frame = ethernet.Directed(mac, vip, to.addr, to.mac)
+	} else {
+		frame = ethernet.GratuitousTo(to.mac, mac, vip, a.vips.flags[vip])
+	}
+	if a.vips.announces(vip) && a.mayAnnounce() && a.link.send(vip, frame) == nil {
 		a.stats.Directed++
 	}
 }

@@ -28,6 +28,13 @@ func GratuitousFor(source, mac MAC, vip netip.Addr, flags NDPFlags) [][]byte {
 	}.Encode()}
 }
 
+// GratuitousTo returns the first frame of GratuitousFor with a unicast destination (for IPv6, see RFC 6085).
+func GratuitousTo(destination, mac MAC, vip netip.Addr, flags NDPFlags) []byte {
+	frame := GratuitousFor(mac, mac, vip, flags)[0]
+	copy(frame, destination[:])
+	return frame
+}
+
 // Advertisement returns a neighbor advertisement for vip.
 func Advertisement(mac MAC, vip netip.Addr, destination MAC, to netip.Addr, flags NDPFlags) []byte {
 	return NDP{

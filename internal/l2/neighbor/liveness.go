@@ -12,84 +12,88 @@ import (
 )
 
 const (
-	// livenessInterval is the time between two requests to a monitored host.
-	livenessInterval = 300 * time.Millisecond
-	// maxUnanswered is the number of consecutive unanswered requests after which a host counts as
-	// dead.
-	maxUnanswered = 3
-	// idleTimeout is how long a host is monitored after the last call of Present.
+	// The times between two requests to a monitored host.
+	fastInterval = 300 * time.Millisecond
+	slowInterval = time.Second
+	// idleTimeout is how long a host is monitored after the last query.
 	idleTimeout = 10 * time.Second
 )
 
+// Pinger has the methods of ping.Sockets.
+type Pinger interface {
+	Send(to netip.Addr, index int) error
+	Replies(func(netip.Addr))
+	Close()
+}
+
 // livenessTable is the state of the monitored hosts.
 type livenessTable struct {
-	// added is notified for each new host.
-	added wakeup.Signal
+	// hurry is notified when a host needs a shorter interval than the current one.
+	hurry wakeup.Signal
 
-	mu    sync.Mutex
-	hosts map[netip.Addr]*host
+	mu       sync.Mutex
+	hosts    map[netip.Addr]*host
+	interval time.Duration
 }
 
-type host struct {
-	// mac is the source of the last reply, or zero.
-	mac ethernet.MAC
-	// unanswered counts the requests since the last reply.
-	unanswered int
-	dead       bool
-	// lastQueried is the time of the last call of Present.
-	lastQueried time.Duration
-}
+// Presence returns the state of a host on the link. The first call makes MonitorLiveness probe the host, for
+// as long as a call follows every few seconds. A failure shows within 1.2 s. The node's own addresses are Alive.
+func (p *Prober) Presence(addr netip.Addr) Presence { return p.query(addr, fastInterval) }
 
-// Present reports whether a host answers ARP or NDP for its address. The first call makes
-// MonitorLiveness probe the host, for as long as calls continue. known is false until the host has
-// replied or has been unresponsive for about a second. The node's own addresses are always alive.
-func (p *Prober) Present(addr netip.Addr) (alive, known bool) {
+// Watch is Presence at a lower rate, for a host that may be behind a router. A failure shows within 5 s.
+func (p *Prober) Watch(addr netip.Addr) Presence { return p.query(addr, slowInterval) }
+
+func (p *Prober) query(addr netip.Addr, interval time.Duration) Presence {
 	addr, ok := ethernet.Normalize(addr)
 	if !ok {
-		return false, true
+		return Absent
 	}
 	p.mu.Lock()
 	own := slices.ContainsFunc(p.own, func(prefix netip.Prefix) bool { return prefix.Addr() == addr })
 	p.mu.Unlock()
 	if own {
-		return true, true
+		return Alive
 	}
-	return p.liveness.query(addr, p.clock())
+	t := &p.liveness
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h := t.hosts[addr]
+	if h == nil {
+		h = &host{}
+		t.hosts[addr] = h
+	}
+	h.expires = p.clock() + idleTimeout
+	if interval == fastInterval {
+		h.fastUntil = h.expires
+	}
+	if interval < t.interval {
+		t.hurry.Notify()
+	}
+	return h.presence
 }
 
-// MonitorLiveness probes the hosts passed to Present until ctx ends. Requests are unicast, except
-// to hosts that are new or unresponsive. It opens its sockets in the network namespace of the
-// calling thread.
-func (p *Prober) MonitorLiveness(ctx context.Context) {
-	ticker := time.NewTicker(livenessInterval)
-	defer ticker.Stop()
+// MonitorLiveness probes the queried hosts until ctx ends. It calls changed for each host whose presence has
+// changed, and in the end for all. Requests are unicast, except to hosts that are new or silent. It opens its
+// sockets in the network namespace of the calling thread. pinger may be nil.
+func (p *Prober) MonitorLiveness(ctx context.Context, pinger Pinger, changed func(netip.Addr)) {
 	var current *session
-	defer func() { current.close() }()
-	for due := p.clock() + livenessInterval; ; due += livenessInterval {
-		next, added := ticker.C, wakeup.Signal(nil)
-		if p.liveness.isEmpty() {
-			next, added = nil, p.liveness.added
+	round := func(late bool) time.Duration {
+		hosts, interval := p.liveness.round(current, pinger, p.clock(), late)
+		for _, addr := range hosts {
+			changed(addr)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-next:
-		case <-added:
-			ticker.Reset(livenessInterval)
-			due = p.clock()
-		}
-		now := p.clock()
-		late := now-due > maxStall
-		due = now
-		current = p.refreshSession(current)
-		if current == nil {
-			p.liveness.reset()
-			continue
-		}
-		// A read error looks like missing replies.
-		_ = current.readReplies(p.liveness.recordReply)
-		p.liveness.probe(current, now, late)
+		return interval
 	}
+	for late := false; ctx.Err() == nil; {
+		current = p.refreshSession(current)
+		wait := wakeup.NextTick(round(late))
+		due := p.clock() + wait
+		wakeup.Wait(ctx, p.liveness.hurry, wait)
+		late = p.clock()-due > maxStall
+	}
+	current.close()
+	current = nil
+	round(false)
 }
 
 // refreshSession returns the previous session while the link is unchanged, and otherwise replaces
@@ -107,63 +111,62 @@ func (p *Prober) refreshSession(before *session) *session {
 	return p.newSession()
 }
 
-func (t *livenessTable) query(addr netip.Addr, now time.Duration) (alive, known bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	h := t.hosts[addr]
-	if h == nil {
-		h = &host{}
-		t.hosts[addr] = h
-		t.added.Notify()
-	}
-	h.lastQueried = now
-	return !h.dead, h.dead || !h.mac.IsZero()
-}
-
-func (t *livenessTable) isEmpty() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.hosts) == 0
-}
-
-// reset makes all hosts unknown. Missing replies mean nothing while no request can be sent.
-func (t *livenessTable) reset() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, h := range t.hosts {
-		h.mac = ethernet.MAC{}
-		h.unanswered = 0
-		h.dead = false
-	}
-}
-
-func (t *livenessTable) recordReply(target netip.Addr, sender ethernet.MAC) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if h := t.hosts[target]; h != nil {
-		h.mac = sender
-		h.unanswered = 0
-		h.dead = false
-	}
-}
-
-// probe marks unresponsive hosts as dead and sends the next request to each host. A late round
+// round reads the replies and sends the next requests. s is nil while the link is not ready. A late round
 // counts against no host, because this process may have stalled.
-func (t *livenessTable) probe(s *session, now time.Duration, late bool) {
+func (t *livenessTable) round(s *session, pinger Pinger, now time.Duration, late bool) (changed []netip.Addr, next time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.readReplies(s, pinger)
+	t.interval = time.Minute
 	for addr, h := range t.hosts {
-		if now-h.lastQueried > idleTimeout {
+		if now > h.expires {
 			delete(t.hosts, addr)
+			changed = append(changed, addr) // A caller that stalled must query it again.
 			continue
 		}
-		h.dead = h.dead || !late && h.unanswered >= maxUnanswered
-		mac := h.mac
-		if h.unanswered >= maxUnanswered-1 {
-			mac = ethernet.MAC{} // Broadcast, in case the host was replaced.
+		interval := slowInterval
+		if now <= h.fastUntil {
+			interval = fastInterval
 		}
-		if s.request(addr, mac) == nil && !late {
-			h.unanswered++
+		t.interval = min(t.interval, interval)
+		if s == nil {
+			h.forget()
 		}
+		due := now >= h.nextProbe
+		presence := h.conclude()
+		if failed := presence == Absent || presence == Unresponsive; presence != h.presence && (!failed || due && !late) {
+			h.presence = presence
+			changed = append(changed, addr)
+		}
+		if due && s != nil {
+			onLink := interval == fastInterval || slices.ContainsFunc(s.own, func(own netip.Prefix) bool { return own.Contains(addr) })
+			h.probe(s, pinger, addr, onLink, !late)
+			h.nextProbe = now + interval - maxStall
+		}
+	}
+	return changed, t.interval
+}
+
+func (t *livenessTable) readReplies(s *session, pinger Pinger) {
+	if s != nil {
+		// A read error looks like missing replies.
+		_ = s.readReplies(func(addr netip.Addr, mac ethernet.MAC) {
+			if h := t.hosts[addr]; h != nil {
+				h.mac = mac
+				h.any = series{answered: true}
+			}
+		})
+	}
+	switch {
+	case pinger == nil:
+	case s == nil:
+		pinger.Close()
+	default:
+		pinger.Replies(func(addr netip.Addr) {
+			if h := t.hosts[addr]; h != nil {
+				h.any = series{answered: true}
+				h.echo = h.any
+			}
+		})
 	}
 }

@@ -70,7 +70,7 @@ type Prober struct {
 func New(name string, clock func() time.Duration) *Prober {
 	return &Prober{
 		name: name, clock: clock, listen: packetsocket.Network{}.Listen,
-		slots: make(chan struct{}, maxConcurrentProbes), liveness: livenessTable{added: wakeup.NewSignal(), hosts: map[netip.Addr]*host{}},
+		slots: make(chan struct{}, maxConcurrentProbes), liveness: livenessTable{hurry: wakeup.NewSignal(), hosts: map[netip.Addr]*host{}},
 	}
 }
 

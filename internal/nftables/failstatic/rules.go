@@ -58,6 +58,8 @@ func describe(s Settings) nft.Table {
 		nft.NewRule("ICMPv6", nft.IPv6.IsICMP(), etherType.Is(unix.ETH_P_IPV6),
 			classifyChain.For(nft.IPv6).Goto()),
 		nft.NewRule("ARP", etherType.Is(unix.ETH_P_ARP), classifyChain.For(nft.IPv4).Goto()),
+		nft.NewRule("ICMPv6 with a priority tag", nft.IPv6.IsICMP(), priorityTagged(), classifyChain.For(nft.IPv6).Goto()),
+		nft.NewRule("ARP with a priority tag", nft.Protocol.Is(unix.ETH_P_ARP), priorityTagged(), classifyChain.For(nft.IPv4).Goto()),
 		nft.AcceptAtIngress())
 	ingress.Chain.Device = s.Interface
 	t := nft.NewTable(table)
@@ -78,6 +80,12 @@ func describe(s Settings) nft.Table {
 		}
 	}
 	return t
+}
+
+// priorityTagged matches a frame with the VLAN ID 0, which belongs to the interface itself (IEEE 802.1Q, 9.6).
+func priorityTagged() nft.Expr {
+	const vlanID = 0x0fff
+	return nft.All(etherType.Is(unix.ETH_P_8021Q), nft.LinkHeader.Uint16(14).And(vlanID).Is(0))
 }
 
 func ignoreOthers(s Settings) []nft.Rule {

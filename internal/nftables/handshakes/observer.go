@@ -46,8 +46,8 @@ type Observer struct {
 	// conn stays open between reads. It is nil while the rules may be missing.
 	conn        *netlink.Conn
 	installedAt time.Time
-	// idle marks the families without completed handshakes. A dump visits every bucket of an unused set.
-	idle [len(nft.Families)]bool
+	// recent is the content of recentFamilies at the last call of Completed.
+	recent []byte
 }
 
 // AfterIPVS returns the Observer of a table that sends the packets from IPVS to Chain.
@@ -96,18 +96,21 @@ func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
 			return nil, fmt.Errorf("adding the rules that observe handshakes: %w", err)
 		}
 	}
+	if s == completed {
+		o.recent = nil
+		if err := o.dump(recentFamilies, func(attributes []byte) {
+			eachElement(attributes, func(key, _ []byte) { o.recent = append(o.recent, key...) })
+		}); err != nil {
+			return nil, err
+		}
+	}
 	ages := map[netstate.Path]time.Duration{}
-	for i, f := range nft.Families {
-		if s == waiting && o.idle[i] {
+	for _, f := range nft.Families {
+		if !slices.Contains(o.recent, byte(f.TableFamily)) {
 			continue
 		}
-		before := len(ages)
-		if err := o.dump(s, f, ages); err != nil {
-			o.Close() // The table may have been replaced.
-			return nil, fmt.Errorf("reading the set %s%s: %w", s.name, f.Version, err)
-		}
-		if s == completed {
-			o.idle[i] = len(ages) == before
+		if err := o.dump(s.of(f), func(attributes []byte) { decodeElements(attributes, f, s.timeout, ages) }); err != nil {
+			return nil, err
 		}
 	}
 	return ages, nil
@@ -115,7 +118,7 @@ func (o *Observer) read(s set) (map[netstate.Path]time.Duration, error) {
 
 func (o *Observer) install() error {
 	o.Close()
-	t := nft.Table{Chains: o.chains}
+	t := nft.Table{Chains: o.chains, Sets: []nft.Set{{Set: recentFamiliesIn(o.table)}}}
 	for _, f := range nft.Families {
 		for _, s := range []set{waiting, completed, skipped, clients} {
 			t.Sets = append(t.Sets, nft.Set{Set: s.in(o.table, f)})
@@ -136,12 +139,12 @@ func (o *Observer) install() error {
 	return err
 }
 
-// dump adds the elements of a set to ages. The nftables library would open a socket for each dump,
+// dump passes each message about a set to decode. The nftables library would open a socket for each dump,
 // and hide why one failed.
-func (o *Observer) dump(s set, f nft.Family, ages map[netstate.Path]time.Duration) error {
+func (o *Observer) dump(name string, decode func(attributes []byte)) error {
 	request := netlink.NewAttributeEncoder()
 	request.String(unix.NFTA_SET_ELEM_LIST_TABLE, o.table.Name)
-	request.String(unix.NFTA_SET_ELEM_LIST_SET, s.name+f.Version)
+	request.String(unix.NFTA_SET_ELEM_LIST_SET, name)
 	attributes, err := request.Encode()
 	if err := errors.Join(err, o.conn.SetDeadline(time.Now().Add(o.namespace.Timeout))); err != nil {
 		return err
@@ -151,21 +154,33 @@ func (o *Observer) dump(s set, f nft.Family, ages map[netstate.Path]time.Duratio
 		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETSETELEM, Flags: netlink.Request | netlink.Dump},
 		Data:   slices.Concat(header, attributes),
 	})
-	for _, reply := range replies {
-		decodeElements(reply.Data[min(len(header), len(reply.Data)):], f, s.timeout, ages)
+	if err != nil {
+		o.Close() // The table may have been replaced.
+		return fmt.Errorf("reading the set %s: %w", name, err)
 	}
-	return err
+	for _, reply := range replies {
+		decode(reply.Data[min(len(header), len(reply.Data)):])
+	}
+	return nil
 }
 
-// decodeElements adds the well-formed elements in the attributes of one message to ages.
-func decodeElements(attributes []byte, f nft.Family, timeout time.Duration, ages map[netstate.Path]time.Duration) {
+// eachElement visits the elements in the attributes of one message.
+func eachElement(attributes []byte, visit func(key, expiration []byte)) {
 	elements, err := netlink.NewAttributeDecoder(nft.Attribute(attributes, unix.NFTA_SET_ELEM_LIST_ELEMENTS))
-	for n := int(f.AddressLen); err == nil && elements.Next(); {
+	for err == nil && elements.Next() {
 		element := elements.Bytes()
 		key := nft.Attribute(nft.Attribute(element, unix.NFTA_SET_ELEM_KEY), unix.NFTA_DATA_VALUE)
-		if left := nft.Attribute(element, unix.NFTA_SET_ELEM_EXPIRATION); len(key) == 2*n+4 && len(left) == 8 {
-			path := netstate.Path{To: netip.AddrPortFrom(nft.ParseAddress(key[:n]), binary.BigEndian.Uint16(key[n:])), Via: nft.ParseAddress(key[n+4:])}
-			ages[path] = timeout - time.Duration(min(binary.BigEndian.Uint64(left), uint64(timeout.Milliseconds())))*time.Millisecond
-		}
+		visit(key, nft.Attribute(element, unix.NFTA_SET_ELEM_EXPIRATION))
 	}
+}
+
+// decodeElements adds the well-formed paths of one message to ages.
+func decodeElements(attributes []byte, f nft.Family, timeout time.Duration, ages map[netstate.Path]time.Duration) {
+	eachElement(attributes, func(key, left []byte) {
+		if n := int(f.AddressLen); len(key) == 2*n+4 && len(left) == 8 {
+			to := netip.AddrPortFrom(nft.ParseAddress(key[:n]), binary.BigEndian.Uint16(key[n:]))
+			remaining := time.Duration(min(binary.BigEndian.Uint64(left), uint64(timeout.Milliseconds()))) * time.Millisecond
+			ages[netstate.Path{To: to, Via: nft.ParseAddress(key[n+4:])}] = timeout - remaining
+		}
+	})
 }

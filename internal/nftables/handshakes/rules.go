@@ -27,6 +27,17 @@ var (
 	clients = set{"handshake-clients", 2 * time.Second}
 )
 
+// recentFamilies holds each family for as long as it has a completed path. It is cheap to read, whereas a
+// dump of the other sets visits thousands of empty buckets.
+const recentFamilies = "handshake-families"
+
+func recentFamiliesIn(table *nftables.Table) *nftables.Set {
+	return &nftables.Set{
+		Table: table, Name: recentFamilies, KeyType: nftables.TypeNFProto,
+		Dynamic: true, HasTimeout: true, Timeout: completed.timeout, Size: 16,
+	}
+}
+
 // maxElements bounds each set. While a SYN flood fills the set of clients, only some SYNs are recorded.
 const maxElements = 1 << 15
 
@@ -49,7 +60,8 @@ func (s set) add(f nft.Family, key nft.Value) nft.Expr { return key.AddTo(s.of(f
 
 // recordCompletion takes the key of a netstate.Path.
 func recordCompletion(f nft.Family, path nft.Value) nft.Expr {
-	return nft.All(path.DeleteFrom(waiting.of(f)), path.UpdateIn(completed.of(f), nft.DefaultTimeout), skipped.add(f, path))
+	return nft.All(path.DeleteFrom(waiting.of(f)), path.UpdateIn(completed.of(f), nft.DefaultTimeout), skipped.add(f, path),
+		nft.Key(nft.NFProto).UpdateIn(recentFamilies, nft.DefaultTimeout))
 }
 
 var (

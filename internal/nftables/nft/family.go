@@ -85,7 +85,7 @@ func (f Family) Rule(comment string, parts ...Expr) Rule {
 }
 
 // Match matches packets of the family.
-func (f Family) Match() Expr { return nfproto.Is(byte(f.TableFamily)) }
+func (f Family) Match() Expr { return NFProto.Is(byte(f.TableFamily)) }
 
 // Saddr is "ip saddr" or "ip6 saddr". Setting it updates no checksum.
 func (f Family) Saddr() AddressField { return NetworkHeader.Address(f, f.source) }

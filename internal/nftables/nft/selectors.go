@@ -20,7 +20,7 @@ var (
 	OIF        = meta(expr.MetaKeyOIF, hostUint32Type)
 	OIFName    = meta(expr.MetaKeyOIFNAME, nameType)
 
-	nfproto  = meta(expr.MetaKeyNFPROTO, byteType)
+	NFProto  = meta(expr.MetaKeyNFPROTO, byteType)
 	priority = meta(expr.MetaKeyPRIORITY, hostUint32Type)
 )
 

@@ -1,0 +1,120 @@
+package serverreach
+
+import (
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/lvs-operator/lvs-operator/internal/director/peers"
+	"github.com/lvs-operator/lvs-operator/internal/director/state/statetest"
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+	"github.com/lvs-operator/lvs-operator/internal/netstate"
+	"github.com/lvs-operator/lvs-operator/internal/plan"
+	"github.com/lvs-operator/lvs-operator/internal/platform/wakeup"
+)
+
+// director has one host for each of two VIPs.
+type director struct {
+	*Monitor
+	set   peers.Set
+	hosts [2]neighbor.Presence
+}
+
+// newPair returns two directors whose states reach each other at once.
+func newPair() (pair [2]*director) {
+	for i := range pair {
+		d := &director{set: peers.Set{List: []peers.Peer{{Node: "peer"}}}}
+		d.set.Gossip.Members = []gossip.Member{{Node: "peer", Liveness: statetest.Alive}}
+		d.set.Gossip.Members[0].State.Candidate = true
+		var replanned wakeup.Set[netstate.Key]
+		replanned.Add(netstate.Key{Addr: netip.MustParseAddr("192.0.2.0")}, netstate.Key{Addr: netip.MustParseAddr("192.0.2.1")})
+		d.Monitor = New(statetest.NewEnv(1, &d.set), Config{
+			Replanned: replanned.Take,
+			Plan: func(key netstate.Key) (desired plan.Desired, found bool) {
+				desired.State.Destinations = map[netstate.DestinationKey]netstate.Destination{{Addr: key.Addr}: {Weight: 1}}
+				return desired, true
+			},
+			Watch:        func(host netip.Addr) neighbor.Presence { return d.hosts[host.As4()[3]] },
+			APIReachable: func() bool { return false },
+			Publish:      func(change func(*gossip.State)) { change(&pair[1-i].set.Gossip.Members[0].State) },
+		})
+		pair[i] = d
+	}
+	return pair
+}
+
+// run returns the last result of the first director.
+func run(pair [2]*director, d time.Duration) (last Result) {
+	for range d / (time.Second / 2) {
+		time.Sleep(time.Second / 2)
+		pair[1].Sync()
+		last = pair[0].Sync()
+	}
+	return last
+}
+
+const alive, absent = neighbor.Alive, neighbor.Absent
+
+func TestSuccessors(t *testing.T) {
+	type hosts = [2]neighbor.Presence
+	moves := map[int][]string{0: {"peer"}}
+	for name, tc := range map[string]struct {
+		own, peer hosts
+		want      map[int][]string
+	}{
+		"cut off":                           {hosts{absent, alive}, hosts{alive, alive}, moves},
+		"cut off from hosts without ICMP":   {hosts{absent, absent}, hosts{neighbor.Resolved, alive}, moves},
+		"cut off behind ARP suppression":    {hosts{neighbor.Unresponsive, alive}, hosts{alive, alive}, moves},
+		"cut off, and another host is dead": {hosts{absent, absent}, hosts{alive, absent}, moves},
+		"a dead host":                       {hosts{absent, alive}, hosts{absent, alive}, nil},
+		"it died before the peer started":   {hosts{neighbor.Unresponsive, alive}, hosts{neighbor.Resolved, alive}, nil},
+		"a host has never answered":         {hosts{neighbor.Unknown, alive}, hosts{alive, alive}, nil},
+		"the peer lacks another host":       {hosts{absent, alive}, hosts{alive, absent}, map[int][]string{0: nil}},
+		"the peer may lack another host":    {hosts{absent, alive}, hosts{alive, neighbor.Unknown}, map[int][]string{0: nil}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			pair := newPair()
+			pair[0].hosts = tc.own
+			pair[1].hosts = tc.peer
+			if diff := cmp.Diff(tc.want, run(pair, 5*time.Second).Successors); diff != "" {
+				t.Errorf("%s (-want +got):\n%s", name, diff)
+			}
+		})
+	}
+}
+
+func TestReleasedPeerIsNoSuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pair := newPair()
+		pair[0].hosts[0] = absent
+		pair[1].cfg.Publish = func(func(*gossip.State)) {}
+		if got := run(pair, time.Minute); got.HeldDown {
+			t.Errorf("result = %+v, want none", got)
+		}
+	})
+}
+
+func TestFlappingServerAndHoldDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pair := newPair()
+		for i, step := range []struct {
+			own, peer neighbor.Presence
+			seconds   time.Duration
+			heldDown  bool
+		}{
+			// This director is first to notice each failure, and last to notice each return.
+			{absent, alive, 3, false}, {absent, absent, 1, false}, {absent, alive, 3, false}, {alive, alive, 1, false},
+			{absent, alive, 5, true}, {alive, alive, 59, true}, {alive, alive, 2, false},
+		} {
+			pair[0].hosts[0] = step.own
+			pair[1].hosts[0] = step.peer
+			if got := run(pair, step.seconds*time.Second); got.HeldDown != step.heldDown {
+				t.Errorf("step %d: %+v, want held down: %t", i, got, step.heldDown)
+			}
+		}
+	})
+}

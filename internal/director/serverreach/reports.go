@@ -1,0 +1,59 @@
+package serverreach
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/lvs-operator/lvs-operator/internal/gossip"
+	"github.com/lvs-operator/lvs-operator/internal/l2/neighbor"
+)
+
+// report is a peer's gossip.State.Unserved.
+type report struct {
+	node     string
+	unserved []gossip.VIPHash
+}
+
+type reports []report
+
+// reportsOf returns the reports of the candidates whose heartbeats arrive.
+func reportsOf(view gossip.View, apiReachable bool) (all reports) {
+	for _, m := range view.Members {
+		// A peer without the API server may lack a VIP altogether.
+		current := m.State.APIReachable || !apiReachable
+		if m.Liveness.Heard() && !m.Relayed && m.State.Candidate && m.State.Unserved != nil && current {
+			all = append(all, report{m.Node, m.State.Unserved})
+		}
+	}
+	return all
+}
+
+func (r report) lists(hash gossip.VIPHash) bool {
+	_, found := slices.BinarySearch(r.unserved, hash)
+	return found
+}
+
+func (r report) serves(vip netip.Addr) bool {
+	return len(r.unserved) == 0 || !r.lists(gossip.HashOf(vip)) && !r.lists(gossip.HashOf(vip)|gossip.Unresponsive)
+}
+
+func (all reports) unresponsive(vip netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r report) bool { return r.lists(gossip.HashOf(vip) | gossip.Unresponsive) })
+}
+
+// encode returns gossip.State.Unserved. A nil map means that nothing is known.
+func encode(unserved map[netip.Addr]neighbor.Presence) []gossip.VIPHash {
+	if unserved == nil || len(unserved) > gossip.MaxUnserved {
+		return nil
+	}
+	list := []gossip.VIPHash{}
+	for vip, presence := range unserved {
+		hash := gossip.HashOf(vip)
+		if presence == neighbor.Unresponsive {
+			hash |= gossip.Unresponsive
+		}
+		list = append(list, hash)
+	}
+	slices.Sort(list)
+	return list
+}
